@@ -4,16 +4,20 @@ import pathlib
 import sys
 from typing import Any
 
-from harness import Node, wait_until
-from run import HOST
+from harness import ROOT, TIMEOUT, Node, wait_until
+from .tools import HOST, require
+
+SCREENSHOTS = ROOT / "build/screenshots"
+MARKUP = "<img/src/onerror=\"document.title='hit'\"></script><b>&amp;"
 
 
 class Browser:
-    def __init__(self, shots: pathlib.Path, profile: pathlib.Path | None = None) -> None:
+    def __init__(self, profile: pathlib.Path | None = None) -> None:
+        require("browser", "chromium", "/usr/bin/chromedriver", modules=("selenium",))
         from selenium import webdriver
         options = webdriver.ChromeOptions()
         flags = ["--headless", "--no-proxy-server", "--disable-component-update", "--disable-dev-shm-usage",
-                 f"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE {HOST}"]
+                 "--window-size=1280,1200", f"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE {HOST}"]
         flags += [f"--user-data-dir={profile}"] if profile else []
         for flag in flags + ["--no-sandbox"] * (os.getuid() == 0):  # Chromium has none for root.
             options.add_argument(flag)
@@ -21,7 +25,8 @@ class Browser:
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
         service = webdriver.chrome.service.Service("/usr/bin/chromedriver")
         self.driver: Any = webdriver.Chrome(service=service, options=options)
-        self.keys, self.actions, self.shots = webdriver.Keys, webdriver.ActionChains, shots
+        self.keys, self.actions = webdriver.Keys, webdriver.ActionChains
+        self.driver.set_script_timeout(TIMEOUT)
         self.driver.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": "UTC"})
 
     def close(self) -> None:
@@ -95,6 +100,10 @@ class Browser:
         wait_until(lambda: any(folder.glob("*.csv")), "nothing is downloaded")
         return next(folder.glob("*.csv"))
 
+    def screenshot(self, name: str) -> None:
+        SCREENSHOTS.mkdir(parents=True, exist_ok=True)
+        self.driver.save_screenshot(str(SCREENSHOTS / f"{name}.png"))
+
     def shoot(self, name: str, scheme: str = "light", width: int = 1280) -> None:
         order = self.driver.execute_cdp_cmd
         order("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
@@ -104,7 +113,7 @@ class Browser:
                   {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 600})
             self.value("new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))")
             height = self.value("document.documentElement.scrollHeight")
-        self.driver.save_screenshot(str(self.shots / f"{name}.png"))
+        self.screenshot(name)
         assert self.value("document.documentElement.scrollWidth") <= width, f"{name} is wider than the screen"
         assert self.value("performance.getEntriesByType('resource').every(e => e.name.startsWith(origin))")
         # Errors of the script and breaches of the policy, but not the refusals of the node.

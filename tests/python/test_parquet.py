@@ -110,7 +110,7 @@ def lake(address, tmp_path):
     return Lake(address, tmp_path / "lake")
 
 
-@pytest.fixture(params=["folder", "s3"])
+@pytest.fixture(params=["folder", pytest.param("s3", marks=pytest.mark.sweep)])
 def any_lake(request, address, tmp_path):
     return Lake(address, tmp_path / "lake", request.getfixturevalue("endpoint") if request.param == "s3" else None)
 

@@ -1,45 +1,29 @@
-"""The parts of page.py for dashboards, time zones, devices and alerts."""
-import contextlib
+"""Dashboards, time zones, devices and alerts in Chromium."""
 import datetime
 import json
 import math
-import pathlib
+import os
 import random
 import re
 import time
 import zoneinfo
 from typing import Any
 
-from browser import Browser
-from harness import Cluster, Node, mqtt, must, wait_until
+import pytest
+
+from harness import mqtt, must, wait_until
 from harness.tls import configure
+from .browser import MARKUP, Browser
+from .panels import IN_RANGE, chart, settle, store, stored, value
 
-MARKUP = "<img/src/onerror=\"document.title='hit'\"></script><b>&amp;"
-IN_RANGE = "time >= $from AND time < $to"
-
-
-def store(node: Node, name: str, dashboard: dict[str, Any]) -> None:
-    must(node.run("config", "put", f"dashboards/{name}", "-", data=json.dumps(dashboard)))
+SEED = int(os.environ.get("SEED", 1))
 
 
-def stored(node: Node, name: str) -> Any:
-    return json.loads(node.run("config", "get", f"dashboards/{name}").stdout)
-
-
-def value(title: str, table: str, field: str, **more: Any) -> dict[str, Any]:
-    return {"kind": "value", "title": title, "db": "mill",
-            "query": f"SELECT last({field}) FROM {table} WHERE time < $to GROUP BY *", **more}
-
-
-def chart(title: str, table: str, field: str, **more: Any) -> dict[str, Any]:
-    return {"kind": "chart", "title": title, "db": "mill",
-            "query": f"SELECT mean({field}) FROM {table} WHERE {IN_RANGE} GROUP BY time($interval), * fill(none)",
-            **more}
-
-
-def settle(browser: Browser) -> None:
-    wait_until(lambda: browser.texts(".panel") and not browser.texts(".loading, #panels[aria-busy=true]"),
-               lambda: "the panels do not load: " + browser.value("document.body.innerText"))
+@pytest.fixture
+def node(make_cluster):
+    site = make_cluster(nodes=1, shards=2, name="bakery")
+    configure(site.nodes[0], f"mqtt: {{port: {site.nodes[0].native + 4}}}\n")
+    return site.start().nodes[0]
 
 
 def shoot_all(browser: Browser, name: str) -> None:
@@ -48,18 +32,16 @@ def shoot_all(browser: Browser, name: str) -> None:
             browser.shoot(f"{name}-{width}-{scheme}", scheme, width)
 
 
-def first_dashboard(browser: Browser, node: Node) -> None:
+def test_first_dashboard(browser, node):
     browser.open(node)
     browser.see("#result", "no data yet")
     with mqtt.Client(node.native + 4) as device:
         device.publish_all([("sensors/kitchen", '{"temp": 21.5}')])
     browser.see("#result td", "21.5")
-    clicks = ["#add-panel", "#panel-form .primary"]
-    for selector in clicks:
-        browser.click(selector)
+    browser.click("#add-panel")
+    browser.click("#panel-form .primary")
     browser.see(".panel .u-legend", "sensors/kitchen")
     assert stored(node, "overview")["panels"][0]["title"] == "sensors · temp"
-    print(f"From the first MQTT message to a saved dashboard: {len(clicks)} clicks, and no key.")
 
     browser.click("#show-explore")
     browser.see("#result td", "21.5")
@@ -74,9 +56,10 @@ def first_dashboard(browser: Browser, node: Node) -> None:
     browser.see(".age", " ago")
 
 
-def write_plant(node: Node) -> None:
+@pytest.fixture
+def plant(node):
     """Three hours of a bakery. The north line has stopped once, and one silo has stopped reporting."""
-    now, noise, lines = int(time.time()), random.Random(1), []
+    now, noise, lines = int(time.time()), random.Random(SEED), []
     for age in range(0, 3 * 3600, 20):
         for n, line in enumerate(("north", "south")):
             stop = math.exp(-((age - 2100) / 330) ** 4) * (n == 0)
@@ -106,7 +89,7 @@ def write_plant(node: Node) -> None:
          "query": f"SELECT line, cause, minutes FROM stops WHERE {IN_RANGE} ORDER BY time DESC"}]})
 
 
-def plant_dashboard(browser: Browser, node: Node) -> None:
+def test_plant_dashboard(browser, node, plant):
     browser.open(node, "/#dashboard=bakery")
     settle(browser)
     silent, = browser.texts(".silent")
@@ -124,7 +107,7 @@ def plant_dashboard(browser: Browser, node: Node) -> None:
     shoot_all(browser, "dashboard")
     browser.point(-40)
     assert len([text for text in browser.texts(".u-value") if text]) == 5 and len(browser.texts(".tooltip")) == 1
-    browser.driver.save_screenshot(str(browser.shots / "dashboard.png"))
+    browser.screenshot("dashboard")
     browser.find(".chart").send_keys(browser.keys.LEFT)
     assert browser.texts(".tooltip")
     browser.press(browser.keys.TAB)
@@ -152,7 +135,7 @@ def plant_dashboard(browser: Browser, node: Node) -> None:
     browser.shoot("wall")
 
 
-def misleading_values(browser: Browser, node: Node) -> None:
+def test_misleading_values(browser, node, plant):
     node.write("/write?db=mill", "odd small=-0.04,large=9007199254740993i")
     filled = f"SELECT last(level) FROM silo WHERE flour = 'rye' AND {IN_RANGE} GROUP BY time($interval) fill"
     store(node, "odd", {"panels": [
@@ -168,7 +151,7 @@ def misleading_values(browser: Browser, node: Node) -> None:
         assert browser.value("[...document.querySelectorAll('.tile data')].at(-1).getClientRects().length") == 1
 
 
-def ages_of_fields(browser: Browser, node: Node) -> None:
+def test_ages_of_fields(browser, node, plant):
     """The fields of a series can fall silent one by one, so each tile has the age of its own field."""
     now = int(time.time())
     node.write("/write?db=mill&precision=s", f'half,id=1 b=7,c\\,\\ from=8 {now - 7200}\nhalf,id=1 a=10 {now}')
@@ -194,7 +177,7 @@ def ages_of_fields(browser: Browser, node: Node) -> None:
     browser.shoot("ages")
 
 
-def two_editors(browser: Browser, node: Node) -> None:
+def test_two_editors(browser, node, plant):
     mine, other = value(MARKUP, "mains", "kw", unit="<b>"), value("other", "air", "bar")
     store(node, "shared", {"title": MARKUP, "refresh": "1m", "panels": [mine, other]})
     browser.open(node, "/#dashboard=shared")
@@ -223,7 +206,7 @@ def two_editors(browser: Browser, node: Node) -> None:
     browser.shoot("list")
 
 
-def zones(browser: Browser, node: Node) -> None:
+def test_zones(browser, node, plant):
     node.write("/write?db=mill&precision=h", "".join(f"hours v=1 {480480 + n}\n" for n in range(200)))
     browser.driver.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": "Europe/Berlin"})
     browser.open(node, "/#db=mill&from=2024-10-28&to=2024-10-29&q=SHOW+DATABASES")
@@ -251,10 +234,9 @@ def zones(browser: Browser, node: Node) -> None:
     assert [cells[cells.index(f"2024-10-{day} 00:00:00") + 1] for day in (27, 28, 29)] == ["224", "225", "224"], cells
     browser.run("count_over_time(hours_v[1d])")
     browser.see("#result p", "[1d] keeps its length")
-    browser.driver.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": "UTC"})
 
 
-def silent_devices(browser: Browser, node: Node) -> None:
+def test_silent_devices(browser, node, plant):
     now = int(time.time())
     node.write("/write?db=mill&precision=s", "".join(
         f"meters,id={n} kwh=1 {now - 1800 - 3600 * hour - 86400 * (n == 999)}\n"
@@ -277,7 +259,7 @@ def silent_devices(browser: Browser, node: Node) -> None:
     shoot_all(browser, "health")
 
 
-def alerts(browser: Browser, node: Node) -> None:
+def test_alerts(browser, node, plant):
     now = int(time.time())
     node.write("/write?db=mill&precision=s", "".join(
         f"ALERTS,alertname=OvenCold,alertstate=firing,line=north value=1 {now - age}\n"
@@ -299,7 +281,7 @@ def alerts(browser: Browser, node: Node) -> None:
     browser.see(".u-legend th", "flour=wheat")
 
 
-def alert_history(browser: Browser, node: Node) -> None:
+def test_alert_history(browser, node, plant):
     """A rule is evaluated less often than the history has steps. Its alert fires twice in the hour that is repeated."""
     change = 1729990800  # At this moment, the clocks of Berlin go from 03:00 back to 02:00.
     node.write("/write?db=mill&precision=s", "".join(
@@ -307,7 +289,9 @@ def alert_history(browser: Browser, node: Node) -> None:
         for minute in (*range(-10, 6), *range(7, 21))) +
         f"ALERTS,alertname=Slow,alertstate=firing value=1 {int(time.time()) - 1}\n")
     must(node.run("config", "put", "rules/slow.yml", "-", data=json.dumps({"groups": [
-        {"name": "slow", "database": "mill", "interval": "1m", "rules": [{"alert": "Slow", "expr": "nothing > 1"}]}]})))
+        {"name": "slow", "database": "mill", "interval": "1m", "rules": [{"alert": "Slow", "expr": "nothing > 1"}]},
+        {"name": "fast", "database": "mill", "interval": "1s", "rules": [
+            {"alert": "SiloLow", "expr": "last_over_time(silo_level[1h]) < 50"}]}]})))
 
     def history(span: str) -> list[str]:
         browser.open(node, f"/#alerts=1&zone=Europe/Berlin&{span}")
@@ -321,15 +305,3 @@ def alert_history(browser: Browser, node: Node) -> None:
     assert times == ["02:51:59 or earlier", "02:58:00 or later"], times
     assert history("last=30d")[1].startswith("20"), "an alert that has ended is shown as ongoing"
     browser.see(".rule[open]", "ongoing")
-
-
-def dashboards(browser: Browser, folder: pathlib.Path) -> None:
-    with contextlib.closing(Cluster(folder / "mill", nodes=1, shards=2, name="bakery")) as site:
-        node = site.nodes[0]
-        configure(node, f"mqtt: {{port: {node.native + 4}}}\n")
-        site.start()
-        first_dashboard(browser, node)
-        write_plant(node)
-        for part in (plant_dashboard, misleading_values, ages_of_fields, two_editors, zones, silent_devices, alerts,
-                     alert_history):
-            part(browser, node)

@@ -1,31 +1,19 @@
-#!/usr/bin/python3
-"""Uses the web UI in Chromium, with sites on loopback, and leaves screenshots to look at.
-
-    MILLRACE_BIN=build/release/bin tests/clients/page.py [FOLDER [PART...]]        default: build/screenshots
-"""
-import contextlib
+"""The web UI in Chromium. The tests leave screenshots to look at in build/screenshots."""
 import csv
 import math
-import os
-import pathlib
 import re
-import subprocess
-import sys
-import tempfile
 import time
 import urllib.parse
-from collections.abc import Callable
 
-from browser import Browser
-from harness import BIN, ROOT, Cluster, Node, mqtt, output_of, wait_until
+import pytest
+
+from harness import BIN, Node, mqtt, output_of, wait_until
 from harness.link import Link
 from harness.tls import Pki, configure, settings
 from harness.uplink import Center, Site
-from page_dashboards import dashboards
-from page_wall import soak, unattended
-from run import HOST
+from .browser import MARKUP, Browser
+from .tools import HOST
 
-MARKUP = "<img/src/onerror=\"document.title='hit'\"></script><b>&amp;"
 LEGEND = ".u-legend th"
 
 
@@ -48,12 +36,18 @@ def open_waves(browser: Browser, node: Node) -> None:
     browser.see(LEGEND, "cpu.mean host=press-3")
 
 
-def first_visit(browser: Browser, site: Cluster) -> None:
-    browser.open(site.nodes[0])
+@pytest.fixture
+def site(cluster):
+    write(cluster.nodes[0], waves())
+    return cluster
+
+
+def test_first_visit(browser, cluster):
+    browser.open(cluster.nodes[0])
     browser.see("#result", "no data yet")
     browser.shoot("empty")
-    write(site.nodes[0], waves())
-    for node in reversed(site.nodes):
+    write(cluster.nodes[0], waves())
+    for node in reversed(cluster.nodes):
         open_waves(browser, node)
         browser.see("#who", f"node {node.number}")
     browser.shoot("dark", "dark")
@@ -65,14 +59,14 @@ def first_visit(browser: Browser, site: Cluster) -> None:
     assert (len(browser.texts("#nodes tr")), len(browser.texts("#shards tr"))) == (4, 5)
 
     def shows_rate() -> bool:
-        write(site.nodes[0], waves())
+        write(cluster.nodes[0], waves())
         return browser.texts("dd")[1] not in ("0", "…")
 
     wait_until(shows_rate, "no rate of rows")
     assert not browser.texts("#problems p")
 
 
-def tree(browser: Browser, site: Cluster) -> None:
+def test_tree(browser, site):
     write(site.nodes[0], "".join(f'oven,line=a temp={n},door="open" {1700000000 + n}\n' for n in range(30)))
     open_waves(browser, site.nodes[0])
     browser.click("#schema summary", "host")
@@ -88,16 +82,16 @@ def tree(browser: Browser, site: Cluster) -> None:
     browser.shoot("tree")
 
 
-def time_range(browser: Browser, site: Cluster) -> None:
+def test_time_range(browser, site):
     open_waves(browser, site.nodes[0])
-    browser.shoot("light")
+    browser.shoot("range")
     browser.point(100)
     shown_time, name, value = browser.texts(".tooltip > *")
     at = shown_time.replace(" ", "T", 1) + "Z"
     stored = site.run("query", f"SELECT mean(usage_user) FROM cpu WHERE host = '{name.split('=')[1]}' AND time >= "
                       f"'{at}' AND time < '{at}' + 10s", "--db", "plant", "--format", "csv").stdout
     assert math.isclose(float(stored.split(",")[-1]), float(value), rel_tol=1e-5), (stored, value)
-    browser.driver.save_screenshot(str(browser.shots / "pointer.png"))
+    browser.screenshot("pointer")
     browser.click(LEGEND, "press-1")
     browser.point(-100, 50)
     zoomed = link(browser)
@@ -122,7 +116,7 @@ def time_range(browser: Browser, site: Cluster) -> None:
     assert browser.value("q.value") == "SELECT half"
 
 
-def links_and_history(browser: Browser, site: Cluster) -> None:
+def test_links_and_history(browser, site):
     q = "SELECT max(usage_user) FROM cpu WHERE host != 'a&b=c #%+' AND time >= $from GROUP BY time($interval)"
     open_waves(browser, site.nodes[0])
     browser.select("range", "15m")
@@ -167,7 +161,7 @@ def completed_functions(browser: Browser, constant: str) -> list[str]:
     return re.findall(r"\w+", definition)
 
 
-def completion(browser: Browser, site: Cluster) -> None:
+def test_completion(browser, site):
     open_waves(browser, site.nodes[0])
     assert complete(browser, ("sel", "SELECT"), ("me", "mean"), ("usage_user) FROM c", "cpu"), (" WHERE ho", "host"),
                     (" = '-2", "press-2"), (" AND time > $f", "$from")) == (
@@ -182,7 +176,7 @@ def completion(browser: Browser, site: Cluster) -> None:
         assert ("series" if name == "row" else "number of arguments") in str(response), (name, response)
 
 
-def promql(browser: Browser, site: Cluster) -> None:
+def test_promql(browser, site):
     open_waves(browser, site.nodes[0])
     browser.select("language", "promql")
     browser.see(LEGEND, "cpu_usage_user host=press-3")
@@ -225,7 +219,7 @@ def drawn(browser: Browser) -> list[tuple[int, int] | None]:
     return columns[used[0]:used[-1] + 1]
 
 
-def plant_charts(browser: Browser, site: Cluster) -> None:
+def test_plant_charts(browser, site):
     """Outages, slow sensors, peaks, booleans, events and names in another alphabet."""
     now = int(time.time())
     lines = [f"kiln,hall=a,id={n} temp={200 + 10 * n + age % 7},on={age % 50 > 0} {now - age}"
@@ -294,7 +288,7 @@ def plant_charts(browser: Browser, site: Cluster) -> None:
     browser.see("#result", "Rows may differ in id.")
 
 
-def odd_results(browser: Browser, site: Cluster) -> None:
+def test_odd_results(browser, site):
     name, text = "m" + MARKUP.replace("=", "\\="), MARKUP.replace('"', '\\"')
     write(site.nodes[0], "".join(f'm{MARKUP},t{name}={name} {name}={n % 5},s="{text}",z=9007199254740993i '
                                  f"{1700000000 + 86400 * n}\n" for n in range(40)))
@@ -326,7 +320,7 @@ def odd_results(browser: Browser, site: Cluster) -> None:
     browser.shoot("error")
 
 
-def downloads(browser: Browser, site: Cluster) -> None:
+def test_downloads(browser, site):
     write(site.nodes[0], 'notes,who=@me s="=1+1",v=-2,z=9007199254740993i 1\nnotes,who=Zoë s="a,\\"b\\"",v=0.1 2\n'
           'notes s="[12345678901234567]",v=-0.0,z=-9223372036854775807i 3')
     write(site.nodes[0], "".join(f"wide a=1,b=1,c=1,d=1,e=1,f=1,g=1,h=1,i=1 {n}\n" for n in range(25000)))
@@ -340,7 +334,7 @@ def downloads(browser: Browser, site: Cluster) -> None:
         assert len(list(csv.DictReader(file))) == 25000
 
 
-def devices(browser: Browser, site: Cluster) -> None:
+def test_devices(browser, site):
     write(site.nodes[0], "".join(
         f'modbus_status,bus=tcp://10.0.0.7:502,device={device} state="{state}",error="{error}",machine="gw-1",'
         f"failed={len(error)}i {int(time.time()) - seconds}\n"
@@ -350,53 +344,50 @@ def devices(browser: Browser, site: Cluster) -> None:
     browser.open(site.nodes[0], "/#health")
     browser.see("#problems", "2 Modbus devices")
     assert (states := browser.texts("#modbus td:nth-child(3)")) == ["timeout", "not reported", "ok"], states
-    browser.shoot("devices")
+    browser.shoot("modbus")
     browser.click("#show-explore")
     browser.see(LEGEND, "press-3")
     browser.see("#problem-count", "1")
-    site.nodes[0].post("/query?db=plant", b"q=DROP+MEASUREMENT+modbus_status")
 
 
-def tasks(browser: Browser, folder: str) -> None:
+def test_tasks(browser, make_cluster):
     """A site of one node, with MQTT, a broker that is down, an uplink, a continuous query and an alert."""
-    with contextlib.closing(Cluster(f"{folder}/center", nodes=1)) as far, \
-            contextlib.closing(Cluster(f"{folder}/ship", nodes=1)) as near:
-        node = near.nodes[0]
-        (near.dir / "rules.yml").write_text(
-            "groups: [{name: ship, interval: 1s, rules: [{alert: TankFull, expr: tank > 7,"
-            " annotations: {summary: '<b>{{ $value }}</b> m'}}]}]")
-        configure(node, f"mqtt: {{port: {node.native + 4}, database: plant, brokers: [{{name: hall, topics: ['#'], "
-                        f"url: 'mqtt://{HOST}:{node.native + 5}'}}]}}\n"
-                        f"rules: {{files: [{near.dir}/rules.yml], database: plant}}\n")
-        site = Site(near, Center(far))
-        write(node, waves() + "tank value=7.5")
-        site.admin("query", "--db", "plant", "CREATE CONTINUOUS QUERY means ON plant RESAMPLE EVERY 1s BEGIN "
-                   "SELECT mean(usage_user) INTO cpu_5m FROM cpu GROUP BY time(5m), * END")
-        with mqtt.Client(node.native + 4) as device, Link(far.nodes[0].native) as wire, site.gateway(to=wire.address):
-            device.publish_all([("sensors/kitchen", '{"temp": 21.5}')])
-            browser.open(node, "/#health")
-            for selector, text in [("#mqtt", "1 connection, 1 message stored"), ("#problems", "Broker hall is not"),
-                                   ("#uplinks", "sending"), ("#rollups td", "means"), ("#alert-count", "1"),
-                                   ("#problems", "Alert TankFull is firing")]:
-                browser.see(selector, text)
-            wire.cut()
-            write(node, "tank value=8")
-            browser.see("#problems", "Uplink hq is failing: cannot send")
-            browser.shoot("tasks")
-            browser.shoot("tasks-telephone", "dark", 360)
+    far, near = make_cluster(nodes=1), make_cluster(nodes=1)
+    node = near.nodes[0]
+    (near.dir / "rules.yml").write_text(
+        "groups: [{name: ship, interval: 1s, rules: [{alert: TankFull, expr: tank > 7,"
+        " annotations: {summary: '<b>{{ $value }}</b> m'}}]}]")
+    configure(node, f"mqtt: {{port: {node.native + 4}, database: plant, brokers: [{{name: hall, topics: ['#'], "
+                    f"url: 'mqtt://{HOST}:{node.native + 5}'}}]}}\n"
+                    f"rules: {{files: [{near.dir}/rules.yml], database: plant}}\n")
+    site = Site(near, Center(far))
+    write(node, waves() + "tank value=7.5")
+    site.admin("query", "--db", "plant", "CREATE CONTINUOUS QUERY means ON plant RESAMPLE EVERY 1s BEGIN "
+               "SELECT mean(usage_user) INTO cpu_5m FROM cpu GROUP BY time(5m), * END")
+    with mqtt.Client(node.native + 4) as device, Link(far.nodes[0].native) as wire, site.gateway(to=wire.address):
+        device.publish_all([("sensors/kitchen", '{"temp": 21.5}')])
+        browser.open(node, "/#health")
+        for selector, text in [("#mqtt", "1 connection, 1 message stored"), ("#problems", "Broker hall is not"),
+                               ("#uplinks", "sending"), ("#rollups td", "means"), ("#alert-count", "1"),
+                               ("#problems", "Alert TankFull is firing")]:
+            browser.see(selector, text)
+        wire.cut()
+        write(node, "tank value=8")
+        browser.see("#problems", "Uplink hq is failing: cannot send")
+        browser.shoot("tasks")
+        browser.shoot("tasks-telephone", "dark", 360)
 
 
-def foreign_page(browser: Browser, site: Cluster) -> None:
+def test_foreign_page(browser, site):
     def fetch(path: str) -> str:
         return browser.value("fetch(arguments[0]).then(answer => answer.status, () => 'hidden').then(String)",
                              f"http://{HOST}:{site.nodes[0].http}{path}")
 
     browser.open(site.nodes[1], "/health")  # Another port is another origin.
     assert [fetch(path) for path in ("/ping", "/query?q=SHOW+DATABASES", "/page/status")] == ["204", "403", "hidden"]
-    browser.driver.get_log("browser")
 
 
-def failures(browser: Browser, site: Cluster) -> None:
+def test_failures(browser, site):
     browser.open(site.nodes[0], "/#health")
     site.nodes[2].kill()
     browser.see("#nodes", "down")
@@ -416,7 +407,7 @@ def failures(browser: Browser, site: Cluster) -> None:
     browser.see("#state", "serving")
 
 
-def moves(browser: Browser, site: Cluster) -> None:
+def test_moves(browser, site):
     browser.open(site.nodes[0], "/#health")
     output_of(BIN / "millrace", "cluster", "set", "--move-rate", "1MiB", "--node", site.natives())
     site.load("--duration", "4", "--rate", "100000", "--series", "1000").output()
@@ -432,7 +423,8 @@ def moves(browser: Browser, site: Cluster) -> None:
     browser.shoot("partial")
 
 
-def tokens(browser: Browser, site: Cluster) -> None:
+def test_tokens(browser, make_cluster):
+    site = make_cluster(nodes=1, shards=1)
     node, pki = site.nodes[0], Pki(site.dir / "pki")
     socket = ("--node", node.dir / "admin.sock")
     pki.node(1)
@@ -463,33 +455,3 @@ def tokens(browser: Browser, site: Cluster) -> None:
     assert "payroll" not in browser.value("document.body.innerText")
     browser.driver.find_element("id", "leave").click()
     browser.see("#login", "Authentication required")
-
-
-def is_wanted(part: Callable[..., None]) -> bool:
-    return part.__name__ in sys.argv[2:] or not sys.argv[2:]
-
-
-def main() -> None:
-    shots = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else ROOT / "build/screenshots")
-    shots.mkdir(parents=True, exist_ok=True)
-    subprocess.run([ROOT / "tests/support/install_deps.sh", "browser"], check=True, stdout=sys.stderr)
-    os.environ["no_proxy"] = os.environ["NO_PROXY"] = f"{HOST},localhost"
-    with tempfile.TemporaryDirectory() as folder, contextlib.closing(Browser(shots)) as browser:
-        with contextlib.closing(Cluster(f"{folder}/open")) as site:
-            site.start()
-            first_visit(browser, site)
-            for part in filter(is_wanted, (tree, time_range, links_and_history, completion, promql, plant_charts,
-                                           odd_results, downloads, devices, foreign_page, failures, moves)):
-                part(browser, site)
-        for own_site in filter(is_wanted, (dashboards, unattended, soak)):
-            own_site(browser, pathlib.Path(folder))
-        if is_wanted(tasks):
-            tasks(browser, folder)
-        if is_wanted(tokens):
-            with contextlib.closing(Cluster(f"{folder}/closed", nodes=1, shards=1)) as site:
-                tokens(browser, site)
-    print(f"The web UI works. Screenshots are in {shots}.")
-
-
-if __name__ == "__main__":
-    main()

@@ -1,0 +1,1 @@
+"""Third-party clients, servers and a browser against a site."""

@@ -1,0 +1,162 @@
+"""A wall display in Chromium, which nobody attends. REFRESHES sets the length of the soak."""
+import contextlib
+import http.client
+import http.server
+import os
+import random
+import time
+from typing import Any
+
+import pytest
+
+from harness import Node, must, wait_until
+from .browser import Browser
+from .panels import IN_RANGE, chart, settle, store, value
+from .tools import HOST, serving
+
+pytestmark = pytest.mark.sweep
+SEED = int(os.environ.get("SEED", 1))
+REFRESHES = int(os.environ.get("REFRESHES", 1000))
+
+
+class Proxy(http.server.ThreadingHTTPServer):
+    """Stands between the browser and a node. `mode` is "pass", "stall", "login page" or "upgraded"."""
+
+    def __init__(self, node: Node) -> None:
+        super().__init__((HOST, 0), Relay)
+        self.node, self.mode = node, "pass"
+
+    def handle_error(self, request: Any, client_address: Any) -> None:
+        """The browser closes the connections of requests that it has given up."""
+
+
+class Relay(http.server.BaseHTTPRequestHandler):
+    server: Proxy
+
+    def do_GET(self) -> None:
+        status, headers, body = 200, [("Content-Type", "text/html")], b"<h1>Sign in to the guest network</h1>"
+        if self.server.mode == "stall":
+            self.rfile.read()
+            return
+        if self.server.mode != "login page":
+            with contextlib.closing(http.client.HTTPConnection(HOST, self.server.node.http)) as connection:
+                connection.request("GET", self.path, headers=dict(self.headers))
+                response = connection.getresponse()
+                status, headers, body = response.status, response.getheaders(), response.read()
+        if self.server.mode == "upgraded" and self.path.startswith("/page/status"):
+            body = body.replace(b'"version":"', b'"version":"9').replace(b'"version": "', b'"version": "9')
+        self.send_response_only(status)
+        for name, text in headers:
+            if name not in ("Content-Length", "Transfer-Encoding", "Connection"):
+                self.send_header(name, text)
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_message(self, *_: Any) -> None:
+        pass
+
+
+@pytest.fixture
+def proxy(make_cluster):
+    server = Proxy(make_cluster(nodes=1, shards=1, settings="access: {required: true}\n").start().nodes[0])
+    with serving(server):
+        yield server
+
+
+def test_unattended(proxy, tmp_path):
+    """A display keeps its sign-in, and recovers from each fault by itself."""
+    node = proxy.node
+    must(node.run("role", "set", "wall", "reader"))
+    token = node.run("token", "add", "wall").stdout.strip()
+    store(node, "hall", {"refresh": "2s", "panels": [value("Power", "mains", "kw"), chart("Power", "mains", "kw")]})
+    address = f"http://{HOST}:{proxy.server_port}/#dashboard=hall&wall=1"
+
+    def shows(display: Browser, kw: int) -> None:
+        must(node.run("write", "-", "--db", "mill", data=f"mains kw={kw}\n"))
+        display.see(".panel:not(.stale, .loading) .tile:not(.silent) data", str(kw))
+        wait_until(lambda: not display.texts("#stale"), "the dashboard stays stale")
+
+    with contextlib.closing(Browser(tmp_path / "profile")) as display:
+        display.driver.get(address)
+        display.click("#stay")
+        display.type("token", token, display.keys.ENTER)
+        shows(display, 101)
+    with contextlib.closing(Browser(tmp_path / "profile")) as display:
+        display.driver.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {
+            "source": "{const real = Date.now; window.skew = -1e12; Date.now = () => real() + skew}"})
+        display.driver.get(address)
+        shows(display, 102)
+        assert display.value("edit.hidden")
+        for kw, (mode, said) in enumerate([("stall", "not responding"), ("login page", "a login page")], 103):
+            proxy.mode = mode
+            display.see("#stale", said)
+            assert len(display.texts(".stale")) == 2
+            display.shoot(f"stale-{kw}", "dark")
+            display.value("skew = -skew")
+            proxy.mode = "pass"
+            shows(display, kw)
+        proxy.mode = "upgraded"
+        wait_until(lambda: display.value("performance.getEntriesByType('navigation')[0].type") == "reload",
+                   "the page is not reloaded")
+        shows(display, 105)
+        store(node, "hall", {"title": "Edited elsewhere", "panels": [value("Power", "mains", "kw")]})
+        display.see("#board-title", "Edited elsewhere")
+        must(node.run("role", "set", "wall", "writer"))
+        display.see("#login", "Authentication required")
+        must(node.run("role", "set", "wall", "reader"))
+        shows(display, 106)
+
+
+# Refreshes once. Returns how many panels do not look current, and the numbers in the others.
+REFRESH = """(async () => {
+    document.getElementById('refresh-now').click();
+    await new Promise(done => {
+        const observer = new MutationObserver(() => panels.ariaBusy == 'true' || done(observer.disconnect()));
+        observer.observe(panels, {attributeFilter: ['aria-busy']});
+    });
+    const current = '.panel:not(.stale, .failed, .loading)';
+    const numbers = [...document.querySelectorAll(`${current} :is(.tile data, td.number)`)].map(e => +e.textContent);
+    return [20 - document.querySelectorAll(current).length, numbers];
+})()"""
+
+
+def test_soak(browser, make_cluster):
+    """A counter is written before each refresh. After it, a panel has that number, or does not look current."""
+    def memory() -> tuple[int, int, int]:
+        order = browser.driver.execute_cdp_cmd
+        order("HeapProfiler.collectGarbage", {})
+        counters = order("Memory.getDOMCounters", {})
+        return order("Runtime.getHeapUsage", {})["usedSize"], counters["nodes"], counters["jsEventListeners"]
+
+    site = make_cluster(shards=2, workers=1).start()
+    site.nodes[0].write("/write?db=mill&precision=s", "".join(
+        f"oven,id={n} temp={n + age % 7} {int(time.time()) - age}\n" for n in (1, 2) for age in range(0, 600, 10)))
+    table = {"kind": "table", "db": "mill",
+             "query": f"SELECT n FROM counter WHERE {IN_RANGE} ORDER BY time DESC LIMIT 1"}
+    store(site.nodes[0], "soak", {"range": "24h", "refresh": "1m", "panels": [
+        *(value(str(n), "counter", "n", stale_after="1h") for n in range(10)),
+        *(chart(str(n), "oven", "temp") for n in range(8)), table, {**table, "title": "b"}]})
+    browser.open(site.nodes[0], "/#dashboard=soak")
+    settle(browser)
+    victims, down, samples, flagged, kills = random.Random(SEED).sample(site.nodes, 3), None, [], 0, 0
+    period, start_ms = REFRESHES // 5, int(time.time() - 3600) * 1000
+    for n in range(REFRESHES):
+        if n % period == period // 4 and n > period:
+            down, kills = victims[kills % 3], kills + 1
+            down.kill()
+        writer = next(node for node in reversed(site.nodes) if node is not down)
+        writer.write("/write?db=mill&precision=ms", f"counter n={n} {start_ms + n}")
+        not_current, numbers = browser.value(REFRESH)
+        assert set(numbers) <= {n}, f"seed {SEED}: refresh {n} shows {numbers} as current"
+        assert not_current == 20 or down is not site.nodes[0]
+        flagged += not_current > 0
+        if down and n % period == period // 2:
+            down.start()
+            down.wait_ready()
+            down = None
+        if n % period == period - 1:
+            wait_until(lambda: browser.value(REFRESH)[0] == 0, "the dashboard does not recover")
+            samples.append(memory())
+    print(f"{REFRESHES} refreshes of 20 panels, {kills} nodes killed, {flagged} refreshes marked stale, "
+          f"seed {SEED}. Heap bytes, DOM nodes and listeners after each {period}: {samples}")
+    assert flagged and all(last <= 1.15 * first for first, last in zip(samples[1], samples[-1]))
