@@ -28,3 +28,10 @@ def port():
     base = reserve_ports(3)
     yield base
     release_ports(base)
+
+
+@pytest.fixture(scope="module")
+def stack():
+    """For servers that the tests of a module share."""
+    with contextlib.ExitStack() as servers:
+        yield servers

@@ -1,7 +1,6 @@
-#!/usr/bin/python3
 """Run the PromQL cases of any folder against a site on loopback, and print the results by file.
 
-    MILLRACE_BIN=build/release/bin tests/clients/promql_cases.py FOLDER_OR_FILE...
+    MILLRACE_BIN=build/release/bin PYTHONPATH=tests python3 -m clients.promql_cases FOLDER_OR_FILE...
 
 tests/harness/promql_cases.py describes the format, which is that of promql/promqltest/testdata in Prometheus's source.
 The exit code is 0 if at least --percent of the cases in scope pass.

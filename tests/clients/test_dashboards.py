@@ -89,6 +89,7 @@ def plant(node):
          "query": f"SELECT line, cause, minutes FROM stops WHERE {IN_RANGE} ORDER BY time DESC"}]})
 
 
+@pytest.mark.sweep
 def test_plant_dashboard(browser, node, plant):
     browser.open(node, "/#dashboard=bakery")
     settle(browser)
@@ -135,6 +136,7 @@ def test_plant_dashboard(browser, node, plant):
     browser.shoot("wall")
 
 
+@pytest.mark.sweep
 def test_misleading_values(browser, node, plant):
     node.write("/write?db=mill", "odd small=-0.04,large=9007199254740993i")
     filled = f"SELECT last(level) FROM silo WHERE flour = 'rye' AND {IN_RANGE} GROUP BY time($interval) fill"
@@ -151,6 +153,7 @@ def test_misleading_values(browser, node, plant):
         assert browser.value("[...document.querySelectorAll('.tile data')].at(-1).getClientRects().length") == 1
 
 
+@pytest.mark.sweep
 def test_ages_of_fields(browser, node, plant):
     """The fields of a series can fall silent one by one, so each tile has the age of its own field."""
     now = int(time.time())
@@ -177,6 +180,7 @@ def test_ages_of_fields(browser, node, plant):
     browser.shoot("ages")
 
 
+@pytest.mark.sweep
 def test_two_editors(browser, node, plant):
     mine, other = value(MARKUP, "mains", "kw", unit="<b>"), value("other", "air", "bar")
     store(node, "shared", {"title": MARKUP, "refresh": "1m", "panels": [mine, other]})
@@ -206,6 +210,7 @@ def test_two_editors(browser, node, plant):
     browser.shoot("list")
 
 
+@pytest.mark.sweep
 def test_zones(browser, node, plant):
     node.write("/write?db=mill&precision=h", "".join(f"hours v=1 {480480 + n}\n" for n in range(200)))
     browser.driver.execute_cdp_cmd("Emulation.setTimezoneOverride", {"timezoneId": "Europe/Berlin"})
@@ -281,6 +286,7 @@ def test_alerts(browser, node, plant):
     browser.see(".u-legend th", "flour=wheat")
 
 
+@pytest.mark.sweep
 def test_alert_history(browser, node, plant):
     """A rule is evaluated less often than the history has steps. Its alert fires twice in the hour that is repeated."""
     change = 1729990800  # At this moment, the clocks of Berlin go from 03:00 back to 02:00.

@@ -66,6 +66,7 @@ def test_first_visit(browser, cluster):
     assert not browser.texts("#problems p")
 
 
+@pytest.mark.sweep
 def test_tree(browser, site):
     write(site.nodes[0], "".join(f'oven,line=a temp={n},door="open" {1700000000 + n}\n' for n in range(30)))
     open_waves(browser, site.nodes[0])
@@ -82,6 +83,7 @@ def test_tree(browser, site):
     browser.shoot("tree")
 
 
+@pytest.mark.sweep
 def test_time_range(browser, site):
     open_waves(browser, site.nodes[0])
     browser.shoot("range")
@@ -116,6 +118,7 @@ def test_time_range(browser, site):
     assert browser.value("q.value") == "SELECT half"
 
 
+@pytest.mark.sweep
 def test_links_and_history(browser, site):
     q = "SELECT max(usage_user) FROM cpu WHERE host != 'a&b=c #%+' AND time >= $from GROUP BY time($interval)"
     open_waves(browser, site.nodes[0])
@@ -161,6 +164,7 @@ def completed_functions(browser: Browser, constant: str) -> list[str]:
     return re.findall(r"\w+", definition)
 
 
+@pytest.mark.sweep
 def test_completion(browser, site):
     open_waves(browser, site.nodes[0])
     assert complete(browser, ("sel", "SELECT"), ("me", "mean"), ("usage_user) FROM c", "cpu"), (" WHERE ho", "host"),
@@ -176,6 +180,7 @@ def test_completion(browser, site):
         assert ("series" if name == "row" else "number of arguments") in str(response), (name, response)
 
 
+@pytest.mark.sweep
 def test_promql(browser, site):
     open_waves(browser, site.nodes[0])
     browser.select("language", "promql")
@@ -219,6 +224,7 @@ def drawn(browser: Browser) -> list[tuple[int, int] | None]:
     return columns[used[0]:used[-1] + 1]
 
 
+@pytest.mark.sweep
 def test_plant_charts(browser, site):
     """Outages, slow sensors, peaks, booleans, events and names in another alphabet."""
     now = int(time.time())
@@ -288,6 +294,7 @@ def test_plant_charts(browser, site):
     browser.see("#result", "Rows may differ in id.")
 
 
+@pytest.mark.sweep
 def test_odd_results(browser, site):
     name, text = "m" + MARKUP.replace("=", "\\="), MARKUP.replace('"', '\\"')
     write(site.nodes[0], "".join(f'm{MARKUP},t{name}={name} {name}={n % 5},s="{text}",z=9007199254740993i '
@@ -320,6 +327,7 @@ def test_odd_results(browser, site):
     browser.shoot("error")
 
 
+@pytest.mark.sweep
 def test_downloads(browser, site):
     write(site.nodes[0], 'notes,who=@me s="=1+1",v=-2,z=9007199254740993i 1\nnotes,who=Zoë s="a,\\"b\\"",v=0.1 2\n'
           'notes s="[12345678901234567]",v=-0.0,z=-9223372036854775807i 3')
@@ -334,6 +342,7 @@ def test_downloads(browser, site):
         assert len(list(csv.DictReader(file))) == 25000
 
 
+@pytest.mark.sweep
 def test_devices(browser, site):
     write(site.nodes[0], "".join(
         f'modbus_status,bus=tcp://10.0.0.7:502,device={device} state="{state}",error="{error}",machine="gw-1",'
@@ -350,6 +359,7 @@ def test_devices(browser, site):
     browser.see("#problem-count", "1")
 
 
+@pytest.mark.sweep
 def test_tasks(browser, make_cluster):
     """A site of one node, with MQTT, a broker that is down, an uplink, a continuous query and an alert."""
     far, near = make_cluster(nodes=1), make_cluster(nodes=1)
@@ -378,6 +388,7 @@ def test_tasks(browser, make_cluster):
         browser.shoot("tasks-telephone", "dark", 360)
 
 
+@pytest.mark.sweep
 def test_foreign_page(browser, site):
     def fetch(path: str) -> str:
         return browser.value("fetch(arguments[0]).then(answer => answer.status, () => 'hidden').then(String)",
@@ -387,6 +398,7 @@ def test_foreign_page(browser, site):
     assert [fetch(path) for path in ("/ping", "/query?q=SHOW+DATABASES", "/page/status")] == ["204", "403", "hidden"]
 
 
+@pytest.mark.sweep
 def test_failures(browser, site):
     browser.open(site.nodes[0], "/#health")
     site.nodes[2].kill()
@@ -407,6 +419,7 @@ def test_failures(browser, site):
     browser.see("#state", "serving")
 
 
+@pytest.mark.sweep
 def test_moves(browser, site):
     browser.open(site.nodes[0], "/#health")
     output_of(BIN / "millrace", "cluster", "set", "--move-rate", "1MiB", "--node", site.natives())

@@ -12,6 +12,7 @@ from typing import Any, Iterator
 from harness import ROOT, TIMEOUT, cannot_run, output_of, spawn
 
 HOST = "127.0.0.1"
+DOWNLOADS = ROOT / "build/clients"
 
 
 def require(purpose: str, *programs: str | pathlib.Path, modules: tuple[str, ...] = ()) -> None:
@@ -22,13 +23,20 @@ def require(purpose: str, *programs: str | pathlib.Path, modules: tuple[str, ...
         cannot_run(f"{missing[0]} is missing: run tests/support/install_deps.sh {purpose}")
 
 
-def download(name: str, *command: str) -> pathlib.Path:
-    """Let a package manager fill build/clients/NAME, unless it has done so. Parallel tests wait for each other."""
-    folder = ROOT / "build/clients" / name
-    folder.parent.mkdir(parents=True, exist_ok=True)
-    record = folder / "command.txt"
-    with open(f"{folder}.lock", "w") as lock:
+@contextlib.contextmanager
+def locked(name: str) -> Iterator[None]:
+    """Parallel tests take turns at a folder that they share."""
+    DOWNLOADS.mkdir(parents=True, exist_ok=True)
+    with open(DOWNLOADS / f"{name}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
+def download(name: str, *command: str) -> pathlib.Path:
+    """Let a package manager fill build/clients/NAME, unless it has done so."""
+    folder = DOWNLOADS / name
+    record = folder / "command.txt"
+    with locked(name):
         if not record.exists() or record.read_text() != " ".join(command):
             if not shutil.which(command[0]):
                 cannot_run(f"{name} cannot be installed: put {command[0]} on the PATH")

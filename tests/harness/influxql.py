@@ -2,7 +2,6 @@
 import contextlib
 import http.client
 import json
-import os
 import pathlib
 import re
 import shutil
@@ -74,7 +73,7 @@ def is_up(port: int) -> bool:
 def influxdb(folder: pathlib.Path, data_settings: str = "") -> Iterator[int]:
     """Run InfluxDB, and yield its port."""
     if not shutil.which("influxd"):
-        subprocess.run(["sudo"] * (os.getuid() != 0) + ["apt-get", "install", "-y", "influxdb"], check=True)
+        raise RuntimeError("influxd is missing: run tests/support/install_deps.sh targets")
     port = reserve_ports(10)
     config = folder / "influxdb.conf"
     config.write_text(f'reporting-enabled = false\nreporting-disabled = true\nbind-address = "127.0.0.1:{port + 1}"\n'

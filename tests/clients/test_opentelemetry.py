@@ -1,33 +1,35 @@
-#!/usr/bin/python3
 """OpenTelemetry's JavaScript SDK exports to sites on loopback. It needs Node.js 20 and npm.
 
-    MILLRACE_BIN=build/release/bin tests/clients/opentelemetry.py
-
-Debian's Prometheus has no OTLP receiver, so opentelemetry_names.txt has the expected names. Prints a line for each
-check, and stops at the first that fails.
+Debian's Prometheus has no OTLP receiver, so opentelemetry_names.txt has the expected names.
 """
 import concurrent.futures
-import os
 import pathlib
-import subprocess
-import tempfile
 import time
 
-from harness import ROOT, Cluster, must, otlp_wire as otlp, output_of, prometheus_wire as wire, wait_until
-from harness.prometheus_wire import bits, field, labels
+import pytest
 
-HERE, NPM = pathlib.Path(__file__).parent, ROOT / "build/clients"
+from harness import Cluster, must, otlp_wire as otlp, prometheus_wire as wire, run, wait_until
+from harness.prometheus_wire import bits, field, labels
+from .tools import node_modules
+
+pytestmark = pytest.mark.sweep
+HERE = pathlib.Path(__file__).parent
 PACKAGES = ["api@1.9.1", "resources@2.12.2", "sdk-metrics@2.12.2",
             *(f"exporter-metrics-otlp-{flavor}@0.223.3" for flavor in ("proto", "http", "grpc"))]
 OVEN = {"job": "north/oven", "instance": "7"}
 
 
+@pytest.fixture
+def sdk(monkeypatch):
+    modules = node_modules("opentelemetry", *(f"@opentelemetry/{each}" for each in PACKAGES))
+    monkeypatch.setenv("NODE_PATH", str(modules))
+
+
 def export(port: int, path: str, flavor: str, **settings: str) -> str:
     """What the SDK complains about."""
     variables = {"ENDPOINT": f"http://127.0.0.1:{port}{path}", "TIMEOUT": "60000", **settings}
-    done = subprocess.run(["node", HERE / "export.js", flavor], capture_output=True, text=True, check=False, env={
-        **os.environ, "NODE_PATH": str(NPM / "node_modules"),
-        **{f"OTEL_EXPORTER_OTLP_{name}": value for name, value in variables.items()}})
+    done = run("node", HERE / "export.js", flavor,
+               environment={f"OTEL_EXPORTER_OTLP_{name}": value for name, value in variables.items()})
     return done.stdout + done.stderr
 
 
@@ -54,26 +56,34 @@ def check_series(found: dict[wire.Labels, int]) -> None:
     assert len(found) == len(names) + 2 + 6 + 65
 
 
-def check_encodings(folder: pathlib.Path) -> None:
-    with Cluster(folder, nodes=1, settings="access: {required: true}\n") as site:
-        node, found = site.start().nodes[0], []
-        must(node.run("role", "set", "oven", "reader,writer"))
-        token = must(node.run("token", "add", "oven")).strip()
-        for flavor, compression in ("proto", "none"), ("proto", "gzip"), ("http", "gzip"):
-            assert not export(node.http, f"/prometheus/{flavor}{compression}", flavor, COMPRESSION=compression,
-                              HEADERS=f"Authorization=Bearer%20{token}")
-            found.append(read(node.http, flavor + compression, token))
-            check_series(found[-1])
-            assert found[-1] == found[0]
-            print(f"{flavor}, compression {compression}, with a token: {len(found[-1])} series as expected")
-        assert "Unauthorized" in export(node.http, "", "proto")
-        export(node.http, "", "grpc", TIMEOUT="1000")
-        assert "neither gRPC" in node.log.read_text()
-        print("without a token, and with gRPC: refused")
+@pytest.fixture(scope="module")
+def node(make_shared_cluster):
+    return make_shared_cluster(nodes=1, settings="access: {required: true}\n").start().nodes[0]
 
 
-def check_no_quorum(folder: pathlib.Path) -> None:
-    with Cluster(folder) as site, concurrent.futures.ThreadPoolExecutor() as pool:
+def test_all_encodings_give_the_same_series(sdk, node):
+    found = []
+    must(node.run("role", "set", "oven", "reader,writer"))
+    token = must(node.run("token", "add", "oven")).strip()
+    for flavor, compression in ("proto", "none"), ("proto", "gzip"), ("http", "gzip"):
+        assert not export(node.http, f"/prometheus/{flavor}{compression}", flavor, COMPRESSION=compression,
+                          HEADERS=f"Authorization=Bearer%20{token}")
+        found.append(read(node.http, flavor + compression, token))
+        check_series(found[-1])
+        assert found[-1] == found[0]
+
+
+def test_export_without_a_token_is_refused(sdk, node):
+    assert "Unauthorized" in export(node.http, "", "proto")
+
+
+def test_grpc_is_refused(sdk, node):
+    export(node.http, "", "grpc", TIMEOUT="1000")
+    assert "neither gRPC" in node.log.read_text()
+
+
+def test_sdk_retries_without_a_quorum(sdk, tmp_path):
+    with Cluster(tmp_path) as site, concurrent.futures.ThreadPoolExecutor() as pool:
         first, *others = site.start().nodes
         for node in others:
             node.kill()
@@ -84,15 +94,14 @@ def check_no_quorum(folder: pathlib.Path) -> None:
             node.start()
         assert not exported.result()
         check_series(read(first.http, "default"))
-        print("without a quorum: the SDK retried, and lost nothing")
 
 
-def check_large_request(folder: pathlib.Path) -> None:
+def test_large_request(tmp_path):
     """A full body of histograms, while another client writes single rows to the same worker."""
     point = otlp.point(10**12, {"id": 1}, count=160 * 2**40, positive={"bucketCounts": [2**40] * 160})
     one = field(2, otlp.protobuf(otlp.metric("h", "exponentialHistogram", [point]), "metric"))
     count, limit_mib = (2**25 - 16) // len(one), 768  # With much less memory, limits.body_bytes is lowered.
-    with Cluster(folder, nodes=1, workers=1, settings=f"memory: {{limit: {limit_mib}MiB}}\n") as site, \
+    with Cluster(tmp_path, nodes=1, workers=1, settings=f"memory: {{limit: {limit_mib}MiB}}\n") as site, \
             concurrent.futures.ThreadPoolExecutor() as pool:
         node, waits = site.start().nodes[0], []
         sent = pool.submit(wire.send, node.http, "/v1/metrics", field(1, field(2, one * count)),
@@ -106,10 +115,3 @@ def check_large_request(folder: pathlib.Path) -> None:
         print(f"32 MiB, {count * 94} rows: {peak_mib} of {limit_mib} MiB; "
               f"the slowest of {len(waits)} other writes took {max(waits) * 1000:.0f} ms")
         assert peak_mib <= limit_mib
-
-
-if __name__ == "__main__":
-    output_of("npm", "install", "--ignore-scripts", "--prefix", NPM, *(f"@opentelemetry/{each}" for each in PACKAGES))
-    for check in check_encodings, check_large_request, check_no_quorum:
-        with tempfile.TemporaryDirectory() as directory:
-            check(pathlib.Path(directory))

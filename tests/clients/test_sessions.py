@@ -1,25 +1,17 @@
-#!/usr/bin/python3
-"""Real clients, unchanged, have the same session with Debian's influxdb and with a site of three nodes on loopback.
-
-    MILLRACE_BIN=build/release/bin tests/clients/sessions.py [--npm]
-
-Installs them as run.py does. Prints a table; the exit code is 0 only if each command has the same outcome at both.
-"""
-import argparse
+"""Real clients, unchanged, have the same session with Debian's influxdb and with a site of three nodes."""
 import asyncio
 import json
-import os
-import pathlib
 import re
-import subprocess
-import sys
-import tempfile
 from typing import Any, Callable, Iterator
 
-from harness import ROOT, Cluster, output_of
-from harness.influxql import influxdb
-from run import HOST, NPM, NPM_VERSIONS, ROWS, line_of, points
+import pytest
 
+from harness import output_of
+from harness.influxql import influxdb
+from .influx import ROWS, line_of, points, run_javascript
+from .tools import HOST, require
+
+pytestmark = pytest.mark.sweep
 RANGE = "time >= 1700000000s AND time < 1700000150s"
 
 
@@ -119,44 +111,25 @@ def aio(port: int) -> Iterator[Any]:
         wait(client.close())
 
 
-def javascript(port: int) -> Iterator[Any]:
-    lines = output_of("env", f"NODE_PATH={NPM}/node_modules", "node", ROOT / "tests/clients/session.js", port, "js")
-    return map(json.loads, lines.splitlines())
+def npm_influx(port: int) -> Iterator[Any]:
+    return map(json.loads, run_javascript("session.js", port, "js").splitlines())
 
 
-def compare(peer: int, site: Cluster, with_npm: bool) -> bool:
-    sessions = [("influxdb-client", shell), ("python3-influxdb", python), ("python3-aioinflux", aio)]
-    all_equal = True
-    print("| client | version | commands | equal |\n|---|---|---|---|")
-    for at, (package, session) in enumerate(sessions + [("influx", javascript)] * with_npm):
-        version = NPM_VERSIONS.get(package) or output_of("dpkg-query", "-Wf", "${source:Upstream-Version}", package)
-        expected, equal = list(session(peer)), 0
-        for number, (theirs, ours) in enumerate(zip(expected, session(site.nodes[at % 3].http), strict=True), 1):
-            equal += theirs == ours
-            if theirs != ours:
-                print(f"{package}, command {number}\n  influxdb {theirs!r}\n  millrace {ours!r}", file=sys.stderr)
-        print(f"| `{package}` | {version} | {len(expected)} | {equal} |", flush=True)
-        all_equal &= equal == len(expected)
-    return all_equal
+@pytest.fixture
+def peer(tmp_path):
+    require("targets", "influxd")
+    require("clients", "influx", modules=("influxdb", "aioinflux"))
+    with influxdb(tmp_path) as port:
+        yield port
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("--npm", action="store_true", help="npm's influx too; needs Node.js 20 and npm")
-    with_npm = parser.parse_args().npm
-    subprocess.run([ROOT / "tests/support/install_deps.sh", "clients"], check=True, stdout=sys.stderr)
-    if with_npm:
-        output_of("npm", "install", "--ignore-scripts", "--prefix", NPM, f"influx@{NPM_VERSIONS['influx']}")
-    os.environ["no_proxy"] = os.environ["NO_PROXY"] = HOST
-    with tempfile.TemporaryDirectory() as folder, influxdb(pathlib.Path(folder)) as peer:
-        site = Cluster(folder)
-        try:
-            site.start()
-            equal = compare(peer, site, with_npm)
-        finally:
-            codes = site.close()
-    return 0 if equal and not any(codes) else 1
+@pytest.fixture(scope="module")
+def site(make_shared_cluster):
+    """Each session drops its database at its end."""
+    return make_shared_cluster().start()
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+@pytest.mark.parametrize("session, node", [(shell, 1), (python, 2), (aio, 3), (npm_influx, 1)])
+def test_each_command_has_the_same_outcome(peer, site, session, node):
+    expected = list(session(peer))
+    assert expected and list(session(site.node(node).http)) == expected

@@ -1,20 +1,14 @@
-#!/usr/bin/python3
 """A site notifies Debian's Alertmanager, which calls a webhook. The evaluating node is killed while the alert is
-pending, and its successor while it fires.
-
-    MILLRACE_BIN=build/release/bin tests/clients/alertmanager.py
-
-Prints the times; the exit code is 0 only if the alert fired once, on time, and was resolved once.
-"""
-import pathlib
-import subprocess
-import sys
-import tempfile
+pending, and its successor while it fires."""
 import time
 
-from harness import ROOT, Cluster, release_ports, reserve_ports, wait_until
-from harness.rules import Receiver, active, evaluator, seconds
+import pytest
 
+from harness import Cluster, wait_until
+from harness.rules import Receiver, active, evaluator, seconds
+from .tools import daemon, require
+
+pytestmark = pytest.mark.sweep
 FOR_S, INTERVAL_S = 10, 1
 RULES = f"""groups:
   - name: ovens
@@ -43,7 +37,27 @@ def kill_evaluator(site: Cluster, when: str) -> None:
     site.wait_ready()
 
 
-def check(site: Cluster, hook: Receiver) -> None:
+@pytest.fixture
+def hook(tmp_path, port):
+    """The receiver of an Alertmanager that listens at `port`."""
+    require("prometheus", "prometheus-alertmanager")
+    with Receiver() as receiver:
+        (tmp_path / "route.yml").write_text(ROUTE % receiver.url)
+        with daemon("prometheus-alertmanager", f"--config.file={tmp_path}/route.yml", "--log.level=warn",
+                    f"--storage.path={tmp_path}/state", f"--web.listen-address=127.0.0.1:{port}",
+                    "--cluster.listen-address="):
+            yield receiver
+
+
+@pytest.fixture
+def site(make_shared_cluster, tmp_path, port):
+    (tmp_path / "rules.yml").write_text(RULES)
+    return make_shared_cluster(settings=(
+        f"rules: {{files: {tmp_path}/rules.yml, external_labels: site=north, external_url: 'http://localhost'}}\n"
+        f"alertmanager: {{urls: 'http://127.0.0.1:{port}', resend: 2s}}\n")).start()
+
+
+def test_alert_fires_once_and_is_resolved_once(hook, site):
     site.nodes[0].write("/write", f"oven,id=7 temp=261.5 {time.time_ns()}")
     wait_until(lambda: active(site.nodes[0], "OvenHot"), "the alert is not pending")
     since = seconds(active(site.nodes[0], "OvenHot")[0]["activeAt"])
@@ -66,28 +80,3 @@ def check(site: Cluster, hook: Receiver) -> None:
     assert FOR_S - 0.001 < seconds(starts) - since < FOR_S * 1.5, "the timer began anew"
     assert firing["alerts"][0]["annotations"] == {"summary": "Oven 7 has 261.5 degrees"}
     assert firing["alerts"][0]["labels"] == {"alertname": "OvenHot", "id": "7", "site": "north"}
-
-
-def main() -> None:
-    subprocess.run([ROOT / "tests/support/install_deps.sh", "prometheus"], check=True, stdout=sys.stderr)
-    port = reserve_ports(1)
-    with tempfile.TemporaryDirectory() as name, Receiver() as hook:
-        folder = pathlib.Path(name)
-        (folder / "rules.yml").write_text(RULES)
-        (folder / "route.yml").write_text(ROUTE % hook.url)
-        settings = (f"rules: {{files: {folder}/rules.yml, external_labels: site=north, "
-                    "external_url: 'http://localhost'}\n"
-                    f"alertmanager: {{urls: 'http://127.0.0.1:{port}', resend: 2s}}\n")
-        with subprocess.Popen(["prometheus-alertmanager", f"--config.file={folder}/route.yml", "--log.level=warn",
-                               f"--storage.path={folder}/state", f"--web.listen-address=127.0.0.1:{port}",
-                               "--cluster.listen-address="]) as alertmanager:
-            try:
-                with Cluster(folder / "site", settings=settings) as site:
-                    check(site.start(), hook)
-            finally:
-                alertmanager.terminate()
-    release_ports(port)
-
-
-if __name__ == "__main__":
-    main()

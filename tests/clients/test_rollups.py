@@ -1,23 +1,22 @@
-#!/usr/bin/env python3
 """Run the same SELECT INTO statements and continuous queries on Debian's influxdb and on a site, and compare them.
 
-    MILLRACE_BIN=build/dev/bin tests/clients/rollups.py
-
-It installs influxdb if that is missing, and takes about half a minute. It fails unless the two agree on punctual rows,
-and the site's rollups equal the query on its raw rows after late rows, overwrites and a delete.
+The two must agree on punctual rows. The site's rollups must also equal the query on its raw rows after late rows,
+overwrites and a delete.
 """
-import contextlib
 import json
-import pathlib
+import os
 import random
-import sys
-import tempfile
 import time
 
-from harness import Cluster, wait_until
+import pytest
+
+from harness import wait_until
 from harness.influxql import Case, influxdb, send, write
 from harness.rollups import differences, values, wait_complete
+from .tools import require
 
+pytestmark = pytest.mark.sweep
+SEED = int(os.environ.get("SEED", 1))
 S = 10**9
 SETUP = """CREATE DATABASE d WITH DURATION 1d NAME raw; CREATE DATABASE other;
     CREATE RETENTION POLICY long ON d DURATION INF REPLICATION 1"""
@@ -77,24 +76,34 @@ def make_rows(rng, start, step_ns, shift_ns=0):
             f"mem,host={host} used={rng.randrange(100)}i {at}" for at in times[::12] for host in "ab"]
 
 
-def report(what, wrong, count):
-    print(f"{what:66} {count - len(wrong):5} of {count} values")
-    return bool(wrong)
+@pytest.fixture
+def cluster(make_cluster):
+    return make_cluster(nodes=1).start()
 
 
-def compare_statements(theirs, ours, start):
-    equal = count = 0
+@pytest.fixture
+def ours(cluster):
+    run_query(cluster.nodes[0].http, SETUP)
+    return cluster.nodes[0].http
+
+
+@pytest.fixture
+def theirs(tmp_path):
+    require("targets", "influxd")
+    with influxdb(tmp_path) as port:
+        run_query(port, SETUP)
+        yield port
+
+
+def test_select_into(theirs, ours):
+    start = int(time.time()) // 60 * 60 - 600
+    rows = make_rows(random.Random(SEED), start, S // 4)
+    for port in (theirs, ours):
+        write(port, "d", rows)
     for text, source in STATEMENTS:
         q = text.replace("RANGE", RANGE.format(start=start, end=start + SECONDS))
-        responses = run_query(theirs, q), run_query(ours, q)
-        wanted = stored(theirs, source)
-        wrong = differences(stored(ours, source), wanted)
-        count += len(wanted)
-        equal += not wrong and responses[0] == responses[1]
-        if wrong or responses[0] != responses[1]:
-            print(q, *responses, *wrong[:3], sep="\n    ")
-    print(f"SELECT INTO: {equal} of {len(STATEMENTS)} statements give the same response and the same {count} values")
-    return equal < len(STATEMENTS)
+        assert run_query(ours, q) == run_query(theirs, q), q
+        assert not differences(stored(ours, source), stored(theirs, source)), q
 
 
 def rollups(port):
@@ -115,7 +124,8 @@ def from_raw_rows(port, start):
     return found
 
 
-def compare_queries(cluster, theirs, ours, rng):
+def test_continuous_queries(cluster, theirs, ours):
+    rng = random.Random(SEED)
     start = (int(time.time()) // 4 + 2) * 4
     for port in (theirs, ours):
         for at, (resample, columns, target, rest, _) in enumerate(QUERIES):
@@ -129,40 +139,13 @@ def compare_queries(cluster, theirs, ours, rng):
                "influxdb's own rollups are not right")
     wait_complete(cluster, time.time_ns(), *names)
     wanted = rollups(theirs)
-    failed = report(f"{len(QUERIES)} continuous queries, punctual rows: millrace equals influxdb in",
-                    differences(rollups(ours), wanted), len(wanted))
+    assert wanted and not differences(rollups(ours), wanted)
 
     overwrites = [row.replace(" v=", " v=1") for row in rng.sample(punctual, 10)]
-    for port in (theirs, ours):
-        write(port, "d", late + overwrites)
-    for change in (f"{len(late)} late rows and {len(overwrites)} overwrites", "and a delete"):
-        wait_complete(cluster, time.time_ns(), *names)
-        wait_complete(cluster, time.time_ns(), "q2")  # By now influxdb has run each query too.
-        for name, port in (("influxdb", theirs), ("millrace", ours)):
-            found, wanted = rollups(port), from_raw_rows(port, start)
-            failed |= report(f"{change}: {name} is right in", differences(found, wanted),
-                             len(found.keys() | wanted.keys())) and port == ours
-            if change != "and a delete":
-                run_query(port, f"DELETE FROM cpu WHERE host = 'b' AND time >= {start + 3}s AND time < {start + 9}s")
-    return failed
+    write(ours, "d", late + overwrites)
+    wait_complete(cluster, time.time_ns(), *names)
+    assert not differences(rollups(ours), from_raw_rows(ours, start))
 
-
-def main():
-    rng = random.Random(26)
-    with tempfile.TemporaryDirectory() as folder, contextlib.closing(Cluster(folder, nodes=1)) as cluster:
-        ours = cluster.start().nodes[0].http
-        with influxdb(pathlib.Path(folder)) as theirs:
-            start = int(time.time()) // 60 * 60 - 600
-            rows = make_rows(rng, start, S // 4)
-            for port in (theirs, ours):
-                run_query(port, SETUP)
-                write(port, "d", rows)
-            failed = compare_statements(theirs, ours, start)
-            for port in (theirs, ours):
-                run_query(port, "DROP MEASUREMENT cpu; DROP MEASUREMENT mem")
-            failed |= compare_queries(cluster, theirs, ours, rng)
-    return int(failed)
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+    run_query(ours, f"DELETE FROM cpu WHERE host = 'b' AND time >= {start + 3}s AND time < {start + 9}s")
+    wait_complete(cluster, time.time_ns(), *names)
+    assert not differences(rollups(ours), from_raw_rows(ours, start))
