@@ -1,4 +1,4 @@
-// node session.js PORT DATABASE: a session of npm's influx, for sessions.py. Prints [command, outcome] a line.
+// node session.js PORT DATABASE: a session of npm's influx, for test_sessions.py. Prints [command, outcome] a line.
 const {InfluxDB} = require('influx');
 
 const [port, database] = process.argv.slice(2);

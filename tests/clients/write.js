@@ -1,4 +1,4 @@
-// write.js CLIENT DATABASE HTTP_PORT TCP_PORT: writes the rows on standard input with a client from npm (run.py).
+// write.js CLIENT DATABASE HTTP_PORT TCP_PORT: writes the rows on standard input with a client from npm.
 const [name, database, port, tcpPort] = process.argv.slice(2);
 const url = `http://127.0.0.1:${port}`;
 const rows = JSON.parse(require("fs").readFileSync(0, "utf8"));

@@ -4,7 +4,7 @@
     PYTHONPATH=client/python /usr/bin/python3 -m pytest tests/python/test_package.py tests/python/test_http.py
 
 The second has no extension module, so the same tests use HTTP. query/test_python.py runs both for any preset, and
-tests/clients/python_package.py for installed wheels.
+tests/clients/test_wheels.py for installed wheels.
 """
 import itertools
 import shutil

@@ -1,4 +1,4 @@
-"""The package with pyarrow, Polars and DuckDB, which Debian lacks. tests/clients/python_package.py runs this."""
+"""The package with pyarrow, Polars and DuckDB, which Debian lacks. tests/clients/test_arrow.py runs this."""
 import datetime
 import gc
 

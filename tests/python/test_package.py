@@ -690,7 +690,7 @@ def test_node_of_an_earlier_release(tmp_path):
 
 
 def test_examples_of_the_manual(address, tmp_path, monkeypatch):
-    """Those that import a library that is not installed are left to tests/clients/python_package.py."""
+    """Those that import a library that is not installed are left to tests/clients/test_wheels.py."""
     page = (ROOT / "docs/query/python.md").read_text()
     examples = re.findall(r"^```python run\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?", page, re.DOTALL | re.M)
     monkeypatch.chdir(tmp_path)

@@ -2,7 +2,7 @@
 
     MILLRACE_BIN=build/dev/bin PYTHONPATH=tests:tests/integration python3 -m concepts.odd_lines
 
-installs Debian's influxdb if it is missing, runs it on loopback, and writes tests/golden/odd_lines.jsonl. It fails if a
+runs Debian's influxdb on loopback, and writes tests/golden/odd_lines.jsonl. It fails if a
 line differs without a reason, or has a reason and does not differ. test_text.py checks Millrace against that file.
 
 In a line, @ stands for a table of its own, and \\udcXX for the byte XX.

@@ -1,4 +1,4 @@
-"""The line protocol target of an uplink, against a mock. tests/clients/uplink_targets.py has real servers."""
+"""The line protocol target of an uplink, against a mock. tests/clients/test_uplink_targets.py has real servers."""
 import base64
 import contextlib
 import gzip

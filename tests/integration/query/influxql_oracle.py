@@ -2,7 +2,7 @@
 
     MILLRACE_BIN=build/dev/bin PYTHONPATH=tests:tests/integration python3 -m query.influxql_oracle
 
-It installs influxdb if that is missing, and fails if responses differ without a reason, or are equal in spite of one.
+It needs influxdb, and fails if responses differ without a reason, or are equal in spite of one.
 Status and body are compared byte by byte, but for shardGroupDuration and replicaN. test_influxql.py replays the file.
 """
 import contextlib

@@ -1,4 +1,4 @@
-"""The routes and the validation of dashboards. tests/clients/page.py uses them in a browser."""
+"""The routes and the validation of dashboards. tests/clients/test_dashboards.py uses them in a browser."""
 import concurrent.futures
 import json
 import urllib.parse

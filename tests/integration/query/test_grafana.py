@@ -33,7 +33,7 @@ def site(make_shared_cluster):
     return cluster
 
 
-# ---- The page; tests/clients/page.py shows it in a browser ---------------------------------------
+# ---- The page; tests/clients/test_web_ui.py shows it in a browser ---------------------------------------
 
 
 def test_the_page_is_small_allows_only_itself_and_is_not_for_programs(site):

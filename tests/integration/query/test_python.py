@@ -41,7 +41,7 @@ def test_python_package(tmp_path, release):
 
 @pytest.mark.parametrize("release", ["this release", releases.param("0.7.0")])
 def test_python_package_without_its_extension_module(tmp_path, release):
-    """Volume is slow in pure Python, so those tests are left to tests/clients/python_package.py."""
+    """Volume is slow in pure Python, so those tests are left to tests/clients/test_wheels.py."""
     if run(PYTHON, "-c", "import importlib.util as u; assert u.find_spec('pandas')").returncode:
         cannot_run("the tests of the Python package need python3-pandas")
     must(run(PYTHON, "-B", "-m", "pytest", "-q", "--capture=sys", "-p", "no:cacheprovider", *selection(release),

@@ -1,4 +1,4 @@
-"""OTLP and native histograms on one small site. tests/clients/opentelemetry.py has a real SDK."""
+"""OTLP and native histograms on one small site. tests/clients/test_opentelemetry.py has a real SDK."""
 import collections
 import gzip
 import json

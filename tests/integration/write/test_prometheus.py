@@ -1,4 +1,4 @@
-"""Remote write, remote read and /federate on one small site. tests/clients/prometheus.py has the real Prometheus."""
+"""Remote write, remote read and /federate on one small site. tests/clients/test_prometheus.py has the real one."""
 import itertools
 import json
 import random
