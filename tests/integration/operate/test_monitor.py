@@ -57,7 +57,8 @@ class Monitored:
 
     def wait_alert(self, name, state, timeout=TIMEOUT):
         return wait_until(lambda: [alert for alert in self.api("alerts")["alerts"] if alert["state"] == state
-                                   and alert["labels"]["alertname"] == name], lambda: self.api("alerts"), timeout)
+                                   and alert["labels"]["alertname"] == name], lambda: self.api("alerts"), timeout,
+                          pause_max=1)
 
 
 @pytest.fixture
@@ -124,7 +125,8 @@ def test_killing_the_machine_with_the_lease_and_the_rules_fires_node_down(monito
     victim.kill()
     own.wait_up("millrace_gateway", "0", "1")
     own.wait_alert("MillraceGatewayDown", "pending")
-    assert "scrape monitoring-nodes: " in own.node().run("status").stdout
+    # The gateway reports its problems separately from its rows, so the alert can come first.
+    wait_until(lambda: "scrape monitoring-nodes: " in own.node().run("status").stdout, standby.said, pause_max=0.5)
     alert, = own.wait_alert("MillraceNodeDown", "firing", 120 + TIMEOUT)
     assert alert["labels"]["node"] == f"node-{victim.number}"
 

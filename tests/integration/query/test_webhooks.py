@@ -210,14 +210,26 @@ def test_neither_a_receiver_nor_a_message_nor_a_flood_holds_up_another(make_clus
 
 @pytest.mark.extra
 def test_every_alert_of_a_storm_arrives(make_cluster, tmp_path):
+    def wait_all(status):
+        """Requests go one at a time, which takes minutes on a busy machine. So only a standstill is a failure."""
+        for count in range(len(hook.accepted), len(ovens) * (1 + BOTH.index(status)), 100):
+            wait_until(lambda: len(hook.accepted) > count, lambda: counts(node, "phone"))
+        # A request that has timed out is repeated, so their number does not prove that all have arrived.
+        wait_until(lambda: {alert["labels"]["id"] for message in hook.messages() for alert in message["alerts"]
+                            if alert["status"] == status} == set(ovens), lambda: counts(node, "phone"), pause_max=1)
+
     with Hook() as hook:
         cluster = make_cluster(nodes=1, shards=1, workers=1, settings=files(tmp_path, phone={"url": hook.url}))
-        (tmp_path / "rules.yml").write_text(RULES.replace("100ms", "2s"))
+        # With a plain selector, the alerts would end by themselves after five minutes.
+        (tmp_path / "rules.yml").write_text(
+            RULES.replace("100ms", "2s").replace("oven_temp > 250", "'last_over_time(oven_temp[1h]) > 250'"))
         node, ovens = cluster.start().nodes[0], [f"o{number}" for number in range(3000)]
         heat(node, **dict.fromkeys(ovens, 300))
-        wait_until(lambda: len(hook.accepted) >= len(ovens) and "too long" in problem(node, "phone"), node.tail)
+        wait_all("firing")
+        wait_until(lambda: "too long" in problem(node, "phone"), node.tail)
         heat(node, **dict.fromkeys(ovens, 20))
-        wait_until(lambda: len(hook.accepted) >= 2 * len(ovens) and not problem(node, "phone"), node.tail)
+        wait_all("resolved")
+        wait_until(lambda: not problem(node, "phone"), node.tail)
         assert len({(each["status"], each["groupKey"]) for each in hook.messages()}) == 2 * len(ovens)
         assert counts(node, "phone")["lost"] == 0
 

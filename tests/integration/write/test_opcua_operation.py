@@ -6,7 +6,7 @@ import socket
 
 import pytest
 
-from harness import must, wait_until
+from harness import TIMEOUT, must, wait_until
 from harness.link import Link
 from harness.modbus import Gateway
 from harness.opcua import Collection, Server
@@ -106,6 +106,7 @@ def test_samples_wait_on_the_server_while_the_buffer_is_full(site, tmp_path):
         config["site"]["buffer"] = "64KiB"
         gateway.path.write_text(json.dumps(config))
         with gateway:
+            line.wait_round()  # The server queues nothing until the gateway has subscribed.
             first = line.wait_round()
             site.nodes[0].kill()
             gateway.wait_said("state=blocked")
@@ -140,6 +141,7 @@ def test_a_server_that_never_responds_does_not_hold_up_a_stop(site, tmp_path):
         line = Collection(site, server, "silent", url=f"opc.tcp://127.0.0.1:{silent.getsockname()[1]}")
         tried = line.gateway(timeout="200ms").run("try", "silent")
         assert tried.returncode == 1 and "BadTimeout" in tried.stderr
+        silent.settimeout(TIMEOUT)
         silent.accept()[0].close()
         with contextlib.ExitStack() as stack, line.gateway(timeout="5m"):
             stack.enter_context(silent.accept()[0])
