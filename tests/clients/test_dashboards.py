@@ -2,7 +2,6 @@
 import datetime
 import json
 import math
-import os
 import random
 import re
 import time
@@ -11,12 +10,10 @@ from typing import Any
 
 import pytest
 
-from harness import mqtt, must, wait_until
+from harness import SEED, mqtt, must, wait_until
 from harness.tls import configure
 from .browser import MARKUP, Browser
 from .panels import IN_RANGE, chart, settle, store, stored, value
-
-SEED = int(os.environ.get("SEED", 1))
 
 
 @pytest.fixture

@@ -4,19 +4,17 @@ The two must agree on punctual rows. The site's rollups must also equal the quer
 overwrites and a delete.
 """
 import json
-import os
 import random
 import time
 
 import pytest
 
-from harness import wait_until
+from harness import SEED, wait_until
 from harness.influxql import Case, influxdb, send, write
 from harness.rollups import differences, values, wait_complete
 from .tools import require
 
 pytestmark = pytest.mark.sweep
-SEED = int(os.environ.get("SEED", 1))
 S = 10**9
 SETUP = """CREATE DATABASE d WITH DURATION 1d NAME raw; CREATE DATABASE other;
     CREATE RETENTION POLICY long ON d DURATION INF REPLICATION 1"""

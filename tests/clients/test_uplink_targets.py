@@ -5,7 +5,6 @@ Each server must have every value that was not reported as refused.
 import base64
 import contextlib
 import json
-import os
 import random
 import re
 import subprocess
@@ -16,13 +15,12 @@ from typing import Any
 
 import pytest
 
-from harness import TIMEOUT, release_ports, reserve_ports, wait_until
+from harness import SEED, TIMEOUT, release_ports, reserve_ports, wait_until
 from harness.influxql import influxdb
 from harness.target import Target
 from .tools import require
 
 pytestmark = pytest.mark.sweep
-SEED = int(os.environ.get("SEED", 1))
 BASIC = {"Authorization": "Basic " + base64.b64encode(b"me:secret").decode()}
 
 

@@ -9,13 +9,12 @@ from typing import Any
 
 import pytest
 
-from harness import Node, must, wait_until
+from harness import SEED, Node, must, wait_until
 from .browser import Browser
 from .panels import IN_RANGE, chart, settle, store, value
 from .tools import HOST, serving
 
 pytestmark = pytest.mark.sweep
-SEED = int(os.environ.get("SEED", 1))
 REFRESHES = int(os.environ.get("REFRESHES", 1000))
 
 

@@ -26,9 +26,6 @@ def built_package() -> dict[str, str]:
 
 def run_tests(python: str | pathlib.Path, folder: pathlib.Path, *arguments: Any, **environment: str) -> None:
     """Run pytest in tests/python, with its temporary files below `folder`. All tests must pass."""
-    if python == ARROW_PYTHON:
-        # It is installed without bytecode, and each of the many exports would compile pyarrow and pandas again.
-        environment |= {"PYTHONDONTWRITEBYTECODE": "", "PYTHONPYCACHEPREFIX": str(folder / "bytecode")}
-    print(output_of(python, "-m", "pytest", "-q", "--capture=sys", "--basetemp", folder / "run", *arguments,
+    print(output_of(python, "-B", "-m", "pytest", "-q", "--capture=sys", "--basetemp", folder / "run", *arguments,
                     cwd=ROOT / "tests/python",
-                    environment={"MILLRACE_BIN": str(BIN), "OPENBLAS_NUM_THREADS": "1"} | environment))
+                    environment={"MILLRACE_BIN": str(BIN)} | environment))

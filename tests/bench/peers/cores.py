@@ -72,7 +72,7 @@ def main() -> None:
         rounds = [[measure(arguments.bin, f"{flags} {share * (1 if arguments.same_load else workers)}", workers)
                    for workers in arguments.workers] for _ in range(arguments.rounds)]
         for workers, runs in zip(arguments.workers, zip(*rounds)):
-            medians = map(statistics.median, zip(*runs))
+            medians: list[float] = [statistics.median(column) for column in zip(*runs)]
             table.append([name, str(workers), *(short(median) if median else "-" for median in medians)])
     print_table(["load", "workers", "ns a row", "instructions a row", "switches in 1000 rows", "rows a block",
                  "rows a sync", "rows/s", "load average"], table)

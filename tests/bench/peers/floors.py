@@ -127,8 +127,9 @@ def measure(kind: type[Server], name: str, arguments: argparse.Namespace) -> Sum
 def row_of(name: str, results: list[Summary]) -> list[str]:
     load = LOADS[name]
     figure = FIGURES[load.unit]
+    kinds: list[type[Server]] = [Site, *load.floors]
     ours, *floors = ([run for run in results if run["load"] == name and run["server"] == kind.name]
-                     for kind in (Site, *load.floors))
+                     for kind in kinds)
     now = f"{', '.join(short(figure(run)) for run in ours)} {load.unit}{errors_of(ours)}"
     if name == "idle":
         now += (f"; {min(run['messages']['connected'] for run in ours):,} open, "

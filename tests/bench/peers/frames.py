@@ -99,7 +99,8 @@ def main() -> None:
             figures.add(name, column, seconds)
     print("| client | write, s | million values/s | read, s | million values/s |\n|---|---|---|---|---|")
     for name, columns in figures.rows.items():
-        print(f"| {name} |", *(f"{s:.3f} | {values / s / 1e6:.2f} |" for s in map(statistics.median, columns.values())))
+        medians = [statistics.median(column) for column in columns.values()]
+        print(f"| {name} |", *(f"{s:.3f} | {values / s / 1e6:.2f} |" for s in medians))
     print("\nEvery frame came back equal.")
     figures.save(arguments.json)
 

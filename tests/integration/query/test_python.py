@@ -2,11 +2,10 @@
 
 tests/python/test_package.py runs in an interpreter of its own, which must load a sanitizer's runtime first.
 """
-import re
-
 import pytest
 
-from harness import BIN, ROOT, TIMEOUT, cannot_run, must, releases, run
+from harness import BIN, ROOT, cannot_run, must, releases, run
+from harness.python_package import built_package, run_tests
 
 PYTHON = "/usr/bin/python3"  # It has Debian's NumPy and pandas.
 
@@ -24,19 +23,9 @@ def selection(release):
 
 @pytest.mark.parametrize("release", ["this release", releases.param("0.4.0")])
 def test_python_package(tmp_path, release):
-    module = BIN.parent / "python/millrace/_native.abi3.so"
-    if not module.exists() or run(PYTHON, "-c", "import importlib.util as u; assert u.find_spec('pandas')").returncode:
+    if run(PYTHON, "-c", "import importlib.util as u; assert u.find_spec('pandas')").returncode:
         cannot_run("the Python package needs libpython3-dev and python3-pandas")
-    environment = {"PYTHONPATH": str(BIN.parent / "python"), "MILLRACE_BIN": str(BIN)}
-    if b"__asan_init" in module.read_bytes():
-        runtime = re.search(r"libasan\S* => (\S+)", must(run("ldd", module)))
-        if not runtime:
-            cannot_run("only gcc links the shared runtime of AddressSanitizer, which Python must preload")
-        # The interpreter does not free everything at exit. The unit tests of client/lib/arrow look for leaks.
-        environment |= {"LD_PRELOAD": runtime[1], "ASAN_OPTIONS": "detect_leaks=0:quarantine_size_mb=16:exitcode=99"}
-    must(run(PYTHON, "-B", "-m", "pytest", "-q", "--capture=sys", "-p", "no:cacheprovider", *selection(release),
-             "--basetemp", tmp_path / "run", ROOT / "tests/python/test_package.py",
-             ROOT / "tests/python/test_parquet_layout.py", environment=environment, timeout=10 * TIMEOUT))
+    run_tests(PYTHON, tmp_path, *selection(release), "test_package.py", "test_parquet_layout.py", **built_package())
 
 
 @pytest.mark.parametrize("release", ["this release", releases.param("0.7.0")])
@@ -44,10 +33,8 @@ def test_python_package_without_its_extension_module(tmp_path, release):
     """Volume is slow in pure Python, so those tests are left to tests/clients/test_wheels.py."""
     if run(PYTHON, "-c", "import importlib.util as u; assert u.find_spec('pandas')").returncode:
         cannot_run("the tests of the Python package need python3-pandas")
-    must(run(PYTHON, "-B", "-m", "pytest", "-q", "--capture=sys", "-p", "no:cacheprovider", *selection(release),
-             "--basetemp", tmp_path / "run", ROOT / "tests/python/test_package.py", ROOT / "tests/python/test_http.py",
-             "-k", "not (large or across_batches)",
-             environment={"PYTHONPATH": str(ROOT / "client/python"), "MILLRACE_BIN": str(BIN)}, timeout=10 * TIMEOUT))
+    run_tests(PYTHON, tmp_path, *selection(release), "test_package.py", "test_http.py",
+              "-k", "not (large or across_batches)", PYTHONPATH=str(ROOT / "client/python"))
 
 
 def test_c_example_of_text_queries(make_cluster):
