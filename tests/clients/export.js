@@ -2,14 +2,16 @@
 //     node export.js proto|http|grpc
 const {MeterProvider, PeriodicExportingMetricReader, AggregationType} = require('@opentelemetry/sdk-metrics');
 const {resourceFromAttributes} = require('@opentelemetry/resources');
-const {diag, DiagConsoleLogger, DiagLogLevel} = require('@opentelemetry/api');
+const {diag, DiagLogLevel} = require('@opentelemetry/api');
 const {OTLPMetricExporter} = require('@opentelemetry/exporter-metrics-otlp-' + process.argv[2]);
 
 const NAMES = ['oven.temp', 'oven.energy.total', 'total.loaves', 'door.open.ratio', 'belt.seconds.idle', 'fan__speed-x',
                'a/b'];
 const UNITS = ['', '1', 's', 'ms', 'By', 'KiBy', 'By/s', 'm/s', 'Cel', '%', '{loaf}', '{loaf}/h', 'kW.h', '1/min', 'bar'];
 
-diag.setLogger(new DiagConsoleLogger(), DiagLogLevel.WARN);
+// Warnings and errors are printed. The SDK mentions retries only in its verbose messages, which go to $VERBOSE_LOG.
+const verbose = text => require('fs').appendFileSync(process.env.VERBOSE_LOG ?? '/dev/null', text + '\n');
+diag.setLogger({error: console.error, warn: console.warn, verbose}, DiagLogLevel.VERBOSE);
 const provider = new MeterProvider({
   resource: resourceFromAttributes({
     'service.namespace': 'north', 'service.name': 'oven', 'service.instance.id': '7', 'host.name': 'panel-3',

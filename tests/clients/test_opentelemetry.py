@@ -82,13 +82,15 @@ def test_grpc_is_refused(sdk, node):
     assert "neither gRPC" in node.log.read_text()
 
 
-def test_sdk_retries_without_a_quorum(sdk, tmp_path):
+def test_sdk_retries_without_a_quorum(sdk, tmp_path, monkeypatch):
+    (log := tmp_path / "sdk.log").touch()
+    monkeypatch.setenv("VERBOSE_LOG", str(log))
     with Cluster(tmp_path) as site, concurrent.futures.ThreadPoolExecutor() as pool:
         first, *others = site.start().nodes
         for node in others:
             node.kill()
         exported = pool.submit(export, first.http, "", "proto")
-        wait_until(lambda: first.metric("millrace_write_seconds_count") > 0, "no request has failed")
+        wait_until(lambda: "Scheduling export retry" in log.read_text(), "no request has failed")
         assert first.metric("millrace_otlp_points_total") == 0
         for node in others:
             node.start()
