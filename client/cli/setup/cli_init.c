@@ -297,7 +297,8 @@ static int make_keys(const struct cli_machine *machine, const void *input, void 
         err = keyring_node_key(dir, hash);
     if (err == ERR_OK)
         err = cli_directory_save_member(dir, &init->setup.member);
-    if (err == ERR_OK)
+    /* A running node may finish founding at any moment, so a repeated command leaves its keys. */
+    if (err == ERR_OK && made->are_new)
         err = keyring_found(dir, init->name, init->site_key_path != NULL ? &init->site_key : NULL);
     return cli_machine_report(machine, err == ERR_OK ? read_ca(dir, &made->site) : err);
 }

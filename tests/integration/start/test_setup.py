@@ -197,6 +197,11 @@ def test_a_restored_site_keeps_its_ca_with_the_site_key(machines, tmp_path):
     assert "hexadecimal" in refusal(b.set_up("init", "--name", "q", "--site-key", a.etc / "tls/ca.crt"))
     assert "not that of the restored site" in refusal(b.set_up("init", "--name", "q", *wrong))
     assert "keys" not in names(b.dir)
+    # The node may be founding the site while the command is repeated, so the same key is not written again.
+    must(b.set_up("init", "--name", "q", *right))
+    written_ns = (b.dir / "keys/site.key").stat().st_mtime_ns
+    must(b.set_up("init", "--name", "q", *right))
+    assert (b.dir / "keys/site.key").stat().st_mtime_ns == written_ns
     assert "Node 1 of q is serving" in b.complete("init", "--name", "q", *right)
     assert (b.etc / "tls/ca.crt").read_text() == (a.etc / "tls/ca.crt").read_text()
     assert ROW in must(b.sudo("export"))
