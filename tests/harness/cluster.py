@@ -314,9 +314,12 @@ class Cluster:
         if wait:
             self.wait_retired(*nodes)
 
+    def wait_moves(self, condition):
+        """Replicas move a few at a time, so the deadline grows with the number of shards."""
+        return wait_until(condition, self.site_map, TIMEOUT * max(1, self.shards // 4), COMMAND_PAUSE)
+
     def wait_retired(self, *nodes):
-        wait_until(lambda: {node.number for node in nodes} <= set(self.site_map()["retired"]), self.site_map,
-                   pause_max=COMMAND_PAUSE)
+        self.wait_moves(lambda: {node.number for node in nodes} <= set(self.site_map()["retired"]))
         for node in filter(Node.is_up, nodes):
             assert node.wait_exit() == 2, node.tail()
         self.wait_settled()
@@ -331,7 +334,7 @@ class Cluster:
             found = self.site_map()
             return found["settled"] and found["version"] >= self.map_version and found
 
-        return wait_until(settled, self.site_map, pause_max=COMMAND_PAUSE)
+        return self.wait_moves(settled)
 
     def natives(self):
         return ",".join(f"127.0.0.1:{n.native}" for n in self.nodes)
