@@ -42,17 +42,13 @@ static void read_state(struct slice input)
 {
     struct rollup_progress progress = {.id = 5}, again = {.id = 5};
     struct windows windows = {.every_ns = 60};
-    struct rollup_frozen item;
     struct rollup_head head;
-    struct reader frozen;
     struct bytes bytes = {0};
 
     if (rollup_state_merge(input, &progress) != ERR_OK)
         return;
     CHECK(rollup_state_head(input, &head) == ERR_OK);
-    frozen = reader_on(head.frozen.data, head.frozen.size);
-    while (rollup_frozen_next(&frozen, &item))
-        rollup_frozen_add(&bytes, &item);
+    rollup_frozen_load(&bytes, head.frozen, (struct rollup_present){0, 30});
     CHECK(bytes.size <= head.frozen.size);
     bytes_clear(&bytes);
     rollup_state_begin(&head, &bytes);

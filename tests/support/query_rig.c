@@ -39,6 +39,7 @@ struct query_rig {
     uint32_t level;
     struct bytes *place; /* Borrowed, or NULL. */
     bool deletes_locally;
+    int64_t now_ns; /* The time of the job that began last. */
 };
 
 /* What a running job saw at its last JOB_LOOKUP, and the response to its last JOB_COMMAND. */
@@ -467,7 +468,7 @@ static void serve_delete(struct query_rig *rig, struct job_command *command)
     if (deletion.on) {
         deletion.flags = (tombstone_is_pruning(&tombstone) ? REMOVAL_PRUNING : 0) |
                          (rig->deletes_locally ? REMOVAL_LOCAL : 0);
-        deletion.time_ns = 1;
+        deletion.time_ns = rig->now_ns;
     }
     for (uint32_t i = 0; i < rig->shard_count; i++) {
         struct bytes resolved = {0};
@@ -571,6 +572,7 @@ enum err query_rig_run_with(struct query_rig *rig, struct job *job, int64_t now_
     enum job_next next = JOB_MORE;
     enum err err = ERR_OK;
 
+    rig->now_ns = now_ns;
     while (next != JOB_DONE && err == ERR_OK && (err = job->step(job, &env, &next)) == ERR_OK) {
         if (hook != NULL && next != JOB_MORE && next != JOB_DONE)
             err = hook(ctx, &env, next);

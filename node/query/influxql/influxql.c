@@ -7,6 +7,7 @@
 #include "node/query/influxql/plan/influxql_needs.h"
 #include "node/query/influxql/run/influxql_run.h"
 #include "node/rollups/compute/influxql_continuous.h"
+#include "node/rollups/compute/influxql_frozen.h"
 #include "node/rollups/compute/influxql_impact.h"
 #include "storage/base/check.h"
 
@@ -32,6 +33,8 @@ static const influxql_job_cb jobs[INFLUXQL_KIND_END] = {
     [INFLUXQL_DROP_MEASUREMENT] = influxql_impact_new,
     [INFLUXQL_CREATE_CONTINUOUS] = influxql_continuous_new,
     [INFLUXQL_DROP_CONTINUOUS] = influxql_continuous_new,
+    [INFLUXQL_SHOW_FROZEN] = influxql_frozen_new,
+    [INFLUXQL_RELEASE_FROZEN] = influxql_frozen_new,
 };
 
 /*

@@ -95,22 +95,17 @@ enum err influxql_round_receive(const struct job_env *env, struct mark_response 
 
 /* ---- Reading the marks --------------------------------------------------------------------- */
 
-/* Merge the head of one mark into the round's. Like the pending windows, the frozen ones are the
- * union over all marks. */
-static enum err take_head(struct round *round, struct slice state)
+/* Merge the head of one mark into the round's. */
+static enum err take_head(struct round *round, struct round_shard *shard)
 {
-    struct rollup_frozen item;
     struct rollup_head head;
-    struct reader frozen;
-    enum err err = rollup_state_head(state, &head);
+    enum err err = rollup_state_head(shard->state, &head);
 
     if (err != ERR_OK)
         return err;
     round->head.checked_ns = max_i64(round->head.checked_ns, head.checked_ns);
     round->expired_ns = min_i64(round->expired_ns, head.expired_ns);
-    frozen = reader_on(head.frozen.data, head.frozen.size);
-    while (rollup_frozen_next(&frozen, &item))
-        rollup_frozen_add(&round->frozen, &item);
+    shard->frozen = head.frozen;
     return ERR_OK;
 }
 
@@ -134,7 +129,7 @@ static enum err take_mark(struct round *round, struct job_env *env, struct round
         shard->state = (struct slice){arena_copy(&round->arena, mark.state), mark.state.size};
     if (mark.state.size > 0 && shard->state.data == NULL)
         return env->memory.refused;
-    err = take_head(round, shard->state);
+    err = take_head(round, shard);
     return err != ERR_OK ? err : influxql_round_take_deletes(round, &mark, shard);
 }
 
@@ -250,6 +245,20 @@ static void spare_next_segments(struct round *round, const struct message_databa
     }
 }
 
+/* Like the pending windows, the frozen ones are the union over all marks. */
+static enum err load_frozen(struct round *round, const struct job_env *env)
+{
+    struct rollup_present present = influxql_round_present(round);
+    int64_t cutoff_ns = INT64_MIN;
+
+    for (uint32_t i = 0; i < env->shards; i++) {
+        rollup_frozen_load(&round->frozen, round->shards[i].frozen, present);
+        cutoff_ns = max_i64(cutoff_ns, round->shards[i].cutoff_ns);
+    }
+    rollup_frozen_expire(&round->frozen, min_i64(cutoff_ns, env->now_ns));
+    return influxql_round_freeze(round);
+}
+
 /* Load the queries of the source. The list is read after the marks, so it includes every query that
  * they know of. */
 static enum err load_queries(struct round *round, struct job_env *env, enum job_next *next)
@@ -259,7 +268,6 @@ static enum err load_queries(struct round *round, struct job_env *env, enum job_
     struct slice name = slice_from_text(round->source);
     struct reader list = rollup_list_open(schema->rollups);
     const struct job_database *source = NULL;
-    int64_t cutoff_ns = INT64_MIN;
     struct rollup stored;
     enum err err;
 
@@ -280,10 +288,7 @@ static enum err load_queries(struct round *round, struct job_env *env, enum job_
     while (err == ERR_OK && rollup_list_next(&list, &stored))
         if (slice_equal(stored.source, name))
             err = load_query(round, env, &stored, &source->info);
-    for (uint32_t i = 0; i < env->shards; i++)
-        cutoff_ns = max_i64(cutoff_ns, round->shards[i].cutoff_ns);
-    rollup_frozen_expire(&round->frozen, min_i64(cutoff_ns, env->now_ns));
-    return err != ERR_OK ? err : influxql_round_freeze(round);
+    return err != ERR_OK ? err : load_frozen(round, env);
 }
 
 /* ---- Lost windows -------------------------------------------------------------------------- */

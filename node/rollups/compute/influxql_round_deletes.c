@@ -2,7 +2,8 @@
  * influxql_round_deletes.c - what the deletes in a source mean for the targets of its queries.
  *
  * Pruning and local deletes are meant to keep the rollups, so their windows are frozen: they are
- * neither cleared nor ever computed again.
+ * neither cleared nor computed again. Rows with timestamps after the delete freeze nothing, because
+ * the real rows of their windows are still to come.
  *
  * After any other delete, its windows are computed again. That alone would leave the old result in
  * a window that is now empty, so the target's rows are cleared first. But the target may hold the
@@ -24,7 +25,8 @@ enum {
     DELETES_SIZE_MAX = 4 * 1024 * 1024,
     /* A delete with more series than this in one shard is frozen by their common tags. */
     EXACT_SERIES_MAX = 32,
-    /* Forwarded pruning is frozen span by span only while the list stays within this many bytes. */
+    /* Forwarded pruning is frozen span by span only while the items of single series stay within
+     * this many bytes. */
     FORWARDED_SIZE_MAX = ROLLUP_FROZEN_SIZE_MAX * 3 / 8,
 };
 
@@ -193,25 +195,74 @@ static bool are_close(const struct round *round, int64_t first_ns, int64_t last_
     return round->query_count > 0;
 }
 
+struct rollup_present influxql_round_present(const struct round *round)
+{
+    struct rollup_present present = {round->outcome.began_ns, round->outcome.began_ns};
+    struct reader list = reader_on(round->deletes.data, round->deletes.size);
+    struct removal removal;
+
+    for (uint32_t i = 0; i < round->query_count; i++)
+        present.open_ns = min_i64(present.open_ns,
+                                  windows_start(&round->queries[i].parsed.windows, present.now_ns));
+    while (removals_next(&list, &removal, NULL))
+        present.now_ns = max_i64(present.now_ns, removal.time_ns);
+    return present;
+}
+
+/* Read the next span of a series, without its rows after `time_ns`. Only its ends are valid. */
+static bool next_past_span(struct removal_series *series, int64_t time_ns,
+                           struct removal_span *span)
+{
+    if (!removal_next_span(series, span) || span->first_ns > time_ns)
+        return false;
+    if (span->last_ns > time_ns && span->gap_ns > 0 && removal_is_regular(span))
+        time_ns = (int64_t)((uint64_t)time_ns -
+                            ((uint64_t)time_ns - (uint64_t)span->first_ns) % span->gap_ns);
+    span->last_ns = min_i64(span->last_ns, time_ns);
+    return true;
+}
+
+/* Like times_of(), without the rows after the time of the delete. A delete may remove old rows and
+ * future ones but none of the present, so the range ends at the last old row if that is known. */
+static struct mark_gap past_times_of(const struct removal *removal)
+{
+    struct mark_gap times = times_of(removal), past = {0};
+    struct reader list = removal->series;
+    struct removal_series series;
+    struct removal_span span;
+
+    if (times.last_ns <= removal->time_ns)
+        return times;
+    if (times.first_ns > removal->time_ns)
+        return past;
+    while (removal_next_series(&list, &series)) {
+        while (next_past_span(&series, removal->time_ns, &span))
+            mark_gap_add(&past, 1, span.first_ns, span.last_ns);
+    }
+    times.last_ns = past.count > 0 ? max_i64(times.first_ns, past.last_ns) : removal->time_ns;
+    return times;
+}
+
 /* Add the spans of a record to a frozen list, joining those that are close. Stop once the list has
  * more than `size_max` bytes. */
-static void add_spans(const struct round *round, struct reader list, size_t size_max,
-                      struct bytes *frozen)
+static void add_spans(const struct round *round, const struct removal *removal,
+                      struct rollup_present present, size_t size_max, struct bytes *frozen)
 {
+    struct reader list = removal->series;
     struct removal_series series;
     struct removal_span span;
 
     while (removal_next_series(&list, &series)) {
         struct rollup_frozen item = item_of(series.key);
-        bool more = is_read(round, item.table) && removal_next_span(&series, &span);
+        bool more = is_read(round, item.table) && next_past_span(&series, removal->time_ns, &span);
 
         while (more && frozen->size <= size_max) {
             item.first_ns = span.first_ns;
             do {
                 item.last_ns = span.last_ns;
-                more = removal_next_span(&series, &span);
+                more = next_past_span(&series, removal->time_ns, &span);
             } while (more && are_close(round, item.last_ns, span.first_ns));
-            rollup_frozen_add(frozen, &item);
+            rollup_frozen_add(frozen, &item, present);
         }
     }
 }
@@ -219,13 +270,19 @@ static void add_spans(const struct round *round, struct reader list, size_t size
 /* Whether the spans of forwarded pruning may be frozen one by one. A list that overflows freezes
  * whole tables, and with them all sites of a center. Most of the list is therefore reserved for
  * items that cover one site each. */
-static bool has_space_for_spans(const struct round *round, struct reader list)
+static bool has_space_for_spans(const struct round *round, const struct removal *removal,
+                                struct rollup_present present)
 {
+    struct reader list = reader_on(round->frozen.data, round->frozen.size);
+    struct rollup_frozen item;
     struct bytes trial = {0};
     bool fits;
 
-    bytes_put(&trial, round->frozen.data, round->frozen.size);
-    add_spans(round, list, FORWARDED_SIZE_MAX, &trial);
+    while (rollup_frozen_next(&list, &item)) {
+        if (item.is_series)
+            rollup_frozen_add(&trial, &item, present);
+    }
+    add_spans(round, removal, present, FORWARDED_SIZE_MAX, &trial);
     fits = !trial.failed && trial.size <= FORWARDED_SIZE_MAX;
     bytes_fini(&trial);
     return fits;
@@ -265,17 +322,18 @@ static uint32_t put_common_tags(struct reader list, struct bytes *out)
  * tables. A local delete, or pruning that an uplink has forwarded, concerns only some series, and
  * late rows of the others must still be rolled up. If its spans are too many, the tags that its
  * series share are frozen instead. At a center, that still spares the other sites. */
-static void freeze(struct round *round, const struct removal *removal)
+static void freeze(struct round *round, const struct removal *removal,
+                   struct rollup_present present)
 {
-    struct mark_gap times = times_of(removal);
+    struct mark_gap times = past_times_of(removal);
     struct bytes tags = {0};
     uint32_t series = 0;
 
     if ((removal->flags & REMOVAL_INCOMPLETE) == 0 && !tombstone_is_pruning(&removal->tombstone))
         series = put_common_tags(removal->series, &tags);
     if (series > 0 && series <= EXACT_SERIES_MAX &&
-        (removal->flags == REMOVAL_LOCAL || has_space_for_spans(round, removal->series))) {
-        add_spans(round, removal->series, SIZE_MAX, &round->frozen);
+        (removal->flags == REMOVAL_LOCAL || has_space_for_spans(round, removal, present))) {
+        add_spans(round, removal, present, SIZE_MAX, &round->frozen);
         times.count = 0;
     }
     for (uint32_t i = 0; i < table_count(&removal->tombstone) && times.count > 0; i++) {
@@ -285,7 +343,7 @@ static void freeze(struct round *round, const struct removal *removal)
                                      .last_ns = times.last_ns};
 
         if (is_read(round, item.table) && !tags.failed)
-            rollup_frozen_add(&round->frozen, &item);
+            rollup_frozen_add(&round->frozen, &item, present);
     }
     round->frozen.failed |= tags.failed;
     bytes_fini(&tags);
@@ -293,12 +351,15 @@ static void freeze(struct round *round, const struct removal *removal)
 
 enum err influxql_round_freeze(struct round *round)
 {
+    struct rollup_present present = influxql_round_present(round);
     struct reader list = reader_on(round->deletes.data, round->deletes.size);
     struct removal removal;
 
     while (removals_next(&list, &removal, NULL)) {
+        if (removal.time_ns <= 0) /* The shard did not know the site's time. */
+            removal.time_ns = present.now_ns;
         if (freezes(&removal))
-            freeze(round, &removal);
+            freeze(round, &removal, present);
     }
     return round->frozen.failed ? err_set(ERR_NO_MEMORY, "no memory for deletes") : ERR_OK;
 }

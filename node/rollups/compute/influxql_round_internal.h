@@ -26,7 +26,8 @@ struct round_shard {
     /* The shard's applied index when the mark was read. The scan reads up to here. */
     uint64_t applied;
     int64_t cutoff_ns;
-    struct slice state; /* The mark's state as it was read, copied to the round's arena. */
+    struct slice state;  /* The mark's state as it was read, copied to the round's arena. */
+    struct slice frozen; /* The frozen rows in that state. */
     /* The log indexes up to which this round handles the mark's deletes and overflow; 0 if it
      * handles none. */
     uint64_t deletes_upto, overflow_upto;
@@ -161,6 +162,8 @@ MUST_CHECK enum err influxql_round_take_deletes(struct round *round, const struc
                                                 struct round_shard *shard);
 /** Whether a mark has pruning or a local delete that the round has not taken. */
 bool influxql_round_misses_pruning(const struct mark *mark, const struct round_shard *shard);
+/** Return the present, given the queries and the deletes of the round. */
+struct rollup_present influxql_round_present(const struct round *round);
 /** Add the pruning and the local deletes of the round to `frozen`. Errors: ERR_NO_MEMORY. */
 MUST_CHECK enum err influxql_round_freeze(struct round *round);
 /** Add the frozen windows of one series of a query's target to a set. `tags` are encoded as in

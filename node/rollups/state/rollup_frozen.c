@@ -1,9 +1,15 @@
 #include "node/rollups/state/rollup_frozen.h"
 
 #include "storage/base/check.h"
+#include "storage/base/clk.h"
+#include "storage/base/integers.h"
 
-/* How coarsely a list is merged. Items that are equal at the chosen grain become one. */
-enum grain { BY_SPAN, BY_SERIES, BY_TABLE, BY_NOTHING };
+/* How far the clock of the node that stored a list may have been ahead of this one's. */
+#define SKEW_NS (60 * NS_PER_S)
+
+/* How coarsely a list is merged. Items that are equal at the chosen grain become one. BY_TAGS joins
+ * only items that cover several series, such as those of repeated pruning. */
+enum grain { BY_SPAN, BY_TAGS, BY_SERIES, BY_TABLE, BY_NOTHING };
 
 static void put_item(const struct rollup_frozen *item, struct bytes *out)
 {
@@ -85,12 +91,15 @@ static void insert(struct bytes *list, struct rollup_frozen item, enum grain gra
     while (rollup_frozen_next(&reader, &known)) {
         int64_t times_ns[] = {item.first_ns < known.first_ns ? item.first_ns : known.first_ns,
                               item.last_ns > known.last_ns ? item.last_ns : known.last_ns};
+        bool overlaps = item.first_ns <= known.last_ns && known.first_ns <= item.last_ns;
 
         if (!has_series_of(&known, &item))
             continue;
         if (times_ns[0] == known.first_ns && times_ns[1] == known.last_ns)
             return;
-        if (has_series_of(&item, &known) && (grain >= BY_SERIES || !item.is_series)) {
+        if (has_series_of(&item, &known) &&
+            (overlaps || grain >= (item.is_series ? BY_SERIES : BY_TAGS))) {
+            CHECK(list->data != NULL);
             memcpy(list->data + list->size - reader_left(&reader) - sizeof times_ns, times_ns,
                    sizeof times_ns);
             return;
@@ -99,29 +108,112 @@ static void insert(struct bytes *list, struct rollup_frozen item, enum grain gra
     put_item(&item, list);
 }
 
-static void rebuild(struct bytes *list, enum grain grain, int64_t cutoff_ns)
+/* Merge the items in closed windows at one grain, and the others at another. A merged item ends
+ * where one of its parts did. Without the future, it therefore reaches an open window only if that
+ * part did. */
+static void coarsen(struct bytes *list, enum grain closed, enum grain open,
+                    struct rollup_present present)
 {
     struct reader reader = reader_on(list->data, list->size);
     struct bytes next = {.failed = list->failed};
     struct rollup_frozen item;
 
-    DCHECK(grain <= BY_NOTHING); /* At that grain, a list has one item, which always fits. */
+    /* At that grain, one item remains of each kind, which always fits. */
+    CHECK(closed <= BY_NOTHING);
+    CHECK(open <= BY_NOTHING);
     while (rollup_frozen_next(&reader, &item)) {
-        if (item.last_ns >= cutoff_ns)
-            insert(&next, item, grain);
+        item.last_ns = min_i64(item.last_ns, present.now_ns);
+        if (item.first_ns <= item.last_ns)
+            insert(&next, item, item.last_ns < present.open_ns ? closed : open);
     }
     bytes_fini(list);
     *list = next;
 }
 
-void rollup_frozen_add(struct bytes *list, const struct rollup_frozen *item)
+static size_t open_size(const struct bytes *list, int64_t open_ns)
 {
+    struct reader reader = reader_on(list->data, list->size);
+    struct rollup_frozen item;
+    size_t size = 0;
+
+    for (size_t left = list->size; rollup_frozen_next(&reader, &item); left = reader_left(&reader))
+        size += item.last_ns >= open_ns ? left - reader_left(&reader) : 0;
+    return size;
+}
+
+void rollup_frozen_add(struct bytes *list, const struct rollup_frozen *item,
+                       struct rollup_present present)
+{
+    enum grain closed = BY_SPAN, open = BY_SPAN;
+
+    DCHECK(present.open_ns <= present.now_ns);
     insert(list, *item, BY_SPAN);
-    for (enum grain grain = BY_SERIES; list->size > ROLLUP_FROZEN_SIZE_MAX; grain++)
-        rebuild(list, grain, INT64_MIN);
+    while (list->size > ROLLUP_FROZEN_SIZE_MAX) {
+        if (closed < BY_SERIES)
+            open = ++closed;
+        else if (open_size(list, present.open_ns) > ROLLUP_FROZEN_OPEN_SIZE_MAX)
+            open++;
+        else
+            closed++;
+        coarsen(list, closed, open, present);
+    }
+}
+
+/* A range that has not begun is kept, so that a clock that is reset to 1970 does not empty the
+ * list. */
+void rollup_frozen_load(struct bytes *list, struct slice stored, struct rollup_present present)
+{
+    struct reader reader = reader_on(stored.data, stored.size);
+    struct rollup_frozen item;
+
+    if (stored.size == 0 || slice_equal(bytes_slice(list), stored))
+        return;
+    while (rollup_frozen_next(&reader, &item)) {
+        if (item.first_ns <= present.now_ns && item.last_ns > present.now_ns &&
+            (uint64_t)item.last_ns - (uint64_t)present.now_ns > (uint64_t)SKEW_NS)
+            item.last_ns = present.now_ns;
+        rollup_frozen_add(list, &item, present);
+    }
+}
+
+bool rollup_frozen_release(struct slice stored, const struct rollup_frozen *released,
+                           struct bytes *out)
+{
+    struct reader reader = reader_on(stored.data, stored.size);
+    struct rollup_frozen item;
+    bool changed = false;
+
+    while (rollup_frozen_next(&reader, &item)) {
+        struct rollup_frozen before = item;
+
+        if (!has_series_of(released, &item) || item.last_ns < released->first_ns ||
+            item.first_ns > released->last_ns) {
+            put_item(&item, out);
+            continue;
+        }
+        changed = true;
+        if (item.first_ns < released->first_ns) {
+            before.last_ns = released->first_ns - 1;
+            put_item(&before, out);
+        }
+        if (item.last_ns > released->last_ns) {
+            item.first_ns = released->last_ns + 1;
+            put_item(&item, out);
+        }
+    }
+    return changed;
 }
 
 void rollup_frozen_expire(struct bytes *list, int64_t cutoff_ns)
 {
-    rebuild(list, BY_SPAN, cutoff_ns);
+    struct reader reader = reader_on(list->data, list->size);
+    struct bytes next = {.failed = list->failed};
+    struct rollup_frozen item;
+
+    while (rollup_frozen_next(&reader, &item)) {
+        if (item.last_ns >= cutoff_ns)
+            put_item(&item, &next);
+    }
+    bytes_fini(list);
+    *list = next;
 }

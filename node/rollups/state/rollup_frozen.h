@@ -9,9 +9,15 @@
  *     for each item: string table | u8 is of one series | string tags | i64 first | i64 last
  *     tags: for each: string name, string value
  *
- * A list has at most ROLLUP_FROZEN_SIZE_MAX bytes. When it grows beyond that, the items of each
- * series are merged, then those of each table, and finally all of them. A list may thus come to
- * cover more rows than were added, but never fewer.
+ * A list has at most ROLLUP_FROZEN_SIZE_MAX bytes. Disjoint ranges stay apart until it grows beyond
+ * that. Then the items of each series are merged, then those of each table, and finally all of
+ * them. A list may thus come to cover more of the past than was added, but never less.
+ *
+ * A frozen window gets no result for the rows that are still to come, so merging has two limits:
+ *
+ * 1. It never covers a future window, nor an open one that has lost no row.
+ * 2. It spreads an open window to other series or tables only if the items in open windows take
+ *    more than ROLLUP_FROZEN_OPEN_SIZE_MAX bytes, although each series has only one.
  *
  * Memory   A failed allocation sets `list->failed`.
  * Thread   Any.
@@ -22,7 +28,13 @@
 #include "storage/base/bytes.h"
 #include "storage/base/types.h"
 
-enum { ROLLUP_FROZEN_SIZE_MAX = 8 * 1024 };
+enum { ROLLUP_FROZEN_SIZE_MAX = 8 * 1024, ROLLUP_FROZEN_OPEN_SIZE_MAX = 6 * 1024 };
+
+/** The present, which a full list has to spare. */
+struct rollup_present {
+    int64_t open_ns; /* The start of the earliest window that is still open. */
+    int64_t now_ns;  /* No delete in the list is later than this. */
+};
 
 /** One item of a list. Its slices are borrowed. */
 struct rollup_frozen {
@@ -41,7 +53,15 @@ bool rollup_frozen_has_tag(struct slice tags, struct tag tag);
 
 /** Add an item, which must not borrow from the list. If the list already covers it, nothing
  * changes. */
-void rollup_frozen_add(struct bytes *list, const struct rollup_frozen *item);
+void rollup_frozen_add(struct bytes *list, const struct rollup_frozen *item,
+                       struct rollup_present present);
+/** Add the items of a stored list. Releases up to 0.8.1 stored ranges that reach years into the
+ * future; once such a range has begun, it is cut off at the present. */
+void rollup_frozen_load(struct bytes *list, struct slice stored, struct rollup_present present);
+/** Append a stored list without the times of `released`. If that has a table, only the items of
+ * this table change. Returns whether any did. The result may exceed ROLLUP_FROZEN_SIZE_MAX. */
+bool rollup_frozen_release(struct slice stored, const struct rollup_frozen *released,
+                           struct bytes *out);
 /** Remove the items that end before the retention cutoff, which protects their windows from now
  * on. */
 void rollup_frozen_expire(struct bytes *list, int64_t cutoff_ns);

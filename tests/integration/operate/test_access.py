@@ -190,7 +190,9 @@ def test_select_into_needs_a_writer_and_a_continuous_query_an_admin(site):
     select = "SELECT sum(v) INTO {}..sums FROM plant..pump GROUP BY time(1m)"
     create = f"CREATE CONTINUOUS QUERY q ON plant BEGIN {select} END; DROP CONTINUOUS QUERY q ON plant"
     for q, allowed in [(select.format("plant"), ["copier", "admin"]), (select.format("archive"), ["admin"]),
-                       (create.format("plant"), ["admin"]), ("DROP CONTINUOUS QUERY q ON plant", ["admin"])]:
+                       (create.format("plant"), ["admin"]), ("DROP CONTINUOUS QUERY q ON plant", ["admin"]),
+                       ("SHOW FROZEN WINDOWS ON plant", ["admin"]),
+                       ("RELEASE FROZEN WINDOWS ON plant FROM pump WHERE time > 0", ["admin"])]:
         assert [who for who in ("reader", "writer", "copier", "admin")
                 if site.get(who, "/query?q=" + urllib.parse.quote(q), data=b"db=plant")] == allowed, q
     site.admin("delete", "--db", "plant", "--table", "sums", "--all", "--yes")

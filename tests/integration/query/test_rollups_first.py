@@ -176,3 +176,27 @@ def test_pruning_spares_the_rollups_of_a_table_that_is_gone(make_cluster):
     for tables in "", "FROM pump", "FROM /./":
         assert "are kept" in warnings(node, "plant", f"DELETE {tables} WHERE time < now()")
     assert column(node, "plant", "year.pump") == [1]
+
+
+def test_deleting_future_rows_freezes_nothing_and_pruned_windows_can_be_released(make_cluster):
+    cluster = make_cluster(nodes=1, shards=len(SHARDS), workers=1).start()
+    node = cluster.nodes[0]
+
+    def write(value, *days):
+        node.write("/write?db=plant", "".join(f"pump,id={i} v={value} {TODAY + day * DAY}\n"
+                                              for day in days for i in range(100)))
+        wait_complete(cluster, time.time_ns(), "sums")
+
+    do(node, "", """CREATE DATABASE plant; CREATE DATABASE daily; CREATE CONTINUOUS QUERY sums ON plant
+        RESAMPLE EVERY 200ms BEGIN SELECT sum(v) AS v INTO daily..sums FROM pump GROUP BY time(1d) END""")
+    write(1, -400, 3650)
+    do(node, "plant", "DELETE FROM pump WHERE time < now() - 365d; DELETE LOCAL FROM pump WHERE time > now() + 1d")
+    write(2, -400, 0, 3650)
+    assert column(node, "daily", "sums") == [100, 200, 200]
+    [frozen] = do(node, "", "SHOW FROZEN WINDOWS ON plant.autogen")["series"][0]["values"]
+    pruned = time.strftime("%FT%TZ", time.gmtime((TODAY - 400 * DAY) // 10**9))
+    assert frozen == ["pump", "*", pruned, pruned]
+    release = "RELEASE FROZEN WINDOWS ON plant WHERE time < now()"
+    assert warnings(node, "", release) == ""
+    wait_until(lambda: column(node, "daily", "sums") == [200] * 3, "the released window is not computed")
+    assert "nothing was released" in warnings(node, "", release)

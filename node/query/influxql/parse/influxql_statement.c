@@ -329,6 +329,34 @@ static void read_continuous(struct influxql_parser *parser, struct influxql_stat
     influxql_parse_need(parser, "END");
 }
 
+/* ---- SHOW and RELEASE FROZEN WINDOWS ------------------------------------------------------- */
+
+static bool is_about_frozen(enum influxql_kind kind)
+{
+    return kind == INFLUXQL_SHOW_FROZEN || kind == INFLUXQL_RELEASE_FROZEN;
+}
+
+static void read_frozen(struct influxql_parser *parser, struct influxql_statement *statement)
+{
+    struct influxql_source *source = new_source(parser);
+
+    if (source == NULL)
+        return;
+    influxql_parse_need(parser, "ON");
+    (void)snprintf(statement->database, sizeof statement->database, "%s",
+                   influxql_parse_name(parser)->text);
+    if (token_take(parser->token, "."))
+        (void)snprintf(statement->name, sizeof statement->name, "%s",
+                       influxql_parse_name(parser)->text);
+    if (statement->kind == INFLUXQL_SHOW_FROZEN)
+        return;
+    if (token_take(parser->token, "FROM")) {
+        source->table = influxql_parse_name(parser);
+        statement->clauses.sources = source;
+    }
+    read_where(parser, &statement->clauses);
+}
+
 /* ---- SHOW ---------------------------------------------------------------------------------- */
 
 static void read_keys(struct influxql_parser *parser, struct influxql_clauses *clauses)
@@ -447,6 +475,10 @@ static void read_table_clauses(struct influxql_parser *parser, struct influxql_s
     case INFLUXQL_CREATE_CONTINUOUS:
         read_continuous(parser, statement);
         break;
+    case INFLUXQL_SHOW_FROZEN:
+    case INFLUXQL_RELEASE_FROZEN:
+        read_frozen(parser, statement);
+        break;
     case INFLUXQL_DELETE:
     case INFLUXQL_DROP_SERIES:
         read_delete(parser, statement);
@@ -483,6 +515,7 @@ static const struct form {
     {"SHOW DIAGNOSTICS", INFLUXQL_REFUSED, by_status},
     {"SHOW FIELD KEY", INFLUXQL_SHOW_FIELD_KEYS, NULL},
     {"SHOW FIELD KEYS", INFLUXQL_SHOW_FIELD_KEYS, NULL},
+    {"SHOW FROZEN WINDOWS", INFLUXQL_SHOW_FROZEN, NULL},
     {"SHOW GRANTS FOR", INFLUXQL_SHOW_GRANTS, NULL},
     {"SHOW MEASUREMENT", INFLUXQL_SHOW_MEASUREMENTS, NULL},
     {"SHOW MEASUREMENTS", INFLUXQL_SHOW_MEASUREMENTS, NULL},
@@ -513,6 +546,7 @@ static const struct form {
     {"EXPLAIN", INFLUXQL_REFUSED,
      "it only checks statements that remove rows; send others without it"},
     {"GRANT", INFLUXQL_REFUSED, by_role},
+    {"RELEASE FROZEN WINDOWS", INFLUXQL_RELEASE_FROZEN, NULL},
     {"REVOKE", INFLUXQL_REFUSED, by_role},
     {"ALTER RETENTION POLICY", INFLUXQL_ALTER_POLICY, NULL},
     {"SET PASSWORD", INFLUXQL_REFUSED, by_role},
@@ -538,7 +572,8 @@ static const struct form *take_word(struct token *token, const struct form *firs
             *known += size + (rest[size] == ' ');
             return form;
         }
-        if (strcmp(word, before) != 0)
+        /* The error lists the same words as that of InfluxDB, which has no frozen windows. */
+        if (strcmp(word, before) != 0 && (form == first || !is_about_frozen(form->kind)))
             (void)snprintf(expected + used, sizeof expected - used, "%s%s", used > 0 ? ", " : "",
                            word);
         memcpy(before, word, size + 1);
@@ -745,7 +780,8 @@ enum err influxql_statement_read(struct token *token, const struct influxql_para
                                              .text = {start, 0}};
     if (strcmp(form->title, "EXPLAIN") == 0)
         statement->title = "EXPLAIN of this statement";
-    if (influxql_statement_reads(statement) || statement->kind >= INFLUXQL_DELETE)
+    if (influxql_statement_reads(statement) || statement->kind >= INFLUXQL_DELETE ||
+        is_about_frozen(statement->kind))
         return read_clauses(token, params, statement);
     err = read_rest(token, statement);
     return err != ERR_OK || is_over(token) ? err : token_expected(token, ";");

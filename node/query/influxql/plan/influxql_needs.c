@@ -15,7 +15,7 @@ static uint8_t roles_for(const struct influxql_statement *statement)
 {
     if (influxql_statement_reads(statement))
         return ACCESS_READER;
-    if (statement->kind < INFLUXQL_CREATE_DATABASE)
+    if (statement->kind < INFLUXQL_CREATE_DATABASE && statement->kind != INFLUXQL_SHOW_FROZEN)
         return ACCESS_READER | ACCESS_WRITER;
     /* Telegraf sends this at each start, with the token that it uses for writing. */
     if (statement->kind == INFLUXQL_CREATE_DATABASE && !statement->has_duration &&

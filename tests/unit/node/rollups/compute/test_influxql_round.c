@@ -537,6 +537,90 @@ Test(influxql_round, a_large_local_delete_freezes_the_series_with_its_common_tag
     cr_assert_str_eq(sums(), HEAD "t,host=a,60,400\nt,host=b,60,3\n");
 }
 
+/* Table t has too many series to freeze them one by one, and u has not. */
+Test(influxql_round, deleted_future_rows_freeze_neither_the_present_nor_the_future)
+{
+    const int64_t now_s = NOW_NS / S_NS;
+    char series[32];
+
+    for (int i = 0; i <= 100; i++) {
+        (void)snprintf(series, sizeof series, "%s,host=a,core=%d", i < 100 ? "t" : "u", i);
+        put(series, 1, now_s - 900);
+        put(series, 1, now_s - 600);
+        put(series, 1, now_s + 600);
+        put(series, 1, now_s + 900);
+    }
+    create("q", "SELECT sum(v) INTO long..t FROM t, u GROUP BY time(1m), host");
+    (void)settle("raw");
+    (void)execute("DELETE FROM t, u WHERE time < now() - 700s");
+    query_rig_delete_locally(rig, true);
+    (void)execute("DELETE FROM t, u WHERE time > now() + 700s");
+    (void)execute("DELETE FROM t, u WHERE host = 'a'");
+    (void)settle("raw");
+    for (int64_t offset_s = -900; offset_s <= 900; offset_s += 300)
+        put("t,host=a", 7, now_s + offset_s);
+    (void)settle("raw");
+    cr_assert_str_eq(
+        execute("SELECT sum FROM long..t WHERE sum = 7"), HEAD
+        "t,,1799999700,7\nt,,1800000000,7\nt,,1800000300,7\nt,,1800000600,7\nt,,1800000900,7\n");
+}
+
+#define RELEASE "RELEASE FROZEN WINDOWS ON raw "
+#define FROZEN  "name,tags,table,series,first,last\n"
+
+static void freeze_three_windows(void)
+{
+    put("t,host=a", 1, 0);
+    put("t,host=a", 1, 120);
+    create("q", SUMS);
+    (void)settle("raw");
+    (void)execute("DELETE FROM t WHERE time < 180s");
+    for (int64_t time_s = 1; time_s < 180; time_s += 60)
+        put("t,host=a", 5, time_s);
+    (void)settle("raw");
+}
+
+Test(influxql_round, released_windows_are_computed_and_the_others_stay_frozen)
+{
+    freeze_three_windows();
+    cr_assert_not_null(strstr(execute(RELEASE), "needs one time range"));
+    cr_assert_not_null(strstr(execute(RELEASE "WHERE time > 0 AND host = 'a'"), "needs one"));
+    cr_assert_not_null(strstr(execute("SHOW FROZEN WINDOWS ON raw.none"), "not found"));
+    cr_assert_not_null(strstr(execute("SHOW FROZEN WINDOWS ON none"), "not found"));
+    (void)execute(RELEASE "FROM other WHERE time >= 0");
+    cr_assert_str_eq(execute("SHOW FROZEN WINDOWS ON raw"), FROZEN "raw,,t,*,0,120\n");
+    (void)execute(RELEASE "FROM t WHERE time >= 60s AND time < 120s");
+    (void)settle("raw");
+    cr_assert_str_eq(execute("SHOW FROZEN WINDOWS ON raw"),
+                     FROZEN "raw,,t,*,0,59\nraw,,t,*,120,120\n");
+    cr_assert_str_eq(sums(), HEAD "t,host=a,0,1\nt,host=a,60,5\nt,host=a,120,1\n");
+}
+
+static enum err run_a_round_between(void *commands, struct job_env *env, enum job_next request)
+{
+    (void)env;
+    if (request == JOB_COMMAND && ++*(unsigned *)commands <= 7 && *(unsigned *)commands > 2)
+        (void)settle("raw");
+    return ERR_OK;
+}
+
+Test(influxql_round, rounds_during_a_release_do_not_undo_it)
+{
+    struct influxql_request request = {.text = slice_from_text(RELEASE "WHERE time >= 0"),
+                                       .database = {"raw", 3},
+                                       .style.form = &influxql_text_csv};
+    struct bytes out = {0};
+    struct job *job;
+
+    freeze_three_windows();
+    cr_assert_eq(influxql_new(&request, &job), ERR_OK);
+    cr_assert_eq(query_rig_run_with(rig, job, NOW_NS, run_a_round_between, &(unsigned){0}, &out),
+                 ERR_OK);
+    bytes_fini(&out);
+    (void)settle("raw");
+    cr_assert_str_eq(sums(), HEAD "t,host=a,0,5\nt,host=a,60,5\nt,host=a,120,5\n");
+}
+
 Test(influxql_round, at_level_6_deletes_clear_nothing_and_say_so)
 {
     query_rig_set_level(rig, LEVEL_ROLLUPS);

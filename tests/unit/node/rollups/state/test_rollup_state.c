@@ -70,7 +70,7 @@ Test(rollup_state, the_most_queries_with_the_most_ranges_fit_and_lose_no_window)
         rollup_windows_add(&progress.pending, (struct rollup_range){2 * i, 2 * i + 1});
     while (frozen.size < ROLLUP_FROZEN_SIZE_MAX - 32) {
         item.first_ns = item.last_ns += 2;
-        rollup_frozen_add(&frozen, &item);
+        rollup_frozen_add(&frozen, &item, (struct rollup_present){INT64_MAX, INT64_MAX});
     }
     head.frozen = bytes_slice(&frozen);
     rollup_state_begin(&head, &bytes);
