@@ -2,7 +2,6 @@
 
 Clusters are stopped at the end of their test or module, and their logs are shown if a test failed.
 """
-import collections
 import contextlib
 import itertools
 import shutil
@@ -23,8 +22,8 @@ def pytest_collection_modifyitems(config, items):
     if not 1 <= part <= parts:
         raise pytest.UsageError("--part K/N needs a K from 1 to N")
     if hasattr(config, "workerinput"):  # A slow file that started last would leave the other workers idle.
-        slow = collections.Counter(item.path for item in items if {"long", "extra"} & set(item.keywords))
-        items.sort(key=lambda item: -slow[item.path])
+        slow = {item.path for item in items if {"long", "extra"} & set(item.keywords)}
+        items.sort(key=lambda item: item.path not in slow)
     files = set(list(dict.fromkeys(item.path for item in items))[part - 1::parts])
     items[:] = [item for item in items if item.path in files]
 

@@ -5,6 +5,7 @@ from harness.python_package import ARROW_PYTHON, built_package, run_tests
 from .tools import require
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("file", ["test_parquet.py", "test_arrow_libraries.py"])
 def test_built_package(tmp_path, file):
     """The cases for S3 need a server, and are left to test_wheels.py."""
