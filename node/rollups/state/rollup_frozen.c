@@ -1,11 +1,7 @@
 #include "node/rollups/state/rollup_frozen.h"
 
 #include "storage/base/check.h"
-#include "storage/base/clk.h"
 #include "storage/base/integers.h"
-
-/* How far the clock of the node that stored a list may have been ahead of this one's. */
-#define SKEW_NS (60 * NS_PER_S)
 
 /* How coarsely a list is merged. Items that are equal at the chosen grain become one. BY_TAGS joins
  * only items that cover several series, such as those of repeated pruning. */
@@ -159,8 +155,6 @@ void rollup_frozen_add(struct bytes *list, const struct rollup_frozen *item,
     }
 }
 
-/* A range that has not begun is kept, so that a clock that is reset to 1970 does not empty the
- * list. */
 void rollup_frozen_load(struct bytes *list, struct slice stored, struct rollup_present present)
 {
     struct reader reader = reader_on(stored.data, stored.size);
@@ -168,12 +162,8 @@ void rollup_frozen_load(struct bytes *list, struct slice stored, struct rollup_p
 
     if (stored.size == 0 || slice_equal(bytes_slice(list), stored))
         return;
-    while (rollup_frozen_next(&reader, &item)) {
-        if (item.first_ns <= present.now_ns && item.last_ns > present.now_ns &&
-            (uint64_t)item.last_ns - (uint64_t)present.now_ns > (uint64_t)SKEW_NS)
-            item.last_ns = present.now_ns;
+    while (rollup_frozen_next(&reader, &item))
         rollup_frozen_add(list, &item, present);
-    }
 }
 
 bool rollup_frozen_release(struct slice stored, const struct rollup_frozen *released,

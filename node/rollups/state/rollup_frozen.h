@@ -55,8 +55,8 @@ bool rollup_frozen_has_tag(struct slice tags, struct tag tag);
  * changes. */
 void rollup_frozen_add(struct bytes *list, const struct rollup_frozen *item,
                        struct rollup_present present);
-/** Add the items of a stored list. Releases up to 0.8.1 stored ranges that reach years into the
- * future; once such a range has begun, it is cut off at the present. */
+/** Add the items of a stored list. One that reaches into the future stays whole: the clock may have
+ * been set back, and its windows may hold the only copy of their results. */
 void rollup_frozen_load(struct bytes *list, struct slice stored, struct rollup_present present);
 /** Append a stored list without the times of `released`. If that has a table, only the items of
  * this table change. Returns whether any did. The result may exceed ROLLUP_FROZEN_SIZE_MAX. */

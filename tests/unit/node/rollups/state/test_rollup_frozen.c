@@ -121,7 +121,7 @@ Test(rollup_frozen, merging_spares_open_and_future_windows_that_lost_no_row)
     }
 }
 
-Test(rollup_frozen, a_stored_range_that_spans_the_present_ends_there)
+Test(rollup_frozen, a_clock_that_is_set_back_into_a_stored_range_does_not_shorten_it)
 {
     struct rollup_frozen item = {.table = {"t", 1}, .first_ns = 5, .last_ns = INT64_MAX};
     struct bytes stored = {0}, list = {0};
@@ -129,7 +129,7 @@ Test(rollup_frozen, a_stored_range_that_spans_the_present_ends_there)
     rollup_frozen_add(&stored, &item, present);
     rollup_frozen_load(&list, bytes_slice(&stored), present);
     cr_assert(has(&list, item.table, item.tags, 5) && has(&list, item.table, item.tags, NOW_NS));
-    cr_assert_not(has(&list, item.table, item.tags, NOW_NS + 1));
+    cr_assert(has(&list, item.table, item.tags, INT64_MAX));
     bytes_fini(&stored);
     bytes_fini(&list);
 }
