@@ -263,6 +263,7 @@ Test(meta_level, the_golden_entry_raises_the_level)
     finalize();
     cr_assert_eq(proposed[0]->size, size);
     cr_assert_eq(memcmp(proposed[0]->bytes, golden, size), 0);
+    apply_all();
     close_meta();
 }
 
