@@ -112,6 +112,9 @@ target_link_libraries(millrace_cli_core
 # The commands that read a node's files. The library and the other commands know nothing of storage.
 add_folders(millrace_cli_files cli/offline cli/setup)
 target_link_libraries(millrace_cli_files PUBLIC millrace_cli_core storage PRIVATE replication)
+if(COVERAGE) # Most of init and join runs in child processes, and _exit() would not write their counts.
+    set_source_files_properties(cli/setup/cli_machine.c PROPERTIES COMPILE_DEFINITIONS _exit=exit)
+endif()
 
 add_executable(millrace_cli cli/cli_main.c)
 set_target_properties(millrace_cli PROPERTIES OUTPUT_NAME millrace)

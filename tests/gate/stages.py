@@ -149,7 +149,8 @@ KUBERNETES = isolated(
 
 # ---- Coverage ----
 
-RESET = Step("coverage-reset", "find build/coverage -name '*.gcda' -delete", (build("coverage"),))
+RESET = Step("coverage-reset", r"find build/coverage \( -name '*.gcda' -o -path '*.counts*' \) -delete",
+             (build("coverage"),))
 COVERAGE = Step("coverage", "/usr/bin/python3 -m gate.coverage build/coverage", wants=(
     every_feature("coverage", wants=(RESET, *FIRST_AND_PREVIOUS)), unit("coverage", wants=(RESET,)),
     ctest("coverage-corpora", build("coverage", "fuzzers", Lane.IDLE), "-L fuzz", wants=(RESET,), lane=Lane.IDLE)))

@@ -28,6 +28,16 @@ def sanitizer_environment(module: pathlib.Path, folder: pathlib.Path) -> dict[st
     return {"LD_PRELOAD": f"{runtime[1]} {early}", "ASAN_OPTIONS": SANITIZERS["ASAN_OPTIONS"] + ":detect_leaks=0"}
 
 
+def keep_coverage(prefix: pathlib.Path, name: str) -> None:
+    """The server's account cannot write to the build folder, so gcov's counts are copied there, beside their notes."""
+    for counts in prefix.rglob("*.gcda"):
+        original = "/" / counts.relative_to(prefix)
+        folder = original.parent / f"{name}.counts"
+        folder.mkdir(exist_ok=True)
+        shutil.copy(counts, folder)
+        shutil.copy(original.with_suffix(".gcno"), folder)
+
+
 class Session:
     """A connection in autocommit mode. Calling it runs SQL, and returns the rows."""
 
@@ -84,6 +94,7 @@ class Postgresql:
         output_of(programs / "initdb", "--no-sync", "--encoding=UTF8", "--locale=C.UTF-8", "--username=postgres",
                   "--auth=trust", self.dir / "data", cwd=self.dir, **account)
         environment = sanitizer_environment(modules[-1], self.dir) | (environment or {})
+        environment["GCOV_PREFIX"] = str(self.dir / "coverage")
         settings = {"listen_addresses": "", "unix_socket_directories": self.dir, "fsync": "off", "jit": "off",
                     "timezone": "UTC", "extension_destdir": self.dir / "extension"}
         self.log = self.dir / "log"
@@ -120,6 +131,7 @@ class Postgresql:
         self.process.send_signal(signal.SIGINT)  # Open sessions end too, with whatever they hold.
         self.process.wait(TIMEOUT)
         log = self.log.read_text(errors="replace")
+        keep_coverage(self.dir / "coverage", self.dir.name)
         shutil.rmtree(self.dir)
         crash = CRASH.search(log)
         assert not crash, log[max(crash.start() - 1000, 0):crash.start() + 5000]
