@@ -432,13 +432,15 @@ static enum err file_failed(const char *path)
     return err_set(ERR_INVALID, "%s: %s", path, reason());
 }
 
-/* Keys with a passphrase are refused, since nobody is there to type it. */
+/* Keys with a passphrase are refused, since nobody is there to type it. OpenSSL then reports only
+ * "bad decrypt", so `arg`, unless NULL, points to a flag that records the request. */
 static int no_passphrase_cb(char *out, int room, int writing, void *arg)
 {
     (void)out;
     (void)room;
     (void)writing;
-    (void)arg;
+    if (arg != NULL)
+        *(bool *)arg = true;
     return 0;
 }
 
@@ -459,12 +461,33 @@ static enum err check_own(struct tls_keys *keys, const struct tls_files *files)
     return ERR_OK;
 }
 
+static enum err load_private_key(SSL_CTX *context, const char *path)
+{
+    bool has_passphrase = false, is_loaded;
+
+    SSL_CTX_set_default_passwd_cb_userdata(context, &has_passphrase);
+    is_loaded = SSL_CTX_use_PrivateKey_file(context, path, SSL_FILETYPE_PEM) == 1;
+    SSL_CTX_set_default_passwd_cb_userdata(context, NULL);
+    if (is_loaded)
+        return ERR_OK;
+    if (!has_passphrase)
+        return file_failed(path);
+    ERR_clear_error();
+    return err_set(ERR_INVALID,
+                   "%s: the key has a passphrase, which is not supported; decrypt it with "
+                   "openssl pkey",
+                   path);
+}
+
 static enum err load_own(struct tls_keys *keys, const struct tls_files *files)
 {
+    enum err err;
+
     if (SSL_CTX_use_certificate_chain_file(keys->context, files->cert) != 1)
         return file_failed(files->cert);
-    if (SSL_CTX_use_PrivateKey_file(keys->context, files->key, SSL_FILETYPE_PEM) != 1)
-        return file_failed(files->key);
+    err = load_private_key(keys->context, files->key);
+    if (err != ERR_OK)
+        return err;
     /* A key of another algorithm is taken as that of a second certificate, which is missing. */
     if (SSL_CTX_get0_certificate(keys->context) == NULL)
         return err_set(ERR_INVALID, "%s: key type mismatch", files->key);

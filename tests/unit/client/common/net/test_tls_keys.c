@@ -51,6 +51,21 @@ static void refuse(const char *why)
     cr_assert_null(keys);
 }
 
+Test(tls_keys, a_key_with_a_passphrase_is_refused_without_a_prompt)
+{
+    struct tls_keys *keys = load();
+    FILE *file = fopen(files.key, "w");
+    char passphrase[] = "example";
+
+    cr_assert_not_null(file);
+    cr_assert_eq(PEM_write_PrivateKey(file, SSL_CTX_get0_privatekey(keys->context),
+                                      EVP_aes_128_cbc(), NULL, 0, NULL, passphrase),
+                 1);
+    cr_assert_eq(fclose(file), 0);
+    tls_keys_unref(keys);
+    refuse("n1.key: the key has a passphrase");
+}
+
 Test(tls_keys, know_their_own_certificate)
 {
     struct tls_keys *keys = load();
