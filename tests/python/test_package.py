@@ -360,6 +360,10 @@ def test_numbers_take_the_type_of_their_field_if_it_is_exact(db):
     for fields in {"f": 2**53 + 1}, {"i": 0.5}, {"i": 2.0**53}, {"i": math.inf}, {"u": -1}, {"f": True}:
         with pytest.raises(millrace.TypeConflictError, match="^field"):
             db.write("t", fields)
+        with pytest.raises(millrace.TypeConflictError):
+            db.write_columns("t", [T], {name: [value] for name, value in fields.items()})
+    db.write_columns("t", [T], {"f": [-7], "i": [-2.0], "u": [2**63 - 1]})
+    assert rows(db, "SELECT f, i, u FROM t WHERE time > 1") == [(T, -7.0, -2, 2**63 - 1)]
     with pytest.raises(millrace.InvalidError, match="all digits"):
         db.write("t", {"f": decimal.Decimal(2**53 + 1)})
 

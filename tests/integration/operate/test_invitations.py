@@ -171,6 +171,8 @@ def test_a_wrong_token_is_named_and_changes_nothing(center, tmp_path):
     assert "TLS" in send_join(node, body_of(token)[2:18], tls=False)
     (tmp_path / "client.conf").write_text("node = elsewhere\n")
     refused(as_client(tmp_path / "client.conf", "join", token), "--config")
+    refused(as_client(tmp_path / "unused.conf", "join", token, "--config", tmp_path / "client.conf/below"),
+            "client.conf/below: Not a directory")
     assert listed(node, token)["state"] == "open" and not {"careful", "canceled", "expired"} & set(clients(node))
     assert re.search(rf"{canceled['id']} +client +canceled +0/1 .* canceled", invite(node, "--list"))
 

@@ -37,6 +37,17 @@ def test_workloads_are_verified(site, workload, protocol):
         assert sum(shard["series"] for shard in site.wait_equal()) - before == result["verify"]["read"] == 301
 
 
+@pytest.mark.parametrize("protocol", ["native", "http"])
+def test_a_replay_stores_every_line_of_its_file(site, tmp_path, protocol):
+    lines = [f"replay_{protocol},id={i % 3} a={i}i,b=0.5 {1_700_000_000 * 10**9 + i}" for i in range(25)]
+    (tmp_path / "rows").write_text("# A comment.\n\n" + "\n".join(lines))
+    result = site.load("--protocol", protocol, "--batch", "4", "--db", "replay", "--json", "-",
+                       "--workload", "replay", tmp_path / "rows").summary()
+    assert result["errors"] == {} and result["acknowledged_points"] == 2 * len(lines)
+    stored = site.run("export", "--db", "replay", "--table", f"replay_{protocol}").stdout
+    assert sorted(stored.splitlines()) == sorted(lines)
+
+
 class Page(html.parser.HTMLParser):
     def __init__(self, path):
         super().__init__()

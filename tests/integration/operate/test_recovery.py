@@ -8,6 +8,7 @@ import pytest
 from harness import millrace, must, releases, wait_until
 from harness.faults import put_back, snapshot, wait_rejoined
 from harness.rows import count_rows, write_rows
+from write.test_messages import INVALID, run_c
 
 ROWS = 25000
 SMALL = "storage: {seal_bytes: 64KiB, head_bytes_max: 8MiB}\nlog: {file_bytes: 32MiB}\n"
@@ -393,3 +394,30 @@ def test_a_backup_of_an_earlier_release_is_restored(make_cluster, tmp_path, rele
     node.config.write_text(node.config.read_text().replace("id: test", "id: again"))
     must(millrace("restore", "--id", 1, "--cluster", "again", tmp_path / "copy", node.dir))
     assert count_rows(site.start()) == 500
+
+
+def test_the_library_recovers_a_site_only_in_the_era_that_it_names(make_cluster, tmp_path):
+    site = make_cluster(shards=1).start()
+    survivor, *others = site.nodes
+    survivor.write("/write", "t v=1 1")
+    site.wait_equal()
+    era = history(survivor)["era"]
+    for node in others:
+        node.kill()
+        shutil.rmtree(node.dir)
+    codes = run_c(tmp_path, f"""
+        struct millrace_options options = {{.nodes = argv[1]}};
+        struct millrace *m;
+
+        if (millrace_open(&options, &m) != MILLRACE_OK)
+            return 1;
+        printf("%d ", millrace_recover(m, {era + 1}, 1));
+        printf("%d", millrace_recover(m, {era}, 1));
+        millrace_close(m);
+    """, survivor.dir / "admin.sock")
+    assert codes == f"{INVALID} 0"
+    wait_until(lambda: history(survivor).get("era") == era + 1, survivor.tail)
+    for node in others:
+        node.start()
+    site.wait_ready()
+    assert must(site.run("export")) == "t v=1 1\n"

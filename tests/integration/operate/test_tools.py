@@ -112,6 +112,10 @@ def test_what_cat_prints_can_be_written_again(stopped, make_cluster):
     limited = millrace("segment", "cat", "--limit", 7, "--from", "2023-01-01", segments[0])
     assert limited.stdout.count("\n") == 7
     assert millrace("segment", "cat", "--to", "2023-01-01", segments[0]).stdout == ""
+    local = ("segment", "cat", "--from", "2023-11-14T23:13:20", "--to", "2023-11-14T23:13:21", segments[0])
+    assert millrace(*local).stdout == ""
+    assert millrace(*local, "--zone", "+01:00").stdout == millrace("segment", "cat", segments[0]).stdout != ""
+    assert millrace(*local, "--zone", "Europe/Nowhere").returncode == 2
     several = millrace("segment", "cat", "--format", "csv", segments[0])
     assert several.returncode == 2 and "choose with --table" in several.stderr
     for line in millrace("segment", "cat", "--format", "jsonl", segments[0]).stdout.splitlines():

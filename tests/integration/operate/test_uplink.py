@@ -310,6 +310,24 @@ def test_either_end_is_restored_while_the_gateway_runs(make_cluster, tmp_path):
         wait_until(lambda: center.rows_of("ship-7") == sorted({*kept, *site.export()}), site.difference)
 
 
+@pytest.mark.extra
+def test_a_verification_that_fails_is_reported_and_repeated(make_cluster, tmp_path):
+    center = Center(make_cluster(nodes=1, shards=1))
+    site = Site(make_cluster(nodes=1, shards=1), center)
+    path, own = site.cluster.dir / "link.sock", site.cluster.nodes[0].dir / "admin.sock"
+    path.symlink_to(own)
+    must(center.cluster.run("backup", center.cluster.nodes[0].dir, tmp_path / "empty"))
+    site.write(rows(1))
+    with Gateway(tmp_path / "gateway.yaml", {"site": {"nodes": str(path)}, "uplinks": [site.keys]}) as gateway:
+        site.wait_sent()
+        path.unlink()  # The sender keeps its connection to the site, but a verification needs a new one.
+        restore(center, tmp_path / "empty", "center-2")
+        gateway.wait_said("cannot verify the center")
+        assert center.rows_of(site.name) == []
+        path.symlink_to(own)
+        site.wait_equal()
+
+
 def test_a_denied_change_of_an_uplink_is_not_worth_repeating(make_cluster):
     center = Center(make_cluster(nodes=1, shards=1), tls=True)
     site = Site(center.cluster, center)

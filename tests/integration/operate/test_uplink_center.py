@@ -128,6 +128,11 @@ def test_rows_that_can_never_be_stored_are_skipped_without_their_neighbors(cente
         assert is_refused() == ["too_old old 5 6 3"]
         assert is_refused() == ["too_old old 5 6 3"]  # This time without sending them.
         assert center.rows("old", "short") == [f"old,id=1,site=ship-7 v=3 {now}"]
+    with center.target("ship-8", into="short") as target:  # It has yet to learn the retention.
+        target.claim()
+        assert target.store(["stale v=1 5", "stale v=2 6"]).lines == ["too_old stale 5 6 2"]
+        assert target.store([f"stale v=3 {now}"]).stored == 1
+        assert center.rows("stale", "short") == [f"stale,site=ship-8 v=3 {now}"]
 
 
 def test_a_center_at_a_limit_makes_the_uplink_wait_and_say_why(center):

@@ -24,6 +24,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         lines = gzip.decompress(self.rfile.read(int(self.headers["Content-Length"]))).decode().split("\n")[:-1]
         mock.requests.append((self.path, self.headers["Authorization"], lines))
         status = mock.respond(lines)
+        if status is None:
+            self.close_connection = True
+            return
         status, body = status if isinstance(status, tuple) else (status, "" if status == 204 else "no\ngood")
         mock.stored += lines if status == 204 else []
         headers = mock.headers + ("Location: /moved?p=hunter2\r\n" if status == 301 else "")
@@ -36,7 +39,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 @contextlib.contextmanager
 def serve(context=None):
-    """`respond` gives the status, or also the body, for the lines of a request. With 204, they are stored."""
+    """`respond` gives the status, or also the body, for the lines of a request. With 204, they are stored.
+    With None, the server hangs up."""
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as mock:
         if context:
             mock.socket = context.wrap_socket(mock.socket, server_side=True)
@@ -80,6 +84,14 @@ def test_lines_have_the_tag_and_only_what_line_protocol_can_say(mock, tmp_path):
         'pump,site=ship\\ 7,site_=aft b=5i,d="x\\"y" 1', "pump,site=ship\\ 7,site_=aft c=9223372036854775808u 1",
         "fan,site=ship\\ 7 on=true 3"])]
     assert (reply.lines, reply.stored) == (["unwritable pump 1 2 2"], 4)
+
+
+def test_a_request_is_sent_again_in_full_if_a_reused_connection_closes(mock, target):
+    statuses = iter([204, None, 204])
+    mock.respond = lambda lines: next(statuses)
+    assert target.store(page("a", 2)).stored == 2
+    assert target.store(page("b", 3)).stored == 2 + 3
+    assert mock.stored == page("a", 2) + page("b", 3) and mock.requests[-2] == mock.requests[-1]
 
 
 def test_a_field_named_time_gets_a_line_of_its_own(mock, target):

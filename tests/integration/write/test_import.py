@@ -4,8 +4,11 @@ import csv
 import gzip
 import io
 import json
+import subprocess
 
 import pytest
+
+from harness import BIN, TIMEOUT
 
 LINES = ('t,day=mo,time=Köln day=1i,f=2,s=" a\tb" 1769860800000000000\n'
          't,day=tu,time=Köln day=3i,f=4.125,s="" 1769860800000000000\n')
@@ -237,3 +240,27 @@ def test_the_ddl_of_a_dump_changes_nothing_that_exists(site):
 def test_write_says_that_it_ignores_the_contexts_of_a_dump(site):
     result = ok(site, "write", "--db", "flat", data=dump(("elsewhere", "autogen"), ddl=[]))
     assert "millrace import keeps them apart" in result.stderr and stored(site, "flat") == ["t v=0 1000"]
+
+
+@pytest.mark.parametrize("dates, date, decimal, row", [
+    ("dmy", "01/02/2026", "comma", "2026-02-01T00:00:00Z,1234,5.678"),
+    ("mdy", "01/02/2026", "point", "2026-01-02T00:00:00Z,1.234,5678"),
+    ("ymd", "26/02/03", "comma", "2026-02-03T00:00:00Z,1234,5.678")])
+def test_options_decide_how_ambiguous_dates_and_numbers_are_read(site, dates, date, decimal, row):
+    ok(site, "import", "--db", dates, "--table", "t", "--format", "csv", "--dates", dates, "--decimal", decimal,
+       data=f"time;a;b\n{date};1.234;5,678\n")
+    assert ok(site, "export", "--db", dates, "--format", "csv").stdout.split() == ["time,a:float,b:float", row]
+
+
+@pytest.mark.parametrize("option, value, advice", [("--dates", "dym", "dmy, mdy or ymd"),
+                                                   ("--decimal", "period", "point or comma")])
+def test_an_unknown_notation_is_refused(site, option, value, advice):
+    result = site.run("import", "--table", "t", "--format", "csv", option, value, data="time,v\n2026-01-31,1\n")
+    assert result.returncode == 2 and advice in result.stderr, result.stderr
+
+
+def test_an_export_to_a_full_disk_fails(site):
+    with open("/dev/full", "w") as full:
+        result = subprocess.run([BIN / "millrace", "export", "--node", site.natives(), "--db", "start"],
+                                stdout=full, stderr=subprocess.PIPE, text=True, timeout=TIMEOUT)
+    assert result.returncode == 1 and "standard output cannot be written: No space" in result.stderr, result.stderr

@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from harness import ROOT, TIMEOUT, must, total, wait_until
+from harness import BIN, ROOT, TIMEOUT, must, run, total, wait_until
 from harness.frames import ROW, USE, frame
 from harness.messages import STORED, Device, Library, aggregate, applied
 
@@ -151,3 +151,36 @@ def test_a_node_that_stops_acknowledges_what_it_has_stored(site):
     node.start()
     site.wait_ready()
     assert aggregate(site, "stop", "sum") == sum(stored)
+
+
+def run_c(folder, body, *arguments):
+    """The output of a main() that uses the shared library, which ctypes cannot load if it has a sanitizer."""
+    source, library = folder / "main.c", BIN.resolve().parent / "lib/libmillrace.so.0"
+    source.write_text(f"#include <millrace_messages.h>\n#include <stdio.h>\nint main(int argc, char **argv) {{{body}}}")
+    sanitize = ["-fsanitize=address,undefined"] if b"__asan_init" in library.read_bytes() else []
+    must(run("cc", *sanitize, "-I", ROOT / "client", source, library, f"-Wl,-rpath,{library.parent}",
+             "-o", folder / "main"))
+    return must(run(folder / "main", *arguments))
+
+
+def test_closing_reports_a_rejected_row_whose_result_was_not_collected(site, tmp_path):
+    must(site.run("write", "--db", "closing", data="t count=1i 1\n"))
+    said = run_c(tmp_path, """
+        struct millrace_options options = {.nodes = argv[1], .database = "closing"};
+        struct millrace_messages *messages;
+
+        if (millrace_messages_open(&options, NULL, &messages) != MILLRACE_OK)
+            return 1;
+        for (int number = 2; number <= 4; number++) {
+            struct millrace_value value = millrace_uint(number == 3 ? "count" : "v", UINT64_MAX);
+            struct millrace_message row = {"t", NULL, 0, &value, 1, number};
+
+            if (millrace_messages_send(messages, &row, number) != MILLRACE_OK)
+                return 1;
+        }
+        printf("%d ", millrace_messages_close(messages));
+        puts(millrace_last_error(NULL));
+    """, site.natives())
+    assert said.startswith(f"{TYPE_CONFLICT} ") and "row 3: " in said
+    assert must(site.run("export", "--db", "closing")).splitlines() == [
+        "t count=1i 1", f"t v={2**64 - 1}u 2", f"t v={2**64 - 1}u 4"]

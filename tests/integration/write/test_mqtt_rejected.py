@@ -136,6 +136,25 @@ def test_a_replay_stores_each_message_once_at_its_arrival(site):
     assert query(site, "fixed", "SELECT * FROM line") == expected
 
 
+def test_replayed_values_get_the_fields_that_live_ones_get(site):
+    second = int(time.time()) - 9
+    readings = [{"v": 1.5, "state": "on"}, {"v": "broken", "state": "unknown", "new": "unavailable"}, {"new": 2.5}]
+    first, *later = [json.dumps({"time": second + i, **reading}) for i, reading in enumerate(readings)]
+    with Client(port(site.nodes[0])) as client:
+        assert client.publish("live", first) == client.publish("late", first) == 0
+        reload(site, {"topic": "late", "format": "line"})
+        for text in later:
+            assert client.publish("live", text) == 0
+            client.publish("late", text)
+    reload(site)
+    assert replay(site, "--topic", "late") == (2, 0, 0)
+    for table in "live", "late":
+        rows = query(site, "plant", f"SELECT *::field FROM {table}")
+        assert [row.pop("time") // 10**9 - second for row in rows] == [0, 1, 2]
+        assert rows == [readings[0], {"v_string": "broken", "state": "unknown", "new_string": "unavailable"},
+                        readings[2]], table
+
+
 def test_replayed_readings_of_one_second_do_not_replace_each_other(site):
     second = int(time.time())
     reload(site, {"topic": "tie", "format": "line"})

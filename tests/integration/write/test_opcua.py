@@ -75,6 +75,23 @@ def test_a_server_may_advertise_another_address(line):
         assert "value=4.5" in must(line.gateway(url=url).run("try", line.name))
 
 
+def test_limits_that_a_server_does_not_state_are_found_by_trial(line, tmp_path):
+    too_many_operations, refusals = (0x80100000).to_bytes(4, "little"), []
+
+    def hide_limits(_, message):
+        refusals.append(message[40:44] == too_many_operations)
+        limits = [b"\x07" + limit.to_bytes(4, "little") for limit in (50, 100, 500)]  # Variants of type UInt32.
+        if all(limit in message for limit in limits):
+            for limit in limits:
+                message = message.replace(limit, b"\x07" + bytes(4))
+        return message
+
+    with Server(tmp_path / "server", open=1, sensors=200) as server, relay(server.port, hide_limits) as url:
+        rows = must(line.gateway(url=url, security="none", server_sha256=None, user=None, password_file=None,
+                                 paths=["Plant/#"]).run("try", line.name))
+    assert any(refusals) and len({row.split()[0] for row in rows.splitlines() if "Sensor" in row}) == 200
+
+
 # The first connection lists the endpoints, and the second has the session.
 @pytest.mark.parametrize("is_cut, kind, advice", [
     (lambda number: number >= 2, b"OPN", "no connection to"),

@@ -42,6 +42,21 @@ Test(payload_ties, a_value_that_returns_in_a_new_message_is_the_last)
     cr_assert_eq(store.count, 6);
 }
 
+/* A backlog that arrives newest first fills the cache of its series from the wrong end. */
+Test(payload_ties, readings_that_a_backlog_displaces_from_the_cache_are_not_overwritten)
+{
+    enum { ROWS = 7000 };
+
+    cr_assert_eq(send_at("t", -ROWS, "\"a\":1"), 0);
+    for (int i = 0; i < ROWS; i++)
+        cr_assert_eq(send_at("t", -i, "\"a\":1,\"b\":2,\"c\":3"), 0);
+    for (int i = 0; i < ROWS; i += ROWS / 10) {
+        cr_assert_eq(send_at("t", -i, "\"a\":4") / 1000, 1);
+        cr_assert_eq(send_at("t", -i, "\"a\":1"), 0);
+    }
+    cr_assert_eq(store.count, 1 + ROWS + 10);
+}
+
 Test(payload_ties, readings_that_do_not_conflict_share_a_row)
 {
     cr_assert_eq(send_at("t", 0, "\"a\":1,\"c\":7"), 0);

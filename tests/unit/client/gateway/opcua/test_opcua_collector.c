@@ -22,6 +22,7 @@ static struct {
     UA_StatusCode untold_status;      /* Likewise its status. */
     UA_StatusCode status;             /* That of each published sample. */
     enum err read_error;              /* The outcome of each Read of values. */
+    const UA_DataType *type;          /* That of v0, which then has two members, or NULL. */
     bool keeps_messages, has_history, has_restarted, is_enabled;
 } plc;
 static struct opcua_server server;
@@ -70,12 +71,22 @@ static void list(UA_BrowseResult *result, const UA_ByteString *point)
         result->continuationPoint = UA_String_fromChars((char[]){(char)(from + PAGE), '\0'});
 }
 
+static void list_members(UA_BrowseResult *result)
+{
+    list(result, NULL);
+    UA_ByteString_clear(&result->continuationPoint);
+    for (size_t i = 0; i < result->referencesSize; i++)
+        result->references[i].nodeId.nodeId.identifier.numeric += VARIABLES;
+}
+
 /* Each variable lists all variables again, so the graph has cycles. */
 static void browse(const UA_BrowseRequest *request, UA_BrowseResponse *response)
 {
     response->results = NEW(response->resultsSize = request->nodesToBrowseSize, BROWSERESULT);
     for (size_t i = 0; i < response->resultsSize; i++) {
-        if (i < 2)
+        if (plc.type != NULL && request->nodesToBrowse[i].nodeId.identifier.numeric == plc.first_id)
+            list_members(&response->results[i]);
+        else if (i < 2)
             list(&response->results[i], NULL);
         else
             response->results[i].statusCode = UA_STATUSCODE_BADNOCONTINUATIONPOINTS;
@@ -246,6 +257,11 @@ enum err opcua_session_read(struct opcua_session *session, const UA_NodeId *ids,
     *ret_response = (UA_ReadResponse){.results = NEW(count, DATAVALUE), .resultsSize = count};
     for (size_t i = 0; i < count && attribute == UA_ATTRIBUTEID_ACCESSLEVEL && plc.has_history; i++)
         (void)UA_Variant_setScalarCopy(&ret_response->results[i].value, &access, OPCUA_TYPE(BYTE));
+    for (size_t i = 0; i < count && attribute == UA_ATTRIBUTEID_DATATYPE; i++) {
+        if (plc.type != NULL && ids[i].identifier.numeric == plc.first_id)
+            (void)UA_Variant_setScalarCopy(&ret_response->results[i].value, &plc.type->typeId,
+                                           OPCUA_TYPE(NODEID));
+    }
     for (size_t i = 0; i < count && attribute == UA_ATTRIBUTEID_VALUE; i++) {
         bool is_v0 = ids[i].identifier.numeric == plc.first_id;
 
@@ -503,4 +519,29 @@ Test(opcua_collector, a_pattern_that_matches_nothing_is_named)
     server.paths = (struct opcua_patterns){patterns, 3};
     run_until(2);
     expect_survey(VARIABLES, "w1/#: " OPCUA_NO_MATCH);
+}
+
+static void expect_collected(const UA_DataType *type, uint32_t variables)
+{
+    static const char *patterns[] = {"v0", "v0/+"};
+
+    plc.type = type;
+    server.paths = (struct opcua_patterns){patterns, 2};
+    run_until(3);
+    cr_assert_eq(stored[2], variables);
+}
+
+Test(opcua_collector, a_structure_whose_fields_are_all_variables_is_not_collected_twice)
+{
+    expect_collected(OPCUA_TYPE(RANGE), 2);
+}
+
+Test(opcua_collector, a_structure_with_more_fields_than_variables_is_collected_too)
+{
+    expect_collected(OPCUA_TYPE(EUINFORMATION), 3);
+}
+
+Test(opcua_collector, a_number_with_variables_below_it_is_collected_too)
+{
+    expect_collected(OPCUA_TYPE(UINT32), 3);
 }
