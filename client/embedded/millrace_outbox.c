@@ -313,7 +313,9 @@ static bool begin_page(struct millrace_outbox *box, uint32_t sequence)
     uint32_t at = sequence * box->page_size;
 
     page.crc = millrace_outbox_crc(0, &page, HEADER_SIZE - 4);
-    return box->device->erase(box->device->context, address_of(box, at)) &&
+    /* An open takes the highest number for the newest page, so numbers must not wrap. */
+    return sequence > box->sequence &&
+           box->device->erase(box->device->context, address_of(box, at)) &&
            flash_write(box, at, &page, HEADER_SIZE);
 }
 

@@ -462,3 +462,24 @@ Test(millrace_outbox, page_numbers_and_positions_pass_every_boundary)
         cr_assert_gt(box->sequence, limit + 6);
     }
 }
+
+Test(millrace_outbox, puts_fail_after_the_last_page_number_and_no_row_is_lost)
+{
+    uint32_t header[4];
+
+    rig_init(&rig, 128, 6, 4);
+    put("t n=0");
+    memcpy(header, rig.cells + 128, sizeof header);
+    header[1] = UINT32_MAX - 1;
+    header[3] = millrace_outbox_crc(0, header, 12);
+    rig_init(&rig, 128, 6, 4);
+    memcpy(rig.cells, header, sizeof header);
+    rig_restart(&rig);
+    set_time(RIG_TIME_MS);
+    for (int row = 0; row < 9; row++) /* A page holds three. */
+        cr_assert_eq(put("t n=12345678"), row < 6 ? MILLRACE_OUTBOX_OK : MILLRACE_OUTBOX_FLASH);
+    rig_restart(&rig);
+    cr_assert_eq(box->sequence, UINT32_MAX);
+    cr_assert_eq(drain(), 6);
+    cr_assert_eq(put("t n=12345678"), MILLRACE_OUTBOX_FLASH);
+}
