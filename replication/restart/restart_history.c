@@ -910,12 +910,14 @@ enum err restart_history_plan_command(struct restart_history *history, struct sl
     generation.partial = partial;
     generation.parent = partial ? history->own.generation.id : 0;
     /* The new generation must be later than any that a peer has reported. */
-    generation.number = history->own.generation.number + 1;
+    generation.number = history->own.generation.number;
     for (uint32_t i = 0; i < history->own.count; i++) {
-        if (history->peers[i].reported.generation.number >= generation.number)
-            generation.number = history->peers[i].reported.generation.number + 1;
+        if (history->peers[i].reported.generation.number > generation.number)
+            generation.number = history->peers[i].reported.generation.number;
     }
-    if (history->own.blank)
+    if (generation.number++ == UINT32_MAX)
+        err = err_set(ERR_LIMIT, "no recovery generation is left: restore a backup to a new site");
+    else if (history->own.blank)
         err = err_set(ERR_INVALID, "this node has no log: use a node that has one");
     else if (history->own.plan != RESTART_REPORT_NO_PLAN)
         err = err_set(ERR_INVALID, "this node is about to restart");

@@ -333,6 +333,8 @@ static enum err begin_generation(struct restore *restore)
         return err_set(ERR_INVALID,
                        "the node in %s has not finished a recovery or a restore: start it first",
                        restore->to);
+    if (err == ERR_OK && history->generation.number == UINT32_MAX)
+        return err_set(ERR_LIMIT, "no recovery generation is left: restore a backup to a new site");
     history->next_generation = (struct restart_generation){.number = history->generation.number + 1,
                                                            .founder = restore->own.node,
                                                            .partial = true,

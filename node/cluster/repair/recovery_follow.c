@@ -43,6 +43,8 @@
 #include "storage/disk/twin.h"
 
 enum { TERMS_PER_RECOVERY = 1000 * 1000 };
+/* A repetition after a crash jumps again, and should not reach the terms of the next recovery. */
+enum { TERM_JUMP_MIN = TERMS_PER_RECOVERY / 100 };
 
 enum fate { STAYS, KEPT, ABANDONED };
 
@@ -237,11 +239,19 @@ static enum err list_as(const struct follow *follow, enum fate fate, enum rejoin
     return rejoin_save(rejoin);
 }
 
+/* A node keeps its term when it deletes a replica, and accepts no leader of a lower term. So the
+ * keeper jumps to a term that no node can have reached before this recovery. The map's version
+ * counts recoveries but not elections, so the log's own term may have overtaken it. */
+static uint64_t term_after_recovery(const struct follow *follow, uint32_t g)
+{
+    uint64_t by_log = group_remains(follow->groups[g]).last_term + TERM_JUMP_MIN;
+    uint64_t by_map = follow->command->map.version / SITE_RECOVERY_STEP * TERMS_PER_RECOVERY;
+
+    return by_log > by_map ? by_log : by_map;
+}
+
 static enum err write_records(const struct follow *follow)
 {
-    /* A node keeps its term when it deletes a replica, and accepts no leader of a lower term. So
-     * the keeper jumps to a term that no node can have reached before this recovery. */
-    uint64_t term = follow->command->map.version / SITE_RECOVERY_STEP * TERMS_PER_RECOVERY;
     enum err err = ERR_OK;
 
     for (uint32_t g = 0; g < follow->node->groups && err == ERR_OK; g++) {
@@ -250,7 +260,8 @@ static enum err write_records(const struct follow *follow)
         if (follow->fates[g] == KEPT) {
             DCHECK(site_recovery_keeper(follow->command, g) == follow->node->server);
             log_warn("group=%" PRIu32 " continues from this replica, as its only voter", g);
-            err = group_go_alone_after(follow->groups[g], follow->log, term);
+            err = group_go_alone_after(follow->groups[g], follow->log,
+                                       term_after_recovery(follow, g));
         } else if (follow->fates[g] == ABANDONED) {
             DCHECK(follow->node->rejoin->list.entries[g].state == REJOIN_LOST);
             err = log_write(follow->log, (struct log_record *const[]){&drop}, 1);

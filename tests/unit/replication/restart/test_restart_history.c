@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "replication/restart/restart_history.h"
+#include "tests/support/boundaries.h"
 #include "tests/support/mem_disk.h"
 
 enum { A = 1, B, C, D };
@@ -435,4 +436,32 @@ Test(restart_history, a_copy_from_before_a_command_does_not_execute_it_again)
     cr_assert_not(talk(A, B));
     cr_assert_eq(restart_history_plan(site[B].history), RESTART_REPORT_NO_PLAN);
     cr_assert_eq(restart_history_view(site[B].history, B).stale_by, A);
+}
+
+static void skip_to_generation(uint64_t id, uint32_t number)
+{
+    const struct disk *disk = mem_disk_table(site[id].disk);
+    struct restart_report saved;
+    struct bytes buffer = {0};
+
+    cr_assert_eq(restart_report_load(disk, "/data", &buffer, &saved), ERR_OK);
+    saved.generation.number = number;
+    cr_assert_eq(restart_report_save(&saved, disk, "/data", true), ERR_OK);
+    bytes_fini(&buffer);
+    cr_assert_eq(start(id), ERR_OK);
+}
+
+Test(restart_history, generations_pass_every_boundary_and_end_with_a_clear_error)
+{
+    go_alone(A);
+    for (unsigned i = 0; i <= BOUNDARIES_32; i++) {
+        uint32_t number = i < BOUNDARIES_32 ? (uint32_t)boundary(i) : UINT32_MAX;
+
+        skip_to_generation(A, number - 1);
+        go_alone(A);
+        cr_assert_eq(restart_history_view(site[A].history, A).generation.number, number);
+    }
+    cr_assert_eq(restart_history_plan_alone(site[A].history), ERR_LIMIT);
+    cr_assert_not(talk(A, B));
+    cr_assert_eq(restart_history_plan(site[B].history), RESTART_REPORT_SET_ASIDE);
 }

@@ -6,6 +6,7 @@
 #include "node/cluster/repair/recovery_follow.h"
 #include "node/cluster/repair/state/rejoin_state.h"
 #include "replication/raft/configuration.h"
+#include "tests/support/boundaries.h"
 
 enum { GROUPS = 2, SHARD = 1, TERM = 3 };
 
@@ -146,4 +147,27 @@ Test(recovery_follow, a_stale_node_keeps_only_what_it_is_the_keeper_of_in_a_far_
     cr_assert(is_abandoned(META_GROUP) && !is_abandoned(SHARD));
     cr_assert_eq(last[SHARD].index, 2);
     cr_assert_gt(last[SHARD].term, 1000 * TERM);
+}
+
+Test(recovery_follow, the_term_jumps_from_below_every_boundary)
+{
+    site_recovery_keep(&command, SHARD, 1);
+    for (unsigned i = 0; i <= BOUNDARIES_64; i++) {
+        uint64_t term = (i == 0 ? boundary(0) : i == 1 ? 2000000 : boundary(i - 1)) - 1;
+        struct log_record entry = {.group = SHARD,
+                                   .kind = LOG_ENTRY,
+                                   .type = RAFT_CHANGE,
+                                   .index = 2 + 2 * i,
+                                   .term = term};
+        struct log *log;
+
+        cr_assert_eq(log_open(&log_options, note, NULL, &log), ERR_OK);
+        cr_assert_eq(configuration_encode((const uint64_t[]){1, 2, 3}, 3, &entry.payload), ERR_OK);
+        cr_assert_eq(log_write(log, (struct log_record *const[]){&entry}, 1), ERR_OK);
+        buf_unref(entry.payload);
+        cr_assert_eq(log_sync(log), ERR_OK);
+        log_close(log);
+        follow(false);
+        cr_assert_geq(last[SHARD].term, term + 10000);
+    }
 }
