@@ -84,6 +84,15 @@ static void expect_deviation(const struct point *points, uint32_t count)
     expect_number(sqrt(squares / (count - 1)));
 }
 
+static void expect_total(const struct point *points, uint32_t count)
+{
+    double sum = 0;
+
+    for (uint32_t i = 0; i < count; i++)
+        sum += trial.call.function == SUMMARY_COUNT ? 1 : points[i].number;
+    expect_number(trial.call.function == SUMMARY_MEAN ? sum / count : sum);
+}
+
 static void expect_best(const struct point *sorted, uint32_t count)
 {
     struct point *first = trial.expected + trial.expected_count;
@@ -115,6 +124,8 @@ static void expect_window(struct point *points, uint32_t count)
         expect_deviation(points, count);
     } else if (trial.call.function >= SUMMARY_TOP) {
         expect_best(points, count);
+    } else if (trial.call.function >= SUMMARY_COUNT) {
+        expect_total(points, count);
     } else {
         for (uint32_t i = 0; i < count; i++) {
             if (i == 0 || points[i].number != points[distinct - 1].number)
@@ -305,6 +316,30 @@ Test(summary, keeps_the_digits_of_a_deviation_among_large_values)
     cr_assert_eq(finish(total), ERR_END);
     run_model();
     compare(0);
+}
+
+Test(summary, merges_the_counts_sums_and_means_of_shards)
+{
+    state = seed_of_run("summary");
+    for (uint32_t round = 0; round < 24; round++) {
+        struct summary_memory memory = {.limit = UINT32_MAX, .reserve = grant};
+        struct summary *total;
+
+        make_trial((enum summary_function)(SUMMARY_COUNT + round % 3), 300);
+        /* With these values, the model's sum is exact in any order. */
+        for (uint32_t at = 0; at < SERIES * trial.rows; at++) {
+            int64_t number = (int64_t)seed_below(&state, 2000) - 1000;
+
+            trial.bits[at % SERIES][at / SERIES] =
+                trial.call.type == FIELD_INT ? (uint64_t)number : float_to_bits((double)number / 4);
+        }
+        cr_assert_eq(summary_new(&trial.plan, &memory, &total), ERR_OK);
+        for (uint32_t shard = 0; shard < SHARDS; shard++)
+            run_shard(shard, merge_into, total);
+        cr_assert_eq(finish(total), ERR_END);
+        run_model();
+        compare(round);
+    }
 }
 
 static enum err merge_corrupted(void *arg, struct slice part)

@@ -6,6 +6,7 @@
 
 #include "storage/scan/scan_ahead.h"
 #include "storage/scan/scan_regions.h"
+#include "storage/scan/scan_series.h"
 #include "tests/support/store_rig.h"
 
 enum { SERIES = 20000, BLOCK = 2000, STRIDE = 7919 };
@@ -120,4 +121,23 @@ Test(catalog_ranks, a_page_of_values_searches_only_the_next_series)
             scan_match_fini(&match);
         }
     }
+}
+
+Test(catalog_ranks, a_series_of_an_unknown_shape_fails_a_range_and_a_list)
+{
+    uint32_t count = 0, id = 7, shapes = run->header.shapes;
+    const struct catalog_part *part = catalog_view_parts(snapshot->series, &count);
+    const uint32_t *series;
+    struct scan_texts texts;
+
+    part->run->header.shapes = 0;
+    cr_assert_eq(catalog_ranks_find(run, 0, 0, 1, &limits, &series, &count), ERR_CORRUPT);
+    cr_assert_not_null(strstr(err_detail(), "corrupt at series 0"));
+    cr_assert_null(atomic_load(&run->names[0].ranks));
+    scan_texts_init(&texts, &(struct query_list){.count = 9, .bytes = 999}, UINT32_MAX);
+    cr_assert_eq(scan_series_add(snapshot->series, part, &id, 1, NULL, &limits, &texts),
+                 ERR_CORRUPT);
+    cr_assert_str_eq(err_detail(), "series 7 has no canonical key");
+    scan_texts_fini(&texts);
+    part->run->header.shapes = shapes;
 }

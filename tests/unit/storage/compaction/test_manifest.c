@@ -6,6 +6,7 @@
 #include "storage/base/crc32c.h"
 #include "storage/compaction/manifest.h"
 #include "storage/snapshot/cutoffs.h"
+#include "tests/support/boundaries.h"
 #include "tests/support/mem_disk.h"
 
 static void add_compaction(struct manifest *manifest, uint64_t number, const uint64_t *inputs,
@@ -239,4 +240,23 @@ Test(manifest, replaces_the_old_one_wholly_or_not_at_all)
     cr_assert_eq(manifest_load(mem_disk_table(disk), "data", 4, &read), ERR_CORRUPT);
     manifest_fini(&manifest);
     mem_disk_free(disk);
+}
+
+Test(manifest, database_numbers_pass_every_boundary)
+{
+    for (unsigned i = 0; i < 2 * BOUNDARIES_32; i++) {
+        uint32_t number = (uint32_t)boundary(i / 2) - 1 + i % 2;
+        struct manifest manifest = sample(), read;
+        struct bytes bytes = {0};
+
+        for (int at = 0; at < 2; at++)
+            manifest.segments[at].database = manifest.compactions.items[at].info.database = number;
+        manifest_encode(&manifest, &bytes);
+        cr_assert_eq(manifest_decode(bytes.data, bytes.size, &read), ERR_OK, "%s", err_detail());
+        cr_assert_eq(read.segments[1].database, number);
+        cr_assert_eq(read.compactions.items[1].info.database, number);
+        manifest_fini(&read);
+        manifest_fini(&manifest);
+        bytes_fini(&bytes);
+    }
 }

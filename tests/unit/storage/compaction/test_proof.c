@@ -263,3 +263,18 @@ Test(proof, finds_nothing_about_a_damaged_segment_and_blames_it)
     prove();
     cr_assert_str_eq(verdict(), "c-cc");
 }
+
+Test(proof, a_segment_whose_table_is_not_in_the_catalog_is_corrupt)
+{
+    struct proof_job *job;
+
+    delete (&(struct where){"cpu", INT64_MIN, INT64_MAX, NULL, NULL, false});
+    cr_assert_eq(store_proof_begin(replica.store, store_applied_index(replica.store), &job),
+                 ERR_OK);
+    job->series.tables = 1;
+    cr_assert_eq(proof_run(job), ERR_CORRUPT);
+    cr_assert_not_null(strstr(err_detail(), "3.mrs: its table 1 is not in the catalog"));
+    store_proof_done(replica.store, job, true);
+    for (uint32_t i = 0; i < SEGMENTS; i++)
+        cr_assert_eq(segment_is_damaged(replica.store->segments[i]), i == 2);
+}

@@ -6,15 +6,17 @@
 #include <string.h>
 
 #include "storage/query/row_filter.h"
+#include "storage/scan/scan_packed.h"
 #include "tests/support/seed.h"
 #include "tests/support/store_rig.h"
 
-enum { HOSTS = 3, TIMES = 30000, FIELDS = 5, SEALED = TIMES - 400 };
+enum { HOSTS = 3, HOSTS_MAX = 5, TIMES = 30000, FIELDS = 5, SEALED = TIMES - 400 };
 
-static const char *const hosts[HOSTS] = {"a", "b", "c"};
+static const char *const hosts[HOSTS_MAX] = {"a", "b", "c", "d", "e"};
 static const char *const names[FIELDS] = {"v", "w", "x", "y", "z"};
 
-static int model[HOSTS][TIMES]; /* All fields of a row have this value. A host's index is its ID. */
+/* All fields of a row have this value. A host's index is its ID. */
+static int model[HOSTS_MAX][TIMES];
 static struct store_rig replica;
 static uint64_t chance;
 
@@ -236,5 +238,54 @@ Test(scan_regions, first_and_last_stop_once_they_have_their_values)
     cr_assert_lt(reads[2], reads[0] / 2);
     snapshot_free(snapshot);
     bytes_fini(&program);
+    store_rig_fini(&replica);
+}
+
+Test(scan_regions, a_large_region_is_collected_in_parts_with_its_groups_kept_open)
+{
+    const struct scan_limits limits = {.memory_bytes = 1 << 26};
+    struct query query = {"db", "t", {"v"}, 1, .to_ns = TIMES};
+    struct reading reading = {0};
+    struct snapshot *snapshot;
+
+    /* Parts pay only if the segments have more than two groups of rows each. */
+    open_store();
+    for (int host = 0; host < HOSTS_MAX; host++)
+        write_rows(host, host + 1, 0, TIMES, 1);
+    cr_assert_eq(store_rig_seal(&replica), ERR_OK);
+    write_rows(1, 2, TIMES / 2 - 20, TIMES / 2 + 20, 1);
+    low = -TIMES;
+    high = TIMES + 1;
+    snapshot = contents_snapshot(replica.store);
+    cr_assert_eq(scan_regions_init(&reading.regions, snapshot, &query, &limits), ERR_OK);
+    cr_assert_eq(scan_regions_run(&reading.regions, SCAN_BY_SERIES, read_region, &reading), ERR_OK);
+    cr_assert_eq(reading.next, HOSTS_MAX * TIMES);
+    cr_assert_gt(reading.regions.decode.reader.parked_count, 0);
+    scan_regions_fini(&reading.regions);
+    snapshot_free(snapshot);
+    store_rig_fini(&replica);
+}
+
+Test(scan_regions, an_unknown_codec_of_packed_values_fails_with_the_name_of_the_field)
+{
+    struct section_reader reader = {0};
+    struct snapshot *snapshot;
+    struct reader values;
+    bool done;
+
+    open_store();
+    write_rows(0, 1, 0, 2000, 1);
+    cr_assert_eq(store_rig_seal(&replica), ERR_OK);
+    snapshot = contents_snapshot(replica.store);
+    cr_assert_eq(section_open(&reader, snapshot->sources, snapshot->series), ERR_OK);
+    section_go(&reader, 1);
+    cr_assert_eq(section_packed(&reader, 0, &values), ERR_OK);
+    *(uint8_t *)(uintptr_t)values.at = 0xff; /* The checksum has already been verified. */
+    cr_assert_eq(scan_packed_add(&(struct scan_packed){0}, NULL, &reader, QUERY_SUM, 0, 0, &done),
+                 ERR_CORRUPT);
+    cr_assert_not_null(strstr(err_detail(), "1.mrs: group 0, chunk 1: bad values of field v"), "%s",
+                       err_detail());
+    section_fini(&reader);
+    snapshot_free(snapshot);
     store_rig_fini(&replica);
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "storage/block/tombstone.h"
+#include "tests/support/boundaries.h"
 
 static const struct mark_key hq = {{"db", 2}, MARK_UPLINK, {"hq", 2}};
 static struct marks marks;
@@ -304,4 +305,29 @@ Test(marks, saved_marks_must_be_ordered_and_consistent)
     mark_put(&mark, &bytes);
     cr_assert_eq(marks_check(bytes.data, bytes.size), ERR_CORRUPT, "twice");
     bytes_fini(&bytes);
+}
+
+Test(marks, versions_pass_every_boundary)
+{
+    cr_assert_eq(set(mark_initial(hq)), MARKS_CHANGE);
+    for (unsigned i = 0; i < 3 * BOUNDARIES_64; i++) {
+        uint64_t index = boundary(i / 3) - 1 + i % 3;
+        struct mark_request request = {.op = MARK_SET, .mark = mark_initial(hq)};
+        struct bytes saved = {0};
+
+        request.mark.version = current().version;
+        request.mark.ranges[0].since = index - 1;
+        cr_assert_eq(marks_check_request(&marks, &request, index - 1), MARKS_CHANGE);
+        cr_assert_eq(marks_change(&marks, &request, index, 1000), ERR_OK);
+        marks_encode(&marks, &saved);
+        marks_fini(&marks);
+        cr_assert_eq(marks_check(saved.data, saved.size), ERR_OK);
+        cr_assert_eq(marks_load(&marks, &saved), ERR_OK);
+        bytes_fini(&saved);
+        cr_assert_eq(current().version, index);
+        cr_assert_eq(current().ranges[0].since, index - 1);
+        request.mark.ranges[0].since = index;
+        request.mark.version = index ^ UINT64_C(1) << 32;
+        cr_assert_eq(marks_check_request(&marks, &request, index), MARKS_CONFLICT);
+    }
 }

@@ -2,6 +2,8 @@
 
 #include <criterion/criterion.h>
 
+#include "tests/support/boundaries.h"
+
 static struct lease_table table;
 static uint32_t acquired;
 static const char *machine = "", *database = "";
@@ -104,4 +106,16 @@ Test(lease_table, a_holder_adds_a_scope_without_a_pause)
 {
     cr_assert_eq(scoped("", "", 1, LEASE_ACQUIRE, 10000), LEASE_GRANTED);
     cr_assert_eq(scoped("a", "", 1, LEASE_RENEW, 11000), LEASE_GRANTED);
+}
+
+Test(lease_table, sequence_numbers_pass_every_boundary)
+{
+    for (unsigned i = 0; i < BOUNDARIES_64; i++) {
+        cr_assert(granted(10 + i, boundary(i) - 2, LEASE_ACQUIRE, 10000));
+        cr_assert(granted(10 + i, boundary(i), LEASE_RENEW, 10000));
+        cr_assert_not(granted(10 + i, boundary(i) - 1, LEASE_RELEASE, 10000));
+        cr_assert_not(granted(2, 1, LEASE_ACQUIRE, 10000), "a late release is ignored");
+        cr_assert_not(granted(10 + i, boundary(i) + 1, LEASE_RELEASE, 10000));
+    }
+    cr_assert(granted(2, 2, LEASE_ACQUIRE, 10000));
 }

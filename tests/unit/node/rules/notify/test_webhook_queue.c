@@ -6,6 +6,7 @@
 
 #include "node/query/promql/series/promql_labels.h"
 #include "node/rules/evaluate/rule_state.h"
+#include "tests/support/boundaries.h"
 #include "tests/support/seed.h"
 
 static struct webhook_queue queue;
@@ -425,5 +426,20 @@ Test(webhook_queue, every_message_arrives_in_order_whatever_fails)
         cr_assert(queue.count == 0 && queue.lost == 0);
         for (int i = 0; i < ALERTS; i++)
             cr_assert_eq(model.received[i], 2 * model.episodes[i]);
+    }
+}
+
+Test(webhook_queue, ids_and_revisions_pass_every_boundary)
+{
+    for (unsigned i = 0; i < BOUNDARIES_64; i++) {
+        queue.last_id = queue.revision = boundary(i) - 2;
+        observe(1, 4, 10, 0, 10);
+        cr_assert_eq(queue.last_id, boundary(i) + 2);
+        cr_assert_eq(drain(), 4);
+        reload();
+        observe(1, 0, 0, 0, 30);
+        cr_assert_eq(drain(), 4);
+        cr_assert_str_eq(told, "R30 R30 R30 R30 ");
+        release();
     }
 }
