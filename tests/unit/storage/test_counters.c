@@ -163,6 +163,37 @@ Test(counters, table_numbers_end_with_a_clear_error)
     cr_assert_eq(catalog_table(catalog, count - 1), count - 1);
 }
 
+Test(counters, series_ids_pass_20_bits)
+{
+    enum { FILLERS = (1 << 20) - 2 };
+    struct catalog *catalog;
+    char key[] = "\002db\001t\001k\006......";
+    struct contents contents;
+
+    replica.options.series_max = 2 * FILLERS;
+    restart();
+    catalog = replica.store->catalog;
+    for (uint32_t id = 0; id < FILLERS; id++) {
+        for (unsigned digit = 0; digit < 6; digit++)
+            key[sizeof key - 2 - digit] = (char)('a' + (id >> 4 * digit & 15));
+        if (catalog_add(catalog, slice_from_text(key), 5, key_hash(key, sizeof key - 1)) != ERR_OK)
+            cr_assert_fail("%s", err_detail());
+        catalog_confirm(catalog);
+    }
+    for (; rows < 4; rows++) {
+        struct entries_value value = {"cpu", &"abcd"[rows], 1, "v", FIELD_INT, 7, NULL, 0};
+
+        store_rig_write(&replica, &(struct entries_from){0}, &value, 1);
+    }
+    apply(entries_seal(0, store_applied_index(replica.store)));
+    apply(entries_delete(0, store_applied_index(replica.store), "cpu", "d", 0, INT64_MAX));
+    restart();
+    cr_assert_eq(catalog_count(replica.store->catalog), FILLERS + 4);
+    cr_assert_eq(store_rig_read(&replica, &contents), ERR_OK, "%s", err_detail());
+    cr_assert_eq(contents.count, 3);
+    contents_fini(&contents);
+}
+
 Test(counters, series_ids_in_a_manifest_cannot_wrap)
 {
     for (uint32_t added = 1; added <= 3; added++) {
