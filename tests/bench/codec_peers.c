@@ -155,7 +155,7 @@ static inline uint64_t get_bits(const uint8_t *in, uint64_t *at, unsigned count)
     memcpy(&word, in + *at / 8, sizeof word);
     word = __builtin_bswap64(word) << offset;
     if (count + offset > 64)
-        word |= in[*at / 8 + 8] >> (8 - offset);
+        word |= (uint64_t)in[*at / 8 + 8] >> (8 - offset);
     *at += count;
     return word >> (64 - count);
 }
