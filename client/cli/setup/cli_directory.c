@@ -204,8 +204,6 @@ static enum err read_keys(const char *dir, struct site_map *map, struct cli_dire
     struct keyring keyring;
     enum err err = keyring_load(dir, &keyring);
 
-    if (err != ERR_OK && directory->is_running) /* The node may just have removed keys/founder. */
-        err = keyring_load(dir, &keyring);
     if (err != ERR_OK)
         return err;
     if (map->version == 0 && keyring.first_map.size > 0)

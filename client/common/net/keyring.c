@@ -2,10 +2,12 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -41,6 +43,27 @@ static struct path path_of(const char *data_dir, const char *name, const char *s
     (void)snprintf(path.text, sizeof path.text, "%s/" KEYRING_FOLDER "/%s%s", data_dir, name,
                    suffix);
     return path;
+}
+
+/* init and join read the folder while the node removes files from it. A load between the removal of
+ * the two copies would fail, or repair the first one and so bring the file back. Closing the
+ * descriptor releases the lock. */
+static enum err lock_folder(const char *data_dir, int *ret_fd)
+{
+    struct path folder = folder_of(data_dir);
+    int fd = open(folder.text, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    *ret_fd = -1;
+    if (fd < 0 || TEMP_FAILURE_RETRY(flock(fd, LOCK_EX)) != 0) {
+        int cause = errno;
+
+        if (fd >= 0)
+            (void)close(fd);
+        return err_set(cause == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s: %s", folder.text,
+                       strerror(cause));
+    }
+    *ret_fd = fd;
+    return ERR_OK;
 }
 
 /* ---- One file ------------------------------------------------------------------------------ */
@@ -134,14 +157,17 @@ static enum err erase(const char *data_dir, const char *name)
 {
     static const char *const suffixes[] = {".tmp", TWIN_SUFFIX ".tmp", TWIN_SUFFIX, ""};
     const struct disk *disk = disk_system();
+    int lock_fd;
+    enum err err = lock_folder(data_dir, &lock_fd);
 
-    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
-        enum err err = disk->remove(disk->ctx, path_of(data_dir, name, suffixes[i]).text);
-
-        if (err != ERR_OK && err != ERR_NOT_FOUND)
-            return err;
+    if (err != ERR_OK)
+        return err;
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes && err == ERR_OK; i++) {
+        err = disk->remove(disk->ctx, path_of(data_dir, name, suffixes[i]).text);
+        err = err == ERR_NOT_FOUND ? ERR_OK : err;
     }
-    return disk->sync_dir(disk->ctx, folder_of(data_dir).text);
+    (void)close(lock_fd);
+    return err == ERR_OK ? disk->sync_dir(disk->ctx, folder_of(data_dir).text) : err;
 }
 
 /* ---- Reading ------------------------------------------------------------------------------- */
@@ -177,7 +203,7 @@ enum err keyring_read_site_key(const char *path, struct site_key *ret_key)
     return err == ERR_OK ? ERR_OK : err_wrap(err, "%s", path);
 }
 
-enum err keyring_load(const char *data_dir, struct keyring *ret_keyring)
+static enum err load_all(const char *data_dir, struct keyring *ret_keyring)
 {
     struct keyring keyring = {.founds = exists(data_dir, FOUNDER)};
     struct bytes contents = {0};
@@ -198,6 +224,18 @@ enum err keyring_load(const char *data_dir, struct keyring *ret_keyring)
     *ret_keyring = keyring;
     OPENSSL_cleanse(&keyring, sizeof keyring);
     return ERR_OK;
+}
+
+enum err keyring_load(const char *data_dir, struct keyring *ret_keyring)
+{
+    int lock_fd;
+    enum err err = lock_folder(data_dir, &lock_fd);
+
+    if (err != ERR_OK)
+        return err;
+    err = load_all(data_dir, ret_keyring);
+    (void)close(lock_fd);
+    return err;
 }
 
 void keyring_fini(struct keyring *keyring)

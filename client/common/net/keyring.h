@@ -13,7 +13,8 @@
  * ORDER    site.key is written last, so it marks a complete folder. Every function can be repeated
  *          after a crash.
  * Errors   Those of the disk; ERR_CORRUPT: both copies of a file are.
- * Thread   Any, one at a time for a directory. Blocks on the disk.
+ * Thread   Any, one at a time for a directory. Blocks on the disk. Only keyring_load() may run
+ *          while another thread or process removes a file: both lock the folder.
  */
 #ifndef CLIENT_COMMON_NET_KEYRING_H
 #define CLIENT_COMMON_NET_KEYRING_H

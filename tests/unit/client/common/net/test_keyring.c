@@ -2,6 +2,7 @@
 #include "client/common/net/keyring.h"
 
 #include <criterion/criterion.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,6 +40,30 @@ Test(keyring, founding_again_keeps_the_keys_and_is_refused_for_a_member)
     cr_assert_eq(keyring_end_founding(dir), ERR_OK);
     cr_assert_eq(keyring_state(dir), KEYRING_MEMBER);
     cr_assert_eq(keyring_found(dir, "plant", NULL), ERR_INVALID);
+}
+
+static void *end_founding(void *ret_err)
+{
+    *(enum err *)ret_err = keyring_end_founding(dir);
+    return NULL;
+}
+
+Test(keyring, a_load_while_founding_ends_neither_fails_nor_brings_the_permission_back)
+{
+    for (int round = 0; round < 20; round++) {
+        enum err ended;
+        pthread_t node;
+
+        cr_assert_eq(pthread_create(&node, NULL, end_founding, &ended), 0);
+        cr_assert_eq(keyring_load(dir, &second), ERR_OK, "%s", err_detail());
+        cr_assert_eq(pthread_join(node, NULL), 0);
+        cr_assert_eq(ended, ERR_OK);
+        cr_assert_eq(second.founds, second.founder.size > 0);
+        cr_assert_eq(keyring_state(dir), KEYRING_MEMBER);
+        keyring_fini(&second);
+        cr_assert_eq(keyring_erase(dir), ERR_OK);
+        cr_assert_eq(keyring_found(dir, "plant", NULL), ERR_OK);
+    }
 }
 
 Test(keyring, a_ca_whose_key_was_never_saved_is_replaced)
