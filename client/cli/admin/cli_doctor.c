@@ -262,7 +262,8 @@ static void check_disk(struct doctor *doctor, const char *dir)
     struct stat found;
 
     if (stat(dir, &found) != 0) {
-        report(doctor, RESULT_FAIL, "data directory", "%s: %s", dir, strerror(errno));
+        report(doctor, RESULT_FAIL, "data directory",
+               "%s: %s; create it, or pass the node's DATA_DIR", dir, strerror(errno));
         return;
     }
     check_mount(doctor, dir);
@@ -499,6 +500,8 @@ static bool is_node(const struct millrace_options *connect)
 static int run(struct doctor *doctor, const char *dir, const struct millrace_options *connect,
                uint16_t port)
 {
+    const char *nodes = connect->nodes != NULL ? connect->nodes : getenv("MILLRACE_NODE");
+    bool names_local = nodes != NULL && text_starts_with(nodes, "127.0.0.1:");
     struct millrace_options local = *connect;
     char address[32];
     bool elsewhere;
@@ -506,14 +509,15 @@ static int run(struct doctor *doctor, const char *dir, const struct millrace_opt
 
     /* A node of `millrace local` has its files elsewhere, so only its port reveals it. */
     (void)snprintf(address, sizeof address, "127.0.0.1:%u", port);
-    local.nodes = address;
-    elsewhere = dir == NULL && access(DATA_DIR, F_OK) != 0 && !cli_port_is_free(INADDR_ANY, port) &&
-                is_node(&local);
+    local.nodes = names_local ? nodes : address;
+    elsewhere = dir == NULL && access(DATA_DIR, F_OK) != 0 &&
+                (names_local || !cli_port_is_free(INADDR_ANY, port)) && is_node(&local);
     dir = dir != NULL ? dir : DATA_DIR;
     pid = find_node(dir);
     if (elsewhere) {
         report(doctor, RESULT_WARN, "data directory",
-               "the node at %s does not use %s: pass its DATA_DIR to check the disk", address, dir);
+               "the node at %s does not use %s: pass its DATA_DIR to check the disk", local.nodes,
+               dir);
         connect = connect->nodes != NULL ? connect : &local;
     } else {
         check_disk(doctor, dir);

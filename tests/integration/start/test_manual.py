@@ -82,9 +82,12 @@ def test_first_commands_have_no_dead_ends(tmp_path):
         millrace doctor
         ! millrace status --node 127.0.0.1:7401 2>&1
         millrace local kill 0 --dir site
+        millrace local up --nodes 1 --shards 1 --dir other --base-port 8400
+        MILLRACE_NODE=127.0.0.1:8400 millrace doctor
         """, tmp_path)
     assert "\nControl access\n  millrace role " in said
     assert "pass its DATA_DIR" in said and "is ready, release" in said
+    assert "the node at 127.0.0.1:8400 does not use" in said
     assert "this is an HTTP port" in said
     assert "node 0  stopped (ID 1 in millrace status)" in said
 
