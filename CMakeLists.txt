@@ -19,6 +19,7 @@ set(CMAKE_LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib)
 set(CMAKE_ARCHIVE_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib)
 
 set(SANITIZE "" CACHE STRING "Sanitizers to build with, such as address,undefined or thread")
+set(UNOPTIMIZED "" CACHE STRING "A pattern of folders that are compiled faster, without optimization")
 option(FUZZ "Build the fuzzers (clang only)" OFF)
 option(COVERAGE "Count the branches that run, for tests/gate/coverage.py (gcc only)" OFF)
 # A newer compiler has new warnings, which must not stop a user's build. Developers' presets set this.
@@ -143,6 +144,9 @@ function(add_folders target)
         file(REAL_PATH ${name} folder)
         file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR} ${folder})
         set_property(GLOBAL PROPERTY "target of ${folder}" ${target}) # For tests/.
+        if(UNOPTIMIZED AND folder MATCHES "${UNOPTIMIZED}")
+            set_property(SOURCE ${sources} APPEND PROPERTY COMPILE_OPTIONS -O0 -U_FORTIFY_SOURCE)
+        endif()
     endforeach()
     target_link_libraries(${target} PRIVATE warnings)
 endfunction()

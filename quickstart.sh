@@ -79,17 +79,17 @@ quietly "$bin/millrace" local up --nodes 3 --shards 4 --workers 1 --dir "$dir" -
     --mqtt-port "$mqtt"
 echo "Four shards are replicated on all three nodes. HTTP ports: $((port + 1)), $((port + 11)), $((port + 21))."
 
-step "3/4 Recording this machine's CPU usage for 6 seconds, and querying it"
-quietly "$bin/millrace" collect --every 100ms --duration 6s
+step "3/4 Recording this machine's CPU usage for 3 seconds, and querying it"
+quietly "$bin/millrace" collect --every 100ms --duration 3s
 query="SELECT round(mean(usage_user)) AS percent FROM cpu
-WHERE cpu = 'cpu-total' AND time > now() - 1m GROUP BY time(2s) fill(none)"
+WHERE cpu = 'cpu-total' AND time > now() - 1m GROUP BY time(1s) fill(none)"
 echo "$query"
 "$bin/millrace" query "$query"
 
-step "4/4 Writing at full speed for 5 seconds, and killing a leader"
-"$bin/millrace-loadgen" --duration 5 --verify --json "$dir/load.json" >"$dir/load.txt" 2>&1 &
+step "4/4 Writing at full speed for 4 seconds, and killing a leader"
+"$bin/millrace-loadgen" --duration 4 --verify --json "$dir/load.json" >"$dir/load.txt" 2>&1 &
 load=$!
-sleep 2
+sleep 1
 leader=$("$bin/millrace" status --json | python3 -c '
 import json, sys
 status = json.load(sys.stdin)

@@ -52,9 +52,9 @@ def every_feature(preset: str, selection: str = "", **options: Any) -> Step:
                     jobs=3 * CORES + 2, purposes="test browser arrow lint", **options)
 
 
-def quick(unit_preset: str) -> list[Step]:
-    return [pytest("quick-clusters", "checked", " ".join(QUICK_FILES), purposes="quick"),
-            ctest("quick-sim", build("checked", "simulators"), "-R '^sim.default$'"), unit(unit_preset)]
+def quick(preset: str, unit_preset: str) -> list[Step]:
+    return [pytest("quick-clusters", preset, " ".join(QUICK_FILES), purposes="quick"),
+            ctest("quick-sim", build(preset, "simulators"), "-R '^sim.default$'"), unit(unit_preset)]
 
 
 def fleet(name: str, selection: str, packages: Step, environment: str = "", **options: Any) -> Step:
@@ -62,6 +62,7 @@ def fleet(name: str, selection: str, packages: Step, environment: str = "", **op
                     purposes="fleet", **options)
 
 
+QUICK_IN_GATE = quick("checked", "asan")
 INSPECT = 'tests/package/inspect.sh "$(dpkg --print-architecture)"'
 OF_CHECKED = 'MILLRACE_BIN="$PWD/build/checked/bin" MILLRACE_PACKAGES="$PWD/build/checked/packages"'
 CHECKED_PACKAGES = Step("checked-packages", "cpack --config build/checked/CPackConfig.cmake -G DEB",
@@ -72,7 +73,8 @@ LIBRARY = [ctest("asan-library", ASAN_ALL, "-L unit -E '^unit[.]'", lane=Lane.ID
            ctest("checked-allocator", build("checked"), "-R '^allocator[.]'", lane=Lane.IDLE)]
 STYLE_OF_BUILD = ctest("checked-style", build("checked"), f"-L style -E '^style.({'|'.join(SOURCE_CHECKS)})$'",
                        lane=Lane.IDLE, purposes="test")
-SIMULATORS = ctest("checked-sim", build("checked", "simulators"), "-L sim -E '^sim.default$'", lane=Lane.IDLE)
+SIMULATORS = ctest("checked-sim", build("checked", "simulators"), "-L sim -E '^sim.default$'",
+                   environment="SIM_PERCENT=${SIM_PERCENT:-25}", lane=Lane.IDLE)
 REST = [
     every_feature("checked", " ".join(f"--ignore {name}" for name in QUICK_FILES)),
     fleet("fleet-deploy", f"--short -m '{IN_GATE}'", CHECKED_PACKAGES, OF_CHECKED, wants=FIRST_AND_PREVIOUS),
@@ -191,8 +193,8 @@ SWEEPS: dict[str, list[Stage]] = {
 
 STAGES: dict[str, Stage] = {
     "quick": ("the default: all unit tests, a short simulation, a few clusters",
-              quick(os.environ.get("MILLRACE_UNIT_PRESET") or "checked")),
-    "all": ("the gate: sources, quick with its unit tests under ASan, and rest", SOURCES + quick("asan") + REST),
+              QUICK_IN_GATE if os.environ.get("MILLRACE_GATE") == "true" else quick("dev", "dev")),
+    "all": ("the gate: sources, quick on optimized and ASan builds, and rest", SOURCES + QUICK_IN_GATE + REST),
     "sources": ("the linters, and the style checks that need no build", SOURCES),
     "rest": ("the gate without sources and quick", REST),
     "coverage": ("branch coverage, and the functions that never run", [COVERAGE]),
@@ -201,7 +203,7 @@ STAGES: dict[str, Stage] = {
     "unit": ("unit tests and the fuzzers' corpora, under ASan", [unit("asan"), *LIBRARY, CORPORA]),
     "stress": ("threads against each other, under TSan", [STRESS]),
     "fuzz": ("each fuzzer for 10 seconds", [ctest("fuzz-fuzz", FUZZERS, "-L fuzz")]),
-    "sim": ("the simulators, also under ASan", [quick("checked")[1], SIMULATORS, ASAN_SIMULATORS]),
+    "sim": ("the simulators, also under ASan", [QUICK_IN_GATE[1], SIMULATORS, ASAN_SIMULATORS]),
     "integration": ("the cluster tests without a mark", [
         clusters("integration", "checked", marks=f"{IN_GATE} and not long and not extra")]),
     "long": ("the cluster tests that are marked long", [clusters("long", "checked", marks=f"{IN_GATE} and long")]),

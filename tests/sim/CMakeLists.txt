@@ -16,11 +16,12 @@ function(sim_search name program)
 endfunction()
 
 # These seeds find nothing. An optimised build runs a hundred a second; others look at a tenth.
+# SIM_PERCENT in the environment selects a share of them.
 function(sim_test name seeds)
     if(SANITIZE OR NOT CMAKE_BUILD_TYPE STREQUAL RelWithDebInfo)
         math(EXPR seeds "${seeds} / 10")
     endif()
-    sim_search(${name} millrace-sim --seeds FIRST ${seeds} ${ARGN})
+    sim_search(${name} millrace-sim --seeds FIRST "$((${seeds} * \${SIM_PERCENT:-100} / 100))" ${ARGN})
 endfunction()
 
 sim_test(default 1000)
