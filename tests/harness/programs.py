@@ -16,7 +16,8 @@ BIN = pathlib.Path(os.environ.get("MILLRACE_BIN", ROOT / "build/dev/bin")).resol
 SEED = int(os.environ.get("SEED") or 1)
 
 # A sanitizer's report must fail the test that provoked it.
-SANITIZERS = {"UBSAN_OPTIONS": "halt_on_error=1:exitcode=99", "TSAN_OPTIONS": "halt_on_error=1:exitcode=99",
+SANITIZERS = {"UBSAN_OPTIONS": "halt_on_error=1:exitcode=99",
+              "TSAN_OPTIONS": f"halt_on_error=1:exitcode=99:suppressions='{ROOT}/tests/support/tsan_suppressions.txt'",
               "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":exitcode=99"}
 ENVIRONMENT = os.environ | SANITIZERS
 
