@@ -237,3 +237,23 @@ Test(rule_file, aliases_cannot_multiply_labels_beyond_the_limit)
     cr_assert_eq(read_text((const char *)text.data), ERR_LIMIT, "%s", err_detail());
     bytes_fini(&text);
 }
+
+Test(rule_file, a_folder_that_cannot_be_listed_keeps_its_rules)
+{
+    struct options_rules with;
+    struct rule_set *previous;
+    char folder[64];
+
+    cr_assert_str_eq(load((const char *[]){ALERT("A"), ALERT("B"), ALERT("C")}, 64 << 20), "ABC");
+    previous = set;
+    with = previous->options;
+    (void)snprintf(folder, sizeof folder, "%.*s", (int)strcspn(with.files, "*") - 1, with.files);
+    cr_assert_eq(symlink(folder, folder), 0); /* Unlike permissions, a loop also stops root. */
+    cr_assert_eq(rule_file_load(&with, NULL, 64 << 20, previous, &set), ERR_OK);
+    cr_assert_eq(unlink(folder), 0);
+    cr_assert_not_null(strstr(rule_set_next_error(set, NULL), "rules.files: cannot list"));
+    cr_assert_eq(set->rule_count, 3);
+    for (uint32_t i = 0; i < set->rule_count; i++)
+        cr_assert_eq(set->rules[i].id, previous->rules[i].id);
+    rule_set_unref(previous);
+}

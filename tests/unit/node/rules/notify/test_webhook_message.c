@@ -3,6 +3,8 @@
 
 #include <criterion/criterion.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
 
 #include "node/query/promql/series/promql_labels.h"
 #include "node/rules/notify/webhook_config.h"
@@ -214,4 +216,49 @@ Test(webhook_message, neither_a_login_page_nor_a_redirect_is_a_delivery)
     cr_assert_eq(configure("{url: 'http://h', expect: thanks}"), ERR_OK);
     cr_assert_eq(respond("200 OK\r\n\r\n<html>thanks"), ERR_OK);
     cr_assert_eq(respond("200 OK\r\n\r\nlog in"), ERR_IO);
+}
+
+Test(webhook_message, send_resolved_is_true_or_false)
+{
+    cr_assert_eq(configure("url: http://h\nsend_resolved: false"), ERR_OK);
+    cr_assert_not(target.sends_resolved);
+    cr_assert_eq(configure("url: http://h\nsend_resolved: true"), ERR_OK);
+    cr_assert(target.sends_resolved);
+    cr_assert_eq(configure("url: http://h\nsend_resolved: never"), ERR_INVALID);
+    cr_assert_not_null(strstr(err_detail(), "expected true or false"));
+}
+
+Test(webhook_message, an_unreadable_folder_and_a_file_beyond_the_limit_are_reported)
+{
+    char folder[] = "/tmp/webhooks.XXXXXX", loop[64], paths[RULE_WEBHOOKS_MAX + 1][64];
+    struct options_rules options = {.database = "default", .interval_ms = 1000};
+    struct rule_set *set;
+    const char *error;
+
+    cr_assert_not_null(mkdtemp(folder));
+    (void)snprintf(loop, sizeof loop, "%s/loop", folder);
+    cr_assert_eq(symlink("loop", loop), 0);
+    for (int i = 0; i <= RULE_WEBHOOKS_MAX; i++) {
+        FILE *file;
+
+        (void)snprintf(paths[i], sizeof paths[i], "%s/%03d.yml", folder, i);
+        file = fopen(paths[i], "we");
+        cr_assert(file != NULL && fputs("url: http://h", file) >= 0 && fclose(file) == 0);
+    }
+    (void)snprintf(options.webhook_files, sizeof options.webhook_files,
+                   "%s/missing/*.yml, %s/*.yml, %s/*.yml", folder, loop, folder);
+    cr_assert_eq(rule_set_new(&options, &set), ERR_OK);
+    webhook_config_load(set, NULL, NULL);
+    for (int i = 0; i <= RULE_WEBHOOKS_MAX; i++)
+        cr_assert_eq(unlink(paths[i]), 0);
+    cr_assert(unlink(loop) == 0 && rmdir(folder) == 0);
+
+    cr_assert_eq(set->webhook_count, RULE_WEBHOOKS_MAX);
+    cr_assert_eq(set->failed_files, 2);
+    error = rule_set_next_error(set, NULL);
+    cr_assert(strstr(error, "cannot list") != NULL && strstr(error, loop) != NULL, "%s", error);
+    error = rule_set_next_error(set, error);
+    cr_assert(text_starts_with(error, paths[RULE_WEBHOOKS_MAX]), "%s", error);
+    cr_assert_not_null(strstr(error, "a site has at most"));
+    rule_set_unref(set);
 }

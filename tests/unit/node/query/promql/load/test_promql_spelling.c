@@ -151,3 +151,19 @@ Test(promql_spelling, any_charge_may_fail)
         bytes_fini(&trial.samples);
     }
 }
+
+Test(promql_spelling, series_that_hide_each_other_cause_a_warning)
+{
+    struct promql_trial trial = {.text = slice_from_text("same_v")};
+    bool has_warned = false;
+
+    query_rig_write(rig, "d", slice_from_text("same,a.b=1 v=1 0\nsame,a-b=1 v=1 0\n"));
+    query_rig_set_level(rig, LEVEL_RANGES);
+    cr_assert_eq(promql_rig_run(rig, &trial), ERR_OK, "%s", err_detail());
+    cr_assert_str_eq((char *)trial.samples.data, "0 {__name__=\"same_v\", a_b=\"1\"} 1\n", "%s",
+                     trial.samples.data);
+    for (uint32_t i = 0; i < trial.warnings.count; i++)
+        has_warned |= text_starts_with(trial.warnings.texts[i], "several stored series of same_v");
+    cr_assert(has_warned, "%s", trial.warnings.texts[0]);
+    bytes_fini(&trial.samples);
+}
