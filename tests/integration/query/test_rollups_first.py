@@ -193,6 +193,7 @@ def test_deleting_future_rows_freezes_nothing_and_pruned_windows_can_be_released
     do(node, "plant", "DELETE FROM pump WHERE time < now() - 365d; DELETE LOCAL FROM pump WHERE time > now() + 1d")
     write(2, -400, 0, 3650)
     assert column(node, "daily", "sums") == [100, 200, 200]
+    wait_until(lambda: "SHOW FROZEN WINDOWS" in statuses(cluster)["sums"]["notice"], "the status names no remedy")
     [frozen] = do(node, "", "SHOW FROZEN WINDOWS ON plant.autogen")["series"][0]["values"]
     pruned = time.strftime("%FT%TZ", time.gmtime((TODAY - 400 * DAY) // 10**9))
     assert frozen == ["pump", "*", pruned, pruned]
