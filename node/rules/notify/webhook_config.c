@@ -384,7 +384,8 @@ static int is_fatal(const char *path, int error)
     return error != ENOENT && error != ENOTDIR;
 }
 
-static void load_glob(struct rule_set *set, struct slice entry, const struct rule_set *previous)
+/* Returns false if a folder could not be listed. */
+static bool load_glob(struct rule_set *set, struct slice entry, const struct rule_set *previous)
 {
     char pattern[OPTIONS_PATH_MAX];
     glob_t found = {0};
@@ -393,7 +394,7 @@ static void load_glob(struct rule_set *set, struct slice entry, const struct rul
     (void)snprintf(pattern, sizeof pattern, "%.*s", (int)entry.size, entry.data);
     if (strpbrk(pattern, "*?[") == NULL) {
         load_file(set, pattern, previous);
-        return;
+        return true;
     }
     result = glob(pattern, 0, is_fatal, &found);
     if (result != 0 && result != GLOB_NOMATCH) {
@@ -404,6 +405,19 @@ static void load_glob(struct rule_set *set, struct slice entry, const struct rul
     for (size_t i = 0; i < found.gl_pathc; i++)
         load_file(set, found.gl_pathv[i], previous);
     globfree(&found);
+    return result == 0 || result == GLOB_NOMATCH;
+}
+
+/* A file that was not found may be in a folder that could not be listed, so its webhook stays. */
+static void keep_missing_files(struct rule_set *set, const struct rule_set *previous)
+{
+    for (uint32_t i = 0; previous != NULL && i < previous->webhook_count; i++) {
+        const struct rule_webhook *old = &previous->webhooks[i];
+
+        if (!old->is_document && rule_set_webhook(set, old->name) == NULL &&
+            add(set, "rules.webhook_files", *old) != ERR_OK)
+            rule_set_note_error(set);
+    }
 }
 
 void webhook_config_load(struct rule_set *set, const struct documents *stored,
@@ -413,6 +427,7 @@ void webhook_config_load(struct rule_set *set, const struct documents *stored,
     uint32_t count = 0;
     const struct document *first =
         stored != NULL ? documents_with_prefix(stored, CONFIG_WEBHOOKS, &count) : NULL;
+    bool has_listed_all = true;
     struct slice entry;
 
     for (uint32_t i = 0; i < count; i++) {
@@ -424,5 +439,7 @@ void webhook_config_load(struct rule_set *set, const struct documents *stored,
         load_one(set, first[i].name, webhook, ERR_OK, previous);
     }
     while (rule_set_next_entry(&list, &entry))
-        load_glob(set, entry, previous);
+        has_listed_all &= load_glob(set, entry, previous);
+    if (!has_listed_all)
+        keep_missing_files(set, previous);
 }

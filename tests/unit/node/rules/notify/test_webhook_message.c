@@ -228,6 +228,18 @@ Test(webhook_message, send_resolved_is_true_or_false)
     cr_assert_not_null(strstr(err_detail(), "expected true or false"));
 }
 
+static uint32_t count_after_reload(const struct options_rules *options, const struct rule_set *old)
+{
+    struct rule_set *set;
+    uint32_t count;
+
+    cr_assert_eq(rule_set_new(options, &set), ERR_OK);
+    webhook_config_load(set, NULL, old);
+    count = set->webhook_count;
+    rule_set_unref(set);
+    return count;
+}
+
 Test(webhook_message, an_unreadable_folder_and_a_file_beyond_the_limit_are_reported)
 {
     char folder[] = "/tmp/webhooks.XXXXXX", loop[64], paths[RULE_WEBHOOKS_MAX + 1][64];
@@ -251,7 +263,9 @@ Test(webhook_message, an_unreadable_folder_and_a_file_beyond_the_limit_are_repor
     webhook_config_load(set, NULL, NULL);
     for (int i = 0; i <= RULE_WEBHOOKS_MAX; i++)
         cr_assert_eq(unlink(paths[i]), 0);
+    cr_assert_eq(count_after_reload(&options, set), RULE_WEBHOOKS_MAX, "a folder is unreadable");
     cr_assert(unlink(loop) == 0 && rmdir(folder) == 0);
+    cr_assert_eq(count_after_reload(&options, set), 0);
 
     cr_assert_eq(set->webhook_count, RULE_WEBHOOKS_MAX);
     cr_assert_eq(set->failed_files, 2);
