@@ -101,6 +101,13 @@ def issue_leaf(directory, name, path, issuer):
                  "extendedKeyUsage=serverAuth,clientAuth", issuer=issuer)
 
 
+def test_a_site_that_is_not_managed_has_no_ca_to_rotate(make_cluster):
+    node = make_cluster(nodes=1, shards=1).start().nodes[0]
+    wait_until(lambda: (status := node.status())["level"] == status["speaks"], "the feature level stays low")
+    refused = node.run("ca", "rotate", "--yes")
+    assert refused.returncode != 0 and "has its own CA, and keys to revoke" in refused.stderr, refused
+
+
 def test_a_node_with_rows_becomes_managed_and_never_opens_or_founds_otherwise(tmp_path):
     with ManagedSite(tmp_path, upgraded=True) as site:
         node = site.start().nodes[0]

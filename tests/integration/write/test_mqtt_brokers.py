@@ -7,6 +7,7 @@ import signal
 import socket
 import threading
 import time
+from pathlib import Path
 
 import pytest
 
@@ -142,6 +143,30 @@ def test_tls_checks_the_name_and_the_password_stays_secret(make_cluster, tmp_pat
         for text in (node.log.read_text(), node.get("/status")[1], node.get("/metrics")[1], status.stdout,
                      must(run(BIN / "millraced", "--config", node.config, "--print-config"))):
             assert PASSWORD not in text
+
+        # The subscriptions that still fail keep reconnecting, and so notice changed files.
+        key = Path(pki.path("client.key"))
+        for content, line in (("no key", "the previous TLS files for .* remain in use"),
+                              (key.read_text(), "reloaded the TLS files for localhost")):
+            key.write_text(content)
+            wait_until(lambda: re.search(line, node.log.read_text()), node.tail)
+
+
+def test_the_reason_of_a_broker_that_disconnects_is_reported(make_cluster):
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(TIMEOUT)
+        node = make_cluster(nodes=1, shards=1, settings=section(
+            {"name": "hall", "url": f"mqtt://127.0.0.1:{server.getsockname()[1]}", "topics": ["#"]})).start().nodes[0]
+        with mqtt.Connection(server.accept()[0]) as peer:
+            peer.socket.settimeout(TIMEOUT)
+            assert peer.read().kind == mqtt.CONNECT
+            peer.send(mqtt.packet(mqtt.CONNACK, b"\0\0\0"))
+            assert next_of(peer).kind == mqtt.SUBSCRIBE
+            taken_over, reason_string = b"\x8e", b"\x1f" + mqtt.string("by hall 2")
+            peer.send(mqtt.packet(mqtt.DISCONNECT, taken_over + mqtt.properties(5, reason_string)))
+            peer.read_to_end()
+        wait_until(lambda: "by hall 2; if another site uses this broker, set client_id" in node.log.read_text(),
+                   node.tail)
 
 
 @contextlib.contextmanager
