@@ -78,6 +78,13 @@ static void sort(struct otlp_attributes *attributes)
 
 /* ---- Values -------------------------------------------------------------------------------- */
 
+/* A field with another wire type is an unknown one, and must not replace the value. */
+static inline bool is_value(uint64_t key)
+{
+    return key == ANY_STRING || key == ANY_BOOL || key == ANY_INT || key == ANY_DOUBLE ||
+           key == ANY_ARRAY || key == ANY_MAP || key == ANY_BYTES;
+}
+
 /* Find the field that an AnyValue has set. Its key is 0 if there is none. */
 static inline enum err read_any(struct slice any, struct protobuf_field *ret_field)
 {
@@ -85,7 +92,7 @@ static inline enum err read_any(struct slice any, struct protobuf_field *ret_fie
     struct protobuf_field field, found = {0};
 
     while (protobuf_next(&rest, &field)) {
-        if (field.key <= ANY_BYTES)
+        if (is_value(field.key))
             found = field;
     }
     *ret_field = found;
