@@ -1,5 +1,6 @@
 #include "node/cluster/repair/state/fixed_settings_file.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -202,7 +203,7 @@ static struct fixed_settings nearest(const struct traces *traces, struct fixed_s
 
 /* ---- A blank directory --------------------------------------------------------------------- */
 
-/* Failures are ignored, since the node never opens a folder beyond its number of shards. */
+/* Failures are only logged, since the node never opens a folder beyond its number of shards. */
 static void remove_shard(const struct disk *disk, const char *dir, uint32_t shard)
 {
     static const char *const names[] = {MANIFEST_NAME, (MANIFEST_NAME TWIN_SUFFIX)};
@@ -212,9 +213,15 @@ static void remove_shard(const struct disk *disk, const char *dir, uint32_t shar
     for (size_t i = 0; i < sizeof names / sizeof *names && err == ERR_OK; i++) {
         (void)snprintf(path, sizeof path, "%s/shard-%" PRIu32 "/%s", dir, shard, names[i]);
         err = disk->remove(disk->ctx, path);
+        if (err == ERR_NOT_FOUND) /* An earlier attempt may have been interrupted. */
+            err = ERR_OK;
     }
     *strrchr(path, '/') = '\0';
-    (void)rmdir(path);
+    if (err == ERR_OK && rmdir(path) != 0 && errno != ENOENT)
+        err = err_set(ERR_IO, "%s", strerror(errno));
+    if (err != ERR_OK)
+        log_warn("failed to remove the unused folder %s; remove it manually: %s", path,
+                 err_detail());
 }
 
 /* Adapt what an earlier start has left in a blank directory to another number of shards. */

@@ -8,6 +8,7 @@
 
 #include "node/cluster/repair/state/fixed_settings_file.h"
 #include "storage/compaction/manifest.h"
+#include "storage/disk/twin.h"
 #include "storage/producers.h"
 #include "tests/support/mem_disk.h"
 
@@ -137,4 +138,24 @@ Test(fixed_settings_file, is_learned_again_on_a_node_that_lacks_the_last_shards)
     cr_assert_eq(
         fixed_settings_file_hold("data", &log, &(struct fixed_settings){12, 4096, 1, {1}, 5}),
         ERR_OK);
+}
+
+Test(fixed_settings_file, fewer_shards_remove_the_other_manifests_even_after_an_interruption)
+{
+    static const char *const folders[] = {"data/shard-0", "data/shard-1", "data/shard-2"};
+
+    cr_assert_eq(hold(3, 64), ERR_OK);
+    for (uint32_t shard = 0; shard < 3; shard++) {
+        struct manifest manifest = {.shard = shard, .next_segment = 1};
+
+        cr_assert_eq(disk->make_dir(disk->ctx, folders[shard]), ERR_OK);
+        cr_assert_eq(manifest_save(&manifest, disk, folders[shard]), ERR_OK);
+    }
+    cr_assert_eq(disk->remove(disk->ctx, "data/shard-2/" MANIFEST_NAME), ERR_OK);
+    cr_assert(mem_disk_exists(mem, "data/shard-2/" MANIFEST_NAME TWIN_SUFFIX));
+    cr_assert_eq(hold(1, 64), ERR_OK, "%s", err_detail());
+    cr_assert(mem_disk_exists(mem, "data/shard-0/" MANIFEST_NAME));
+    cr_assert_not(mem_disk_exists(mem, "data/shard-1/" MANIFEST_NAME));
+    cr_assert_not(mem_disk_exists(mem, "data/shard-1/" MANIFEST_NAME TWIN_SUFFIX));
+    cr_assert_not(mem_disk_exists(mem, "data/shard-2/" MANIFEST_NAME TWIN_SUFFIX));
 }
