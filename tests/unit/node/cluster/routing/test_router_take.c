@@ -8,6 +8,7 @@
 
 #include "client/common/protocol/message.h"
 #include "node/cluster/routing/router.h"
+#include "node/worker/memory.h"
 #include "node/worker/worker.h"
 #include "storage/base/buf.h"
 
@@ -359,5 +360,22 @@ Test(router_take, there_is_an_end_to_parts_with_nothing_in_them)
         err = take_some(&request->route, FRAME_SHARD_PART, "", 0);
     cr_assert_eq(err, ERR_LIMIT);
     cr_assert_lt(request->part_count, 100);
+    free_query(request);
+}
+
+Test(router_take, a_part_without_memory_is_retried_only_if_the_response_can_ever_fit)
+{
+    struct query_request *request = new_query();
+    uint64_t held = 0;
+
+    node.options.limits.query_bytes = UINT32_MAX;
+    memory_open(BUDGET_LIMIT_MIN);
+    memory_hold(BUDGET_RESULTS, &held, memory_budget(BUDGET_RESULTS));
+    request->bytes = MEMORY_SMALL;
+    cr_assert_eq(take_some(&request->route, FRAME_SHARD_ROWS, "one", 3), ERR_BUSY);
+    request->bytes = held;
+    cr_assert_eq(take_some(&request->route, FRAME_SHARD_ROWS, "one", 3), ERR_LIMIT);
+    cr_assert_not_null(strstr(err_detail(), "larger than memory.limit allows"));
+    cr_assert_eq(request->part_count, 0);
     free_query(request);
 }

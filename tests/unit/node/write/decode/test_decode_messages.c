@@ -132,3 +132,29 @@ Test(decode_messages, nothing_is_said_of_rows_that_were_abandoned)
     cr_assert_eq(done_count + codes[0] + codes[1] + ingest->carried, 0);
     close_ingest();
 }
+
+Test(decode_messages, a_row_beyond_the_series_limit_is_rejected_without_a_retry)
+{
+    open_ingest();
+    answer_at_once = true;
+    begin_rows();
+    add("bad");
+    add("t v=0i 1");
+    decode_messages_end(run);
+    for (unsigned i = 0; i < 100 && sent_count == 0; i++)
+        turn();
+    cr_assert_eq(sent_count, 1);
+    sent[0]->ids = malloc(sizeof *sent[0]->ids);
+    cr_assert_not_null(sent[0]->ids);
+    sent[0]->ids[0] = BLOCK_ID_NONE;
+    sent[0]->id_count = 1;
+    refuse = ERR_LIMIT;
+    answer_block();
+    refuse = ERR_OK;
+    settle();
+    cr_assert_eq(codes[0], ERR_INVALID);
+    cr_assert_eq(codes[1], ERR_LIMIT);
+    cr_assert_eq(rows.shards[1], DECODE_MESSAGES_REJECTED);
+    cr_assert(retries_ms[1] == 0 && stored_rows == 0 && done_count == 1);
+    close_ingest();
+}

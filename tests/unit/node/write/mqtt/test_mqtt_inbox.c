@@ -223,3 +223,23 @@ Test(mqtt_inbox, a_value_that_has_returned_is_retried_at_its_own_time, .init = s
     cr_assert(acked == 3 && stored_rows == 3);
     stop();
 }
+
+Test(mqtt_inbox, a_letter_beyond_the_series_limit_is_counted_as_discarded, .init = start)
+{
+    publish("{");
+    decide_all();
+    cr_assert_eq(sent_count, 1);
+    sent[0]->ids = malloc(sizeof *sent[0]->ids);
+    cr_assert_not_null(sent[0]->ids);
+    sent[0]->ids[0] = BLOCK_ID_NONE;
+    sent[0]->id_count = 1;
+    refuse = ERR_LIMIT;
+    answer_block();
+    refuse = ERR_OK;
+    turn();
+    respond();
+    cr_assert(acked == 1 && failure == ERR_OK);
+    cr_assert(counted(MQTT_COUNT_DISCARDED) == 1 && counted(MQTT_COUNT_KEPT) == 0);
+    cr_assert_eq(mqtt_trouble_last_discard().code, ERR_LIMIT);
+    stop();
+}

@@ -152,3 +152,17 @@ Test(mqtt_will, memory_is_bounded_and_each_loss_is_counted, .init = start, .fini
     cr_assert_not_null(will);
     mqtt_will_free(will);
 }
+
+/* The rebirth request that follows has no connection to go to. */
+Test(mqtt_will, sparkplug_data_without_a_birth_is_left_out_and_not_retried, .init = start,
+     .fini = stop)
+{
+    struct mqtt_connect connect = {.client_id = slice_from_text("dev"),
+                                   .will = {slice_from_text("spBv1.0/g/NDATA/n"),
+                                            slice_from_text("\x12\x04\x10\x01\x50\x02"), 0}};
+
+    disconnect("edge", mqtt_will_new(&node, &connect), ACCESS_TRUSTED);
+    pass(100);
+    cr_assert(wills.first == NULL && stored_rows == 0);
+    cr_assert_eq(mqtt_stats_get(NULL).of[MQTT_COUNT_LEFT_OUT], 1);
+}

@@ -1,0 +1,84 @@
+/*
+ * A delete of a whole table, against a router that rejects its fence at once.
+ */
+#include <criterion/criterion.h>
+
+#include "node/cluster/routing/erase.h"
+#include "node/cluster/routing/router.h"
+#include "node/worker/memory.h"
+#include "node/worker/worker.h"
+#include "storage/block/keyed_rows.h"
+#include "storage/block/series_selector.h"
+
+enum { SHARDS = 2 };
+
+static struct node node = {.server = 1, .shards = SHARDS};
+static struct worker worker = {.node = &node};
+static struct erase *erase;
+static unsigned request_count, done_count;
+static enum err outcome;
+
+uint64_t worker_now_ms(void)
+{
+    return 1000;
+}
+
+void router_order(struct worker *from, struct order_request *request)
+{
+    (void)from;
+    cr_assert_eq(request->frame, FRAME_DELETE, "the types are freed although rows remain");
+    request_count++;
+    request->route.answer.code = ERR_SEQUENCE;
+    request->route.done(&request->route);
+}
+
+static void on_done(void *ctx, const struct err_note *note)
+{
+    (void)ctx;
+    done_count++;
+    outcome = note->code;
+}
+
+static void start(void)
+{
+    struct tombstone tombstone = {
+        .table_key = {"\002db", 3}, .first_ns = INT64_MIN, .last_ns = INT64_MAX};
+    struct bytes tables = {0}, bytes = {0};
+
+    series_selector_set_put(&(struct slice){"t", 1}, 1, &tables);
+    tombstone.tables = bytes_slice(&tables);
+    tombstone_put(&tombstone, &bytes);
+    cr_assert_eq(uv_loop_init(&worker.loop), 0);
+    cr_assert_eq(erase_start(&worker, bytes_slice(&bytes), false, (struct message_fence){0},
+                             on_done, NULL, &erase),
+                 ERR_OK, "%s", err_detail());
+    bytes_fini(&tables);
+    bytes_fini(&bytes);
+}
+
+static void finish(void)
+{
+    cr_assert_eq(uv_run(&worker.loop, UV_RUN_DEFAULT), 0);
+    cr_assert_eq(uv_loop_close(&worker.loop), 0);
+    cr_assert(worker.requests == 0 && memory_used(BUDGET_RESULTS) == 0);
+}
+
+Test(erase, a_stale_fence_is_reported_and_starts_no_further_command, .init = start)
+{
+    finish();
+    cr_assert(request_count == 1 && done_count == 1 && outcome == ERR_SEQUENCE);
+}
+
+Test(erase, a_shutdown_cancels_it, .init = start)
+{
+    worker.phase = WORKER_CLOSING;
+    finish();
+    cr_assert(request_count == 0 && done_count == 1 && outcome == ERR_CANCELED);
+}
+
+Test(erase, it_continues_without_a_caller_that_has_left, .init = start)
+{
+    erase_leave(erase);
+    finish();
+    cr_assert(request_count == 1 && done_count == 0);
+}
