@@ -73,7 +73,7 @@ LIBRARY = [ctest("asan-library", ASAN_ALL, "-L unit -E '^unit[.]'", lane=Lane.ID
            ctest("checked-allocator", build("checked"), "-R '^allocator[.]'", lane=Lane.IDLE)]
 STYLE_OF_BUILD = ctest("checked-style", build("checked"), f"-L style -E '^style.({'|'.join(SOURCE_CHECKS)})$'",
                        lane=Lane.IDLE, purposes="test")
-SIMULATORS = ctest("checked-sim", build("checked", "simulators"), "-L sim -E '^sim.default$'",
+SIMULATORS = ctest("checked-sim", build("checked", "simulators", Lane.IDLE), "-L sim -E '^sim.default$'",
                    environment="SIM_PERCENT=${SIM_PERCENT:-25}", lane=Lane.IDLE)
 REST = [
     every_feature("checked", " ".join(f"--ignore {name}" for name in QUICK_FILES)),
