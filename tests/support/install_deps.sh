@@ -84,7 +84,7 @@ for purpose in "$@"; do
     case $purpose in
     build) more= ;;
     quickstart) more="curl mosquitto-clients" ;; # For the README's examples.
-    style) more="clang-format flake8 git mypy shellcheck" ;;
+    style) more="clang-format flake8 git mypy python3-numpy shellcheck" ;; # mypy reads the types of NumPy.
     quick) more="libcriterion-dev lld python3-pytest python3-pytest-xdist openssl tzdata" ;;
     package) more="dpkg-dev file libpython3-dev" ;;
     wheel) more="python3-pip python3-setuptools python3-wheel" ;;
