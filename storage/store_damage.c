@@ -68,7 +68,10 @@ enum err store_rename_wrapped(const struct disk *disk, const char *dir,
             continue;
         (void)snprintf(from, sizeof from, "%s/%s", dir, found);
         (void)snprintf(to, sizeof to, "%s/%s", dir, name);
-        err = disk->rename(disk->ctx, from, to);
+        if (!renamed) /* From here on, a rollback must be refused: MANIFEST_VERSION_LONG_NAMES. */
+            err = manifest_save(manifest, disk, dir);
+        if (err == ERR_OK)
+            err = disk->rename(disk->ctx, from, to);
         renamed = true;
     }
     return err == ERR_OK && renamed ? disk->sync_dir(disk->ctx, dir) : err;

@@ -261,7 +261,7 @@ static struct compaction get_compaction(struct reader *reader)
 }
 
 /* The lowest one that can say it all. */
-static uint16_t version_for(const struct manifest *manifest)
+static uint16_t version_of_contents(const struct manifest *manifest)
 {
     enum tombstone_form form = tombstones_form(&manifest->tombstones);
     bool has_retired = manifest->retired != NULL;
@@ -278,6 +278,12 @@ static uint16_t version_for(const struct manifest *manifest)
         return MANIFEST_VERSION_LEVEL_4;
     return form == TOMBSTONE_OF_DATABASE || has_retired ? MANIFEST_VERSION_LEVEL_2
                                                         : MANIFEST_VERSION;
+}
+
+static uint16_t version_for(const struct manifest *manifest)
+{
+    return manifest->next_segment > SEGMENT_NAME_WRAP ? MANIFEST_VERSION_LONG_NAMES
+                                                      : version_of_contents(manifest);
 }
 
 void manifest_encode(const struct manifest *manifest, struct bytes *out)
@@ -508,8 +514,10 @@ static enum err get_body(struct manifest *manifest, struct reader *reader, uint1
         err = get_list(reader, marks_check, &manifest->marks);
     if (version >= MANIFEST_VERSION_UPGRADED)
         manifest->compactions.upgraded_from = reader_u64(reader);
-    if (err == ERR_OK && (version != version_for(manifest) ||
-                          manifest->compactions.upgraded_from > manifest->next_segment))
+    /* Releases up to 0.8.1 chose the version by the contents alone. */
+    if (err == ERR_OK &&
+        ((version != version_for(manifest) && version != version_of_contents(manifest)) ||
+         manifest->compactions.upgraded_from > manifest->next_segment))
         err = err_set(ERR_CORRUPT, "its contents do not fit format version %u", version);
     if (err != ERR_OK)
         return err;
@@ -540,10 +548,10 @@ enum err manifest_decode(const void *bytes, size_t size, struct manifest *ret_ma
         return err;
     (void)reader_u64(&reader); /* Skip magic and checksum. */
     version = reader_u16(&reader);
-    if (version < MANIFEST_VERSION || version > MANIFEST_VERSION_UPGRADED)
+    if (version < MANIFEST_VERSION || version > MANIFEST_VERSION_LONG_NAMES)
         return err_set(ERR_VERSION,
                        "unsupported format version %u; this release reads versions %d to %d",
-                       version, MANIFEST_VERSION, MANIFEST_VERSION_UPGRADED);
+                       version, MANIFEST_VERSION, MANIFEST_VERSION_LONG_NAMES);
     (void)reader_u16(&reader);
     manifest.shard = reader_u32(&reader);
     if (reader_u64(&reader) != size)

@@ -49,6 +49,9 @@ enum {
     /* Only with removals, receipts, a mark that wants pruning, or a tombstone with ranges. */
     MANIFEST_VERSION_LEVEL_7 = 9,
     MANIFEST_VERSION_UPGRADED = 10, /* Only once new segments have version 4. */
+    /* Only once a segment number has nine digits. The layout is that of version 10. Releases up to
+     * 0.8.1 would remove the files with such names, so this keeps them from opening the shard. */
+    MANIFEST_VERSION_LONG_NAMES = 11,
     MANIFEST_SEGMENTS_MAX = 1 << 20,
     MANIFEST_SIZE_MAX = 256 * 1024 * 1024, /* Bytes: bounds what a reader allocates. */
 };

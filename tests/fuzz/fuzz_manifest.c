@@ -36,8 +36,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         CHECK(count <= manifest.segment_count + manifest.compactions.count);
         free(infos);
         manifest_encode(&manifest, &again); /* Nothing was lost on the way. */
-        CHECK(again.size == size);
-        CHECK(memcmp(again.data + 12, bytes + 12, size - 12) == 0);
+        if (again.data[8] == bytes[8]) {
+            CHECK(again.size == size);
+            CHECK(memcmp(again.data + 12, bytes + 12, size - 12) == 0);
+        } else { /* An old release has written it, after its segment names had wrapped. */
+            CHECK(again.data[8] == MANIFEST_VERSION_LONG_NAMES);
+            CHECK(again.size >= size);
+        }
         bytes_fini(&again);
         CHECK(producers_new(16, &producers) == ERR_OK);
         (void)(producers_decode(producers, &reader) == ERR_OK);

@@ -25,7 +25,7 @@ def payloads(frames):
 
 def seeds(golden):
     """(fuzzer, name, bytes) of each seed."""
-    for store in ("store_v1", "store_v2", "store_v3", "store_v6", "store_v7", "store_v8"):
+    for store in ("store_v1", "store_v2", "store_v3", "store_v6", "store_v7", "store_v8", "store_v9"):
         for path in sorted((golden / store).iterdir()):
             fuzzer = {".mrm": "manifest", ".mrs": "segment", ".mrc": "catalog"}[path.suffix]
             yield fuzzer, f"{store}_{path.stem}", path.read_bytes()

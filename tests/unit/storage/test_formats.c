@@ -51,6 +51,8 @@ static const struct golden {
                 0,
                 0,
                 0},
+  /* One of version 11. */
+    long_names = {"store_v9", {"manifest.mrm"}, 0, 0, 0},
   /* Segments of version 2. */
     old = {"store_v1",
            {"manifest.mrm", "00000004.mrc", "00000001.mrs", "00000002.mrs", "00000003.mrs",
@@ -540,4 +542,40 @@ Test(formats, segments_of_version_4_are_written_and_read_as_the_golden_ones)
     contents_fini(&written);
     store_rig_fini(&reader);
     store_rig_fini(&replica);
+}
+
+Test(formats, a_manifest_has_version_11_once_a_segment_number_has_nine_digits)
+{
+    struct store_rig replica;
+    struct manifest manifest;
+    struct bytes again = {0};
+    size_t size;
+    uint8_t *want = read_golden(&today, 0, &size);
+
+    cr_assert_eq(manifest_decode(want, size, &manifest), ERR_OK, "%s", err_detail());
+    free(want);
+    manifest.next_segment = SEGMENT_NAME_WRAP;
+    manifest_encode(&manifest, &again);
+    cr_assert_eq(again.data[8], MANIFEST_VERSION);
+    bytes_fini(&again);
+
+    manifest.next_segment++;
+    store_rig_init(&replica);
+    cr_assert_eq(replica.options.disk->make_dir(replica.disk, "data"), ERR_OK);
+    cr_assert_eq(manifest_save(&manifest, replica.options.disk, "data"), ERR_OK);
+    if (getenv("GOLDEN_WRITE") != NULL)
+        write_golden(&replica, &long_names);
+    store_rig_fini(&replica);
+    manifest_encode(&manifest, &again);
+    manifest_fini(&manifest);
+
+    want = read_golden(&long_names, 0, &size);
+    cr_assert_eq(want[8], MANIFEST_VERSION_LONG_NAMES);
+    cr_assert_eq(again.size, size);
+    cr_assert_arr_eq(again.data, want, size);
+    cr_assert_eq(manifest_decode(want, size, &manifest), ERR_OK, "%s", err_detail());
+    cr_assert(manifest.next_segment == SEGMENT_NAME_WRAP + 1 && manifest.segment_count == 4);
+    manifest_fini(&manifest);
+    bytes_fini(&again);
+    free(want);
 }
