@@ -45,7 +45,9 @@ struct schema_database {
     struct policy_state policies;
     /* Not shared with other nodes: */
     char *policy_names; /* Owned; may be NULL. */
-    uint64_t altered;   /* Index of the last order to set the retention; 0: none since the start. */
+    /* The index of the last command to set the retention or to raise the size limit; 0: there has
+     * been none since the start. */
+    uint64_t altered;
     uint64_t dropped_ms; /* When this node heard of the drop (worker_now_ms()). */
     /* Owned. For each shard, the time before which rows are refused; NULL: not known. */
     int64_t *cutoffs_ns;

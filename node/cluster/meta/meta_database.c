@@ -357,7 +357,10 @@ static enum err change(struct meta *meta, uint64_t index, const struct message_d
     }
     if (creates || message->sets_series)
         database.series_max = message->series_max;
-    if (!creates && message->sets_retention)
+    /* Either change lets the shards accept rows again that they have dropped. */
+    if (!creates &&
+        (message->sets_retention || (known != NULL && known->retention_bytes != 0 &&
+                                     database.retention_bytes > known->retention_bytes)))
         database.altered = index;
     /* The types are forgotten again on creation, since a declaration may have been in flight during
      * the drop. */

@@ -94,7 +94,8 @@ enum err shard_admits_from(void *ctx, struct slice name, int64_t oldest_ns, int6
 }
 
 /* Take a cutoff back that is later than the retention asks for: that was shorter, or clocks were
- * ahead. One that may be there for the bytes waits until the retention is set anew. */
+ * ahead. One that may be there for the bytes waits until the retention is set anew, or the size
+ * limit is raised. */
 static void reopen(const struct shard *shard, const struct schema_database *database,
                    int64_t before_ns, struct seal_database *order)
 {

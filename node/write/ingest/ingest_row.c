@@ -163,19 +163,23 @@ static enum err check_age(const struct ingest_request *request, uint32_t shard, 
 {
     const struct schema_map *schema = &request->ingest->worker->schema;
     int64_t oldest_ns = request->oldest_ns;
+    bool is_evicted = false;
 
     if (request->database_at != UINT32_MAX) {
-        const int64_t *cutoffs_ns = schema->databases[request->database_at].cutoffs_ns;
+        const struct schema_database *database = &schema->databases[request->database_at];
 
-        if (cutoffs_ns != NULL && cutoffs_ns[shard] > oldest_ns)
-            oldest_ns = cutoffs_ns[shard];
+        if (database->cutoffs_ns != NULL && database->cutoffs_ns[shard] > oldest_ns) {
+            oldest_ns = database->cutoffs_ns[shard];
+            is_evicted = database->retention_bytes != 0;
+        }
     }
     if (time_ns < oldest_ns)
         return err_set(ERR_TOO_OLD,
                        "timestamp %lld ns is beyond the retention of database \"%.*s\": rows "
-                       "before %lld ns are not kept",
+                       "before %lld ns are not kept%s",
                        (long long)time_ns, (int)request->database.size, request->database.data,
-                       (long long)oldest_ns);
+                       (long long)oldest_ns,
+                       is_evicted ? "; raise --retention-bytes to keep more" : "");
     return ERR_OK;
 }
 

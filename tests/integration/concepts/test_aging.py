@@ -112,3 +112,24 @@ def test_a_repeated_import_evicts_nothing_and_future_rows_are_reported(make_clus
     write_days(cluster, range(today + 365, today + 375))
     wait_until(lambda: "database plant: rows with future" in cluster.run("status").stdout, "they are not reported")
     wait_until(lambda: count_rows(cluster, "--db", "plant") < 2000, "the limit is not enforced")
+
+
+def test_evicted_history_can_be_written_again_once_the_limit_is_raised(make_cluster):
+    cluster = make_cluster(shards=1, workers=1)
+    cluster.start()
+    today = int(time.time()) // DAY
+    days = range(today - 10, today)
+    write_days(cluster, days)
+    size = max(total(cluster, "segment_bytes"))
+
+    def write_oldest():
+        return cluster.nodes[0].post("/write?db=plant&precision=s", f"d v=1 {days[0] * DAY}".encode())
+
+    must(cluster.run("db", "alter", "plant", "--retention-bytes", str(size // 2), "--yes"))
+    wait_until(lambda: write_oldest()[0] == 400, "the limit is not enforced")
+    assert count_rows(cluster, "--db", "plant") < 1000
+    assert "raise --retention-bytes" in str(write_oldest())
+    must(cluster.run("db", "alter", "plant", "--retention-bytes", str(size * 3), "--yes"))
+    wait_until(lambda: write_oldest()[0] == 204, write_oldest)
+    write_days(cluster, days)
+    assert count_rows(cluster, "--db", "plant") == 1000
