@@ -6,6 +6,7 @@
 #include "client/lib/call.h"
 
 #include "client/common/protocol/fetch.h"
+#include "client/common/protocol/level.h"
 #include "client/common/protocol/site_change.h"
 #include "client/lib/client.h"
 #include "storage/base/bytes.h"
@@ -189,6 +190,9 @@ static enum err scrub_all(struct millrace *m, char **ret_json)
     struct message_topology *topology = malloc(sizeof *topology);
     uint64_t passes[TOPOLOGY_NODES_MAX] = {0};
     struct call calls[TOPOLOGY_NODES_MAX] = {0};
+    /* A client of the admin socket has no identity to show to the other nodes. */
+    bool is_relayed = io_is_local(&m->io->options) &&
+                      atomic_load_explicit(&m->io->site_level, memory_order_relaxed) >= LEVEL_RELAY;
     enum err err;
 
     if (!topology)
@@ -200,12 +204,13 @@ static enum err scrub_all(struct millrace *m, char **ret_json)
         bytes_put_u64(&bytes, topology->node[i].server);
         calls[i] = (struct call){.type = FRAME_SCRUB,
                                  .payload = buf_from(&bytes),
-                                 .server = topology->node[i].server,
+                                 .once = true,
                                  .timeout_ns = m->timeout_ns,
                                  .on_answer = on_scrub_started,
                                  .ctx = &passes[i]};
         /* Without a payload, a node that relays the request would scrub itself. */
         calls[i].relays = calls[i].payload != NULL;
+        calls[i].server = is_relayed && calls[i].relays ? 0 : topology->node[i].server;
         bytes_fini(&bytes);
     }
     err = io_call(m->io, calls, topology->nodes);

@@ -101,6 +101,17 @@ def issue_leaf(directory, name, path, issuer):
                  "extendedKeyUsage=serverAuth,clientAuth", issuer=issuer)
 
 
+def test_a_scrub_at_the_admin_socket_reaches_every_node(site):
+    site.found()
+    site.join()
+    last = site.join()
+    output = wait_success(lambda: site.nodes[0].run("scrub"))
+    assert len(re.findall(r"^node \d+ +\d+ files", output, re.MULTILINE)) == 3, output
+    assert last.stop() == 0
+    result = site.nodes[0].run("scrub")
+    assert result.returncode == 1 and re.search(rf"^node {last.number} +cannot be reached", result.stdout, re.M), result
+
+
 def test_a_site_that_is_not_managed_has_no_ca_to_rotate(make_cluster):
     node = make_cluster(nodes=1, shards=1).start().nodes[0]
     wait_until(lambda: (status := node.status())["level"] == status["speaks"], "the feature level stays low")
