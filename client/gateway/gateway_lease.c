@@ -28,6 +28,7 @@ enum {
     REPEAT_LOG_MS = 600000,
 };
 
+static_assert(LEASE_RESERVE_NS + MS(STANDBY_MS) < MS(4000), "the manual's time for a takeover");
 static_assert((int)GATEWAY_LEASES_MAX <= (int)LEASE_REQUEST_MAX, "one request has all leases");
 static_assert((int)GATEWAY_LEASE_NAME_MAX <= (int)LEASE_NAME_MAX, "names are sent as they are");
 
