@@ -80,7 +80,8 @@ static void claimed(struct route *route)
     if (route->answer.code != ERR_OK)
         fail(fence, err_set(route->answer.code, "%s", route->answer.text));
     else if (index == 0 || index > UINT32_MAX)
-        fail(fence, err_set(ERR_LIMIT, "the meta group's log is too long for an epoch"));
+        fail(fence, err_set(ERR_LIMIT, "the meta group's log is too long for an epoch, so no "
+                                       "result can be written: export the data into a new site"));
     router_free_order(&claim->request);
     fence->state = WRITE_FENCE_OPENING;
     fence->held.producer = producer_of(fence);

@@ -1,12 +1,15 @@
 """`millrace node recover --lost`, and backups and restores of sites whose nodes hold different shards."""
+import contextlib
 import json
 import random
 import shutil
+import struct
 
 import pytest
 
 from harness import millrace, must, releases, wait_until
 from harness.faults import put_back, snapshot, wait_rejoined
+from harness.frames import crc32c
 from harness.rows import count_rows, write_rows
 from write.test_messages import INVALID, run_c
 
@@ -113,6 +116,20 @@ def test_only_the_groups_without_a_quorum_are_recovered(make_cluster):
     assert not [path for node in (c, d) for path in node.dir.glob("set-aside-*")]
 
 
+@contextlib.contextmanager
+def last_generation(node):
+    """For a while, a stopped node has the highest recovery generation. The offsets are in shard-files.md."""
+    path = node.dir / "witness.mrw"
+    original = path.read_bytes()
+    data = bytearray(original)
+    size, = struct.unpack_from("<I", data, 8)
+    struct.pack_into("<I", data, 64, 2**32 - 1)
+    struct.pack_into("<I", data, 4, crc32c(data[8:size]))
+    path.write_bytes(data)
+    yield
+    path.write_bytes(original)
+
+
 @pytest.mark.long
 def test_the_only_replica_of_a_shard_is_kept_or_restored(make_cluster, tmp_path):
     site = grow(make_cluster, 3, shards=3, replicas=1)
@@ -140,6 +157,8 @@ def test_the_only_replica_of_a_shard_is_kept_or_restored(make_cluster, tmp_path)
     wait_map_saved(node)
     assert "stop it first" in millrace("restore", "--shards", shard, tmp_path / "part", node.dir).stderr
     assert node.stop() == 0
+    with last_generation(node):
+        assert "no recovery generation" in millrace("restore", "--shards", shard, tmp_path / "part", node.dir).stderr
     must(millrace("restore", "--shards", shard, tmp_path / "part", node.dir))
     node.start()
     wait_until(lambda: [history(n).get("era") for n in site.nodes] == [2, 2], node.tail)

@@ -138,6 +138,28 @@ alertmanager: {{urls: ["{broken.url}", "{secure.url}"], user: me, password_file:
         assert max(len(body) for *_, body in secure.requests) < 150
 
 
+def test_a_corrected_ca_of_an_alertmanager_is_used_without_a_reload(make_cluster, tmp_path):
+    pki, path, ca = Pki(tmp_path / "pki"), tmp_path / "rules.yml", tmp_path / "ca.crt"
+    pki.node(1)
+    pki.ca("other")
+    ca.write_bytes(pki.path("other.crt").read_bytes())
+    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    context.load_cert_chain(pki.path("node1.crt"), pki.path("node1.key"))
+    path.write_text("groups: [{name: a, rules: [{alert: Always, expr: vector(1)}]}]")
+    with Receiver(context) as secure:
+        node = make_cluster(nodes=1, shards=1, settings=f"""
+rules: {{files: {path}, interval: 100ms}}
+alertmanager: {{urls: "{secure.url}", tls_ca: {ca}}}
+""").start().nodes[0]
+        wait_until(lambda: "certificate" in node.status()["rules"]["alertmanagers"][0]["error"], node.tail)
+        ca.write_text("not a certificate")
+        wait_until(lambda: "the previous TLS files for 127.0.0.1 remain in use" in node.log.read_text(), node.tail)
+        assert not secure.requests
+        ca.write_bytes(pki.path("ca.crt").read_bytes())
+        wait_until(lambda: secure.alerts("Always"), node.tail)
+        assert "reloaded the TLS files for 127.0.0.1" in node.log.read_text()
+
+
 def test_rules_each_group_reads_and_writes_its_own_database(make_cluster, tmp_path):
     path = tmp_path / "rules.yml"
     text = "groups: [{name: a, database: %s, rules: &r [{alert: Hot, expr: oven_temp > 1}]}, {name: b, rules: *r}]"
