@@ -57,7 +57,7 @@ def repack(package: pathlib.Path, version: str, change: Callable[[pathlib.Path],
         change(tree)
         edit(tree / "DEBIAN/control", "^Version: .*", f"Version: {version}")
         (tree / "DEBIAN/md5sums").unlink()  # dpkg makes it when it installs.
-        run("dpkg-deb", "--root-owner-group", "-Zgzip", "--build", tree, package.parent)
+        run("dpkg-deb", "--root-owner-group", "-Zgzip", "-z1", "--build", tree, package.parent)
 
 
 def main() -> None:

@@ -32,8 +32,8 @@ fi
 rm -rf "$old"
 mkdir -p "$old/source"
 git archive "$commit" | tar -x -C "$old/source"
-# With relative paths, the cache also serves other clones.
-export CCACHE_BASEDIR="$PWD/$old"
+# With relative paths, the cache also serves other clones. A miss runs no separate preprocessor.
+export CCACHE_BASEDIR="$PWD/$old" CCACHE_DEPEND=1
 # Those releases stop at any warning, and today's compiler may have more than theirs had.
 cmake -G Ninja -S "$old/source" -B "$old" -D CMAKE_BUILD_TYPE=Debug -D CMAKE_C_FLAGS_DEBUG=-w \
     -D BUILD_TESTING=OFF -D CMAKE_C_COMPILER_LAUNCHER="$(command -v ccache || true)"

@@ -33,10 +33,12 @@ fi
     [ -z "$security" ] || echo "deb [signed-by=/usr/share/keyrings/$keyring.gpg] $security $release-security $components"
 } >"$work/sources.list"
 
+# Container images turn apt's cache off and compress its lists, so that each call would parse them all again.
 apt() {
     apt-get -qq -o Dir::Etc::SourceList="$work/sources.list" -o Dir::Etc::SourceParts=- \
         -o Dir::State::Lists="$work/lists" -o Dir::State::Status="$work/status" -o Dir::Cache="$work/cache" \
         -o APT::Architecture="$arch" -o APT::Architectures="$arch" -o APT::Sandbox::User="$(id -un)" \
+        -o Dir::Cache::pkgcache=pkgcache.bin -o Dir::Cache::srcpkgcache=srcpkgcache.bin -o Acquire::GzipIndexes=false \
         -o Debug::NoLocking=true "$@"
 }
 
