@@ -8,6 +8,7 @@ a port and options as NAME=NUMBER, and reads its certificate from the current fo
     sensors=N    add this many sensors
     shift=N      move the index of the plant's namespace, and all numeric IDs, by N
     clock=N      set the clock N seconds ahead
+    login=N      take N seconds to activate a session; only open62541
     sha1=N       encrypt the password with Basic128Rsa15 or Basic256, for 128 or 256; only open62541
 
 Below Objects/Plant they have:

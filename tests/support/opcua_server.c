@@ -400,6 +400,18 @@ static UA_StatusCode verify(const UA_CertificateVerification *unused, const UA_B
     return UA_STATUSCODE_BADCERTIFICATEUNTRUSTED;
 }
 
+static UA_AccessControl default_access;
+
+static UA_StatusCode activate_slowly(UA_Server *own, UA_AccessControl *access,
+                                     const UA_EndpointDescription *endpoint,
+                                     const UA_ByteString *certificate, const UA_NodeId *session,
+                                     const UA_ExtensionObject *token, void **ret_context)
+{
+    (void)sleep((unsigned)option("login"));
+    return default_access.activateSession(own, access, endpoint, certificate, session, token,
+                                          ret_context);
+}
+
 static void configure_security(UA_ServerConfig *config)
 {
     UA_ByteString certificate = read_file("server.der"), key = read_file("server.key.der");
@@ -417,6 +429,8 @@ static void configure_security(UA_ServerConfig *config)
     config->securityPolicyNoneDiscoveryOnly = !is_open;
     config->secureChannelPKI.verifyCertificate = config->sessionPKI.verifyCertificate = verify;
     must(UA_AccessControl_default(config, is_open, &policy, 1, &login), "adding the user");
+    default_access = config->accessControl;
+    config->accessControl.activateSession = activate_slowly;
 }
 
 static void demand_sha1_for_passwords(UA_ServerConfig *config)

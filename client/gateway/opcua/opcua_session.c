@@ -103,9 +103,20 @@ static enum err explain_refusal(const struct opcua_session *session)
 
 /* ---- Requests ------------------------------------------------------------------------------ */
 
+static uint32_t timeout_ms(const struct opcua_session *session)
+{
+    return (uint32_t)(session->server->timeout_ns / NS_PER_MS);
+}
+
+/* The library has one timeout for its own requests, such as the login, and for closing. Closing
+ * blocks and cannot be canceled, so it gets a short one. */
 static void disconnect(struct opcua_session *session)
 {
+    UA_ClientConfig *config = UA_Client_getConfig(session->client);
+
+    config->timeout = CLOSE_MS;
     (void)UA_Client_disconnectSecureChannel(session->client);
+    config->timeout = timeout_ms(session);
     session->is_connected = false;
 }
 
@@ -163,7 +174,7 @@ enum err opcua_session_call(struct opcua_session *session, void *request,
 
     UA_init(ret_response, response_type);
     if (header->timeoutHint == 0)
-        header->timeoutHint = (UA_UInt32)(session->server->timeout_ns / NS_PER_MS);
+        header->timeoutHint = timeout_ms(session);
     err = exchange(session, header, request_type, &pending) ? classify(session->status)
                                                             : ERR_UNAVAILABLE;
     if (err == ERR_OK) {
@@ -305,7 +316,7 @@ static enum err new_client(struct opcua_session *session, const UA_EndpointDescr
     UA_EndpointDescription own = *endpoint;
     UA_ClientConfig config = {
         .logging = &logger,
-        .timeout = CLOSE_MS,
+        .timeout = timeout_ms(session),
         .noNewSession = true,
         .noReconnect = true,
         /* The library calls FindServers on each new client, and closes the channel under our
@@ -345,7 +356,7 @@ static bool is_ready(struct opcua_session *session, bool has_session)
 /* Wait for the handshake that has begun with `status`. */
 static bool await_ready(struct opcua_session *session, UA_StatusCode status, bool has_session)
 {
-    uint64_t deadline_ms = clk_coarse_ms() + (uint64_t)(session->server->timeout_ns / NS_PER_MS);
+    uint64_t deadline_ms = clk_coarse_ms() + timeout_ms(session);
 
     while (status == UA_STATUSCODE_GOOD && !is_ready(session, has_session))
         status = iterate(session, deadline_ms);
@@ -369,8 +380,10 @@ static bool open_channel(struct opcua_session *session, bool has_session)
 
 void opcua_session_close(struct opcua_session *session)
 {
-    if (session->client != NULL)
+    if (session->client != NULL) {
+        UA_Client_getConfig(session->client)->timeout = CLOSE_MS;
         UA_Client_delete(session->client);
+    }
     session->client = NULL;
     session->is_connected = false;
 }

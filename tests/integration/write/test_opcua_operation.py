@@ -147,6 +147,12 @@ def test_a_server_that_never_responds_does_not_hold_up_a_stop(site, tmp_path):
             stack.enter_context(silent.accept()[0])
 
 
+def test_the_timeout_also_applies_to_a_slow_login(site, tmp_path):
+    with Server(tmp_path / "server", login=3) as server:
+        line = Collection(site, server, "slow_login")
+        assert "Tick" in must(line.gateway(timeout=f"{min(TIMEOUT, 300)}s").run("try", "slow_login"))
+
+
 def test_an_identity_is_never_replaced(tmp_path):
     gateway = Gateway(tmp_path / "gateway.yaml", {})
     made = must(gateway.run("identity"))
