@@ -20,7 +20,8 @@ static const char usage[] =
     "and hashes. A corrupt file is repaired from another node, and other nodes serve its data\n"
     "meanwhile. The command returns when all nodes have finished and no corrupt file remains.\n"
     "\n"
-    "The exit code is 1 if a file is still corrupt after 30 s, or if a node is unreachable.\n"
+    "The exit code is 1 if a file is still corrupt after 30 s, or if a node is unreachable. With\n"
+    "--no-wait, such a node is only named, and the exit code is 1 if no node has started.\n"
     "\n"
     "Examples\n"
     "  millrace scrub\n"
@@ -148,6 +149,20 @@ static int wait_for(struct millrace *m, const json_t *begun)
     }
 }
 
+static void warn_of_missing(const json_t *begun)
+{
+    const json_t *node;
+    size_t at;
+
+    json_array_foreach(begun, at, node)
+    {
+        if (cli_json_integer(node, "complete_at") == 0)
+            fprintf(stderr,
+                    "millrace scrub: node %" PRId64 " did not start a scrub; see millrace status\n",
+                    cli_json_integer(node, "server"));
+    }
+}
+
 static int run(const struct millrace_options *connect, bool wait)
 {
     enum millrace_code got;
@@ -161,10 +176,13 @@ static int run(const struct millrace_options *connect, bool wait)
     got = millrace_scrub(m, &text);
     if (got != MILLRACE_OK) {
         code = cli_failed("scrub", m, got);
-    } else if (wait) {
+    } else {
         json_t *begun = json_loads(text, 0, NULL);
 
-        code = wait_for(m, begun);
+        if (wait)
+            code = wait_for(m, begun);
+        else
+            warn_of_missing(begun);
         json_decref(begun);
     }
     cli_progress_stop();

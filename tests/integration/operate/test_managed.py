@@ -110,6 +110,8 @@ def test_a_scrub_at_the_admin_socket_reaches_every_node(site):
     assert last.stop() == 0
     result = site.nodes[0].run("scrub")
     assert result.returncode == 1 and re.search(rf"^node {last.number} +cannot be reached", result.stdout, re.M), result
+    result = site.nodes[0].run("scrub", "--no-wait")
+    assert result.returncode == 0 and f"node {last.number} did not start a scrub" in result.stderr, result
 
 
 def test_a_site_that_is_not_managed_has_no_ca_to_rotate(make_cluster):
