@@ -182,7 +182,8 @@ static enum err check_times(struct store *store, const struct block_view *view, 
         if (times_ns[i] < from_ns)
             err = err_set(ERR_TOO_OLD,
                           "timestamp %" PRId64 " ns is before %" PRId64
-                          " ns: database \"%.*s\" does not retain older rows",
+                          " ns: database \"%.*s\" does not retain older rows; extend its "
+                          "retention or size limit to keep them",
                           times_ns[i], from_ns, (int)database.size, database.data);
     free(times_ns);
     return err;

@@ -58,7 +58,8 @@ static json_t *notice_json(const struct rollup_status *status)
         bytes_put_text(&text, lost);
         put_times(status->lost.range, &text);
         bytes_put_text(&text, " could not be updated, since rows had expired or were pruned"
-                              " (see SHOW FROZEN WINDOWS and RELEASE FROZEN WINDOWS)");
+                              " (use SELECT INTO, or RELEASE FROZEN WINDOWS for those that SHOW "
+                              "FROZEN WINDOWS lists)");
     }
     if (!rollup_windows_is_empty(status->kept)) {
         bytes_put_text(&text, text.size > 0 ? "; results" : "results");
