@@ -218,7 +218,8 @@ void store_database(const struct store *store, uint32_t number, struct store_dat
 struct cutoff store_database_cutoff(const struct store *store, struct slice name);
 /** The earliest time of a row in the head, whatever its database; INT64_MAX: there are no rows. */
 int64_t store_head_time_min(const struct store *store);
-/** The size of a database's segments that have only rows after `time_ns`. */
+/** The size of a database's segments that have only rows after `time_ns`, or any row over a day
+ * after it. The latter are parts of an import that a seal has not split into days. */
 uint64_t store_bytes_after(const struct store *store, uint32_t number, int64_t time_ns);
 /**
  * The earliest cutoff with which a database has at most `bytes` of segments. Its newest segment

@@ -75,7 +75,8 @@ uint64_t store_bytes_after(const struct store *store, uint32_t number, int64_t t
     for (uint32_t i = 0; i < store->segment_count; i++) {
         const struct segment_info *info = segment_info(store->segments[i]);
 
-        if (info->time_min_ns > time_ns && counts(store, i, number))
+        if ((info->time_min_ns > time_ns || info->time_max_ns > time_ns + SEAL_WINDOW_DEFAULT_NS) &&
+            counts(store, i, number))
             bytes += info->size;
     }
     return bytes;

@@ -53,9 +53,10 @@ static void add_gateway(void *problems, const struct gateway_problem *problem)
 static void add_future_rows(void *problems, const char *database)
 {
     status_tasks_add(problems, "size_limit", status_text_json(database), json_string(""), 1,
-                     json_string("rows with future timestamps take more than half of the size "
-                                 "limit in a shard, so current rows are evicted early; delete them "
-                                 "and set limits.future, or raise --retention-bytes"));
+                     json_string("rows with future timestamps hold more than half of the size "
+                                 "limit in a shard, so it is exceeded or current rows are evicted "
+                                 "early; delete them and set limits.future, or raise "
+                                 "--retention-bytes"));
 }
 
 static void keep(uint64_t server, struct slice report)

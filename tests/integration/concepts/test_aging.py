@@ -114,6 +114,16 @@ def test_a_repeated_import_evicts_nothing_and_future_rows_are_reported(make_clus
     wait_until(lambda: count_rows(cluster, "--db", "plant") < 2000, "the limit is not enforced")
 
 
+def test_future_rows_that_share_a_segment_with_past_ones_are_reported(make_cluster):
+    cluster = make_cluster(nodes=1, shards=1, workers=1).start()
+    today = int(time.time()) // DAY
+    # A seal gives the newest 64 days a segment each, and puts all others into one.
+    write_days(cluster, [today - 1, *range(today + 365, today + 565)])
+    limit = max(total(cluster, "segment_bytes")) * 9 // 10
+    must(cluster.run("db", "alter", "plant", "--retention-bytes", str(limit), "--yes"))
+    wait_until(lambda: "database plant: rows with future" in cluster.run("status").stdout, "they are not reported")
+
+
 def test_evicted_history_can_be_written_again_once_the_limit_is_raised(make_cluster):
     cluster = make_cluster(shards=1, workers=1)
     cluster.start()
@@ -129,6 +139,7 @@ def test_evicted_history_can_be_written_again_once_the_limit_is_raised(make_clus
     wait_until(lambda: write_oldest()[0] == 400, "the limit is not enforced")
     assert count_rows(cluster, "--db", "plant") < 1000
     assert "raise --retention-bytes" in str(write_oldest())
+    assert "size limit" in cluster.run("write", "--db", "plant", "-", data=f"d v=1 {days[0] * DAY}000000000\n").stderr
     must(cluster.run("db", "alter", "plant", "--retention-bytes", str(size * 3), "--yes"))
     wait_until(lambda: write_oldest()[0] == 204, write_oldest)
     write_days(cluster, days)
