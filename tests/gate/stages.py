@@ -138,8 +138,12 @@ FLEET_RELEASES = (*FIRST_AND_PREVIOUS, release("0.6.0"))
 FLEET = [fleet(f"fleet-{name}", f"-k '{files}'", PACKAGES, wants=FLEET_RELEASES) for name, files in (
     ("playbooks", "test_playbooks.py"), ("growth", "test_growth.py"), ("uplinks", "uplinks.py"),
     ("others", "not (test_playbooks.py or test_growth.py or uplinks.py)"))]
-CLIENTS = clusters("clients", "checked", "tests/clients", "not older_release",
-                   purposes="test arrow browser clients devices prometheus python targets webhooks")
+FOR_CLIENTS = "test arrow browser clients devices prometheus python targets webhooks"
+BROWSER_FILES = [f"tests/clients/test_{name}.py" for name in ("wall_display", "dashboards", "web_ui")]
+CLIENTS = clusters("clients", "checked", "tests/clients", "not older_release", purposes=FOR_CLIENTS)
+BROWSER = clusters("browser", "checked", " ".join(BROWSER_FILES), "sweep", purposes="test browser", wants=())
+OTHER_CLIENTS = clusters("other-clients", "checked", " --ignore ".join(["tests/clients", *BROWSER_FILES]),
+                         "sweep and not older_release", purposes=FOR_CLIENTS)
 OPCUA = pytest("opcua", "checked", "tests/opcua -rP", purposes="test node-opcua")
 EMBEDDED = pytest("embedded", "checked", "tests/embedded -rP", purposes="test embedded")
 SQL = pytest("sql", "checked", "tests/sql")
@@ -186,9 +190,10 @@ SWEEPS: dict[str, list[Stage]] = {
     "deploy": [
         *((f"real hosts: {step.name.removeprefix('fleet-')}", [step]) for step in FLEET),
         ("the stage kubernetes", [KUBERNETES]),
-        ("the stage clients", [CLIENTS]),
+        ("other projects' clients and servers", [OTHER_CLIENTS]),
         ("the stage sql", [SQL, BI]),
-        ("the stages opcua and embedded", [OPCUA, EMBEDDED])],
+        ("the stages opcua and embedded", [OPCUA, EMBEDDED]),
+        ("the web UI in Chromium", [BROWSER])],
 }
 
 STAGES: dict[str, Stage] = {
