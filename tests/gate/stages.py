@@ -53,8 +53,8 @@ def every_feature(preset: str, selection: str = "", **options: Any) -> Step:
 
 
 def quick(preset: str, unit_preset: str) -> list[Step]:
-    return [pytest("quick-clusters", preset, " ".join(QUICK_FILES), purposes="quick"),
-            ctest("quick-sim", build(preset, "simulators"), "-R '^sim.default$'"), unit(unit_preset)]
+    return [pytest(f"{preset}-quick-clusters", preset, " ".join(QUICK_FILES), purposes="quick"),
+            ctest(f"{preset}-quick-sim", build(preset, "simulators"), "-R '^sim.default$'"), unit(unit_preset)]
 
 
 def fleet(name: str, selection: str, packages: Step, environment: str = "", **options: Any) -> Step:
@@ -62,6 +62,7 @@ def fleet(name: str, selection: str, packages: Step, environment: str = "", **op
                     purposes="fleet", **options)
 
 
+QUICK_ALONE = quick("dev", "dev")
 QUICK_IN_GATE = quick("checked", "asan")
 INSPECT = 'tests/package/inspect.sh "$(dpkg --print-architecture)"'
 OF_CHECKED = 'MILLRACE_BIN="$PWD/build/checked/bin" MILLRACE_PACKAGES="$PWD/build/checked/packages"'
@@ -198,7 +199,7 @@ SWEEPS: dict[str, list[Stage]] = {
 
 STAGES: dict[str, Stage] = {
     "quick": ("the default: all unit tests, a short simulation, a few clusters",
-              QUICK_IN_GATE if os.environ.get("MILLRACE_GATE") == "true" else quick("dev", "dev")),
+              QUICK_IN_GATE if os.environ.get("MILLRACE_GATE") == "true" else QUICK_ALONE),
     "all": ("the gate: sources, quick on optimized and ASan builds, and rest", SOURCES + QUICK_IN_GATE + REST),
     "sources": ("the linters, and the style checks that need no build", SOURCES),
     "rest": ("the gate without sources and quick", REST),

@@ -5,7 +5,7 @@ import pytest
 
 from gate import coverage, runner
 from gate.runner import Lane, Runner, Step, with_dependencies
-from gate.stages import FRESH_SEED, STAGES, SWEEPS
+from gate.stages import FRESH_SEED, QUICK_ALONE, STAGES, SWEEPS
 from harness import ROOT, must, run
 from support import checks, summary
 
@@ -53,7 +53,7 @@ def test_lanes_overlap_but_not_in_one_build_folder(tmp_path):
 def test_the_stages_of_earlier_releases_remain_and_can_be_combined():
     assert set("quick all rest style lint unit stress fuzz sim integration long compilers package fleet-short fleet "
                "debian cross clients extra kubernetes opcua embedded sql".split()) <= set(STAGES)
-    assert with_dependencies(step for _, steps in STAGES.values() for step in steps)
+    assert with_dependencies([*QUICK_ALONE, *(step for _, steps in STAGES.values() for step in steps)])
 
 
 def test_each_folder_of_python_tests_is_in_the_gate_or_a_sweep():
