@@ -218,8 +218,7 @@ static enum err follow(struct impact *impact, const struct impact_query *from)
         &impact->findings, &finding,
         impact->with->env->level >= LEVEL_REMOVALS
             ? "continuous query \"%s\" clears and recomputes the affected windows in \"%s\", "
-              "except "
-              "those that retention or pruning has reached"
+              "except those that retention or pruning has reached"
             : "continuous query \"%s\" recomputes the affected windows in \"%s\", but keeps those "
               "without other rows: clearing them requires millrace cluster finalize",
         quote(from->stored.name).text, quote(from->stored.target).text);
