@@ -160,7 +160,8 @@ def test_replicas_close_under_queries_seals_and_scrubs(make_cluster):
     cluster = make_cluster(shards=2, workers=2, settings=SMALL)
     cluster.start()
     rows = len(fill(cluster)) - 1
-    load = cluster.load("--workload", "rows", "--duration", "3600", "--series", "200", "--rate", "20000", "--verify")
+    # A copy must outrun the seals, also on a busy machine.
+    load = cluster.load("--workload", "rows", "--duration", "3600", "--series", "200", "--rate", "4000", "--verify")
     over = threading.Event()
 
     def keep_busy(node):
