@@ -1,0 +1,42 @@
+/*
+ * port_flows.h - the records (client/common/protocol/flow.h) of the ways in which rows reach this
+ * node.
+ *
+ * A port waits for its clients, so silence is no problem. What it must not hide is input that it
+ * could not store as it came. There is one record for each protocol and database that had any:
+ *
+ *    a warning   the sender was told, or the input was kept; it is shown for PORT_FLOWS_WARNING_MS
+ *    a loss      the sender believes that the values are stored, and they are not
+ *
+ * Limits   Beyond PORT_FLOWS_MAX records, those of a protocol share one without a database.
+ * Thread   Any: the records are under a lock, so a caller reports a request, not each of its rows.
+ */
+#ifndef NODE_WORKER_PORT_FLOWS_H
+#define NODE_WORKER_PORT_FLOWS_H
+
+#include "client/common/protocol/flow.h"
+
+enum { PORT_FLOWS_MAX = 32, PORT_FLOWS_WARNING_MS = 10 * 60 * 1000 };
+
+enum port_flows_protocol {
+    PORT_FLOWS_NATIVE,
+    PORT_FLOWS_HTTP,
+    PORT_FLOWS_REMOTE_WRITE,
+    PORT_FLOWS_OTLP,
+    PORT_FLOWS_MQTT,
+    PORT_FLOWS_TCP,
+    PORT_FLOWS_UDP,
+    PORT_FLOWS_PROTOCOLS
+};
+
+/** Record a warning. `text` says what happened and what to do. `database` may be empty. */
+void port_flows_warn(enum port_flows_protocol protocol, struct slice database, const char *text);
+
+/** Likewise for a loss of `count` values, rows or messages. */
+void port_flows_lose(enum port_flows_protocol protocol, struct slice database, uint64_t count,
+                     const char *text);
+
+/** Pass each record to `take`, which must not call this module. */
+void port_flows_each(flow_fn take, void *ctx);
+
+#endif
