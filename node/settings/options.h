@@ -185,6 +185,7 @@ struct options {
     } databases;
     struct {
         char plain_tables[OPTIONS_PATH_MAX];
+        char histogram_ranges[OPTIONS_PATH_MAX]; /* See histogram_range.h. */
         uint32_t lookback_ms;
     } prometheus;
     struct {

@@ -52,6 +52,8 @@
     X(METRIC_INGEST_ROWS, counter, "millrace_ingest_rows_total", "Rows acknowledged")              \
     X(METRIC_INGEST_REJECTED, counter, "millrace_ingest_rejected_rows_total",                      \
       "Rows rejected because of their content")                                                    \
+    X(METRIC_INGEST_INEXACT, counter, "millrace_ingest_inexact_histograms_total",                  \
+      "Exponential histograms with values outside the stored bounds, or too narrow for them")      \
     X(METRIC_OTLP_POINTS, counter, "millrace_otlp_points_total", "OTLP data points stored")        \
     X(METRIC_OTLP_REJECTED, counter, "millrace_otlp_rejected_points_total",                        \
       "OTLP data points and target_info rows rejected because of their content")                   \
