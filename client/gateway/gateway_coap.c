@@ -20,6 +20,7 @@
 #include "client/common/protocol/dead_letter_budget.h"
 #include "client/gateway/gateway_coap_recent.h"
 #include "client/gateway/gateway_lease.h"
+#include "client/gateway/gateway_metrics.h"
 #include "client/gateway/gateway_ties.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
@@ -345,6 +346,16 @@ static void letter_done(void *ctx, enum err err)
     settle(request, 1, is_lasting ? ERR_OK : err);
 }
 
+static enum err put_row(struct request *request, struct slice database, gateway_writer_cb done)
+{
+    struct gateway_coap *coap = request->coap;
+    struct gateway_feed *feed =
+        gateway_writer_feed(coap->writer, FLOW_COAP, database, coap->origin);
+
+    return feed != NULL ? gateway_writer_put_once(feed, &coap->row, done, request)
+                        : err_set(ERR_NO_MEMORY, "no memory for a row");
+}
+
 static enum err put_letter(struct request *request, const struct dead_letter *letter)
 {
     struct gateway_coap *coap = request->coap;
@@ -360,8 +371,7 @@ static enum err put_letter(struct request *request, const struct dead_letter *le
     if (err == ERR_OK)
         err = dead_letter_row(letter, &scratch, &coap->row);
     if (err == ERR_OK)
-        err = gateway_writer_put(coap->writer, policy_storage_name(&policy), &coap->row,
-                                 letter_done, request);
+        err = put_row(request, policy_storage_name(&policy), letter_done);
     bytes_fini(&scratch);
     return err;
 }
@@ -423,7 +433,7 @@ static bool submit(const struct request *draft, const struct payload_result *res
 
         payload_row(coap->payload, at, row.arrival_ns, &coap->row);
         if (gateway_ties_place(coap->ties, &row) != ERR_OK ||
-            gateway_writer_put(coap->writer, database, &coap->row, row_done, request) != ERR_OK) {
+            put_row(request, database, row_done) != ERR_OK) {
             settle(request, result->row_count - at, ERR_BUSY);
             break;
         }
@@ -614,7 +624,7 @@ static void stop_holding(const struct request *repeat)
     }
 }
 
-static struct outcome take(struct request *request, const coap_pdu_t *pdu)
+static struct outcome take_request(struct request *request, const coap_pdu_t *pdu)
 {
     coap_bin_const_t token = coap_pdu_get_token(pdu);
     struct outcome outcome = read_options(request, pdu);
@@ -666,7 +676,7 @@ static void handle(coap_resource_t *resource, coap_session_t *session, const coa
         coap_pdu_set_code(response, COAP_RESPONSE_CODE_FORBIDDEN);
         return;
     }
-    outcome = take(&request, pdu);
+    outcome = take_request(&request, pdu);
     request.outcome = outcome;
     if (outcome.code == 0) {
         if (request.hold_ms != 0) /* libcoap drops an empty response only if it is not an ACK. */
@@ -787,6 +797,24 @@ static void stop_thread(struct gateway_coap *coap)
     coap->has_thread = false;
 }
 
+/* Respond to the pending requests once the writer has tried them, and free. */
+static void stop(struct gateway_coap *coap)
+{
+    if (coap == NULL)
+        return;
+    stop_thread(coap);
+    gateway_leases_stop(coap->clock);
+    if (coap->context != NULL)
+        coap_free_context(coap->context);
+    coap_cleanup();
+    if (coap->wake >= 0)
+        (void)close(coap->wake);
+    pthread_mutex_destroy(&coap->mutex);
+    gateway_ties_free(coap->ties);
+    payload_free(coap->payload);
+    free(coap);
+}
+
 static enum err start(const struct gateway_coap_config *config, const struct local_site *site,
                       struct gateway_writer *writer, struct gateway_coap **ret_coap)
 {
@@ -815,7 +843,7 @@ static enum err start(const struct gateway_coap_config *config, const struct loc
     if (err == ERR_OK)
         err = start_thread(coap);
     if (err != ERR_OK) {
-        gateway_coap_stop(coap);
+        stop(coap);
         return err;
     }
     log_info("coap: listening on UDP port %u of %s", config->port, config->host);
@@ -823,17 +851,35 @@ static enum err start(const struct gateway_coap_config *config, const struct loc
     return ERR_OK;
 }
 
-enum err gateway_coap_change(struct gateway_coap **coap, const struct gateway_coap_config *config,
-                             const struct local_site *site, struct gateway_writer *writer)
+/* ---- The source ---------------------------------------------------------------------------- */
+
+struct source {
+    struct gateway_writer *writer;
+    struct gateway_coap *coap; /* Owned; NULL while there is no port. */
+};
+
+static void *create(const struct gateway_host *host)
 {
-    struct gateway_coap *old = *coap;
+    struct source *source = calloc(1, sizeof *source);
+
+    if (source != NULL)
+        source->writer = host->writer;
+    return source;
+}
+
+static enum err change(void *arg, const struct gateway_config *whole)
+{
+    struct source *source = arg;
+    const struct gateway_coap_config *config = &whole->coap;
+    const struct local_site *site = &whole->site;
+    struct gateway_coap *old = source->coap;
     struct err_note result;
 
-    *coap = NULL;
+    source->coap = NULL;
     if (old == NULL || old->config->port != config->port ||
         strcmp(old->config->host, config->host) != 0) {
-        gateway_coap_stop(old);
-        return config->port != 0 ? start(config, site, writer, coap) : ERR_OK;
+        stop(old);
+        return config->port != 0 ? start(config, site, source->writer, &source->coap) : ERR_OK;
     }
     stop_thread(old);
     old->config = config;
@@ -843,31 +889,42 @@ enum err gateway_coap_change(struct gateway_coap **coap, const struct gateway_co
     if (result.code == ERR_OK)
         err_save(&result, start_thread(old));
     if (result.code == ERR_OK)
-        *coap = old;
+        source->coap = old;
     else
-        gateway_coap_stop(old);
+        stop(old);
     return err_restore(&result);
 }
 
-void gateway_coap_stop(struct gateway_coap *coap)
+static void free_source(void *arg)
 {
-    if (coap == NULL)
-        return;
-    stop_thread(coap);
-    gateway_leases_stop(coap->clock);
-    if (coap->context != NULL)
-        coap_free_context(coap->context);
-    coap_cleanup();
-    if (coap->wake >= 0)
-        (void)close(coap->wake);
-    pthread_mutex_destroy(&coap->mutex);
-    gateway_ties_free(coap->ties);
-    payload_free(coap->payload);
-    free(coap);
+    stop(((struct source *)arg)->coap);
+    free(arg);
 }
 
-void gateway_coap_log(struct gateway_coap *coap)
+static void give_flows(void *arg, flow_fn take, void *ctx)
 {
+    struct gateway_coap *coap = ((struct source *)arg)->coap;
+    struct flow flow;
+
+    if (coap == NULL)
+        return;
+    flow_init(&flow, FLOW_COAP, coap->config->database, coap->origin);
+    flow.state = FLOW_IDLE;
+    take(ctx, &flow);
+}
+
+static void write_metrics(void *arg, struct bytes *out)
+{
+    struct gateway_coap *coap = ((struct source *)arg)->coap;
+
+    if (coap != NULL)
+        gateway_metrics_coap(coap, out);
+}
+
+static void log_counts(void *arg)
+{
+    struct gateway_coap *coap = ((struct source *)arg)->coap;
+
     if (coap == NULL)
         return;
     log_line_write(LOG_INFO,
@@ -882,7 +939,7 @@ const char *gateway_coap_count(struct gateway_coap *coap, uint32_t at, uint64_t 
     static const char *const names[COUNTS] = {"stored",   "empty",       "repeated",
                                               "rejected", "unavailable", "denied"};
 
-    if (coap == NULL || at >= COUNTS)
+    if (at >= COUNTS)
         return NULL;
     *ret_count = coap->counts[at];
     return names[at];
@@ -892,3 +949,10 @@ uint64_t gateway_coap_loss(const struct gateway_coap *coap, enum gateway_coap_lo
 {
     return coap->losses[loss];
 }
+
+const struct gateway_source_ops gateway_coap_ops = {.create = create,
+                                                    .change = change,
+                                                    .flows = give_flows,
+                                                    .metrics = write_metrics,
+                                                    .log = log_counts,
+                                                    .free = free_source};

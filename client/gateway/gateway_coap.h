@@ -15,31 +15,19 @@
  *            discarded.
  * LIMITS     A request is one datagram: block-wise transfers are refused. Pending requests, peers
  *            and responses that await their ACK are bounded.
- * Thread     The main one. One thread of its own makes all other calls to libcoap.
+ * RELOAD     If the address is unchanged, the socket and the record of recent requests are kept.
+ * Thread     See gateway_source.h. One thread of its own makes all other calls to libcoap.
  */
 #ifndef CLIENT_GATEWAY_GATEWAY_COAP_H
 #define CLIENT_GATEWAY_GATEWAY_COAP_H
 
-#include "client/gateway/gateway_coap_config.h"
-#include "client/gateway/gateway_writer.h"
+#include "client/gateway/gateway_source.h"
 
 struct gateway_coap;
 
-/** Start, change or stop `*coap`, which is NULL while there is no port. If the address is
- * unchanged, the socket and the record of recent requests are kept. `config` and `writer` are
- * borrowed until the next change or the stop. An unreachable site is not an error. After an error,
- * `*coap` is NULL. */
-MUST_CHECK enum err gateway_coap_change(struct gateway_coap **coap,
-                                        const struct gateway_coap_config *config,
-                                        const struct local_site *site,
-                                        struct gateway_writer *writer);
-/** Respond to the pending requests once the writer has tried them, and free. NULL is allowed. */
-void gateway_coap_stop(struct gateway_coap *coap);
+extern const struct gateway_source_ops gateway_coap_ops;
 
-/** Log a line with the counters. NULL is allowed. */
-void gateway_coap_log(struct gateway_coap *coap);
-/** Return the name and the value of counter `at`, or NULL if there are no more or `coap` is NULL.
- * Any thread may call it. */
+/** Return the name and the value of counter `at`, or NULL if there are no more. Any thread may call it. */
 const char *gateway_coap_count(struct gateway_coap *coap, uint32_t at, uint64_t *ret_count);
 
 enum gateway_coap_loss {

@@ -453,9 +453,9 @@ void gateway_leases_stop(struct gateway_leases *leases)
     free_leases(leases);
 }
 
-void gateway_lease_report(const char *host, struct gateway_report *report)
+void gateway_lease_flows(const char *host, flow_fn take, void *ctx)
 {
-    char error[GATEWAY_REPORT_ERROR_MAX + 1];
+    struct flow flow;
 
     pthread_mutex_lock(&running_mutex);
     for (struct gateway_leases *leases = running; leases != NULL; leases = leases->next) {
@@ -466,8 +466,11 @@ void gateway_lease_report(const char *host, struct gateway_report *report)
 
             if (problem == NULL || entry->label[0] == '\0')
                 continue;
-            (void)snprintf(error, sizeof error, "%s gets no lease: %s", entry->label, problem);
-            gateway_report_add(report, "gateway", entry->database, host, 1, error);
+            flow_init(&flow, FLOW_GATEWAY, entry->database, host);
+            (void)snprintf(flow.part, sizeof flow.part, "%.*s", FLOW_NAME_MAX, entry->label);
+            flow.state = FLOW_FAILING;
+            flow_set_text(flow.cause, "%s gets no lease: %s", entry->label, problem);
+            take(ctx, &flow);
         }
         pthread_mutex_unlock(&leases->mutex);
     }

@@ -14,7 +14,7 @@
 #ifndef CLIENT_GATEWAY_GATEWAY_LEASE_H
 #define CLIENT_GATEWAY_GATEWAY_LEASE_H
 
-#include "client/common/protocol/gateway_report.h"
+#include "client/common/protocol/flow.h"
 #include "client/uplink/local_site.h"
 
 enum { GATEWAY_LEASE_NAME_MAX = 255, GATEWAY_LEASES_MAX = 256 };
@@ -48,9 +48,9 @@ MUST_CHECK enum err gateway_leases_change(struct gateway_leases *leases,
 /** Release all leases, end the thread, and free. NULL is allowed. */
 void gateway_leases_stop(struct gateway_leases *leases);
 
-/** Add a problem for each lease of this process that it cannot get until an operator acts. `host`
+/** Make a record for each lease of this process that it cannot get until an operator acts. `host`
  * names this gateway. */
-void gateway_lease_report(const char *host, struct gateway_report *report);
+void gateway_lease_flows(const char *host, flow_fn take, void *ctx);
 
 /** Whether this machine holds the lease now. Cheap enough to call before each request. */
 bool gateway_lease_held(struct gateway_leases *leases, uint32_t at);

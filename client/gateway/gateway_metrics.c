@@ -49,7 +49,7 @@ static void put_single(struct bytes *out, const char *name, const char *help, ui
     put_sample(out, name, NULL, 0, value);
 }
 
-static void put_buses(struct gateway_modbus *modbus, struct bytes *out)
+void gateway_metrics_buses(struct gateway_modbus *modbus, struct bytes *out)
 {
     static const char *const families[][2] = {
         {"bus_polling", "1 while this gateway polls the bus"},
@@ -73,7 +73,7 @@ static void put_buses(struct gateway_modbus *modbus, struct bytes *out)
     }
 }
 
-static void put_opcua(struct gateway_opcua *opcua, struct bytes *out)
+void gateway_metrics_opcua(struct gateway_opcua *opcua, struct bytes *out)
 {
     enum { GAUGES = 5 };
     static const char *const families[GAUGES + OPCUA_COUNTERS][2] = {
@@ -110,7 +110,8 @@ static void put_opcua(struct gateway_opcua *opcua, struct bytes *out)
     }
 }
 
-static void put_scrapes(const struct gateway_parts *parts, struct bytes *out)
+void gateway_metrics_scrapes(struct gateway_scraper *const *scrapers, uint32_t count,
+                             struct bytes *out)
 {
     static const char *const families[][2] = {
         {"scrape_active", "1 while this gateway scrapes the job"},
@@ -118,11 +119,10 @@ static void put_scrapes(const struct gateway_parts *parts, struct bytes *out)
         {"scrapes_total", "Scrapes of targets"},
         {"scrapes_failed_total", "Scrapes that stored no sample of their target"},
         {"scrape_left_out_samples_total", "Samples that were left out of successful scrapes"}};
-    struct gateway_scraper *const scrapers[] = {parts->scraper, parts->monitor};
     struct gateway_scraper_counts job;
 
     for (size_t kind = 0; kind < sizeof families / sizeof *families; kind++) {
-        for (uint32_t at = 0, written = 0; at < 2; at++) {
+        for (uint32_t at = 0, written = 0; at < count; at++) {
             for (uint32_t i = 0; gateway_scraper_counts(scrapers[at], i, &job); i++) {
                 const uint64_t values[] = {job.is_active, job.failing, job.scrapes, job.failures,
                                            job.left_out};
@@ -136,8 +136,14 @@ static void put_scrapes(const struct gateway_parts *parts, struct bytes *out)
     }
 }
 
-static void put_coap_losses(const struct gateway_coap *coap, struct bytes *out)
+void gateway_metrics_coap(struct gateway_coap *coap, struct bytes *out)
 {
+    const char *name;
+    uint64_t count;
+
+    put_family(out, "coap_requests_total", "CoAP requests, by their outcome");
+    for (uint32_t i = 0; (name = gateway_coap_count(coap, i, &count)) != NULL; i++)
+        put_sample(out, "coap_requests_total", &(struct label){"outcome", name}, 1, count);
     put_single(out, "coap_left_out_values_total",
                "Values of CoAP requests that were left out of their rows",
                gateway_coap_loss(coap, GATEWAY_COAP_LEFT_OUT));
@@ -155,34 +161,26 @@ static void put_coap_losses(const struct gateway_coap *coap, struct bytes *out)
                gateway_coap_loss(coap, GATEWAY_COAP_DISCARDED));
 }
 
-static void put_uplink(struct bytes *out, bool is_first, const char *name, bool sending)
+void gateway_metrics_uplinks(struct gateway_uplinks *const *sets, uint32_t count, struct bytes *out)
 {
-    if (is_first)
-        put_family(out, "uplink_sending", "1 while this gateway runs the uplink");
-    put_sample(out, "uplink_sending", &(struct label){"uplink", name}, 1, sending);
-}
-
-static void put_uplinks(const struct gateway_parts *parts, struct bytes *out)
-{
-    char stored[UPLINK_NAME_MAX + 1];
     const char *name;
-    uint32_t own = 0;
     bool sending;
 
-    for (; (name = gateway_uplinks_name(parts->uplinks, own, &sending)) != NULL; own++)
-        put_uplink(out, own == 0, name, sending);
-    for (uint32_t i = 0; gateway_stored_name(parts->stored, i, stored, &sending); i++)
-        put_uplink(out, own + i == 0, stored, sending);
+    for (uint32_t at = 0, written = 0; at < count; at++) {
+        for (uint32_t i = 0; (name = gateway_uplinks_name(sets[at], i, &sending)) != NULL; i++) {
+            if (written++ == 0)
+                put_family(out, "uplink_sending", "1 while this gateway runs the uplink");
+            put_sample(out, "uplink_sending", &(struct label){"uplink", name}, 1, sending);
+        }
+    }
 }
 
-void gateway_metrics_write(const struct gateway_parts *parts, struct bytes *out)
+void gateway_metrics_write(struct gateway_writer *writer, bool reload_failed, struct bytes *out)
 {
-    struct gateway_writer_counts rows = gateway_writer_counts(parts->writer);
-    const char *name;
-    uint64_t count;
+    struct gateway_writer_counts rows = gateway_writer_counts(writer);
 
     put_single(out, "reload_failed", "1 if the last reload kept the old configuration",
-               parts->reload_failed);
+               reload_failed);
     put_single(out, "rows_waiting", "Rows in memory that wait for the site", rows.waiting);
     put_single(out, "rows_stored_total", "Rows that the site has committed", rows.stored);
     put_single(out, "rows_rejected_total", "Rows that the site can never store", rows.rejected);
@@ -192,15 +190,4 @@ void gateway_metrics_write(const struct gateway_parts *parts, struct bytes *out)
     put_single(out, "split_fields_total",
                "Fields NAME_TYPE that this gateway has begun to use for values of another type",
                payload_type_split_count());
-    put_buses(parts->modbus, out);
-    put_opcua(parts->opcua, out);
-    put_scrapes(parts, out);
-    for (uint32_t i = 0; (name = gateway_coap_count(parts->coap, i, &count)) != NULL; i++) {
-        if (i == 0)
-            put_family(out, "coap_requests_total", "CoAP requests, by their outcome");
-        put_sample(out, "coap_requests_total", &(struct label){"outcome", name}, 1, count);
-    }
-    if (parts->coap != NULL)
-        put_coap_losses(parts->coap, out);
-    put_uplinks(parts, out);
 }

@@ -1,16 +1,15 @@
 #include "client/gateway/gateway_modbus.h"
 
 #include <inttypes.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <sys/resource.h>
 #include <sys/select.h>
-#include <unistd.h>
 
 #include "client/gateway/gateway_connection.h"
 #include "client/gateway/gateway_lease.h"
+#include "client/gateway/gateway_metrics.h"
 #include "client/gateway/gateway_schedule.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
@@ -51,6 +50,7 @@ struct poller {
     struct gateway_modbus *modbus;
     const struct gateway_bus *bus;
     uint32_t lease; /* The number of its lease, unless the bus is serial. */
+    struct gateway_feed *feed;
     struct thread thread;
     struct gateway_connection *connection; /* Owned. */
     struct device *devices;                /* Owned. */
@@ -62,6 +62,7 @@ struct poller {
     char label[GATEWAY_BUS_NAME_MAX + 4];
     _Atomic bool active; /* This machine polls the bus. */
     _Atomic uint64_t polls, failed, partial, missed, backed_off;
+    _Atomic uint64_t step_ms; /* When its thread last took a step. */
     struct line row;
 };
 
@@ -70,7 +71,7 @@ struct gateway_modbus {
     struct gateway_leases *leases;             /* Owned; NULL if there is no bus. */
     struct poller *pollers[GATEWAY_BUSES_MAX]; /* Owned. */
     uint32_t poller_count, started_count;
-    char machine[HOST_NAME_MAX + 1];
+    const char *machine;
 
     pthread_mutex_t mutex;
     pthread_cond_t stop;
@@ -121,12 +122,11 @@ static bool gate(void *ctx, uint64_t until_ns)
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
 
-static bool queue_row(struct poller *poller, int64_t time_ns)
+static bool queue_row(struct poller *poller, int64_t time_ns, enum gateway_row kind)
 {
     poller->row.has_time = true;
     poller->row.time_ns = time_ns;
-    if (gateway_writer_put(poller->modbus->writer, slice_from_text(poller->bus->database),
-                           &poller->row, NULL, NULL) == ERR_OK)
+    if (gateway_writer_put(poller->feed, &poller->row, kind) == ERR_OK)
         return true;
     log_every(10000, LOG_ERROR, "database=%s dropped a row: %s", poller->bus->database,
               err_detail());
@@ -169,7 +169,7 @@ static void queue_status(struct poller *poller, uint32_t at, int64_t time_ns)
     add_count(row, "failed", device->failed);
     add_count(row, "missed", poller->schedule.turns[at].missed);
     add_count(row, "dropped", device->dropped);
-    (void)queue_row(poller, time_ns);
+    (void)queue_row(poller, time_ns, GATEWAY_ROW_STATUS);
 }
 
 /* ---- One poll ------------------------------------------------------------------------------ */
@@ -240,7 +240,7 @@ static void poll_device(struct poller *poller, uint32_t at, int64_t slot_ns, int
 
     if (outcome == GATEWAY_CANCELED)
         return;
-    if (poller->row.field_count > 0 && !queue_row(poller, slot_ns)) {
+    if (poller->row.field_count > 0 && !queue_row(poller, slot_ns, GATEWAY_ROW_VALUES)) {
         poller->devices[at].dropped++;
         if (is_shared(poller))
             gateway_lease_release(poller->modbus->leases, poller->lease);
@@ -355,6 +355,7 @@ static int64_t step(struct poller *poller)
     enum gateway_lease_state state = lease_state(poller);
     uint32_t at;
 
+    poller->step_ms = clk_coarse_ms();
     if (state == GATEWAY_LEASE_TAKEN)
         poller->taken_ns = clk_now_ns();
     if (state == GATEWAY_LEASE_KEPT && !poller->is_kept && has_time)
@@ -411,13 +412,17 @@ static enum err new_poller(struct gateway_modbus *modbus, const struct gateway_b
         return err_set(ERR_NO_MEMORY, "no memory for bus %s", bus->name);
     poller->modbus = modbus;
     poller->bus = bus;
+    poller->feed =
+        gateway_writer_feed(modbus->writer, FLOW_BUS, slice_from_text(bus->database), bus->name);
+    poller->step_ms = clk_coarse_ms();
     poller->created_ns = clk_now_ns();
     (void)snprintf(poller->label, sizeof poller->label, "bus=%s", bus->name);
     poller->connection = gateway_connection_new(bus, gate, poller);
     poller->devices = calloc(bus->device_count, sizeof *poller->devices);
     poller->schedule.turns = calloc(bus->device_count, sizeof *poller->schedule.turns);
     poller->schedule.count = bus->device_count;
-    if (poller->connection == NULL || poller->devices == NULL || poller->schedule.turns == NULL)
+    if (poller->feed == NULL || poller->connection == NULL || poller->devices == NULL ||
+        poller->schedule.turns == NULL)
         return err_set(ERR_NO_MEMORY, "no memory for bus %s", bus->name);
     for (uint32_t i = 0; i < bus->device_count && err == ERR_OK; i++) {
         poller->schedule.turns[i].every_ns = bus->devices[i].every_ns;
@@ -525,9 +530,10 @@ static void free_pollers(struct poller **pollers, uint32_t count)
         free_poller(pollers[i]);
 }
 
-enum err gateway_modbus_change(struct gateway_modbus *modbus, const struct gateway_buses *buses,
-                               const struct local_site *site)
+static enum err change(void *arg, const struct gateway_config *config)
 {
+    struct gateway_modbus *modbus = arg;
+    const struct gateway_buses *buses = &config->buses;
     struct poller *pollers[GATEWAY_BUSES_MAX] = {0};
     uint32_t count = 0;
     enum err err = ERR_OK;
@@ -553,26 +559,26 @@ enum err gateway_modbus_change(struct gateway_modbus *modbus, const struct gatew
     free_pollers(modbus->pollers, modbus->poller_count);
     memcpy(modbus->pollers, pollers, sizeof pollers);
     modbus->poller_count = count;
-    return start_threads(modbus, site);
+    return start_threads(modbus, &config->site);
 }
 
-struct gateway_modbus *gateway_modbus_new(struct gateway_writer *writer)
+static void *create(const struct gateway_host *host)
 {
     struct gateway_modbus *modbus = calloc(1, sizeof *modbus);
 
     if (modbus == NULL)
         return NULL;
-    modbus->writer = writer;
-    (void)gethostname(modbus->machine, sizeof modbus->machine - 1);
+    modbus->writer = host->writer;
+    modbus->machine = host->name;
     pthread_mutex_init(&modbus->mutex, NULL);
     thread_cond_init(&modbus->stop);
     return modbus;
 }
 
-void gateway_modbus_free(struct gateway_modbus *modbus)
+static void free_modbus(void *arg)
 {
-    if (modbus == NULL)
-        return;
+    struct gateway_modbus *modbus = arg;
+
     stop_threads(modbus);
     gateway_leases_stop(modbus->leases);
     free_pollers(modbus->pollers, modbus->poller_count);
@@ -595,7 +601,29 @@ bool gateway_modbus_counts(struct gateway_modbus *modbus, uint32_t at,
     return poller != NULL;
 }
 
-void gateway_modbus_log(struct gateway_modbus *modbus)
+static void give_flows(void *arg, flow_fn take, void *ctx)
+{
+    struct gateway_modbus *modbus = arg;
+    struct flow flow;
+
+    for (uint32_t i = 0; i < modbus->poller_count; i++) {
+        const struct poller *poller = modbus->pollers[i];
+        uint64_t step_ms = poller->step_ms;
+
+        flow_init(&flow, FLOW_BUS, poller->bus->database, poller->bus->name);
+        flow.state = poller->active ? FLOW_WORKING : FLOW_STANDBY;
+        flow.quiet_ms = clk_coarse_ms() - step_ms;
+        flow.patience_ms = 2 * GATEWAY_SOURCE_PATIENCE_MS;
+        take(ctx, &flow);
+    }
+}
+
+static void write_metrics(void *modbus, struct bytes *out)
+{
+    gateway_metrics_buses(modbus, out);
+}
+
+static void log_counts(void *modbus)
 {
     struct gateway_modbus_counts counts;
 
@@ -605,3 +633,10 @@ void gateway_modbus_log(struct gateway_modbus *modbus)
                        counts.bus->name, counts.polls, counts.failed, counts.missed,
                        counts.polling ? "polling" : "on standby");
 }
+
+const struct gateway_source_ops gateway_modbus_ops = {.create = create,
+                                                      .change = change,
+                                                      .flows = give_flows,
+                                                      .metrics = write_metrics,
+                                                      .log = log_counts,
+                                                      .free = free_modbus};

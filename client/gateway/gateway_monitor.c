@@ -1,10 +1,22 @@
 #include "client/gateway/gateway_monitor.h"
 
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "client/common/protocol/gateway_report.h"
+#include "client/gateway/gateway_metrics.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 
 enum { NODES, SELF, JOBS };
 enum { LABELS = 4 };
+enum { OF_FILE, OF_PLAN, SCRAPERS };
+
+struct gateway_monitor {
+    struct gateway_scraper *scrapers[SCRAPERS]; /* Owned. They borrow their jobs. */
+    struct yaml_config *memory;                 /* Owned: that of the plan's jobs, or NULL. */
+    uint64_t digest; /* Of the plan and the credentials in force; 0: no plan. */
+};
 
 static const char *copy_text(struct yaml_config *memory, struct slice text)
 {
@@ -74,9 +86,10 @@ static uint64_t digest_of(struct slice plan, const struct local_site *site)
     return digest | 1;
 }
 
-enum err gateway_monitor_follow(struct gateway_monitor *monitor, struct slice plan,
-                                const struct local_site *site)
+/* An empty plan ends the monitoring. After an error, the next call tries again. */
+static enum err follow(void *arg, struct slice plan, const struct local_site *site)
 {
+    struct gateway_monitor *monitor = arg;
     uint64_t digest = plan.size > 0 && site->has_joined ? digest_of(plan, site) : 0;
     struct scrape_jobs jobs = {0};
     struct yaml_config *memory;
@@ -96,16 +109,76 @@ enum err gateway_monitor_follow(struct gateway_monitor *monitor, struct slice pl
     }
     if ((digest == 0) != (monitor->digest == 0))
         log_info("the site has turned monitoring %s", digest != 0 ? "on" : "off");
-    err = gateway_scraper_change(monitor->scraper, &jobs, site);
+    err = gateway_scraper_change(monitor->scrapers[OF_PLAN], &jobs, site);
     yaml_config_free(monitor->memory);
     monitor->memory = memory;
     monitor->digest = err == ERR_OK ? digest : 0;
     return err;
 }
 
-void gateway_monitor_fini(struct gateway_monitor *monitor)
+/* The plan's scraper reads the metrics of the other one. */
+static void free_monitor(void *arg)
 {
-    gateway_scraper_free(monitor->scraper);
+    struct gateway_monitor *monitor = arg;
+
+    gateway_scraper_free(monitor->scrapers[OF_PLAN]);
+    gateway_scraper_free(monitor->scrapers[OF_FILE]);
     yaml_config_free(monitor->memory);
-    *monitor = (struct gateway_monitor){0};
+    free(monitor);
 }
+
+static void *create(const struct gateway_host *host)
+{
+    struct gateway_monitor *monitor = calloc(1, sizeof *monitor);
+
+    for (int i = 0; monitor != NULL && i < SCRAPERS; i++) {
+        monitor->scrapers[i] = gateway_scraper_new(host->writer, host->metrics, host->ctx);
+        if (monitor->scrapers[i] == NULL) {
+            free_monitor(monitor);
+            return NULL;
+        }
+    }
+    return monitor;
+}
+
+static enum err change(void *arg, const struct gateway_config *config)
+{
+    struct gateway_monitor *monitor = arg;
+
+    return gateway_scraper_change(monitor->scrapers[OF_FILE], &config->scrape, &config->site);
+}
+
+static void give_flows(void *arg, flow_fn take, void *ctx)
+{
+    struct gateway_monitor *monitor = arg;
+
+    for (int i = 0; i < SCRAPERS; i++)
+        gateway_scraper_flows(monitor->scrapers[i], take, ctx);
+}
+
+static void write_metrics(void *arg, struct bytes *out)
+{
+    struct gateway_monitor *monitor = arg;
+
+    gateway_metrics_scrapes(monitor->scrapers, SCRAPERS, out);
+}
+
+static void log_counts(void *arg)
+{
+    struct gateway_monitor *monitor = arg;
+    struct gateway_scraper_counts job;
+
+    for (int at = 0; at < SCRAPERS; at++) {
+        for (uint32_t i = 0; gateway_scraper_counts(monitor->scrapers[at], i, &job); i++)
+            log_line_write(LOG_INFO, "job=%s scrapes=%" PRIu64 " failed=%" PRIu64 " %s", job.job,
+                           job.scrapes, job.failures, job.is_active ? "scraping" : "on standby");
+    }
+}
+
+const struct gateway_source_ops gateway_monitor_ops = {.create = create,
+                                                       .change = change,
+                                                       .flows = give_flows,
+                                                       .metrics = write_metrics,
+                                                       .log = log_counts,
+                                                       .follow = follow,
+                                                       .free = free_monitor};

@@ -1,7 +1,7 @@
 /*
- * gateway_monitor.h - this gateway's part in `millrace monitor on`.
+ * gateway_monitor.h - the scrape jobs of gateway.yaml, and those of `millrace monitor on`.
  *
- * The meta leader's plan (gateway_report.h) becomes two scrape jobs:
+ * The meta leader's plan (gateway_report.h) becomes two jobs, which have a scraper of their own:
  *
  *     monitoring-nodes     One gateway scrapes the nodes, with its own token and the site's CA. It
  *                          also stores `up` as 0 for the gateways that the site does not hear from.
@@ -9,24 +9,13 @@
  *
  * While the site does not respond, the last plan stays in force.
  *
- * Thread   One at a time.
+ * Thread   See gateway_source.h.
  */
 #ifndef CLIENT_GATEWAY_GATEWAY_MONITOR_H
 #define CLIENT_GATEWAY_GATEWAY_MONITOR_H
 
-#include "client/gateway/gateway_scraper.h"
+#include "client/gateway/gateway_source.h"
 
-/** With a new scraper and otherwise zeroed, it has no plan. */
-struct gateway_monitor {
-    struct gateway_scraper *scraper; /* Owned. It borrows the jobs. */
-    struct yaml_config *memory;      /* Owned: that of the jobs, or NULL. */
-    uint64_t digest;                 /* Of the plan and the credentials in force; 0: no plan. */
-};
-
-/** Put an encoded plan into force, unless it is. An empty one ends the monitoring. After an error,
- * the next call tries again. ERR_INVALID, and the errors of gateway_scraper_change(). */
-MUST_CHECK enum err gateway_monitor_follow(struct gateway_monitor *monitor, struct slice plan,
-                                           const struct local_site *site);
-void gateway_monitor_fini(struct gateway_monitor *monitor);
+extern const struct gateway_source_ops gateway_monitor_ops;
 
 #endif

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "client/gateway/gateway_lease.h"
+#include "client/gateway/gateway_metrics.h"
 #include "storage/base/backoff.h"
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
@@ -18,10 +19,9 @@ enum {
     RETRY_MAX_MS = 2000,
     REFUSED_MAX_MS = 30000, /* Frequent logins with a wrong password can lock an account. */
     STATUS_MS = 10000,
-    LOSS_SHOWN_MS = 3600000, /* As long as the alert MillraceOpcuaLosesSamples fires. */
-    PATH_SHOWN_MAX = 100,    /* The reason has to fit into the status too. */
-    READ_AGAIN_MS = 5000,    /* After the last status could not be read. */
-    YIELD_MS = 1000,         /* The time between releases of a lease that is left to another. */
+    PATH_SHOWN_MAX = 100, /* The reason has to fit into the status too. */
+    READ_AGAIN_MS = 5000, /* After the last status could not be read. */
+    YIELD_MS = 1000,      /* The time between releases of a lease that is left to another. */
     /* A failing gateway releases its lease after this long if it has no session, or else if a
      * standby has the samples too. Otherwise its session is worth keeping until it expires. */
     PATIENCE_MS = 5000,
@@ -42,6 +42,7 @@ enum role { ROLE_NONE, ROLE_STANDBY, ROLE_HOLDER };
 struct source {
     struct gateway_opcua *opcua;
     struct opcua_collector *collector; /* Owned. */
+    struct gateway_feed *feed;
     struct thread thread;
     uint32_t lease; /* The number of its lease. That of the standby follows. */
     enum role role;
@@ -53,11 +54,11 @@ struct source {
     uint64_t role_ms, failing_ms; /* Since when it has had its role, and has failed; or 0. */
     uint64_t step_ms, read_ms, yield_ms, status_ms; /* When each of these is due again. */
     uint64_t pause_ms;
-    uint64_t loss_ms;  /* When samples were last lost. */
     uint64_t mark;     /* A position in the writer's queue. */
     int64_t marked_ns; /* The rows before `mark` have all samples until this time. */
     struct gateway_opcua_status status;
     struct gateway_opcua_status shown; /* A copy for other threads. Guarded by the mutex. */
+    uint64_t shown_ms;                 /* When that was made. Guarded by the mutex. */
 };
 
 struct gateway_opcua {
@@ -132,32 +133,26 @@ static void set_state(struct source *source, const char *state, const char *erro
 static void follow_writer(struct source *source)
 {
     struct gateway_opcua_status *status = &source->status;
-    struct gateway_writer *writer = source->opcua->writer;
-    struct slice database = slice_from_text(server_of(source)->database);
     int64_t queued_ns = source->has_read ? opcua_collector_collected(source->collector) : 0;
 
     source->marked_ns = min_i64(source->marked_ns, queued_ns);
     status->collected_ns = min_i64(status->collected_ns, queued_ns);
-    if (queued_ns == 0 || !gateway_writer_has_passed(writer, database, source->mark))
+    if (queued_ns == 0 || !gateway_writer_has_passed(source->feed, source->mark))
         return;
     if (status->collected_ns == 0 && source->marked_ns != 0)
         source->status_ms = 0;
     status->collected_ns = source->marked_ns;
     source->marked_ns = queued_ns;
-    source->mark = gateway_writer_mark(writer, database);
+    source->mark = gateway_writer_mark(source->feed);
 }
 
 static void follow_losses(struct source *source)
 {
     char *loss = source->collector->series.loss;
 
-    if (loss[0] != '\0') {
-        memcpy(source->status.loss, loss, sizeof source->status.loss);
-        source->loss_ms = clk_coarse_ms();
-        loss[0] = '\0';
-    } else if (clk_coarse_ms() - source->loss_ms > LOSS_SHOWN_MS) {
-        source->status.loss[0] = '\0';
-    }
+    if (loss[0] != '\0')
+        gateway_writer_lose(source->feed, 1, "%s", loss);
+    loss[0] = '\0';
 }
 
 /* Show the status to other threads, and write it if that is due. */
@@ -183,10 +178,11 @@ static void report(struct source *source)
         status->counters[i] = collector->series.counters[i];
     pthread_mutex_lock(&source->opcua->mutex);
     source->shown = *status;
+    source->shown_ms = clk_coarse_ms();
     pthread_mutex_unlock(&source->opcua->mutex);
     if (status->is_holder && status->state != NULL && clk_coarse_ms() >= source->status_ms) {
         source->status_ms = clk_coarse_ms() + STATUS_MS;
-        gateway_opcua_status_write(source->opcua->writer, status, site_ns(source));
+        gateway_opcua_status_write(source->feed, status, site_ns(source));
     }
 }
 
@@ -267,11 +263,9 @@ static void note_failure(struct source *source, enum err err)
 static void put_row(void *ctx, const struct line *row, bool may_be_old)
 {
     struct source *source = ctx;
-    struct gateway_writer *writer = source->opcua->writer;
-    struct slice database = slice_from_text(server_of(source)->database);
 
     for (uint64_t waited_ms = 0;
-         !gateway_writer_has_space(writer, database) && pause_for(source->opcua, IDLE_MS);
+         !gateway_writer_has_space(source->feed) && pause_for(source->opcua, IDLE_MS);
          waited_ms += IDLE_MS) {
         if (waited_ms < PATIENCE_MS)
             continue;
@@ -281,8 +275,8 @@ static void put_row(void *ctx, const struct line *row, bool may_be_old)
                   "the site does not store them");
         report(source);
     }
-    if ((may_be_old ? gateway_writer_put_old(writer, database, row)
-                    : gateway_writer_put(writer, database, row, NULL, NULL)) != ERR_OK)
+    if (gateway_writer_put(source->feed, row, may_be_old ? GATEWAY_ROW_OLD : GATEWAY_ROW_VALUES) !=
+        ERR_OK)
         log_every(10000, LOG_ERROR, "server=%s dropped a row: %s", server_of(source)->name,
                   err_detail());
 }
@@ -439,11 +433,13 @@ static struct source *new_source(struct gateway_opcua *opcua, const struct opcua
     if (source == NULL)
         return NULL;
     source->opcua = opcua;
+    source->feed = gateway_writer_feed(opcua->writer, FLOW_OPCUA, slice_from_text(server->database),
+                                       server->name);
     source->collector =
         opcua_collector_new(server, (struct opcua_host){source, site_ns, is_canceled, put_row});
-    if (source->collector != NULL)
+    if (source->collector != NULL && source->feed != NULL)
         return source;
-    free(source);
+    free_source(source);
     return NULL;
 }
 
@@ -506,9 +502,10 @@ static enum err request_leases(struct gateway_opcua *opcua)
     return ERR_OK;
 }
 
-enum err gateway_opcua_change(struct gateway_opcua *opcua, const struct opcua_config *config,
-                              const struct local_site *site)
+static enum err change(void *arg, const struct gateway_config *whole)
 {
+    struct gateway_opcua *opcua = arg;
+    const struct opcua_config *config = &whole->opcua;
     struct source *sources[OPCUA_SERVERS_MAX] = {0}, *added[OPCUA_SERVERS_MAX] = {0};
     enum err err = ERR_OK;
 
@@ -524,14 +521,14 @@ enum err gateway_opcua_change(struct gateway_opcua *opcua, const struct opcua_co
         return err;
     }
     stop_sources(opcua, config);
-    opcua->site = site;
+    opcua->site = &whole->site;
     for (; opcua->count < config->count; opcua->count++) {
         struct source *source = opcua->sources[opcua->count] = sources[opcua->count];
 
         source->collector->session.server = source->status.server = source->shown.server =
             &config->servers[opcua->count];
         source->step_ms = 0; /* Whoever reloads may have just fixed the server. */
-        source->status.loss[0] = source->shown.loss[0] = '\0';
+        source->shown_ms = clk_coarse_ms();
     }
     err = request_leases(opcua);
     while (err == ERR_OK && opcua->started_count < opcua->count) {
@@ -543,22 +540,22 @@ enum err gateway_opcua_change(struct gateway_opcua *opcua, const struct opcua_co
     return err;
 }
 
-struct gateway_opcua *gateway_opcua_new(struct gateway_writer *writer)
+static void *create(const struct gateway_host *host)
 {
     struct gateway_opcua *opcua = calloc(1, sizeof *opcua);
 
     if (opcua == NULL)
         return NULL;
-    opcua->writer = writer;
+    opcua->writer = host->writer;
     pthread_mutex_init(&opcua->mutex, NULL);
     thread_cond_init(&opcua->stop);
     return opcua;
 }
 
-void gateway_opcua_free(struct gateway_opcua *opcua)
+static void free_opcua(void *arg)
 {
-    if (opcua == NULL)
-        return;
+    struct gateway_opcua *opcua = arg;
+
     stop_sources(opcua, &(struct opcua_config){0});
     gateway_leases_stop(opcua->leases);
     pthread_cond_destroy(&opcua->stop);
@@ -579,7 +576,36 @@ bool gateway_opcua_status(struct gateway_opcua *opcua, uint32_t at,
     return true;
 }
 
-void gateway_opcua_log(struct gateway_opcua *opcua)
+static void give_flows(void *arg, flow_fn take, void *ctx)
+{
+    struct gateway_opcua *opcua = arg;
+    struct flow flow;
+
+    for (uint32_t i = 0; i < opcua->count; i++) {
+        const struct source *source = opcua->sources[i];
+        const struct gateway_opcua_status *shown = &source->shown;
+
+        pthread_mutex_lock(&opcua->mutex);
+        flow_init(&flow, FLOW_OPCUA, shown->server->database, shown->server->name);
+        flow.quiet_ms = clk_coarse_ms() - source->shown_ms;
+        flow.patience_ms = 2 * GATEWAY_SOURCE_PATIENCE_MS;
+        if (!shown->is_holder) {
+            flow.state = FLOW_STANDBY;
+        } else if (shown->error[0] != '\0') {
+            flow.state = FLOW_FAILING;
+            flow_set_text(flow.cause, "%s", shown->error);
+        }
+        pthread_mutex_unlock(&opcua->mutex);
+        take(ctx, &flow);
+    }
+}
+
+static void write_metrics(void *opcua, struct bytes *out)
+{
+    gateway_metrics_opcua(opcua, out);
+}
+
+static void log_counts(void *opcua)
 {
     struct gateway_opcua_status status;
 
@@ -592,3 +618,10 @@ void gateway_opcua_log(struct gateway_opcua *opcua)
                        status.counters[OPCUA_GAPS],
                        status.is_collecting ? "collecting" : "not collecting");
 }
+
+const struct gateway_source_ops gateway_opcua_ops = {.create = create,
+                                                     .change = change,
+                                                     .flows = give_flows,
+                                                     .metrics = write_metrics,
+                                                     .log = log_counts,
+                                                     .free = free_opcua};

@@ -11,31 +11,21 @@
  * PRESSURE  While the writer is full, nothing is requested or acknowledged, so the samples wait
  *           in the server's queues.
  * RELOAD    A server whose settings have not changed keeps its session, and loses no sample.
- * Thread    The main one, except gateway_opcua_status().
+ * Thread    See gateway_source.h.
  */
 #ifndef CLIENT_GATEWAY_GATEWAY_OPCUA_H
 #define CLIENT_GATEWAY_GATEWAY_OPCUA_H
 
 #include "client/gateway/gateway_opcua_status.h"
+#include "client/gateway/gateway_source.h"
 
 struct gateway_opcua;
 
-/** Create it without servers. `writer` is borrowed until it is freed. NULL: memory is short. */
-struct gateway_opcua *gateway_opcua_new(struct gateway_writer *writer);
-/** Collect from these servers from now on. Both arguments are borrowed until the next change that
- * succeeds, or until it is freed. An unreachable site or server is no error. After an error, some
- * servers may not be collected. */
-MUST_CHECK enum err gateway_opcua_change(struct gateway_opcua *opcua,
-                                         const struct opcua_config *config,
-                                         const struct local_site *site);
-/** Close the sessions, release the leases, and free. NULL is allowed. */
-void gateway_opcua_free(struct gateway_opcua *opcua);
+extern const struct gateway_source_ops gateway_opcua_ops;
 
 /** Get the status of a server. Returns false if there are no more. Any thread may call it, but not
  * during a change. */
 bool gateway_opcua_status(struct gateway_opcua *opcua, uint32_t at,
                           struct gateway_opcua_status *ret_status);
-/** Log a line for each server, with its counters. */
-void gateway_opcua_log(struct gateway_opcua *opcua);
 
 #endif

@@ -24,7 +24,7 @@ static void add_count(struct line *row, const char *name, uint64_t count)
         (struct line_field){.name = slice_from_text(name), .type = FIELD_INT, .bits = count};
 }
 
-void gateway_opcua_status_write(struct gateway_writer *writer,
+void gateway_opcua_status_write(struct gateway_feed *feed,
                                 const struct gateway_opcua_status *status, int64_t now_ns)
 {
     const struct opcua_server *server = status->server;
@@ -50,7 +50,7 @@ void gateway_opcua_status_write(struct gateway_writer *writer,
     add_count(&row, "clock_offset", (uint64_t)status->offset_s);
     if (status->collected_ns != 0)
         add_count(&row, "collected", (uint64_t)status->collected_ns);
-    if (gateway_writer_put(writer, slice_from_text(server->database), &row, NULL, NULL) != ERR_OK)
+    if (gateway_writer_put(feed, &row, GATEWAY_ROW_STATUS) != ERR_OK)
         log_every(10000, LOG_ERROR, "server=%s dropped a status row: %s", server->name,
                   err_detail());
 }

@@ -15,10 +15,9 @@ struct gateway_opcua_status {
     const struct opcua_server *server;
     const char *state; /* A constant text, or NULL before the first attempt has ended. */
     char error[ERR_DETAIL_MAX];
-    char loss[OPCUA_LOSS_MAX]; /* The last loss of samples, while it is recent; or empty. */
-    bool is_holder;            /* This gateway is the one that should collect. */
-    bool is_collecting;        /* It also receives samples. */
-    bool is_standby;           /* It has subscribed to all variables as the standby. */
+    bool is_holder;     /* This gateway is the one that should collect. */
+    bool is_collecting; /* It also receives samples. */
+    bool is_standby;    /* It has subscribed to all variables as the standby. */
     uint32_t variables, refused, queue_size;
     int64_t offset_s;
     int64_t collected_ns; /* The site has all samples before it. 0 is left out of the row. */
@@ -26,7 +25,7 @@ struct gateway_opcua_status {
 };
 
 /** Queue a row. A failure is counted by the writer, and logged. */
-void gateway_opcua_status_write(struct gateway_writer *writer,
+void gateway_opcua_status_write(struct gateway_feed *feed,
                                 const struct gateway_opcua_status *status, int64_t now_ns);
 
 /** Read `collected_ns` and `offset_s` from the last rows of a server. Both are 0 if it has none. It

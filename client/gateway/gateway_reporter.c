@@ -16,6 +16,7 @@ enum {
 
 struct gateway_reporter {
     const struct local_site *site;
+    const char *host;
     const struct gateway_reporter_ops *ops;
     void *ctx;
     struct thread thread;
@@ -32,32 +33,83 @@ struct gateway_reporter {
 static uint64_t process_id;
 static bool had_entries; /* The site may still have some of an earlier report. */
 
-static enum err exchange(struct gateway_reporter *reporter, const struct gateway_report *report,
-                         struct bytes *plan)
+/* A problem of a report needs a database, so those of the gateway itself borrow one. */
+struct fallback {
+    struct gateway_report *report;
+    char database[NAME_SIZE_MAX + 1];
+};
+
+static void note_database(void *ctx, const struct flow *flow)
+{
+    struct fallback *fallback = ctx;
+
+    if (fallback->database[0] == '\0')
+        memcpy(fallback->database, flow->database, sizeof fallback->database);
+}
+
+static void add_problem(void *ctx, const struct gateway_problem *problem)
+{
+    struct fallback *fallback = ctx;
+    const char *database = problem->database.size > 0 ? problem->database.data : fallback->database;
+
+    if (database[0] != '\0')
+        gateway_report_add(fallback->report, problem->kind.data, database, problem->name.data,
+                           problem->count, problem->error.data);
+}
+
+/* Any node may be the next leader, so each report tries the newer operation first. */
+static enum err exchange(struct gateway_reporter *reporter, struct gateway_report *report,
+                         const struct bytes *records, struct bytes *plan)
 {
     struct millrace_options options = {.nodes = reporter->site->nodes, .timeout_ms = REQUEST_MS};
-    enum err err = report->bytes.failed ? err_set(ERR_NO_MEMORY, "no memory for a report") : ERR_OK;
+    struct fallback fallback = {.report = report};
+    struct bytes payload = {0};
+    enum err err = ERR_OK;
 
+    gateway_flows_put(&(struct gateway_flows){bytes_text(&report->bytes),
+                                              slice_from_text(reporter->host), bytes_text(records)},
+                      &payload);
+    if (report->bytes.failed || records->failed || payload.failed)
+        err = err_set(ERR_NO_MEMORY, "no memory for a report");
     if (err == ERR_OK && reporter->client == NULL)
         err = (enum err)millrace_open_as(&options, &reporter->site->login, &reporter->client);
-    return err == ERR_OK ? client_config_report(reporter->client, bytes_text(&report->bytes), plan)
-                         : err;
+    if (err == ERR_OK)
+        err = client_config_report(reporter->client, CONFIG_FLOWS, bytes_text(&payload), plan);
+    bytes_fini(&payload);
+    if (reporter->client == NULL || (err != ERR_INVALID && err != ERR_DENIED))
+        return err;
+    gateway_flows_each(bytes_text(records), 0, note_database, &fallback);
+    gateway_flows_problems(bytes_text(records), 0, reporter->host, add_problem, &fallback);
+    return client_config_report(reporter->client, CONFIG_REPORT, bytes_text(&report->bytes), plan);
+}
+
+static enum err send_report(struct gateway_reporter *reporter, struct bytes *plan)
+{
+    struct gateway_report report = gateway_report_begin(process_id);
+    struct gateway_flows_list list = {0};
+    struct bytes records = {0};
+    bool has_entries;
+    enum err err = ERR_OK;
+
+    reporter->ops->collect(reporter->ctx, &report, gateway_flows_add, &list);
+    gateway_flows_finish(&list, reporter->host, &records);
+    has_entries = report.count > 0 || records.size > 0;
+    if (reporter->site->has_joined || has_entries || had_entries)
+        err = exchange(reporter, &report, &records, plan);
+    had_entries = has_entries || err != ERR_OK;
+    bytes_fini(&records);
+    bytes_fini(&report.bytes);
+    return err;
 }
 
 static enum err report_once(struct gateway_reporter *reporter)
 {
-    struct gateway_report report = gateway_report_begin(process_id);
     struct bytes plan = {0};
-    enum err err = ERR_OK;
+    enum err err = send_report(reporter, &plan);
 
-    reporter->ops->collect(reporter->ctx, &report);
-    if (reporter->site->has_joined || report.count > 0 || had_entries)
-        err = exchange(reporter, &report, &plan);
-    had_entries = report.count > 0 || err != ERR_OK;
     if (err == ERR_OK)
         err = reporter->ops->follow(reporter->ctx, bytes_text(&plan), reporter->site);
     bytes_fini(&plan);
-    bytes_fini(&report.bytes);
     return err;
 }
 
@@ -106,7 +158,7 @@ static void free_reporter(struct gateway_reporter *reporter)
     free(reporter);
 }
 
-enum err gateway_reporter_start(const struct local_site *site,
+enum err gateway_reporter_start(const struct local_site *site, const char *host,
                                 const struct gateway_reporter_ops *ops, void *ctx,
                                 struct gateway_reporter **ret_reporter)
 {
@@ -117,7 +169,7 @@ enum err gateway_reporter_start(const struct local_site *site,
         return err_set(ERR_NO_MEMORY, "no memory to report to the site");
     if (process_id == 0)
         rand_entropy(&process_id, sizeof process_id);
-    *reporter = (struct gateway_reporter){.site = site, .ops = ops, .ctx = ctx};
+    *reporter = (struct gateway_reporter){.site = site, .host = host, .ops = ops, .ctx = ctx};
     pthread_mutex_init(&reporter->mutex, NULL);
     thread_cond_init(&reporter->wake);
     err = thread_start(&reporter->thread, "report", 0, run, reporter);
@@ -138,4 +190,16 @@ void gateway_reporter_stop(struct gateway_reporter *reporter)
     pthread_mutex_unlock(&reporter->mutex);
     thread_join(&reporter->thread);
     free_reporter(reporter);
+}
+
+void gateway_reporter_send(const struct local_site *site, const char *host,
+                           const struct gateway_reporter_ops *ops, void *ctx)
+{
+    struct gateway_reporter reporter = {.site = site, .host = host, .ops = ops, .ctx = ctx};
+    struct bytes plan = {0};
+
+    if (send_report(&reporter, &plan) != ERR_OK)
+        log_warn("could not report the last losses to the site's status: %s", err_detail());
+    bytes_fini(&plan);
+    (void)millrace_close(reporter.client);
 }

@@ -9,21 +9,34 @@
 
 #include "client/gateway/gateway_lease.h"
 #include "client/gateway/gateway_metrics.h"
+#include "client/gateway/gateway_monitor.h"
 #include "client/gateway/gateway_reporter.h"
 #include "client/gateway/gateway_sources.h"
+#include "client/gateway/gateway_stored.h"
 #include "storage/base/thread.h"
 
+/* CoAP comes first, because its port is what fails. The monitor comes last, because it reads the
+ * metrics of all others. */
+static const struct gateway_source_ops *const kinds[] = {&gateway_coap_ops, &gateway_modbus_ops,
+                                                         &gateway_opcua_ops, &gateway_stored_ops,
+                                                         &gateway_monitor_ops};
+
+enum { KINDS = sizeof kinds / sizeof *kinds };
+
 struct gateway_run {
-    struct gateway_config *config; /* Owned. The parts borrow from it. */
+    struct gateway_config *config; /* Owned. The sources borrow from it. */
+    struct gateway_host host;      /* Its writer is owned. */
+    char host_name[HOST_NAME_MAX + 1];
+
+    pthread_mutex_t mutex;  /* The main thread holds it to change these, and others to read them. */
+    void *sources[KINDS];   /* Owned; NULL once they have stopped. */
+    struct err_note reload; /* The outcome of the last reload. */
+
+    /* These two read the sources on their threads, so they stop without the mutex. */
     struct gateway_exporter *exporter;
-    struct gateway_exporter_config listening; /* The configuration of `exporter`. */
-    pthread_mutex_t mutex; /* The main thread holds it to change `parts`, and others to read it. */
-    struct gateway_parts parts;
-    /* Like the exporter, these read `parts` on their threads, so they stop without the mutex. */
     struct gateway_reporter *reporter;
+    struct gateway_exporter_config listening; /* The configuration of `exporter`. */
     const struct gateway_config *reported; /* Borrowed: the one that `reporter` was started with. */
-    char host[HOST_NAME_MAX + 1];
-    struct gateway_monitor monitor; /* Only the reporter changes it. */
 };
 
 enum err gateway_run_load(struct gateway_config *config, const char *path)
@@ -44,81 +57,80 @@ enum err gateway_run_load(struct gateway_config *config, const char *path)
     return err;
 }
 
-/* ---- Applying a configuration -------------------------------------------------------------- */
+/* ---- Metrics and reports ------------------------------------------------------------------- */
 
 static void write_metrics(void *ctx, struct bytes *out)
 {
     struct gateway_run *run = ctx;
 
     pthread_mutex_lock(&run->mutex);
-    gateway_metrics_write(&run->parts, out);
+    gateway_metrics_write(run->host.writer, run->reload.code != ERR_OK, out);
+    for (size_t i = 0; i < KINDS; i++)
+        kinds[i]->metrics(run->sources[i], out);
     pthread_mutex_unlock(&run->mutex);
 }
 
-static void collect_buses(struct gateway_run *run, struct gateway_report *report)
-{
-    char cause[ERR_DETAIL_MAX], error[GATEWAY_BUS_NAME_MAX + ERR_DETAIL_MAX + sizeof "bus=: "];
-    struct gateway_modbus_counts counts;
+struct taker {
+    struct gateway_writer *writer;
+    flow_fn take;
+    void *ctx;
+};
 
-    for (uint32_t i = 0; gateway_modbus_counts(run->parts.modbus, i, &counts); i++) {
-        if (!gateway_writer_problem(run->parts.writer, counts.bus->database, cause))
-            continue;
-        (void)snprintf(error, sizeof error, "bus=%s: %s", counts.bus->name, cause);
-        gateway_report_add(report, "gateway", counts.bus->database, run->host, 1, error);
-    }
+static void complete(void *ctx, const struct flow *flow)
+{
+    const struct taker *taker = ctx;
+    struct flow whole = *flow;
+
+    gateway_writer_complete(taker->writer, &whole);
+    taker->take(taker->ctx, &whole);
 }
 
-/* A loss is still news after the lease has moved on. */
-static void collect_losses(struct gateway_run *run, struct gateway_report *report)
+static void give_reload(const struct gateway_run *run, flow_fn take, void *ctx)
 {
-    char error[GATEWAY_REPORT_ERROR_MAX + 1];
-    struct gateway_opcua_status opcua;
+    struct flow flow;
 
-    for (uint32_t i = 0; gateway_opcua_status(run->parts.opcua, i, &opcua); i++) {
-        if (opcua.loss[0] == '\0')
-            continue;
-        (void)snprintf(error, sizeof error,
-                       "%s (shown for an hour, or until %s reloads its gateway)", opcua.loss,
-                       run->host);
-        gateway_report_add(report, "opcua", opcua.server->database, opcua.server->name, 1, error);
-    }
+    if (run->reload.code == ERR_OK)
+        return;
+    flow_init(&flow, FLOW_GATEWAY, "", run->host.name);
+    (void)snprintf(flow.part, sizeof flow.part, "reload");
+    flow.state = FLOW_FAILING;
+    flow_set_text(flow.cause, "it could not reload, so the old configuration stays: %s",
+                  run->reload.detail);
+    flow_set_text(flow.remedy, "correct that, and reload the gateway again");
+    take(ctx, &flow);
 }
 
-static void collect_problems(void *ctx, struct gateway_report *report)
+static void collect(void *ctx, struct gateway_report *report, flow_fn take, void *take_ctx)
 {
     struct gateway_run *run = ctx;
-    struct gateway_opcua_status opcua;
-    char error[ERR_DETAIL_MAX];
 
-    /* This comes first, because a report may get full. */
     if (!run->reported->site.has_joined)
-        gateway_sources_report(run->reported, run->host, report);
-    gateway_lease_report(run->host, report);
+        gateway_sources_report(run->reported, run->host.name, report);
+    gateway_lease_flows(run->host.name, take, take_ctx);
     pthread_mutex_lock(&run->mutex);
-    for (uint32_t i = 0; gateway_opcua_status(run->parts.opcua, i, &opcua); i++) {
-        if (opcua.is_holder && opcua.error[0] != '\0')
-            gateway_report_add(report, "opcua", opcua.server->database, opcua.server->name, 1,
-                               opcua.error);
-        if (opcua.is_holder &&
-            gateway_writer_problem(run->parts.writer, opcua.server->database, error))
-            gateway_report_add(report, "opcua", opcua.server->database, opcua.server->name, 1,
-                               error);
-    }
-    gateway_scraper_report(run->parts.monitor, report);
-    gateway_scraper_report(run->parts.scraper, report);
-    collect_buses(run, report);
-    collect_losses(run, report);
+    give_reload(run, take, take_ctx);
+    for (size_t i = 0; i < KINDS && run->sources[i] != NULL; i++)
+        kinds[i]->flows(run->sources[i], complete,
+                        &(struct taker){run->host.writer, take, take_ctx});
     pthread_mutex_unlock(&run->mutex);
+    gateway_writer_orphans(run->host.writer, take, take_ctx);
 }
 
 static enum err follow_plan(void *ctx, struct slice plan, const struct local_site *site)
 {
     struct gateway_run *run = ctx;
+    enum err err = ERR_OK;
 
-    return gateway_monitor_follow(&run->monitor, plan, site);
+    for (size_t i = 0; i < KINDS && err == ERR_OK; i++) {
+        if (kinds[i]->follow != NULL)
+            err = kinds[i]->follow(run->sources[i], plan, site);
+    }
+    return err;
 }
 
-static const struct gateway_reporter_ops reporter_ops = {collect_problems, follow_plan};
+static const struct gateway_reporter_ops reporter_ops = {collect, follow_plan};
+
+/* ---- Applying a configuration -------------------------------------------------------------- */
 
 /* Not under the mutex, which the thread that is stopped may be waiting for. */
 static enum err move_exporter(struct gateway_run *run, const struct gateway_exporter_config *config)
@@ -133,11 +145,10 @@ static enum err move_exporter(struct gateway_run *run, const struct gateway_expo
     return gateway_exporter_start(config, write_metrics, run, &run->exporter);
 }
 
-/* The ports come first, because they are what fails. After an error, some parts may borrow from
+/* The ports come first, because they are what fails. After an error, some sources may borrow from
  * `config` and others from the one before, until this is called with either. */
 static enum err apply(struct gateway_run *run, const struct gateway_config *config)
 {
-    struct gateway_parts *parts = &run->parts;
     enum err err;
 
     gateway_reporter_stop(run->reporter);
@@ -145,28 +156,14 @@ static enum err apply(struct gateway_run *run, const struct gateway_config *conf
     run->reported = config;
     err = move_exporter(run, &config->metrics);
     pthread_mutex_lock(&run->mutex);
-    if (err == ERR_OK)
-        err = gateway_coap_change(&parts->coap, &config->coap, &config->site, parts->writer);
-    if (err == ERR_OK)
-        err = gateway_writer_change(parts->writer, &config->site);
-    if (err == ERR_OK)
-        err = gateway_modbus_change(parts->modbus, &config->buses, &config->site);
-    if (err == ERR_OK)
-        err = gateway_opcua_change(parts->opcua, &config->opcua, &config->site);
-    if (err == ERR_OK)
-        err = gateway_scraper_change(parts->scraper, &config->scrape, &config->site);
-    if (err == ERR_OK) {
-        gateway_stored_stop(parts->stored);
-        parts->stored = NULL;
-        gateway_uplinks_stop(parts->uplinks);
-        parts->uplinks = NULL;
-        err = gateway_uplinks_start(&config->uplinks, &config->site, &parts->uplinks);
-    }
-    if (err == ERR_OK)
-        err = gateway_stored_start(&config->site, parts->uplinks, &parts->stored);
+    for (size_t i = 0; i < KINDS && err == ERR_OK; i++)
+        err = kinds[i]->change(run->sources[i], config);
     pthread_mutex_unlock(&run->mutex);
     if (err == ERR_OK)
-        err = gateway_reporter_start(&config->site, &reporter_ops, run, &run->reporter);
+        err = gateway_writer_change(run->host.writer, &config->site);
+    if (err == ERR_OK)
+        err = gateway_reporter_start(&config->site, run->host.name, &reporter_ops, run,
+                                     &run->reporter);
     return err;
 }
 
@@ -177,26 +174,30 @@ static void free_config(struct gateway_config *config)
     free(config);
 }
 
-/* The sources of rows stop before the writer. */
-static uint64_t stop_parts(struct gateway_run *run)
+static void stop_sources(struct gateway_run *run)
 {
-    struct gateway_parts parts = run->parts;
-    uint64_t dropped;
-
     gateway_exporter_stop(run->exporter);
     gateway_reporter_stop(run->reporter);
-    gateway_monitor_fini(&run->monitor);
-    gateway_scraper_free(parts.scraper);
-    gateway_modbus_free(parts.modbus);
-    gateway_opcua_free(parts.opcua);
-    gateway_coap_stop(parts.coap);
-    dropped = gateway_writer_free(parts.writer);
-    gateway_stored_stop(parts.stored);
-    gateway_uplinks_stop(parts.uplinks);
     run->exporter = NULL;
     run->reporter = NULL;
-    run->parts = (struct gateway_parts){0};
-    return dropped;
+    for (size_t i = KINDS; i-- > 0; run->sources[i] = NULL) {
+        if (run->sources[i] != NULL)
+            kinds[i]->free(run->sources[i]);
+    }
+}
+
+static enum err create_sources(struct gateway_run *run)
+{
+    run->host = (struct gateway_host){gateway_writer_new(&run->config->site), run->host_name,
+                                      write_metrics, run};
+    for (size_t i = 0; i < KINDS; i++) {
+        const struct gateway_source_ops *ops = kinds[i];
+
+        CHECK(ops->change && ops->flows && ops->metrics && ops->log && ops->free);
+        if (run->host.writer == NULL || (run->sources[i] = ops->create(&run->host)) == NULL)
+            return err_set(ERR_NO_MEMORY, "no memory to start");
+    }
+    return ERR_OK;
 }
 
 enum err gateway_run_start(struct gateway_config *config, struct gateway_run **ret_run)
@@ -210,19 +211,11 @@ enum err gateway_run_start(struct gateway_config *config, struct gateway_run **r
         return err_set(ERR_NO_MEMORY, "no memory to start");
     }
     *run->config = *config;
-    (void)gethostname(run->host, sizeof run->host - 1);
+    (void)gethostname(run->host_name, sizeof run->host_name - 1);
     pthread_mutex_init(&run->mutex, NULL);
-    run->parts.writer = gateway_writer_new(&config->site);
-    run->parts.modbus = gateway_modbus_new(run->parts.writer);
-    run->parts.opcua = gateway_opcua_new(run->parts.writer);
-    run->parts.scraper = gateway_scraper_new(run->parts.writer, write_metrics, run);
-    run->parts.monitor = gateway_scraper_new(run->parts.writer, write_metrics, run);
-    run->monitor.scraper = run->parts.monitor;
-    err_save(&result, run->parts.writer == NULL || run->parts.modbus == NULL ||
-                              run->parts.opcua == NULL || run->parts.scraper == NULL ||
-                              run->parts.monitor == NULL
-                          ? err_set(ERR_NO_MEMORY, "no memory to start")
-                          : apply(run, run->config));
+    err_save(&result, create_sources(run));
+    if (result.code == ERR_OK)
+        err_save(&result, apply(run, run->config));
     if (result.code == ERR_OK)
         *ret_run = run;
     else
@@ -252,7 +245,7 @@ enum err gateway_run_reload(struct gateway_run *run, const char *path)
     if (is_valid)
         err = apply(run, unused);
     pthread_mutex_lock(&run->mutex);
-    run->parts.reload_failed = err != ERR_OK;
+    err_save(&run->reload, err);
     pthread_mutex_unlock(&run->mutex);
     if (err == ERR_OK) {
         struct gateway_config *old = run->config;
@@ -266,19 +259,40 @@ enum err gateway_run_reload(struct gateway_run *run, const char *path)
         if (is_valid)
             err_save(&restored, apply(run, run->config));
         if (restored.code != ERR_OK) /* Some may still borrow from the new configuration. */
-            (void)stop_parts(run);
+            stop_sources(run);
     }
     free_config(unused);
     return err_restore(&restored);
 }
 
+static void note_loss(void *has_news, const struct flow *flow)
+{
+    *(bool *)has_news |= flow->lost > 0;
+}
+
+/* Only a loss is worth delaying the stop for. */
+static void report_losses(struct gateway_run *run)
+{
+    bool has_news = false;
+
+    run->reported = run->config;
+    gateway_writer_orphans(run->host.writer, note_loss, &has_news);
+    if (has_news)
+        gateway_reporter_send(&run->config->site, run->host.name, &reporter_ops, run);
+}
+
 uint64_t gateway_run_stop(struct gateway_run *run)
 {
-    uint64_t dropped;
+    uint64_t dropped = 0;
 
     if (run == NULL)
         return 0;
-    dropped = stop_parts(run);
+    stop_sources(run);
+    if (run->host.writer != NULL) {
+        dropped = gateway_writer_drain(run->host.writer);
+        report_losses(run);
+    }
+    gateway_writer_free(run->host.writer);
     pthread_mutex_destroy(&run->mutex);
     free_config(run->config);
     free(run);
@@ -287,15 +301,12 @@ uint64_t gateway_run_stop(struct gateway_run *run)
 
 void gateway_run_log(struct gateway_run *run)
 {
-    struct gateway_writer_counts rows = gateway_writer_counts(run->parts.writer);
+    struct gateway_writer_counts rows = gateway_writer_counts(run->host.writer);
 
     log_line_write(LOG_INFO,
                    "rows: stored=%" PRIu64 " waiting=%" PRIu64 " rejected=%" PRIu64
                    " dropped=%" PRIu64,
                    rows.stored, rows.waiting, rows.rejected, rows.dropped);
-    gateway_modbus_log(run->parts.modbus);
-    gateway_opcua_log(run->parts.opcua);
-    gateway_coap_log(run->parts.coap);
-    gateway_uplinks_log(run->parts.uplinks);
-    gateway_stored_log(run->parts.stored);
+    for (size_t i = 0; i < KINDS; i++)
+        kinds[i]->log(run->sources[i]);
 }

@@ -16,6 +16,7 @@ enum { LEASE_CHECK_MS = 200, LOG_EVERY_MS = 10000 };
 
 struct job {
     const struct scrape_job *config;
+    struct gateway_feed *feed;
     struct gateway_scraper_counts counts; /* Guarded by the mutex. */
 };
 
@@ -52,8 +53,8 @@ struct gateway_scraper {
 
 static void put_sample(void *ctx, const struct key_parts *series, int64_t time_ns, uint64_t bits)
 {
-    struct gateway_scraper *scraper = ctx;
-    struct line *row = &scraper->row;
+    struct target *target = ctx;
+    struct line *row = &target->scraper->row;
 
     row->table = series->table;
     row->tag_count = (uint32_t)series->tag_count;
@@ -62,7 +63,7 @@ static void put_sample(void *ctx, const struct key_parts *series, int64_t time_n
     row->fields[0] = (struct line_field){slice_from_text("value"), FIELD_FLOAT, .bits = bits};
     row->has_time = true;
     row->time_ns = time_ns;
-    if (gateway_writer_put(scraper->writer, series->database, row, NULL, NULL) != ERR_OK)
+    if (gateway_writer_put(target->job->feed, row, GATEWAY_ROW_VALUES) != ERR_OK)
         log_every(LOG_EVERY_MS, LOG_ERROR, "dropped a scraped sample: %s", err_detail());
 }
 
@@ -94,9 +95,9 @@ static void on_response(void *ctx, struct scrape_response *response)
     if (response->result.code != ERR_OK &&
         !gateway_lease_held(scraper->leases, (uint32_t)(target->job - scraper->set.jobs)))
         return;
-    if (gateway_writer_has_space(scraper->writer, slice_from_text(target->job->config->database)))
+    if (gateway_writer_has_space(target->job->feed))
         scrape_series_store(&target->series, target->job->config, target->config, response,
-                            (struct scrape_sink){put_sample, scraper}, &outcome);
+                            (struct scrape_sink){put_sample, target}, &outcome);
     note_outcome(target, &outcome);
 }
 
@@ -214,13 +215,15 @@ static void swap_set(struct gateway_scraper *scraper, struct set next)
 }
 
 /* Add a job and its targets to `set`, and move the state that they have so far. */
-static void add_job(struct gateway_scraper *scraper, const struct scrape_job *config,
-                    struct set *set)
+static enum err add_job(struct gateway_scraper *scraper, const struct scrape_job *config,
+                        struct set *set)
 {
     const struct set *old = &scraper->set;
     struct job *job = &set->jobs[set->job_count++];
 
     job->config = config;
+    job->feed = gateway_writer_feed(scraper->writer, FLOW_SCRAPE, slice_from_text(config->database),
+                                    config->name);
     (void)snprintf(job->counts.job, sizeof job->counts.job, "%s", config->name);
     for (uint32_t i = 0; i < old->job_count; i++) {
         if (strcmp(old->jobs[i].counts.job, config->name) == 0)
@@ -241,6 +244,7 @@ static void add_job(struct gateway_scraper *scraper, const struct scrape_job *co
             same->series = (struct scrape_series){0};
         }
     }
+    return job->feed != NULL ? ERR_OK : err_set(ERR_NO_MEMORY, "no memory for the scrape jobs");
 }
 
 /* The targets that have kept their series are those that are no longer configured. */
@@ -251,7 +255,7 @@ static void end_removed(struct gateway_scraper *scraper)
         int64_t now_ns;
 
         if (target->job->counts.is_active && gateway_lease_time(scraper->leases, &now_ns))
-            scrape_series_end(&target->series, now_ns, (struct scrape_sink){put_sample, scraper});
+            scrape_series_end(&target->series, now_ns, (struct scrape_sink){put_sample, target});
     }
 }
 
@@ -304,12 +308,12 @@ enum err gateway_scraper_change(struct gateway_scraper *scraper, const struct sc
     if (set.jobs == NULL || set.targets == NULL) {
         err_save(&result, err_set(ERR_NO_MEMORY, "no memory for the scrape jobs"));
     } else {
-        for (uint32_t i = 0; i < jobs->count; i++)
-            add_job(scraper, &jobs->all[i], &set);
+        for (uint32_t i = 0; i < jobs->count && result.code == ERR_OK; i++)
+            err_save(&result, add_job(scraper, &jobs->all[i], &set));
         end_removed(scraper);
     }
     swap_set(scraper, set);
-    if (set.job_count > 0)
+    if (set.job_count > 0 && result.code == ERR_OK)
         err_save(&result, start_thread(scraper, site));
     if (scraper->http == NULL)
         drop_jobs(scraper);
@@ -362,34 +366,31 @@ bool gateway_scraper_counts(struct gateway_scraper *scraper, uint32_t at,
     return exists;
 }
 
-static void report_job(struct gateway_scraper *scraper, const struct job *job,
-                       struct gateway_report *report)
+static void give_job(struct gateway_scraper *scraper, const struct job *job, flow_fn take,
+                     void *ctx)
 {
-    char error[2 * ERR_DETAIL_MAX];
-    uint32_t count = 0;
+    struct flow flow;
 
-    for (uint32_t i = 0; i < scraper->set.target_count; i++) {
+    flow_init(&flow, FLOW_SCRAPE, job->counts.database, job->counts.job);
+    flow.state = job->counts.is_active ? FLOW_WORKING : FLOW_STANDBY;
+    flow.patience_ms = 60000;
+    take(ctx, &flow);
+    flow.state = FLOW_FAILING;
+    for (uint32_t i = 0; job->counts.is_active && i < scraper->set.target_count; i++) {
         const struct target *target = &scraper->set.targets[i];
 
-        if (target->job == job && target->outcome.problem[0] != '\0' && count++ == 0)
-            (void)snprintf(error, sizeof error, "%.200s: %s", target->config->address,
-                           target->outcome.problem);
+        if (target->job != job || target->outcome.problem[0] == '\0')
+            continue;
+        (void)snprintf(flow.part, sizeof flow.part, "%s", target->config->address);
+        flow_set_text(flow.cause, "%s", target->outcome.problem);
+        take(ctx, &flow);
     }
-    if (count > 1)
-        (void)snprintf(error + strlen(error), sizeof error - strlen(error), " (and %u more)",
-                       count - 1);
-    if (count > 0)
-        gateway_report_add(report, "scrape", job->counts.database, job->counts.job, count, error);
-    if (gateway_writer_problem(scraper->writer, job->counts.database, error))
-        gateway_report_add(report, "scrape", job->counts.database, job->counts.job, 1, error);
 }
 
-void gateway_scraper_report(struct gateway_scraper *scraper, struct gateway_report *report)
+void gateway_scraper_flows(struct gateway_scraper *scraper, flow_fn take, void *ctx)
 {
     pthread_mutex_lock(&scraper->mutex);
-    for (uint32_t i = 0; i < scraper->set.job_count; i++) {
-        if (scraper->set.jobs[i].counts.is_active)
-            report_job(scraper, &scraper->set.jobs[i], report);
-    }
+    for (uint32_t i = 0; i < scraper->set.job_count; i++)
+        give_job(scraper, &scraper->set.jobs[i], take, ctx);
     pthread_mutex_unlock(&scraper->mutex);
 }

@@ -16,7 +16,6 @@
 #ifndef CLIENT_GATEWAY_GATEWAY_SCRAPER_H
 #define CLIENT_GATEWAY_GATEWAY_SCRAPER_H
 
-#include "client/common/protocol/gateway_report.h"
 #include "client/gateway/gateway_exporter.h"
 #include "client/gateway/gateway_writer.h"
 #include "client/gateway/scrape/scrape_config.h"
@@ -46,7 +45,7 @@ struct gateway_scraper_counts {
 bool gateway_scraper_counts(struct gateway_scraper *scraper, uint32_t at,
                             struct gateway_scraper_counts *ret_counts);
 
-/** Add a problem for each active job that has one. */
-void gateway_scraper_report(struct gateway_scraper *scraper, struct gateway_report *report);
+/** Pass on the record of each job, and of each of its targets that fails. */
+void gateway_scraper_flows(struct gateway_scraper *scraper, flow_fn take, void *ctx);
 
 #endif

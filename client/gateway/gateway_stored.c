@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/gateway/gateway_metrics.h"
 #include "client/gateway/gateway_uplink.h"
+#include "client/gateway/gateway_uplinks.h"
 #include "client/lib/client_config.h"
 #include "client/uplink/uplink_stored.h"
 #include "storage/base/clk.h"
@@ -18,8 +20,9 @@ enum {
 
 struct gateway_stored {
     const struct local_site *site;
-    struct gateway_uplinks *own;
+    struct gateway_uplinks *own; /* Owned: those of the file, or NULL. */
     struct thread thread;
+    bool has_thread;
 
     pthread_mutex_t mutex; /* Guards the members of this paragraph. */
     pthread_cond_t wake;
@@ -203,73 +206,95 @@ static void run(void *arg)
     stop_set(stored);
     gateway_uplinks_set_clashes(stored->own, 0);
     (void)millrace_close(stored->client);
+    stored->client = NULL;
+    stored->digest = 0;
 }
 
 /* ---- Callers ------------------------------------------------------------------------------- */
 
-static void free_stored(struct gateway_stored *stored)
+static void *create(const struct gateway_host *host)
 {
+    struct gateway_stored *stored = calloc(1, sizeof *stored);
+
+    (void)host;
+    if (stored == NULL)
+        return NULL;
+    stored->configs.all = stored->all;
+    pthread_mutex_init(&stored->mutex, NULL);
+    thread_cond_init(&stored->wake);
+    return stored;
+}
+
+static void stop(struct gateway_stored *stored)
+{
+    pthread_mutex_lock(&stored->mutex);
+    stored->stopping = true;
+    pthread_cond_signal(&stored->wake);
+    pthread_mutex_unlock(&stored->mutex);
+    if (stored->has_thread)
+        thread_join(&stored->thread);
+    stored->has_thread = stored->stopping = false;
+    gateway_uplinks_stop(stored->own);
+    stored->own = NULL;
+}
+
+static enum err change(void *arg, const struct gateway_config *config)
+{
+    struct gateway_stored *stored = arg;
+    enum err err;
+
+    stop(stored);
+    stored->site = &config->site;
+    err = gateway_uplinks_start(&config->uplinks, &config->site, &stored->own);
+    if (err != ERR_OK || !config->site.has_joined)
+        return err;
+    err = thread_start(&stored->thread, "uplink-stored", 0, run, stored);
+    stored->has_thread = err == ERR_OK;
+    return err;
+}
+
+static void free_stored(void *arg)
+{
+    struct gateway_stored *stored = arg;
+
+    stop(stored);
     pthread_cond_destroy(&stored->wake);
     pthread_mutex_destroy(&stored->mutex);
     free(stored);
 }
 
-enum err gateway_stored_start(const struct local_site *site, struct gateway_uplinks *own,
-                              struct gateway_stored **ret_stored)
+static void give_flows(void *arg, flow_fn take, void *ctx)
 {
-    struct gateway_stored *stored;
-    enum err err;
+    struct gateway_stored *stored = arg;
 
-    if (!site->has_joined)
-        return ERR_OK;
-    stored = calloc(1, sizeof *stored);
-    if (stored == NULL)
-        return err_set(ERR_NO_MEMORY, "no memory for stored uplinks");
-    stored->site = site;
-    stored->own = own;
-    stored->configs.all = stored->all;
-    pthread_mutex_init(&stored->mutex, NULL);
-    thread_cond_init(&stored->wake);
-    err = thread_start(&stored->thread, "uplink-stored", 0, run, stored);
-    if (err == ERR_OK)
-        *ret_stored = stored;
-    else
-        free_stored(stored);
-    return err;
-}
-
-void gateway_stored_stop(struct gateway_stored *stored)
-{
-    if (stored == NULL)
-        return;
     pthread_mutex_lock(&stored->mutex);
-    stored->stopping = true;
-    pthread_cond_signal(&stored->wake);
+    gateway_uplinks_flows(stored->own, take, ctx);
+    gateway_uplinks_flows(stored->running, take, ctx);
     pthread_mutex_unlock(&stored->mutex);
-    thread_join(&stored->thread);
-    free_stored(stored);
 }
 
-void gateway_stored_log(struct gateway_stored *stored)
+static void write_metrics(void *arg, struct bytes *out)
 {
-    if (stored == NULL)
-        return;
+    struct gateway_stored *stored = arg;
+
     pthread_mutex_lock(&stored->mutex);
+    gateway_metrics_uplinks((struct gateway_uplinks *[]){stored->own, stored->running}, 2, out);
+    pthread_mutex_unlock(&stored->mutex);
+}
+
+static void log_counts(void *arg)
+{
+    struct gateway_stored *stored = arg;
+
+    pthread_mutex_lock(&stored->mutex);
+    gateway_uplinks_log(stored->own);
     gateway_uplinks_log(stored->running);
     pthread_mutex_unlock(&stored->mutex);
 }
 
-bool gateway_stored_name(struct gateway_stored *stored, uint32_t at,
-                         char ret_name[UPLINK_NAME_MAX + 1], bool *ret_sending)
-{
-    const char *name;
-
-    if (stored == NULL)
-        return false;
-    pthread_mutex_lock(&stored->mutex);
-    name = gateway_uplinks_name(stored->running, at, ret_sending);
-    if (name != NULL)
-        (void)snprintf(ret_name, UPLINK_NAME_MAX + 1, "%s", name);
-    pthread_mutex_unlock(&stored->mutex);
-    return name != NULL;
-}
+const struct gateway_source_ops gateway_stored_ops = {.create = create,
+                                                      .change = change,
+                                                      .flows = give_flows,
+                                                      .metrics = write_metrics,
+                                                      .log = log_counts,
+                                                      .free = free_stored};

@@ -142,6 +142,23 @@ void gateway_uplinks_set_clashes(struct gateway_uplinks *uplinks, uint64_t clash
                               memory_order_relaxed);
 }
 
+void gateway_uplinks_flows(struct gateway_uplinks *uplinks, flow_fn take, void *ctx)
+{
+    for (uint32_t i = 0; uplinks != NULL && i < uplinks->configs->count; i++) {
+        const struct target_options *target = &uplinks->configs->all[i].target;
+        struct gateway_uplink_state state;
+        struct flow flow;
+
+        gateway_uplink_state(uplinks->entries[i].uplink, &state);
+        flow_init(&flow, FLOW_UPLINK, target->database, target->name);
+        flow.state = !state.sending           ? FLOW_STANDBY
+                     : state.error[0] != '\0' ? FLOW_FAILING
+                                              : FLOW_IDLE;
+        flow_set_text(flow.cause, "%s", state.error);
+        take(ctx, &flow);
+    }
+}
+
 void gateway_uplinks_log(struct gateway_uplinks *uplinks)
 {
     for (uint32_t i = 0; uplinks != NULL && i < uplinks->configs->count; i++) {

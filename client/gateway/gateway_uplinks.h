@@ -9,6 +9,7 @@
 #ifndef CLIENT_GATEWAY_GATEWAY_UPLINKS_H
 #define CLIENT_GATEWAY_GATEWAY_UPLINKS_H
 
+#include "client/common/protocol/flow.h"
 #include "client/uplink/local_site.h"
 #include "client/uplink/uplink_config.h"
 
@@ -31,6 +32,9 @@ void gateway_uplinks_stop(struct gateway_uplinks *uplinks);
 
 /** Have the uplinks whose bits are set report a clash of names. Any thread may call it. */
 void gateway_uplinks_set_clashes(struct gateway_uplinks *uplinks, uint64_t clashes);
+
+/** Pass on the record of each. Any thread may call it. */
+void gateway_uplinks_flows(struct gateway_uplinks *uplinks, flow_fn take, void *ctx);
 
 /** Log a line of counters for each. */
 void gateway_uplinks_log(struct gateway_uplinks *uplinks);

@@ -1,6 +1,7 @@
 #include "client/gateway/gateway_writer.h"
 
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -17,7 +18,6 @@ enum {
     RETRY_MS = 1000,
     LOG_EVERY_MS = 10000,
     TROUBLE_QUIET_MS = 5000, /* Elections are routine, so shorter failures are no problem. */
-    REJECTION_SHOWN_MS = 60000,
     ROUND_ROWS_MAX = 4096,
     ROUND_BYTES_MAX = 1024 * 1024,
     /* A client remembers every series, and devices may invent names, so it is replaced after this
@@ -27,12 +27,13 @@ enum {
 
 struct row {
     struct row *next;
+    struct gateway_feed *feed;
     gateway_writer_cb done;
     void *ctx;
     uint64_t number; /* How many rows its destination got before it. */
     enum err err;    /* The outcome of the last attempt. */
     bool together;   /* `err` is that of a batch in which another row may be at fault. */
-    bool may_be_old;
+    enum gateway_row kind;
     char *cause; /* Owned: the detail of `err`, or NULL. */
     size_t size;
     uint8_t data[]; /* See encode(). */
@@ -55,11 +56,10 @@ struct destination {
     size_t bytes;         /* The size of the rows in the queue and in flight. */
     bool is_stale;        /* The client was opened with an earlier `site`. */
     uint64_t trouble_ms;  /* Since when the rounds have failed, or 0. */
-    uint64_t rejected_ms; /* When a row was last rejected, or 0. */
     uint64_t put_count;   /* The rows that were ever queued. */
     uint64_t retry_mark;  /* `put_count` at the last retry. The rows from there on are in order. */
     uint64_t passed_mark; /* No row with a lower number waits. */
-    char trouble_text[ERR_DETAIL_MAX], rejection[ERR_DETAIL_MAX];
+    char trouble_text[ERR_DETAIL_MAX];
 
     /* Only the destination's thread uses these. */
     struct millrace *client; /* Owned; NULL while it is not connected. */
@@ -75,9 +75,26 @@ struct destination {
     _Atomic uint64_t responses;
 };
 
+/* It is guarded by the writer's mutex. */
+struct gateway_feed {
+    struct gateway_writer *writer;
+    struct gateway_feed *next;
+    enum flow_kind kind;
+    char *database; /* Owned. */
+    char name[FLOW_NAME_MAX + 1];
+    struct destination *destination; /* NULL until it is needed. */
+    bool is_reported;                /* It is in the report that is being made. */
+    bool has_stored;
+    uint64_t waiting; /* Its kept rows in the queue and in flight. */
+    uint64_t owed_ms; /* Since when it has had values, of which none was stored; or 0. */
+    uint64_t lost, loss_ms;
+    char loss[FLOW_TEXT_MAX + 1];
+};
+
 struct gateway_writer {
-    pthread_mutex_t mutex;   /* Guards what follows. */
-    struct local_site *site; /* Owned. */
+    struct gateway_feed *feeds; /* Owned. Guarded by the mutex. */
+    pthread_mutex_t mutex;      /* Guards what follows. */
+    struct local_site *site;    /* Owned. */
     struct destination *destinations[2 * GATEWAY_WRITER_DATABASES_MAX];
     uint32_t destination_count, letter_count;
     struct bytes encoded; /* Scratch for gateway_writer_put(). */
@@ -91,6 +108,14 @@ static void list_add(struct row_list *list, struct row *row)
     row->next = NULL;
     *(list->first != NULL ? &list->last->next : &list->first) = row;
     list->last = row;
+}
+
+/* The caller holds the mutex. */
+static void lose(struct gateway_feed *feed, uint64_t count, const char *what, const char *why)
+{
+    feed->lost += count;
+    feed->loss_ms = clk_coarse_ms();
+    flow_set_text(feed->loss, "%s%s", what, why);
 }
 
 /* ---- Rows in the queue --------------------------------------------------------------------- */
@@ -339,7 +364,7 @@ static void attempt(struct destination *destination, struct row *first)
 static void finish(struct destination *destination, struct row *row)
 {
     struct gateway_writer *writer = destination->writer;
-    bool has_expired = row->err == ERR_TOO_OLD && row->may_be_old;
+    bool has_expired = row->err == ERR_TOO_OLD && row->kind == GATEWAY_ROW_OLD;
     bool rejected = err_is_rejection(row->err) && !has_expired;
 
     pthread_mutex_lock(&writer->mutex);
@@ -347,10 +372,14 @@ static void finish(struct destination *destination, struct row *row)
     DCHECK(writer->counts.waiting > 0);
     destination->bytes -= sizeof *row + row->size;
     writer->counts.waiting--;
-    if (rejected) {
-        destination->rejected_ms = clk_coarse_ms();
-        (void)snprintf(destination->rejection, sizeof destination->rejection, "%s",
-                       row->cause != NULL ? row->cause : err_name(row->err));
+    row->feed->has_stored |= row->err == ERR_OK && row->kind != GATEWAY_ROW_STATUS;
+    if (row->done == NULL) {
+        row->feed->waiting--;
+        if (row->err != ERR_OK && !has_expired)
+            lose(row->feed, 1, rejected ? "a row was rejected: " : "a row was dropped at a stop: ",
+                 row->cause != NULL ? row->cause : err_name(row->err));
+        else if (row->kind != GATEWAY_ROW_STATUS)
+            row->feed->owed_ms = 0;
     }
     if (!destination->has_letters && !has_expired) {
         writer->counts.stored += row->err == ERR_OK;
@@ -581,93 +610,186 @@ static enum err enqueue(struct destination *destination, const struct line *line
     return ERR_OK;
 }
 
-static enum err put(struct gateway_writer *writer, struct slice database, const struct line *row,
-                    gateway_writer_cb done, void *ctx, bool may_be_old)
+/* The caller holds the mutex. */
+static enum err connect_feed(struct gateway_feed *feed)
 {
-    struct destination *destination = NULL;
+    return feed->destination != NULL
+               ? ERR_OK
+               : find_destination(feed->writer, slice_from_text(feed->database),
+                                  &feed->destination);
+}
+
+static enum err put(struct gateway_feed *feed, const struct line *row, enum gateway_row kind,
+                    gateway_writer_cb done, void *ctx)
+{
+    struct gateway_writer *writer = feed->writer;
     enum err err;
 
     CHECK(row->has_time);
     pthread_mutex_lock(&writer->mutex);
-    err = find_destination(writer, database, &destination);
+    err = connect_feed(feed);
     if (err == ERR_OK)
-        err = enqueue(destination, row, done, ctx);
-    if (err == ERR_OK)
-        destination->queue.last->may_be_old = may_be_old;
-    writer->counts.dropped += err != ERR_OK && !dead_letter_key_is_policy(database);
+        err = enqueue(feed->destination, row, done, ctx);
+    if (err == ERR_OK) {
+        feed->destination->queue.last->feed = feed;
+        feed->destination->queue.last->kind = kind;
+        feed->waiting += done == NULL;
+    } else if (done == NULL) {
+        lose(feed, 1, "a row was dropped: ", err_detail());
+    }
+    if (done == NULL && kind != GATEWAY_ROW_STATUS && feed->owed_ms == 0)
+        feed->owed_ms = clk_coarse_ms();
+    writer->counts.dropped +=
+        err != ERR_OK && !dead_letter_key_is_policy(slice_from_text(feed->database));
     pthread_mutex_unlock(&writer->mutex);
     return err;
 }
 
-enum err gateway_writer_put(struct gateway_writer *writer, struct slice database,
-                            const struct line *row, gateway_writer_cb done, void *ctx)
+enum err gateway_writer_put(struct gateway_feed *feed, const struct line *row,
+                            enum gateway_row kind)
 {
-    return put(writer, database, row, done, ctx, false);
+    return put(feed, row, kind, NULL, NULL);
 }
 
-enum err gateway_writer_put_old(struct gateway_writer *writer, struct slice database,
-                                const struct line *row)
+enum err gateway_writer_put_once(struct gateway_feed *feed, const struct line *row,
+                                 gateway_writer_cb done, void *ctx)
 {
-    return put(writer, database, row, NULL, NULL, true);
+    return put(feed, row, GATEWAY_ROW_VALUES, done, ctx);
 }
 
-bool gateway_writer_has_space(struct gateway_writer *writer, struct slice database)
+void gateway_writer_lose(struct gateway_feed *feed, uint64_t count, const char *format, ...)
 {
-    struct destination *destination = NULL;
+    char text[FLOW_TEXT_MAX + 1];
+    va_list arguments;
+
+    if (count == 0)
+        return;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    pthread_mutex_lock(&feed->writer->mutex);
+    lose(feed, count, text, "");
+    pthread_mutex_unlock(&feed->writer->mutex);
+}
+
+bool gateway_writer_has_space(struct gateway_feed *feed)
+{
+    struct gateway_writer *writer = feed->writer;
     bool has_space;
 
     pthread_mutex_lock(&writer->mutex);
     /* After an error, putting the row fails too, and says why. */
-    has_space = find_destination(writer, database, &destination) != ERR_OK ||
-                destination->bytes < writer->site->buffer_bytes / 4 * 3;
+    has_space = connect_feed(feed) != ERR_OK ||
+                feed->destination->bytes < writer->site->buffer_bytes / 4 * 3;
     pthread_mutex_unlock(&writer->mutex);
     return has_space;
 }
 
-uint64_t gateway_writer_mark(struct gateway_writer *writer, struct slice database)
+uint64_t gateway_writer_mark(struct gateway_feed *feed)
 {
-    struct destination *destination = NULL;
     uint64_t mark;
 
-    pthread_mutex_lock(&writer->mutex);
-    mark = find_destination(writer, database, &destination) == ERR_OK ? destination->put_count : 0;
-    pthread_mutex_unlock(&writer->mutex);
+    pthread_mutex_lock(&feed->writer->mutex);
+    mark = connect_feed(feed) == ERR_OK ? feed->destination->put_count : 0;
+    pthread_mutex_unlock(&feed->writer->mutex);
     return mark;
 }
 
-bool gateway_writer_has_passed(struct gateway_writer *writer, struct slice database, uint64_t mark)
+bool gateway_writer_has_passed(struct gateway_feed *feed, uint64_t mark)
 {
-    struct destination *destination = NULL;
     bool has_passed;
 
-    pthread_mutex_lock(&writer->mutex);
-    has_passed = find_destination(writer, database, &destination) == ERR_OK &&
-                 destination->passed_mark >= mark;
-    pthread_mutex_unlock(&writer->mutex);
+    pthread_mutex_lock(&feed->writer->mutex);
+    has_passed = connect_feed(feed) == ERR_OK && feed->destination->passed_mark >= mark;
+    pthread_mutex_unlock(&feed->writer->mutex);
     return has_passed;
 }
 
-bool gateway_writer_problem(struct gateway_writer *writer, const char *database,
-                            char ret_text[ERR_DETAIL_MAX])
+/* The caller holds the mutex. */
+static struct gateway_feed *find_feed(const struct gateway_writer *writer, enum flow_kind kind,
+                                      struct slice database, const char *name)
 {
-    uint64_t now_ms;
+    struct gateway_feed *feed = writer->feeds;
 
-    ret_text[0] = '\0';
+    while (feed != NULL && (feed->kind != kind || !slice_is(database, feed->database) ||
+                            strncmp(feed->name, name, FLOW_NAME_MAX) != 0))
+        feed = feed->next;
+    return feed;
+}
+
+struct gateway_feed *gateway_writer_feed(struct gateway_writer *writer, enum flow_kind kind,
+                                         struct slice database, const char *name)
+{
+    struct gateway_feed *feed;
+
     pthread_mutex_lock(&writer->mutex);
-    now_ms = clk_coarse_ms();
-    for (uint32_t i = 0; i < writer->destination_count; i++) {
-        const struct destination *at = writer->destinations[i];
-
-        if (strcmp(at->database, database) != 0)
-            continue;
-        if (at->trouble_ms != 0 && now_ms - at->trouble_ms > TROUBLE_QUIET_MS)
-            (void)snprintf(ret_text, ERR_DETAIL_MAX, "rows are not stored: %.230s",
-                           at->trouble_text);
-        else if (at->rejected_ms != 0 && now_ms - at->rejected_ms < REJECTION_SHOWN_MS)
-            (void)snprintf(ret_text, ERR_DETAIL_MAX, "a row was rejected: %.230s", at->rejection);
+    feed = find_feed(writer, kind, database, name);
+    if (feed == NULL && (feed = malloc(sizeof *feed)) != NULL) {
+        *feed = (struct gateway_feed){writer, writer->feeds, kind,
+                                      .database = strndup(database.data, database.size)};
+        (void)snprintf(feed->name, sizeof feed->name, "%s", name);
+        if (feed->database != NULL) {
+            writer->feeds = feed;
+        } else {
+            free(feed);
+            feed = NULL;
+        }
     }
     pthread_mutex_unlock(&writer->mutex);
-    return ret_text[0] != '\0';
+    return feed;
+}
+
+/* The caller holds the mutex. */
+static void describe(struct gateway_feed *feed, struct flow *flow)
+{
+    uint64_t now_ms = clk_coarse_ms();
+    const struct destination *destination = feed->destination;
+
+    flow->has_succeeded = feed->has_stored;
+    if (feed->lost > 0) {
+        flow->lost = feed->lost;
+        flow->loss_age_ms = now_ms - feed->loss_ms;
+        memcpy(flow->loss, feed->loss, sizeof flow->loss);
+    }
+    if (flow->state != FLOW_WORKING && feed->waiting == 0)
+        feed->owed_ms = 0;
+    if (feed->owed_ms != 0 && now_ms - feed->owed_ms > flow->quiet_ms)
+        flow->quiet_ms = now_ms - feed->owed_ms;
+    if (flow->state != FLOW_FAILING && feed->waiting > 0 && destination->trouble_ms != 0 &&
+        now_ms - destination->trouble_ms > TROUBLE_QUIET_MS) {
+        flow->state = FLOW_FAILING;
+        flow_set_text(flow->cause, "rows are not stored: %s", destination->trouble_text);
+    }
+}
+
+void gateway_writer_complete(struct gateway_writer *writer, struct flow *flow)
+{
+    struct gateway_feed *feed;
+
+    pthread_mutex_lock(&writer->mutex);
+    feed = find_feed(writer, flow->kind, slice_from_text(flow->database), flow->name);
+    if (feed != NULL && flow->part[0] == '\0') {
+        feed->is_reported = true;
+        describe(feed, flow);
+    }
+    pthread_mutex_unlock(&writer->mutex);
+}
+
+void gateway_writer_orphans(struct gateway_writer *writer, flow_fn take, void *ctx)
+{
+    struct flow flow;
+
+    pthread_mutex_lock(&writer->mutex);
+    for (struct gateway_feed *feed = writer->feeds; feed != NULL; feed = feed->next) {
+        if (!feed->is_reported && (feed->lost > 0 || feed->waiting > 0)) {
+            flow_init(&flow, feed->kind, feed->database, feed->name);
+            flow.state = FLOW_IDLE;
+            describe(feed, &flow);
+            take(ctx, &flow);
+        }
+        feed->is_reported = false;
+    }
+    pthread_mutex_unlock(&writer->mutex);
 }
 
 struct gateway_writer_counts gateway_writer_counts(struct gateway_writer *writer)
@@ -707,12 +829,10 @@ enum err gateway_writer_change(struct gateway_writer *writer, const struct local
     return ERR_OK;
 }
 
-uint64_t gateway_writer_free(struct gateway_writer *writer)
+uint64_t gateway_writer_drain(struct gateway_writer *writer)
 {
     uint64_t abandoned = 0;
 
-    if (writer == NULL)
-        return 0;
     pthread_mutex_lock(&writer->mutex);
     writer->closing = true;
     writer->drained_ms = clk_coarse_ms() + (uint64_t)(writer->site->drain_ns / NS_PER_MS);
@@ -725,11 +845,24 @@ uint64_t gateway_writer_free(struct gateway_writer *writer)
     for (uint32_t i = 0; i < writer->destination_count; i++) {
         thread_join(&writer->destinations[i]->thread);
         abandoned += writer->destinations[i]->abandoned;
+    }
+    return abandoned;
+}
+
+void gateway_writer_free(struct gateway_writer *writer)
+{
+    if (writer == NULL)
+        return;
+    CHECK(writer->closing);
+    for (uint32_t i = 0; i < writer->destination_count; i++)
         free_destination(writer->destinations[i]);
+    for (struct gateway_feed *next; writer->feeds != NULL; writer->feeds = next) {
+        next = writer->feeds->next;
+        free(writer->feeds->database);
+        free(writer->feeds);
     }
     bytes_fini(&writer->encoded);
     pthread_mutex_destroy(&writer->mutex);
     free(writer->site);
     free(writer);
-    return abandoned;
 }

@@ -3,6 +3,8 @@
  *
  *     any thread --gateway_writer_put()--> a queue for each database --> its thread --> the site
  *
+ * FEEDS     Each row belongs to the feed of its source. A feed knows what became of its rows, and
+ *           counts the source's losses for as long as the process runs.
  * KEPT      A row without a callback is retried until it is stored, or is itself rejected. It waits
  *           out an unreachable site, and a missing database or permission. It has a timestamp, so
  *           a retry replaces an earlier copy.
@@ -17,11 +19,13 @@
 #define CLIENT_GATEWAY_GATEWAY_WRITER_H
 
 #include "client/common/formats/line_protocol.h"
+#include "client/common/protocol/flow.h"
 #include "client/uplink/local_site.h"
 
 enum { GATEWAY_WRITER_DATABASES_MAX = 64 };
 
 struct gateway_writer;
+struct gateway_feed;
 
 /**
  * The outcome of a row. It runs on a thread of the writer, with the cause in err_detail(), and must
@@ -38,38 +42,61 @@ struct gateway_writer *gateway_writer_new(const struct local_site *site);
  * buffer is smaller. ERR_NO_MEMORY changes nothing. */
 MUST_CHECK enum err gateway_writer_change(struct gateway_writer *writer,
                                           const struct local_site *site);
-/** Store what is queued, and free. At the first failure after the site's `drain_ns`, the remaining
- * kept rows are dropped; their number is logged and returned. No row may be put meanwhile. NULL is
- * allowed. */
-uint64_t gateway_writer_free(struct gateway_writer *writer);
+/** Store what is queued. At the first failure after the site's `drain_ns`, the remaining kept rows
+ * are dropped; their number is logged and returned. No row may be put from this call on. */
+uint64_t gateway_writer_drain(struct gateway_writer *writer);
+/** Free a writer that was drained, and its feeds. NULL is allowed. */
+void gateway_writer_free(struct gateway_writer *writer);
+
+/* ---- Sources, on any thread ------------------------------------------------------------------ */
+
+/** Find or create the feed of the flow with this identity. It lives as long as the writer, and so
+ * outlasts a reload. Returns NULL if memory is short. */
+struct gateway_feed *gateway_writer_feed(struct gateway_writer *writer, enum flow_kind kind,
+                                         struct slice database, const char *name);
+
+enum gateway_row {
+    GATEWAY_ROW_VALUES, /* Storing it proves the progress of its source. */
+    GATEWAY_ROW_OLD,    /* Likewise, but it may be older than the retention, which is no loss. */
+    GATEWAY_ROW_STATUS, /* It only describes its source, and proves nothing. */
+};
 
 /**
- * Copy a row, which must have a timestamp, into the queue of a database.
+ * Copy a kept row, which must have a timestamp, into the queue. If it is ever dropped or rejected,
+ * that is a loss of the feed.
  *
- * done    NULL: the row is kept.
- * Errors  the row was dropped, and `done` is not called. ERR_BUSY: the queue is full; ERR_LIMIT:
- *         too many databases; ERR_NO_MEMORY; ERR_UNAVAILABLE: no thread can be started.
+ * Errors  the row was dropped. ERR_BUSY: the queue is full; ERR_LIMIT: too many databases;
+ *         ERR_NO_MEMORY; ERR_UNAVAILABLE: no thread can be started.
  */
-MUST_CHECK enum err gateway_writer_put(struct gateway_writer *writer, struct slice database,
-                                       const struct line *row, gateway_writer_cb done, void *ctx);
+MUST_CHECK enum err gateway_writer_put(struct gateway_feed *feed, const struct line *row,
+                                       enum gateway_row kind);
 
-/** Likewise for a kept row that may be older than the retention. That is then no rejection. */
-MUST_CHECK enum err gateway_writer_put_old(struct gateway_writer *writer, struct slice database,
-                                           const struct line *row);
+/** Likewise for a row with a callback, which is not called after an error. Only the caller knows
+ * whether its failure is a loss. */
+MUST_CHECK enum err gateway_writer_put_once(struct gateway_feed *feed, const struct line *row,
+                                            gateway_writer_cb done, void *ctx);
+
+/** Count losses that the source has noticed itself. The text says what was lost, and why. */
+__attribute__((format(printf, 3, 4))) void
+gateway_writer_lose(struct gateway_feed *feed, uint64_t count, const char *format, ...);
 
 /** Whether a source that is able to wait should put more rows. The last quarter of a queue is left
  * to the sources that are not. */
-bool gateway_writer_has_space(struct gateway_writer *writer, struct slice database);
+bool gateway_writer_has_space(struct gateway_feed *feed);
 
-/** The position after the last row that was put for a database. Any thread. */
-uint64_t gateway_writer_mark(struct gateway_writer *writer, struct slice database);
-/** Whether none of the rows before a mark still waits. Any thread. */
-bool gateway_writer_has_passed(struct gateway_writer *writer, struct slice database, uint64_t mark);
+/** The position after the last row of a feed. */
+uint64_t gateway_writer_mark(struct gateway_feed *feed);
+/** Whether none of the feed's rows before a mark still waits. */
+bool gateway_writer_has_passed(struct gateway_feed *feed, uint64_t mark);
 
-/** Whether rows of a database have waited for the site for some seconds, or were rejected within
- * the last minute. If so, `ret_text` says why. Any thread. */
-bool gateway_writer_problem(struct gateway_writer *writer, const char *database,
-                            char ret_text[ERR_DETAIL_MAX]);
+/* ---- Reports, on one thread at a time -------------------------------------------------------- */
+
+/** Add what the feed with a record's identity knows: its losses, and for how long and why none of
+ * its values was stored. The record of a part is left as it is. */
+void gateway_writer_complete(struct gateway_writer *writer, struct flow *flow);
+/** End a report: make a record for each feed that has losses or waiting rows, but was in no record
+ * since the last call. Its source was removed, or has stopped. `take` must not use the writer. */
+void gateway_writer_orphans(struct gateway_writer *writer, flow_fn take, void *ctx);
 
 /** Rows of all databases since the start. */
 struct gateway_writer_counts {

@@ -78,9 +78,10 @@ enum err client_config_webhook(struct millrace *m, enum config_op op, const char
         m, &(struct config_request){.op = (uint8_t)op, .prefix = slice_from_text(name)}, response);
 }
 
-enum err client_config_report(struct millrace *m, struct slice report, struct bytes *plan)
+enum err client_config_report(struct millrace *m, enum config_op op, struct slice report,
+                              struct bytes *plan)
 {
-    return send_request(m, &(struct config_request){.op = CONFIG_REPORT, .report = report}, plan);
+    return send_request(m, &(struct config_request){.op = (uint8_t)op, .report = report}, plan);
 }
 
 static enum err send_change(struct millrace *m, struct config_edit *edits, uint32_t count,

@@ -25,8 +25,8 @@ MUST_CHECK enum err client_config_uplinks(struct millrace *m, struct config_list
 /** Find out whether a gateway is polling for stored uplinks. */
 MUST_CHECK enum err client_config_has_gateway(struct millrace *m, bool *ret_runs);
 
-/** For a gateway: send a report (gateway_report.h), and append the response to `plan`. */
-MUST_CHECK enum err client_config_report(struct millrace *m, struct slice report,
+/** For a gateway: send CONFIG_REPORT or CONFIG_FLOWS, and append the response to `plan`. */
+MUST_CHECK enum err client_config_report(struct millrace *m, enum config_op op, struct slice report,
                                          struct bytes *plan);
 
 /** Put and drop documents, all or none. `flags` are of enum config_flag. A conflict is an outcome,

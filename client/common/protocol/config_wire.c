@@ -18,7 +18,7 @@ void config_wire_put_request(const struct config_request *request, struct bytes 
         bytes_put_u8(out, item->edit.drop);
         bytes_put_slice(out, item->edit.body);
     }
-    if (request->op == CONFIG_REPORT)
+    if (config_wire_is_report(request->op))
         bytes_put_slice(out, request->report);
 }
 
@@ -53,7 +53,7 @@ enum err config_wire_get_request(struct slice bytes, struct config_request *ret)
     request.flags = reader_u8(&reader);
     request.prefix = reader_slice(&reader, DOCUMENT_NAME_MAX);
     request.count = reader_u32(&reader);
-    if (request.op < CONFIG_READ || request.op > CONFIG_REPORT || request.flags > CONFIG_FLAGS ||
+    if (request.op < CONFIG_READ || request.op > CONFIG_FLOWS || request.flags > CONFIG_FLAGS ||
         request.count > DOCUMENTS_COUNT_MAX)
         return malformed();
     request.edits = calloc(request.count + 1, sizeof *request.edits);
@@ -61,7 +61,7 @@ enum err config_wire_get_request(struct slice bytes, struct config_request *ret)
         return err_set(ERR_NO_MEMORY, "a CONFIG request");
     for (uint32_t i = 0; i < request.count && err == ERR_OK; i++)
         err = get_edit(&reader, request.edits, i);
-    if (request.op == CONFIG_REPORT)
+    if (config_wire_is_report(request.op))
         request.report = reader_slice(&reader, FRAME_PAYLOAD_MAX);
     if (err == ERR_OK && !reader_done(&reader))
         err = malformed();

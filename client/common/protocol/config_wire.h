@@ -9,6 +9,7 @@
  *    CONFIG_TEST_*   a name   --> the error of a test alert to that webhook, and its response
  *    CONFIG_DISMISS  a name   --> the number of lost notifications that the webhook has forgotten
  *    CONFIG_REPORT   a report --> for a gateway, the plan for monitoring (gateway_report.h)
+ *    CONFIG_FLOWS    records  --> the same (gateway_flows.h)
  *
  * RETRIES  An edit names the version of the document that it replaces. If the document has another
  *          version, the whole change is a conflict, so neither a concurrent editor nor a delayed
@@ -34,7 +35,14 @@ enum config_op {
     CONFIG_TEST_RESOLVED = 6,
     CONFIG_DISMISS = 7,
     CONFIG_REPORT = 8,
+    CONFIG_FLOWS = 9,
 };
+
+/** Whether a gateway tells the site of itself with this operation. */
+static inline bool config_wire_is_report(unsigned op)
+{
+    return op == CONFIG_REPORT || op == CONFIG_FLOWS;
+}
 
 enum { CONFIG_GATEWAY_SEEN_MS = 5000 }; /* A gateway counts as running for this long. */
 
@@ -59,7 +67,7 @@ struct config_request {
     struct slice prefix;       /* For CONFIG_READ, or the name of a webhook. */
     struct config_edit *edits; /* For CONFIG_CHANGE. Their names differ. */
     uint32_t count;
-    struct slice report; /* For CONFIG_REPORT. */
+    struct slice report; /* For CONFIG_REPORT and CONFIG_FLOWS. */
 };
 
 enum config_result { CONFIG_UNCHANGED, CONFIG_CHANGED, CONFIG_CONFLICT };

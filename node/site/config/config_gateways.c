@@ -11,16 +11,19 @@
 #include "node/worker/node.h"
 #include "storage/text/quote.h"
 
-enum { PROBLEMS_MAX = 64 };
+#define MONITORING "self-monitoring"
 
-static_assert((int)ACCESS_NAME_MAX <= (int)GATEWAY_REPORT_NAME_MAX, "a client names a problem");
+enum { REPORTS_MAX = 256 };
 
+static_assert((int)ACCESS_NAME_MAX <= (int)FLOW_NAME_MAX, "a client names a flow");
+
+/* The last report of a gateway. With `process` 0, it is the leader's own on a denied client. */
 static struct kept {
-    uint64_t process, until_ms;
-    uint32_t count;
-    char kind[GATEWAY_REPORT_KIND_MAX + 1], database[NAME_SIZE_MAX + 1];
-    char name[GATEWAY_REPORT_NAME_MAX + 1], error[GATEWAY_REPORT_ERROR_MAX + 1];
-} problems[PROBLEMS_MAX];
+    uint64_t client; /* A hash of its name. */
+    uint64_t process, received_ms;
+    char host[FLOW_NAME_MAX + 1];
+    struct bytes records; /* Owned. The entry is unused while it is empty. */
+} reports[REPORTS_MAX];
 
 static struct heard {
     uint64_t client; /* A hash of its name. */
@@ -28,6 +31,7 @@ static struct heard {
 } heard[GATEWAY_MARKS_MAX];
 
 static struct config_roster roster;
+static uint64_t overflow_until_ms;  /* Until then, a report that was not kept is a problem. */
 static uint64_t monitored_until_ms; /* Until then, a gateway that follows the plan counts as up. */
 static uint64_t leading_since_ms;   /* It is 0 while this node is not the meta leader. */
 
@@ -42,78 +46,141 @@ static bool may_write(const struct worker *worker, struct slice client, struct s
            access_judge(&worker->access, &key, ACCESS_WRITER, database) == ERR_OK;
 }
 
-/* The decoder has checked that the text fits. */
-static void copy_text(char *to, struct slice text)
+static bool is_current(const struct kept *kept, uint64_t now_ms)
 {
-    memcpy(to, text.data, text.size);
-    to[text.size] = '\0';
+    return kept->records.size > 0 && now_ms < kept->received_ms + GATEWAY_REPORT_VALID_MS;
 }
 
-static void forget_problems(uint64_t process)
+/* Return an entry of the client that has the most, so that none can crowd out the others. */
+static struct kept *find_victim(void)
 {
-    for (struct kept *kept = problems; kept < problems + PROBLEMS_MAX; kept++) {
-        if (kept->process == process)
-            kept->until_ms = 0;
+    struct kept *victim = reports;
+    uint32_t most = 0;
+
+    for (struct kept *at = reports; at < reports + REPORTS_MAX; at++) {
+        uint32_t count = 0;
+
+        for (const struct kept *other = at; other < reports + REPORTS_MAX; other++)
+            count += other->client == at->client;
+        victim = count > most ? at : victim;
+        most = count > most ? count : most;
     }
+    return victim;
 }
 
-static void keep_problem(uint64_t process, const struct gateway_problem *problem, uint64_t now_ms)
+/* It takes over the records of `report`. */
+static enum err keep(struct kept report)
 {
-    struct kept *kept = problems;
+    struct kept *place = NULL;
 
-    while (kept < problems + PROBLEMS_MAX && kept->until_ms > now_ms)
-        kept++;
-    if (kept == problems + PROBLEMS_MAX)
-        return;
-    kept->process = process;
-    kept->until_ms = now_ms + GATEWAY_REPORT_VALID_MS;
-    kept->count = problem->count;
-    copy_text(kept->kind, problem->kind);
-    copy_text(kept->database, problem->database);
-    copy_text(kept->name, problem->name);
-    copy_text(kept->error, problem->error);
+    if (report.records.failed) {
+        bytes_fini(&report.records);
+        return err_set(ERR_NO_MEMORY, "no memory for the report of a gateway");
+    }
+    for (struct kept *at = reports; at < reports + REPORTS_MAX; at++) {
+        if (at->client == report.client && at->process == report.process)
+            bytes_fini(&at->records);
+        if (place == NULL && !is_current(at, report.received_ms))
+            place = at;
+    }
+    if (report.records.size == 0)
+        return ERR_OK;
+    if (place == NULL) {
+        place = find_victim();
+        overflow_until_ms = report.received_ms + GATEWAY_REPORT_VALID_MS;
+    }
+    bytes_fini(&place->records);
+    *place = report;
+    return ERR_OK;
+}
+
+/* A report whose records are being checked. */
+struct intake {
+    const struct worker *worker;
+    struct slice client;
+    bool is_gateway;      /* It has a mark, or may write to a database that it reports on. */
+    struct bytes allowed; /* Owned, like the next one. */
+    struct bytes own;     /* The records without a database, which count only for a gateway. */
+    struct quote denied;  /* The database of a problem that it may not report, or empty. */
+};
+
+/* A healthy record is no denial, since the rules for CoAP may never use its default database. */
+static void admit(void *ctx, const struct flow *flow)
+{
+    struct intake *intake = ctx;
+    struct slice database = slice_from_text(flow->database);
+
+    if (database.size == 0) {
+        gateway_flows_put_record(flow, &intake->own);
+    } else if (may_write(intake->worker, intake->client, database)) {
+        gateway_flows_put_record(flow, &intake->allowed);
+        intake->is_gateway = true;
+    } else if (flow_has_stopped(flow)) {
+        intake->denied = quote(database);
+    }
 }
 
 /* A gateway that lacks a role collects nothing, so the status must show it. But such a client may
  * neither choose the text nor crowd out the problems of others, so it gets a single fixed one. */
-static void keep_denial(struct slice client, struct slice database, uint64_t now_ms)
+static enum err keep_denial(const struct intake *intake, uint64_t now_ms)
 {
-    uint64_t hash = key_hash(client.data, client.size);
-    char error[GATEWAY_REPORT_ERROR_MAX + 1];
-    struct quote shown = quote(database);
+    struct kept denial = {key_hash(intake->client.data, intake->client.size),
+                          .received_ms = now_ms};
+    struct flow flow;
 
-    (void)snprintf(error, sizeof error,
-                   "its client may not write to the database \"%s\"; correct gateway.yaml, or give "
-                   "the client the role writer for it with millrace role set",
-                   shown.text);
-    forget_problems(hash);
-    keep_problem(hash,
-                 &(struct gateway_problem){slice_from_text("gateway"), slice_from_text(shown.text),
-                                           client, slice_from_text(error), 1},
-                 now_ms);
+    (void)snprintf(denial.host, sizeof denial.host, "%.*s", (int)intake->client.size,
+                   intake->client.data);
+    flow_init(&flow, FLOW_GATEWAY, intake->denied.text, denial.host);
+    flow.state = FLOW_FAILING;
+    flow_set_text(flow.cause, "its client may not write to the database \"%s\"",
+                  intake->denied.text);
+    flow_set_text(flow.remedy, "correct gateway.yaml, or give the client the role writer for it "
+                               "with millrace role set");
+    gateway_flows_put_record(&flow, &denial.records);
+    return keep(denial);
+}
+
+static enum err keep_records(const struct worker *worker, struct slice client,
+                             const struct gateway_problems *report,
+                             const struct gateway_flows *flows, uint64_t now_ms)
+{
+    const struct documents *documents = &meta_state(worker->node->meta)->documents;
+    struct intake intake = {worker, client,
+                            .is_gateway = client.size == 0 ||
+                                          !worker_options(worker)->access.required ||
+                                          gateway_mark_exists(documents, client)};
+    struct kept kept = {key_hash(client.data, client.size), report->process | 1,
+                        .received_ms = now_ms};
+    struct flow flow;
+    enum err err;
+
+    for (uint32_t i = 0; i < report->count; i++) {
+        if (gateway_flows_from_problem(&report->all[i], &flow))
+            admit(&intake, &flow);
+    }
+    gateway_flows_each(flows->records, 0, admit, &intake);
+    if (intake.is_gateway && intake.own.size > 0)
+        bytes_put(&intake.allowed, intake.own.data, intake.own.size);
+    intake.allowed.failed |= intake.own.failed;
+    bytes_fini(&intake.own);
+    kept.records = intake.allowed;
+    (void)snprintf(kept.host, sizeof kept.host, "%.*s", (int)flows->host.size, flows->host.data);
+    err = keep(kept);
+    return err == ERR_OK && intake.denied.text[0] != '\0' ? keep_denial(&intake, now_ms) : err;
 }
 
 /* Returns whether the report is that of a gateway which has not joined. */
-static bool keep_report(const struct worker *worker, struct slice client,
-                        const struct gateway_problems *report, uint64_t now_ms)
+static bool note_running(const struct worker *worker, struct slice client,
+                         const struct gateway_problems *report, uint64_t now_ms)
 {
     struct gateway_problem running = {0};
 
-    forget_problems(report->process);
     for (const struct gateway_problem *at = report->all; at < report->all + report->count; at++) {
-        bool is_allowed = may_write(worker, client, at->database);
-
-        if (slice_is(at->kind, GATEWAY_REPORT_RUNNING)) {
-            /* This is no denial, since the rules for CoAP may never use its default database.
-             * Without a database, only admins see the text. */
+        if (slice_is(at->kind, GATEWAY_REPORT_RUNNING))
             running = *at;
-            running.database.size = is_allowed ? running.database.size : 0;
-        } else if (gateway_report_is_kind(at->kind) && is_allowed) {
-            keep_problem(report->process, at, now_ms);
-        } else if (gateway_report_is_kind(at->kind)) {
-            keep_denial(client, at->database, now_ms);
-        }
     }
+    if (running.kind.size > 0 && !may_write(worker, client, running.database))
+        running.database.size = 0; /* Only admins then see the text. */
     config_roster_note(&roster, report->process, running.kind.size > 0 ? &running : NULL, now_ms);
     return running.kind.size > 0;
 }
@@ -202,18 +269,24 @@ static void put_plan(const struct worker *worker, const struct monitoring *monit
 }
 
 enum err config_gateways_serve(const struct worker *worker, struct slice client,
-                               struct slice report, struct bytes *out)
+                               const struct config_request *request, struct bytes *out)
 {
     const struct documents *documents = &meta_state(worker->node->meta)->documents;
     uint64_t now_ms = worker_now_ms(), hash = key_hash(client.data, client.size);
     bool follows_plan;
     struct gateway_problems decoded;
     struct monitoring monitoring;
-    enum err err = gateway_report_get(report, &decoded);
+    struct gateway_flows flows = {request->report, slice_from_text(""), slice_from_text("")};
+    enum err err =
+        request->op == CONFIG_FLOWS ? gateway_flows_get(request->report, &flows) : ERR_OK;
 
+    if (err == ERR_OK)
+        err = gateway_report_get(flows.report, &decoded);
+    if (err == ERR_OK)
+        err = keep_records(worker, client, &decoded, &flows, now_ms);
     if (err != ERR_OK)
         return err;
-    follows_plan = !keep_report(worker, client, &decoded, now_ms);
+    follows_plan = !note_running(worker, client, &decoded, now_ms);
     bytes_clear(out);
     if (!gateway_mark_exists(documents, client))
         return ERR_OK;
@@ -228,72 +301,149 @@ enum err config_gateways_serve(const struct worker *worker, struct slice client,
 
 /* ---- Status -------------------------------------------------------------------------------- */
 
-static void give(config_gateways_fn take, void *ctx, const char *kind, const char *database,
-                 const char *name, const char *error)
+static void give(flow_fn take, void *ctx, const char *database, const char *name, const char *part,
+                 const char *cause, const char *remedy)
 {
-    take(ctx, &(struct gateway_problem){slice_from_text(kind), slice_from_text(database),
-                                        slice_from_text(name), slice_from_text(error), 1});
+    struct flow flow;
+
+    flow_init(&flow, FLOW_GATEWAY, database, name);
+    (void)snprintf(flow.part, sizeof flow.part, "%s", part);
+    flow.state = FLOW_FAILING;
+    flow_set_text(flow.cause, "%s", cause);
+    flow_set_text(flow.remedy, "%s", remedy);
+    take(ctx, &flow);
 }
 
-static void give_stopped(const struct meta_state *state, uint64_t now_ms, config_gateways_fn take,
-                         void *ctx)
+static void give_stopped(const struct meta_state *state, uint64_t now_ms, flow_fn take, void *ctx)
 {
-    char error[2 * GATEWAY_REPORT_ERROR_MAX];
+    char text[FLOW_TEXT_MAX + 1];
     struct gateway_plan silent = {0};
 
     add_silent(state, now_ms, &silent);
     for (uint32_t i = 0; i < silent.count; i++) {
         const char *client = silent.members[i].name.data; /* It ends the name of its mark. */
 
-        (void)snprintf(error, sizeof error,
-                       "the site does not hear from it; start millrace-gateway on its machine and "
-                       "read its log, or if it is gone for good, run millrace role drop %s",
-                       client);
-        give(take, ctx, "gateway", "", client, error);
+        flow_set_text(text,
+                      "start millrace-gateway on its machine and read its log, or if it is gone "
+                      "for good, run millrace role drop %s",
+                      client);
+        give(take, ctx, "", client, "", "the site does not hear from it", text);
     }
     config_roster_sweep(&roster, now_ms);
     for (const struct config_roster_entry *at = roster.all; at < roster.all + roster.count; at++) {
         if (!config_roster_is_silent(at, now_ms))
             continue;
-        (void)snprintf(error, sizeof error,
-                       "the site no longer hears from it, and no other gateway has the same "
-                       "sources, such as %s; start millrace-gateway there and read its log. If it "
-                       "is gone for good, this ends after a day",
-                       at->example);
-        give(take, ctx, "gateway", at->database, at->host, error);
+        flow_set_text(text,
+                      "the site no longer hears from it, and no other gateway has the same "
+                      "sources, such as %s",
+                      at->example);
+        give(take, ctx, at->database, at->host, "", text,
+             "start millrace-gateway there and read its log. If it is gone for good, this ends "
+             "after a day");
     }
 }
 
-void config_gateways_problems(const struct worker *worker, config_gateways_fn take, void *ctx)
+/* The records that the leader makes itself. */
+static void give_own(const struct meta_state *state, uint64_t now_ms, flow_fn take, void *ctx)
 {
-    struct node *node = worker->node;
-    uint64_t now_ms = worker_now_ms();
     struct monitoring monitoring;
 
-    if (!replica_leads(replica_of(node, META_GROUP))) {
-        leading_since_ms = 0;
-        roster.count = 0; /* It would miss the reloads that the next leader hears of. */
-        return;
-    }
-    if (leading_since_ms == 0)
-        leading_since_ms = now_ms;
-    for (const struct kept *at = problems; at < problems + PROBLEMS_MAX; at++) {
-        if (now_ms < at->until_ms)
-            take(ctx, &(struct gateway_problem){
-                          slice_from_text(at->kind), slice_from_text(at->database),
-                          slice_from_text(at->name), slice_from_text(at->error), at->count});
-    }
+    if (now_ms < overflow_until_ms)
+        give(take, ctx, "", "reports", "",
+             "more gateways report than the site can follow, so some problems are not shown",
+             "stop the gateways that are not needed");
     if (is_new_leader(now_ms))
         return;
-    give_stopped(meta_state(node->meta), now_ms, take, ctx);
-    if (monitoring_document_find(&meta_state(node->meta)->documents, &monitoring) != ERR_OK)
+    give_stopped(state, now_ms, take, ctx);
+    if (monitoring_document_find(&state->documents, &monitoring) != ERR_OK)
         return;
-    if (!schema_map_has_database(&meta_state(node->meta)->map,
-                                 slice_from_text(monitoring.database)))
-        give(take, ctx, "monitoring", monitoring.database, "",
-             "its database does not exist; run millrace monitor on to create it, or monitor off");
+    if (!schema_map_has_database(&state->map, slice_from_text(monitoring.database)))
+        give(take, ctx, monitoring.database, MONITORING, "database", "its database does not exist",
+             "run millrace monitor on to create it, or monitor off");
     if (now_ms >= monitored_until_ms)
-        give(take, ctx, "monitoring", monitoring.database, "",
-             "no gateway runs that can monitor the site; on the nodes, install millrace-gateway, "
-             "and run sudo millrace join");
+        give(take, ctx, monitoring.database, MONITORING, "",
+             "no gateway runs that can monitor the site",
+             "on the nodes, install millrace-gateway, and run sudo millrace join");
+}
+
+/* Free the reports that have expired. Returns whether this node is the meta leader. */
+static bool follow_leader(const struct worker *worker, uint64_t now_ms)
+{
+    bool leads = replica_leads(replica_of(worker->node, META_GROUP));
+
+    for (struct kept *at = reports; at < reports + REPORTS_MAX; at++) {
+        if (!is_current(at, now_ms))
+            bytes_fini(&at->records);
+    }
+    if (!leads) {
+        leading_since_ms = 0;
+        roster.count = 0; /* It would miss the reloads that the next leader hears of. */
+    } else if (leading_since_ms == 0) {
+        leading_since_ms = now_ms;
+    }
+    return leads;
+}
+
+struct flow_taker {
+    config_gateways_flow_fn take;
+    void *ctx;
+    uint64_t process;
+};
+
+static void take_flow(void *ctx, const struct flow *flow)
+{
+    const struct flow_taker *taker = ctx;
+
+    taker->take(taker->ctx, taker->process, flow);
+}
+
+void config_gateways_flows(const struct worker *worker, config_gateways_flow_fn take, void *ctx)
+{
+    uint64_t now_ms = worker_now_ms();
+
+    if (!follow_leader(worker, now_ms))
+        return;
+    for (const struct kept *at = reports; at < reports + REPORTS_MAX; at++)
+        gateway_flows_each(bytes_text(&at->records), now_ms - at->received_ms, take_flow,
+                           &(struct flow_taker){take, ctx, at->process});
+    give_own(meta_state(worker->node->meta), now_ms, take_flow, &(struct flow_taker){take, ctx, 0});
+}
+
+struct problem_taker {
+    gateway_flows_problem_fn take;
+    void *ctx;
+};
+
+static void take_own_problem(void *ctx, const struct gateway_problem *problem)
+{
+    const struct problem_taker *taker = ctx;
+    struct gateway_problem shown = *problem;
+
+    if (slice_is(shown.name, MONITORING) && shown.database.size > 0) {
+        shown.kind = slice_from_text("monitoring");
+        shown.name = slice_from_text("");
+    }
+    taker->take(taker->ctx, &shown);
+}
+
+static void put_record(void *records, const struct flow *flow)
+{
+    gateway_flows_put_record(flow, records);
+}
+
+void config_gateways_problems(const struct worker *worker, gateway_flows_problem_fn take, void *ctx)
+{
+    uint64_t now_ms = worker_now_ms();
+    struct bytes own = {0};
+
+    if (!follow_leader(worker, now_ms))
+        return;
+    for (const struct kept *at = reports; at < reports + REPORTS_MAX; at++)
+        gateway_flows_problems(bytes_text(&at->records), now_ms - at->received_ms, at->host, take,
+                               ctx);
+    give_own(meta_state(worker->node->meta), now_ms, put_record, &own);
+    if (!own.failed)
+        gateway_flows_problems(bytes_text(&own), 0, "", take_own_problem,
+                               &(struct problem_taker){take, ctx});
+    bytes_fini(&own);
 }

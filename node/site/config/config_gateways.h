@@ -6,26 +6,36 @@
  *
  * STOPPED  A gateway that has joined has a mark, so any leader misses it. For the others, see
  *          config_roster.h.
- * LIMITS   The leader keeps 64 problems. Those of a database that the client may not write to
- *          become one for that client, in the leader's own words.
+ * TRUST    A client reports only on the databases that it may write to. Its problems in any other
+ *          become a single one, in the leader's own words.
+ * LIMITS   The leader keeps 256 reports. In a full table, the client that has the most loses one,
+ *          and that is a problem itself.
  * Thread   Worker 0.
  */
 #ifndef NODE_SITE_CONFIG_CONFIG_GATEWAYS_H
 #define NODE_SITE_CONFIG_CONFIG_GATEWAYS_H
 
-#include "client/common/protocol/gateway_report.h"
+#include "client/common/protocol/config_wire.h"
+#include "client/common/protocol/gateway_flows.h"
 
 struct worker;
 
-/** Keep a client's report, and replace `out` with its plan. ERR_INVALID. */
+/** Keep a client's CONFIG_REPORT or CONFIG_FLOWS, and replace `out` with its plan. ERR_INVALID. */
 MUST_CHECK enum err config_gateways_serve(const struct worker *worker, struct slice client,
-                                          struct slice report, struct bytes *out);
+                                          const struct config_request *request, struct bytes *out);
 
-/** Each text of the problem is followed by a NUL. */
-typedef void (*config_gateways_fn)(void *ctx, const struct gateway_problem *problem);
+/** `process` is the random ID of the gateway, in which `lost` only grows. It is 0 for a record that
+ * the leader has made. `flow` is borrowed for the call. */
+typedef void (*config_gateways_flow_fn)(void *ctx, uint64_t process, const struct flow *flow);
 
-/** Pass each current problem to `take`. Call it once a second on every node, since it also notices
- * a change of the leader. */
-void config_gateways_problems(const struct worker *worker, config_gateways_fn take, void *ctx);
+/** On the meta leader, pass each record of each gateway that reports to `take`, with its ages as of
+ * now. Several gateways may report the same flow, and one of release 0.8.1 may do so twice. Further
+ * records of the kind FLOW_GATEWAY tell of stopped gateways, denied clients and broken monitoring.
+ * Call it once a second on every node, since it also notices a change of the leader. */
+void config_gateways_flows(const struct worker *worker, config_gateways_flow_fn take, void *ctx);
+
+/** Likewise for the problems among those records, as `task_problems` has them. */
+void config_gateways_problems(const struct worker *worker, gateway_flows_problem_fn take,
+                              void *ctx);
 
 #endif

@@ -69,7 +69,7 @@ static enum err put_listing(const struct documents *all, const struct service_ca
 static enum err check_permission(const struct service_call *call,
                                  const struct config_request *config)
 {
-    if (call->is_privileged || config->op == CONFIG_UPLINKS || config->op == CONFIG_REPORT ||
+    if (call->is_privileged || config->op == CONFIG_UPLINKS || config_wire_is_report(config->op) ||
         (config->op == CONFIG_READ && config->flags == 0 &&
          (config->prefix.size == 0 || may_read(call, config->prefix))))
         return ERR_OK;
@@ -86,8 +86,8 @@ static enum err put_response(struct config_service *service, const struct servic
 
     if (read->op == CONFIG_READ)
         return put_listing(all, call, read, out);
-    if (read->op == CONFIG_REPORT)
-        return config_gateways_serve(service->worker, call->client, read->report, out);
+    if (config_wire_is_report(read->op))
+        return config_gateways_serve(service->worker, call->client, read, out);
     if (read->op == CONFIG_GATEWAY) {
         bytes_clear(out);
         bytes_put_u8(out, worker_now_ms() < service->gateway_until_ms);

@@ -180,14 +180,20 @@ Test(gateway_lease, a_kept_lease_and_the_time_survive_a_change, .init = start)
     stop();
 }
 
+static void add_cause(void *causes, const struct flow *flow)
+{
+    cr_assert(flow_has_stopped(flow));
+    bytes_put_text(causes, flow->cause);
+}
+
 static bool reports(const char *text)
 {
-    struct gateway_report report = gateway_report_begin(1);
+    struct bytes causes = {0};
     bool is_found;
 
-    gateway_lease_report("host", &report);
-    is_found = memmem(report.bytes.data, report.bytes.size, text, strlen(text)) != NULL;
-    bytes_fini(&report.bytes);
+    gateway_lease_flows("host", add_cause, &causes);
+    is_found = memmem(bytes_text(&causes).data, causes.size, text, strlen(text)) != NULL;
+    bytes_fini(&causes);
     return is_found;
 }
 

@@ -13,7 +13,6 @@ enum { BAD_VALUE = 13 }; /* The site rejects a batch that has it. */
 
 static struct local_site site = {.buffer_bytes = 4096};
 static struct gateway_writer *writer;
-static pthread_t main_thread;
 static sem_t called_back;
 static enum err outcome;
 
@@ -45,8 +44,6 @@ uint64_t clk_coarse_ms(void)
 {
     static _Atomic uint64_t now_ms;
 
-    if (pthread_equal(pthread_self(), main_thread)) /* Only gateway_writer_free() reads it. */
-        is_closing = true;
     return atomic_fetch_add(&now_ms, 1000) + 1000;
 }
 
@@ -131,7 +128,6 @@ enum millrace_code millrace_flush(struct millrace *client, uint32_t timeout_ms)
 static void start(void)
 {
     log_line_set_level(LOG_ERROR);
-    main_thread = pthread_self();
     sem_init(&called_back, 0, 0);
     writer = gateway_writer_new(&site);
 }
@@ -145,12 +141,28 @@ static void on_done(void *ctx, enum err err)
     sem_post(&called_back);
 }
 
+static struct gateway_feed *feed_of(const char *database)
+{
+    return gateway_writer_feed(writer, FLOW_BUS, slice_from_text(database), "line");
+}
+
+static uint64_t stop(void)
+{
+    uint64_t dropped;
+
+    is_closing = true;
+    dropped = gateway_writer_drain(writer);
+    gateway_writer_free(writer);
+    return dropped;
+}
+
 static enum err put(const char *database, uint64_t value, gateway_writer_cb done)
 {
     static struct line row = {.table = {"t", 1}, .field_count = 1, .has_time = true};
 
     row.fields[0] = (struct line_field){.name = {"v", 1}, .type = FIELD_INT, .bits = value};
-    return gateway_writer_put(writer, slice_from_text(database), &row, done, NULL);
+    return done != NULL ? gateway_writer_put_once(feed_of(database), &row, done, NULL)
+                        : gateway_writer_put(feed_of(database), &row, GATEWAY_ROW_VALUES);
 }
 
 /* Returns the outcome. The sender of a row that is put too soon gets that of the last failure. */
@@ -189,7 +201,7 @@ Test(gateway_writer, without_a_site_kept_rows_wait_and_senders_get_an_error)
     cr_assert_eq(put("b", 1, on_done), ERR_OK);
     site.drain_ns = 60 * NS_PER_S;
     cr_assert_eq(gateway_writer_change(writer, &site), ERR_OK);
-    cr_assert_eq(gateway_writer_free(writer), kept);
+    cr_assert_eq(stop(), kept);
     cr_assert_eq(sem_trywait(&called_back), 0);
     cr_assert_neq(sem_trywait(&called_back), 0);
 }
@@ -202,27 +214,26 @@ Test(gateway_writer, a_shutdown_waits_for_the_site_and_a_bad_row_costs_no_other)
     cr_assert_eq(gateway_writer_change(writer, &site), ERR_OK);
     cr_assert(put("a", 100, NULL) == ERR_OK && put("a", BAD_VALUE, NULL) == ERR_OK &&
               put("a", 200, NULL) == ERR_OK);
-    cr_assert_eq(gateway_writer_free(writer), 0);
+    cr_assert_eq(stop(), 0);
     cr_assert_eq(stored_sum, 300);
 }
 
 Test(gateway_writer, a_mark_is_passed_only_when_the_rows_before_it_are_stored)
 {
-    struct slice database = slice_from_text("a");
     uint64_t mark;
 
     refuses_rows = true;
     cr_assert_eq(put("a", 1000000, NULL), ERR_OK);
-    mark = gateway_writer_mark(writer, database);
+    mark = gateway_writer_mark(feed_of("a"));
     for (int i = 0; i < 20; i++) {
         cr_assert_eq(store(), ERR_TIMEOUT);
-        cr_assert_not(gateway_writer_has_passed(writer, database, mark));
+        cr_assert_not(gateway_writer_has_passed(feed_of("a"), mark));
     }
     refuses_rows = false;
-    while (!gateway_writer_has_passed(writer, database, mark))
+    while (!gateway_writer_has_passed(feed_of("a"), mark))
         (void)store();
     cr_assert_geq(stored_sum, 1000000);
-    gateway_writer_free(writer);
+    stop();
 }
 
 Test(gateway_writer, a_restored_site_gets_a_new_client)
@@ -231,7 +242,7 @@ Test(gateway_writer, a_restored_site_gets_a_new_client)
     site_id++;
     cr_assert_eq(store(), ERR_TIMEOUT);
     cr_assert(stores_again());
-    gateway_writer_free(writer);
+    stop();
 }
 
 Test(gateway_writer, the_client_stays_while_the_configured_nodes_are_down)
@@ -241,5 +252,5 @@ Test(gateway_writer, the_client_stays_while_the_configured_nodes_are_down)
     cr_assert_eq(store(), ERR_TIMEOUT);
     refuses_rows = false;
     cr_assert(stores_again());
-    gateway_writer_free(writer);
+    stop();
 }

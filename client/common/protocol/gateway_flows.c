@@ -1,0 +1,294 @@
+#include "client/common/protocol/gateway_flows.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "storage/base/check.h"
+
+/* Any longer time is malformed, so that adding to it cannot overflow. */
+#define TIME_MAX_MS (UINT64_C(1) << 48)
+
+enum { RECORD_BYTES_MAX = sizeof(struct flow) + 64 };
+
+bool gateway_flows_is_urgent(const struct flow *flow)
+{
+    return flow_has_stopped(flow) || flow->lost > 0 || flow->warning[0] != '\0';
+}
+
+/* ---- Records ------------------------------------------------------------------------------- */
+
+static void put_text(struct bytes *out, const char *text)
+{
+    bytes_put_slice(out, slice_from_text(text));
+}
+
+static void put_time(struct bytes *out, uint64_t ms)
+{
+    bytes_put_varint(out, ms < TIME_MAX_MS ? ms : TIME_MAX_MS);
+}
+
+void gateway_flows_put_record(const struct flow *flow, struct bytes *out)
+{
+    bytes_put_u8(out, (uint8_t)flow->kind);
+    put_text(out, flow->database);
+    put_text(out, flow->name);
+    put_text(out, flow->part);
+    bytes_put_u8(out, (uint8_t)flow->state);
+    bytes_put_u8(out, flow->has_succeeded);
+    put_time(out, flow->quiet_ms);
+    put_time(out, flow->patience_ms);
+    bytes_put_u32(out, flow->failing);
+    put_text(out, flow->cause);
+    put_text(out, flow->remedy);
+    put_text(out, flow->warning);
+    bytes_put_varint(out, flow->lost);
+    put_time(out, flow->loss_age_ms);
+    put_text(out, flow->loss);
+}
+
+static void copy_text(char *to, struct slice text)
+{
+    if (text.size > 0)
+        memcpy(to, text.data, text.size);
+    to[text.size] = '\0';
+}
+
+static void get_text(struct reader *reader, size_t max, char *ret_text)
+{
+    struct slice text = reader_slice(reader, max);
+
+    copy_text(ret_text, reader->bad ? (struct slice){0} : text);
+    reader->bad |= strlen(ret_text) != text.size;
+}
+
+static uint64_t get_time(struct reader *reader)
+{
+    uint64_t ms = reader_varint(reader);
+
+    reader->bad |= ms > TIME_MAX_MS;
+    return ms;
+}
+
+static void get_record(struct reader *reader, struct flow *flow)
+{
+    uint8_t kind = reader_u8(reader), state;
+
+    get_text(reader, NAME_SIZE_MAX, flow->database);
+    get_text(reader, FLOW_NAME_MAX, flow->name);
+    get_text(reader, FLOW_NAME_MAX, flow->part);
+    state = reader_u8(reader);
+    flow->has_succeeded = reader_bool(reader);
+    flow->quiet_ms = get_time(reader);
+    flow->patience_ms = get_time(reader);
+    flow->failing = reader_u32(reader);
+    get_text(reader, FLOW_TEXT_MAX, flow->cause);
+    get_text(reader, FLOW_TEXT_MAX, flow->remedy);
+    get_text(reader, FLOW_TEXT_MAX, flow->warning);
+    flow->lost = reader_varint(reader);
+    flow->loss_age_ms = get_time(reader);
+    get_text(reader, FLOW_TEXT_MAX, flow->loss);
+    reader->bad |= kind > FLOW_UPLINK || state > FLOW_STANDBY ||
+                   (kind != FLOW_GATEWAY && flow->database[0] == '\0');
+    flow->kind = reader->bad ? FLOW_GATEWAY : (enum flow_kind)kind;
+    flow->state = reader->bad ? FLOW_WORKING : (enum flow_state)state;
+}
+
+void gateway_flows_each(struct slice records, uint64_t age_ms, flow_fn take, void *ctx)
+{
+    struct reader reader = reader_on(records.data, records.size);
+    struct flow flow = {0};
+
+    while (reader_left(&reader) > 0) {
+        get_record(&reader, &flow);
+        CHECK(!reader.bad);
+        flow.quiet_ms += age_ms;
+        flow.loss_age_ms += flow.lost > 0 ? age_ms : 0;
+        take(ctx, &flow);
+    }
+}
+
+/* ---- Writing ------------------------------------------------------------------------------- */
+
+/* It leaves space for the record of an overflow. */
+static bool has_space(uint32_t count, size_t size)
+{
+    return count + 1 < GATEWAY_FLOWS_MAX && size + 2 * RECORD_BYTES_MAX <= GATEWAY_FLOWS_BYTES_MAX;
+}
+
+static void add_to(struct gateway_flows_class *class, const struct flow *flow)
+{
+    if (!has_space(class->count, class->bytes.size)) {
+        class->omitted++;
+        return;
+    }
+    gateway_flows_put_record(flow, &class->bytes);
+    class->count++;
+}
+
+void gateway_flows_add(void *ctx, const struct flow *flow)
+{
+    struct gateway_flows_list *list = ctx;
+
+    add_to(gateway_flows_is_urgent(flow) ? &list->urgent : &list->healthy, flow);
+}
+
+static void add_healthy(void *class, const struct flow *flow)
+{
+    add_to(class, flow);
+}
+
+static void put_overflow(uint32_t urgent, uint32_t healthy, const char *host, struct bytes *out)
+{
+    struct flow flow;
+
+    flow_init(&flow, FLOW_GATEWAY, "", host);
+    (void)snprintf(flow.part, sizeof flow.part, "report");
+    flow.state = urgent > 0 ? FLOW_FAILING : FLOW_IDLE;
+    flow.failing = urgent;
+    if (urgent > 0) {
+        flow_set_text(flow.cause, "%" PRIu32 " more problems do not fit into its report", urgent);
+        flow_set_text(flow.remedy, "read the gateway's log, and correct the other problems");
+    } else {
+        flow_set_text(flow.warning,
+                      "%" PRIu32 " healthy sources do not fit into its report; divide them among "
+                      "more gateways",
+                      healthy);
+    }
+    gateway_flows_put_record(&flow, out);
+}
+
+void gateway_flows_finish(struct gateway_flows_list *list, const char *host, struct bytes *out)
+{
+    struct gateway_flows_class all = list->urgent;
+    uint32_t healthy;
+
+    if (!list->healthy.bytes.failed)
+        gateway_flows_each(bytes_text(&list->healthy.bytes), 0, add_healthy, &all);
+    healthy = all.omitted - list->urgent.omitted + list->healthy.omitted;
+    if (list->urgent.omitted > 0 || healthy > 0)
+        put_overflow(list->urgent.omitted, healthy, host, &all.bytes);
+    bytes_put(out, bytes_text(&all.bytes).data, all.bytes.size);
+    out->failed |= all.bytes.failed || list->healthy.bytes.failed;
+    bytes_fini(&all.bytes);
+    bytes_fini(&list->healthy.bytes);
+    *list = (struct gateway_flows_list){0};
+}
+
+void gateway_flows_put(const struct gateway_flows *flows, struct bytes *out)
+{
+    bytes_put_slice(out, flows->report);
+    bytes_put_slice(out, flows->host);
+    bytes_put_slice(out, flows->records);
+}
+
+enum err gateway_flows_get(struct slice bytes, struct gateway_flows *ret_flows)
+{
+    struct reader reader = reader_on(bytes.data, bytes.size), records;
+    struct gateway_flows flows;
+    struct flow flow;
+
+    flows.report = reader_slice(&reader, bytes.size);
+    flows.host = reader_slice(&reader, FLOW_NAME_MAX);
+    flows.records = reader_slice(&reader, GATEWAY_FLOWS_BYTES_MAX);
+    records = reader_on(flows.records.data, reader.bad ? 0 : flows.records.size);
+    for (uint32_t i = 0; i < GATEWAY_FLOWS_MAX && reader_left(&records) > 0; i++)
+        get_record(&records, &flow);
+    if (!reader_done(&reader) || !reader_done(&records))
+        return err_set(ERR_INVALID, "malformed records of a gateway");
+    *ret_flows = flows;
+    return ERR_OK;
+}
+
+/* ---- Translating --------------------------------------------------------------------------- */
+
+static_assert((int)GATEWAY_REPORT_NAME_MAX == (int)FLOW_NAME_MAX, "names are translated whole");
+static_assert((int)GATEWAY_REPORT_ERROR_MAX == (int)FLOW_TEXT_MAX, "and so are causes");
+
+bool gateway_flows_from_problem(const struct gateway_problem *problem, struct flow *ret_flow)
+{
+    if (!gateway_report_is_kind(problem->kind))
+        return false;
+    *ret_flow = (struct flow){.state = FLOW_FAILING, .failing = problem->count};
+    while (!slice_is(problem->kind, flow_kind_name(ret_flow->kind)))
+        ret_flow->kind++;
+    copy_text(ret_flow->database, problem->database);
+    copy_text(ret_flow->name, problem->name);
+    copy_text(ret_flow->cause, problem->error);
+    return true;
+}
+
+struct translation {
+    const char *host;
+    gateway_flows_problem_fn take;
+    void *ctx;
+    struct flow first; /* The first of the parts that are being merged, if there are any. */
+    uint32_t parts;
+};
+
+/* A kind that reports do not have becomes a problem of the gateway, whose text names the source. */
+static void give(const struct translation *translation, const struct flow *flow, uint32_t count,
+                 const char *text, const char *remedy)
+{
+    const char *kind = flow_kind_name(flow->kind);
+    bool is_known = gateway_report_is_kind(slice_from_text(kind));
+    bool has_part = flow->part[0] != '\0' && flow->kind != FLOW_GATEWAY;
+    char source[FLOW_TEXT_MAX + 1] = "", more[32] = "", error[FLOW_TEXT_MAX + 1];
+
+    if (!is_known)
+        flow_set_text(source, "%s=%s: ", kind, flow->name);
+    if (has_part && count > 1)
+        (void)snprintf(more, sizeof more, " (and %" PRIu32 " more)", count - 1);
+    flow_set_text(error, "%s%s%s%s%s%s%s", source, has_part ? flow->part : "", has_part ? ": " : "",
+                  text, remedy[0] != '\0' ? "; " : "", remedy, more);
+    translation->take(
+        translation->ctx,
+        &(struct gateway_problem){slice_from_text(is_known ? kind : "gateway"),
+                                  slice_from_text(flow->database),
+                                  slice_from_text(is_known ? flow->name : translation->host),
+                                  slice_from_text(error), count});
+}
+
+static void give_stop(const struct translation *translation, const struct flow *flow,
+                      uint32_t count)
+{
+    char silence[FLOW_TEXT_MAX + 1];
+
+    flow_set_text(silence, "nothing was stored for %" PRIu64 " s", flow->quiet_ms / 1000);
+    give(translation, flow, count, flow->cause[0] != '\0' ? flow->cause : silence, flow->remedy);
+}
+
+static void give_parts(struct translation *translation)
+{
+    if (translation->parts > 0)
+        give_stop(translation, &translation->first, translation->parts);
+    translation->parts = 0;
+}
+
+static void translate(void *ctx, const struct flow *flow)
+{
+    struct translation *translation = ctx;
+    const struct flow *first = &translation->first;
+    uint32_t count = flow->failing > 0 ? flow->failing : 1;
+
+    if (flow->kind != first->kind || strcmp(flow->name, first->name) != 0 ||
+        strcmp(flow->database, first->database) != 0)
+        give_parts(translation);
+    if (flow_has_stopped(flow) && (flow->part[0] == '\0' || flow->kind == FLOW_GATEWAY)) {
+        give_stop(translation, flow, count);
+    } else if (flow_has_stopped(flow)) {
+        if (translation->parts == 0)
+            translation->first = *flow;
+        translation->parts += count;
+    }
+    if (flow->lost > 0 && flow->loss_age_ms < GATEWAY_FLOWS_LOSS_SHOWN_MS)
+        give(translation, flow, 1, flow->loss, "");
+}
+
+void gateway_flows_problems(struct slice records, uint64_t age_ms, const char *host,
+                            gateway_flows_problem_fn take, void *ctx)
+{
+    struct translation translation = {.host = host, .take = take, .ctx = ctx};
+
+    gateway_flows_each(records, age_ms, translate, &translation);
+    give_parts(&translation);
+}

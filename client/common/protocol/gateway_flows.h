@@ -1,0 +1,75 @@
+/*
+ * gateway_flows.h - the payload of CONFIG_FLOWS (config_wire.h): the records of a gateway's flows.
+ *
+ * It wraps a report (gateway_report.h), which names the process and says that it runs. Release
+ * 0.8.1 knows only reports, whose entries are problems. So a record can be translated in both
+ * directions, for a site that runs both releases and for the status's `task_problems`.
+ *
+ * LIMITS   A payload has at most GATEWAY_FLOWS_MAX records and about GATEWAY_FLOWS_BYTES_MAX bytes.
+ *          Healthy records are left out first, and a further record says what is missing.
+ * BYTES    See "CONFIG" in docs/internals/protocol.md.
+ * Thread   Any.
+ */
+#ifndef CLIENT_COMMON_PROTOCOL_GATEWAY_FLOWS_H
+#define CLIENT_COMMON_PROTOCOL_GATEWAY_FLOWS_H
+
+#include "client/common/protocol/flow.h"
+#include "client/common/protocol/gateway_report.h"
+
+enum {
+    GATEWAY_FLOWS_MAX = 1024,
+    GATEWAY_FLOWS_BYTES_MAX = 192 * 1024,
+    /* A problem of a report cannot be acknowledged, so one that stands for a loss expires. */
+    GATEWAY_FLOWS_LOSS_SHOWN_MS = 3600000,
+};
+
+/** Whether a record is a problem, or has a loss or a warning. */
+bool gateway_flows_is_urgent(const struct flow *flow);
+
+/** Append one record. */
+void gateway_flows_put_record(const struct flow *flow, struct bytes *out);
+
+/** Pass each of some valid records to `take`, as it will be `age_ms` after it was made. */
+void gateway_flows_each(struct slice records, uint64_t age_ms, flow_fn take, void *ctx);
+
+/* ---- Writing --------------------------------------------------------------------------------- */
+
+/** Records that are being collected. A zeroed struct is empty. */
+struct gateway_flows_list {
+    struct gateway_flows_class {
+        struct bytes bytes; /* Owned. */
+        uint32_t count, omitted;
+    } urgent, healthy;
+};
+
+/** A flow_fn whose `list` is a struct gateway_flows_list. */
+void gateway_flows_add(void *list, const struct flow *flow);
+/** Append the records that fit to `out`, whose `failed` tells of any lack of memory, and leave the
+ * list empty. `host` names the gateway. */
+void gateway_flows_finish(struct gateway_flows_list *list, const char *host, struct bytes *out);
+
+/** Its texts are borrowed, and have no NUL. */
+struct gateway_flows {
+    struct slice report; /* It is decoded separately. */
+    struct slice host;
+    struct slice records;
+};
+
+void gateway_flows_put(const struct gateway_flows *flows, struct bytes *out);
+/** Decode untrusted bytes, and check all records. A node's kind of flow is ERR_INVALID too. */
+MUST_CHECK enum err gateway_flows_get(struct slice bytes, struct gateway_flows *ret_flows);
+
+/* ---- Translating ----------------------------------------------------------------------------- */
+
+/** Make the record of a report's problem. Returns false if gateways have no such kind. */
+bool gateway_flows_from_problem(const struct gateway_problem *problem, struct flow *ret_flow);
+
+/** Each text of the problem is followed by a NUL. Its database may be empty. */
+typedef void (*gateway_flows_problem_fn)(void *ctx, const struct gateway_problem *problem);
+
+/** Pass the problems among some valid records of the gateway `host` to `take`. The parts of a
+ * source become one problem. */
+void gateway_flows_problems(struct slice records, uint64_t age_ms, const char *host,
+                            gateway_flows_problem_fn take, void *ctx);
+
+#endif

@@ -1,0 +1,59 @@
+/*
+ * gateway_source.h - the life cycle of each kind of work that a gateway does.
+ *
+ * A module such as gateway_modbus.c exports one set of operations. gateway_run.c drives them all,
+ * without knowing any:
+ *
+ *     create --> change --> flows, metrics, log, follow --> change ... --> free
+ *
+ * FLOWS    A source must prove its progress with records (client/common/protocol/flow.h): one for
+ *          each bus, server, job, port or uplink, and one for each of its parts that fails alone.
+ *          It says only what it knows itself. gateway_writer_complete() then adds the losses of its
+ *          feed, and whether the site stores its values. A thread that hangs must not look healthy,
+ *          so compute `quiet_ms` in `flows`, from a time that the thread keeps.
+ * ORDER    Each operation runs for the sources in the order of gateway_run.c's list. Only `free`
+ *          runs in reverse order. The writer outlives all sources.
+ * Thread   `create`, `change`, `log` and `free` run on the main one. The others run on any, but
+ *          never during one of those four, except `log`.
+ */
+#ifndef CLIENT_GATEWAY_GATEWAY_SOURCE_H
+#define CLIENT_GATEWAY_GATEWAY_SOURCE_H
+
+#include "client/gateway/gateway_config.h"
+#include "client/gateway/gateway_writer.h"
+
+enum {
+    /* How long a source may lack progress before it is a problem, unless its intervals are long.
+     * An election, a takeover and a reload all take less. */
+    GATEWAY_SOURCE_PATIENCE_MS = 30000,
+};
+
+/** What a source gets from its gateway. It is borrowed until the source is freed. */
+struct gateway_host {
+    struct gateway_writer *writer;
+    const char *name;            /* The machine's. */
+    gateway_exporter_fn metrics; /* Writes those of the whole gateway. It waits during a change. */
+    void *ctx;                   /* For `metrics`. */
+};
+
+/** All operations but `follow` are required. `source` is the result of `create`. */
+struct gateway_source_ops {
+    /* Create it without any work. Returns NULL if memory is short. */
+    void *(*create)(const struct gateway_host *host);
+    /* Do the work of `config` from now on. It is borrowed until the next change that succeeds, or
+     * until `free`. An unreachable site or device is no error. After an error, some work may be
+     * left undone. */
+    enum err (*change)(void *source, const struct gateway_config *config);
+    /* Pass its records to `take`. The parts of a flow follow it. */
+    void (*flows)(void *source, flow_fn take, void *ctx);
+    /* Append its metrics (gateway_metrics.h). */
+    void (*metrics)(void *source, struct bytes *out);
+    /* Log its counters. */
+    void (*log)(void *source);
+    /* Take the site's response to a report (gateway_reporter.h). `metrics` may run meanwhile. */
+    enum err (*follow)(void *source, struct slice plan, const struct local_site *site);
+    /* Stop its threads, release its leases, and free it. */
+    void (*free)(void *source);
+};
+
+#endif
