@@ -91,7 +91,7 @@ add_folders(uplink_document common/uplink)
 target_link_libraries(uplink_document PUBLIC yaml_files wire base)
 
 add_folders(monitoring_document common/monitoring)
-target_link_libraries(monitoring_document PUBLIC yaml_files wire base)
+target_link_libraries(monitoring_document PUBLIC yaml_files wire base PkgConfig::JANSSON)
 
 # ---- The targets of uplinks, for the command line program and the gateway -----------------------
 

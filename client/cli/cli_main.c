@@ -32,7 +32,8 @@ static const struct {
     {"db", cli_db, "create, alter, drop and list databases, and set their retention"},
     {"delete", cli_delete, "delete rows from a table"},
     {.summary = "Operate a site"},
-    {"status", cli_status, "show the nodes, shards and leaders of a site"},
+    {"status", cli_status, "show the nodes, shards and problems of a site"},
+    {"acknowledge", cli_acknowledge, "mark a loss or another problem as known"},
     {"cluster", cli_cluster, "add and remove nodes, check fault tolerance, finalize an upgrade"},
     {"node", cli_node, "manage one node: status, wait, drain, undrain, recover"},
     {"config", cli_config, "store settings, rule files, dashboards and secrets for all nodes"},
@@ -61,7 +62,7 @@ static void help(FILE *out)
         if (commands[i].name == NULL)
             fprintf(out, "\n%s\n", commands[i].summary);
         else
-            fprintf(out, "  millrace %-8s  %s\n", commands[i].name, commands[i].summary);
+            fprintf(out, "  millrace %-11s  %s\n", commands[i].name, commands[i].summary);
     }
     fputs("\n"
           "  millrace COMMAND --help   show the options and examples of a command\n"

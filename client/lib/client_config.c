@@ -84,6 +84,17 @@ enum err client_config_report(struct millrace *m, enum config_op op, struct slic
     return send_request(m, &(struct config_request){.op = (uint8_t)op, .report = report}, plan);
 }
 
+enum err client_config_acknowledge(struct millrace *m, const char *id, bool undo)
+{
+    struct config_request request = {
+        .op = CONFIG_ACKNOWLEDGE, .flags = undo ? CONFIG_UNDO : 0, .prefix = slice_from_text(id)};
+    struct bytes response = {0};
+    enum err err = send_request(m, &request, &response);
+
+    bytes_fini(&response);
+    return err;
+}
+
 static enum err send_change(struct millrace *m, struct config_edit *edits, uint32_t count,
                             unsigned flags, struct bytes *response,
                             struct config_outcome *ret_outcome)

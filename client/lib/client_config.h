@@ -45,4 +45,8 @@ MUST_CHECK enum err client_config_try(struct millrace *m, struct config_edit *ed
 MUST_CHECK enum err client_config_webhook(struct millrace *m, enum config_op op, const char *name,
                                           struct bytes *response);
 
+/** Acknowledge a problem of the site, or withdraw that. ERR_NOT_FOUND: the leader does not know it
+ * yet; ERR_INVALID: the leader's release is before 0.9.0. */
+MUST_CHECK enum err client_config_acknowledge(struct millrace *m, const char *id, bool undo);
+
 #endif

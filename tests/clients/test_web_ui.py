@@ -63,7 +63,7 @@ def test_first_visit(browser, cluster):
         return browser.texts("dd")[1] not in ("0", "…")
 
     wait_until(shows_rate, "no rate of rows")
-    assert not browser.texts("#problems p")
+    wait_until(lambda: not browser.texts("#problems p"), lambda: browser.texts("#problems p"))
 
 
 @pytest.mark.sweep
@@ -351,12 +351,9 @@ def test_devices(browser, site):
             ("press-1", "timeout", "no response in 500 ms", 70), ("press-1", "ok", "", 9),
             ("meter", "timeout", "no response in 500 ms", 20), ("oven", "ok", "", 7200)]))
     browser.open(site.nodes[0], "/#health")
-    browser.see("#problems", "2 Modbus devices")
+    browser.see("#modbus", "not reported")
     assert (states := browser.texts("#modbus td:nth-child(3)")) == ["timeout", "not reported", "ok"], states
     browser.shoot("modbus")
-    browser.click("#show-explore")
-    browser.see(LEGEND, "press-3")
-    browser.see("#problem-count", "1")
 
 
 @pytest.mark.sweep
@@ -377,13 +374,13 @@ def test_tasks(browser, make_cluster):
     with mqtt.Client(node.native + 4) as device, Link(far.nodes[0].native) as wire, site.gateway(to=wire.address):
         device.publish_all([("sensors/kitchen", '{"temp": 21.5}')])
         browser.open(node, "/#health")
-        for selector, text in [("#mqtt", "1 connection, 1 message stored"), ("#problems", "Broker hall is not"),
+        for selector, text in [("#mqtt", "1 connection, 1 message stored"), ("#problems", "broker hall: "),
                                ("#uplinks", "sending"), ("#rollups td", "means"), ("#alert-count", "1"),
                                ("#problems", "Alert TankFull is firing")]:
             browser.see(selector, text)
         wire.cut()
         write(node, "tank value=8")
-        browser.see("#problems", "Uplink hq is failing: cannot send")
+        browser.see("#problems", "uplink hq: cannot send")
         browser.shoot("tasks")
         browser.shoot("tasks-telephone", "dark", 360)
 
@@ -403,7 +400,7 @@ def test_failures(browser, site):
     browser.open(site.nodes[0], "/#health")
     site.nodes[2].kill()
     browser.see("#nodes", "down")
-    browser.see("#problems", "Node 3 is down")
+    browser.see("#problems", "node 3: it is down")
     site.nodes[1].kill()
     wait_until(lambda: not any(shard["leader"] for shard in site.nodes[0].status()["shards"]), "a leader is left")
     browser.open(site.nodes[0])

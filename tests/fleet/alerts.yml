@@ -475,3 +475,21 @@ tests:
           - {labels: '{alertname="MillraceScrapeFails", site="troubled"}', value: 1}
           - {labels: '{alertname="MillraceScrapeLeavesOutSamples", site="troubled"}', value: 1}
           - {labels: '{alertname="MillraceScrapeNotRunning", site="troubled"}', value: 1}
+
+  - name: problems
+    interval: 1m
+    input_series:
+      - series: 'millrace_problem{job="millrace", site="steady", node="1", id="a", severity="critical"}'
+        values: '_x8 1x1'
+      - series: 'millrace_problem{job="millrace", site="troubled", node="1", id="a", severity="critical"}'
+        values: '1x10'
+      - series: 'millrace_problem{job="millrace", site="troubled", node="2", id="a", severity="critical"}'
+        values: '1x10'
+      - series: 'millrace_problem{job="millrace", site="troubled", node="2", id="b", severity="warning"}'
+        values: '1x10'
+    promql_expr_test:
+      - expr: count by (alertname, site, severity) (ALERTS{alertstate="firing"})
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{alertname="MillraceProblem", site="troubled", severity="critical"}', value: 1}
+          - {labels: '{alertname="MillraceProblem", site="troubled", severity="warning"}', value: 1}

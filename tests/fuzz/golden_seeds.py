@@ -58,6 +58,7 @@ def seeds(golden):
     yield "map_file", "map", (golden / "site_map_v1.bin").read_bytes()
     for name in ("report_v1", "cutoffs_v1"):
         yield "reports", name, (golden / f"{name}.bin").read_bytes()
+    yield "problems", "ledger", (golden / "problems_v1.json").read_bytes()
     yield "marks", "entry", (golden / "entry_mark_v1.bin").read_bytes()
     for name in ("uplink_state_v1", "uplink_state_v1_full"):
         yield "uplink_spans", name, b"\1\1\0" + (golden / f"{name}.bin").read_bytes()

@@ -25,6 +25,7 @@
 #include "client/cli/admin/cli_cluster.h"
 #include "client/cli/admin/cli_device.h"
 #include "client/cli/admin/cli_json.h"
+#include "client/cli/admin/cli_problems.h"
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_size.h"
 #include "client/cli/output/cli_print.h"
@@ -36,9 +37,10 @@ static const char usage[] =
     "millrace doctor [options] [DATA_DIR]    check this machine and the site of its node\n"
     "\n"
     "Checks the disk, clock, memory and ports. If a node is running, also checks its open file\n"
-    "limit, and the releases, settings and corrupt files of all nodes. Each check prints one\n"
+    "limit and the releases of all nodes, and lists the site's problems. Each check prints one\n"
     "line: ok, warn or fail, and what to do. The disk is tested with a 1 MiB file in DATA_DIR\n"
     "(default: " DATA_DIR "). If that is on SD or eMMC, the node should have a write budget.\n"
+    "A source that has stopped, or a loss, is only a warning here; it fails millrace status.\n"
     "\n" CLI_SITE_HELP
     "  --port PORT             first of the four ports that must be free (default: 7400)\n"
     "  --json                  print a JSON array of objects with check, result and detail\n"
@@ -85,7 +87,7 @@ static void report(struct doctor *doctor, enum result result, const char *check,
                    ...)
 {
     static const char *const names[] = {"ok", "warn", "fail"};
-    char text[1024];
+    char text[2048];
     va_list list;
 
     va_start(list, format);
@@ -375,55 +377,29 @@ static const char *string(const json_t *node, const char *key)
 
 static void check_node(struct doctor *doctor, const json_t *node, const json_t *first)
 {
-    size_t corrupt = json_array_size(json_object_get(node, "damaged"));
     const char *version = string(node, "version"), *name = string(node, "name");
 
-    if (corrupt > 0)
-        report(doctor, RESULT_FAIL, "node", "%s has %zu corrupt files: millrace status lists them",
-               name, corrupt);
-    else if (!json_is_true(json_object_get(node, "ready")))
-        report(doctor, RESULT_FAIL, "node", "%s is not ready: %s", name,
-               string(node, "ready_detail"));
-    else if (cli_json_string(node, "refuses")[0] != '\0')
-        report(doctor, RESULT_WARN, "node", "%s refuses a node: %s", name, string(node, "refuses"));
-    else if (strcmp(version, string(first, "version")) != 0)
+    if (strcmp(version, string(first, "version")) != 0)
         report(doctor, RESULT_WARN, "node", "%s runs release %s, %s runs %s: upgrade all nodes",
                name, version, string(first, "name"), string(first, "version"));
-    else
+    else if (cli_json_flag(node, "ready"))
         report(doctor, RESULT_OK, "node", "%s is ready, release %s", name, version);
 }
 
-static void check_documents(struct doctor *doctor, const json_t *node)
+/* Playbooks stop at a check that fails, and a PLC that is switched off must not keep them from
+ * running. So only the problems of the nodes themselves fail. */
+static void check_problem(struct doctor *doctor, const json_t *problem)
 {
-    const json_t *documents = json_object_get(node, "documents"), *each;
-    size_t at;
+    bool is_of_node = problem_is(problem, PROBLEM_NODE_DOWN) ||
+                      problem_is(problem, PROBLEM_NOT_READY) ||
+                      problem_is(problem, PROBLEM_CORRUPT_FILE);
+    bool fails = is_of_node || (problem_fails(problem) && !problem_is_of_flow(problem));
+    const char *part = problem_string(problem, "part");
 
-    json_array_foreach(json_object_get(documents, "errors"), at, each)
-    {
-        report(doctor, RESULT_FAIL, "settings", "%s has not applied the stored %s: %s",
-               string(node, "name"), string(each, "document"), string(each, "error"));
-    }
-    json_array_foreach(json_object_get(documents, "ignored"), at, each)
-    {
-        if (json_is_string(each))
-            report(doctor, RESULT_WARN, "settings",
-                   "%s ignores its own %s, since the site stores another: remove it there",
-                   string(node, "name"), json_string_value(each));
-    }
-}
-
-/* These are warnings, since settings differ during every rolling restart that changes them. */
-static void check_settings(struct doctor *doctor, const json_t *nodes)
-{
-    const json_t *differences = cli_json_longest(nodes, "settings_differ"), *difference;
-    size_t at;
-
-    json_array_foreach(differences, at, difference)
-    {
-        report(doctor, RESULT_WARN, "settings", "%s", string(difference, "detail"));
-    }
-    for (at = 0; at < json_array_size(nodes); at++)
-        check_documents(doctor, json_array_get(nodes, at));
+    report(doctor, fails ? RESULT_FAIL : RESULT_WARN, is_of_node ? "node" : string(problem, "kind"),
+           "%s: %s%s%s; %s%s", string(problem, "subject"), part, part[0] != '\0' ? ": " : "",
+           string(problem, "cause"), string(problem, "remedy"),
+           problem_flag(problem, "acknowledged") ? " (acknowledged)" : "");
 }
 
 /* `node` is the status of this machine's node, or NULL if none has responded. */
@@ -460,26 +436,21 @@ static void check_site(struct doctor *doctor, const struct millrace_options *con
 {
     struct millrace *m = NULL;
     char *text = NULL;
-    json_t *site = NULL;
-    const json_t *nodes, *away, *item;
-    size_t at;
+    json_t *site = NULL, *problems;
+    const json_t *nodes;
 
     if (millrace_open(connect, &m) == MILLRACE_OK && millrace_status(m, 1, &text) == MILLRACE_OK)
         site = json_loads(text, 0, NULL);
-    else
-        report(doctor, RESULT_FAIL, "site", "%s", millrace_last_error(m));
+    problems = site != NULL ? cli_problems_of(site) : NULL;
+    if (problems == NULL)
+        report(doctor, RESULT_FAIL, "site", "%s",
+               text == NULL ? millrace_last_error(m) : "its status cannot be read");
     nodes = json_object_get(site, "nodes");
-    away = json_object_get(site, "unreachable");
-    json_array_foreach(nodes, at, item)
-    {
-        check_node(doctor, item, json_array_get(nodes, 0));
-    }
-    check_settings(doctor, nodes);
-    json_array_foreach(away, at, item)
-    {
-        report(doctor, RESULT_FAIL, "node", "node %lld cannot be reached",
-               (long long)json_integer_value(item));
-    }
+    for (size_t at = 0; at < json_array_size(nodes); at++)
+        check_node(doctor, json_array_get(nodes, at), json_array_get(nodes, 0));
+    for (size_t at = 0; at < json_array_size(problems); at++)
+        check_problem(doctor, json_array_get(problems, at));
+    json_decref(problems);
     json_decref(site);
     free(text);
     millrace_close(m);

@@ -1,5 +1,5 @@
-/* cli_status.c - `millrace status`: what the nodes of a site report about themselves, as two
- * tables. */
+/* cli_status.c - `millrace status`: the nodes, shards and problems of a site, as tables. */
+#include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdlib.h>
@@ -7,15 +7,15 @@
 
 #include "client/cli/admin/cli_admin.h"
 #include "client/cli/admin/cli_json.h"
+#include "client/cli/admin/cli_problems.h"
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_size.h"
 #include "client/cli/common/cli_time.h"
 #include "client/cli/output/cli_table.h"
-#include "client/common/protocol/gateway_report.h"
 #include "client/common/protocol/level.h"
 
 static const char usage[] =
-    "millrace status [options]              show the nodes, shards and leaders of a site\n"
+    "millrace status [options]              show the nodes, shards and problems of a site\n"
     "\n" CLI_SITE_HELP
     "  --json                  print the full status of all nodes as one JSON object\n"
     "\n"
@@ -24,108 +24,18 @@ static const char usage[] =
     "headers dominate. A line below the table gives the bytes that each node writes per day,\n"
     "once it has run for a minute. millrace cluster nodes shows zones, placement and moves.\n"
     "\n"
-    "The exit code is 1 if a node is unreachable or cannot use a stored setting or the site's CA,\n"
-    "if a shard has no leader, or lacks replicas because no node has space for them, if a rule\n"
-    "fails, if a webhook fails or has lost notifications, if a gateway has stopped or cannot get\n"
-    "a lease, if the rows of a bus are not stored, or if a scrape job or an OPC UA server has a\n"
-    "problem.\n"
+    "The site's problems come last; a healthy site has none. The exit code is 1 if one of them is\n"
+    "critical, such as a node that is down, a source that has stopped or a loss of values, and\n"
+    "has not been acknowledged with millrace acknowledge.\n"
     "\n"
     "Examples\n"
     "  millrace status\n"
-    "  millrace status --node 10.0.0.1:7400 --json | jq '.nodes[].server'\n"
+    "  millrace status --node 10.0.0.1:7400 --json | jq '.problems[].subject'\n"
     "\n" CLI_EXIT_HELP;
-
-#define RED    "\033[31m"
-#define YELLOW "\033[33m"
 
 enum { TEXT_SIZE = 32, WRITTEN_POINTS_MIN = 100000 };
 
 /* ---- Nodes --------------------------------------------------------------------------------- */
-
-static void note_corrupt(struct cli_table *table, const json_t *files)
-{
-    const json_t *file;
-    size_t at;
-
-    json_array_foreach(files, at, file)
-    {
-        cli_table_note(table, "      damaged: ");
-        if (cli_json_integer(file, "shard") >= 0) /* A file without a shard belongs to the log. */
-            cli_table_note(table, "shard-%" PRId64 "/", cli_json_integer(file, "shard"));
-        cli_table_note(table, "%s, since %.0f s: %s; %s\n", cli_json_shown(file, "file"),
-                       json_number_value(json_object_get(file, "since_s")),
-                       cli_json_shown(file, "damage"), cli_json_shown(file, "state"));
-    }
-}
-
-static void note_rejoining(struct cli_table *table, const json_t *groups)
-{
-    const json_t *group;
-    size_t at;
-
-    json_array_foreach(groups, at, group)
-    {
-        const char *what = cli_json_shown(group, "what");
-        char done[TEXT_SIZE], total[TEXT_SIZE];
-
-        cli_size_format((uint64_t)cli_json_integer(group, "bytes_done"), done);
-        cli_size_format((uint64_t)cli_json_integer(group, "bytes_total"), total);
-        cli_table_note(table, "      rejoins: group %" PRId64 " %s%s%s",
-                       cli_json_integer(group, "group"), cli_json_shown(group, "state"),
-                       what[0] != '\0' ? ": " : "", what);
-        if (cli_json_integer(group, "bytes_total") > 0)
-            cli_table_note(table, " (%s of %s)", done, total);
-        cli_table_note(table, "\n");
-    }
-}
-
-static void note_names(struct cli_table *table, const json_t *node)
-{
-    double used = json_number_value(json_object_get(node, "names_bytes"));
-    double limit = json_number_value(json_object_get(node, "names_limit_bytes"));
-
-    if (json_is_true(json_object_get(node, "names_low")) && limit > 0)
-        cli_table_note(table,
-                       "      names: %.0f%% of their budget is used, beyond which new tables and "
-                       "fields are refused; drop unused tables or raise memory.limit\n",
-                       100 * used / limit);
-}
-
-static void note_quotas(struct cli_table *table, const json_t *quotas)
-{
-    const json_t *quota;
-    size_t at;
-
-    json_array_foreach(quotas, at, quota)
-    {
-        const char *kind = cli_json_shown(quota, "kind"), *group = cli_json_string(quota, "group");
-
-        cli_table_note(table,
-                       "      quota: %s%s use %" PRId64
-                       "%% of their quota, beyond which new ones are "
-                       "rejected; keep IDs out of them, or raise quotas.%s_percent\n",
-                       group[0] != '\0' ? "" : "similar ", group[0] != '\0' ? group : kind,
-                       cli_json_integer(quota, "percent"), kind);
-    }
-}
-
-static void note_disk(struct cli_table *table, const json_t *disk)
-{
-    const char *speed = cli_json_shown(disk, "speed");
-
-    if (strcmp(speed, "slow") == 0 || strcmp(speed, "hangs") == 0)
-        cli_table_note(
-            table, "      disk: %s, a write takes %" PRId64 " ms; others lead until it is well\n",
-            speed, cli_json_integer(disk, "delay_us") / 1000);
-    if (json_is_true(json_object_get(disk, "site_full")))
-        cli_table_note(
-            table, "      disk: no majority has space; free some, drop a database, or shorten a "
-                   "retention\n");
-    if (cli_json_integer(disk, "seals_failing") > 0)
-        cli_table_note(table,
-                       "      disk: seals of %" PRId64 " shards fail; the node's log says why\n",
-                       cli_json_integer(disk, "seals_failing"));
-}
 
 static void note_write_budget(struct cli_table *table, const json_t *budget)
 {
@@ -143,180 +53,15 @@ static void note_write_budget(struct cli_table *table, const json_t *budget)
         cli_table_note(table, "      write budget: %s left before commits are paced\n", left);
 }
 
-static void note_clock(struct cli_table *table, const json_t *clock)
+static void note_skew(struct cli_table *table, const json_t *clock)
 {
     int64_t skew_s = cli_json_integer(clock, "skew_ms") / 1000;
-    int64_t late_min = cli_json_integer(clock, "retention_late_s") / 60;
 
-    if (strcmp(cli_json_shown(clock, "site_time"), "unknown") == 0)
-        cli_table_note(table,
-                       "      clock: the time is not known; lines without one are refused\n");
-    else if (skew_s != 0)
-        cli_table_note(table, "      clock: %+" PRId64 " s off the site's time%s\n", skew_s,
-                       json_is_true(json_object_get(clock, "trusted")) ? "" : ", and not used");
-    if (json_is_true(json_object_get(clock, "retention_waits")))
-        cli_table_note(table, "      clock: retention waits until most clocks agree\n");
-    else if (late_min > 10)
-        cli_table_note(table,
-                       "      clock: retention is %" PRId64
-                       " min late; if the clock is right: millrace cluster confirm-clock\n",
-                       late_min);
-}
-
-static void note_tls(struct cli_table *table, const json_t *node)
-{
-    const json_t *problem;
-    size_t at;
-
-    json_array_foreach(json_object_get(json_object_get(node, "tls"), "problems"), at, problem)
-    {
-        if (strstr(cli_json_shown(node, "ready_detail"), cli_json_shown(problem, "detail")) == NULL)
-            cli_table_note(table, "      TLS: %s\n", cli_json_shown(problem, "detail"));
-        if (at == 0)
-            cli_table_note(table, "      TLS: %s\n", cli_json_shown(problem, "action"));
-    }
-}
-
-static void note_dropped(struct cli_table *table, const json_t *node)
-{
-    const json_t *reader;
-    size_t at;
-
-    json_array_foreach(json_object_get(node, "dropped_unread"), at, reader)
-    {
-        cli_table_note(
-            table, "      %s%s%s lost about %" PRId64 " unread rows when %s was dropped\n",
-            cli_json_shown(reader, "kind"), cli_json_shown(reader, "name")[0] != '\0' ? " " : "",
-            cli_json_shown(reader, "name"), cli_json_integer(reader, "rows"),
-            cli_json_shown(reader, "database"));
-    }
-}
-
-/* Only the meta leader lists any. */
-static void note_rollups(struct cli_table *table, const json_t *node)
-{
-    const json_t *query;
-    size_t at;
-
-    json_array_foreach(json_object_get(node, "continuous_queries"), at, query)
-    {
-        if (cli_json_shown(query, "error")[0] != '\0')
-            cli_table_note(table, "      continuous query %s on %s fails: %s\n",
-                           cli_json_shown(query, "name"), cli_json_shown(query, "database"),
-                           cli_json_shown(query, "error"));
-        if (cli_json_shown(query, "notice")[0] != '\0')
-            cli_table_note(table, "      continuous query %s on %s: %s\n",
-                           cli_json_shown(query, "name"), cli_json_shown(query, "database"),
-                           cli_json_shown(query, "notice"));
-        if (cli_json_integer(query, "rejected_rows") > 0)
-            cli_table_note(
-                table, "      continuous query %s on %s: %" PRId64 " rows rejected: %s\n",
-                cli_json_shown(query, "name"), cli_json_shown(query, "database"),
-                cli_json_integer(query, "rejected_rows"), cli_json_shown(query, "rejection"));
-    }
-}
-
-/* The problems that `node` reports of the node `server`, as far as they are of the given kind. */
-static void note_tasks(struct cli_table *table, const json_t *node, int64_t server,
-                       const char *kind)
-{
-    const json_t *problem;
-    size_t at;
-
-    json_array_foreach(json_object_get(node, "task_problems"), at, problem)
-    {
-        char what[TEXT_SIZE];
-
-        if (cli_json_integer(problem, "server") != server ||
-            (kind != NULL && strcmp(kind, cli_json_shown(problem, "kind")) != 0))
-            continue;
-        (void)snprintf(what, sizeof what, "%s", cli_json_shown(problem, "kind"));
-        for (char *gap = what; (gap = strchr(gap, '_')) != NULL;)
-            *gap = ' ';
-        if (strcmp(what, "rule file") == 0)
-            cli_table_note(table, "      rules were not loaded: %s\n",
-                           cli_json_shown(problem, "error"));
-        else if (strcmp(what, "size limit") == 0)
-            cli_table_note(table, "      database %s: %s\n", cli_json_shown(problem, "database"),
-                           cli_json_shown(problem, "error"));
-        else if (text_starts_with(what, "webhook"))
-            cli_table_note(table, "      webhook %s, %" PRId64 " %s: %s\n",
-                           cli_json_shown(problem, "name"), cli_json_integer(problem, "count"),
-                           strcmp(what, "webhook") == 0 ? "waiting" : "lost",
-                           cli_json_shown(problem, "error"));
-        else
-            cli_table_note(table, "      %s%s%s: %s\n", what,
-                           cli_json_shown(problem, "name")[0] != '\0' ? " " : "",
-                           cli_json_shown(problem, "name"), cli_json_shown(problem, "error"));
-    }
-}
-
-static void note_rules(struct cli_table *table, const json_t *node)
-{
-    const json_t *rules = json_object_get(node, "rules"), *receiver;
-    size_t at;
-
-    if (json_string_length(json_object_get(rules, "error")) == 0)
-        note_tasks(table, node, cli_json_integer(node, "server"), "rule");
-    else
-        cli_table_note(table, "      %" PRId64 " rules fail: %s\n",
-                       cli_json_integer(rules, "failing"), cli_json_shown(rules, "error"));
-    note_tasks(table, node, cli_json_integer(node, "server"), "rule_warning");
-    note_tasks(table, node, cli_json_integer(node, "server"), "slow_rule_group");
-    note_tasks(table, node, cli_json_integer(node, "server"), "rule_file");
-    note_tasks(table, node, cli_json_integer(node, "server"), "webhook");
-    note_tasks(table, node, cli_json_integer(node, "server"), "webhook_lost");
-    /* Older nodes report only the first error. */
-    if (json_object_get(node, "task_problems") == NULL &&
-        json_string_length(json_object_get(rules, "reload_error")) > 0)
-        cli_table_note(table, "      the rule files were not loaded: %s\n",
-                       cli_json_shown(rules, "reload_error"));
-    json_array_foreach(json_object_get(rules, "alertmanagers"), at, receiver)
-    {
-        if (cli_json_shown(receiver, "error")[0] != '\0')
-            cli_table_note(table, "      alerts do not reach %s: %s\n",
-                           cli_json_shown(receiver, "url"), cli_json_shown(receiver, "error"));
-    }
-}
-
-static void note_gateways(struct cli_table *table, const json_t *node)
-{
-    static const char *const kinds[] = {"monitoring", "gateway", "scrape", "opcua"};
-
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
-        note_tasks(table, node, cli_json_integer(node, "server"), kinds[i]);
+    if (skew_s != 0 && cli_json_flag(clock, "trusted"))
+        cli_table_note(table, "      clock: %+" PRId64 " s off the site's time\n", skew_s);
 }
 
 /* These share one line, since many sites never have NTP. */
-static void note_settings(struct cli_table *table, const json_t *nodes)
-{
-    const json_t *differences = cli_json_longest(nodes, "settings_differ"), *difference;
-    size_t at;
-
-    json_array_foreach(differences, at, difference)
-    {
-        cli_table_note(table, "      settings: %s\n", cli_json_shown(difference, "detail"));
-    }
-}
-
-static void note_documents(struct cli_table *table, const json_t *node)
-{
-    const json_t *documents = json_object_get(node, "documents"), *each;
-    size_t at;
-
-    json_array_foreach(json_object_get(documents, "errors"), at, each)
-    {
-        cli_table_note(table, "      stored %s not applied: %s\n", cli_json_shown(each, "document"),
-                       cli_json_shown(each, "error"));
-    }
-    json_array_foreach(json_object_get(documents, "ignored"), at, each)
-    {
-        if (json_is_string(each))
-            cli_table_note(table, "      ignores its own %s: the site stores another\n",
-                           json_string_value(each));
-    }
-}
-
 static void note_unsynchronized(struct cli_table *table, const json_t *nodes)
 {
     const json_t *node;
@@ -350,18 +95,6 @@ static void note_written(struct cli_table *table, const json_t *nodes)
     }
     if (count > 0)
         cli_table_note(table, "\n");
-}
-
-static void note_history(struct cli_table *table, const json_t *history)
-{
-    const json_t *note;
-    size_t at;
-
-    json_array_foreach(json_object_get(history, "notes"), at, note)
-    {
-        if (json_is_string(note))
-            cli_table_note(table, "      %s\n", json_string_value(note));
-    }
 }
 
 static void note_member(struct cli_table *table, const json_t *node)
@@ -403,7 +136,7 @@ static void put_node(struct cli_table *table, const json_t *node, bool ready)
     cli_table_cell(table, "%s", address);
     cli_table_cell(table, "%s", ready ? "up" : "busy");
     if (!ready)
-        cli_table_colour(table, YELLOW);
+        cli_table_colour(table, CLI_TABLE_YELLOW);
     cli_table_cell(table, "%s", uptime);
     cli_table_cell(table, "%s", memory);
     cli_table_cell(table, "%d", leads);
@@ -436,34 +169,9 @@ static bool print_nodes(struct cli_table *table, const json_t *nodes, const json
         bool ready = !json_is_false(json_object_get(node, "ready"));
 
         put_node(table, node, ready);
-        if (!ready)
-            cli_table_note(table, "      not ready: %s\n", cli_json_shown(node, "ready_detail"));
         note_member(table, node);
-        note_tls(table, node);
-        note_rollups(table, node);
-        note_dropped(table, node);
-        note_rules(table, node);
-        note_gateways(table, node);
-        note_tasks(table, node, cli_json_integer(node, "server"), "otlp");
-        note_tasks(table, node, cli_json_integer(node, "server"), "size_limit");
-        note_documents(table, node);
-        note_disk(table, json_object_get(node, "disk"));
         note_write_budget(table, json_object_get(node, "write_budget"));
-        if (json_is_true(json_object_get(node, "lacks_descriptors")))
-            cli_table_note(
-                table,
-                "      files: none can be opened, work waits; raise LimitNOFILE or fs.file-max\n");
-        note_clock(table, json_object_get(node, "clock"));
-        if (json_is_true(json_object_get(node, "memory_short")))
-            cli_table_note(table,
-                           "      memory: near memory.limit; writes and large queries wait\n");
-        note_names(table, node);
-        note_quotas(table, json_object_get(node, "quotas"));
-        if (ready && json_string_length(json_object_get(node, "refuses")) > 0)
-            cli_table_note(table, "      refuses a node: %s\n", cli_json_shown(node, "refuses"));
-        note_corrupt(table, json_object_get(node, "damaged"));
-        note_rejoining(table, json_object_get(node, "rejoining"));
-        note_history(table, json_object_get(node, "history"));
+        note_skew(table, json_object_get(node, "clock"));
     }
     json_array_foreach(unreachable, at, node)
     {
@@ -471,13 +179,10 @@ static bool print_nodes(struct cli_table *table, const json_t *nodes, const json
         cli_table_cell(table, "%" PRId64, (int64_t)json_integer_value(node));
         cli_table_cell(table, "-");
         cli_table_cell(table, "down");
-        cli_table_colour(table, RED);
-        /* The other nodes may still reach it. */
-        note_tasks(table, json_array_get(nodes, 0), json_integer_value(node), NULL);
+        cli_table_colour(table, CLI_TABLE_RED);
     }
     note_written(table, nodes);
     note_unsynchronized(table, nodes);
-    note_settings(table, nodes);
     return cli_table_print(table);
 }
 
@@ -560,7 +265,7 @@ static bool print_shards(struct cli_table *table, const json_t *nodes)
         cli_json_cell(table, shard, "shard");
         if (!led) {
             cli_table_cell(table, "none");
-            cli_table_colour(table, RED);
+            cli_table_colour(table, CLI_TABLE_RED);
             continue;
         }
         cli_size_format((uint64_t)cli_json_integer(led, "head_bytes"), head);
@@ -593,70 +298,6 @@ static void print_moves(const json_t *nodes)
     cli_table_print_lines(text);
 }
 
-/* Count the shards that lack replicas because no node has the disk space for them. */
-static int64_t count_short_of_space(const json_t *site)
-{
-    return cli_json_flag(site, "lacks_space") ? cli_json_integer(site, "under_replicated") : 0;
-}
-
-static void print_space(const json_t *nodes)
-{
-    const json_t *site = json_object_get(json_array_get(nodes, 0), "site");
-    int64_t count = count_short_of_space(site);
-    char text[512];
-
-    if (count == 0)
-        return;
-    snprintf(text, sizeof text, "\nwarning: %" PRId64 " %s too few replicas, since %s\n", count,
-             count == 1 ? "shard has" : "shards have", cli_json_string(site, "waits_for"));
-    cli_table_print_lines(text);
-}
-
-/* Whether a node uses all that the site stores for it: settings, its CA, and those of clients. */
-static bool uses_documents(const json_t *node)
-{
-    const json_t *problems = json_object_get(json_object_get(node, "tls"), "problems");
-
-    for (size_t at = 0; at < json_array_size(problems); at++)
-        if (strcmp(cli_json_string(json_array_get(problems, at), "reason"), "managed") == 0)
-            return false;
-    return json_array_size(json_object_get(json_object_get(node, "documents"), "errors")) == 0;
-}
-
-/* An alarm that reaches nobody cannot report that itself, and the samples that a gateway
- * does not collect are lost. */
-static bool tasks_work(const json_t *node)
-{
-    const json_t *problems = json_object_get(node, "task_problems");
-
-    for (size_t at = 0; at < json_array_size(problems); at++) {
-        const char *kind = cli_json_string(json_array_get(problems, at), "kind");
-
-        if (text_starts_with(kind, "webhook") || strcmp(kind, "rule") == 0 ||
-            strcmp(kind, "monitoring") == 0 || gateway_report_is_kind(slice_from_text(kind)))
-            return false;
-    }
-    return true;
-}
-
-static bool is_healthy(const json_t *nodes, const json_t *unreachable)
-{
-    const json_t *shards = json_object_get(json_array_get(nodes, 0), "shards"), *shard;
-    bool healthy = json_array_size(unreachable) == 0 &&
-                   count_short_of_space(json_object_get(json_array_get(nodes, 0), "site")) == 0;
-    size_t at;
-
-    json_array_foreach(shards, at, shard)
-    {
-        if (!find_led(nodes, cli_json_integer(shard, "shard")))
-            healthy = false;
-    }
-    for (at = 0; at < json_array_size(nodes); at++)
-        healthy &=
-            uses_documents(json_array_get(nodes, at)) && tasks_work(json_array_get(nodes, at));
-    return healthy;
-}
-
 /* Until an upgrade is finalized, all nodes may support a higher feature level than the site
  * uses. */
 static void print_title(const json_t *nodes, size_t away)
@@ -684,26 +325,33 @@ static void print_title(const json_t *nodes, size_t away)
     cli_table_print_lines(title);
 }
 
-static int print_site(const char *text, bool as_json)
+static bool print_tables(const json_t *site)
 {
-    json_t *site = json_loads(text, 0, NULL);
     const json_t *nodes = json_object_get(site, "nodes");
     const json_t *unreachable = json_object_get(site, "unreachable");
     struct cli_table table;
-    int code;
+
+    print_title(nodes, json_array_size(unreachable));
+    if (!print_nodes(&table, nodes, unreachable) || !print_shards(&table, nodes))
+        return false;
+    print_moves(nodes);
+    return cli_problems_print(json_object_get(site, "problems"));
+}
+
+static int print_site(const char *text, bool as_json)
+{
+    json_t *site = json_loads(text, 0, NULL), *problems;
+    int code = CLI_OK;
 
     if (!site)
         return cli_error("status", CLI_FAILED, "the response is not valid JSON");
-    code = is_healthy(nodes, unreachable) ? CLI_OK : CLI_FAILED;
-    if (as_json) {
-        puts(text);
-    } else {
-        print_title(nodes, json_array_size(unreachable));
-        if (!print_nodes(&table, nodes, unreachable) || !print_shards(&table, nodes))
-            code = cli_error("status", CLI_FAILED, "out of memory for the tables");
-        print_moves(nodes);
-        print_space(nodes);
-    }
+    problems = cli_problems_of(site);
+    if (json_object_set_new(site, "problems", problems) != 0 ||
+        !(as_json ? json_dumpf(site, stdout, JSON_REAL_PRECISION(6)) == 0 && putchar('\n') != EOF
+                  : print_tables(site)))
+        code = cli_error("status", CLI_FAILED, "cannot print the status: %s", strerror(errno));
+    for (size_t at = 0; code == CLI_OK && at < json_array_size(problems); at++)
+        code = problem_fails(json_array_get(problems, at)) ? CLI_FAILED : CLI_OK;
     json_decref(site);
     return code;
 }

@@ -14,6 +14,9 @@
 #include "storage/base/attrs.h"
 #include "storage/base/bytes.h"
 
+#define CLI_TABLE_RED    "\033[31m"
+#define CLI_TABLE_YELLOW "\033[33m"
+
 enum { CLI_TABLE_COLUMNS_MAX = 10 };
 
 enum cli_table_flags {

@@ -6,6 +6,7 @@
 #ifndef CLIENT_CLI_SITE_CLI_SITE_COMMANDS_H
 #define CLIENT_CLI_SITE_CLI_SITE_COMMANDS_H
 
+int cli_acknowledge(int argc, char **argv);
 int cli_config(int argc, char **argv);
 int cli_monitor(int argc, char **argv);
 int cli_webhook(int argc, char **argv);

@@ -53,8 +53,8 @@ enum err config_wire_get_request(struct slice bytes, struct config_request *ret)
     request.flags = reader_u8(&reader);
     request.prefix = reader_slice(&reader, DOCUMENT_NAME_MAX);
     request.count = reader_u32(&reader);
-    if (request.op < CONFIG_READ || request.op > CONFIG_FLOWS || request.flags > CONFIG_FLAGS ||
-        request.count > DOCUMENTS_COUNT_MAX)
+    if (request.op < CONFIG_READ || request.op > CONFIG_ACKNOWLEDGE ||
+        request.flags > CONFIG_FLAGS || request.count > DOCUMENTS_COUNT_MAX)
         return malformed();
     request.edits = calloc(request.count + 1, sizeof *request.edits);
     if (request.edits == NULL)

@@ -10,6 +10,7 @@
  *    CONFIG_DISMISS  a name   --> the number of lost notifications that the webhook has forgotten
  *    CONFIG_REPORT   a report --> for a gateway, the plan for monitoring (gateway_report.h)
  *    CONFIG_FLOWS    records  --> the same (gateway_flows.h)
+ *    CONFIG_ACKNOWLEDGE  an ID --> nothing, once that problem of the site is acknowledged
  *
  * RETRIES  An edit names the version of the document that it replaces. If the document has another
  *          version, the whole change is a conflict, so neither a concurrent editor nor a delayed
@@ -36,6 +37,7 @@ enum config_op {
     CONFIG_DISMISS = 7,
     CONFIG_REPORT = 8,
     CONFIG_FLOWS = 9,
+    CONFIG_ACKNOWLEDGE = 10,
 };
 
 /** Whether a gateway tells the site of itself with this operation. */
@@ -50,7 +52,7 @@ enum config_flag {
     CONFIG_HISTORY = 1, /* CONFIG_READ: add the revisions of those documents. */
     CONFIG_DRY_RUN = 2, /* Check the change, but do not commit it. */
     CONFIG_FORCE = 4,   /* It may weaken access or TLS, and drop a secret that is in use. */
-    CONFIG_UNDO = 8,    /* It reverts an earlier change. */
+    CONFIG_UNDO = 8,    /* It reverts an earlier change, or an acknowledgment. */
     CONFIG_FLAGS = 15,
 };
 
@@ -64,7 +66,7 @@ struct config_edit {
 
 struct config_request {
     uint8_t op, flags;
-    struct slice prefix;       /* For CONFIG_READ, or the name of a webhook. */
+    struct slice prefix;       /* For CONFIG_READ; or a webhook's name, or a problem's ID. */
     struct config_edit *edits; /* For CONFIG_CHANGE. Their names differ. */
     uint32_t count;
     struct slice report; /* For CONFIG_REPORT and CONFIG_FLOWS. */

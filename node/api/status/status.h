@@ -7,6 +7,7 @@
  *     status_mqtt.c      the MQTT port and the brokers, in both
  *     status_old.c       its form for clients of releases without a site map
  *     status_private.c   hides its texts from readers of other databases
+ *     status_problems.c  the site's list of problems, in both
  *     status_rollups.c   the continuous queries, in both
  *     status_share.c     exchanges the reports of status_tasks.c between the nodes
  *     status_site.c      the members, replicas and moves of the whole site, in both

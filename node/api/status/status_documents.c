@@ -110,19 +110,29 @@ static json_t *writers_json(void)
     return list;
 }
 
+json_t *status_documents_faults_json(const struct worker *worker, bool is_admin)
+{
+    static const struct bytes none;
+    struct rule_set *set = ruler_status_take_set();
+    json_t *json = json_pack("{s:o, s:o}", "errors", errors_json(worker->node, is_admin), "ignored",
+                             add_texts(ignored_json(worker->settings),
+                                       set != NULL && is_admin ? &set->replaced_files : &none));
+
+    rule_set_unref(set);
+    return json;
+}
+
 json_t *status_documents_json(const struct worker *worker, bool is_admin)
 {
     static const struct bytes none;
     const struct live_settings *settings = worker->settings;
     /* The version comes first, so that the errors are at least as new. */
-    uint64_t version = live_settings_applied(worker->node);
+    json_t *json =
+        json_pack("{s:I, s:b, s:b}", "version", (json_int_t)live_settings_applied(worker->node),
+                  "skipped", settings->is_skipping, "behind", settings->is_behind);
     struct rule_set *set = ruler_status_take_set();
-    json_t *json = json_pack(
-        "{s:I, s:b, s:b, s:o, s:o}", "version", (json_int_t)version, "skipped",
-        settings->is_skipping, "behind", settings->is_behind, "errors",
-        errors_json(worker->node, is_admin), "ignored",
-        add_texts(ignored_json(settings), set != NULL && is_admin ? &set->replaced_files : &none));
 
+    (void)json_object_update_new(json, status_documents_faults_json(worker, is_admin));
     if (is_admin) {
         (void)json_object_set_new(json, "settings", settings_json(settings));
         (void)json_object_set_new(json, "rule_files",

@@ -8,7 +8,9 @@
 
 #include <jansson.h>
 
+#include "client/common/monitoring/problem_flow.h"
 #include "node/api/status/status.h"
+#include "node/site/config/config_gateways.h"
 
 /** Resident memory in bytes: the total, and the part in mapped files, which can be reclaimed. */
 struct status_resident {
@@ -68,6 +70,8 @@ void status_settings_metrics(const struct node *node, struct bytes *out);
 
 /** The member "documents" of the status. The caller owns the result. */
 json_t *status_documents_json(const struct worker *worker, bool is_admin);
+/** Only its members "errors" and "ignored". */
+json_t *status_documents_faults_json(const struct worker *worker, bool is_admin);
 void status_documents_metrics(const struct node *node, struct bytes *out);
 
 /** The member "quotas" of the status. The caller owns the result. */
@@ -88,14 +92,40 @@ void status_uplinks_metrics(const struct node *node, struct bytes *out);
 json_t *status_rollups_json(const struct node *node);
 json_t *status_discards_json(void);
 void status_rollups_metrics(const struct node *node, struct bytes *out);
+/** Pass the records of the continuous queries to `take`, with `process` for those whose losses
+ * this leader counts. */
+void status_rollups_flows(const struct node *node, uint64_t process, config_gateways_flow_fn take,
+                          void *ctx);
+
 /** A JSON string for a text that need not be UTF-8. */
-json_t *status_text_json(const char *text);
+static inline json_t *status_text_json(const char *text)
+{
+    return problem_text(text);
+}
 
 /* status_rules.c */
 json_t *status_rules_json(void);
 /** Add this node's problems to an array (status_tasks.h). Returns the number of its rules. */
 uint32_t status_rules_add_problems(json_t *problems);
+/** Add a finding for each rule file that this node has not loaded. */
+void status_rules_add_files(struct problem_origin *origin);
 void status_rules_metrics(struct bytes *out);
+
+#define STATUS_FUTURE_ROWS_CAUSE                                                              \
+    "rows with future timestamps hold more than half of the size limit in a shard, so it is " \
+    "exceeded or current rows are evicted early"
+#define STATUS_FUTURE_ROWS_REMEDY "delete them and set limits.future, or raise --retention-bytes"
+
+/** The members of the status in which problems are found, with nothing hidden. Those that `status`
+ * has are shared with it; it may be NULL. The caller owns the result. */
+json_t *status_json_facts(struct worker *worker, json_t *status);
+
+/** On worker 0, every second: update the list of problems. Returns this node's findings, which the
+ * caller owns. */
+json_t *status_problems_tick(struct worker *worker);
+/** The member "problems" for `status`. The caller owns the result. NULL: no memory. */
+json_t *status_problems_json(struct worker *worker, const struct access_key *key, json_t *status);
+void status_problems_metrics(struct worker *worker, struct bytes *out);
 
 /** On worker 0, every second: report the problems of this node's tasks to all nodes. */
 void status_share_send(struct worker *worker, uint64_t now_ms);

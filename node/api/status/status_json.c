@@ -450,6 +450,21 @@ static void add_tasks(const struct worker *worker, const struct access_key *key,
     }
 }
 
+json_t *status_json_facts(struct worker *worker, json_t *status)
+{
+    struct node *node = worker->node;
+    struct site_view *view =
+        status == NULL ? status_site_view(&node->members, &node->reports, worker_now_ms()) : NULL;
+    json_t *facts = status == NULL ? node_json(worker, view) : json_copy(status);
+
+    free(view);
+    (void)json_object_set_new(facts, "documents", status_documents_faults_json(worker, true));
+    (void)json_object_set_new(facts, "quotas", status_quotas_json(node, true));
+    (void)json_object_set_new(facts, "dropped_unread", status_discards_json());
+    (void)json_object_set_new(facts, "uplinks", status_uplinks_json(node));
+    return facts;
+}
+
 static void put_status(struct worker *worker, const struct message_topology *old_topology,
                        const struct access_key *key, bool with_messages, struct bytes *out)
 {
@@ -465,6 +480,9 @@ static void put_status(struct worker *worker, const struct message_topology *old
                               status_text_json(name[0] != '\0' ? name : node->options.cluster.id));
     (void)json_object_set_new(root, "quotas", status_quotas_json(node, with_messages));
     add_tasks(worker, key, root);
+    /* A status without the list would pass for that of a healthy site. */
+    if (json_object_set_new(root, "problems", status_problems_json(worker, key, root)) != 0)
+        out->failed = true;
     if (view != NULL && old_topology != NULL)
         status_old_adapt(root, node->server, view, old_topology);
     free(view);

@@ -297,6 +297,7 @@ void status_metrics(struct worker *worker, struct bytes *out)
         trust_refused(node, false));
     metric_put_gauge(out, "millrace_level", "Feature level of the site, as saved by this node",
                      node_level(node));
+    status_problems_metrics(worker, out);
     status_settings_metrics(node, out);
     status_quotas_metrics(node, out);
     put_memory(out);

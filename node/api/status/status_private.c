@@ -7,8 +7,9 @@
 /* The public members are listed, so that a new one is private until someone decides otherwise. */
 static bool is_public(const char *member)
 {
-    static const char *const members[] = {"database", "databases", "kind",   "name",
-                                          "sender",   "state",     "target", "url"};
+    static const char *const members[] = {"database", "databases", "id",       "kind",
+                                          "name",     "sender",    "severity", "state",
+                                          "subject",  "target",    "url"};
 
     for (size_t i = 0; i < sizeof members / sizeof *members; i++) {
         if (strcmp(member, members[i]) == 0)

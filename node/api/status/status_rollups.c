@@ -11,24 +11,11 @@
 #include "node/worker/discards.h"
 #include "storage/base/metric.h"
 #include "storage/text/quote.h"
-#include "storage/text/quoted_text.h"
 
 struct listing {
     int64_t now_ns;
     json_t *list;
 };
-
-/* A name need not be UTF-8, and an error may be cut within a character. */
-json_t *status_text_json(const char *text)
-{
-    struct bytes quoted = {0};
-    json_t *json;
-
-    quoted_text_json(&quoted, slice_from_text(text));
-    json = json_loadb((const char *)quoted.data, quoted.size, JSON_DECODE_ANY, NULL);
-    bytes_fini(&quoted);
-    return json;
-}
 
 static json_t *range_json(struct rollup_range range)
 {
@@ -103,6 +90,55 @@ json_t *status_rollups_json(const struct node *node)
 
     rollup_status_each(add_status, &listing);
     return listing.list;
+}
+
+/* A round may be long, but one that fails is soon retried. */
+enum { ROUND_PATIENCE_MS = 300 * 1000, RETRY_PATIENCE_MS = 10 * 1000 };
+
+struct recording {
+    int64_t now_ns;
+    uint64_t process;
+    config_gateways_flow_fn take;
+    void *ctx;
+};
+
+static void add_records(void *ctx, const struct rollup_status *status)
+{
+    const struct recording *recording = ctx;
+    bool has_failed = status->error[0] != '\0', is_due = recording->now_ns >= status->due_ns;
+    uint64_t overdue_ms = is_due ? (uint64_t)(recording->now_ns - status->due_ns) / NS_PER_MS : 0;
+    json_t *notice = notice_json(status);
+    struct flow flow;
+
+    flow_init(&flow, FLOW_ROLLUP, status->database, status->name);
+    flow.state = is_due || has_failed ? FLOW_WORKING : FLOW_IDLE;
+    flow.has_succeeded = status->complete_ns != 0;
+    flow.quiet_ms = worker_now_ms() - status->worked_ms;
+    if (!has_failed && overdue_ms < flow.quiet_ms)
+        flow.quiet_ms = overdue_ms;
+    flow.patience_ms = has_failed ? RETRY_PATIENCE_MS : ROUND_PATIENCE_MS;
+    flow_set_text(flow.cause, "%s", status->error);
+    if (!rollup_windows_is_empty(status->kept) && notice != NULL)
+        flow_set_text(flow.warning, "%s", json_string_value(notice));
+    flow.lost = status->rejected;
+    flow_set_text(flow.loss, "its target rejected rows: %s", status->rejection);
+    recording->take(recording->ctx, recording->process, &flow);
+
+    flow_init(&flow, FLOW_ROLLUP, status->database, status->name);
+    flow.state = FLOW_IDLE;
+    (void)snprintf(flow.part, sizeof flow.part, "frozen windows");
+    flow.lost = status->lost.count;
+    flow_set_text(flow.loss, "%s", notice != NULL ? json_string_value(notice) : "");
+    flow_set_text(flow.remedy, "keep the rows of its source for as long as late ones arrive");
+    recording->take(recording->ctx, 0, &flow);
+    json_decref(notice);
+}
+
+void status_rollups_flows(const struct node *node, uint64_t process, config_gateways_flow_fn take,
+                          void *ctx)
+{
+    rollup_status_each(add_records,
+                       &(struct recording){site_time_now(&node->time), process, take, ctx});
 }
 
 static void add_discard(void *list, const struct discard *discard)

@@ -123,6 +123,38 @@ uint32_t status_rules_add_problems(json_t *problems)
     return rules;
 }
 
+static void add_file(struct problem_origin *origin, const char *database, const char *error)
+{
+    (void)problem_add(origin->list,
+                      (struct problem){.kind = PROBLEM_FLOW_STOPPED,
+                                       .server = origin->server,
+                                       .subject = "rules",
+                                       .database = database,
+                                       .key = error,
+                                       .is_critical = true,
+                                       .is_private = true,
+                                       .remedy = "correct the file or the setting; until then, its "
+                                                 "previous rules or none are in force"},
+                      "they were not loaded: %s", error);
+}
+
+void status_rules_add_files(struct problem_origin *origin)
+{
+    struct rule_set *set = ruler_status_take_set();
+    const char *database = set != NULL ? set->options.database : "";
+    struct ruler_status status;
+    char load_error[ERR_DETAIL_MAX];
+
+    /* This is the error of a setting, or that of the first file, which then has the same ID. */
+    ruler_status_read(&status, load_error);
+    if (load_error[0] != '\0')
+        add_file(origin, database, load_error);
+    for (const char *error = set != NULL ? rule_set_next_error(set, NULL) : NULL; error != NULL;
+         error = rule_set_next_error(set, error))
+        add_file(origin, database, error);
+    rule_set_unref(set);
+}
+
 static void put_receivers(struct bytes *out, const struct ruler_status *status)
 {
     static const struct {

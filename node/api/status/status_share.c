@@ -53,10 +53,7 @@ static void add_gateway(void *problems, const struct gateway_problem *problem)
 static void add_future_rows(void *problems, const char *database)
 {
     status_tasks_add(problems, "size_limit", status_text_json(database), json_string(""), 1,
-                     json_string("rows with future timestamps hold more than half of the size "
-                                 "limit in a shard, so it is exceeded or current rows are evicted "
-                                 "early; delete them and set limits.future, or raise "
-                                 "--retention-bytes"));
+                     json_string(STATUS_FUTURE_ROWS_CAUSE "; " STATUS_FUTURE_ROWS_REMEDY));
 }
 
 static void keep(uint64_t server, struct slice report)
@@ -84,6 +81,8 @@ static void note_rule_files(struct node *node, uint64_t now_ms)
 void status_share_send(struct worker *worker, uint64_t now_ms)
 {
     static bool had_news; /* Only worker 0 uses this. */
+    json_t *findings =
+        worker->phase == WORKER_RUNNING ? status_problems_tick(worker) : json_array();
     json_t *problems = json_array(), *report;
     uint32_t rules = status_rules_add_problems(problems);
     struct bytes text = {0};
@@ -94,8 +93,9 @@ void status_share_send(struct worker *worker, uint64_t now_ms)
     config_gateways_problems(worker, add_gateway, problems);
     status_otlp_add_problems(problems, now_ms);
     future_rows_each(now_ms, add_future_rows, problems);
-    has_news = rules > 0 || json_array_size(problems) > 0;
-    report = json_pack("{s:I, s:o}", "rules", (json_int_t)rules, "problems", problems);
+    has_news = rules > 0 || json_array_size(problems) > 0 || json_array_size(findings) > 0;
+    report = json_pack("{s:I, s:o, s:o}", "rules", (json_int_t)rules, "problems", problems,
+                       "findings", findings);
     if (has_news || had_news)
         dumped = json_dumps(report, JSON_COMPACT);
     had_news = has_news;

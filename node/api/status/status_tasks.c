@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "client/common/monitoring/problem_flow.h"
 #include "client/common/protocol/site_map.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -10,6 +11,7 @@ static struct task_report {
     uint64_t server, at_ms;
     json_t *problems; /* Owned; NULL: the entry is unused. */
     enum status_rule_files rule_files;
+    json_t *findings;          /* Owned. */
 } reports[SITE_NODES_MAX + 1]; /* They are unsorted, and a new node replaces the oldest. */
 
 enum { REPORTS_MAX = sizeof reports / sizeof *reports };
@@ -57,6 +59,7 @@ static void store(struct task_report report)
             place = &reports[i];
     }
     json_decref(place->problems);
+    json_decref(place->findings);
     *place = report;
     (void)pthread_mutex_unlock(&lock);
 }
@@ -68,14 +71,24 @@ enum err status_tasks_put(uint64_t server, struct slice text, uint64_t now_ms)
     struct task_report report = {server, now_ms, json_incref(json_object_get(root, "problems")),
                                  json_integer_value(json_object_get(root, "rules")) > 0
                                      ? STATUS_RULE_FILES_VALID
-                                     : STATUS_RULE_FILES_NONE};
+                                     : STATUS_RULE_FILES_NONE,
+                                 json_incref(json_object_get(root, "findings"))};
     bool is_valid = json_is_array(report.problems);
 
     json_decref(root);
     for (size_t i = 0; is_valid && i < json_array_size(report.problems); i++)
         is_valid = sign(json_array_get(report.problems, i), server);
+    if (report.findings == NULL) {
+        report.findings = json_array();
+        problem_flow_add_tasks(report.findings, report.problems);
+    }
+    is_valid &= json_is_array(report.findings);
+    for (size_t i = 0; is_valid && i < json_array_size(report.findings); i++)
+        is_valid =
+            strlen(problem_string(json_array_get(report.findings, i), "id")) == PROBLEM_ID_DIGITS;
     if (!is_valid) {
         json_decref(report.problems);
+        json_decref(report.findings);
         return err_set(ERR_INVALID, "a report on tasks of %zu bytes is malformed", text.size);
     }
     if (count_kind(report.problems, "rule_file") > 0)
@@ -100,6 +113,20 @@ json_t *status_tasks_json(uint64_t now_ms)
     }
     (void)pthread_mutex_unlock(&lock);
     return all;
+}
+
+void status_tasks_add_findings(json_t *list, uint64_t own_server, uint64_t now_ms)
+{
+    (void)pthread_mutex_lock(&lock);
+    for (const struct task_report *report = reports; report < reports + REPORTS_MAX; report++) {
+        json_t *copy = is_current(report, now_ms) && report->server != own_server
+                           ? json_deep_copy(report->findings)
+                           : NULL;
+
+        (void)json_array_extend(list, copy);
+        json_decref(copy);
+    }
+    (void)pthread_mutex_unlock(&lock);
 }
 
 enum status_rule_files status_tasks_rule_files(uint64_t server, uint64_t now_ms)

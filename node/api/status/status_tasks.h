@@ -1,11 +1,15 @@
 /*
- * status_tasks.h - the problems of rules, Alertmanagers and continuous queries, on every node.
+ * status_tasks.h - the reports with which every node knows the problems of all nodes.
  *
- * Only the meta leader runs those tasks, and each node has its own rule files. So every node that
- * has rules or a problem sends a report to its peers once a second, as FRAME_TASKS. It is JSON:
+ * Only the meta leader runs rules and hears from gateways, and each node has its own disk and rule
+ * files. So every node that has rules or a problem sends a report to its peers once a second, as
+ * FRAME_TASKS. It is JSON:
  *
- *     {"rules": 12, "problems": [{"kind": "rule", "database": "d", "name": "", "count": 1,
- *                                 "error": "..."}]}
+ *     {"rules": 12, "findings": [...],
+ *      "problems": [{"kind": "rule", "database": "d", "name": "", "count": 1, "error": "..."}]}
+ *
+ * "findings" are as in client/common/monitoring/problem.h. "problems" become "task_problems" in the
+ * status, and stand in for the findings of a node before release 0.9.0.
  *
  * A report counts for STATUS_TASKS_VALID_MS, so the problems of a node that is down, or that has
  * none any more, disappear. Members and kinds that a later release adds are passed on.
@@ -38,6 +42,9 @@ MUST_CHECK enum err status_tasks_put(uint64_t server, struct slice report, uint6
 
 /** The problems in all valid reports, each with its "server". The caller owns the result. */
 json_t *status_tasks_json(uint64_t now_ms);
+
+/** Append the findings of all valid reports but this node's. */
+void status_tasks_add_findings(json_t *list, uint64_t own_server, uint64_t now_ms);
 
 enum status_rule_files {
     STATUS_RULE_FILES_NONE, /* The node has no rules, or has not reported. */

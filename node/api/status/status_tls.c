@@ -24,7 +24,7 @@
 
 struct problems {
     uint32_t count;
-    struct problem {
+    struct tls_problem {
         uint64_t node; /* The owner of the certificate, or the node that rejects ours. */
         const char *reason;
         char detail[ERR_DETAIL_MAX];
@@ -34,9 +34,9 @@ struct problems {
 static void add(struct problems *problems, uint64_t node, const char *reason, const char *start,
                 const char *rest)
 {
-    struct problem *problem = &problems->list[problems->count++];
+    struct tls_problem *problem = &problems->list[problems->count++];
 
-    *problem = (struct problem){.node = node, .reason = reason};
+    *problem = (struct tls_problem){.node = node, .reason = reason};
     (void)snprintf(problem->detail, sizeof problem->detail, "%s%s", start, rest);
 }
 
@@ -96,7 +96,7 @@ static const char *action_for(const char *reason)
            "cluster confirm-clock";
 }
 
-static json_t *problem_json(const struct problem *problem)
+static json_t *problem_json(const struct tls_problem *problem)
 {
     struct slice detail = {problem->detail, strlen(problem->detail)};
 

@@ -110,6 +110,7 @@ static uint32_t carry_over(const struct runner *runner, struct runner *next, int
             memcpy(status->database, rollup.database.data, rollup.database.size);
             memcpy(status->name, rollup.name.data, rollup.name.size);
             status->due_ns = now_ns;
+            status->worked_ms = worker_now_ms();
         }
         next->schedules[i].id = rollup.id;
         next->schedules[i].source = rollup.source;
@@ -222,7 +223,7 @@ static void take_report(struct runner *runner, const struct influxql_round_outco
     }
     status->error[0] = '\0';
     runner->schedules[at].pause_ms = 0;
-    runner->schedules[at].ran_ms = worker_now_ms();
+    runner->schedules[at].ran_ms = status->worked_ms = worker_now_ms();
 }
 
 static void end_round(struct runner *runner, enum err err, struct slice output)

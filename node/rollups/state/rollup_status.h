@@ -20,6 +20,8 @@ struct rollup_status {
     int64_t complete_ns;
     /* When the next round is due. It stays in the past until a round leaves no backlog. */
     int64_t due_ns;
+    /* When its last round succeeded, or else when this node took it over (worker_now_ms()). */
+    uint64_t worked_ms;
     uint64_t backlog;      /* The number of windows that the last round left pending. */
     uint64_t backlog_rows; /* An estimate of the source's rows that no round has read. */
     uint64_t windows, skipped, rows, rejected;

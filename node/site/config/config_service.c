@@ -7,6 +7,7 @@
 #include "node/site/config/config_change.h"
 #include "node/site/config/config_gateways.h"
 #include "node/site/config/config_kind.h"
+#include "node/site/config/config_problems.h"
 #include "node/site/config/config_uplinks.h"
 
 struct config_service {
@@ -114,6 +115,8 @@ static enum err serve(struct meta_service *service, const struct service_call *c
         err = config_change_serve(node, call->client, &config, request);
     } else if (err == ERR_OK && config.op >= CONFIG_TEST_FIRING && config.op <= CONFIG_DISMISS) {
         err = ruler_serve_webhook(&config, request);
+    } else if (err == ERR_OK && config.op == CONFIG_ACKNOWLEDGE) {
+        err = config_problems_acknowledge(node, &config, request);
     } else if (err == ERR_OK) {
         err = put_response(own, call, &config, &request->answer);
         if (err == ERR_OK)
@@ -121,6 +124,11 @@ static enum err serve(struct meta_service *service, const struct service_call *c
     }
     free(config.edits);
     return err;
+}
+
+static void changed(struct meta_service *service)
+{
+    config_problems_follow(CONTAINER_OF(service, struct config_service, service)->node);
 }
 
 static void free_service(struct part *part)
@@ -140,7 +148,9 @@ enum err config_service_open(struct worker *worker)
         return err_set(ERR_NO_MEMORY, "no memory to serve the site's documents");
     config->node = worker->node;
     config->worker = worker;
-    config->service = (struct meta_service){.frame = FRAME_CONFIG, .serve = serve};
+    config->service =
+        (struct meta_service){.frame = FRAME_CONFIG, .serve = serve, .changed = changed};
+    config_problems_follow(worker->node);
     meta_service_add(worker->node->meta, &config->service);
     part_add(&worker->parts, &config->part, &ops);
     return ERR_OK;

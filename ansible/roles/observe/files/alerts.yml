@@ -4,6 +4,14 @@
 groups:
   - name: millrace
     rules:
+      # This covers every kind of problem, and has its severity. The other alerts add trends, and what a site cannot see.
+      - alert: MillraceProblem
+        expr: max by (site, id, kind, severity, subject, database) (millrace_problem{job="millrace"})
+        for: 2m
+        annotations:
+          summary: "Site {{ $labels.site }} has a problem with {{ $labels.subject }}: {{ $labels.kind }}"
+          action: "'millrace status' has the cause and the remedy. If it is known, run 'millrace acknowledge {{ $labels.id }}'."
+
       - alert: MillraceSiteDown
         expr: count by (site) (up{job="millrace"}) unless count by (site) (millrace_ready{job="millrace"} == 1)
         for: 1m

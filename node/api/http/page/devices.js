@@ -6,7 +6,7 @@ const MODBUS_SILENT_MS = 10 * 60 * 1000, MODBUS_DATABASES_MAX = 32, MODBUS_DEVIC
 function showMqtt({mqtt}) {
   if (!mqtt) {
     put('mqtt', note('MQTT is not configured on this node.'));
-    return [];
+    return;
   }
   const isFailing = broker => broker.state == 'connecting' && broker.problem;
   const rules = mqtt.rules.map(({name, topic, counts}) =>
@@ -20,7 +20,6 @@ function showMqtt({mqtt}) {
     ...rules.length ? [scrollable(table(['rule', 'topic', 'stored', 'ignored', 'rejected'], rules, at => at > 1))] : [],
     ...brokers.length ? [scrollable(table(['broker', 'address', 'state', 'messages', 'error'], brokers))] : [],
     ...rejections.length ? [scrollable(table(['rejected at', 'topic', 'reason'], rejections))] : []);
-  return mqtt.brokers.filter(isFailing).map(broker => `Broker ${broker.name} is not connected: ${broker.problem}`);
 }
 
 async function showModbus(signal) {
@@ -40,5 +39,4 @@ async function showModbus(signal) {
   putScrolled('modbus', ...rows.length ? [make('h3', {}, 'Modbus'),
     scrollable(table(['device', 'bus', 'state', 'reported', 'gateway', 'failed polls', 'error'], rows))]
     : [note('No gateway has reported a Modbus device.')]);
-  return failing.length ? [`Polling fails for ${plural(failing.length, 'Modbus device')}.`] : [];
 }

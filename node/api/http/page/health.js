@@ -1,12 +1,16 @@
 // health.js - the health of the site's nodes and shards, from this node's status.
-//
-// Each function that shows a part of the status returns the problems in it, as sentences.
-
-const DISK_DAYS_MIN = 7;
 
 const alarm = text => make('b', {class: 'bad'}, text);
 const detail = text => make('div', {class: 'detail'}, text);
 const plural = (count, noun) => `${count} ${noun}${count == 1 ? '' : 's'}`;
+
+// The node decides what is a problem. Acknowledged ones are shown, but not counted.
+const problemsOf = status => status.problems.map(({subject, part, cause, remedy, severity, acknowledged, ...one}) => ({
+  text: `${[subject, part, cause].filter(Boolean).join(': ')}. Remedy: ${remedy}. (${[
+    acknowledged ? 'acknowledged' : severity, one.database && `database ${one.database}`,
+    one.count > 1 && `count ${one.count}`, `since ${localSecond(one.since_unix_s * 1000)}`, `ID ${one.id}`,
+  ].filter(Boolean).join(', ')})`,
+  style: acknowledged ? 'notice' : severity == 'warning' ? 'notice warn' : 'error', acknowledged}));
 
 function showNodes(status) {
   const rows = status.nodes.map(node => {
@@ -18,7 +22,6 @@ function showNodes(status) {
       node.up && member.disk_total_bytes ? bytes(member.disk_free_bytes) : '–'];
   });
   put('nodes', table(['node', 'address', 'zone', 'state', 'replicas', 'leads', 'disk free'], rows, at => at > 3));
-  return status.nodes.filter(node => !node.up).map(node => `Node ${node.server} is down.`);
 }
 
 // A node that restarts counts anew, and a replica that has just arrived brings all its rows.
@@ -33,9 +36,7 @@ function showShards(status, before) {
     (status.site?.shards[shard.shard].voters ?? status.nodes.map(node => node.server)).join(' '),
     ...shard.hosted ? [short(shard.series), before ? short(rateOf(status, before, shard, 'rows')) : '…', shard.behind]
       : ['–', '–', '–']]);
-  const leaderless = status.shards.filter(shard => !shard.leader).length;
   put('shards', table(['shard', 'leader', 'replicas', 'series', 'rows/s', 'behind'], rows, at => at > 2));
-  return leaderless ? [`There is no leader for ${plural(leaderless, 'shard')}.`] : [];
 }
 
 function showMoves({site}) {
@@ -45,7 +46,6 @@ function showMoves({site}) {
     move.shard, move.from || '', move.to || '',
     make('progress', move.bytes ? {max: move.bytes, value: move.copied_bytes} : {}),
     `${bytes(move.copied_bytes)} of ${bytes(move.bytes)}`]), at => at > 3)] : []);
-  return [];
 }
 
 // The days until this node's disk is full, at the rate of the last day. It is undefined while that is being measured.
@@ -72,12 +72,4 @@ function showTotals(status, before) {
       'Write budget': budget.paced ? `paced, ${budget.interval_ms} ms` : `${bytes(budget.left_bytes)} left`},
     'Nodes up': `${status.nodes.filter(node => node.up).length} of ${status.nodes.length}`,
   }).map(([name, value]) => make('div', {class: 'card'}, make('dt', {}, name), make('dd', {}, value))));
-  return [
-    status.disk.full && 'The disk of this node is full.',
-    !status.disk.full && days < DISK_DAYS_MIN &&
-      `At this rate, the disk of this node is full in ${diskLasts(days)}. Shorten the retention, or add space.`,
-    status.disk.seals_failing && 'This node cannot write segments. Its log has the cause.',
-    status.damaged.length && `This node is repairing ${plural(status.damaged.length, 'corrupt file')}.`,
-    status.memory_short && 'This node is short of memory, and slows writes down.',
-  ].filter(Boolean);
 }

@@ -6,9 +6,9 @@
 const POLL_MS = 2000, POLL_TIMEOUT_MS = 5000, POLLS_PER_QUERY = 5, REFUSED_POLL_MS = 10000;
 const VIEWS = {explore: exploreView, dashboards: dashboardsView, dashboard: dashboardView, devices: devicesView,
   alerts: alertsView, health: {open() {}}};
-// The parts of the health view that come from the status, and those that need a query of their own.
-const STATUS_PARTS = [showNodes, showShards, showMoves, showTotals, showMqtt, showUplinks, showRollups,
-  showTaskProblems];
+// The parts of the health view that come from the status, and those that need a query of their own. Each may return
+// lines for the top of that view.
+const STATUS_PARTS = [showNodes, showShards, showMoves, showTotals, showMqtt, showUplinks, showRollups, problemsOf];
 const QUERIED_PARTS = [showModbus, findFiringAlerts];
 
 let statusBefore, firstVersion, openView, pollCount = 0;
@@ -16,12 +16,13 @@ let statusBefore, firstVersion, openView, pollCount = 0;
 let linkTrouble = '', isUpgraded = false;
 const problems = new Map();
 
-function showProblems(part, found) {
-  problems.set(part, found);
+function showProblems(part, found = []) {
+  problems.set(part, found.map(one => one.text ? one : {text: one, style: 'error'}));
   const all = [...problems.values()].flat();
-  put('problem-count', all.length || '');
+  put('problem-count', all.filter(one => !one.acknowledged).length || '');
   // A screen reader speaks each change.
-  if ($('problems').textContent != all.join('')) put('problems', ...all.map(text => make('p', {class: 'error'}, text)));
+  if ($('problems').textContent != all.map(one => one.text).join(''))
+    put('problems', ...all.map(({text, style}) => make('p', {class: style}, text)));
 }
 
 function showView() {

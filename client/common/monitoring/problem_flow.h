@@ -1,0 +1,35 @@
+/*
+ * problem_flow.h - turns the records of flows (client/common/protocol/flow.h) into findings
+ * (problem.h).
+ *
+ * Thread   Any.
+ */
+#ifndef CLIENT_COMMON_MONITORING_PROBLEM_FLOW_H
+#define CLIENT_COMMON_MONITORING_PROBLEM_FLOW_H
+
+#include "client/common/monitoring/problem.h"
+#include "client/common/protocol/flow.h"
+
+/** Where a record comes from, and where its findings go. */
+struct problem_origin {
+    json_t *list;     /* Borrowed. */
+    int64_t now_s;    /* The site's time. */
+    int64_t server;   /* The node that has a flow of its own; 0 for a flow of the site. */
+    uint64_t process; /* The process that counts its losses; 0 if the count survives restarts. */
+    uint32_t grace_s; /* For a flow that cannot tell how long it has been failing. */
+};
+
+/** Add up to three findings: the flow has stopped, has lost values, or has a warning. This is a
+ * flow_fn, whose context is a struct problem_origin. */
+void problem_flow_add(void *origin, const struct flow *flow);
+
+/** Add the findings of the member "uplinks" of a status, which is the same on all nodes. */
+void problem_flow_add_uplinks(struct problem_origin origin, const json_t *uplinks);
+
+/** Add those of its member "dropped_unread". */
+void problem_flow_add_dropped(struct problem_origin origin, const json_t *readers);
+
+/** Add those of the "task_problems" of a node before release 0.9.0, which has no records. */
+void problem_flow_add_tasks(json_t *list, const json_t *tasks);
+
+#endif

@@ -1,0 +1,297 @@
+/*
+ * The site's list of problems (client/common/monitoring/problem.h), in status and metrics.
+ *
+ * Once a second, worker 0 reads the records of this node's flows, and sends its findings to all
+ * peers. A request adds those of the peers to this node's. What it can read from its own status, it
+ * finds anew, so that the list agrees with the rest of the response.
+ */
+#include <inttypes.h>
+#include <pthread.h>
+
+#include "client/common/monitoring/problem_flow.h"
+#include "client/common/monitoring/problem_status.h"
+#include "client/common/uplink/uplink_document.h"
+#include "node/api/status/status_internal.h"
+#include "node/api/status/status_private.h"
+#include "node/api/status/status_tasks.h"
+#include "node/cluster/replica/replica.h"
+#include "node/site/config/config_gateways.h"
+#include "node/site/config/config_problems.h"
+#include "node/worker/future_rows.h"
+#include "node/worker/port_flows.h"
+#include "storage/base/metric.h"
+#include "storage/base/rand.h"
+
+enum {
+    NODE_FINDINGS_MAX = 96,
+    SITE_FINDINGS_MAX = 256,
+    UPLINK_START_S = 40, /* A gateway has read a new uplink by then, and the shards know it. */
+};
+
+/* Only worker 0 replaces these. Any worker reads them, so the lock guards them. */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static json_t *of_flows; /* The findings of this node's flows, as of the last second. */
+static json_t *starts;   /* For each ID of that second: when it was first found, on both clocks. */
+
+static int64_t time_of(const json_t *facts)
+{
+    return problem_integer(json_object_get(facts, "clock"), "unix_ms") / 1000;
+}
+
+/* A clock that jumps ahead must not make losses expire, so they go by the time of retention. */
+static int64_t guarded_time_of(const json_t *facts)
+{
+    const json_t *clock = json_object_get(facts, "clock");
+
+    return problem_flag(clock, "retention_waits")
+               ? 0
+               : time_of(facts) - problem_integer(clock, "retention_late_s");
+}
+
+/* ---- Flows --------------------------------------------------------------------------------- */
+
+static void add_counted_flow(void *site, uint64_t process, const struct flow *flow)
+{
+    struct problem_origin origin = *(const struct problem_origin *)site;
+
+    origin.process = process;
+    problem_flow_add(&origin, flow);
+}
+
+/* Every node has ports of its own. Its other flows work for the whole site. */
+static void add_own_flow(void *node, const struct flow *flow)
+{
+    struct problem_origin origin = *(const struct problem_origin *)node;
+
+    origin.server = flow->kind == FLOW_PORT ? origin.server : 0;
+    problem_flow_add(&origin, flow);
+}
+
+static bool has_marks(const json_t *uplinks, const char *name)
+{
+    for (size_t at = 0; at < json_array_size(uplinks); at++) {
+        if (strcmp(problem_string(json_array_get(uplinks, at), "name"), name) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The shards know nothing of an uplink that has never run, or of those that write to this site. */
+static void add_unmarked_uplinks(struct node *node, const json_t *facts,
+                                 struct problem_origin origin)
+{
+    uint32_t count;
+    const struct document *stored =
+        documents_with_prefix(&meta_state(node->meta)->documents, UPLINK_DOCUMENT_PREFIX, &count);
+    struct flow flow;
+
+    flow_init(&flow, FLOW_UPLINK, "", "sources");
+    flow.failing = (uint32_t)metric_sum(METRIC_SOURCES_REFUSED);
+    flow.state = flow.failing > 0 ? FLOW_FAILING : FLOW_IDLE;
+    flow_set_text(flow.cause,
+                  "this site refuses an uplink that is superseded, cloned or in a cycle");
+    flow_set_text(flow.remedy, "millrace uplink status names it, and the command that resolves it");
+    problem_flow_add(&origin, &flow);
+    origin.grace_s = UPLINK_START_S;
+    for (uint32_t i = 0; i < count; i++) {
+        flow_init(&flow, FLOW_UPLINK, "", stored[i].name + strlen(UPLINK_DOCUMENT_PREFIX));
+        flow_set_text(flow.cause, "it has never sent anything from this site's present data");
+        flow_set_text(flow.remedy, "start millrace-gateway and read its log, or run millrace "
+                                   "uplink remove");
+        if (!has_marks(json_object_get(facts, "uplinks"), flow.name))
+            problem_flow_add(&origin, &flow);
+    }
+}
+
+static void add_future_rows(void *list, const char *database)
+{
+    (void)problem_add(list,
+                      (struct problem){.kind = PROBLEM_LIMIT,
+                                       .subject = "size limit",
+                                       .database = database,
+                                       .remedy = STATUS_FUTURE_ROWS_REMEDY},
+                      "database %s: " STATUS_FUTURE_ROWS_CAUSE, database);
+}
+
+static json_t *find_of_flows(struct worker *worker, const json_t *facts)
+{
+    static uint64_t process; /* Only worker 0 uses this. */
+    struct problem_origin site = {.list = json_array(), .now_s = time_of(facts)}, own = site;
+
+    if (process == 0)
+        rand_entropy(&process, sizeof process);
+    own.server = (int64_t)worker->node->server;
+    own.process = process;
+    port_flows_each(add_own_flow, &own);
+    status_rules_add_files(&own);
+    /* The counters of continuous queries begin again under each leader. */
+    status_rollups_flows(worker->node, process + (uint64_t)problem_integer(facts, "meta_term"),
+                         add_counted_flow, &site);
+    config_gateways_flows(worker, add_counted_flow, &site);
+    if (replica_leads(replica_of(worker->node, META_GROUP)))
+        add_unmarked_uplinks(worker->node, facts, site);
+    future_rows_each(worker_now_ms(), add_future_rows, site.list);
+    return site.list;
+}
+
+/* ---- Findings ------------------------------------------------------------------------------ */
+
+/* Give each finding from `first` on the time at which it began, and remove those that are still
+ * routine. Their starts are added to `next_starts`, unless that is NULL. */
+static void date(json_t *list, size_t first, int64_t now_s, json_t *next_starts)
+{
+    int64_t now_ms = (int64_t)worker_now_ms();
+
+    (void)pthread_mutex_lock(&lock);
+    for (size_t at = json_array_size(list); at-- > first;) {
+        json_t *finding = json_array_get(list, at);
+        const char *id = problem_string(finding, "id");
+        const json_t *start = json_object_get(starts, id);
+        int64_t found_ms = start != NULL ? problem_integer(start, "ms") : now_ms;
+        int64_t since_s = problem_integer(finding, "since_unix_s");
+
+        /* The ledger dates the losses, since one that follows an acknowledgment begins anew. */
+        if (start != NULL && json_object_get(finding, "process") == NULL)
+            since_s = problem_integer(start, "since_unix_s");
+        since_s = since_s != 0 ? since_s : now_s;
+        problem_set(finding, "since_unix_s", since_s);
+        if (next_starts != NULL)
+            (void)json_object_set_new(next_starts, id,
+                                      json_pack("{s:I, s:I}", "ms", (json_int_t)found_ms,
+                                                "since_unix_s", (json_int_t)since_s));
+        if (problem_integer(finding, "grace_s") * 1000 >
+            (now_ms > found_ms ? now_ms - found_ms : 0))
+            (void)json_array_remove(list, at);
+    }
+    (void)pthread_mutex_unlock(&lock);
+}
+
+/* Keep `max` findings, losses first and warnings last, and add one that stands for the others. */
+static void bound(json_t *list, size_t max, int64_t server)
+{
+    struct problem rest = {.kind = PROBLEM_LIMIT,
+                           .server = server,
+                           .subject = "problems",
+                           .remedy = "solve those in this list first"};
+
+    for (int pass = 0; pass < 3; pass++) {
+        for (size_t at = json_array_size(list); at-- > 0 && json_array_size(list) > max;) {
+            const json_t *finding = json_array_get(list, at);
+
+            if (problem_fails(finding) + problem_is(finding, PROBLEM_FLOW_LOSS) > pass)
+                continue;
+            rest.is_critical |= problem_fails(finding);
+            rest.count++;
+            (void)json_array_remove(list, at);
+        }
+    }
+    if (rest.count > 0)
+        (void)problem_add(list, rest, "%" PRId64 " more are not listed", rest.count);
+}
+
+static json_t *find_own(const json_t *facts, json_t *next_starts)
+{
+    struct problem_origin origin = {.list = json_array(), .now_s = time_of(facts)};
+    json_t *flows;
+
+    problem_status_add_node(origin.list, facts);
+    problem_flow_add_dropped(origin, json_object_get(facts, "dropped_unread"));
+    (void)pthread_mutex_lock(&lock);
+    flows = json_deep_copy(of_flows);
+    (void)pthread_mutex_unlock(&lock);
+    (void)json_array_extend(origin.list, flows);
+    json_decref(flows);
+    bound(origin.list, NODE_FINDINGS_MAX, problem_integer(facts, "server"));
+    date(origin.list, 0, origin.now_s, next_starts);
+    return origin.list;
+}
+
+static void add_others(json_t *list, const json_t *facts, json_t *next_starts)
+{
+    struct problem_origin origin = {.list = list, .now_s = time_of(facts)};
+    size_t first;
+
+    status_tasks_add_findings(list, (uint64_t)problem_integer(facts, "server"), worker_now_ms());
+    bound(list, SITE_FINDINGS_MAX, 0);
+    first = json_array_size(list);
+    problem_status_add_site(list, facts);
+    problem_flow_add_uplinks(origin, json_object_get(facts, "uplinks"));
+    date(list, first, origin.now_s, next_starts);
+}
+
+static void publish(json_t **place, json_t *next)
+{
+    (void)pthread_mutex_lock(&lock);
+    json_decref(*place);
+    *place = next;
+    (void)pthread_mutex_unlock(&lock);
+}
+
+json_t *status_problems_tick(struct worker *worker)
+{
+    json_t *facts = status_json_facts(worker, NULL), *next_starts = json_object(), *own, *all;
+
+    publish(&of_flows, find_of_flows(worker, facts));
+    own = find_own(facts, next_starts);
+    all = json_copy(own);
+    add_others(all, facts, next_starts);
+    publish(&starts, next_starts);
+    config_problems_update(worker->node, all, guarded_time_of(facts));
+    json_decref(facts);
+    return own;
+}
+
+/* ---- Reports ------------------------------------------------------------------------------- */
+
+static json_t *list_problems(struct worker *worker, json_t *status)
+{
+    json_t *facts = status_json_facts(worker, status), *findings = find_own(facts, NULL), *list;
+
+    add_others(findings, facts, NULL);
+    list = findings != NULL ? config_problems_list(findings, guarded_time_of(facts)) : NULL;
+    json_decref(findings);
+    json_decref(facts);
+    return list;
+}
+
+json_t *status_problems_json(struct worker *worker, const struct access_key *key, json_t *status)
+{
+    json_t *list = list_problems(worker, status);
+
+    for (size_t at = 0; at < json_array_size(list); at++) {
+        json_t *problem = json_array_get(list, at);
+
+        if (problem_flag(problem, "private") && !status_private_hide(worker, key, problem)) {
+            json_decref(list);
+            return NULL;
+        }
+        problem_strip(problem);
+    }
+    return list;
+}
+
+void status_problems_metrics(struct worker *worker, struct bytes *out)
+{
+    static const char *const labels[][2] = {{"{id=", "id"},
+                                            {",kind=", "kind"},
+                                            {",severity=", "severity"},
+                                            {",subject=", "subject"},
+                                            {",database=", "database"}};
+    json_t *list = list_problems(worker, NULL);
+
+    out->failed |= list == NULL;
+    metric_put_header(out, "millrace_problem", "gauge",
+                      "1 for each problem of the site that is not acknowledged");
+    for (size_t at = 0; at < json_array_size(list); at++) {
+        const json_t *problem = json_array_get(list, at);
+
+        if (problem_flag(problem, "acknowledged"))
+            continue;
+        bytes_put_text(out, "millrace_problem");
+        for (size_t i = 0; i < sizeof labels / sizeof *labels; i++)
+            metric_put_label(out, labels[i][0],
+                             slice_from_text(problem_string(problem, labels[i][1])));
+        bytes_put_text(out, "} 1\n");
+    }
+    json_decref(list);
+}
