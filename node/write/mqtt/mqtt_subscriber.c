@@ -9,6 +9,7 @@
 #include "node/settings/options_mqtt.h"
 #include "node/settings/stored_settings.h"
 #include "node/worker/open_writers.h"
+#include "node/worker/port_flows.h"
 #include "node/write/mqtt/mqtt_login.h"
 #include "node/write/mqtt/mqtt_retry.h"
 #include "node/write/mqtt/mqtt_session.h"
@@ -86,6 +87,13 @@ static bool should_subscribe(const struct worker *worker)
            atomic_load_explicit(&worker->node->takes_writes[META_GROUP], memory_order_relaxed);
 }
 
+bool mqtt_subscriber_is_elsewhere(const struct node *node)
+{
+    uint64_t leader = node_leader(node, META_GROUP);
+
+    return leader != 0 && leader != node->server;
+}
+
 /* ---- Problems ------------------------------------------------------------------------------ */
 
 /* `why` may contain text from the broker. */
@@ -101,6 +109,12 @@ static void note_problem(struct broker *broker, const char *why)
     }
     memcpy(broker->status.problem, text, strlen(text) + 1);
     broker->status.problem_ms = now_ms;
+}
+
+static void note_caveat(struct broker *broker, const char *caveat, uint64_t until_ms)
+{
+    broker->status.caveat = caveat;
+    broker->status.caveat_until_ms = until_ms;
 }
 
 static void check_rebirth(struct broker *broker, uint64_t now_ms)
@@ -196,6 +210,9 @@ static enum err take_suback(struct broker *broker, const struct mqtt_packet *pac
                       topic);
     if (reason >= MQTT_FAILED || reason == 0)
         note_problem(broker, err_detail());
+    if (reason == 0)
+        note_caveat(broker, "the broker grants only QoS 0, so messages can be lost; allow QoS 1",
+                    UINT64_MAX);
     return ERR_OK;
 }
 
@@ -240,11 +257,16 @@ static void accepted(struct broker *broker, const struct mqtt_connack *connack)
     log_info("mqtt: broker %s: connected to %s with MQTT %s, and %s", broker->options.name,
              broker->options.url, broker->retry.version == MQTT_V5 ? "5" : "3.1.1",
              connack->session_present ? "resumed the session" : "began a new session");
+    note_caveat(broker, NULL, 0);
     if (mqtt_packet_number(&connack->properties, MQTT_SESSION_EXPIRY, UINT32_MAX) == 0)
-        note_problem(broker, "the broker keeps no sessions: a failover loses messages");
+        note_caveat(broker, "the broker keeps no sessions: a failover loses messages", UINT64_MAX);
     else if (broker->had_session && !connack->session_present)
-        note_problem(broker, "the broker has lost the session, and any messages that it had "
-                             "queued; enable its persistence");
+        note_caveat(broker,
+                    "the broker has lost the session, and any messages that it had queued; enable "
+                    "its persistence",
+                    now_ms + PORT_FLOWS_WARNING_MS);
+    if (broker->status.caveat != NULL)
+        note_problem(broker, broker->status.caveat);
     broker->had_session = true;
     subscribe(broker, now_ms);
 }
@@ -450,11 +472,21 @@ static void leave(struct broker *broker, uint64_t now_ms)
 static void publish(struct broker *broker, uint32_t at, bool is_active)
 {
     struct mqtt_subscriber_status *status = &broker->status;
+    uint64_t now_ms = worker_now_ms();
 
+    if (is_active && !status->is_active)
+        status->proven_ms = now_ms;
+    if (is_active != status->is_active)
+        status->left_ms = is_active ? 0 : now_ms;
+    if (is_active || status->led_ms == 0 || mqtt_subscriber_is_elsewhere(broker->worker->node))
+        status->led_ms = now_ms;
     status->is_active = is_active;
     status->is_connected = is_active && broker->state.now == CONNECTED &&
                            broker->session.state.now == MQTT_SESSION_OPEN;
     status->is_subscribed = status->is_connected && has_all_topics(broker);
+    status->has_subscribed |= status->is_subscribed;
+    if (status->is_subscribed)
+        status->proven_ms = broker->session.heard_ms;
     status->version = status->is_connected ? broker->session.version : 0;
     pthread_mutex_lock(&lock);
     published[at] = *status;
@@ -537,6 +569,11 @@ static enum err follow_broker(struct broker *broker)
     enum err err = broker->has_login ? ERR_OK : mqtt_login_open(&broker->options, &broker->tls);
 
     broker->has_login = err == ERR_OK;
+    if (err != ERR_OK) { /* It is logged with the settings. */
+        mqtt_stats_printable(slice_from_text(err_detail()), broker->status.problem,
+                             sizeof broker->status.problem);
+        broker->status.problem_ms = worker_now_ms();
+    }
     if (broker->state.now >= CONNECTING)
         broker->session.inbox.key = key_of(broker);
     return err;

@@ -17,7 +17,7 @@
  * CHANGES   A broker whose settings or secrets change is disconnected as at a handover, and then
  *           connected anew. One whose password or TLS files cannot be read waits for them.
  * HANDOVER  A leader that gives up on a broker requests a successor in `replica_tasks`.
- * Thread    That of the meta group's worker, except for mqtt_subscriber_status().
+ * Thread    That of the meta group's worker, except for the last two functions.
  */
 #ifndef NODE_WRITE_MQTT_MQTT_SUBSCRIBER_H
 #define NODE_WRITE_MQTT_MQTT_SUBSCRIBER_H
@@ -40,7 +40,17 @@ struct mqtt_subscriber_status {
     uint64_t failures;  /* Attempts that have failed, and connections that were lost. */
     char problem[ERR_DETAIL_MAX]; /* The last one, as mqtt_stats_printable() gives it; or "". */
     uint64_t problem_ms;          /* When it occurred. */
+
+    bool has_subscribed; /* `is_subscribed` has held at some time. */
+    uint64_t proven_ms;  /* When it was last heard while subscribed, or this node became active. */
+    uint64_t left_ms;    /* When this node ceased to be active; 0: it is, or never was. */
+    uint64_t led_ms;     /* When some node was last known to be the subscriber. */
+    const char *caveat;  /* Static: how it can lose messages in spite of that; or NULL. */
+    uint64_t caveat_until_ms;
 };
+
+/** Whether another node is known to lead the meta group. Any thread. */
+bool mqtt_subscriber_is_elsewhere(const struct node *node);
 
 /** The state of mqtt.brokers[at], at most 100 ms old. */
 struct mqtt_subscriber_status mqtt_subscriber_status(uint32_t at);
