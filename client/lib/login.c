@@ -7,6 +7,7 @@
 
 #include "client/common/net/tls.h"
 #include "storage/text/encoding.h"
+#include "storage/text/secret_text.h"
 
 static const struct {
     const char *variable;
@@ -133,15 +134,15 @@ static enum err take_file(struct login *login)
 
 static enum err read_token(struct login *login)
 {
-    const char *path = login->url.texts[URL_TOKEN_FILE];
-    enum err err = read_text(path, true, &login->token_text);
-    char *token = login->token_text;
+    enum err err;
 
-    if (err != ERR_OK)
-        return err_wrap(err, "token-file");
-    token[strcspn(token, "\n")] = '\0';
-    login->values[LOGIN_TOKEN] = token = trim(token);
-    return *token != '\0' ? ERR_OK : err_set(ERR_INVALID, "token-file: %s has no token", path);
+    login->values[LOGIN_TOKEN] = login->token_text = calloc(LOGIN_FILE_MAX + 1, 1);
+    if (login->token_text == NULL)
+        return err_set(ERR_NO_MEMORY, "token-file");
+    err = secret_text_read(login->url.texts[URL_TOKEN_FILE],
+                           SECRET_TEXT_FIRST_WORD | SECRET_TEXT_MAY_WAIT, LOGIN_FILE_MAX,
+                           login->token_text);
+    return err == ERR_OK ? ERR_OK : err_wrap(err, "token-file");
 }
 
 /* Apply the caller's nodes. A connection string without addresses leaves them to the environment or

@@ -11,6 +11,7 @@
 #include "client/lib/session.h"
 #include "storage/base/clk.h"
 #include "storage/base/types.h"
+#include "storage/text/secret_text.h"
 
 enum { BUFFER_MIN = 64 * 1024, BUFFER_BYTES = 64 * 1024 * 1024, BUFFER_MAX = 1024 * 1024 * 1024 };
 
@@ -43,18 +44,7 @@ const char *local_site_nodes(struct yaml_value value)
 
 const char *local_site_token(struct yaml_value value)
 {
-    const char *path = yaml_config_path(value, NULL);
-    struct slice text;
-    char *token;
-
-    if (path == NULL)
-        return NULL;
-    text = yaml_config_load(value.yaml, path);
-    text.size = strcspn(text.data, " \t\r\n");
-    if (text.size == 0)
-        yaml_config_fail(value, "%s does not begin with a token", path);
-    token = yaml_config_alloc(value.yaml, text.size + 1, 1);
-    return token != NULL ? memcpy(token, text.data, text.size) : NULL;
+    return yaml_config_secret(value, SECRET_TEXT_FIRST_WORD, LOGIN_FILE_MAX);
 }
 
 void local_site_read(struct yaml_value section, struct local_site *ret_site)

@@ -1,7 +1,7 @@
 /*
  * secret_file.h - reads a password or a token from the file that a setting names.
  *
- * The file has one line, which may end with LF or CR LF. Errors name the file, never its content.
+ * The file has one line (storage/text/secret_text.h). Errors name the file, never its content.
  *
  * STORE    A secret that the site stores stands in for the file of its name in node.secrets_dir.
  * Thread   Any. A FIFO does not block it.
@@ -13,10 +13,6 @@
 
 #include "storage/base/bytes.h"
 #include "storage/base/err.h"
-
-/* The buffer has this many extra bytes: for CR, LF, and one that reveals a line that is too
- * long. */
-enum { SECRET_FILE_SPARE = 3 };
 
 struct secret_store {
     const char *dir; /* Borrowed: node.secrets_dir. */
@@ -36,8 +32,8 @@ const char *secret_file_name(const char *dir, const char *path);
 MUST_CHECK enum err secret_file_stored(const char *path, struct bytes *out);
 void secret_file_wipe(struct bytes *secret);
 
-/** Read a line of 1 to `size_max` bytes as a string. `text` must hold size_max + SECRET_FILE_SPARE
- * bytes. The caller wipes it, even after an error. */
+/** Read a line of 1 to `size_max` bytes as a string. `text` holds one byte more, and the
+ * caller wipes it. */
 MUST_CHECK enum err secret_file_read(const char *path, char *text, size_t size_max);
 
 #endif

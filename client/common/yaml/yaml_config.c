@@ -12,6 +12,7 @@
 #include "storage/text/amount.h"
 #include "storage/text/encoding.h"
 #include "storage/text/quote.h"
+#include "storage/text/secret_text.h"
 
 enum { KEYS_MAX = 64 }; /* Of a mapping whose keys are fixed. */
 
@@ -165,14 +166,19 @@ void yaml_config_deny_files(struct yaml_config *yaml)
     yaml->files_denied = true;
 }
 
+static bool may_read(struct yaml_config *yaml, const char *path)
+{
+    if (yaml->files_denied)
+        keep_error(yaml, err_set(ERR_IO, "cannot read %s: files are not allowed here", path));
+    return !yaml_config_failed(yaml);
+}
+
 struct slice yaml_config_load(struct yaml_config *yaml, const char *path)
 {
     struct bytes raw = {0}, converted = {0};
     struct slice text = {0};
 
-    if (yaml->files_denied)
-        keep_error(yaml, err_set(ERR_IO, "cannot read %s: files are not allowed here", path));
-    if (!yaml_config_failed(yaml))
+    if (may_read(yaml, path))
         keep_error(yaml, read_file(path, &raw));
     if (!yaml_config_failed(yaml) && raw.size > 0)
         text = encoding_read(&(struct encoding_reader){0},
@@ -183,6 +189,22 @@ struct slice yaml_config_load(struct yaml_config *yaml, const char *path)
     bytes_fini(&converted);
     bytes_fini(&raw);
     return text.data != NULL ? text : slice_from_text("");
+}
+
+const char *yaml_config_secret(struct yaml_value value, unsigned flags, size_t size_max)
+{
+    const char *path = yaml_config_path(value, NULL);
+    char *text = path != NULL ? yaml_config_alloc(value.yaml, size_max + 1, 1) : NULL;
+    enum err err;
+
+    if (text == NULL || !may_read(value.yaml, path))
+        return text;
+    err = secret_text_read(path, flags | SECRET_TEXT_MAY_WAIT, size_max, text);
+    if (err == ERR_INVALID)
+        yaml_config_fail(value, "%s", err_detail());
+    else if (err != ERR_OK)
+        keep_error(value.yaml, err_set(err, "cannot read %s", err_detail()));
+    return text;
 }
 
 struct yaml_value yaml_config_parse(struct yaml_config *yaml, const char *path, struct slice text)

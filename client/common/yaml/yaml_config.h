@@ -44,10 +44,13 @@ void yaml_config_free(struct yaml_config *yaml);
 MUST_CHECK enum err yaml_config_error(const struct yaml_config *yaml);
 bool yaml_config_failed(const struct yaml_config *yaml);
 
-/** From now on, yaml_config_load() fails without opening anything. */
+/** From now on, the next two functions fail without opening anything. */
 void yaml_config_deny_files(struct yaml_config *yaml);
 /** Read a whole file, and append a NUL. After an error the text is empty. */
 struct slice yaml_config_load(struct yaml_config *yaml, const char *path);
+/** Read the password or token in the file that a value names, with the flags of secret_text.h.
+ * NULL: the value is absent. */
+const char *yaml_config_secret(struct yaml_value value, unsigned flags, size_t size_max);
 /** Parse the text of the file `path`, and return its root. Both are copied. */
 struct yaml_value yaml_config_parse(struct yaml_config *yaml, const char *path, struct slice text);
 

@@ -10,6 +10,7 @@
 #include "client/uplink/local_site.h"
 #include "storage/base/clk.h"
 #include "storage/text/quote.h"
+#include "storage/text/secret_text.h"
 
 #define HOUR_NS (3600 * NS_PER_S)
 
@@ -79,17 +80,9 @@ static void read_pin(struct yaml_value value, struct opcua_fingerprint *pin)
 
 static const char *read_password(struct yaml_value value)
 {
-    const char *path = yaml_config_path(value, NULL);
-    struct slice text = path != NULL ? yaml_config_load(value.yaml, path) : slice_from_text("");
-    char *password = yaml_config_alloc(value.yaml, PASSWORD_MAX + 1, 1);
+    const char *password = yaml_config_secret(value, SECRET_TEXT_MAY_BE_EMPTY, PASSWORD_MAX);
 
-    text.size -= text.size > 0 && text.data[text.size - 1] == '\n';
-    text.size -= text.size > 0 && text.data[text.size - 1] == '\r';
-    if (password == NULL || text.size > PASSWORD_MAX || strcspn(text.data, "\r\n") < text.size) {
-        yaml_config_fail(value, "expected a file with one line of at most %d bytes", PASSWORD_MAX);
-        return "";
-    }
-    return memcpy(password, text.data, text.size);
+    return password != NULL ? password : "";
 }
 
 static void read_security(struct yaml_value entry, struct opcua_server *server)

@@ -10,6 +10,7 @@
 #include "storage/base/bytes.h"
 #include "storage/base/clk.h"
 #include "storage/text/quote.h"
+#include "storage/text/secret_text.h"
 
 #define ACCEPT \
     "Accept: text/plain;version=1.0.0;escaping=allow-utf-8,text/plain;version=0.0.4;q=0.9"
@@ -80,21 +81,16 @@ static bool add_header(struct request *request, const char *line)
 }
 
 /* While the file is missing or empty, as it may be during a rotation, the token of the last reload
- * is sent. pread() fails on a pipe, which must not block the other targets. */
+ * is sent. */
 static bool set_token(struct request *request)
 {
     const struct scrape_job *job = request->job;
-    int fd =
-        job->token_file != NULL ? open(job->token_file, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
-    char token[TOKEN_SIZE_MAX + 1];
-    ssize_t size = fd >= 0 ? pread(fd, token, TOKEN_SIZE_MAX, 0) : 0;
+    char token[TOKEN_SIZE_MAX + 1] = "";
+    bool is_read =
+        job->token_file != NULL &&
+        secret_text_read(job->token_file, SECRET_TEXT_FIRST_WORD, TOKEN_SIZE_MAX, token) == ERR_OK;
 
-    if (fd >= 0)
-        (void)close(fd);
-    token[size > 0 && size < TOKEN_SIZE_MAX ? size : 0] = '\0';
-    token[strcspn(token, " \t\r\n")] = '\0';
-    return SET(HTTPAUTH, CURLAUTH_BEARER) &&
-           SET(XOAUTH2_BEARER, token[0] != '\0' ? token : job->token);
+    return SET(HTTPAUTH, CURLAUTH_BEARER) && SET(XOAUTH2_BEARER, is_read ? token : job->token);
 }
 
 /* libcurl would cache the CAs for a day, and a resumed session or a connection that never ends

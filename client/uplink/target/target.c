@@ -1,7 +1,5 @@
 #include "client/uplink/target/target.h"
 
-#include <ctype.h>
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +7,7 @@
 #include "storage/base/backoff.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/text/secret_text.h"
 
 #define TIMEOUT_NS       UINT64_C(30000000000)
 #define BACKOFF_FIRST_NS UINT64_C(500000000)
@@ -81,31 +80,16 @@ static enum err copy_token(const char *token, char ret_token[TARGET_TOKEN_SIZE])
 
 enum err target_read_token(const struct target_options *options, char ret_token[TARGET_TOKEN_SIZE])
 {
-    const char *path = options->token_file;
-    FILE *file = path == NULL ? NULL : fopen(path, "re");
-    size_t size, first = 0;
-    bool valid;
+    enum err err;
 
     ret_token[0] = '\0';
     if (options->center != NULL)
         return copy_token(options->token, ret_token);
-    if (file == NULL)
-        return path == NULL ? ERR_OK : err_set(ERR_IO, "token_file %s: %s", path, strerror(errno));
-    size = fread(ret_token, 1, TARGET_TOKEN_SIZE, file);
-    valid = size < TARGET_TOKEN_SIZE && !ferror(file);
-    (void)fclose(file);
-    while (size > 0 && isspace((unsigned char)ret_token[size - 1]))
-        size--;
-    while (first < size && isspace((unsigned char)ret_token[first]))
-        first++;
-    for (size_t i = first; i < size; i++)
-        valid &= (unsigned char)ret_token[i] >= ' ';
-    if (!valid || first == size)
-        return err_set(ERR_INVALID, "token_file %s: expected one line of 1 to %d bytes", path,
-                       TARGET_TOKEN_SIZE - 1);
-    memmove(ret_token, ret_token + first, size - first);
-    ret_token[size - first] = '\0';
-    return ERR_OK;
+    if (options->token_file == NULL)
+        return ERR_OK;
+    err = secret_text_read(options->token_file, SECRET_TEXT_TRIMMED | SECRET_TEXT_MAY_WAIT,
+                           TARGET_TOKEN_SIZE - 1, ret_token);
+    return err == ERR_OK ? ERR_OK : err_set(err, "token_file %s", err_detail());
 }
 
 /* ---- Errors -------------------------------------------------------------------------------- */

@@ -180,7 +180,7 @@ enum err webhook_message_check_template(struct slice text)
 /* Append a secret, or a text as it is. */
 static void put_literal(struct writer *writer, const struct yaml_node *node, struct bytes *out)
 {
-    char path[2 * OPTIONS_PATH_MAX], text[NOTIFIER_SECRET_MAX + SECRET_FILE_SPARE];
+    char path[2 * OPTIONS_PATH_MAX], text[NOTIFIER_SECRET_MAX + 1];
     enum err err;
 
     if (node->kind == YAML_SCALAR) {

@@ -7,7 +7,7 @@
 #include "storage/base/log_line.h"
 
 struct password {
-    char text[MQTT_LOGIN_PASSWORD_MAX + SECRET_FILE_SPARE];
+    char text[MQTT_LOGIN_PASSWORD_MAX + 1];
 };
 
 void mqtt_login_client_id(const struct options *options, const struct options_broker *broker,

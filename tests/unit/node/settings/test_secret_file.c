@@ -8,7 +8,7 @@
 
 #include "node/settings/secret_file.h"
 
-static char text[4 + SECRET_FILE_SPARE];
+static char text[4 + 1];
 
 static enum err read_from(const char *content, size_t size)
 {
