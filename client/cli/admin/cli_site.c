@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "client/cli/admin/cli_json.h"
+#include "client/cli/output/cli_file.h"
 
 enum { SEEDS_MAX = 16, POLL_MS = 10, NAMES_MAX = 64 };
 
@@ -74,9 +75,9 @@ static void describe_path(const struct cli_site *site, char out[CLI_SITE_PATH_MA
 /* "nodes" counts the founders. */
 enum err cli_site_save(const struct cli_site *site)
 {
-    char path[CLI_SITE_PATH_MAX], temporary[CLI_SITE_PATH_MAX + NAMES_MAX];
+    char path[CLI_SITE_PATH_MAX], *text;
     json_t *removed = json_array(), *json;
-    int failed;
+    enum err err;
 
     for (uint32_t i = 0; i < site->nodes; i++)
         if (site->removed[i])
@@ -87,11 +88,12 @@ enum err cli_site_save(const struct cli_site *site)
                      "removed", removed, "mqtt_port", (int)site->mqtt_port, "mqtt_host",
                      site->mqtt_host);
     describe_path(site, path);
-    snprintf(temporary, sizeof temporary, "%s.%d", path, (int)getpid());
-    failed = !json || json_dump_file(json, temporary, JSON_INDENT(2)) != 0 ||
-             rename(temporary, path) != 0;
+    text = json_dumps(json, JSON_INDENT(2));
+    err = text != NULL ? cli_file_replace(path, slice_from_text(text), NULL)
+                       : err_set(ERR_NO_MEMORY, "no memory to write %s", path);
+    free(text);
     json_decref(json);
-    return failed ? err_set(ERR_IO, "cannot write %s: %s", path, strerror(errno)) : ERR_OK;
+    return err;
 }
 
 enum err cli_site_load(struct cli_site *site)
@@ -193,17 +195,11 @@ pid_t cli_site_pid(const struct cli_site *site, uint32_t node)
 
 static enum err write_pid(const struct cli_site *site, uint32_t node, pid_t pid)
 {
-    char path[CLI_SITE_PATH_MAX];
-    bool failed;
-    FILE *file;
+    char path[CLI_SITE_PATH_MAX], text[NAMES_MAX];
 
     cli_site_path(site, node, "pid", path);
-    file = fopen(path, "we");
-    if (!file)
-        return err_set(ERR_IO, "cannot write %s: %s", path, strerror(errno));
-    failed = fprintf(file, "%d %" PRIu64 "\n", (int)pid, start_ticks(pid)) < 0;
-    failed |= fclose(file) != 0;
-    return failed ? err_set(ERR_IO, "cannot write %s: %s", path, strerror(errno)) : ERR_OK;
+    snprintf(text, sizeof text, "%d %" PRIu64 "\n", (int)pid, start_ticks(pid));
+    return cli_file_replace(path, slice_from_text(text), NULL);
 }
 
 enum err cli_site_signal(const struct cli_site *site, uint32_t node, int number)
@@ -296,12 +292,12 @@ static enum err append_settings(const struct cli_site *site, FILE *out)
 static enum err write_config(const struct cli_site *site, uint32_t node, const char *path)
 {
     unsigned port = cli_site_port(site, node);
-    FILE *file = fopen(path, "we");
-    enum err err;
-    bool failed;
+    struct cli_output output;
+    enum err err = cli_output_open(path, &output);
+    FILE *file = output.stream;
 
-    if (!file)
-        return err_set(ERR_IO, "cannot write %s: %s", path, strerror(errno));
+    if (err != ERR_OK)
+        return err;
     fprintf(file,
             "# Written by millrace local at each start. Use millrace config or ../settings.yaml.\n"
             "node:\n"
@@ -323,9 +319,10 @@ static enum err write_config(const struct cli_site *site, uint32_t node, const c
             "workers: %u\n",
             port, port + 1, port + 2, port + 3, (unsigned)site->workers);
     err = append_settings(site, file);
-    failed = ferror(file) != 0;
-    failed |= fclose(file) != 0;
-    return failed ? err_set(ERR_IO, "cannot write %s: %s", path, strerror(errno)) : err;
+    if (err == ERR_OK)
+        return cli_output_commit(&output);
+    cli_output_abort(&output);
+    return err;
 }
 
 /* Runs in the child process: replace it by the node. */

@@ -68,6 +68,8 @@ FILE *cli_file_stream(int fd, const char *name)
 
 /* ---- Replacing a file ------------------------------------------------------------------------ */
 
+enum { ATTEMPTS_MAX = 1000, PAUSE_US = 10000 };
+
 static enum err cannot_write(const char *path)
 {
     return err_set(ERR_IO, "%s cannot be written: %s", path, strerror(errno));
@@ -78,26 +80,65 @@ static bool is_same_file(const struct stat *one, const struct stat *other)
     return one->st_dev == other->st_dev && one->st_ino == other->st_ino;
 }
 
-/* Lock and empty the open FILE.tmp. `old`: the file that it will replace, or NULL. */
-static enum err take_tmp(const struct cli_output *output, const struct stat *old)
+/* Create and lock FILE.tmp. One that a killed command left behind is not reused, because whoever
+ * has it open could read what is written now. ERR_END: such a file was removed. */
+static enum err try_tmp(struct cli_output *output, mode_t mode)
 {
     struct stat opened, named;
-    bool locked = flock(output->fd, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK;
+    bool is_new, is_locked;
 
-    if (fstat(output->fd, &opened) != 0)
+    output->fd = open(output->tmp, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+    is_new = output->fd >= 0;
+    if (!is_new && errno == EEXIST) {
+        output->fd = open(output->tmp, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
+        if (output->fd < 0 && errno == ENOENT)
+            return ERR_END;
+    }
+    if (output->fd < 0 || fstat(output->fd, &opened) != 0)
         return cannot_write(output->tmp);
+    is_locked = flock(output->fd, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK;
     /* The previous holder of the lock may have renamed the file since it was opened here. */
-    if (!locked || lstat(output->tmp, &named) != 0 || !is_same_file(&opened, &named))
-        return err_set(ERR_BUSY,
-                       "another command is writing %s; wait for it, or choose another name",
-                       output->path);
+    if (!is_locked || lstat(output->tmp, &named) != 0 || !is_same_file(&opened, &named))
+        return ERR_BUSY;
     if (!S_ISREG(opened.st_mode) || opened.st_nlink > 1)
         return err_set(ERR_INVALID,
                        "%s is a link or a special file; remove it, or choose another name",
                        output->tmp);
-    if (old != NULL) /* Some file systems have no permissions. */
-        (void)fchmod(output->fd, old->st_mode & ACCESSPERMS);
-    return ftruncate(output->fd, 0) == 0 ? ERR_OK : cannot_write(output->tmp);
+    return is_new ? ERR_OK : unlink(output->tmp) == 0 ? ERR_END : cannot_write(output->tmp);
+}
+
+static enum err take_tmp(struct cli_output *output, mode_t mode, bool waits)
+{
+    if (snprintf(output->tmp, sizeof output->tmp, "%s.tmp", output->path) >=
+        (int)sizeof output->tmp)
+        return err_set(ERR_INVALID, "the path %.64s... is too long", output->path);
+    for (int attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+        enum err err = try_tmp(output, mode);
+
+        if (err == ERR_OK)
+            return ERR_OK;
+        if (output->fd >= 0)
+            (void)close(output->fd);
+        if (err != ERR_END && err != ERR_BUSY)
+            return err;
+        if (err == ERR_BUSY && !waits)
+            break;
+        if (err == ERR_BUSY)
+            (void)usleep(PAUSE_US);
+    }
+    return err_set(ERR_BUSY, "another command is writing %s; wait for it, or choose another name",
+                   output->path);
+}
+
+static enum err take_tmp_like_old(struct cli_output *output, bool waits)
+{
+    struct stat old;
+    bool exists = stat(output->path, &old) == 0;
+    enum err err = take_tmp(output, exists ? S_IRUSR | S_IWUSR : DEFFILEMODE, waits);
+
+    if (err == ERR_OK && exists) /* Some file systems have no permissions. */
+        (void)fchmod(output->fd, old.st_mode & ACCESSPERMS);
+    return err;
 }
 
 static enum err open_fd(struct cli_output *output)
@@ -110,11 +151,7 @@ static enum err open_fd(struct cli_output *output)
     } else if (exists && !S_ISREG(old.st_mode)) {
         output->fd = open(output->path, O_WRONLY | O_CLOEXEC);
     } else {
-        if (snprintf(output->tmp, sizeof output->tmp, "%s.tmp", output->path) >=
-            (int)sizeof output->tmp)
-            return err_set(ERR_INVALID, "the path %.64s... is too long", output->path);
-        output->fd = open(output->tmp, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0666);
-        return output->fd < 0 ? cannot_write(output->tmp) : take_tmp(output, exists ? &old : NULL);
+        return take_tmp_like_old(output, false);
     }
     return output->fd < 0 ? cannot_write(output->path) : ERR_OK;
 }
@@ -125,11 +162,8 @@ enum err cli_output_open(const char *path, struct cli_output *output)
 
     *output = (struct cli_output){.path = path, .fd = -1};
     err = open_fd(output);
-    if (err != ERR_OK) {
-        if (output->fd >= 0)
-            (void)close(output->fd);
+    if (err != ERR_OK)
         return err;
-    }
     output->stream = cli_file_stream(output->fd, path);
     if (output->stream == NULL) {
         err = cannot_write(path);
@@ -181,4 +215,25 @@ void cli_output_abort(struct cli_output *output)
     if (output->tmp[0] != '\0')
         (void)unlink(output->tmp);
     (void)close(output->fd);
+}
+
+enum err cli_file_replace(const char *path, struct slice text, const struct cli_file_access *access)
+{
+    struct cli_output output = {.path = path};
+    enum err err = access != NULL ? take_tmp(&output, S_IRUSR | S_IWUSR, true)
+                                  : take_tmp_like_old(&output, true);
+
+    if (err != ERR_OK)
+        return err;
+    output.stream = cli_file_stream(output.fd, "");
+    if (output.stream == NULL ||
+        (access != NULL && (fchown(output.fd, (uid_t)-1, access->group) != 0 ||
+                            fchmod(output.fd, access->mode) != 0))) {
+        err = cannot_write(path);
+        cli_output_abort(&output);
+        return err;
+    }
+    if (text.size > 0) /* The commit notices a failure. */
+        (void)fwrite(text.data, 1, text.size, output.stream);
+    return cli_output_commit(&output);
 }

@@ -6,10 +6,12 @@
 
 #include <limits.h>
 #include <stdio.h>
+#include <sys/types.h>
 
 #include "client/cli/output/cli_row.h"
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
+#include "storage/base/slice.h"
 
 /** Whether the name ends with `end`, ignoring case and a further ".gz". */
 bool cli_file_ends(const char *name, const char *end);
@@ -28,7 +30,7 @@ FILE *cli_file_stream(int fd, const char *name);
  *
  * The data goes to FILE.tmp, which is synced and renamed to FILE. It keeps the permissions of the
  * file that it replaces. A lock on FILE.tmp keeps two commands from writing the same file; one that
- * a killed command left behind is reused. Pipes, devices and standard output are written directly,
+ * a killed command left behind is removed. Pipes, devices and standard output are written directly,
  * and never replaced.
  *
  * Errors    ERR_IO, ERR_BUSY, ERR_INVALID. The detail names the file and the cause.
@@ -48,5 +50,15 @@ MUST_CHECK enum err cli_output_open(const char *path, struct cli_output *output)
 MUST_CHECK enum err cli_output_commit(struct cli_output *output);
 /** Close and discard it. The old file is kept. */
 void cli_output_abort(struct cli_output *output);
+
+struct cli_file_access {
+    mode_t mode;
+    gid_t group; /* (gid_t)-1: that of any new file. */
+};
+
+/** Replace any file by a text in the same way, but wait up to ten seconds for another writer. The
+ * file never has more permissions than `access`, or than its predecessor if that is NULL. */
+MUST_CHECK enum err cli_file_replace(const char *path, struct slice text,
+                                     const struct cli_file_access *access);
 
 #endif

@@ -19,6 +19,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "client/cli/output/cli_file.h"
 #include "client/common/protocol/invitation.h"
 #include "storage/disk/file.h"
 
@@ -92,28 +93,12 @@ enum err cli_machine_read(const char *path, struct bytes *out)
 enum err cli_machine_write(const char *path, const struct bytes *text, mode_t mode, gid_t group)
 {
     struct cli_machine_path folder = folder_of(path);
-    char temporary[sizeof folder.text + sizeof ".tmp"];
-    enum err err = ERR_OK;
-    int fd;
 
     if (text->failed)
         return err_set(ERR_NO_MEMORY, "no memory to write %s", path);
     if (mkdir(folder.text, 0700) == 0 && (mode & S_IROTH) != 0)
         (void)chmod(folder.text, 0755);
-    (void)snprintf(temporary, sizeof temporary, "%s.tmp", path);
-    (void)unlink(temporary);
-    fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return err_set(ERR_IO, "%s: %s", temporary, strerror(errno));
-    errno = ENOSPC; /* A short write does not set it. */
-    if (write(fd, text->data, text->size) != (ssize_t)text->size ||
-        fchown(fd, (uid_t)-1, group) != 0 || fchmod(fd, mode) != 0 || fsync(fd) != 0 ||
-        rename(temporary, path) != 0) {
-        err = err_set(ERR_IO, "%s: %s", path, strerror(errno));
-        (void)unlink(temporary);
-    }
-    (void)close(fd);
-    return err == ERR_OK ? disk_system()->sync_dir(disk_system()->ctx, folder.text) : err;
+    return cli_file_replace(path, bytes_text(text), &(struct cli_file_access){mode, group});
 }
 
 /* ---- Opening --------------------------------------------------------------------------------- */

@@ -1,13 +1,12 @@
 #include "client/cli/site/cli_private_file.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
+
+#include "client/cli/output/cli_file.h"
 
 static enum err failed(const char *path)
 {
@@ -41,29 +40,13 @@ static enum err make_parents(char *path)
 
 enum err cli_private_file_write(const char *path, const char *text)
 {
-    char temporary[PATH_MAX + sizeof ".XXXXXX"];
-    ssize_t size = (ssize_t)strlen(text);
+    static const struct cli_file_access access = {.mode = 0600, .group = (gid_t)-1};
+    char parents[PATH_MAX];
     enum err err;
-    int fd;
 
-    (void)snprintf(temporary, sizeof temporary, "%s.XXXXXX", path);
-    err = make_parents(temporary);
-    if (err != ERR_OK)
-        return err;
-    fd = mkostemp(temporary, O_CLOEXEC);
-    if (fd < 0)
-        return failed(path);
-    errno = ENOSPC; /* A short write does not set it. */
-    if (write(fd, text, (size_t)size) != size || fsync(fd) != 0 || rename(temporary, path) != 0) {
-        err = failed(path);
-        (void)unlink(temporary);
-    }
-    (void)close(fd);
-    strrchr(temporary, '/')[1] = '\0'; /* It is now the folder. */
-    fd = open(temporary, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (err == ERR_OK && (fd < 0 || fsync(fd) != 0))
-        err = failed(temporary);
-    if (fd >= 0)
-        (void)close(fd);
+    (void)snprintf(parents, sizeof parents, "%s", path);
+    err = make_parents(parents);
+    if (err == ERR_OK && cli_file_replace(path, slice_from_text(text), &access) != ERR_OK)
+        return err_set(ERR_INVALID, "%s", err_detail());
     return err;
 }
