@@ -51,6 +51,7 @@ static void note_outcome(struct notifier *notifier, enum err err)
             log_info("rules: %s accepts alerts again", status->url);
         status->error[0] = '\0';
         status->sent += notifier->alerts;
+        status->progress.at_ms = worker_now_ms();
         notifier->pause_ms = 0;
         return;
     }
@@ -159,6 +160,12 @@ bool notifier_is_idle(const struct notifier *notifier)
 
 void notifier_tick(struct notifier *notifier, bool is_active, uint64_t now_ms)
 {
+    struct ruler_progress *progress = &notifier->status.progress;
+    bool was_idle = progress->is_idle || progress->at_ms == 0;
+
+    progress->is_idle = !is_active || (!notifier->post.is_open && !has_unsent(notifier));
+    progress->at_ms = was_idle || progress->is_idle ? now_ms : progress->at_ms;
+    progress->timeout_ms = notifier->options->timeout_ms;
     if (!is_active) {
         notifier_post_end(&notifier->post, ERR_CANCELED);
         notifier->status.error[0] = '\0';

@@ -11,7 +11,14 @@
 
 enum { RULER_WEBHOOKS_MAX = 2 * RULE_WEBHOOKS_MAX /* With orphans (webhooks.h). */ };
 
+struct ruler_progress {
+    uint64_t at_ms;      /* When a receiver last took a message or had none (worker_now_ms()). */
+    uint32_t timeout_ms; /* Of one request. */
+    bool is_idle;        /* Nothing waits for it. */
+};
+
 struct ruler_receiver {
+    struct ruler_progress progress;
     char url[NOTIFIER_URL_MAX];
     uint64_t sent, failures;    /* Alerts that were sent, and requests that failed. */
     char error[ERR_DETAIL_MAX]; /* The error of the last request, or "". */
@@ -23,8 +30,10 @@ struct ruler_webhook {
     uint64_t delivered, failures; /* Requests of this node. */
     uint32_t waiting;             /* Messages in its queue. */
     uint64_t lost;                /* Messages that were abandoned, and not dismissed. */
-    char error[ERR_DETAIL_MAX];   /* Why messages are held up or at risk, or "". */
-    char loss[ERR_DETAIL_MAX];    /* Why the last one was abandoned, or "". */
+    uint64_t lost_ms;             /* When this node last abandoned one (worker_now_ms()), or 0. */
+    struct ruler_progress progress;
+    char error[ERR_DETAIL_MAX]; /* Why messages are held up or at risk, or "". */
+    char loss[ERR_DETAIL_MAX];  /* Why the last one was abandoned, or "". */
 };
 
 struct ruler_status {

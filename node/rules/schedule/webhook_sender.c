@@ -51,6 +51,7 @@ struct webhook_sender {
     uint64_t hold_ms;  /* No message at all is sent before this time. */
     uint64_t check_ms; /* When the secrets are checked again. */
     uint64_t delivered, failures;
+    uint64_t progress_ms;             /* When a message was last delivered, or none waited. */
     char error[ERR_DETAIL_MAX];       /* Of the last request that failed. */
     char setup_error[ERR_DETAIL_MAX]; /* Why no request can be built, or "". */
 };
@@ -197,6 +198,7 @@ static void end_message(struct slot *slot, enum err err)
 
     if (outcome == WEBHOOK_DELIVERED) {
         sender->delivered++;
+        sender->progress_ms = now_ms;
         sender->pause_ms = sender->retry_ms = 0;
     } else if (outcome == WEBHOOK_CANCELED) {
         sender->hold_ms = now_ms + PAUSE_MS;
@@ -317,11 +319,16 @@ enum err webhook_sender_test(struct webhook_sender *sender, bool is_resolved,
     return ERR_OK;
 }
 
-void webhook_sender_status(const struct webhook_sender *sender, struct ruler_webhook *status)
+void webhook_sender_status(struct webhook_sender *sender, struct ruler_webhook *status)
 {
     uint32_t failed;
 
     status->waiting = webhook_queue_waiting(sender->queue, &failed);
+    if (status->waiting == 0 || sender->progress_ms == 0)
+        sender->progress_ms = worker_now_ms();
+    status->progress = (struct ruler_progress){.at_ms = sender->progress_ms,
+                                               .timeout_ms = sender->target.timeout_ms,
+                                               .is_idle = status->waiting == 0};
     status->delivered = sender->delivered;
     status->failures = sender->failures;
     (void)snprintf(status->error, sizeof status->error, "%s",

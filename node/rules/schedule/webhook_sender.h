@@ -39,7 +39,7 @@ void webhook_sender_stop(struct webhook_sender *sender);
  * (config_wire.h). ERR_BUSY: another test is running; the errors of webhook_message_put(). */
 MUST_CHECK enum err webhook_sender_test(struct webhook_sender *sender, bool is_resolved,
                                         struct order_request *request);
-/** Fill in the counters and the error. */
-void webhook_sender_status(const struct webhook_sender *sender, struct ruler_webhook *status);
+/** Fill in the counters, the progress and the error. Call it at every tick. */
+void webhook_sender_status(struct webhook_sender *sender, struct ruler_webhook *status);
 
 #endif

@@ -38,6 +38,7 @@ struct webhook {
         uint64_t store_ms;          /* It is not proposed again before this time. */
         uint64_t unsaved_ms;        /* Since when a change waits; 0: none does. */
         uint64_t logged_lost;       /* The queue's `lost` when that was last logged. */
+        uint64_t lost_ms;           /* When that last grew; 0: not on this node. */
         char error[ERR_DETAIL_MAX]; /* Why it is not stored, or "". */
     } own;
 };
@@ -361,9 +362,11 @@ static void log_losses(struct webhook *webhook)
 {
     struct stored_queue *own = &webhook->own;
 
-    if (own->queue.lost > own->logged_lost)
+    if (own->queue.lost > own->logged_lost) {
+        own->lost_ms = worker_now_ms();
         log_every(10000, LOG_ERROR, "rules: webhook %s has lost %" PRIu64 " notifications: %s",
                   webhook->name, own->queue.lost, own->queue.loss);
+    }
     own->logged_lost = own->queue.lost;
 }
 
@@ -466,6 +469,7 @@ void webhooks_status(const struct webhooks *webhooks, struct ruler_status *statu
         (void)snprintf(one->name, sizeof one->name, "%s", each->name);
         webhook_sender_status(each->sender, one);
         one->lost = own->queue.lost;
+        one->lost_ms = own->lost_ms;
         memcpy(one->loss, own->queue.loss, sizeof one->loss);
         if (one->error[0] == '\0')
             memcpy(one->error, own->error, sizeof one->error);
