@@ -126,7 +126,7 @@ def test_dashboard_and_alerts_ask_for_what_nodes_tell(fleet):
     asked = set(asked) - {"millrace_rollup_overdue_seconds", "millrace_rollup_lost_windows"}  # Or a continuous query.
     assert queries and set(asked) - set(told) == {
         "millrace_tls_problem", "millrace_setting_differs", "millrace_mqtt_broker_up", "millrace_alertmanager_failing",
-        "millrace_webhook_failing", "millrace_webhook_lost"}
+        "millrace_webhook_failing", "millrace_webhook_lost", "millrace_problem"}
     query = " or ".join(f"({query})" for query in queries).replace("$__rate_interval", "1m").replace("$site", "s1")
     assert "=>" in fleet.lab.ssh("s1n1", f"promtool query instant http://localhost:9090 '{query}'")
 

@@ -189,7 +189,7 @@ static int64_t count_dropped(const json_t *readers, const json_t *reader)
     return (int64_t)(rows & INT64_MAX);
 }
 
-/* The operator has asked for the drop, but may not have known of its readers. */
+/* The operator has requested the drop, but may not have known of its readers. */
 void problem_flow_add_dropped(struct problem_origin origin, const json_t *readers)
 {
     for (size_t at = 0; at < json_array_size(readers); at++) {

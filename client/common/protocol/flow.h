@@ -2,7 +2,7 @@
  * flow.h - the record of a flow: anything that moves or derives data, on a node or in a gateway.
  *
  * A flow that stops often cannot say so, because the code that would report it is what has stopped.
- * So a record does not report failures. It proves progress, and the site judges it:
+ * So a record does not report failures. It proves progress, and the site checks it:
  *
  *    FLOW_WORKING   healthy only while its last success is at most `patience_ms` old
  *    FLOW_FAILING   a problem at once

@@ -19,6 +19,7 @@
 #include "node/site/config/config_problems.h"
 #include "node/worker/future_rows.h"
 #include "node/worker/port_flows.h"
+#include "node/write/mqtt/mqtt_flows.h"
 #include "storage/base/metric.h"
 #include "storage/base/rand.h"
 
@@ -123,6 +124,7 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
     own.server = (int64_t)worker->node->server;
     own.process = process;
     port_flows_each(add_own_flow, &own);
+    mqtt_flows(worker, add_own_flow, &own);
     status_rules_add_files(&own);
     /* The counters of continuous queries begin again under each leader. */
     status_rollups_flows(worker->node, process + (uint64_t)problem_integer(facts, "meta_term"),

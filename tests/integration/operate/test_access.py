@@ -395,7 +395,10 @@ def test_only_admins_and_readers_of_a_database_see_its_error_texts(site):
         queries = [query["rejection"] for status in statuses for query in status["continuous_queries"]]
         each = [[one["error"] for one in status["uplinks"] + status["task_problems"] if one["database"] == "orders"]
                 for status in statuses]
-        return all(len(found) == 2 and all(found) for found in each) and set(sum(each, queries))
+        causes = [[one["cause"] for one in status["problems"] if one["subject"].startswith("rollup")]
+                  for status in statuses]
+        is_complete = all(len(found) == 2 and all(found) for found in each) and all(causes)
+        return is_complete and set(sum(each + causes, queries))
 
     wait_until(lambda: mark(SET), "the uplink has no mark")
     for who in ("admin", "clerk", "guest"):

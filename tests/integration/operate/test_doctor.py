@@ -43,7 +43,7 @@ def test_the_nodes_of_a_site_are_looked_at(cluster):
     wait_until(all_are_ok, "a node is not ok")
     cluster.nodes[2].kill()
     code, said = doctor("--node", cluster.natives(), node.dir)
-    assert code == 1 and ("fail", "node 3 cannot be reached") in said["node"]
+    assert code == 1 and any(result == "fail" and "node 3: it is down" in text for result, text in said["node"])
 
 
 @pytest.mark.parametrize("budget, result, detail", [

@@ -6,6 +6,7 @@ import pytest
 
 from harness import millrace, must, wait_until
 from harness.influxql import results
+from harness.problems import wait_problem
 from harness.rollups import differences, do, statuses, values, wait_complete
 
 S = 10**9
@@ -122,7 +123,7 @@ def test_the_lifecycle_of_a_query_on_one_node(make_cluster, tmp_path):
     do(node, "", "DROP RETENTION POLICY long ON plant")
     write(node, [f"cpu v=1 {time.time_ns()}"])
     wait_until(lambda: '"plant/long" was dropped' in statuses(cluster)["means"]["error"], "the status has no error")
-    assert "continuous query means on plant fails" in cluster.run("status").stdout
+    assert '"plant/long" was dropped' in wait_problem(node, "flow_stopped", "rollup means")["cause"]
     assert do(node, "", "SHOW CONTINUOUS QUERIES")["series"][0]["values"][0][0] == "means"
     do(node, "", "DROP DATABASE plant")
     wait_until(lambda: not statuses(cluster), "the query outlives its database")

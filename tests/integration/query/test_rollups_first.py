@@ -5,6 +5,7 @@ import time
 from harness import must, wait_until
 from harness.influxql import results
 from harness.marks import POSITION, REPORT, SET, mark_call
+from harness.problems import wait_problem
 from harness.rollups import do, statuses, values, wait_complete
 from harness.uplink import Center, Site
 
@@ -69,7 +70,7 @@ def test_rollups_are_computed_before_their_rows_are_removed(make_cluster):
     wait_until(lambda: "was dropped" in statuses(cluster)["dropped"]["error"], "the query has not noticed")
 
     # The late row is the only loss, and the next leader knows of it too.
-    assert 'continuous query pruned on pruned: 1 window from' in cluster.run("status").stdout
+    assert wait_problem(node, "flow_loss", "rollup pruned: frozen windows: 1 window from")["count"] == 1
     next(one for one in cluster.nodes if one.status()["continuous_queries"]).kill()
     found = wait_complete(cluster, time.time_ns(), "aged", "pruned")
     assert found["aged"]["lost"] is None
