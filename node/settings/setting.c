@@ -10,6 +10,7 @@
 #include "client/common/net/networks.h"
 #include "node/settings/options_yaml.h"
 #include "storage/text/amount.h"
+#include "storage/text/nearest_name.h"
 #include "storage/text/quote.h"
 
 #define KIB UINT64_C(1024)
@@ -173,8 +174,13 @@ const struct setting settings[] = {
      "that report less often."},
     {"prometheus.plain_tables", SETTING_NAMES, AT(prometheus.plain_tables), 0, 0, "prometheus",
      NULL, "Tables whose fields are exposed as metrics without the table name as a prefix."},
+    {"prometheus.histogram_ranges", SETTING_NAMES, AT(prometheus.histogram_ranges), 0, 0, "",
+     "none",
+     "The values that the buckets of an exponential histogram must resolve, for each metric, such "
+     "as mains_volts=360..440."},
     {"otlp.promote", SETTING_NAMES, AT(otlp.promote), 0, 0, "", "none",
-     "OpenTelemetry resource attributes that become labels of every series, such as host.name."},
+     "OpenTelemetry resource attributes that become labels of every series, such as host.name. "
+     "otel.scope.name adds the scope."},
 
     {"rules.files", SETTING_NAMES, AT(rules.files), 0, 0, "", "none",
      "Prometheus rule files to evaluate, as paths or globs. Give every node the same files."},
@@ -407,30 +413,6 @@ const struct setting *setting_section(const char *name, size_t size)
     return NULL;
 }
 
-/* Count the insertions, deletions and replacements that turn one text into the other. Both have
- * less than 64 bytes. */
-static size_t distance(const char *a, const char *b)
-{
-    size_t row[65];
-    size_t b_size = strlen(b);
-
-    for (size_t j = 0; j <= b_size; j++)
-        row[j] = j;
-    for (size_t i = 0; a[i] != '\0'; i++) {
-        size_t diagonal = row[0];
-
-        row[0] = i + 1;
-        for (size_t j = 0; j < b_size; j++) {
-            size_t best = diagonal + (a[i] != b[j]);
-
-            diagonal = row[j + 1];
-            best = row[j] + 1 < best ? row[j] + 1 : best;
-            row[j + 1] = diagonal + 1 < best ? diagonal + 1 : best;
-        }
-    }
-    return row[b_size];
-}
-
 const char *setting_suggest(const char *path)
 {
     const char *nearest = NULL;
@@ -443,7 +425,8 @@ const char *setting_suggest(const char *path)
         const char *known =
             i < setting_count ? settings[i].path : options_yaml_lists[i - setting_count];
         const char *dot = strchr(known, '.');
-        size_t changes = distance(path, known);
+        size_t changes =
+            nearest_name_distance(slice_from_text(path), slice_from_text(known), least);
 
         /* The key is right, but its section is wrong or missing. */
         if (dot != NULL && strcmp(dot + 1, path) == 0)

@@ -1,18 +1,16 @@
 #include "client/cli/data/cli_typo.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/lib/query.h"
-#include "storage/base/integers.h"
+#include "storage/text/nearest_name.h"
 #include "storage/text/quote.h"
 
 enum {
     LOOKUP_MS = 5000,
     NAMED_MAX = 8,
-    COMPARED_MAX = 64,   /* The bytes of a name that are compared. */
     VALUES_MAX = 200000, /* The values of a tag that are searched for the nearest one. */
     SERIES_MAX = 1000,   /* The series whose fields are searched. */
 };
@@ -25,38 +23,6 @@ struct lookup {
 };
 
 /* ---- The nearest name ---------------------------------------------------------------------- */
-
-static bool is_same(char a, char b)
-{
-    return tolower((unsigned char)a) == tolower((unsigned char)b);
-}
-
-size_t cli_typo_distance(struct slice a, struct slice b)
-{
-    uint8_t costs[COMPARED_MAX + 1][COMPARED_MAX + 1];
-
-    for (; a.size > 0 && b.size > 0 && is_same(*a.data, *b.data); a.size--, b.size--) {
-        a.data++;
-        b.data++;
-    }
-    a.size = min_size(a.size, COMPARED_MAX);
-    b.size = min_size(b.size, COMPARED_MAX);
-    for (size_t i = 0; i <= a.size; i++) {
-        for (size_t j = 0; j <= b.size; j++) {
-            size_t cost = i + j;
-
-            if (i > 0 && j > 0)
-                cost =
-                    min_size(min_size(costs[i - 1][j], costs[i][j - 1]) + 1,
-                             costs[i - 1][j - 1] + (size_t)!is_same(a.data[i - 1], b.data[j - 1]));
-            if (i > 1 && j > 1 && is_same(a.data[i - 1], b.data[j - 2]) &&
-                is_same(a.data[i - 2], b.data[j - 1]))
-                cost = min_size(cost, costs[i - 2][j - 2] + 1u);
-            costs[i][j] = (uint8_t)cost;
-        }
-    }
-    return costs[a.size][b.size];
-}
 
 /* Return name number `at` of a result: a field's name if it has rows of a table, and otherwise the
  * text of a row. It is empty after the last name. */
@@ -86,20 +52,16 @@ static void say(const struct lookup *lookup, const char *kind, const char *owner
                 const char *typed)
 {
     struct slice name, nearest = {"", 0};
-    size_t count = 0, best = SIZE_MAX;
+    struct nearest_name search = nearest_name_of(slice_from_text(typed));
+    size_t count = 0;
 
     fprintf(stderr, "millrace %s: %s \"%s\" has no %s \"%s\"", lookup->command, kind, owner, what,
             typed);
     for (; (name = name_at(&lookup->known, count)).size > 0; count++) {
-        size_t distance = cli_typo_distance(name, slice_from_text(typed));
-
         if (count < NAMED_MAX)
             fprintf(stderr, "%s\"%s\"", count == 0 ? "; it has " : ", ", quote(name).text);
-        if (distance < best && (2 * distance <= min_size(strlen(typed), COMPARED_MAX) ||
-                                memmem(name.data, name.size, typed, strlen(typed)) != NULL)) {
-            best = distance;
+        if (nearest_name_offer(&search, name))
             nearest = name;
-        }
     }
     fputs(count > NAMED_MAX ? ", ..." : "", stderr);
     if (count == 0)

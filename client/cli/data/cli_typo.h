@@ -11,16 +11,11 @@
 #include <stdbool.h>
 
 #include "client/millrace.h"
-#include "storage/base/slice.h"
 
 /** Check the table, tags, tag values and fields that a query names. `result` is the query's result,
  * or NULL if there is none yet; names that it confirms need no request. `prefixed` means that its
  * fields are prefixed with their aggregates (cli_result.h). */
 void cli_typo_note(const char *command, struct millrace *m, const struct millrace_query *query,
                    const struct millrace_result *result, bool prefixed);
-
-/** Return the edit distance, ignoring case: how many bytes must be inserted, deleted, replaced or
- * swapped with the next. Of long names, only the start of the part that differs is compared. */
-size_t cli_typo_distance(struct slice a, struct slice b);
 
 #endif

@@ -8,10 +8,10 @@
 #include <unistd.h>
 
 #include "client/cli/admin/cli_site_socket.h"
-#include "client/cli/data/cli_typo.h"
 #include "client/cli/read/source.h"
 #include "client/cli/site/cli_site_commands.h"
 #include "client/lib/login.h"
+#include "storage/text/nearest_name.h"
 
 #define SOCKET "/run/millrace/admin.sock"
 
@@ -152,9 +152,10 @@ const char *cli_config_suggest(const json_t *object, const char *name)
     json_object_foreach((json_t *)object, key, value)
     {
         const char *last = strpbrk(key, "./");
-        size_t distance = last != NULL && strcmp(last + 1, name) == 0
-                              ? 0
-                              : cli_typo_distance(slice_from_text(name), slice_from_text(key));
+        size_t distance =
+            last != NULL && strcmp(last + 1, name) == 0
+                ? 0
+                : nearest_name_distance(slice_from_text(name), slice_from_text(key), least);
 
         if (distance < least) {
             least = distance;
