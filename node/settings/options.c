@@ -10,6 +10,7 @@
 #include "client/common/formats/line_protocol.h"
 #include "client/common/net/networks.h"
 #include "client/common/net/site_ca.h"
+#include "node/settings/histogram_range.h"
 #include "node/settings/machine.h"
 #include "node/settings/options_mqtt.h"
 #include "node/settings/options_yaml.h"
@@ -425,6 +426,8 @@ static enum err finish(const struct options_source *source)
     if (err == ERR_OK)
         err = check_tls(options);
     if (err == ERR_OK)
+        err = histogram_range_check(options->prometheus.histogram_ranges);
+    if (err == ERR_OK)
         err = check_sizes(options);
     if (err == ERR_OK)
         budget_apply(options);
@@ -437,6 +440,8 @@ enum err options_check_again(struct options *options)
 
     if (err == ERR_OK)
         err = options_check_managed(options);
+    if (err == ERR_OK)
+        err = histogram_range_check(options->prometheus.histogram_ranges);
     if (err == ERR_OK)
         err = check_sizes(options);
     if (err == ERR_OK)

@@ -23,6 +23,7 @@ static const char *const names[] = {
     "quotas.names_percent",
     "quotas.series_percent",
     "otlp.promote",
+    "prometheus.histogram_ranges",
 };
 static_assert(sizeof names / sizeof *names == SHARED_SETTINGS, "each setting has a name");
 

@@ -12,7 +12,7 @@
 #include "node/settings/options.h"
 
 /* Settings are sent by position, so new ones go last. */
-enum { SHARED_ACCESS, SHARED_TLS, SHARED_SETTINGS = 14 };
+enum { SHARED_ACCESS, SHARED_TLS, SHARED_SETTINGS = 15 };
 
 /** The path of a setting, such as "mqtt.rules". Static. */
 const char *shared_settings_name(uint32_t setting);

@@ -49,6 +49,7 @@ static const struct key {
     {"tls.names", LEVEL_DOCUMENTS},
     {"tls.lifetime", LEVEL_DOCUMENTS},
     {"tls.client_ca", LEVEL_DOCUMENTS},
+    {"prometheus.histogram_ranges", LEVEL_DOCUMENTS},
 };
 
 enum { KEYS = sizeof keys / sizeof *keys };

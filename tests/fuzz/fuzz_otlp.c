@@ -22,7 +22,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (otlp_check(message) != ERR_OK)
         return 0;
-    series_source_init_otlp(&source, message, "host.name, job, le");
+    series_source_init_otlp(&source, message, "host.name, job, le, otel.scope.name",
+                            "a=1..2, x=-30..5/3, y=-9..-1");
     series_walk(&source, check_labels);
     return 0;
 }

@@ -33,7 +33,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     CHECK(transcode(text, 1, &stepped) == err);
     CHECK(slice_equal(bytes_text(&whole), bytes_text(&stepped)));
     if (err == ERR_END && otlp_check(bytes_text(&whole)) == ERR_OK) {
-        series_source_init_otlp(&source, bytes_text(&whole), "");
+        series_source_init_otlp(&source, bytes_text(&whole), "", "");
         series_walk(&source, NULL);
     }
     bytes_fini(&whole);

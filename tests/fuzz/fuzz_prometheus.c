@@ -48,7 +48,7 @@ static void take_write(struct slice message, unsigned version)
         return;
     symbols = malloc(write.symbol_count * sizeof *symbols);
     remote_write_symbols(&write, symbols);
-    series_source_init_write(&source, &write);
+    series_source_init_write(&source, &write, "a=1..2, x=-30..5/3, y=-9..-1");
     series_walk(&source, check_labels);
     free(symbols);
 }

@@ -2,10 +2,13 @@
 
 #include <inttypes.h>
 #include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "client/common/formats/protobuf.h"
+#include "node/query/metric_names/metric_name.h"
 #include "storage/base/check.h"
+#include "storage/text/quote.h"
 
 #define TEXT(literal)               \
     {                               \
@@ -13,6 +16,7 @@
     }
 
 enum { SCALE_MIN = -10, SCALE_MAX = 52 };
+enum { NARROW_COUNT_MIN = 20 }; /* Fewer observations can be close together by chance. */
 
 /* ---- Labels -------------------------------------------------------------------------------- */
 
@@ -21,6 +25,7 @@ void classic_point_init(struct classic_point *point, struct slice name)
     point->name = name;
     point->time_ns = 0;
     point->is_stale = point->is_rounded = point->is_native = false;
+    point->fit = CLASSIC_FITS;
     point->row_count = 0;
     point->labels_size = 0;
 }
@@ -167,45 +172,155 @@ enum err classic_point_check_count(const struct classic_point *point, double tot
 
 /* ---- Exponential histograms ---------------------------------------------------------------- */
 
-enum err classic_ladder_init(struct classic_ladder *ladder, struct slice name, int64_t scale)
+enum err classic_ladder_init(struct classic_ladder *ladder, const char *ranges, struct slice name,
+                             int64_t scale, double count)
 {
-    bool is_seconds = slice_contains(name, "_seconds");
+    struct histogram_range range = histogram_range_of(ranges, name);
 
     if (scale < SCALE_MIN || scale > SCALE_MAX)
         return err_set(ERR_INVALID, "the histogram has scale %" PRId64 ", which is not in %d to %d",
                        scale, SCALE_MIN, SCALE_MAX);
-    /* Durations get 8 microseconds to 2 hours. Other values get 0.001 to 34 billion. */
-    *ladder = (struct classic_ladder){.first = is_seconds ? -34 : -20,
-                                      .last = is_seconds ? 26 : 70,
-                                      .steps_per_index = ldexp(1, 1 - (int)scale)};
+    *ladder = (struct classic_ladder){.range = range,
+                                      .scale = (int)scale,
+                                      .steps_per_index = ldexp(1, range.scale - (int)scale),
+                                      .count = count,
+                                      .lowest = INFINITY,
+                                      .highest = -INFINITY,
+                                      .tenth = INT64_MIN,
+                                      .ninetieth = INT64_MIN};
     return ERR_OK;
+}
+
+void classic_ladder_add_zero(struct classic_ladder *ladder, double count)
+{
+    ladder->counts[ladder->range.negative.count] += count;
+    ladder->added += count;
+}
+
+/* The magnitude at which a bucket of the histogram ends, within what a setting can say. */
+static double magnitude_of(const struct classic_ladder *ladder, int64_t end)
+{
+    return exp2(fmax(-300, fmin(300, ldexp((double)end, -ladder->scale))));
+}
+
+void classic_ladder_add_negative(struct classic_ladder *ladder, int64_t end, double count)
+{
+    const struct histogram_side *side = &ladder->range.negative;
+    double step = floor((double)(end - 1) * ladder->steps_per_index) - side->first;
+
+    if (count == 0)
+        return;
+    if (side->count == 0 || step >= side->count - 1) {
+        step = side->count - 1;
+        ladder->beyond += count;
+    } else if (step < 0) {
+        step = -1;
+        ladder->inner += count;
+    }
+    ladder->counts[side->count - 1 - (int)step] += count;
+    ladder->added += count;
+    ladder->lowest = fmin(ladder->lowest, -magnitude_of(ladder, end));
+    ladder->highest = fmax(ladder->highest, -magnitude_of(ladder, end - 1));
 }
 
 void classic_ladder_add(struct classic_ladder *ladder, int64_t end, double count)
 {
-    double step = ceil((double)end * ladder->steps_per_index);
+    const struct histogram_side *side = &ladder->range.positive;
+    double step = ceil((double)end * ladder->steps_per_index) - side->first;
+    double before = ladder->added;
 
-    if (step < ladder->first)
-        step = ladder->first;
-    if (step > ladder->last)
-        step = ladder->last + 1;
-    ladder->counts[1 + (int)step - ladder->first] += count;
+    if (count == 0)
+        return;
+    if (side->count == 0 || step >= side->count) {
+        step = side->count;
+        ladder->beyond += count;
+    } else if (step <= 0) {
+        step = 0;
+        ladder->inner += count;
+    }
+    ladder->counts[ladder->range.negative.count + 1 + (int)step] += count;
+    ladder->added += count;
+    if (before <= 0.1 * ladder->count && ladder->added > 0.1 * ladder->count)
+        ladder->tenth = end;
+    if (before < 0.9 * ladder->count && ladder->added >= 0.9 * ladder->count)
+        ladder->ninetieth = end;
+    if (ladder->lowest == INFINITY)
+        ladder->lowest = magnitude_of(ladder, end - 1);
+    ladder->highest = magnitude_of(ladder, end);
 }
 
-enum err classic_point_ladder(struct classic_point *point, const struct classic_ladder *ladder,
-                              double count)
+/* Whoever sets a range has chosen its resolution, and finer bounds cannot improve on the sender's.
+ * Neither case is too narrow. */
+static enum classic_fit fit_of(const struct classic_ladder *ladder)
 {
+    if (ladder->beyond > 0 || (!ladder->range.has_zero && ladder->inner > 0.01 * ladder->count))
+        return CLASSIC_OUTSIDE;
+    if (ladder->range.is_default && ladder->count >= NARROW_COUNT_MIN &&
+        ladder->steps_per_index < 1 && ladder->tenth != INT64_MIN &&
+        ladder->ninetieth != INT64_MIN &&
+        (double)(ladder->ninetieth + 1 - ladder->tenth) * ladder->steps_per_index <= 1)
+        return CLASSIC_NARROW;
+    return CLASSIC_FITS;
+}
+
+/* 2^(step / 2^scale). A bound is a label, so all nodes must get the same bits. Square roots and
+ * products are rounded alike everywhere, but exp2() is not. */
+static double bound_of(int step, int scale)
+{
+    int fraction = step & ((1 << scale) - 1);
+    double bound = 1, root = 2;
+
+    for (int bit = scale - 1; bit >= 0; bit--) {
+        root = sqrt(root);
+        bound *= fraction >> bit & 1 ? root : 1;
+    }
+    return ldexp(bound, (step - fraction) / (1 << scale));
+}
+
+enum err classic_point_ladder(struct classic_point *point, const struct classic_ladder *ladder)
+{
+    const struct histogram_range *range = &ladder->range;
     const double *next = ladder->counts;
-    double total = *next++;
+    double total = 0;
 
     point->is_native = true;
-    add_row(point, CLASSIC_BUCKET, 0, float_to_bits(total));
-    for (int step = ladder->first; step <= ladder->last; step++) {
-        int odd = step & 1;
+    for (int at = -range->negative.count; at <= range->positive.count; at++) {
+        double bound = at < 0   ? -bound_of(range->negative.first - at - 1, range->scale)
+                       : at > 0 ? bound_of(range->positive.first + at - 1, range->scale)
+                                : 0;
 
         total += *next++;
-        add_row(point, CLASSIC_BUCKET, ldexp(odd ? M_SQRT2 : 1, (step - odd) / 2),
-                float_to_bits(total));
+        add_row(point, CLASSIC_BUCKET, bound, float_to_bits(total));
     }
-    return classic_point_check_count(point, total + *next, count);
+    point->fit = point->is_stale ? CLASSIC_FITS : fit_of(ladder);
+    point->lowest = ladder->lowest;
+    point->highest = ladder->highest;
+    return classic_point_check_count(point, total + *next, ladder->count);
+}
+
+/* Move a value by a tenth in a direction, 1 or -1, and round it onward to two digits. */
+static double widen(double value, double direction)
+{
+    double moved = value * direction + fabs(value) / 10;
+    double unit = pow(10, floor(log10(fabs(moved))) - 1);
+
+    return ceil(moved / unit) * unit * direction;
+}
+
+void classic_point_describe_fit(const struct classic_point *point, char text[ERR_DETAIL_MAX])
+{
+    enum { SHOWN_MAX = 100 };
+    char name[SHOWN_MAX + 1];
+
+    /* The entry is meant to be copied, so a plain name is not cut as short as a quoted one. */
+    if (point->name.size <= SHOWN_MAX && metric_name_is_classic(point->name, true))
+        (void)snprintf(name, sizeof name, "%.*s", (int)point->name.size, point->name.data);
+    else
+        (void)snprintf(name, sizeof name, "%s", quote(point->name).text);
+    (void)snprintf(text, ERR_DETAIL_MAX,
+                   "quantiles are inexact, since %s: add %s=%g..%g to prometheus.histogram_ranges",
+                   point->fit == CLASSIC_OUTSIDE
+                       ? "a histogram has values outside its stored bounds"
+                       : "a histogram is too narrow for its stored bounds",
+                   name, widen(point->lowest, -1), widen(point->highest, 1));
 }

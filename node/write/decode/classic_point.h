@@ -11,7 +11,7 @@
  *
  * LADDER   The buckets of an exponential histogram differ from series to series, and `sum by (le)`
  *          would add counts that do not belong together. All series of a metric therefore get the
- *          same bounds: 0, and powers of the square root of 2 (docs/adr/0142).
+ *          same bounds (node/settings/histogram_range.h). A point says if those do not fit it.
  * Errors   ERR_INVALID and ERR_LIMIT, which concern only this point.
  * Thread   Any.
  */
@@ -19,12 +19,12 @@
 #define NODE_WRITE_DECODE_CLASSIC_POINT_H
 
 #include "node/query/remote_storage/remote_write.h"
+#include "node/settings/histogram_range.h"
 #include "storage/text/number_text.h"
 
 enum {
     CLASSIC_BOUNDS_MAX = 512,          /* The buckets or quantiles of a point. */
     CLASSIC_MESSAGE_MAX = 1024 * 1024, /* The bytes of an encoded point, which is read at once. */
-    CLASSIC_LADDER_STEPS = 92,
 };
 
 enum classic_kind { CLASSIC_VALUE, CLASSIC_COUNT, CLASSIC_SUM, CLASSIC_BUCKET, CLASSIC_QUANTILE };
@@ -35,6 +35,13 @@ struct classic_row {
     uint64_t bits; /* The value. */
 };
 
+/** Whether the bounds of a ladder preserve the quantiles of a histogram. */
+enum classic_fit {
+    CLASSIC_FITS,
+    CLASSIC_OUTSIDE, /* A value is beyond the bounds, or 1% of them lie between 0 and the range. */
+    CLASSIC_NARROW,  /* The middle 80% of the values span at most one default bucket's width. */
+};
+
 struct classic_point {
     struct slice name; /* Borrowed. */
     int64_t time_ns;
@@ -43,6 +50,8 @@ struct classic_point {
     /* Bounds are spelled as after a scrape, "1.0", and not as in Prometheus's OTLP receiver, "1".
      * Otherwise a histogram that is sent in both forms would count such a bucket twice. */
     bool is_native;
+    enum classic_fit fit;
+    double lowest, highest; /* Unless it fits: these enclose its values other than 0. */
     uint32_t row_count;
     size_t labels_size; /* The bytes of `head` that all rows share. */
     struct classic_row rows[CLASSIC_BOUNDS_MAX + 3];
@@ -71,25 +80,36 @@ struct slice classic_point_head(struct classic_point *point, uint32_t row);
 /* ---- Exponential histograms ---------------------------------------------------------------- */
 
 struct classic_ladder {
-    int first, last; /* The positive bounds are 2^(step / 2), for these steps. */
-    double steps_per_index;
-    /* The counts up to 0, up to each positive bound, and beyond the last. Not cumulative. */
-    double counts[CLASSIC_LADDER_STEPS + 1];
+    struct histogram_range range;
+    int scale;              /* That of the histogram. */
+    double steps_per_index; /* The width of its buckets, in those of the range. */
+    double count;           /* All its observations. */
+    double added;           /* Those that were added so far. */
+    double beyond, inner;   /* Those beyond the outermost bounds, and between 0 and the range. */
+    double lowest, highest; /* As in struct classic_point. */
+    /* The positive buckets with the 10th and the 90th percentile; INT64_MIN: it is in none. */
+    int64_t tenth, ninetieth;
+    /* The counts up to each bound in ascending order, and beyond the last. Not cumulative. */
+    double counts[HISTOGRAM_RANGE_BOUNDS_MAX + 2];
 };
 
-/** Begin with empty buckets. The histogram has 2^scale buckets for each power of 2. */
-MUST_CHECK enum err classic_ladder_init(struct classic_ladder *ladder, struct slice name,
-                                        int64_t scale);
-/** Count the positive bucket that ends at 2^(end / 2^scale), under the next bound from there. */
+/** Begin with empty buckets. The histogram has 2^scale buckets for each power of 2, and `count`
+ * observations. `ranges` is the setting prometheus.histogram_ranges. */
+MUST_CHECK enum err classic_ladder_init(struct classic_ladder *ladder, const char *ranges,
+                                        struct slice name, int64_t scale, double count);
+/** Count the zero bucket. */
+void classic_ladder_add_zero(struct classic_ladder *ladder, double count);
+/** Count the negative bucket whose magnitudes end at 2^(end / 2^scale). */
+void classic_ladder_add_negative(struct classic_ladder *ladder, int64_t end, double count);
+/** Count the positive bucket that ends there, under the next bound. Positive buckets are added
+ * last, in ascending order. */
 void classic_ladder_add(struct classic_ladder *ladder, int64_t end, double count);
-/** Count the zero bucket or a negative one. */
-static inline void classic_ladder_add_low(struct classic_ladder *ladder, double count)
-{
-    ladder->counts[0] += count;
-}
 
-/** Add the finite buckets of a ladder. Fails if they hold more than the histogram's `count`. */
+/** Add the finite buckets of a ladder, and set the point's `fit`. Fails if they hold more than the
+ * histogram's count. */
 MUST_CHECK enum err classic_point_ladder(struct classic_point *point,
-                                         const struct classic_ladder *ladder, double count);
+                                         const struct classic_ladder *ladder);
+/** Say why a point does not fit its ladder, and which setting corrects that. */
+void classic_point_describe_fit(const struct classic_point *point, char text[ERR_DETAIL_MAX]);
 
 #endif

@@ -31,9 +31,10 @@ struct message {
     struct otlp_seen seen;     /* Its slots are owned. */
     bool is_transcoding;
     struct otlp_json json;
-    struct bytes transcoded;        /* Owned. */
-    char promote[OPTIONS_PATH_MAX]; /* The setting, which may change between turns. */
-    char extra[];                   /* The decompressed message, or the scratch buffer for JSON. */
+    struct bytes transcoded; /* Owned. */
+    /* The settings, which may change between turns. */
+    char promote[OPTIONS_PATH_MAX], ranges[OPTIONS_PATH_MAX];
+    char extra[]; /* The decompressed message, or the scratch buffer for JSON. */
 };
 
 /* A shard may reject several rows of a point, long after the point was read. */
@@ -50,6 +51,7 @@ struct samples {
     struct bytes preview;         /* Owned. */
     uint64_t series_hash;         /* That of the current data point, with its database. */
     bool is_minor_error; /* The listed error is about exemplars or streams, and yields to others. */
+    char warning[ERR_DETAIL_MAX];
 };
 
 /* All workers share it, since each exporter has its own connection. */
@@ -105,6 +107,7 @@ static enum err allocate(struct samples *samples, size_t size, void **ret_memory
 
 static enum err new_message(struct samples *samples, size_t extra_size)
 {
+    const struct options *settings = ingest_live_settings(&samples->request);
     void *memory = NULL;
     enum err err = allocate(samples, sizeof *samples->message + extra_size, &memory);
 
@@ -116,6 +119,8 @@ static enum err new_message(struct samples *samples, size_t extra_size)
     samples->message->seen.slots = NULL;
     samples->message->is_transcoding = false;
     samples->message->transcoded = (struct bytes){0};
+    memcpy(samples->message->promote, settings->otlp.promote, OPTIONS_PATH_MAX);
+    memcpy(samples->message->ranges, settings->prometheus.histogram_ranges, OPTIONS_PATH_MAX);
     return ERR_OK;
 }
 
@@ -124,9 +129,10 @@ static void rewind_source(struct samples *samples)
     struct message *message = samples->message;
 
     if (samples->version > 0)
-        series_source_init_write(&message->source, &message->start);
+        series_source_init_write(&message->source, &message->start, message->ranges);
     else
-        series_source_init_otlp(&message->source, message->bytes, message->promote);
+        series_source_init_otlp(&message->source, message->bytes, message->promote,
+                                message->ranges);
 }
 
 static enum err open_write(struct samples *samples, struct slice body)
@@ -183,8 +189,6 @@ static enum err open_otlp(struct samples *samples, struct slice body)
 
     if (message == NULL)
         return err;
-    memcpy(message->promote, ingest_live_settings(&samples->request)->otlp.promote,
-           sizeof message->promote);
     if (!samples->is_json)
         return open_protobuf(samples, body);
     message->is_transcoding = true;
@@ -306,7 +310,8 @@ static void report_streams(struct samples *samples)
 {
     static const char text[] =
         "several streams write to the same series, which mixes their values: give each process its "
-        "own service.instance.id, or add the attribute that tells them apart to otlp.promote";
+        "own service.instance.id, or add the attribute that tells them apart to otlp.promote, "
+        "which is otel.scope.name for two libraries";
     struct ingest_request *request = &samples->request;
     const struct series_source *source = &samples->message->source;
     const struct tag *identity = source->otlp.resource.identity;
@@ -320,6 +325,16 @@ static void report_streams(struct samples *samples)
         return;
     ingest_reject(request, source->number, ERR_INVALID, text, source->point.name, 0);
     samples->is_minor_error = true;
+}
+
+/* The first row of a histogram that does not fit its bounds was accepted. */
+static void report_fit(struct samples *samples)
+{
+    metric_add(METRIC_INGEST_INEXACT, !samples->is_dry_run);
+    if (samples->request.result.warning != NULL)
+        return;
+    classic_point_describe_fit(&samples->message->source.point, samples->warning);
+    samples->request.result.warning = samples->warning;
 }
 
 static void row_rejected(struct ingest_request *request, uint32_t number,
@@ -436,6 +451,9 @@ static void take_sample(struct samples *samples)
     if (err == ERR_OK && samples->is_dry_run && request->state.now == INGEST_OPEN)
         err = try_row(samples, request->row);
     if (err == ERR_OK) {
+        if (source->item == SERIES_POINT && source->next_row == 1 &&
+            source->point.fit != CLASSIC_FITS && is_final_pass(samples))
+            report_fit(samples);
         if (source->item != SERIES_POINT || request->checking)
             return;
         request->result.points.rows++;

@@ -91,24 +91,24 @@ static enum err next_bucket(struct buckets *buckets)
                : err_set(ERR_INVALID, "a bucket has the count %g", buckets->count);
 }
 
-static enum err add_exponential(struct slice message, int64_t schema, double zero_count,
-                                double count, struct classic_point *point)
+static enum err add_exponential(struct slice message, const char *ranges, int64_t schema,
+                                double zero_count, double count, struct classic_point *point)
 {
     struct buckets negative = buckets_on(message, NEGATIVE);
     struct buckets positive = buckets_on(message, POSITIVE);
     struct classic_ladder ladder;
-    enum err err = classic_ladder_init(&ladder, point->name, schema);
+    enum err err = classic_ladder_init(&ladder, ranges, point->name, schema, count);
 
     if (err != ERR_OK)
         return err;
-    classic_ladder_add_low(&ladder, zero_count);
+    classic_ladder_add_zero(&ladder, zero_count);
     while ((err = next_bucket(&negative)) == ERR_OK)
-        classic_ladder_add_low(&ladder, negative.count);
+        classic_ladder_add_negative(&ladder, negative.index, negative.count);
     if (err != ERR_END)
         return err;
     while ((err = next_bucket(&positive)) == ERR_OK)
         classic_ladder_add(&ladder, positive.index, positive.count);
-    return err == ERR_END ? classic_point_ladder(point, &ladder, count) : err;
+    return err == ERR_END ? classic_point_ladder(point, &ladder) : err;
 }
 
 /* Bucket i ends at bound i. The bucket after the last bound ends at +Inf. */
@@ -178,7 +178,8 @@ static double count_of(const struct protobuf_fields *fields, unsigned as_int, un
                : (double)protobuf_fields_number(fields, as_int);
 }
 
-enum err native_histogram_read(struct slice head, struct slice message, struct classic_point *point)
+enum err native_histogram_read(struct slice head, struct slice message, const char *ranges,
+                               struct classic_point *point)
 {
     struct protobuf_fields fields;
     double count, zero_count;
@@ -201,8 +202,9 @@ enum err native_histogram_read(struct slice head, struct slice message, struct c
         return err_set(ERR_INVALID, "the histogram has the count %g, and %g in its zero bucket",
                        count, zero_count);
     schema = protobuf_fields_signed((uint32_t)protobuf_fields_number(&fields, SCHEMA));
-    err = schema == SCHEMA_CUSTOM ? add_custom(message, zero_count, count, point)
-                                  : add_exponential(message, schema, zero_count, count, point);
+    err = schema == SCHEMA_CUSTOM
+              ? add_custom(message, zero_count, count, point)
+              : add_exponential(message, ranges, schema, zero_count, count, point);
     if (err != ERR_OK)
         return err;
     classic_point_add(point, CLASSIC_BUCKET, float_to_bits(count));

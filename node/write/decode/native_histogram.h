@@ -14,8 +14,9 @@
 #include "node/write/decode/classic_point.h"
 
 /** Make a point of a Histogram message and the head of its series, from which the point borrows its
- * name. After ERR_INVALID or ERR_LIMIT, only the name is set, and it may be empty. */
+ * name. `ranges` is the setting prometheus.histogram_ranges. After ERR_INVALID or ERR_LIMIT, only
+ * the name is set, and it may be empty. */
 MUST_CHECK enum err native_histogram_read(struct slice head, struct slice message,
-                                          struct classic_point *point);
+                                          const char *ranges, struct classic_point *point);
 
 #endif

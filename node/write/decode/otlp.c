@@ -73,11 +73,12 @@ enum err otlp_check(struct slice message)
     return check_level(message, REQUEST);
 }
 
-void otlp_init(struct otlp *otlp, struct slice message, const char *promote)
+void otlp_init(struct otlp *otlp, struct slice message, const char *promote, const char *ranges)
 {
     otlp->resources = protobuf_on(message);
     otlp->scopes = otlp->metrics = otlp->points = (struct reader){0};
     otlp->promote = promote;
+    otlp->ranges = ranges;
     otlp->info.count = 0;
     otlp->info.is_due = false;
     otlp->time_ns = -1;
@@ -243,18 +244,32 @@ static enum err next_target_info(struct otlp *otlp, struct classic_point *point,
 
 /* ---- Metrics ------------------------------------------------------------------------------- */
 
+/* A part of a scope may be promoted by the name of its attribute or of its label. */
+static struct tag scope_label(const struct otlp *otlp, const char *key, const char *label,
+                              struct slice value)
+{
+    if (!metric_name_is_plain(otlp->promote, slice_from_text(key)) &&
+        !metric_name_is_plain(otlp->promote, slice_from_text(label)))
+        value.size = 0;
+    return (struct tag){slice_from_text(label), value};
+}
+
 static void begin_scope(struct otlp *otlp, struct slice message)
 {
     struct reader rest = protobuf_on(message);
+    struct slice identity, name = {"", 0}, version = {"", 0};
     struct protobuf_fields fields;
-    struct slice identity;
 
     otlp->metrics = rest;
     otlp->scope_hash = 0;
     if (protobuf_fields_next(&rest, SCOPE_IDENTITY, &identity) &&
-        protobuf_fields_read(&fields, identity))
-        otlp->scope_hash = hash_texts(protobuf_fields_bytes(&fields, IDENTITY_NAME),
-                                      protobuf_fields_bytes(&fields, IDENTITY_VERSION));
+        protobuf_fields_read(&fields, identity)) {
+        name = protobuf_fields_bytes(&fields, IDENTITY_NAME);
+        version = protobuf_fields_bytes(&fields, IDENTITY_VERSION);
+        otlp->scope_hash = hash_texts(name, version);
+    }
+    otlp->scope[0] = scope_label(otlp, "otel.scope.name", "otel_scope_name", name);
+    otlp->scope[1] = scope_label(otlp, "otel.scope.version", "otel_scope_version", version);
 }
 
 static enum err read_metric(struct otlp *otlp, struct slice message)
@@ -319,6 +334,10 @@ static enum err read_labels(const struct otlp *otlp, struct slice message,
 
     if (err != ERR_OK || (err = otlp_labels_convert(&labels, &attributes)) != ERR_OK)
         return err;
+    for (uint32_t i = 0; i < 2 && err == ERR_OK; i++) {
+        if (otlp->scope[i].value.size > 0)
+            err = otlp_labels_impose(&labels, otlp->scope[i]);
+    }
     for (uint32_t i = 0; i < promoted->count && err == ERR_OK; i++)
         err = otlp_labels_offer(&labels, promoted->items[i]);
     if (err == ERR_OK && type != OTLP_GAUGE && type != OTLP_SUM)
@@ -340,7 +359,7 @@ static enum err read_point(struct otlp *otlp, struct slice message, struct class
     otlp->content = otlp->resource.hash + key_hash(message.data, message.size);
     if (bad->code != ERR_OK)
         return err_set(bad->code, "%s", bad->detail);
-    err = otlp_point_read(otlp->metric.type, message, point, &otlp->start_ns);
+    err = otlp_point_read(otlp->metric.type, message, otlp->ranges, point, &otlp->start_ns);
     if (err == ERR_OK)
         err = read_labels(otlp, message, point);
     if (err == ERR_OK)

@@ -4,7 +4,8 @@
  *     request -> resources -> scopes -> metrics -> data points
  *
  * Every point gets the labels `job` and `instance` of its resource, and the resource's promoted
- * attributes. Scopes give no labels. Deltas keep their values, and get temporality="delta".
+ * attributes. A scope gives labels only if otel.scope.name or otel.scope.version is promoted.
+ * Deltas keep their values, and get temporality="delta".
  *
  * After its points, a resource yields `target_info` with its other attributes. A join must find it
  * wherever it finds a point, and a batch may span days. It therefore gets the first and the last
@@ -35,7 +36,8 @@ struct otlp_minute {
 
 struct otlp {
     struct reader resources, scopes, metrics, points; /* What is left at each level. */
-    const char *promote;                              /* Borrowed: the setting otlp.promote. */
+    /* Borrowed: the settings otlp.promote and prometheus.histogram_ranges. */
+    const char *promote, *ranges;
     struct {
         struct slice message;
         uint64_t hash; /* That of its attributes, in any order. */
@@ -50,6 +52,7 @@ struct otlp {
         bool is_empty; /* The resource gets no further target_info. */
     } info;
     uint64_t scope_hash; /* That of the scope's name and version. */
+    struct tag scope[2]; /* Those two as labels. The value is empty unless it is promoted. */
     struct {
         uint64_t hash; /* That of its resource, its scope, and its name as it was sent. */
         enum otlp_type type;
@@ -65,8 +68,8 @@ struct otlp {
 
 /** Check the structure of an ExportMetricsServiceRequest. Fails with ERR_INVALID. */
 MUST_CHECK enum err otlp_check(struct slice message);
-/** Go to the start of a message that was checked. Both arguments stay borrowed. */
-void otlp_init(struct otlp *otlp, struct slice message, const char *promote);
+/** Go to the start of a message that was checked. The arguments stay borrowed. */
+void otlp_init(struct otlp *otlp, struct slice message, const char *promote, const char *ranges);
 
 /**
  * Take one step, so that the caller can bound its work even in a message without points.

@@ -91,32 +91,41 @@ static enum err add_buckets(struct slice message, double observations, struct cl
     return classic_point_check_count(point, total, observations);
 }
 
-static enum err add_exponential(const struct protobuf_fields *fields, struct classic_point *point)
+static enum err add_side(struct slice message, struct classic_ladder *ladder,
+                         void (*add)(struct classic_ladder *ladder, int64_t end, double count))
 {
-    struct slice positive = protobuf_fields_bytes(fields, EXPONENTIAL_POSITIVE);
-    struct protobuf_list above = protobuf_list_on(positive, BUCKETS_COUNT);
-    struct protobuf_list below =
-        protobuf_list_on(protobuf_fields_bytes(fields, EXPONENTIAL_NEGATIVE), BUCKETS_COUNT);
-    uint32_t scale = (uint32_t)protobuf_fields_number(fields, EXPONENTIAL_SCALE);
-    struct protobuf_fields buckets;
-    struct classic_ladder ladder;
+    struct protobuf_list counts = protobuf_list_on(message, BUCKETS_COUNT);
+    struct protobuf_fields fields;
     uint64_t count;
     int64_t index;
 
-    if (classic_ladder_init(&ladder, point->name, protobuf_fields_signed(scale)) != ERR_OK)
-        return ERR_INVALID;
-    if (!protobuf_fields_read(&buckets, positive))
+    if (!protobuf_fields_read(&fields, message))
         return malformed();
-    classic_ladder_add_low(&ladder, (double)protobuf_fields_number(fields, EXPONENTIAL_ZERO_COUNT));
-    while (protobuf_list_next(&below, &count))
-        classic_ladder_add_low(&ladder, (double)count);
     /* In OTLP, the index of a bucket gives its lower bound. */
-    index = protobuf_fields_signed((uint32_t)protobuf_fields_number(&buckets, BUCKETS_OFFSET));
-    while (protobuf_list_next(&above, &count))
-        classic_ladder_add(&ladder, ++index, (double)count);
-    if (protobuf_list_is_corrupt(&below) || protobuf_list_is_corrupt(&above))
-        return malformed();
-    return classic_point_ladder(point, &ladder, (double)protobuf_fields_number(fields, COUNT));
+    index = protobuf_fields_signed((uint32_t)protobuf_fields_number(&fields, BUCKETS_OFFSET));
+    while (protobuf_list_next(&counts, &count))
+        add(ladder, ++index, (double)count);
+    return protobuf_list_is_corrupt(&counts) ? malformed() : ERR_OK;
+}
+
+static enum err add_exponential(const struct protobuf_fields *fields, const char *ranges,
+                                struct classic_point *point)
+{
+    uint32_t scale = (uint32_t)protobuf_fields_number(fields, EXPONENTIAL_SCALE);
+    struct classic_ladder ladder;
+    enum err err = classic_ladder_init(&ladder, ranges, point->name, protobuf_fields_signed(scale),
+                                       (double)protobuf_fields_number(fields, COUNT));
+
+    if (err != ERR_OK)
+        return err;
+    classic_ladder_add_zero(&ladder,
+                            (double)protobuf_fields_number(fields, EXPONENTIAL_ZERO_COUNT));
+    err = add_side(protobuf_fields_bytes(fields, EXPONENTIAL_NEGATIVE), &ladder,
+                   classic_ladder_add_negative);
+    if (err == ERR_OK)
+        err = add_side(protobuf_fields_bytes(fields, EXPONENTIAL_POSITIVE), &ladder,
+                       classic_ladder_add);
+    return err == ERR_OK ? classic_point_ladder(point, &ladder) : err;
 }
 
 /* The specification wants the quantiles in ascending order. */
@@ -156,8 +165,8 @@ static enum err read_time(const struct protobuf_fields *fields, struct classic_p
     return ERR_OK;
 }
 
-enum err otlp_point_read(enum otlp_type type, struct slice message, struct classic_point *point,
-                         uint64_t *ret_start_ns)
+enum err otlp_point_read(enum otlp_type type, struct slice message, const char *ranges,
+                         struct classic_point *point, uint64_t *ret_start_ns)
 {
     bool is_histogram = type == OTLP_HISTOGRAM || type == OTLP_EXPONENTIAL;
     struct protobuf_fields fields;
@@ -177,7 +186,7 @@ enum err otlp_point_read(enum otlp_type type, struct slice message, struct class
         return add_number(&fields, point);
     err = type == OTLP_HISTOGRAM
               ? add_buckets(message, (double)protobuf_fields_number(&fields, COUNT), point)
-          : type == OTLP_EXPONENTIAL ? add_exponential(&fields, point)
+          : type == OTLP_EXPONENTIAL ? add_exponential(&fields, ranges, point)
                                      : add_quantiles(message, point);
     if (err != ERR_OK)
         return err;

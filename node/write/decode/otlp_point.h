@@ -23,8 +23,8 @@ enum otlp_type {
 unsigned otlp_point_attributes_key(enum otlp_type type);
 
 /** Set the time and the rows of a point that has its name, and get its start time, which is 0 if it
- * has none. ERR_INVALID, ERR_LIMIT. */
-MUST_CHECK enum err otlp_point_read(enum otlp_type type, struct slice message,
+ * has none. `ranges` is the setting prometheus.histogram_ranges. ERR_INVALID, ERR_LIMIT. */
+MUST_CHECK enum err otlp_point_read(enum otlp_type type, struct slice message, const char *ranges,
                                     struct classic_point *point, uint64_t *ret_start_ns);
 
 #endif

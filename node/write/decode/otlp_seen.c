@@ -49,7 +49,8 @@ enum err otlp_seen_add(struct otlp_seen *seen, uint64_t series, int64_t time_ns,
     }
     if (seen->slots[at].content == content)
         return ERR_OK;
-    return err_set(ERR_INVALID,
-                   "another data point has the same labels and millisecond: tell them apart with "
-                   "an attribute, service.instance.id, or the setting otlp.promote");
+    return err_set(
+        ERR_INVALID,
+        "another data point has the same labels and millisecond: tell them apart with "
+        "an attribute, service.instance.id, or otlp.promote (otel.scope.name for two libraries)");
 }

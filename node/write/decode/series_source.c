@@ -12,18 +12,20 @@ static void init(struct series_source *source, bool is_otlp)
     classic_point_init(&source->point, (struct slice){"", 0});
 }
 
-void series_source_init_write(struct series_source *source, const struct remote_write *start)
+void series_source_init_write(struct series_source *source, const struct remote_write *start,
+                              const char *ranges)
 {
     init(source, false);
     source->write.position = *start;
+    source->write.ranges = ranges;
     source->write.histograms = (struct remote_write_series){0};
 }
 
 void series_source_init_otlp(struct series_source *source, struct slice message,
-                             const char *promote)
+                             const char *promote, const char *ranges)
 {
     init(source, true);
-    otlp_init(&source->otlp, message, promote);
+    otlp_init(&source->otlp, message, promote, ranges);
 }
 
 /* ---- Points -------------------------------------------------------------------------------- */
@@ -76,8 +78,9 @@ static enum err next_histogram(struct series_source *source)
     struct slice message = remote_write_histogram(&source->write.position, series);
 
     source->work += series->head.size + message.size;
-    return begin_point(source, SERIES_POINT,
-                       native_histogram_read(series->head, message, &source->point));
+    return begin_point(
+        source, SERIES_POINT,
+        native_histogram_read(series->head, message, source->write.ranges, &source->point));
 }
 
 static enum err next_of_write(struct series_source *source)

@@ -31,16 +31,18 @@ struct series_source {
         struct {
             struct remote_write position;
             struct remote_write_series histograms; /* Their series, and those that are left. */
+            const char *ranges; /* Borrowed: the setting prometheus.histogram_ranges. */
             char head[REMOTE_WRITE_HEAD_MAX];
         } write;
     };
 };
 
 /** Go to the start of a message of remote write. */
-void series_source_init_write(struct series_source *source, const struct remote_write *start);
+void series_source_init_write(struct series_source *source, const struct remote_write *start,
+                              const char *ranges);
 /** Go to the start of a message of OTLP, as in otlp_init(). */
 void series_source_init_otlp(struct series_source *source, struct slice message,
-                             const char *promote);
+                             const char *promote, const char *ranges);
 
 /** Advance to the next series, or return ERR_END. After any other error the item is bad, and
  * `series.samples` has the number of samples that are lost. */

@@ -56,6 +56,8 @@ struct ingest_result {
         uint64_t rejected; /* The number of those of which a row was rejected. */
         uint64_t rows;     /* The number of their rows that were not rejected. */
     } points;
+    /* What was stored less exactly than it was sent, or NULL. Borrowed during the callback. */
+    const char *warning;
     struct slice preview; /* The first rows of a dry run. Borrowed during the callback. */
 };
 

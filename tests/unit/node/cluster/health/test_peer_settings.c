@@ -37,7 +37,7 @@ Test(peer_settings, only_what_a_connected_peer_has_reported_is_compared)
     peer_settings_tick(&worker);
     peer_settings_tick(&worker);
     node.options.access.required = true;
-    node.options.otlp.promote[0] = 'a';
+    node.options.prometheus.histogram_ranges[0] = 'a';
     peer_settings_set_own(&node.options);
     node.members.list[1].health.level = LEVEL_SETTINGS;
     cr_assert_eq(outlier(SHARED_ACCESS), 0);

@@ -21,9 +21,9 @@ Test(otlp_point, a_truncated_point_is_rejected)
         struct classic_point point = {.name = {"m", 1}};
         uint64_t start_ns;
 
-        cr_assert_eq(
-            otlp_point_read(cases[i].type, slice_from_text(cases[i].message), &point, &start_ns),
-            ERR_INVALID, "case %zu", i);
+        cr_assert_eq(otlp_point_read(cases[i].type, slice_from_text(cases[i].message), "", &point,
+                                     &start_ns),
+                     ERR_INVALID, "case %zu", i);
         cr_assert_str_eq(err_detail(), "the data point is not valid protobuf, or is truncated");
     }
 }
