@@ -6,6 +6,7 @@
 #include "client/common/net/conn.h"
 #include "node/api/http/http_internal.h"
 #include "node/api/http/http_otlp.h"
+#include "node/api/http/http_report.h"
 #include "storage/base/metric.h"
 
 /*
@@ -251,6 +252,7 @@ void http_answer(struct http_conn *conn, const struct http_answer *answer)
 {
     uv_buf_t part;
 
+    http_report_response(conn, answer);
     conn->request.held = false;
     move(conn, HTTP_WRITING);
     bytes_clear(&conn->out);

@@ -33,6 +33,8 @@ enum err http_database_resolve(struct http_conn *conn, const char *policy, char 
     struct policy_storage storage;
     enum err err;
 
+    conn->request.database_size = (uint32_t)strnlen(name, NAME_SIZE_MAX);
+    memcpy(conn->request.database, name, conn->request.database_size);
     if (conn->write.since_ns == 0)
         conn->write.since_ns = clk_now_ns();
     request.since_ns = conn->write.since_ns;

@@ -9,6 +9,7 @@
  *   http_cors.c        what web pages of other origins may do
  *   http_route.c       paths and methods
  *   http_status.c      response statuses
+ *   http_report.c      the writes that were refused, for the site's problems
  *   http_write.c       line protocol
  *   http_job.c         responses that a query job produces
  *   http_query.c       InfluxQL
@@ -93,6 +94,8 @@ struct http_route {
 
 /** Find the route of the request. Never NULL, since there is one for "not found" too. */
 const struct http_route *http_route_find(const struct http_conn *conn);
+/** The route of the request's path, whatever its method is. NULL: there is none. */
+const struct http_route *http_route_of_path(const struct http_conn *conn);
 /** For begin() and end(): the request waits, and the same function is called again when the server
  * is woken. */
 void http_route_hold(struct http_conn *conn);
@@ -250,6 +253,7 @@ struct http_request {
     uint64_t since_ms;  /* When the first byte came; 0: none has. */
     uint64_t wire_size; /* Bytes of the body so far, as they came. */
     uint32_t url_size, header_size;
+    uint32_t database_size; /* Bytes of `database`; 0: it is not known yet. */
     /* Status of an answer before the end of the request; 0: none. The connection is closed after
      * it. */
     uint16_t refuse_status;
@@ -271,6 +275,7 @@ struct http_request {
     struct http_query query;
     char refuse_text[ERR_DETAIL_MAX];
     char url[HTTP_URL_MAX + 1];
+    char database[NAME_SIZE_MAX]; /* That of a write, without its policy. */
 };
 
 struct http_conn {
@@ -344,6 +349,7 @@ struct http_answer {
     const char *type;    /* The Content-Type; NULL: there is no body. */
     const char *headers; /* Further headers, each with \r\n; "" or NULL: none. */
     struct slice body;   /* Copied. */
+    const char *problem; /* For a write: what was not stored as it came, and why. May be NULL. */
     bool at_once;        /* The request may be reset before http_answer() returns. */
 };
 

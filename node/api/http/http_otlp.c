@@ -5,6 +5,7 @@
 
 #include "client/common/formats/protobuf.h"
 #include "node/api/http/http_promql.h"
+#include "node/api/http/http_report.h"
 #include "storage/base/log_line.h"
 #include "storage/base/metric.h"
 #include "storage/text/quote.h"
@@ -27,7 +28,7 @@ enum {
 
 static const char text_type[] = "text/plain; charset=utf-8";
 
-static bool is_try(const struct http_route *route)
+bool http_otlp_is_try(const struct http_route *route)
 {
     return strcmp(route->path, TRY_PATH) == 0;
 }
@@ -56,10 +57,10 @@ static struct slice valid_part(const char *text)
 static void respond_error(struct http_conn *conn, const struct http_route *route, unsigned status,
                           const char *headers, const char *text)
 {
-    struct http_answer response = {.status = status, .headers = headers};
+    struct http_answer response = {.status = status, .headers = headers, .problem = text};
     struct bytes body = {0};
 
-    if (is_try(route)) {
+    if (http_otlp_is_try(route)) {
         response.type = text_type;
         bytes_put_text(&body, text);
         bytes_put_text(&body, "\n");
@@ -71,8 +72,8 @@ static void respond_error(struct http_conn *conn, const struct http_route *route
         protobuf_put_bytes(&body, STATUS_MESSAGE, valid_part(text));
     }
     /* Most SDKs drop their points without a word. */
-    if (route->body != NULL && !is_try(route) && status != HTTP_STATUS_SERVICE_UNAVAILABLE &&
-        conn->parser.method == HTTP_POST) {
+    if (route->body != NULL && !http_otlp_is_try(route) &&
+        status != HTTP_STATUS_SERVICE_UNAVAILABLE && conn->parser.method == HTTP_POST) {
         metric_add(METRIC_OTLP_FAILED, 1);
         log_every(LOG_MS, LOG_WARN, "otlp: a request failed with status %u: %s", status, text);
     }
@@ -90,6 +91,7 @@ static void respond_http2(struct http_conn *conn)
 
     metric_add(METRIC_OTLP_FAILED, 1);
     log_every(LOG_MS, LOG_WARN, "otlp: refused a connection: %s", reason);
+    http_report_exporter(conn, reason);
     bytes_clear(&conn->out);
     bytes_put(&conn->out, settings, sizeof settings);
     bytes_put(&conn->out, go_away, sizeof go_away);
@@ -127,6 +129,7 @@ static void respond_wrong_path(struct http_conn *conn, const char *text)
 
     (void)snprintf(reason, sizeof reason,
                    "%s; send OTLP to /prometheus/DATABASE/v1/metrics on the HTTP port", text);
+    http_report_exporter(conn, reason);
     respond_error(conn, http_otlp_route("/v1/metrics"), HTTP_STATUS_NOT_FOUND, NULL, reason);
 }
 
@@ -164,14 +167,17 @@ static void respond_stored(struct http_conn *conn, const struct ingest_result *r
     struct bytes body = {0};
 
     metric_add(METRIC_OTLP_POINTS, result->points.count - rejected);
-    if (result->error_count == 0) {
+    if (result->error_count == 0 && result->warning == NULL) {
         bytes_put_text(&body, is_json ? "{}\n" : "");
         respond(conn, (struct http_answer){.status = HTTP_STATUS_OK, .at_once = true}, &body);
         return;
     }
-    describe(result->errors, text);
+    if (result->error_count > 0)
+        describe(result->errors, text);
+    else
+        (void)snprintf(text, sizeof text, "%s", result->warning);
     /* A warning about streams has its own line, and must not displace the reason for a loss. */
-    if (result->rejected > 0 || result->errors->line == 0)
+    if (result->error_count > 0 && (result->rejected > 0 || result->errors->line == 0))
         log_every(LOG_MS, LOG_WARN, "otlp: rejected %" PRIu64 " of %" PRIu64 " data points: %s",
                   rejected, result->points.count, text);
     if (is_json) {
@@ -189,7 +195,7 @@ static void respond_stored(struct http_conn *conn, const struct ingest_result *r
         protobuf_put(&body, PARTIAL_REJECTED, rejected);
         protobuf_put_bytes(&body, PARTIAL_MESSAGE, message);
     }
-    respond(conn, (struct http_answer){.status = HTTP_STATUS_OK}, &body);
+    respond(conn, (struct http_answer){.status = HTTP_STATUS_OK, .problem = text}, &body);
 }
 
 static void respond_tried(struct http_conn *conn, const struct ingest_result *result)
@@ -204,6 +210,10 @@ static void respond_tried(struct http_conn *conn, const struct ingest_result *re
         bytes_put_text(&body, "# rejected: ");
         bytes_put_text(&body, text);
         bytes_put_text(&body, "\n");
+    }
+    if (result->warning != NULL) {
+        (void)snprintf(text, sizeof text, "# warning: %s\n", result->warning);
+        bytes_put_text(&body, text);
     }
     (void)snprintf(text, sizeof text,
                    "# data points: %" PRIu64 ", rejected: %" PRIu64 ", rows: %" PRIu64
@@ -221,7 +231,7 @@ static void written(void *ctx, const struct ingest_result *result)
 
     conn->write.ingest = NULL;
     if (result->code == ERR_OK) {
-        (is_try(conn->request.route) ? respond_tried : respond_stored)(conn, result);
+        (http_otlp_is_try(conn->request.route) ? respond_tried : respond_stored)(conn, result);
         return;
     }
     if (status >= HTTP_STATUS_INTERNAL_SERVER_ERROR) {
@@ -239,7 +249,7 @@ static void metrics_begin(struct http_conn *conn)
     const struct http_prometheus *said = &conn->request.prometheus;
     char database[HTTP_URL_MAX + 1];
     struct ingest_options options = {.is_json = said->is_json,
-                                     .is_dry_run = is_try(conn->request.route)};
+                                     .is_dry_run = http_otlp_is_try(conn->request.route)};
 
     if (!http_prometheus_find_database(conn, database))
         return;
@@ -275,7 +285,7 @@ void http_otlp_check_wait(struct http_conn *conn, uint64_t waited_ms)
     (void)snprintf(text, sizeof text,
                    "the request was canceled after %" PRIu64 " s, and may be stored in part: %s",
                    waited_ms / 1000, why);
-    if (conn_now_side(&conn->conn) != CONN_NOW_THERE && !is_try(route)) {
+    if (conn_now_side(&conn->conn) != CONN_NOW_THERE && !http_otlp_is_try(route)) {
         metric_add(METRIC_OTLP_FAILED, 1);
         log_every(LOG_MS, LOG_WARN, "otlp: an exporter has disconnected, so %s", text);
     }

@@ -30,5 +30,7 @@ void http_otlp_note_plaintext(struct slice start);
 /** Call this regularly while a complete request waits for its response. It ends a slow request for
  * these routes if its client has left, or if the node cannot acknowledge writes. */
 void http_otlp_check_wait(struct http_conn *conn, uint64_t waited_ms);
+/** Whether a route only shows what it would store. */
+bool http_otlp_is_try(const struct http_route *route);
 
 #endif

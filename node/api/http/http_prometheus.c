@@ -133,7 +133,7 @@ static bool check_encoding(struct http_conn *conn)
 static void written(void *ctx, const struct ingest_result *result)
 {
     struct http_conn *conn = ctx;
-    char headers[256], retry[32] = "", text[2 * ERR_DETAIL_MAX] = "";
+    char headers[256], retry[32] = "", text[2 * ERR_DETAIL_MAX] = "", line[sizeof text + 1];
     struct http_answer response = {.type = text_type, .headers = headers};
     /* After a failure, it is unknown which rows the shards have, so both are lower bounds. */
     uint64_t samples =
@@ -144,12 +144,12 @@ static void written(void *ctx, const struct ingest_result *result)
     conn->write.ingest = NULL;
     if (result->code != ERR_OK) {
         response.status = http_status_of(result->code);
-        (void)snprintf(text, sizeof text, "%s\n", result->text);
+        (void)snprintf(text, sizeof text, "%s", result->text);
     } else if (result->error_count > 0) {
         response.status = HTTP_STATUS_BAD_REQUEST;
         (void)snprintf(text, sizeof text,
                        "series %" PRIu32 " \"%s\": %s; samples rejected: %" PRIu64
-                       ", stored: %" PRIu64 "\n",
+                       ", stored: %" PRIu64,
                        result->errors->line, result->errors->original, result->errors->text,
                        result->rejected, result->accepted);
     } else {
@@ -163,7 +163,9 @@ static void written(void *ctx, const struct ingest_result *result)
     (void)snprintf(headers, sizeof headers, "%s%s%" PRIu64 "\r\n%s%" PRIu64 "\r\n%s0\r\n", retry,
                    WRITTEN("Samples"), samples, WRITTEN("Histograms"), histograms,
                    WRITTEN("Exemplars"));
-    response.body = (struct slice){text, strlen(text)};
+    response.problem = text[0] != '\0' ? text : result->warning;
+    if (text[0] != '\0')
+        response.body = (struct slice){line, (size_t)snprintf(line, sizeof line, "%s\n", text)};
     http_answer(conn, &response);
 }
 

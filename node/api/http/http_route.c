@@ -34,8 +34,13 @@ void http_route_error(struct http_conn *conn, unsigned status, const char *heade
     http_put_json_string(&body, text);
     bytes_put_text(&body, ",\"error\":");
     http_put_json_string(&body, text);
-    bytes_put_text(&body, "}");
-    answer_json(conn, status, headers, &body);
+    bytes_put_text(&body, "}\n");
+    http_answer(conn, &(struct http_answer){.status = status,
+                                            .type = "application/json",
+                                            .headers = headers,
+                                            .body = bytes_text(&body),
+                                            .problem = text});
+    bytes_fini(&body);
 }
 
 /* ---- The short pages ----------------------------------------------------------------------- */
@@ -179,7 +184,7 @@ static const struct http_route admin_routes[] = {
     {NULL, 0, NULL, NULL, NULL, 0},
 };
 
-static const struct http_route *find_path(const struct http_conn *conn)
+const struct http_route *http_route_of_path(const struct http_conn *conn)
 {
     const struct http_route *route = conn->server->options.admin ? admin_routes : data_routes;
     struct slice path = http_prometheus_path(conn->request.url);
@@ -199,7 +204,7 @@ static const struct http_route *find_path(const struct http_conn *conn)
 
 static void wrong_method(struct http_conn *conn)
 {
-    const struct http_route *route = find_path(conn);
+    const struct http_route *route = http_route_of_path(conn);
     bool post = (route->methods & METHOD(POST)) != 0;
     bool get = (route->methods & METHOD(GET)) != 0;
     char text[ERR_DETAIL_MAX];
@@ -221,7 +226,7 @@ const struct http_route *http_route_find(const struct http_conn *conn)
     static const struct http_route none = {"", 0, NULL, NULL, not_found, 0};
     static const struct http_route other = {"", 0, NULL, NULL, wrong_method, 0};
     static const struct http_route preflight = {"", 0, NULL, NULL, allow_page, 0};
-    const struct http_route *route = find_path(conn);
+    const struct http_route *route = http_route_of_path(conn);
 
     if (route == NULL || (route->end == http_page_end && !conn->request.page.wanted))
         return &none;

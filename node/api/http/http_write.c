@@ -343,6 +343,7 @@ static void answer_result(struct http_conn *conn, const struct ingest_result *re
     http_answer(conn, &(struct http_answer){.status = status,
                                             .type = "application/json",
                                             .headers = headers,
-                                            .body = {(const char *)body.data, body.size}});
+                                            .body = {(const char *)body.data, body.size},
+                                            .problem = message});
     bytes_fini(&body);
 }

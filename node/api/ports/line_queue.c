@@ -90,6 +90,16 @@ static void pause_piece(struct line_piece *piece, const char *why)
               line_source_transport(piece->source.transport), why);
 }
 
+/* Whether a piece is a datagram without any valid line, as from a program that has the wrong port. */
+static bool is_stray(const struct line_queue *queue, const struct ingest_result *result)
+{
+    for (uint32_t i = 0; i < result->error_count; i++) {
+        if (result->errors[i].code != ERR_INVALID)
+            return false;
+    }
+    return queue->transport == LINE_UDP && result->accepted == 0;
+}
+
 static void try_waiting(struct line_queue *queue);
 
 static void done_cb(void *ctx, const struct ingest_result *result)
@@ -111,8 +121,9 @@ static void done_cb(void *ctx, const struct ingest_result *result)
     if (result->code != ERR_OK)
         line_source_drop(&piece->source, piece->size, result->text);
     else if (result->error_count > 0)
-        line_source_log(&piece->source, "refused=%" PRIu64 " '%s': %s", result->rejected,
-                        result->errors[0].original, result->errors[0].text);
+        line_source_report(&piece->source, is_stray(queue, result) ? 0 : result->rejected,
+                           "refused=%" PRIu64 " '%s': %s", result->rejected,
+                           result->errors[0].original, result->errors[0].text);
     end_piece(piece, result->code);
     try_waiting(queue);
 }
@@ -241,7 +252,7 @@ bool line_queue_admits(const struct line_queue *queue, const struct sockaddr_sto
         line_source_forbid(queue->transport, &address);
         return false;
     }
-    *ret_source = line_source_of(queue->transport, &address);
+    *ret_source = line_source_of(queue->transport, &address, queue->options->database);
     return true;
 }
 

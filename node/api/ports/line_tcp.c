@@ -266,8 +266,11 @@ static void read_bytes(struct conn *of, const uint8_t *bytes, size_t size)
 
     line_source_add(&conn->source, LINE_BYTES, size);
     if (!conn->had_line && conn->ends.place != LINE_ENDS_STRING && is_http(text, size)) {
-        line_source_drop(&conn->source, size,
-                         "received an HTTP request; send it to listen.http_port");
+        /* An HTTP client notices that it gets no response, so this is no loss. */
+        line_source_add(&conn->source, LINE_DROPPED_BYTES, size);
+        line_source_report(
+            &conn->source, 0,
+            "dropped %zu bytes: received an HTTP request; send it to listen.http_port", size);
         finish(conn);
         return;
     }
@@ -324,7 +327,7 @@ static bool admits(struct line_conn *conn)
     else if (worker_options(queue->worker)->access.required)
         err = gate_seat(queue->worker, &queue->key, &conn->seat);
     if (err != ERR_OK)
-        line_source_log(&conn->source, "connection rejected: %s", err_detail());
+        line_source_report(&conn->source, 0, "connection rejected: %s", err_detail());
     return err == ERR_OK;
 }
 

@@ -43,7 +43,7 @@ static void tick(struct part *part, uint64_t now_ms)
 
     line_queue_tick(&udp->queue, now_ms);
     if (udp->queue.worker->phase == WORKER_RUNNING)
-        line_source_lose(datagrams_lost(&udp->port));
+        line_source_lose(udp->queue.options->database, datagrams_lost(&udp->port));
 }
 
 static void closed(struct datagrams *port)

@@ -4,8 +4,10 @@
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "client/common/net/networks.h"
+#include "node/worker/port_flows.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 #include "storage/base/metric.h"
@@ -57,14 +59,15 @@ static uint32_t add(struct table *table, const struct in6_addr *address)
     return at;
 }
 
-struct line_source line_source_of(enum line_transport transport, const struct in6_addr *address)
+struct line_source line_source_of(enum line_transport transport, const struct in6_addr *address,
+                                  const char *database)
 {
     struct table *table = &tables[transport];
     uint32_t used = atomic_load(&table->used), at = find(table, used, address);
 
     if (at == used && at < LINE_SOURCES_MAX)
         at = add(table, address);
-    return (struct line_source){transport, at, *address};
+    return (struct line_source){transport, at, *address, database};
 }
 
 void line_source_add(const struct line_source *source, enum line_count count, uint64_t amount)
@@ -72,30 +75,44 @@ void line_source_add(const struct line_source *source, enum line_count count, ui
     atomic_fetch_add(&tables[source->transport].counts[source->at][count], amount);
 }
 
-/* ---- The log ------------------------------------------------------------------------------- */
+/* ---- Reports ------------------------------------------------------------------------------- */
 
-void line_source_log(const struct line_source *source, const char *format, ...)
+/* The setting may name a policy after a slash. */
+static struct slice without_policy(const char *database)
+{
+    return (struct slice){database, strcspn(database, "/")};
+}
+
+void line_source_report(const struct line_source *source, uint64_t lost_count, const char *format,
+                        ...)
 {
     static struct log_line_limit limit;
     _Atomic uint64_t *quiet_until_ms = &tables[source->transport].quiet_until_ms[source->at];
-    char address[INET6_ADDRSTRLEN], text[LOG_LINE_MAX];
+    enum port_flows_protocol protocol =
+        source->transport == LINE_UDP ? PORT_FLOWS_UDP : PORT_FLOWS_TCP;
+    char address[INET6_ADDRSTRLEN], text[LOG_LINE_MAX], report[FLOW_TEXT_MAX + 1];
     uint64_t now_ms = clk_coarse_ms();
     va_list args;
 
-    if (now_ms < atomic_load(quiet_until_ms) || !log_line_allowed(&limit, LOG_ANY_MS))
-        return;
-    atomic_store(quiet_until_ms, now_ms + LOG_SAME_MS);
     va_start(args, format);
     (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    log_warn("port=%s source=%s %s", line_source_transport(source->transport),
-             networks_format(&source->address, address), text);
+    (void)networks_format(&source->address, address);
+    flow_set_text(report, "input from %s was not stored: %s", address, text);
+    if (lost_count > 0)
+        port_flows_lose(protocol, without_policy(source->database), lost_count, report);
+    else
+        port_flows_warn(protocol, without_policy(source->database), report);
+    if (now_ms < atomic_load(quiet_until_ms) || !log_line_allowed(&limit, LOG_ANY_MS))
+        return;
+    atomic_store(quiet_until_ms, now_ms + LOG_SAME_MS);
+    log_warn("port=%s source=%s %s", line_source_transport(source->transport), address, text);
 }
 
 void line_source_drop(const struct line_source *source, size_t size, const char *why)
 {
     line_source_add(source, LINE_DROPPED_BYTES, size);
-    line_source_log(source, "dropped %zu bytes: %s", size, why);
+    line_source_report(source, 1, "dropped %zu bytes: %s", size, why);
 }
 
 void line_source_forbid(enum line_transport transport, const struct in6_addr *address)
@@ -108,15 +125,18 @@ void line_source_forbid(enum line_transport transport, const struct in6_addr *ad
               networks_format(address, text), name);
 }
 
-void line_source_lose(uint32_t datagrams)
+void line_source_lose(const char *database, uint32_t datagrams)
 {
+    char text[FLOW_TEXT_MAX + 1];
+
     if (datagrams == 0)
         return;
     atomic_fetch_add(&lost, datagrams);
-    log_every(LOG_SAME_MS, LOG_WARN,
-              "port=udp the kernel dropped %" PRIu32
-              " datagrams: raise net.core.rmem_max, or send over TCP",
-              datagrams);
+    flow_set_text(
+        text, "the kernel dropped %" PRIu32 " datagrams: raise net.core.rmem_max, or send over TCP",
+        datagrams);
+    port_flows_lose(PORT_FLOWS_UDP, without_policy(database), datagrams, text);
+    log_every(LOG_SAME_MS, LOG_WARN, "port=udp %s", text);
 }
 
 /* ---- Metrics ------------------------------------------------------------------------------- */

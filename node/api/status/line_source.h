@@ -1,8 +1,9 @@
 /*
  * line_source.h - counters and warnings for each sender of line protocol over UDP and TCP.
  *
- * These senders receive no responses, so the metrics and the log are the only record of what
- * happened to their lines.
+ * These senders receive no responses, so they believe that their lines are stored. Whatever is not
+ * stored is therefore counted, logged, and reported as a loss (node/worker/port_flows.h). Only input
+ * that is no line protocol at all, and a refused connection, are warnings.
  *
  * LIMITS   The first LINE_SOURCES_MAX addresses of each port have their own counters; later ones
  *          share those of "other". Addresses that are not allowed to send take no slot.
@@ -28,21 +29,24 @@ struct line_source {
     enum line_transport transport;
     uint32_t at; /* The index of its counters. */
     struct in6_addr address;
+    const char *database; /* Borrowed for as long as the process runs. */
 };
 
 /** Return the static string "udp" or "tcp", which also names the section of its settings. */
 const char *line_source_transport(enum line_transport transport);
 /** Find the counters of an address that is allowed to send, and assign some if it is new. */
-struct line_source line_source_of(enum line_transport transport, const struct in6_addr *address);
+struct line_source line_source_of(enum line_transport transport, const struct in6_addr *address,
+                                  const char *database);
 void line_source_add(const struct line_source *source, enum line_count count, uint64_t amount);
-/** Log a warning about a source, subject to the rate limits above. */
-void line_source_log(const struct line_source *source, const char *format, ...) PRINTF_LIKE(2, 3);
-/** Count and log text that was dropped, in whole or in part. */
+/** Log and report what was not stored: `lost` lines or pieces of text, or a warning if that is 0. */
+void line_source_report(const struct line_source *source, uint64_t lost, const char *format, ...)
+    PRINTF_LIKE(3, 4);
+/** Count text that was dropped, in whole or in part, and report it as one loss. */
 void line_source_drop(const struct line_source *source, size_t size, const char *why);
 /** Count and log a datagram or connection from an address that may not send. */
 void line_source_forbid(enum line_transport transport, const struct in6_addr *address);
-/** Count and log datagrams that the kernel has dropped. */
-void line_source_lose(uint32_t datagrams);
+/** Count and report datagrams that the kernel has dropped. */
+void line_source_lose(const char *database, uint32_t datagrams);
 /** Append all counters, in Prometheus' format. */
 void line_source_metrics(struct bytes *out);
 

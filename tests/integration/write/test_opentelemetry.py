@@ -14,6 +14,7 @@ import pytest
 from harness import TIMEOUT, must, otlp_wire as otlp, prometheus_wire as wire, wait_until
 from harness.otlp_wire import metric, point, request
 from harness.prometheus_wire import STALE, bits, field, labels
+from harness.rules import api
 
 NOW = int(time.time()) * 1000
 OVEN = {"service.namespace": "north", "service.name": "oven", "service.instance.id": "7"}
@@ -377,3 +378,30 @@ def test_a_stored_setting_promotes_attributes_without_a_restart(make_cluster):
     must(site.nodes[0].run("config", "set", "otlp.promote=os.type"))
     message = request([metric("m", "gauge", [point(NOW, asInt=1)])], {"os.type": "linux", "pid": 1})
     wait_until(lambda: export(site, "d", message) and labels("m", os_type="linux") in read(site, "d"), "no label")
+
+
+def test_stored_settings_separate_scopes_and_fit_histograms(make_cluster):
+    site = make_cluster(nodes=1, shards=1).start()
+    node = site.nodes[0]
+    scopes = {"resourceMetrics": [{"scopeMetrics": [
+        {"scope": {"name": name, "version": "1"}, "metrics": [metric("m", "gauge", [point(NOW, asInt=value)])]}
+        for value, name in enumerate("ab")]}]}
+    rejected, why = export(site, "shared", scopes)
+    assert rejected == 1 and "otlp.promote (otel.scope.name" in why, why
+
+    # 100 batches of 21,250 to 22,190 seconds.
+    batches = request([metric("batch", "exponentialHistogram", [point(
+        NOW, count=100, sum=2172000.0, scale=5, positive={"offset": 460, "bucketCounts": [50, 50]})], unit="s")])
+    rejected, why = export(site, "coarse", batches)
+    assert rejected == 0 and "add batch_seconds=19000..25000 to prometheus.histogram_ranges" in why, why
+    assert node.metric("millrace_ingest_inexact_histograms_total") == 1
+
+    assert "LOW..HIGH" in node.run("config", "set", "prometheus.histogram_ranges=batch_seconds=9..1").stderr
+    must(node.run("config", "set", "otlp.promote=otel.scope.name",
+                  "prometheus.histogram_ranges=batch_seconds=19000..25000"))
+    wait_until(lambda: export(site, "fine", batches) == (0, ""), node.tail)
+    median = api(node, "query", db="fine", query="histogram_quantile(0.5, batch_seconds_bucket)", time=NOW / 1000)
+    assert float(median["result"][0]["value"][1]) == pytest.approx(21720, rel=0.01)
+    assert export(site, "apart", scopes) == (0, "")
+    assert read(site, "apart") == {labels("m", otel_scope_name=name): [(NOW, bits(value))]
+                                   for value, name in enumerate("ab")}

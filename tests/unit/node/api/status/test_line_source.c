@@ -14,7 +14,7 @@ Test(line_source, counts_late_sources_together_and_gives_forbidden_ones_no_place
         unsigned number = i % (LINE_SOURCES_MAX + 10);
         struct in6_addr address = {
             .s6_addr = {0xfd, [14] = (uint8_t)(number >> 8), (uint8_t)number}};
-        struct line_source source = line_source_of(LINE_UDP, &address);
+        struct line_source source = line_source_of(LINE_UDP, &address, "d");
 
         line_source_add(&source, LINE_ROWS, 1);
         line_source_forbid(LINE_TCP, &address);
