@@ -24,7 +24,14 @@ class Case(NamedTuple):
     method: str = "POST"
 
 
-def send(port: int, case: Case) -> str:
+def without_unknown_names(text: str) -> str:
+    """InfluxDB gives no warning for an unknown table or field."""
+    message = r'\s*\{\s*"level": ?"warning",\s*"text": ?"(?:database|table|the tables) (?:\\.|[^"])*? no (?:table|field) '
+    text = re.sub(message + r'(?:\\.|[^"\\])*"\s*\},?', "", text)
+    return re.sub(r',\s*"messages": ?\[\s*\]', "", re.sub(r'\},(\s*\])', r"}\1", text))
+
+
+def send(port: int, case: Case, with_unknown_names: bool = False) -> str:
     """Status and body of the response, once no election is in progress."""
     form = urllib.parse.urlencode({"q": case.q})
     url, body = (case.url, form) if case.method == "POST" else (f"{case.url}&{form}", None)
@@ -37,6 +44,8 @@ def send(port: int, case: Case) -> str:
             return response.status, response.read().decode()
 
     status, text = past_elections(request)
+    if '"messages"' in text and not with_unknown_names:
+        text = without_unknown_names(text)
     return f"{status} " + re.sub(r'"\w+s",\d,(?=true|false)', "_,_,", text)
 
 

@@ -164,7 +164,9 @@ class Case:
         expected, found = self.expected(), result_of(data)
         if not self.expects("ordered"):
             expected, found = sorted(expected), sorted(found)
-        return (difference(expected, found) or self.check_texts("warn", response.get("warnings", []))
+        # Prometheus gives no warning for an unknown name.
+        warnings = [text for text in response.get("warnings", []) if not text.startswith("no metric is named")]
+        return (difference(expected, found) or self.check_texts("warn", warnings)
                 or self.check_texts("info", response.get("infos", [])))
 
 

@@ -44,6 +44,7 @@ enum {
     JOB_PAUSE_MS = 200,
     JOB_SNAPSHOT_RESTARTS_MAX = 3,
     JOB_BRIEF_NAMES = 1024,
+    JOB_OPTIONAL_FIELDS = 32768, /* See `is_optional` in struct job_lookup. */
     JOB_BRIEF_BYTES = 64 * 1024, /* The largest result that a brief step processes. */
 };
 
@@ -113,6 +114,9 @@ struct job_lookup {
     /* The permissions to check. Each is a u8 of roles, of which the client needs one, and a string
      * that names the database. */
     struct slice permissions;
+    /* The tables serve only a hint. They are left out if memory is short, or if the site has more
+     * than JOB_OPTIONAL_FIELDS fields. */
+    bool is_optional;
     bool rollups;    /* Include the continuous queries. */
     bool keeps_time; /* Do not restart the clock of limits.query_time. */
 };

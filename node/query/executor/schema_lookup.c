@@ -194,8 +194,11 @@ static enum err try_lookup(struct schema_lookups *lookups, struct schema_lookup 
     if (lookup->wanted.rollups)
         bytes_put(&lookup->rollups, state->rollups.data, state->rollups.size);
     err = lookup->rollups.failed ? ERR_NO_MEMORY : copy_databases(lookup, &state->map);
-    return err != ERR_OK || lookup->wanted.database == NULL ? err
-                                                            : copy_tables(lookups, lookup, state);
+    if (err != ERR_OK || lookup->wanted.database == NULL ||
+        (lookup->wanted.is_optional && state->map.fields.totals.fields > JOB_OPTIONAL_FIELDS))
+        return err;
+    err = copy_tables(lookups, lookup, state);
+    return lookup->wanted.is_optional ? ERR_OK : err;
 }
 
 /* ---- Passing lookups between workers --------------------------------------------------------- */

@@ -5,6 +5,7 @@
 
 #include "node/query/influxql/parse/influxql_params.h"
 #include "node/query/influxql/plan/influxql_needs.h"
+#include "node/query/influxql/plan/influxql_unknown.h"
 #include "node/query/influxql/run/influxql_run.h"
 #include "node/rollups/compute/influxql_continuous.h"
 #include "node/rollups/compute/influxql_frozen.h"
@@ -41,8 +42,10 @@ static const influxql_job_cb jobs[INFLUXQL_KIND_END] = {
  *     CHECKING --> READING --> LOOKING_UP --> RUNNING --an error--> SKIPPING
  *                     ^ ^----- done -----------' | no memory, or the snapshot is lost
  *                     '------ YIELDING <---------'
+ *
+ * A SELECT that is empty because a table is unknown ends with SUGGESTING, which has all names.
  */
-enum phase { CHECKING, READING, LOOKING_UP, RUNNING, YIELDING, SKIPPING };
+enum phase { CHECKING, READING, LOOKING_UP, RUNNING, SUGGESTING, YIELDING, SKIPPING };
 
 struct influxql {
     struct job job;
@@ -63,6 +66,7 @@ struct influxql {
     struct bytes tables; /* The names of its tables, for env->lookup. */
     bool has_schema;     /* env->schema is recent enough for it. */
     bool has_written;    /* It is a SELECT INTO, and may have stored rows. */
+    struct influxql_unknown_table unknown;
     struct influxql_site site;
     struct influxql_job with;
     struct job *inner; /* Owned: the statement's job, or NULL. */
@@ -218,6 +222,29 @@ static void end_statement(struct influxql *query, struct job_env *env, enum err 
     query->phase = code == ERR_OK ? READING : SKIPPING;
 }
 
+/* End a statement whose job is done, unless the names of other tables are needed first. */
+static enum job_next finish_statement(struct influxql *query, struct job_env *env)
+{
+    const struct influxql_statement *statement = &query->statement;
+    bool lacks_table = statement->kind == INFLUXQL_SELECT && statement->clauses.into == NULL &&
+                       influxql_unknown_find_table(&query->with, &query->unknown);
+
+    if (lacks_table && query->response.series == 0) {
+        query->inner->free(query->inner, env); /* It borrows from the present schema. */
+        query->inner = NULL;
+        query->phase = SUGGESTING;
+        env->lookup = (struct job_lookup){.database = query->unknown.database,
+                                          .without_fields = true,
+                                          .is_optional = true,
+                                          .keeps_time = true};
+        return JOB_LOOKUP;
+    }
+    if (lacks_table)
+        influxql_unknown_warn_of_table(&query->with, &query->unknown);
+    end_statement(query, env, ERR_OK, "");
+    return JOB_MORE;
+}
+
 static enum err run_statement(struct influxql *query, struct job_env *env, enum job_next *next)
 {
     const struct influxql_statement *statement = &query->statement;
@@ -240,10 +267,8 @@ static enum err run_statement(struct influxql *query, struct job_env *env, enum 
         err = influxql_show(statement, &query->site, &query->response);
         *next = JOB_DONE;
     }
-    if (err == ERR_OK && *next == JOB_DONE) {
-        end_statement(query, env, ERR_OK, "");
-        *next = JOB_MORE;
-    }
+    if (err == ERR_OK && *next == JOB_DONE)
+        *next = finish_statement(query, env);
     return err;
 }
 
@@ -281,8 +306,9 @@ static enum err fail(struct job *job, struct job_env *env, enum err err)
 
     if (query->phase == CHECKING)
         return err;
-    if (query->phase == SKIPPING || query->response.results == query->count)
-        return ERR_OK; /* Time has run out, and only the end is left to write. */
+    if (query->phase == SKIPPING || query->phase == SUGGESTING ||
+        query->response.results == query->count)
+        return ERR_OK; /* Only the end of the response, or of a complete result, is left to write. */
     if (query->inner != NULL && query->inner->fail != NULL &&
         query->inner->fail(query->inner, env, err) == ERR_OK)
         return ERR_OK;
@@ -318,6 +344,10 @@ static enum err advance(struct influxql *query, struct job_env *env, enum job_ne
         return ERR_OK;
     case RUNNING:
         return run_statement(query, env, next);
+    case SUGGESTING:
+        influxql_unknown_warn_of_table(&query->with, &query->unknown);
+        end_statement(query, env, ERR_OK, "");
+        return ERR_OK;
     case YIELDING:
         query->phase = READING;
         *next = JOB_PAUSE;

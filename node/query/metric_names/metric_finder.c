@@ -78,6 +78,26 @@ static enum err use_own_lookup(struct metric_finder *finder, struct job_memory *
     return err;
 }
 
+/* Whether a selector without fields lacks them because of its name. A client needs a permission of
+ * its own for a database that only looks like a policy, and no request has checked that. */
+static bool is_unknown(const struct metric_finder *finder, const struct job_env *env)
+{
+    const char *storage = finder->scope.database;
+    uint32_t deciding = 0;
+
+    for (uint32_t i = 0; i < finder->selectors->count; i++)
+        deciding += metric_list_decides(&finder->selectors->matchers[i]);
+    for (uint32_t i = 0; env->client != NULL && i < env->schema->database_count; i++) {
+        const struct job_database *database = &env->schema->databases[i];
+
+        if (slice_is(database->info.name, storage) && !database->is_policy &&
+            strcmp(storage, finder->requested_scope->database) != 0 &&
+            !access_allows(env->client, ACCESS_READER | ACCESS_ADMIN, database->info.name))
+            return false;
+    }
+    return deciding == 1;
+}
+
 static enum err find_fields(struct metric_finder *finder, struct job_env *env, enum job_next *next)
 {
     bool is_named = finder->selector_count == 1 && selector_name(finder->selectors)[0] != '\0';
@@ -96,6 +116,7 @@ static enum err find_fields(struct metric_finder *finder, struct job_env *env, e
     if (finder->list.count == 0 && !is_fresh)
         return start_lookup(finder, env, true, next);
     finder->listed = true;
+    finder->is_unknown = finder->list.count == 0 && is_named && is_unknown(finder, env);
     return check_database(env->schema, finder->scope.database);
 }
 

@@ -36,6 +36,8 @@ struct metric_finder {
     bool done;                 /* Once this is set, `scope` and `list` are final. */
     struct metric_scope scope; /* As requested, but with the storage name of its policy. */
     struct metric_list list;
+    /* The only selector is a name, which no field has, and the client may learn that. */
+    bool is_unknown;
 
     struct metric_lookup own_lookup;
     bool listed, is_requesting;

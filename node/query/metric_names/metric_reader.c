@@ -113,6 +113,11 @@ static void end_batch(struct metric_reader *reader, struct job_env *env)
     reader->source_count = reader->opened = reader->merged_from = reader->merged_to = 0;
 }
 
+const struct metric_finder *metric_reader_finder(const struct metric_reader *reader)
+{
+    return &reader->finder;
+}
+
 void metric_reader_free(struct metric_reader *reader, struct job_env *env)
 {
     if (reader == NULL)

@@ -47,6 +47,8 @@ struct metric_sample {
 MUST_CHECK enum err metric_reader_new(struct job_env *env, const struct metric_reader_spec *spec,
                                       struct metric_reader **ret_reader);
 void metric_reader_free(struct metric_reader *reader, struct job_env *env); /* NULL is allowed. */
+/** The finder of a reader's fields, which is borrowed until the reader is freed. */
+const struct metric_finder *metric_reader_finder(const struct metric_reader *reader);
 
 /**
  * Get the next sample.

@@ -107,7 +107,8 @@ static enum err begin(struct query_job *self, struct job_env *env)
                                                                : query->start_ms,
                                      .end_ms = query->end_ms,
                                      .step_ms = query->step_ms,
-                                     .lookback_ms = query->lookback_ms};
+                                     .lookback_ms = query->lookback_ms,
+                                     .explains = true};
     enum err err = promql_tree_parse(&self->tree, &env->memory, query->text);
 
     if (err == ERR_INVALID || err == ERR_LIMIT)

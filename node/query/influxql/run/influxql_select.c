@@ -12,6 +12,7 @@
 #include "node/query/influxql/plan/influxql_columns.h"
 #include "node/query/influxql/plan/influxql_from.h"
 #include "node/query/influxql/plan/influxql_tables.h"
+#include "node/query/influxql/plan/influxql_unknown.h"
 #include "node/query/influxql/run/influxql_subquery.h"
 #include "storage/base/check.h"
 
@@ -156,6 +157,8 @@ static enum err end_plan(struct select *select)
 
     if (err == ERR_OK)
         err = influxql_columns_plan(&select->keys);
+    if (err == ERR_OK && select->subquery == NULL)
+        influxql_unknown_warn_of_fields(&select->keys);
     if (err == ERR_OK && select->lists_tags && is_export(select))
         err = influxql_keys_keep_tags(&select->keys);
     influxql_keys_fini(&select->keys);

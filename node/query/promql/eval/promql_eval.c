@@ -16,6 +16,7 @@
  */
 #include "node/query/promql/eval/promql_eval.h"
 
+#include "node/query/metric_names/metric_unknown.h"
 #include "node/query/promql/eval/promql_aggregate.h"
 #include "node/query/promql/eval/promql_binary.h"
 #include "node/query/promql/eval/promql_fetch.h"
@@ -45,6 +46,7 @@ struct frame {
     uint32_t arg;    /* The operand that is next, or is being evaluated. */
     bool aggregated; /* The shards have computed this aggregation, so its own passes are skipped. */
     struct promql_load_spec spec;
+    struct promql_absence absence; /* That of its operands and its load, so far. */
     /* The lists of passes, in order: a range function, the operator itself, and
      * promql_finish.h. */
     const struct promql_pass *lists[LISTS_MAX];
@@ -58,6 +60,8 @@ struct promql_eval {
     struct promql_source source;
     struct promql_load *load; /* Owned. It belongs to the top frame, while that is LOADING. */
     struct frame *top;
+    struct promql_absence absence; /* That of the root, once it is complete. */
+    bool explains, has_names;      /* The latter: all names were requested, for a suggestion. */
     struct promql_result result;
 };
 
@@ -134,10 +138,14 @@ static void deliver(struct promql_eval *eval)
     struct frame *frame = eval->top, *parent = frame->parent;
     struct promql_set *to = &eval->result.set;
 
-    if (parent != NULL && gathers(parent)) {
+    if (parent == NULL) {
+        eval->absence = frame->absence;
+    } else if (gathers(parent)) {
+        promql_absence_add_part(&parent->absence, parent->op.parts.done == 0, frame->absence);
         to = &parent->op.args[0];
         parent->arg++;
-    } else if (parent != NULL) {
+    } else {
+        promql_absence_add(&parent->absence, parent->op.node, parent->arg, frame->absence);
         to = parent->arg == result_operand_of(parent->op.node) ? &parent->op.set
                                                                : &parent->op.args[parent->arg];
         if (to == &parent->op.set || parent->op.node->op == PROMQL_OP_OR)
@@ -348,6 +356,11 @@ static enum err step_load(struct promql_eval *eval, struct job_env *env, enum jo
     DCHECK(frame->op.set.count == 0);
     DCHECK(frame->spec.raw || loaded.set.grid.count == frame->op.grid.count);
     DCHECK(!loaded.aggregated || frame->spec.aggregation != PROMQL_AGG_NONE);
+    if (loaded.set.count == 0)
+        promql_absence_add(
+            &frame->absence, frame->op.node, 0,
+            (struct promql_absence){loaded.is_unknown ? PROMQL_UNKNOWN_NAME : PROMQL_NO_SAMPLES,
+                                    promql_fetch_selector(frame->op.node)});
     frame->op.set = loaded.set;
     frame->op.set.grid = frame->op.grid; /* The load's grid was shifted by the offset. */
     if (loaded.aggregated)
@@ -408,6 +421,29 @@ static enum err retry_in_parts(struct promql_eval *eval, struct job_env *env)
 
 /* ---- Steps --------------------------------------------------------------------------------- */
 
+/* Say why the complete result has no data, if that is so. */
+static enum job_next explain(struct promql_eval *eval, struct job_env *env)
+{
+    struct promql_absence absence = eval->absence;
+
+    if (!eval->explains || absence.kind == PROMQL_HAS_DATA)
+        return JOB_DONE;
+    eval->result.absence = absence.kind;
+    if (absence.kind == PROMQL_NO_SAMPLES) {
+        promql_absence_describe(absence, eval->result.why_absent);
+    } else if (eval->has_names) {
+        metric_unknown_describe(env->schema, &eval->source.resolved,
+                                selector_name(absence.selector->selector), eval->result.why_absent);
+        promql_notes_add(&eval->result.warnings, "%s", eval->result.why_absent);
+    } else {
+        eval->has_names = true;
+        env->lookup = (struct job_lookup){
+            .database = eval->source.resolved.database, .is_optional = true, .keeps_time = true};
+        return JOB_LOOKUP;
+    }
+    return JOB_DONE;
+}
+
 enum err promql_eval_step(struct promql_eval *eval, struct job_env *env, enum job_next *ret_next)
 {
     enum err err = promql_source_step(&eval->source, env, ret_next);
@@ -431,7 +467,7 @@ enum err promql_eval_step(struct promql_eval *eval, struct job_env *env, enum jo
     }
     if (eval->top == NULL)
         job_end_snapshot(env);
-    *ret_next = eval->top == NULL ? JOB_DONE : JOB_MORE;
+    *ret_next = eval->top == NULL ? explain(eval, env) : JOB_MORE;
     return err;
 }
 
@@ -492,6 +528,7 @@ enum err promql_eval_new(struct job_env *env, const struct promql_request *reque
     eval->source = (struct promql_source){.scope = request->scope,
                                           .warnings = &eval->result.warnings,
                                           .lookup.keeps_time = request->keeps_time};
+    eval->explains = request->explains;
     eval->result.type = is_range ? PROMQL_MATRIX : request->root->type;
     eval->result.text = request->root->text;
     grid.count += (uint32_t)((eval->times.end_ms - grid.start_ms) / grid.step_ms);

@@ -16,6 +16,7 @@
 #ifndef NODE_QUERY_PROMQL_EVAL_PROMQL_EVAL_H
 #define NODE_QUERY_PROMQL_EVAL_PROMQL_EVAL_H
 
+#include "node/query/promql/eval/promql_absence.h"
 #include "node/query/promql/load/promql_load.h"
 
 enum {
@@ -37,6 +38,9 @@ struct promql_request {
     /* If set, the evaluation does not restart the clock of limits.query_time, but shares it with
      * what the job has done before. */
     bool keeps_time;
+    /* Set `absence` and `why_absent` in the result. An unknown name then costs one more lookup,
+     * and adds a warning. */
+    bool explains;
 };
 
 /**
@@ -55,6 +59,8 @@ struct promql_result {
     struct promql_set set;
     struct slice text;
     struct promql_notes warnings, infos;
+    enum promql_absence_kind absence;
+    char why_absent[ERR_DETAIL_MAX]; /* "" if it has data. */
 };
 
 /**

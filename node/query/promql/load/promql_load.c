@@ -493,6 +493,7 @@ static enum err take_samples(struct promql_load *load, struct job_env *env, enum
 enum err promql_load_step(struct promql_load *load, struct job_env *env,
                           struct promql_loaded *ret_loaded, enum job_next *ret_next)
 {
+    const struct metric_finder *finder;
     enum job_next next = JOB_MORE;
     enum err err;
 
@@ -505,6 +506,10 @@ enum err promql_load_step(struct promql_load *load, struct job_env *env,
     if (next != JOB_DONE)
         return ERR_OK;
     DCHECK(load->fold == NULL || load->seen.keys.used == 0);
+    finder = load->reader != NULL ? metric_reader_finder(load->reader) : &load->finder;
+    ret_loaded->is_unknown = finder->is_unknown;
+    if (finder->is_unknown)
+        load->source->resolved = finder->scope;
     ret_loaded->set = load->set;
     ret_loaded->aggregated = load->fold != NULL && load->model.range.aggregation < RANGE_FOLD_TOPK;
     load->set = (struct promql_set){0};

@@ -51,6 +51,7 @@ struct promql_loaded {
     /* Whether the set is the result of the aggregation. This is never so for topk and bottomk,
      * where a load at most leaves out samples that cannot be among the chosen ones. */
     bool aggregated;
+    bool is_unknown; /* The selector names a metric that no field has. */
 };
 
 /** Return the range function that computes the `function` of a spec, or RANGE_SAMPLES if there is

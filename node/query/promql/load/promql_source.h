@@ -20,6 +20,7 @@ struct promql_source {
 
     struct metric_lookup lookup;
     struct promql_spelling spelling;
+    struct metric_scope resolved; /* With its storage name, once a load has met an unknown name. */
     /* The selectors that may use a metric's own name, and have not been looked up yet. */
     const struct selector **undecided; /* Owned. */
     uint32_t undecided_count;

@@ -155,6 +155,27 @@ static bool is_near(json_t *a, json_t *b)
     return json_equal(a, b);
 }
 
+/* InfluxDB gives no warning for an unknown table or field. */
+static void drop_unknown_names(json_t *response)
+{
+    json_t *result;
+    size_t at;
+
+    json_array_foreach(json_object_get(response, "results"), at, result)
+    {
+        json_t *messages = json_object_get(result, "messages");
+
+        for (size_t i = json_array_size(messages); i-- > 0;) {
+            const char *text = member(json_array_get(messages, i), "text");
+
+            if (strstr(text, " no table \"") != NULL || strstr(text, " no field \"") != NULL)
+                (void)json_array_remove(messages, i);
+        }
+        if (json_array_size(messages) == 0)
+            (void)json_object_del(result, "messages");
+    }
+}
+
 /* A body with one JSON object per line may differ in its floats. Any other must be identical. */
 static bool same(const char *a, const char *b)
 {
@@ -166,6 +187,7 @@ static bool same(const char *a, const char *b)
         size_t a_size = strcspn(a, "\n"), b_size = strcspn(b, "\n");
         json_t *x = json_loadb(a, a_size, 0, NULL), *y = json_loadb(b, b_size, 0, NULL);
 
+        drop_unknown_names(x);
         near = is_near(x, y);
         json_decref(x);
         json_decref(y);

@@ -52,7 +52,7 @@ static struct outcome run(struct query_rig *rig, const char *format, bool keeps,
     struct job *job;
 
     (void)snprintf(text, sizeof text, "%.*s%s%s", (int)(gap - format), format,
-                   keeps ? ", (SELECT v FROM none)" : "", gap + 2);
+                   keeps ? ", (SELECT v FROM /^none$/)" : "", gap + 2);
     request.text = slice_from_text(text);
     query_rig_set_level(rig, level);
     cr_assert_eq(influxql_new(&request, &job), ERR_OK);

@@ -1,0 +1,146 @@
+#include "node/query/influxql/plan/influxql_unknown.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "storage/text/nearest_name.h"
+#include "storage/text/quote.h"
+
+/* The fields of one SELECT that get a warning. The others are left for warnings of other kinds. */
+enum { FIELDS_MAX = INFLUXQL_WARNINGS_MAX / 2 };
+enum { SUBJECT_SIZE = QUOTE_MAX + 32 };
+
+static void warn(struct influxql_response *response, const char *subject, const char *what,
+                 const char *name, const char *meant)
+{
+    char suggestion[QUOTE_MAX + 32] = "";
+
+    if (meant != NULL)
+        (void)snprintf(suggestion, sizeof suggestion, "; did you mean \"%s\"?",
+                       quote(slice_from_text(meant)).text);
+    influxql_response_warn(response, "%s no %s \"%s\"%s", subject, what,
+                           quote(slice_from_text(name)).text, suggestion);
+}
+
+/* ---- Tables -------------------------------------------------------------------------------- */
+
+static bool find_table(const struct influxql_job *with, const struct influxql_source *source,
+                       struct influxql_unknown_table *ret_table)
+{
+    for (; source != NULL; source = source->next) {
+        const struct job_database *database;
+        bool is_unknown;
+
+        if (source->subquery != NULL && find_table(with, source->subquery->sources, ret_table))
+            return true;
+        if (source->subquery != NULL || source->table->kind != INFLUXQL_NAME ||
+            influxql_site_read(
+                with->site,
+                slice_from_text(source->database[0] != '\0' ? source->database
+                                                            : with->statement->database),
+                slice_from_text(source->policy[0] != '\0' ? source->policy : with->policy),
+                &database, &is_unknown) != ERR_OK ||
+            job_schema_table(with->env->schema, database->info.name.data, source->table->text) !=
+                NULL)
+            continue;
+        ret_table->name = source->table->text;
+        (void)snprintf(ret_table->database, sizeof ret_table->database, "%s",
+                       database->info.name.data);
+        return true;
+    }
+    return false;
+}
+
+bool influxql_unknown_find_table(const struct influxql_job *with,
+                                 struct influxql_unknown_table *ret_table)
+{
+    return find_table(with, with->statement->clauses.sources, ret_table);
+}
+
+void influxql_unknown_warn_of_table(const struct influxql_job *with,
+                                    const struct influxql_unknown_table *table)
+{
+    struct nearest_name nearest = nearest_name_of(slice_from_text(table->name));
+    uint32_t count = 0;
+    const struct job_table *tables = job_schema_tables(with->env->schema, table->database, &count);
+    const char *meant = NULL;
+    char subject[SUBJECT_SIZE];
+
+    for (uint32_t i = 0; i < count; i++) {
+        if (strcmp(tables[i].name, table->name) == 0)
+            return; /* It has just been created. */
+        if (nearest_name_offer(&nearest, slice_from_text(tables[i].name)))
+            meant = tables[i].name;
+    }
+    (void)snprintf(subject, sizeof subject, "database \"%s\" has",
+                   quote(slice_from_text(table->database)).text);
+    warn(with->response, subject, "table", table->name, meant);
+}
+
+/* ---- Fields -------------------------------------------------------------------------------- */
+
+struct check {
+    const struct influxql_keys *keys;
+    uint32_t left; /* The warnings that may still be given. */
+};
+
+static int compare_key(const void *name, const void *key)
+{
+    return strcmp(name, ((const struct influxql_key *)key)->name);
+}
+
+static void check_name(struct check *check, const struct influxql_expr *expr)
+{
+    const struct influxql_keys *keys = check->keys;
+    const struct influxql_plan *plan = keys->plan;
+    char subject[SUBJECT_SIZE] = "the tables have";
+    struct nearest_name nearest;
+    const char *meant = NULL;
+
+    if (check->left == 0 || expr->kind != INFLUXQL_NAME || expr->cast == INFLUXQL_CAST_TAG ||
+        expr->cast == INFLUXQL_CAST_ROW || influxql_tree_is_time(expr) ||
+        bsearch(expr->text, keys->keys, keys->count, sizeof *keys->keys, compare_key) != NULL)
+        return;
+    nearest = nearest_name_of(slice_from_text(expr->text));
+    for (uint32_t i = 0; i < keys->count; i++) {
+        if (nearest_name_offer(&nearest, slice_from_text(keys->keys[i].name)))
+            meant = keys->keys[i].name;
+    }
+    check->left--;
+    if (plan->table_count == 1)
+        (void)snprintf(subject, sizeof subject, "table \"%s\" has",
+                       quote(slice_from_text(plan->tables[0]->name)).text);
+    warn(plan->with->response, subject, "field", expr->text, meant);
+}
+
+static void check_selected(struct check *check, const struct influxql_expr *expr)
+{
+    for (; expr != NULL; expr = expr->next) {
+        check_name(check, expr);
+        check_selected(check, expr->first);
+    }
+}
+
+/* A name that is compared with anything but a number may be a tag, and those are not all known. */
+static void check_condition(struct check *check, const struct influxql_expr *expr)
+{
+    for (; expr != NULL; expr = expr->next) {
+        if (influxql_tree_is_list(expr))
+            check_condition(check, expr->first);
+        else if (expr->kind == INFLUXQL_BINARY && expr->first->next->kind <= INFLUXQL_NUMBER)
+            check_name(check, expr->first);
+    }
+}
+
+void influxql_unknown_warn_of_fields(const struct influxql_keys *keys)
+{
+    const struct influxql_plan *plan = keys->plan;
+    struct check check = {keys, FIELDS_MAX};
+
+    /* A continuous query may be created before its fields, and runs without a reader. */
+    if (plan->table_count == 0 || keys->count == 0 || plan->with->pin != NULL ||
+        plan->with->statement->kind != INFLUXQL_SELECT)
+        return;
+    check_selected(&check, plan->clauses->fields);
+    check_condition(&check, plan->clauses->where);
+}
