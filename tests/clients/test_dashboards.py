@@ -270,17 +270,23 @@ def test_alerts(browser, node, plant):
         {"name": "bakery", "database": "mill", "interval": "1s", "rules": [
             {"alert": "OvenCold", "expr": "oven_temp < 205", "for": "1m"},
             {"record": "hall:packer_rate:sum", "expr": "sum(packer_rate)"},
+            {"alert": "Blind", "expr": "oven_tmp > 250"},
             {"alert": "SiloLow", "expr": "last_over_time(silo_level[1h]) < 50", "annotations": {
                 "summary": "<b>{{ $labels.flour }}</b> is low", "runbook_url": "https://wiki.example/silo",
                 "other": "javascript:alert(1)"}}]}]})))
     browser.open(node, "/#alerts")
     browser.see(".rule summary", "<b>rye</b> is low")
+    browser.see(".rule summary", "no data")
+    browser.see(".rule summary", 'did you mean "oven_temp"?')
     browser.click(".rule summary", "OvenCold")
     browser.see(".rule td", "line=north")
     assert set(browser.texts(".rule a")) == {"Show chart", "https://wiki.example/silo"}
     shoot_all(browser, "alerts")
     browser.click(".rule a", "Show chart")
     browser.see(".u-legend th", "flour=wheat")
+    store(node, "hall", {"panels": [value("Level", "silo", "level")]})
+    browser.open(node, "/#dashboard=hall&wall=1")
+    browser.see("#wall-alerts", "Firing: SiloLow")
 
 
 @pytest.mark.sweep

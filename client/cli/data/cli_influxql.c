@@ -92,6 +92,22 @@ int cli_influxql_promql(struct millrace *m, const char *text, const struct millr
     return print_response("query", code, cursor, sheet);
 }
 
+enum err cli_influxql_promql_warnings(const char *command, const char *prefix, struct millrace *m,
+                                      const char *text, const struct millrace_query *options)
+{
+    struct millrace_text_options with = text_options(options);
+    struct millrace_cursor *cursor = NULL;
+    struct statement_item item;
+    enum err err = (enum err)millrace_promql(m, text, 0, options->to_ns, 0, &with, &cursor);
+
+    while (err == ERR_OK && (err = next_item(cursor, &item)) == ERR_OK) {
+        if (item.kind == STATEMENT_WARNING)
+            tell(command, prefix, item.text);
+    }
+    millrace_cursor_close(cursor);
+    return err == ERR_END ? ERR_OK : err;
+}
+
 int cli_influxql(struct millrace *m, const char *text, const struct millrace_query *options,
                  struct cli_sheet *sheet)
 {

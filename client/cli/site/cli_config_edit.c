@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "client/cli/site/cli_config.h"
+#include "client/cli/site/cli_config_rules.h"
 #include "client/cli/site/cli_config_settings.h"
 #include "storage/text/quote.h"
 
@@ -178,6 +179,8 @@ int cli_config_edit_put(struct cli_config *config)
         err = load_file(file, &text);
     body = bytes_text(&text);
     code = err == ERR_OK ? cli_config_apply(config, &planner) : cli_config_failed(err);
+    if (code == CLI_OK && text_starts_with(name, CLI_CONFIG_RULES))
+        cli_config_rules_check(config, body);
     if (text.data != NULL)
         explicit_bzero(text.data, text.capacity);
     bytes_fini(&text);

@@ -28,6 +28,13 @@ struct monitoring {
 /** Whether a name suits `database`. */
 bool monitoring_document_is_database(const char *name);
 
+/** Whether a rule is one of Millrace's own alerts, also in a copy of their file. They read many
+ * series that exist only while something is wrong, so for them no data is no fault. */
+static inline bool monitoring_document_is_own_rule(struct slice group, struct slice name)
+{
+    return slice_is(group, "millrace") && slice_starts_with(name, "Millrace");
+}
+
 /** ERR_INVALID, with the line; ERR_NO_MEMORY. */
 MUST_CHECK enum err monitoring_document_parse(struct slice body, struct monitoring *ret_monitoring);
 

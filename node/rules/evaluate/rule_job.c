@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/common/monitoring/monitoring_document.h"
 #include "node/rules/evaluate/rule_queries.h"
 #include "node/rules/evaluate/rule_rows.h"
 #include "storage/base/check.h"
@@ -112,6 +113,8 @@ static enum err begin_query(struct rule_job *self, struct job_env *env, struct s
     end_query(self, env);
     err = promql_tree_parse(&self->tree, &env->memory, text);
     request.root = self->tree.root;
+    request.explains = self->phase == EVALUATING &&
+                       !monitoring_document_is_own_rule(self->group->name, self->rule->name);
     return err == ERR_OK ? promql_eval_new(env, &request, &self->eval) : err;
 }
 
@@ -253,9 +256,15 @@ static enum err decide(struct rule_job *self, struct job_env *env, enum job_next
 static void begin_labeling(struct rule_job *self, struct job_env *env)
 {
     struct promql_request request = request_at(self, self->outcome.now_ms);
+    const struct promql_result *result = promql_eval_result(self->eval);
 
     self->phase = LABELING;
-    self->warnings = promql_eval_result(self->eval)->warnings;
+    memcpy(self->outcome.no_data, result->why_absent, sizeof self->outcome.no_data);
+    self->warnings.count = 0;
+    for (uint32_t i = 0; i < result->warnings.count; i++) {
+        if (strcmp(result->warnings.texts[i], result->why_absent) != 0)
+            promql_notes_add(&self->warnings, "%s", result->warnings.texts[i]);
+    }
     rule_queries_init(&self->queries, env, &request, &self->warnings);
     self->labeling = (struct rule_labeling){.query = rule_queries_find,
                                             .query_arg = &self->queries,

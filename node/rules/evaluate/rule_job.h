@@ -50,6 +50,7 @@ enum { RULE_WARNINGS_SIZE = 1024 };
 struct rule_outcome {
     struct err_note error;
     char warnings[RULE_WARNINGS_SIZE]; /* As many as fit, each with a NUL; then an empty one. */
+    char no_data[ERR_DETAIL_MAX]; /* Why the expression has no data (promql_absence.h), or "". */
     /* The new state follows the outcome. If there is an error too, a label or a write has failed,
      * and a retry would not help. The alerts are still sent, because a full disk is just what they
      * are for. */

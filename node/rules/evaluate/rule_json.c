@@ -168,6 +168,9 @@ static void put_rule(struct bytes *out, const struct rule *rule, const struct ru
                                       : "unknown");
     if (run->error[0] != '\0')
         put_text(out, "lastError", run->error);
+    /* Clients know only three values of `health`, and the evaluation has not failed. */
+    if (run->no_data != NULL)
+        put_text(out, "noData", run->no_data);
     if (run->warnings != NULL)
         put_warnings(out, run->warnings);
     put_number(out, "evaluationTime", (double)run->duration_ns / 1e9);

@@ -18,6 +18,7 @@ static void forget_group(struct rule_table *table, uint32_t at)
         table->bytes -= table->rules[i].state.size;
         bytes_fini(&table->rules[i].state);
         free(table->rules[i].warnings);
+        free(table->rules[i].no_data);
         table->rules[i] = (struct rule_run){.known_ms = 0};
     }
     table->groups[at] = (struct rule_group_run){.slot_ms = 0};
@@ -343,6 +344,9 @@ bool rule_table_finish(struct rule_table *table, uint32_t rule, const struct rul
     }
     (void)snprintf(run->error, sizeof run->error, "%s", error.code == ERR_OK ? "" : error.detail);
     keep_warnings(table, rule, outcome->warnings);
+    run->had_no_data = run->no_data != NULL;
+    free(run->no_data);
+    run->no_data = outcome->no_data[0] != '\0' ? strdup(outcome->no_data) : NULL;
     run->attempted_ms = group->slot_ms;
     run->duration_ns = duration_ns;
     run->is_heavy = duration_ns / NS_PER_MS >= RULE_SLOW_MS || error.code == ERR_LIMIT ||

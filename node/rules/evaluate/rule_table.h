@@ -52,7 +52,9 @@ struct rule_run {
     bool is_heavy;
     uint8_t unsent, sending;    /* A bit for each Alertmanager. */
     char error[ERR_DETAIL_MAX]; /* The error of the last attempt, or "". */
-    char *warnings; /* Owned. The warnings of the last attempt as in its outcome, or NULL. */
+    char *warnings;   /* Owned. The warnings of the last attempt as in its outcome, or NULL. */
+    char *no_data;    /* Owned. Why the last attempt had no data, or NULL. */
+    bool had_no_data; /* The attempt before it had none either. */
 };
 
 struct rule_group_run {
@@ -67,6 +69,7 @@ struct rule_group_run {
     uint64_t generation;     /* The table's generation when the rule was chosen. */
     /* The time that this evaluation has run so far, and that the last complete one took. */
     uint64_t running_ns, duration_ns;
+    uint64_t progress_ms; /* Set by the owner: when one of its rules was last evaluated. */
 };
 
 /** Set `site`, `resend_ms`, `bytes_max` and `heavy_max`, and zero the rest, for a table without

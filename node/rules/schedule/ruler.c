@@ -11,6 +11,7 @@
 #include "node/rules/evaluate/rule_json.h"
 #include "node/rules/notify/webhook_config.h"
 #include "node/rules/schedule/notifier.h"
+#include "node/rules/schedule/ruler_flows.h"
 #include "node/rules/schedule/webhooks.h"
 #include "node/worker/memory.h"
 #include "node/worker/worker.h"
@@ -21,6 +22,7 @@ enum {
     MEMORY_SHARE = 32,
     STATE_BYTES_MAX = 256 << 20,
     CHECK_AGAIN_MS = 1000, /* For settings of Alertmanagers that cannot be used. */
+    FLOWS_MS = 500,
     CLAIM_PAUSE_MS = 200,
     CLAIM_PAUSE_MS_MAX = 10000, /* Each claim is a write to every group. */
 };
@@ -38,6 +40,8 @@ struct ruler {
     struct worker *worker;
     struct rule_table table;
     bool is_active;
+    uint64_t due_ms;   /* Since when it has to evaluate its current rules; 0: it does not. */
+    uint64_t flows_ms; /* When to publish the flows next. */
 
     struct write_fence fence;
     uint32_t epoch;              /* The epoch of the last fence that was held. */
@@ -159,6 +163,7 @@ static void finish(const struct ruler_job *job, const struct rule_outcome *outco
 {
     struct rule_table *table = &job->ruler->table;
     const struct rule *rule = &table->set->rules[job->rule];
+    uint64_t evaluations = table->evaluations;
 
     if (rule->is_alert && outcome->is_decided)
         table->rules[job->rule].observation =
@@ -167,6 +172,8 @@ static void finish(const struct ruler_job *job, const struct rule_outcome *outco
                           clk_now_ns() - job->began_ns))
         log_warn("rules: %s in group %s failed: %s", rule->name.data,
                  table->set->groups[rule->group].name.data, table->rules[job->rule].error);
+    if (table->evaluations > evaluations)
+        table->groups[rule->group].progress_ms = clk_coarse_ms();
 }
 
 /* Cancel the jobs that may write, or all. Their rules are retried from the stored state. */
@@ -275,11 +282,17 @@ static void advance(struct ruler *ruler)
         cancel_jobs(ruler, true, "the rules were reloaded");
         if (!rule_table_use(&ruler->table, set))
             log_every(60000, LOG_ERROR, "rules: no memory for the reloaded rules; retrying");
+        else
+            ruler->due_ms = 0;
     }
     rule_set_unref(set);
     if (!atomic_load(&node->takes_writes[META_GROUP]) || ruler->worker->phase != WORKER_RUNNING ||
-        !ruler->webhooks.is_leading || node_level(node) < LEVEL_RULES || ruler->table.set == NULL ||
-        ruler->table.set->rule_count == 0) {
+        node_level(node) < LEVEL_RULES || ruler->table.set == NULL ||
+        ruler->table.set->rule_count == 0)
+        ruler->due_ms = 0;
+    else if (ruler->due_ms == 0)
+        ruler->due_ms = clk_coarse_ms();
+    if (ruler->due_ms == 0 || !ruler->webhooks.is_leading) {
         stand_by(ruler);
         return;
     }
@@ -373,6 +386,25 @@ static void publish(const struct ruler *ruler)
     ruler_status_publish(&status);
 }
 
+static void publish_flows(struct ruler *ruler, uint64_t now_ms)
+{
+    struct ruler_duty duty = {.since_ms = ruler->due_ms,
+                              .query_ms = worker_options(ruler->worker)->limits.query_time_ms,
+                              .now_ms = now_ms_of(ruler),
+                              .cause = ""};
+
+    if (now_ms < ruler->flows_ms && ruler->due_ms != 0)
+        return;
+    ruler->flows_ms = now_ms + FLOWS_MS;
+    if (duty.now_ms == 0)
+        duty.cause = "the site's time is unknown";
+    else if (!ruler->is_active)
+        duty.cause = "the queues of webhooks are not loaded";
+    else if (ruler->pause_ms > 0)
+        duty.cause = ruler->fence_error.detail;
+    ruler_flows_publish(ruler->due_ms != 0 ? &ruler->table : NULL, &duty);
+}
+
 /* ---- Alertmanagers ------------------------------------------------------------------------- */
 
 static bool is_same(const struct options_alertmanager *a, const struct options_alertmanager *b)
@@ -455,6 +487,7 @@ static void tick(struct part *part, uint64_t now_ms)
     advance(ruler);
     tick_notifiers(ruler, now_ms);
     publish(ruler);
+    publish_flows(ruler, now_ms);
 }
 
 static void stop(struct part *part)
@@ -462,6 +495,7 @@ static void stop(struct part *part)
     struct ruler *ruler = CONTAINER_OF(part, struct ruler, part);
 
     stand_by(ruler);
+    ruler_flows_publish(NULL, NULL);
     webhooks_stop(&ruler->webhooks);
     for (uint32_t i = 0; i < ruler->notifier_count; i++)
         notifier_tick(ruler->notifiers[i], false, worker_now_ms());
@@ -472,6 +506,7 @@ static void free_ruler(struct part *part)
     struct ruler *ruler = CONTAINER_OF(part, struct ruler, part);
 
     the_ruler = NULL;
+    ruler_flows_publish(NULL, NULL);
     webhooks_fini(&ruler->webhooks);
     free_notifiers(ruler);
     rule_table_fini(&ruler->table);

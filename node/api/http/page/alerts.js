@@ -1,7 +1,8 @@
 // alerts.js - the rules of all databases that the user may read, with their state, annotations and history.
 
-const RULES_SHOWN = 200, ALERTS_SHOWN = 50, ALERTS_REFRESH_MS = 10000, ALERTS_TIMEOUT_MS = 30000;
-const RULE_STATES = {firing: 'bad', failing: 'bad', pending: 'warn', 'not evaluated': 'plain', ok: 'good'};
+const RULES_SHOWN = 200, ALERTS_SHOWN = 50, ALERTS_ON_WALL = 5, ALERTS_REFRESH_MS = 10000, ALERTS_TIMEOUT_MS = 30000;
+const RULE_STATES = {firing: 'bad', failing: 'bad', pending: 'warn', 'no data': 'warn', 'not evaluated': 'plain',
+  ok: 'good'};
 
 // The rules that the user has opened or closed, by their keys.
 const openRules = new Map();
@@ -16,7 +17,7 @@ const readRules = (db, path, signal) => prometheusList({db, signal}, path, {}).c
   return null;
 });
 
-// The part of the health view: the problems.
+// Returns the problems for the health view. A wall display has no header, so it gets a banner.
 async function findFiringAlerts(signal, status) {
   const names = new Set();
   for (const db of ruleDatabases(status)) {
@@ -24,6 +25,8 @@ async function findFiringAlerts(signal, status) {
       if (alert.state == 'firing') names.add(alert.labels.alertname);
   }
   put('alert-count', names.size || '');
+  setText($('wall-alerts'), names.size ? `Firing: ${[...names].slice(0, ALERTS_ON_WALL).join(', ')}` +
+    (names.size > ALERTS_ON_WALL ? ` and ${names.size - ALERTS_ON_WALL} more` : '') : '');
   return [...names].map(name => `Alert ${name} is firing.`);
 }
 
@@ -87,8 +90,8 @@ function stripOf(episodes, {from, to}) {
 
 // ---- A rule ----
 
-const stateOfRule = ({state, health}) => state == 'firing' ? state : health == 'err' ? 'failing'
-  : state == 'pending' ? state : health == 'ok' ? 'ok' : 'not evaluated';
+const stateOfRule = ({state, health, noData}) => state == 'firing' ? state : health == 'err' ? 'failing'
+  : state == 'pending' ? state : noData ? 'no data' : health == 'ok' ? 'ok' : 'not evaluated';
 
 // Without its threshold, the chart also shows the values before and after the alert.
 function chartAddress({query, db}, range) {
@@ -114,7 +117,7 @@ function ruleElement(rule, history, range) {
     badge(RULE_STATES[one.state], one.state), ...edgesOf(one, rule, history)]);
   const part = (title, names, rows, count) => !count ? []
     : [make('h3', {}, title, count > rows.length ? `: ${rows.length} of ${count}` : ''), cardTable(names, rows)];
-  const summary = alerts[0]?.annotations?.summary ?? '';
+  const summary = alerts[0]?.annotations?.summary ?? rule.noData ?? '';
   const element = make('details', {class: 'card rule'},
     make('summary', {onclick: () => void openRules.set(key, !element.open)}, badge(RULE_STATES[state], state),
       make('div', {}, make('b', {}, rule.name), ' ',

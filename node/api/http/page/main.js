@@ -61,7 +61,7 @@ function showStatus(status) {
       showProblems(part, [`A part of this view is out of date. Reload the page. (${error.message})`]);
     }
   }
-  for (const part of isWall() || pollCount++ % POLLS_PER_QUERY ? [] : QUERIED_PARTS) {
+  for (const part of pollCount++ % POLLS_PER_QUERY ? [] : isWall() ? [findFiringAlerts] : QUERIED_PARTS) {
     within(POLL_TIMEOUT_MS, undefined, signal => part(signal, status))
       .catch(error => [`A part of this view is out of date: ${error.message}`])
       .then(found => showProblems(part, found));
