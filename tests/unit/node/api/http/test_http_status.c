@@ -1,6 +1,6 @@
 /*
  * The status tables of the manual. Each cause in docs/reference/http-api.md is provoked on each
- * write route, and docs/write/agents.md has to show that every agent retries after a temporary one.
+ * write route, and docs/write/line-protocol.md has to show that every agent retries after a temporary one.
  */
 #include "node/api/http/http_internal.h"
 #include "node/worker/allowance.h"
@@ -180,7 +180,8 @@ Test(http_status, every_write_route_responds_as_the_manual_says, .init = start, 
 static const char *reaction(const char *status, size_t agent)
 {
     static struct row rows[ROWS_MAX];
-    size_t count = read_table(TESTS_DIR "/../docs/write/agents.md", "| Status | Telegraf", rows);
+    size_t count =
+        read_table(TESTS_DIR "/../docs/write/line-protocol.md", "| Status | Telegraf", rows);
     char digits[4];
 
     (void)snprintf(digits, sizeof digits, "%s", status + 1);
