@@ -15,6 +15,8 @@
 #include "node/api/status/status_private.h"
 #include "node/api/status/status_tasks.h"
 #include "node/cluster/replica/replica.h"
+#include "node/rules/schedule/notifier_flows.h"
+#include "node/rules/schedule/ruler_flows.h"
 #include "node/site/config/config_gateways.h"
 #include "node/site/config/config_problems.h"
 #include "node/worker/future_rows.h"
@@ -125,6 +127,8 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
     own.process = process;
     port_flows_each(add_own_flow, &own);
     mqtt_flows(worker, add_own_flow, &own);
+    ruler_flows(add_own_flow, &own);
+    notifier_flows(add_own_flow, &own);
     status_rules_add_files(&own);
     /* The counters of continuous queries begin again under each leader. */
     status_rollups_flows(worker->node, process + (uint64_t)problem_integer(facts, "meta_term"),
