@@ -47,9 +47,11 @@ enum {
     /* A device retransmits after 2 s at the earliest (RFC 7252, 4.8), so its ACK can wait. */
     HOLD_MS = 1000,
     NO_RESPONSE_AT_ALL = 0x1a, /* The bits of 2.xx, 4.xx and 5.xx in No-Response. */
+    NO_SERVER_ERRORS = 0x10,
     POLL_MS = 1000,
     LOG_EVERY_MS = 10000,
     HOST_NAME_SIZE = 65,
+    WARNING_MS = 10 * 60 * 1000,
 };
 
 enum count { STORED, EMPTY, REPEATED, REJECTED, UNAVAILABLE, DENIED, COUNTS };
@@ -57,6 +59,14 @@ enum count { STORED, EMPTY, REPEATED, REJECTED, UNAVAILABLE, DENIED, COUNTS };
 struct outcome {
     coap_pdu_code_t code; /* It is 0 while there is no outcome yet. */
     char reason[REASON_SIZE];
+};
+
+/* A database that requests have gone to. */
+struct route {
+    struct slice database; /* Borrowed from the configuration. */
+    struct gateway_feed *feed;
+    uint64_t warned_ms; /* When `warning` was set, or 0. */
+    char warning[FLOW_TEXT_MAX + 1];
 };
 
 /* A request whose rows are with the writer. */
@@ -75,6 +85,8 @@ struct request {
     /* How long its ACK may wait for the response, as a deadline. It is 0 if no ACK is owed. */
     uint64_t hold_ms;
     TAILQ_ENTRY(request) held; /* Its place in the gateway's list, while `hold_ms` is set. */
+
+    struct route *route; /* That of the default database, until its rule is known. */
 
     /* These are for its dead letter. */
     struct slice database; /* Borrowed from the configuration. */
@@ -103,6 +115,10 @@ struct gateway_coap {
 
     pthread_mutex_t mutex;
     struct request *finished; /* Guarded by the mutex; the newest first. */
+    /* The thread changes these under the mutex. The first is that of the default database. */
+    struct route routes[GATEWAY_WRITER_DATABASES_MAX + 1];
+    uint32_t route_count;
+    _Atomic uint64_t progress_ms; /* When the thread last had no request, or finished one. */
 
     /* For the thread alone. */
     coap_context_t *context;   /* Owned. */
@@ -121,6 +137,56 @@ struct gateway_coap {
 };
 
 static bool keep(struct request *request);
+
+/* ---- Records ------------------------------------------------------------------------------- */
+
+/* Returns NULL if memory is short, or there are too many databases. */
+static struct route *find_route(struct gateway_coap *coap, struct slice database)
+{
+    struct route *route = coap->routes;
+    struct gateway_feed *feed;
+
+    while (route < coap->routes + coap->route_count && !slice_equal(route->database, database))
+        route++;
+    if (route < coap->routes + coap->route_count)
+        return route;
+    feed = gateway_writer_feed(coap->writer, FLOW_COAP, database, coap->origin);
+    if (feed == NULL || coap->route_count == sizeof coap->routes / sizeof *coap->routes)
+        return NULL;
+    pthread_mutex_lock(&coap->mutex);
+    coap->routes[coap->route_count++] = (struct route){database, .feed = feed};
+    pthread_mutex_unlock(&coap->mutex);
+    return route;
+}
+
+static struct in6_addr address_of(const coap_session_t *session)
+{
+    const coap_address_t *peer = coap_session_get_addr_remote(session);
+    struct sockaddr_storage storage = {0};
+
+    memcpy(&storage, &peer->addr, sizeof peer->addr);
+    return networks_address(&storage);
+}
+
+static void warn(const struct request *request, const char *what, const char *why)
+{
+    struct in6_addr address = address_of(request->session);
+    char from[INET6_ADDRSTRLEN];
+
+    pthread_mutex_lock(&request->coap->mutex);
+    request->route->warned_ms = clk_coarse_ms();
+    flow_set_text(request->route->warning, "a request for \"%s\" from %s %s: %s",
+                  quote((struct slice){request->topic, request->topic_size}).text,
+                  networks_format(&address, from), what, why);
+    pthread_mutex_unlock(&request->coap->mutex);
+}
+
+/* On any thread. */
+static void lose(const struct request *request, uint64_t count, const char *what, const char *why)
+{
+    gateway_writer_lose(request->route->feed, count, "a request for \"%s\" %s: %s",
+                        quote((struct slice){request->topic, request->topic_size}).text, what, why);
+}
 
 /* ---- Responses ----------------------------------------------------------------------------- */
 
@@ -155,15 +221,6 @@ static void fill_response(coap_pdu_t *response, const struct outcome *outcome)
     (void)coap_add_data(response, strlen(outcome->reason), (const uint8_t *)outcome->reason);
 }
 
-static struct in6_addr address_of(const coap_session_t *session)
-{
-    const coap_address_t *peer = coap_session_get_addr_remote(session);
-    struct sockaddr_storage storage = {0};
-
-    memcpy(&storage, &peer->addr, sizeof peer->addr);
-    return networks_address(&storage);
-}
-
 static void count_failure(const struct request *request, const struct outcome *outcome)
 {
     bool may_pass = outcome->code == COAP_RESPONSE_CODE_SERVICE_UNAVAILABLE;
@@ -171,6 +228,10 @@ static void count_failure(const struct request *request, const struct outcome *o
     char from[INET6_ADDRSTRLEN];
 
     request->coap->counts[may_pass ? UNAVAILABLE : REJECTED]++;
+    if (!may_pass)
+        warn(request, "was rejected", outcome->reason);
+    else if (!request->is_confirmable || (request->unwanted & NO_SERVER_ERRORS) != 0)
+        lose(request, 1, "that awaits no response was not stored", outcome->reason);
     if (may_pass)
         log_every(LOG_EVERY_MS, LOG_WARN, "coap: cannot store requests now: %s", outcome->reason);
     else
@@ -258,6 +319,9 @@ static void finish(struct request *request)
         request->coap->losses[GATEWAY_COAP_IMPLAUSIBLE] += request->implausible_times;
         request->exchange->is_kept = request->is_keeping;
     }
+    if (code == COAP_RESPONSE_CODE_CHANGED && request->left_out > 0)
+        warn(request, "had values that were left out", request->cause);
+    request->coap->progress_ms = clk_coarse_ms();
     request->exchange->is_pending = false;
     request->exchange->is_stored = code == COAP_RESPONSE_CODE_CHANGED;
     if (request->exchange->is_stored)
@@ -322,12 +386,20 @@ static void settle(struct request *request, uint32_t rows, enum err err)
 
 static void row_done(void *ctx, enum err err)
 {
-    settle(ctx, 1, err);
+    struct err_note outcome;
+
+    err_save(&outcome, err);
+    if (err_is_rejection(err))
+        lose(ctx, 1, "had a row that the site rejected", outcome.detail);
+    settle(ctx, 1, err_restore(&outcome));
 }
 
 static void discard(const struct request *request)
 {
     request->coap->losses[GATEWAY_COAP_DISCARDED]++;
+    if (request->outcome.code == COAP_RESPONSE_CODE_CHANGED)
+        lose(request, request->left_out, "had values that are neither stored nor kept",
+             request->cause);
     if (request->coap->config->rejected_bytes > 0)
         log_every(LOG_EVERY_MS, LOG_WARN, "coap: could not keep a request for \"%s\": %s",
                   quote((struct slice){request->topic, request->topic_size}).text, err_detail());
@@ -346,20 +418,11 @@ static void letter_done(void *ctx, enum err err)
     settle(request, 1, is_lasting ? ERR_OK : err);
 }
 
-static enum err put_row(struct request *request, struct slice database, gateway_writer_cb done)
-{
-    struct gateway_coap *coap = request->coap;
-    struct gateway_feed *feed =
-        gateway_writer_feed(coap->writer, FLOW_COAP, database, coap->origin);
-
-    return feed != NULL ? gateway_writer_put_once(feed, &coap->row, done, request)
-                        : err_set(ERR_NO_MEMORY, "no memory for a row");
-}
-
 static enum err put_letter(struct request *request, const struct dead_letter *letter)
 {
     struct gateway_coap *coap = request->coap;
     struct policy_storage policy;
+    struct gateway_feed *feed = NULL;
     struct bytes scratch = {0};
     enum err err = dead_letter_policy(request->database, &policy);
 
@@ -371,7 +434,11 @@ static enum err put_letter(struct request *request, const struct dead_letter *le
     if (err == ERR_OK)
         err = dead_letter_row(letter, &scratch, &coap->row);
     if (err == ERR_OK)
-        err = put_row(request, policy_storage_name(&policy), letter_done);
+        feed = gateway_writer_feed(coap->writer, FLOW_COAP, policy_storage_name(&policy),
+                                   coap->origin);
+    if (err == ERR_OK)
+        err = feed != NULL ? gateway_writer_put_once(feed, &coap->row, letter_done, request)
+                           : err_set(ERR_NO_MEMORY, "no memory to keep a request");
     bytes_fini(&scratch);
     return err;
 }
@@ -433,7 +500,8 @@ static bool submit(const struct request *draft, const struct payload_result *res
 
         payload_row(coap->payload, at, row.arrival_ns, &coap->row);
         if (gateway_ties_place(coap->ties, &row) != ERR_OK ||
-            put_row(request, database, row_done) != ERR_OK) {
+            gateway_writer_put_once(request->route->feed, &coap->row, row_done, request) !=
+                ERR_OK) {
             settle(request, result->row_count - at, ERR_BUSY);
             break;
         }
@@ -487,6 +555,7 @@ static struct outcome store(struct request *request, struct slice body)
                                       .arrival_ns = stamp(coap, request->exchange),
                                       .bytes = body};
     struct payload_result result;
+    struct route *route;
 
     if (request->is_truncated) /* Only its rule is of interest. */
         message.bytes.size = 0;
@@ -498,6 +567,9 @@ static struct outcome store(struct request *request, struct slice body)
         coap->losses[GATEWAY_COAP_BAD_QUALITY] += result.bad_quality;
         return request->outcome;
     }
+    if ((route = find_route(coap, request->database)) == NULL)
+        return unavailable("the gateway writes to too many databases, or lacks memory");
+    request->route = route;
     if (coap->is_stopping)
         return unavailable("the gateway is shutting down");
     if (coap->pending == PENDING_MAX)
@@ -660,6 +732,7 @@ static void handle(coap_resource_t *resource, coap_session_t *session, const coa
 {
     struct gateway_coap *coap = coap_resource_get_userdata(resource);
     struct request request = {.coap = coap,
+                              .route = coap->routes,
                               .session = session,
                               .message_id = coap_pdu_get_mid(pdu),
                               .is_confirmable = coap_pdu_get_type(pdu) == COAP_MESSAGE_CON};
@@ -670,6 +743,7 @@ static void handle(coap_resource_t *resource, coap_session_t *session, const coa
     (void)query;
     if (!networks_have(&coap->config->allow, &address)) {
         coap->counts[DENIED]++;
+        warn(&request, "was denied", "its sender is not in coap.allow");
         log_every(LOG_EVERY_MS, LOG_WARN, "coap: denied a request: %s is not in coap.allow",
                   networks_format(&address, from));
         /* Without a reason, so that a forged sender gets no more bytes than were sent. */
@@ -701,6 +775,8 @@ static void run(void *arg)
     while (!coap->is_stopping || coap->pending > 0) {
         eventfd_t count;
 
+        if (coap->pending == 0)
+            coap->progress_ms = clk_coarse_ms();
         if (poll(ready, 2, acknowledge_slow(coap)) > 0 && ready[0].revents != 0) {
             (void)eventfd_read(coap->wake, &count);
             finish_all(coap);
@@ -782,6 +858,10 @@ static enum err start_thread(struct gateway_coap *coap)
     enum err err;
 
     coap->is_stopping = false;
+    coap->progress_ms = clk_coarse_ms();
+    coap->route_count = 0;
+    if (find_route(coap, slice_from_text(coap->config->database)) == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory to start CoAP");
     err = thread_start(&coap->thread, "coap", 0, run, coap);
     coap->has_thread = err == ERR_OK;
     return err;
@@ -908,9 +988,21 @@ static void give_flows(void *arg, flow_fn take, void *ctx)
 
     if (coap == NULL)
         return;
-    flow_init(&flow, FLOW_COAP, coap->config->database, coap->origin);
-    flow.state = FLOW_IDLE;
-    take(ctx, &flow);
+    pthread_mutex_lock(&coap->mutex);
+    for (const struct route *at = coap->routes; at < coap->routes + coap->route_count; at++) {
+        uint64_t progress_ms = coap->progress_ms, now_ms = clk_coarse_ms();
+
+        flow_init(&flow, FLOW_COAP, "", coap->origin);
+        (void)snprintf(flow.database, sizeof flow.database, "%.*s", (int)at->database.size,
+                       at->database.data);
+        flow.quiet_ms = now_ms - progress_ms;
+        flow.patience_ms = GATEWAY_SOURCE_PATIENCE_MS;
+        flow.state = flow.quiet_ms <= 2 * POLL_MS ? FLOW_IDLE : FLOW_WORKING;
+        if (at->warned_ms != 0 && now_ms - at->warned_ms < WARNING_MS)
+            memcpy(flow.warning, at->warning, sizeof flow.warning);
+        take(ctx, &flow);
+    }
+    pthread_mutex_unlock(&coap->mutex);
 }
 
 static void write_metrics(void *arg, struct bytes *out)

@@ -15,6 +15,9 @@
  *            discarded.
  * LIMITS     A request is one datagram: block-wise transfers are refused. Pending requests, peers
  *            and responses that await their ACK are bounded.
+ * RECORDS    There is one for each database. A request that is refused or kept is a warning for ten
+ *            minutes, as on a node's port. Losses are the rows that the site rejects, values that
+ *            are left out and not kept, and a request that fails although it is not confirmable.
  * RELOAD     If the address is unchanged, the socket and the record of recent requests are kept.
  * Thread     See gateway_source.h. One thread of its own makes all other calls to libcoap.
  */

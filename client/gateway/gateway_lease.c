@@ -41,6 +41,7 @@ struct entry {
     uint64_t last_ns;        /* Since when all responses have had that verdict, or 0. */
     enum lease_verdict told; /* The verdict that was logged last. */
     uint64_t told_ns;
+    uint64_t taken_ns; /* When another gateway last held it, or else when it was first wanted. */
 };
 
 struct gateway_leases {
@@ -162,6 +163,14 @@ static void explain_verdict(struct lease_claim *claim, struct entry *entry, bool
         log_error("no lease for %s: the site has its maximum number of leases", entry->name);
 }
 
+/* Without scopes, the site does not say why it refuses. */
+static bool is_taken(const struct lease_holder *holder, uint32_t at)
+{
+    enum lease_verdict verdict = holder->claims[at].verdict;
+
+    return verdict == LEASE_TAKEN || (holder->is_plain && verdict == LEASE_NOT_HELD);
+}
+
 static void take_response(struct gateway_leases *leases, const struct lease_response *response)
 {
     uint64_t now_ns;
@@ -170,9 +179,12 @@ static void take_response(struct gateway_leases *leases, const struct lease_resp
     now_ns = clk_boot_ns();
     if (!leases->changed) {
         lease_holder_take(&leases->holder, response, now_ns);
-        for (uint32_t i = 0; i < response->count && !leases->stopping; i++)
+        for (uint32_t i = 0; i < response->count && !leases->stopping; i++) {
             explain_verdict(&leases->holder.claims[i], &leases->entries[i], leases->holder.is_plain,
                             now_ns);
+            if (is_taken(&leases->holder, i))
+                leases->entries[i].taken_ns = now_ns;
+        }
     }
     pthread_mutex_unlock(&leases->mutex);
 }
@@ -357,6 +369,7 @@ static struct lease_claim claim_for(const struct gateway_leases *leases,
     const char *machine = lease->machine != NULL ? lease->machine : "";
     struct lease_claim claim = {0};
 
+    entry->taken_ns = clk_boot_ns();
     for (uint32_t i = 0; i < leases->holder.count; i++) {
         const struct entry *old = &leases->entries[i];
 
@@ -490,7 +503,6 @@ bool gateway_lease_held(struct gateway_leases *leases, uint32_t at)
 enum gateway_lease_state gateway_lease_state(struct gateway_leases *leases, uint32_t at)
 {
     const struct lease_holder *holder = &leases->holder;
-    const struct lease_claim *claim = &holder->claims[at];
     enum gateway_lease_state state = GATEWAY_LEASE_IDLE;
     uint64_t now_ns;
 
@@ -498,12 +510,25 @@ enum gateway_lease_state gateway_lease_state(struct gateway_leases *leases, uint
     now_ns = clk_boot_ns();
     if (lease_holder_keeps(holder, at, now_ns))
         state = lease_holder_holds(holder, at, now_ns) ? GATEWAY_LEASE_HELD : GATEWAY_LEASE_KEPT;
-    /* Without scopes, the site does not say why it refuses. */
-    else if (now_ns - holder->responded_ns < MS(RENEW_MS) &&
-             (claim->verdict == LEASE_TAKEN ||
-              (holder->is_plain && claim->verdict == LEASE_NOT_HELD)))
+    else if (now_ns - holder->responded_ns < MS(RENEW_MS) && is_taken(holder, at))
         state = GATEWAY_LEASE_TAKEN;
     pthread_mutex_unlock(&leases->mutex);
+    return state;
+}
+
+enum gateway_lease_state gateway_lease_describe(struct gateway_leases *leases, uint32_t at,
+                                                struct flow *flow)
+{
+    enum gateway_lease_state state = gateway_lease_state(leases, at);
+    uint64_t ours_ms;
+
+    pthread_mutex_lock(&leases->mutex);
+    ours_ms = (clk_boot_ns() - leases->entries[at].taken_ns) / MS(1);
+    pthread_mutex_unlock(&leases->mutex);
+    flow->quiet_ms = ours_ms < flow->quiet_ms ? ours_ms : flow->quiet_ms;
+    flow->state = state == GATEWAY_LEASE_TAKEN ? FLOW_STANDBY : FLOW_WORKING;
+    if (state == GATEWAY_LEASE_IDLE && flow->cause[0] == '\0')
+        flow_set_text(flow->cause, "no gateway holds its lease");
     return state;
 }
 

@@ -52,6 +52,11 @@ void gateway_leases_stop(struct gateway_leases *leases);
  * names this gateway. */
 void gateway_lease_flows(const char *host, flow_fn take, void *ctx);
 
+/** Complete the record of the work that a lease covers, whose `quiet_ms` is this gateway's own. It
+ * is on standby only while another gateway is known to hold the lease. Returns the lease's state. */
+enum gateway_lease_state gateway_lease_describe(struct gateway_leases *leases, uint32_t at,
+                                                struct flow *flow);
+
 /** Whether this machine holds the lease now. Cheap enough to call before each request. */
 bool gateway_lease_held(struct gateway_leases *leases, uint32_t at);
 enum gateway_lease_state gateway_lease_state(struct gateway_leases *leases, uint32_t at);

@@ -7,14 +7,15 @@
 #include <sys/resource.h>
 #include <sys/select.h>
 
+#include "client/common/protocol/gateway_flows.h"
 #include "client/gateway/gateway_connection.h"
 #include "client/gateway/gateway_lease.h"
 #include "client/gateway/gateway_metrics.h"
 #include "client/gateway/gateway_schedule.h"
+#include "client/gateway/gateway_thread.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
-#include "storage/base/thread.h"
 
 /* The time between checks of a lease that another machine holds. */
 #define STANDBY_NS (100 * NS_PER_MS)
@@ -27,6 +28,13 @@
 /* This much time after a start is not a gap, since a new site takes 3 s to come up. */
 #define START_NS (5 * NS_PER_S)
 
+enum {
+    FAILING_MS = 10000, /* Shorter failures are routine, or end with the move to another machine. */
+    REMEMBER_MS = 20000,
+    FORGET_MS = 120000, /* A failure after this long on standby is a new one. */
+    BACKOFF_MS = 15000, /* Adds to the patience, since failing devices are polled less often. */
+};
+
 static_assert((int)GATEWAY_BUSES_MAX <= (int)GATEWAY_LEASES_MAX, "each bus may need a lease");
 static_assert(GATEWAY_BUS_NAME_MAX - 1 <= GATEWAY_LEASE_NAME_MAX, "a lease has its bus's name");
 
@@ -37,32 +45,37 @@ static const char *const state_names[] = {
 
 struct device {
     struct gateway_poll poll;
-    enum gateway_outcome state; /* The outcome of its last poll. */
-    char cause[ERR_DETAIL_MAX]; /* The cause of `state`; "" if that is GATEWAY_OK. */
+    /* The poller's mutex guards the changes of this paragraph. */
+    uint64_t failing_ms, polled_ms; /* Since when its polls have failed, or 0; and the last one. */
+    enum gateway_outcome state;     /* The outcome of its last poll. */
+    char cause[ERR_DETAIL_MAX];     /* The cause of `state`; "" if that is GATEWAY_OK. */
+
     /* The time of its last status row, or 0 if it has had none since the takeover. */
     int64_t status_ns;
     bool is_known; /* It was polled since the takeover. */
     uint64_t polls, failed, dropped;
 };
 
-/* One bus. Everything is for its thread alone, except the atomic counters. */
+/* One bus. Everything is for its thread alone, except what is atomic or guarded. */
 struct poller {
     struct gateway_modbus *modbus;
     const struct gateway_bus *bus;
     uint32_t lease; /* The number of its lease, unless the bus is serial. */
     struct gateway_feed *feed;
-    struct thread thread;
+    struct gateway_thread thread;
+    pthread_mutex_t mutex;
+    char name[FLOW_NAME_MAX + 1];          /* That of its flow. */
     struct gateway_connection *connection; /* Owned. */
     struct device *devices;                /* Owned. */
     struct gateway_schedule schedule;      /* Its turns are owned. */
-    bool was_connected;                    /* It has been connected at least once. */
+    _Atomic bool was_connected;            /* It has been connected at least once. */
     bool is_kept;                          /* It is polled without a valid lease. */
     uint64_t created_ns;
     uint64_t taken_ns; /* When another gateway was last known to poll it. */
     char label[GATEWAY_BUS_NAME_MAX + 4];
     _Atomic bool active; /* This machine polls the bus. */
     _Atomic uint64_t polls, failed, partial, missed, backed_off;
-    _Atomic uint64_t step_ms; /* When its thread last took a step. */
+    _Atomic uint64_t polled_ms; /* When a poll last ended, or else when it was created. */
     struct line row;
 };
 
@@ -70,29 +83,13 @@ struct gateway_modbus {
     struct gateway_writer *writer;
     struct gateway_leases *leases;             /* Owned; NULL if there is no bus. */
     struct poller *pollers[GATEWAY_BUSES_MAX]; /* Owned. */
-    uint32_t poller_count, started_count;
+    uint32_t poller_count;
+    const struct gateway_buses *buses; /* Borrowed: also those of other machines. */
     const char *machine;
-
-    pthread_mutex_t mutex;
-    pthread_cond_t stop;
-    bool stopping; /* Guarded by `mutex`. */
+    uint64_t changed_ms;
 };
 
 /* ---- Waiting ------------------------------------------------------------------------------- */
-
-/* Returns false if the gateway is stopping. */
-static bool sleep_until(struct gateway_modbus *modbus, uint64_t until_ns)
-{
-    uint64_t now_ns;
-    bool stopping;
-
-    pthread_mutex_lock(&modbus->mutex);
-    while (!modbus->stopping && (now_ns = clk_now_ns()) < until_ns)
-        thread_wait(&modbus->stop, &modbus->mutex, (until_ns - now_ns - 1) / NS_PER_MS + 1);
-    stopping = modbus->stopping;
-    pthread_mutex_unlock(&modbus->mutex);
-    return !stopping;
-}
 
 static enum gateway_lease_state lease_state(struct poller *poller)
 {
@@ -116,8 +113,10 @@ static bool is_shared(const struct poller *poller)
 static bool gate(void *ctx, uint64_t until_ns)
 {
     struct poller *poller = ctx;
+    uint64_t now_ns = clk_now_ns();
 
-    return sleep_until(poller->modbus, until_ns) && may_poll(poller);
+    return gateway_thread_sleep(&poller->thread, until_ns > now_ns ? until_ns - now_ns : 0) &&
+           may_poll(poller);
 }
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
@@ -186,8 +185,13 @@ static void report(struct poller *poller, uint32_t at, int64_t begin_ns,
     device->is_known = true;
     device->polls++;
     device->failed += failed;
+    pthread_mutex_lock(&poller->mutex);
+    device->polled_ms = poller->polled_ms = clk_coarse_ms();
+    if (outcome == GATEWAY_OK || device->failing_ms == 0)
+        device->failing_ms = outcome == GATEWAY_OK ? 0 : device->polled_ms;
     device->state = outcome;
     memcpy(device->cause, cause, strlen(cause) + 1);
+    pthread_mutex_unlock(&poller->mutex);
     poller->polls++;
     poller->failed += failed;
     poller->partial += outcome == GATEWAY_REFUSED;
@@ -331,10 +335,17 @@ static void take_over(struct poller *poller, int64_t now_ns)
     if (missed > 0)
         log_warn("bus=%s missed %" PRIu64 " slots while no gateway polled it", poller->bus->name,
                  missed);
+    pthread_mutex_lock(&poller->mutex);
     for (uint32_t i = 0; i < poller->bus->device_count; i++) {
-        poller->devices[i].status_ns = 0;
-        poller->devices[i].is_known = false;
+        struct device *device = &poller->devices[i];
+
+        device->status_ns = 0;
+        device->is_known = false;
+        if (poller->taken_ns > poller->created_ns &&
+            clk_coarse_ms() - device->polled_ms > FORGET_MS)
+            device->failing_ms = 0;
     }
+    pthread_mutex_unlock(&poller->mutex);
     poller->active = true;
 }
 
@@ -355,7 +366,6 @@ static int64_t step(struct poller *poller)
     enum gateway_lease_state state = lease_state(poller);
     uint32_t at;
 
-    poller->step_ms = clk_coarse_ms();
     if (state == GATEWAY_LEASE_TAKEN)
         poller->taken_ns = clk_now_ns();
     if (state == GATEWAY_LEASE_KEPT && !poller->is_kept && has_time)
@@ -384,7 +394,7 @@ static void run_poller(void *arg)
     struct poller *poller = arg;
     uint64_t wait_ns = 0;
 
-    while (sleep_until(poller->modbus, clk_now_ns() + wait_ns))
+    while (gateway_thread_sleep(&poller->thread, wait_ns))
         wait_ns = (uint64_t)step(poller);
     gateway_connection_close(poller->connection);
 }
@@ -398,7 +408,25 @@ static void free_poller(struct poller *poller)
     free(poller->devices);
     free(poller->schedule.turns);
     gateway_connection_free(poller->connection);
+    pthread_mutex_destroy(&poller->mutex);
     free(poller);
+}
+
+/* One address is another bus on each machine that is named. */
+static void name_bus(const struct gateway_bus *bus, char ret_name[FLOW_NAME_MAX + 1])
+{
+    char name[FLOW_TEXT_MAX + 1] = "";
+
+    flow_set_text(name, "%s%s%s", bus->name, bus->machine != NULL ? " on " : "",
+                  bus->machine != NULL ? bus->machine : "");
+    /* The paths of serial ports differ at their ends. */
+    memcpy(ret_name, name + (strlen(name) > FLOW_NAME_MAX ? strlen(name) - FLOW_NAME_MAX : 0),
+           FLOW_NAME_MAX + 1);
+}
+
+static bool is_ours(const struct gateway_modbus *modbus, const struct gateway_bus *bus)
+{
+    return bus->machine == NULL || strcasecmp(bus->machine, modbus->machine) == 0;
 }
 
 /* Sets *ret_poller also after an error, if there is anything to free. */
@@ -412,9 +440,11 @@ static enum err new_poller(struct gateway_modbus *modbus, const struct gateway_b
         return err_set(ERR_NO_MEMORY, "no memory for bus %s", bus->name);
     poller->modbus = modbus;
     poller->bus = bus;
+    pthread_mutex_init(&poller->mutex, NULL);
+    name_bus(bus, poller->name);
     poller->feed =
-        gateway_writer_feed(modbus->writer, FLOW_BUS, slice_from_text(bus->database), bus->name);
-    poller->step_ms = clk_coarse_ms();
+        gateway_writer_feed(modbus->writer, FLOW_BUS, slice_from_text(bus->database), poller->name);
+    poller->polled_ms = clk_coarse_ms();
     poller->created_ns = clk_now_ns();
     (void)snprintf(poller->label, sizeof poller->label, "bus=%s", bus->name);
     poller->connection = gateway_connection_new(bus, gate, poller);
@@ -482,13 +512,10 @@ static void limit_descriptors(void)
 
 static void stop_threads(struct gateway_modbus *modbus)
 {
-    pthread_mutex_lock(&modbus->mutex);
-    modbus->stopping = true;
-    pthread_cond_broadcast(&modbus->stop);
-    pthread_mutex_unlock(&modbus->mutex);
-    while (modbus->started_count > 0)
-        thread_join(&modbus->pollers[--modbus->started_count]->thread);
-    modbus->stopping = false;
+    for (uint32_t i = 0; i < modbus->poller_count; i++)
+        gateway_thread_interrupt(&modbus->pollers[i]->thread);
+    for (uint32_t i = 0; i < modbus->poller_count; i++)
+        gateway_thread_stop(&modbus->pollers[i]->thread);
 }
 
 static enum err start_threads(struct gateway_modbus *modbus, const struct local_site *site)
@@ -515,12 +542,9 @@ static enum err start_threads(struct gateway_modbus *modbus, const struct local_
     limit_descriptors();
     err = modbus->leases != NULL ? gateway_leases_change(modbus->leases, site, leases, count)
                                  : gateway_leases_start(site, leases, count, &modbus->leases);
-    while (err == ERR_OK && modbus->started_count < modbus->poller_count) {
-        struct poller *poller = modbus->pollers[modbus->started_count];
-
-        err = thread_start(&poller->thread, "modbus", 0, run_poller, poller);
-        modbus->started_count += err == ERR_OK;
-    }
+    for (uint32_t i = 0; i < modbus->poller_count && err == ERR_OK; i++)
+        err = gateway_thread_start(&modbus->pollers[i]->thread, "modbus", run_poller,
+                                   modbus->pollers[i]);
     return err;
 }
 
@@ -541,7 +565,7 @@ static enum err change(void *arg, const struct gateway_config *config)
     for (uint32_t i = 0; i < buses->count && err == ERR_OK; i++) {
         const struct gateway_bus *bus = &buses->all[i];
 
-        if (bus->machine == NULL || strcasecmp(bus->machine, modbus->machine) == 0)
+        if (is_ours(modbus, bus))
             err = new_poller(modbus, bus, &pollers[count++]);
         else
             log_info("bus=%s is left to the machine %s; this is %s", bus->name, bus->machine,
@@ -559,6 +583,8 @@ static enum err change(void *arg, const struct gateway_config *config)
     free_pollers(modbus->pollers, modbus->poller_count);
     memcpy(modbus->pollers, pollers, sizeof pollers);
     modbus->poller_count = count;
+    modbus->buses = buses;
+    modbus->changed_ms = clk_coarse_ms();
     return start_threads(modbus, &config->site);
 }
 
@@ -570,8 +596,6 @@ static void *create(const struct gateway_host *host)
         return NULL;
     modbus->writer = host->writer;
     modbus->machine = host->name;
-    pthread_mutex_init(&modbus->mutex, NULL);
-    thread_cond_init(&modbus->stop);
     return modbus;
 }
 
@@ -582,12 +606,10 @@ static void free_modbus(void *arg)
     stop_threads(modbus);
     gateway_leases_stop(modbus->leases);
     free_pollers(modbus->pollers, modbus->poller_count);
-    pthread_cond_destroy(&modbus->stop);
-    pthread_mutex_destroy(&modbus->mutex);
     free(modbus);
 }
 
-/* ---- Counters ------------------------------------------------------------------------------ */
+/* ---- Reports ------------------------------------------------------------------------------- */
 
 bool gateway_modbus_counts(struct gateway_modbus *modbus, uint32_t at,
                            struct gateway_modbus_counts *ret_counts)
@@ -601,19 +623,81 @@ bool gateway_modbus_counts(struct gateway_modbus *modbus, uint32_t at,
     return poller != NULL;
 }
 
+/* A gateway that does not poll the bus knows only for how long it has seen the device fail. */
+static bool is_failing(const struct device *device, bool is_holder, uint64_t now_ms)
+{
+    if (device->failing_ms == 0)
+        return false;
+    if (is_holder)
+        return now_ms - device->failing_ms > FAILING_MS;
+    return device->polled_ms - device->failing_ms > FAILING_MS &&
+           now_ms - device->polled_ms < REMEMBER_MS;
+}
+
+/* The caller holds the poller's mutex. */
+static void give_bus(const struct poller *poller, flow_fn take, void *ctx)
+{
+    const struct gateway_bus *bus = poller->bus;
+    const struct device *latest = poller->devices;
+    int64_t every_ns = INT64_MAX;
+    uint64_t polled_ms = poller->polled_ms, now_ms = clk_coarse_ms();
+    bool is_holder = true;
+    struct flow flow;
+
+    for (uint32_t i = 0; i < bus->device_count; i++) {
+        every_ns = bus->devices[i].every_ns < every_ns ? bus->devices[i].every_ns : every_ns;
+        latest = poller->devices[i].polled_ms > latest->polled_ms ? &poller->devices[i] : latest;
+    }
+    flow_init(&flow, FLOW_BUS, bus->database, poller->name);
+    flow.quiet_ms = now_ms - polled_ms;
+    flow.patience_ms = gateway_source_patience(every_ns) + BACKOFF_MS;
+    if (!bus->serial)
+        is_holder = gateway_lease_describe(poller->modbus->leases, poller->lease, &flow) ==
+                        GATEWAY_LEASE_HELD &&
+                    poller->active;
+    if (latest->state == GATEWAY_UNREACHABLE && is_failing(latest, is_holder, now_ms)) {
+        flow.state = FLOW_FAILING;
+        flow_set_text(flow.cause, "%s", latest->cause);
+        /* All machines have the same file, and another one may have the port. */
+        if (bus->serial && bus->machine == NULL && !poller->was_connected)
+            (void)snprintf(flow.part, sizeof flow.part, GATEWAY_FLOWS_ELSEWHERE);
+        take(ctx, &flow);
+        return;
+    }
+    take(ctx, &flow);
+    flow.state = FLOW_FAILING;
+    for (uint32_t i = 0; i < bus->device_count; i++) {
+        if (!is_failing(&poller->devices[i], is_holder, now_ms))
+            continue;
+        (void)snprintf(flow.part, sizeof flow.part, "%s", bus->devices[i].name);
+        flow.quiet_ms = now_ms - poller->devices[i].failing_ms;
+        flow_set_text(flow.cause, "%s", poller->devices[i].cause);
+        take(ctx, &flow);
+    }
+}
+
 static void give_flows(void *arg, flow_fn take, void *ctx)
 {
     struct gateway_modbus *modbus = arg;
     struct flow flow;
 
     for (uint32_t i = 0; i < modbus->poller_count; i++) {
-        const struct poller *poller = modbus->pollers[i];
-        uint64_t step_ms = poller->step_ms;
+        pthread_mutex_lock(&modbus->pollers[i]->mutex);
+        give_bus(modbus->pollers[i], take, ctx);
+        pthread_mutex_unlock(&modbus->pollers[i]->mutex);
+    }
+    for (uint32_t i = 0; i < modbus->buses->count; i++) {
+        const struct gateway_bus *bus = &modbus->buses->all[i];
 
-        flow_init(&flow, FLOW_BUS, poller->bus->database, poller->bus->name);
-        flow.state = poller->active ? FLOW_WORKING : FLOW_STANDBY;
-        flow.quiet_ms = clk_coarse_ms() - step_ms;
-        flow.patience_ms = 2 * GATEWAY_SOURCE_PATIENCE_MS;
+        if (is_ours(modbus, bus))
+            continue;
+        flow_init(&flow, FLOW_BUS, bus->database, "");
+        name_bus(bus, flow.name);
+        (void)snprintf(flow.part, sizeof flow.part, GATEWAY_FLOWS_ELSEWHERE);
+        flow.quiet_ms = clk_coarse_ms() - modbus->changed_ms;
+        flow.patience_ms = GATEWAY_SOURCE_PATIENCE_MS;
+        flow_set_text(flow.cause, "no gateway on the machine %s polls it", bus->machine);
+        flow_set_text(flow.remedy, "start the gateway there, or correct the key machine");
         take(ctx, &flow);
     }
 }

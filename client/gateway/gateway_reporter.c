@@ -2,16 +2,17 @@
 
 #include <stdlib.h>
 
+#include "client/gateway/gateway_thread.h"
 #include "client/lib/client_config.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 #include "storage/base/rand.h"
-#include "storage/base/thread.h"
 
 enum {
     REQUEST_MS = 2000,
     QUIET_MS = 10000, /* Elections are routine, so shorter failures are not logged. */
     REPEAT_LOG_MS = 600000,
+    RECOVERY_MS = 20000, /* The time that sources get after an outage. */
 };
 
 struct gateway_reporter {
@@ -19,11 +20,7 @@ struct gateway_reporter {
     const char *host;
     const struct gateway_reporter_ops *ops;
     void *ctx;
-    struct thread thread;
-
-    pthread_mutex_t mutex; /* Guards the members of this paragraph. */
-    pthread_cond_t wake;
-    bool stopping;
+    struct gateway_thread thread;
 
     /* For the thread alone. */
     struct millrace *client; /* Owned; NULL while it is not connected. */
@@ -31,7 +28,8 @@ struct gateway_reporter {
 
 /* These outlive a reload, so that the next report replaces the previous one. */
 static uint64_t process_id;
-static bool had_entries; /* The site may still have some of an earlier report. */
+static uint64_t reached_ms, outage_ms; /* The last report that succeeded; the last outage. */
+static bool had_entries;               /* The site may still have some of an earlier report. */
 
 /* A problem of a report needs a database, so those of the gateway itself borrow one. */
 struct fallback {
@@ -83,6 +81,17 @@ static enum err exchange(struct gateway_reporter *reporter, struct gateway_repor
     return client_config_report(reporter->client, CONFIG_REPORT, bytes_text(&report->bytes), plan);
 }
 
+static void add_flow(void *list, const struct flow *flow)
+{
+    struct flow lenient = *flow;
+
+    /* The site ages the record, too. */
+    if (clk_coarse_ms() - outage_ms < RECOVERY_MS && flow->patience_ms > 0 &&
+        flow->quiet_ms + GATEWAY_REPORT_VALID_MS > flow->patience_ms)
+        lenient.patience_ms = flow->quiet_ms + GATEWAY_REPORT_VALID_MS;
+    gateway_flows_add(list, &lenient);
+}
+
 static enum err send_report(struct gateway_reporter *reporter, struct bytes *plan)
 {
     struct gateway_report report = gateway_report_begin(process_id);
@@ -91,11 +100,14 @@ static enum err send_report(struct gateway_reporter *reporter, struct bytes *pla
     bool has_entries;
     enum err err = ERR_OK;
 
-    reporter->ops->collect(reporter->ctx, &report, gateway_flows_add, &list);
+    if (clk_coarse_ms() - reached_ms > GATEWAY_REPORT_VALID_MS)
+        outage_ms = clk_coarse_ms();
+    reporter->ops->collect(reporter->ctx, &report, add_flow, &list);
     gateway_flows_finish(&list, reporter->host, &records);
     has_entries = report.count > 0 || records.size > 0;
     if (reporter->site->has_joined || has_entries || had_entries)
         err = exchange(reporter, &report, &records, plan);
+    reached_ms = err == ERR_OK ? clk_coarse_ms() : reached_ms;
     had_entries = has_entries || err != ERR_OK;
     bytes_fini(&records);
     bytes_fini(&report.bytes);
@@ -111,18 +123,6 @@ static enum err report_once(struct gateway_reporter *reporter)
         err = reporter->ops->follow(reporter->ctx, bytes_text(&plan), reporter->site);
     bytes_fini(&plan);
     return err;
-}
-
-static bool pause_reports(struct gateway_reporter *reporter)
-{
-    bool stopping;
-
-    pthread_mutex_lock(&reporter->mutex);
-    if (!reporter->stopping)
-        thread_wait(&reporter->wake, &reporter->mutex, GATEWAY_REPORT_MS);
-    stopping = reporter->stopping;
-    pthread_mutex_unlock(&reporter->mutex);
-    return !stopping;
 }
 
 static void run(void *arg)
@@ -147,15 +147,8 @@ static void run(void *arg)
             (void)millrace_close(reporter->client);
             reporter->client = NULL;
         }
-    } while (pause_reports(reporter));
+    } while (gateway_thread_sleep(&reporter->thread, GATEWAY_REPORT_MS * NS_PER_MS));
     (void)millrace_close(reporter->client);
-}
-
-static void free_reporter(struct gateway_reporter *reporter)
-{
-    pthread_cond_destroy(&reporter->wake);
-    pthread_mutex_destroy(&reporter->mutex);
-    free(reporter);
 }
 
 enum err gateway_reporter_start(const struct local_site *site, const char *host,
@@ -170,13 +163,11 @@ enum err gateway_reporter_start(const struct local_site *site, const char *host,
     if (process_id == 0)
         rand_entropy(&process_id, sizeof process_id);
     *reporter = (struct gateway_reporter){.site = site, .host = host, .ops = ops, .ctx = ctx};
-    pthread_mutex_init(&reporter->mutex, NULL);
-    thread_cond_init(&reporter->wake);
-    err = thread_start(&reporter->thread, "report", 0, run, reporter);
+    err = gateway_thread_start(&reporter->thread, "report", run, reporter);
     if (err == ERR_OK)
         *ret_reporter = reporter;
     else
-        free_reporter(reporter);
+        free(reporter);
     return err;
 }
 
@@ -184,12 +175,8 @@ void gateway_reporter_stop(struct gateway_reporter *reporter)
 {
     if (reporter == NULL)
         return;
-    pthread_mutex_lock(&reporter->mutex);
-    reporter->stopping = true;
-    pthread_cond_signal(&reporter->wake);
-    pthread_mutex_unlock(&reporter->mutex);
-    thread_join(&reporter->thread);
-    free_reporter(reporter);
+    gateway_thread_stop(&reporter->thread);
+    free(reporter);
 }
 
 void gateway_reporter_send(const struct local_site *site, const char *host,

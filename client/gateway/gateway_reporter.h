@@ -4,6 +4,9 @@
  * A gateway reports every GATEWAY_REPORT_MS, which also shows that it runs. One that has neither
  * joined a site nor anything to report makes no connection.
  *
+ * No source can make progress while the site is unreachable. So for some seconds after that, none
+ * is reported for its silence.
+ *
  * A site that does not know CONFIG_FLOWS gets the problems among the records as CONFIG_REPORT.
  *
  * Thread   The main one. The callbacks run on a thread of this module.

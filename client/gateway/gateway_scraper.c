@@ -4,12 +4,14 @@
 #include <stdlib.h>
 
 #include "client/gateway/gateway_lease.h"
+#include "client/gateway/gateway_source.h"
 #include "client/gateway/scrape/scrape_http.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 #include "storage/base/thread.h"
 
 #define LATE_MAX_NS  (5 * NS_PER_S)
+#define SPREAD_NS    (50 * NS_PER_MS)
 #define PAUSE_MAX_NS (60 * NS_PER_S)
 
 enum { LEASE_CHECK_MS = 200, LOG_EVERY_MS = 10000 };
@@ -20,19 +22,22 @@ struct job {
     struct gateway_scraper_counts counts; /* Guarded by the mutex. */
 };
 
-struct target {
+struct job_target {
     struct gateway_scraper *scraper;
     struct job *job;
     const struct scrape_target *config;
     uint64_t identity; /* A hash of its database and labels. */
     struct scrape_series series;
+    int64_t delay_ns; /* From a slot to its turn. */
+    /* When it was last scraped, and last had no problem; or else added. Guarded by the mutex. */
+    uint64_t ended_ms, whole_ms;
     int64_t slot_ns, done_ns;      /* The last slot whose scrape has begun, and has ended. */
     struct scrape_outcome outcome; /* That of the last scrape. Guarded by the mutex. */
 };
 
 struct set {
-    struct job *jobs;       /* Owned. The index of each is that of its lease. */
-    struct target *targets; /* Owned. */
+    struct job *jobs;           /* Owned. The index of each is that of its lease. */
+    struct job_target *targets; /* Owned. */
     uint32_t job_count, target_count;
 };
 
@@ -53,7 +58,7 @@ struct gateway_scraper {
 
 static void put_sample(void *ctx, const struct key_parts *series, int64_t time_ns, uint64_t bits)
 {
-    struct target *target = ctx;
+    struct job_target *target = ctx;
     struct line *row = &target->scraper->row;
 
     row->table = series->table;
@@ -67,7 +72,7 @@ static void put_sample(void *ctx, const struct key_parts *series, int64_t time_n
         log_every(LOG_EVERY_MS, LOG_ERROR, "dropped a scraped sample: %s", err_detail());
 }
 
-static void note_outcome(struct target *target, const struct scrape_outcome *outcome)
+static void note_outcome(struct job_target *target, const struct scrape_outcome *outcome)
 {
     struct gateway_scraper_counts *counts = &target->job->counts;
     bool had_problem = target->outcome.problem[0] != '\0';
@@ -78,16 +83,31 @@ static void note_outcome(struct target *target, const struct scrape_outcome *out
         log_info("job=%s target=%s is scraped in full again", counts->job, target->config->address);
     pthread_mutex_lock(&target->scraper->mutex);
     target->outcome = *outcome;
+    target->ended_ms = clk_coarse_ms();
+    if (!had_problem)
+        target->whole_ms = target->ended_ms;
     counts->scrapes++;
     counts->failures += !outcome->is_up;
     counts->left_out += outcome->left_out;
     pthread_mutex_unlock(&target->scraper->mutex);
 }
 
+/* It includes the sample `up`. */
+static uint64_t count_samples(const struct scrape_response *response)
+{
+    struct slice body = response->result.code == ERR_OK ? response->body : (struct slice){0};
+    uint64_t count = 1;
+
+    for (size_t at = 0; at < body.size; at++)
+        count += (at == 0 || body.data[at - 1] == '\n') && !strchr("#\n", body.data[at]);
+    return count;
+}
+
 static void on_response(void *ctx, struct scrape_response *response)
 {
-    struct target *target = ctx;
+    struct job_target *target = ctx;
     struct gateway_scraper *scraper = target->scraper;
+    struct gateway_feed *feed = target->job->feed, *part;
     struct scrape_outcome outcome = {.problem =
                                          "the scrape is discarded: site.buffer is nearly full"};
 
@@ -95,13 +115,20 @@ static void on_response(void *ctx, struct scrape_response *response)
     if (response->result.code != ERR_OK &&
         !gateway_lease_held(scraper->leases, (uint32_t)(target->job - scraper->set.jobs)))
         return;
-    if (gateway_writer_has_space(target->job->feed))
+    if (!gateway_writer_has_space(feed))
+        gateway_writer_lose(feed, count_samples(response), "%s: %s", target->config->address,
+                            outcome.problem);
+    else
         scrape_series_store(&target->series, target->job->config, target->config, response,
                             (struct scrape_sink){put_sample, target}, &outcome);
+    if (outcome.left_out > 0) {
+        part = gateway_writer_part(feed, target->config->address);
+        gateway_writer_lose(part != NULL ? part : feed, outcome.left_out, "%s", outcome.problem);
+    }
     note_outcome(target, &outcome);
 }
 
-static void scrape_gateway(struct target *target)
+static void scrape_gateway(struct job_target *target)
 {
     struct scrape_response response = {0};
     uint64_t start_ns = clk_now_ns();
@@ -121,8 +148,9 @@ static void scrape_gateway(struct target *target)
     bytes_fini(&body);
 }
 
-/* Begin a scrape if one is due. Returns the time until the next slot. */
-static int64_t start_if_due(struct target *target, int64_t now_ns)
+/* Begin a scrape if one is due. `now_ns` is the site's time less the target's delay. Returns the
+ * time until its next turn. */
+static int64_t start_if_due(struct job_target *target, int64_t now_ns)
 {
     const struct scrape_job *job = target->job->config;
     int64_t late_ns = now_ns % job->every_ns, left_ns = job->every_ns - late_ns;
@@ -174,13 +202,15 @@ static void run(void *arg)
 
     while (!atomic_load(&scraper->stopping)) {
         int64_t wait_ns = LEASE_CHECK_MS * NS_PER_MS, now_ns, left_ns;
-        bool has_time = gateway_lease_time(scraper->leases, &now_ns) && now_ns > 0;
+        bool has_time =
+            gateway_lease_time(scraper->leases, &now_ns) && now_ns > SCRAPE_TARGETS_MAX * SPREAD_NS;
 
         follow_leases(scraper);
         for (uint32_t i = 0; has_time && i < scraper->set.target_count; i++) {
-            struct target *target = &scraper->set.targets[i];
+            struct job_target *target = &scraper->set.targets[i];
 
-            if (target->job->counts.is_active && (left_ns = start_if_due(target, now_ns)) < wait_ns)
+            if (target->job->counts.is_active &&
+                (left_ns = start_if_due(target, now_ns - target->delay_ns)) < wait_ns)
                 wait_ns = left_ns;
         }
         scrape_http_poll(scraper->http, (int)(wait_ns / NS_PER_MS) + 1);
@@ -231,10 +261,12 @@ static enum err add_job(struct gateway_scraper *scraper, const struct scrape_job
     }
     (void)snprintf(job->counts.database, sizeof job->counts.database, "%s", config->database);
     for (uint32_t i = 0; i < config->target_count; i++) {
-        struct target *target = &set->targets[set->target_count++], *same = old->targets;
+        struct job_target *target = &set->targets[set->target_count++], *same = old->targets;
 
-        *target = (struct target){scraper, job, &config->targets[i],
-                                  .identity = scrape_config_identity(config, &config->targets[i])};
+        *target =
+            (struct job_target){scraper, job, &config->targets[i],
+                                .identity = scrape_config_identity(config, &config->targets[i])};
+        target->ended_ms = target->whole_ms = clk_coarse_ms();
         for (uint32_t left = old->target_count; left > 0; left--, same++) {
             if (same->identity != target->identity)
                 continue;
@@ -247,11 +279,21 @@ static enum err add_job(struct gateway_scraper *scraper, const struct scrape_job
     return job->feed != NULL ? ERR_OK : err_set(ERR_NO_MEMORY, "no memory for the scrape jobs");
 }
 
+/* All targets at once could fill site.buffer with one round. */
+static void spread(const struct set *set)
+{
+    for (uint32_t i = 0; i < set->target_count; i++) {
+        int64_t step_ns = set->targets[i].job->config->every_ns / set->target_count;
+
+        set->targets[i].delay_ns = i * (step_ns < SPREAD_NS ? step_ns : SPREAD_NS);
+    }
+}
+
 /* The targets that have kept their series are those that are no longer configured. */
 static void end_removed(struct gateway_scraper *scraper)
 {
     for (uint32_t i = 0; i < scraper->set.target_count; i++) {
-        struct target *target = &scraper->set.targets[i];
+        struct job_target *target = &scraper->set.targets[i];
         int64_t now_ns;
 
         if (target->job->counts.is_active && gateway_lease_time(scraper->leases, &now_ns))
@@ -310,6 +352,7 @@ enum err gateway_scraper_change(struct gateway_scraper *scraper, const struct sc
     } else {
         for (uint32_t i = 0; i < jobs->count && result.code == ERR_OK; i++)
             err_save(&result, add_job(scraper, &jobs->all[i], &set));
+        spread(&set);
         end_removed(scraper);
     }
     swap_set(scraper, set);
@@ -357,7 +400,7 @@ bool gateway_scraper_counts(struct gateway_scraper *scraper, uint32_t at,
     if (exists)
         *ret_counts = set->jobs[at].counts;
     for (uint32_t i = 0; exists && ret_counts->is_active && i < set->target_count; i++) {
-        const struct target *target = &set->targets[i];
+        const struct job_target *target = &set->targets[i];
 
         ret_counts->failing += target->job == &set->jobs[at] && !target->outcome.is_up &&
                                target->outcome.problem[0] != '\0';
@@ -366,22 +409,32 @@ bool gateway_scraper_counts(struct gateway_scraper *scraper, uint32_t at,
     return exists;
 }
 
-static void give_job(struct gateway_scraper *scraper, const struct job *job, flow_fn take,
-                     void *ctx)
+static void give_job(const struct gateway_scraper *scraper, uint32_t at, flow_fn take, void *ctx)
 {
+    const struct set *set = &scraper->set;
+    const struct job *job = &set->jobs[at];
+    uint64_t now_ms = clk_coarse_ms();
     struct flow flow;
 
+    /* The job is as quiet as its quietest target. */
     flow_init(&flow, FLOW_SCRAPE, job->counts.database, job->counts.job);
-    flow.state = job->counts.is_active ? FLOW_WORKING : FLOW_STANDBY;
-    flow.patience_ms = 60000;
+    flow.patience_ms = gateway_source_patience(job->config->every_ns);
+    for (const struct job_target *target = set->targets; target < set->targets + set->target_count;
+         target++) {
+        if (target->job == job && now_ms - target->ended_ms > flow.quiet_ms)
+            flow.quiet_ms = now_ms - target->ended_ms;
+    }
+    if (gateway_lease_describe(scraper->leases, at, &flow) != GATEWAY_LEASE_IDLE)
+        flow_set_text(flow.cause, "the gateway does not get to all scrapes");
     take(ctx, &flow);
     flow.state = FLOW_FAILING;
-    for (uint32_t i = 0; job->counts.is_active && i < scraper->set.target_count; i++) {
-        const struct target *target = &scraper->set.targets[i];
+    for (uint32_t i = 0; job->counts.is_active && i < set->target_count; i++) {
+        const struct job_target *target = &set->targets[i];
 
         if (target->job != job || target->outcome.problem[0] == '\0')
             continue;
         (void)snprintf(flow.part, sizeof flow.part, "%s", target->config->address);
+        flow.quiet_ms = now_ms - target->whole_ms;
         flow_set_text(flow.cause, "%s", target->outcome.problem);
         take(ctx, &flow);
     }
@@ -391,6 +444,6 @@ void gateway_scraper_flows(struct gateway_scraper *scraper, flow_fn take, void *
 {
     pthread_mutex_lock(&scraper->mutex);
     for (uint32_t i = 0; i < scraper->set.job_count; i++)
-        give_job(scraper, &scraper->set.jobs[i], take, ctx);
+        give_job(scraper, i, take, ctx);
     pthread_mutex_unlock(&scraper->mutex);
 }

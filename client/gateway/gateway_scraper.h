@@ -2,12 +2,15 @@
  * gateway_scraper.h - scrapes the targets of some jobs, and passes their samples to the writer.
  *
  * SLOTS    A job's slots are the multiples of its interval, in the site's time. Samples get the
- *          time of their slot, so two gateways that overlap store nothing twice. A scrape begins in
- *          the first half of its slot and within 5 s, or not at all, and it ends with the slot.
+ *          time of their slot, so two gateways that overlap store nothing twice.
+ * SPREAD   Each target is scraped 50 ms after the one before it, or sooner if they would not all
+ *          fit into the interval. Its turn is its slot, delayed by that much. A scrape begins in the
+ *          first half of its turn and within 5 s, or not at all, and it ends with the turn.
  * LEASES   Each job has one. While the site is unreachable, its last holder keeps scraping, but
  *          stores no failures. It may be the one that is cut off, and would later overwrite the
  *          samples of its successor with staleness markers.
  * BUFFER   Scrapes are discarded before they would crowd out the rows of devices in site.buffer.
+ *          That is a loss of the job. Samples that are left out are losses of their target.
  * CHANGES  A target that keeps its database and labels keeps its state. The series of the others
  *          end with staleness markers.
  * Thread   One at a time changes it. Any may read the counts and problems. One thread of its own

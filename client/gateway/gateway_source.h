@@ -28,6 +28,12 @@ enum {
     GATEWAY_SOURCE_PATIENCE_MS = 30000,
 };
 
+/** The patience of a source that works at intervals. */
+static inline uint64_t gateway_source_patience(int64_t every_ns)
+{
+    return GATEWAY_SOURCE_PATIENCE_MS + 2 * (uint64_t)(every_ns / 1000000);
+}
+
 /** What a source gets from its gateway. It is borrowed until the source is freed. */
 struct gateway_host {
     struct gateway_writer *writer;

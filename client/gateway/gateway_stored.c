@@ -3,14 +3,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/common/protocol/gateway_flows.h"
 #include "client/gateway/gateway_metrics.h"
+#include "client/gateway/gateway_thread.h"
 #include "client/gateway/gateway_uplink.h"
 #include "client/gateway/gateway_uplinks.h"
 #include "client/lib/client_config.h"
 #include "client/uplink/uplink_stored.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
-#include "storage/base/thread.h"
 
 enum {
     REQUEST_MS = 2000,
@@ -19,20 +20,19 @@ enum {
 };
 
 struct gateway_stored {
+    const struct gateway_host *host;
     const struct local_site *site;
     struct gateway_uplinks *own; /* Owned: those of the file, or NULL. */
-    struct thread thread;
-    bool has_thread;
+    struct gateway_thread thread;
+    _Atomic uint64_t responded_ms; /* When a poll last succeeded, or the thread started. */
 
-    pthread_mutex_t mutex; /* Guards the members of this paragraph. */
-    pthread_cond_t wake;
-    bool stopping;
+    pthread_mutex_t mutex;           /* Guards the members of this paragraph. */
+    struct bytes unusable;           /* Owned: a record for each document that cannot run. */
     struct gateway_uplinks *running; /* Owned; may be NULL. Only the thread changes it. */
 
     /* For the thread alone. `running` borrows the configurations. */
     struct millrace *client; /* Owned; NULL while it is not connected. */
-    uint64_t responded_ms;
-    uint64_t digest; /* Of the listing that is in effect. */
+    uint64_t digest;         /* Of the listing that is in effect. */
     struct uplink_configs configs;
     struct uplink_config all[UPLINKS_MAX];
     struct yaml_config *memory[UPLINKS_MAX]; /* Owned: that of each configuration. */
@@ -60,6 +60,9 @@ static void stop_set(struct gateway_stored *stored)
         yaml_config_free(stored->memory[i]);
     }
     stored->configs.count = 0;
+    pthread_mutex_lock(&stored->mutex);
+    bytes_fini(&stored->unusable);
+    pthread_mutex_unlock(&stored->mutex);
 }
 
 /* Returns the names that the file has too, as a bit for each of its uplinks. */
@@ -99,6 +102,20 @@ static enum err add_uplink(struct gateway_stored *stored, const struct documents
     return ERR_OK;
 }
 
+static void note_unusable(struct gateway_stored *stored, const char *name)
+{
+    struct flow flow;
+
+    flow_init(&flow, FLOW_GATEWAY, "", stored->host->name);
+    (void)snprintf(flow.part, sizeof flow.part, "uplink=%.100s", name);
+    flow.state = FLOW_FAILING;
+    flow_set_text(flow.cause, "uplink=%s is stored, but cannot run: %s", name, err_detail());
+    log_error("%s", flow.cause);
+    pthread_mutex_lock(&stored->mutex);
+    gateway_flows_put_record(&flow, &stored->unusable);
+    pthread_mutex_unlock(&stored->mutex);
+}
+
 static enum err start_set(struct gateway_stored *stored, const struct documents *listing)
 {
     uint32_t count;
@@ -117,10 +134,10 @@ static enum err start_set(struct gateway_stored *stored, const struct documents 
         if (err == ERR_NO_MEMORY)
             return err;
         if (err != ERR_OK)
-            log_error("uplink=%s is stored, but cannot run: %s", name, err_detail());
+            note_unusable(stored, name);
     }
     gateway_uplinks_set_clashes(stored->own, clashes);
-    err = gateway_uplinks_start(&stored->configs, stored->site, &running);
+    err = gateway_uplinks_start(&stored->configs, stored->site, stored->host->writer, &running);
     (void)swap_running(stored, running);
     return err;
 }
@@ -175,23 +192,10 @@ static enum err poll_site(struct gateway_stored *stored)
     return err;
 }
 
-static bool pause_polls(struct gateway_stored *stored)
-{
-    bool stopping;
-
-    pthread_mutex_lock(&stored->mutex);
-    if (!stored->stopping)
-        thread_wait(&stored->wake, &stored->mutex, UPLINK_DOCUMENT_POLL_MS);
-    stopping = stored->stopping;
-    pthread_mutex_unlock(&stored->mutex);
-    return !stopping;
-}
-
 static void run(void *arg)
 {
     struct gateway_stored *stored = arg;
 
-    stored->responded_ms = clk_coarse_ms();
     do {
         if (poll_site(stored) == ERR_OK) {
             stored->responded_ms = clk_coarse_ms();
@@ -202,7 +206,7 @@ static void run(void *arg)
                       err_detail());
         (void)millrace_close(stored->client); /* A restored site needs a new client. */
         stored->client = NULL;
-    } while (pause_polls(stored));
+    } while (gateway_thread_sleep(&stored->thread, UPLINK_DOCUMENT_POLL_MS * NS_PER_MS));
     stop_set(stored);
     gateway_uplinks_set_clashes(stored->own, 0);
     (void)millrace_close(stored->client);
@@ -216,24 +220,17 @@ static void *create(const struct gateway_host *host)
 {
     struct gateway_stored *stored = calloc(1, sizeof *stored);
 
-    (void)host;
     if (stored == NULL)
         return NULL;
     stored->configs.all = stored->all;
     pthread_mutex_init(&stored->mutex, NULL);
-    thread_cond_init(&stored->wake);
+    stored->host = host;
     return stored;
 }
 
 static void stop(struct gateway_stored *stored)
 {
-    pthread_mutex_lock(&stored->mutex);
-    stored->stopping = true;
-    pthread_cond_signal(&stored->wake);
-    pthread_mutex_unlock(&stored->mutex);
-    if (stored->has_thread)
-        thread_join(&stored->thread);
-    stored->has_thread = stored->stopping = false;
+    gateway_thread_stop(&stored->thread);
     gateway_uplinks_stop(stored->own);
     stored->own = NULL;
 }
@@ -245,12 +242,12 @@ static enum err change(void *arg, const struct gateway_config *config)
 
     stop(stored);
     stored->site = &config->site;
-    err = gateway_uplinks_start(&config->uplinks, &config->site, &stored->own);
+    err =
+        gateway_uplinks_start(&config->uplinks, &config->site, stored->host->writer, &stored->own);
     if (err != ERR_OK || !config->site.has_joined)
         return err;
-    err = thread_start(&stored->thread, "uplink-stored", 0, run, stored);
-    stored->has_thread = err == ERR_OK;
-    return err;
+    stored->responded_ms = clk_coarse_ms();
+    return gateway_thread_start(&stored->thread, "uplink-stored", run, stored);
 }
 
 static void free_stored(void *arg)
@@ -258,7 +255,6 @@ static void free_stored(void *arg)
     struct gateway_stored *stored = arg;
 
     stop(stored);
-    pthread_cond_destroy(&stored->wake);
     pthread_mutex_destroy(&stored->mutex);
     free(stored);
 }
@@ -266,8 +262,20 @@ static void free_stored(void *arg)
 static void give_flows(void *arg, flow_fn take, void *ctx)
 {
     struct gateway_stored *stored = arg;
+    uint64_t responded_ms = stored->responded_ms;
+    struct flow flow;
 
+    if (stored->thread.is_started) {
+        flow_init(&flow, FLOW_GATEWAY, "", stored->host->name);
+        (void)snprintf(flow.part, sizeof flow.part, "stored uplinks");
+        flow.quiet_ms = clk_coarse_ms() - responded_ms;
+        flow.patience_ms = GATEWAY_SOURCE_PATIENCE_MS;
+        flow_set_text(flow.cause, "it cannot follow the site's stored uplinks");
+        take(ctx, &flow);
+    }
     pthread_mutex_lock(&stored->mutex);
+    if (!stored->unusable.failed)
+        gateway_flows_each(bytes_text(&stored->unusable), 0, take, ctx);
     gateway_uplinks_flows(stored->own, take, ctx);
     gateway_uplinks_flows(stored->running, take, ctx);
     pthread_mutex_unlock(&stored->mutex);

@@ -6,7 +6,7 @@
  * uplinks do after a reload.
  *
  * FAILURES  While the site does not respond, the last set keeps running. A document that cannot be
- *           used is logged, and does not keep the others from running.
+ *           used is a problem, but does not keep the others from running.
  * NAMES     An uplink of the file takes precedence over a stored one of the same name, and reports
  *           the clash as its error.
  * Thread    See gateway_source.h.

@@ -48,6 +48,7 @@ struct gateway_uplink {
     const struct local_site *nodes;
     struct gateway_leases *leases;
     uint32_t lease;
+    struct gateway_feed *feed;
     struct target *target; /* Owned. The thread's, except for target_interrupt(). */
     struct thread thread;
     atomic_bool stopping;
@@ -103,6 +104,21 @@ static void end_trouble(struct gateway_uplink *uplink, struct trouble *trouble, 
     trouble->text[0] = '\0';
 }
 
+/* The lease of a failing uplink rotates, so its errors are one series across several turns. */
+static void note_progress(struct gateway_uplink_state *shown, bool fails)
+{
+    uint64_t now_ms = clk_coarse_ms();
+
+    if (fails) {
+        if (shown->failing_ms == 0 || now_ms - shown->failed_ms > 3 * OFFER_LEASE_MS)
+            shown->failing_ms = now_ms;
+        shown->failed_ms = now_ms;
+    } else if (shown->sending) {
+        shown->worked_ms = now_ms;
+        shown->failing_ms = shown->failed_ms = 0;
+    }
+}
+
 /* `status` is NULL if this machine is not sending. */
 static void publish(struct gateway_uplink *uplink, const struct uplink_status *status)
 {
@@ -129,7 +145,11 @@ static void publish(struct gateway_uplink *uplink, const struct uplink_status *s
         .rows = uplink->rows + (status != NULL ? status->rows : 0),
         .deletes = uplink->deletes + (status != NULL ? status->deletes : 0),
         .bytes = target->bytes_sent,
-        .errors = uplink->errors};
+        .errors = uplink->errors,
+        .worked_ms = shown->worked_ms,
+        .failing_ms = shown->failing_ms,
+        .failed_ms = shown->failed_ms};
+    note_progress(shown, error[0] != '\0');
     for (int i = 0; i < TARGET_REASONS; i++)
         shown->refused += target->values_refused[i];
     (void)snprintf(shown->error, sizeof shown->error, "%s", error);
@@ -150,6 +170,9 @@ static void on_refusal(void *ctx, const struct target_refusal *refusal)
                   "`millrace uplink status` shows their range, and `millrace uplink resend` sends "
                   "it again",
                   uplink->name, refusal->values, refusal->text);
+    if (refusal->reason != TARGET_DIFFERENT)
+        gateway_writer_lose(uplink->feed, refusal->values,
+                            "it skipped values that the target can never store: %s", refusal->text);
     if (uplink->sender != NULL)
         uplink_sender_refused(uplink->sender, refusal);
 }
@@ -450,6 +473,7 @@ static void run(void *arg)
             pause_until(uplink, clk_now_ns() + MS(TICK_MS / 5));
         } else if ((err = open_site(uplink)) != ERR_OK) {
             note_trouble(uplink, &uplink->site_trouble, "cannot read the site", err_detail());
+            publish(uplink, NULL);
             offer_unreadable(uplink, err, able_ns);
             pause_until(uplink, clk_now_ns() + MS(OPEN_RETRY_MS));
         } else {
@@ -508,7 +532,7 @@ static void free_uplink(struct gateway_uplink *uplink)
 
 enum err gateway_uplink_start(const struct uplink_configs *configs, uint32_t at,
                               const struct local_site *site, struct gateway_leases *leases,
-                              struct gateway_uplink **ret_uplink)
+                              struct gateway_feed *feed, struct gateway_uplink **ret_uplink)
 {
     struct gateway_uplink *uplink = calloc(1, sizeof *uplink);
     enum err err;
@@ -521,6 +545,8 @@ enum err gateway_uplink_start(const struct uplink_configs *configs, uint32_t at,
     uplink->nodes = site;
     uplink->leases = leases;
     uplink->lease = at;
+    uplink->feed = feed;
+    uplink->shown.worked_ms = clk_coarse_ms();
     pthread_mutex_init(&uplink->mutex, NULL);
     thread_cond_init(&uplink->changed);
     err = new_target(uplink->config, uplink, &uplink->target);

@@ -17,6 +17,7 @@
 
 #include "client/common/protocol/policy.h"
 #include "client/gateway/gateway_lease.h"
+#include "client/gateway/gateway_writer.h"
 #include "client/uplink/uplink_config.h"
 #include "storage/block/mark.h"
 
@@ -27,17 +28,21 @@ struct gateway_uplink_state {
     struct policy_storage storage;
     char error[MARK_TEXT_MAX + 1], notice[MARK_TEXT_MAX + 1];
     uint64_t lag_ms;
+    /* By clk_coarse_ms(): when it last ran without an error, or else started; and the first and
+     * the last of the errors since, or 0. */
+    uint64_t worked_ms, failing_ms, failed_ms;
     uint64_t rows, bytes, deletes, refused, errors; /* Since the gateway started. */
 };
 
 /** Check the target's options and files, without connecting. ERR_INVALID, ERR_NO_MEMORY. */
 MUST_CHECK enum err gateway_uplink_check(const struct uplink_config *config);
 
-/** Start uplink number `at`, which has the lease of that number. All pointers are borrowed until
- * the stop. Errors: those above, and ERR_UNAVAILABLE. */
+/** Start uplink number `at`, which has the lease of that number. `feed` counts the values that
+ * it skips. All pointers are borrowed until the stop.
+ * Errors: those above, and ERR_UNAVAILABLE. */
 MUST_CHECK enum err gateway_uplink_start(const struct uplink_configs *configs, uint32_t at,
                                          const struct local_site *site,
-                                         struct gateway_leases *leases,
+                                         struct gateway_leases *leases, struct gateway_feed *feed,
                                          struct gateway_uplink **ret_uplink);
 
 /** Stop reading pages. The uplink waits briefly for those in flight, and saves its position. */

@@ -6,13 +6,18 @@
 #include <unistd.h>
 
 #include "client/common/protocol/lease_wire.h"
+#include "client/gateway/gateway_source.h"
+#include "client/gateway/gateway_thread.h"
 #include "client/gateway/gateway_uplink.h"
 #include "client/lib/mark_call.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
-#include "storage/base/thread.h"
 
-enum { LOOK_MS = 500, REPORT_TIMEOUT_MS = 2000 };
+enum {
+    LOOK_MS = 500,
+    REPORT_TIMEOUT_MS = 2000,
+    FAILING_MS = 20000, /* An election at either end causes errors for less than this. */
+};
 
 static_assert((int)UPLINKS_MAX <= (int)GATEWAY_LEASES_MAX, "each uplink has a lease");
 static_assert(UPLINKS_MAX <= 64, "each uplink has a bit");
@@ -35,12 +40,8 @@ struct gateway_uplinks {
     struct gateway_leases *leases;
     char host[MARK_TEXT_MAX + 1];
 
-    struct thread reporter;
-    bool reports;
+    struct gateway_thread reporter;
     struct millrace *client; /* It belongs to the reporter; NULL while it is not connected. */
-    pthread_mutex_t mutex;
-    pthread_cond_t wake;
-    bool stopping; /* Guarded by `mutex`. */
 
     struct entry entries[];
 };
@@ -113,23 +114,12 @@ static void report_if_due(struct gateway_uplinks *uplinks, uint32_t at)
     }
 }
 
-static bool pause_reports(struct gateway_uplinks *uplinks, uint64_t ms)
-{
-    bool stopping;
-
-    pthread_mutex_lock(&uplinks->mutex);
-    if (!uplinks->stopping && ms > 0)
-        thread_wait(&uplinks->wake, &uplinks->mutex, ms);
-    stopping = uplinks->stopping;
-    pthread_mutex_unlock(&uplinks->mutex);
-    return !stopping;
-}
-
 static void run_reports(void *arg)
 {
     struct gateway_uplinks *uplinks = arg;
 
-    for (uint32_t at = 0; pause_reports(uplinks, at == 0 ? LOOK_MS : 0);
+    for (uint32_t at = 0;
+         gateway_thread_sleep(&uplinks->reporter, at == 0 ? LOOK_MS * NS_PER_MS : 0);
          at = (at + 1) % uplinks->configs->count)
         report_if_due(uplinks, at);
     (void)millrace_close(uplinks->client);
@@ -148,13 +138,21 @@ void gateway_uplinks_flows(struct gateway_uplinks *uplinks, flow_fn take, void *
         const struct target_options *target = &uplinks->configs->all[i].target;
         struct gateway_uplink_state state;
         struct flow flow;
+        uint64_t now_ms;
+        bool is_failing;
 
         gateway_uplink_state(uplinks->entries[i].uplink, &state);
         flow_init(&flow, FLOW_UPLINK, target->database, target->name);
-        flow.state = !state.sending           ? FLOW_STANDBY
-                     : state.error[0] != '\0' ? FLOW_FAILING
-                                              : FLOW_IDLE;
-        flow_set_text(flow.cause, "%s", state.error);
+        now_ms = clk_coarse_ms();
+        flow.has_succeeded = state.rows > 0;
+        flow.quiet_ms = now_ms - state.worked_ms;
+        flow.patience_ms = GATEWAY_SOURCE_PATIENCE_MS + FAILING_MS;
+        is_failing = state.failing_ms != 0 && now_ms - state.failed_ms < FAILING_MS;
+        if (is_failing || state.sending)
+            flow_set_text(flow.cause, "%s", state.error);
+        if (gateway_lease_describe(uplinks->leases, i, &flow) != GATEWAY_LEASE_TAKEN &&
+            is_failing && state.failed_ms - state.failing_ms > FAILING_MS)
+            flow.state = FLOW_FAILING;
         take(ctx, &flow);
     }
 }
@@ -192,23 +190,28 @@ enum err gateway_uplinks_check(const struct uplink_configs *configs)
     return err;
 }
 
-static enum err start_threads(struct gateway_uplinks *uplinks)
+static enum err start_threads(struct gateway_uplinks *uplinks, struct gateway_writer *writer)
 {
     const struct uplink_configs *configs = uplinks->configs;
     enum err err =
         gateway_leases_start(uplinks->site, uplinks->wanted, configs->count, &uplinks->leases);
 
-    for (uint32_t i = 0; i < configs->count && err == ERR_OK; i++)
-        err = gateway_uplink_start(configs, i, uplinks->site, uplinks->leases,
-                                   &uplinks->entries[i].uplink);
-    if (err == ERR_OK)
-        err = thread_start(&uplinks->reporter, "uplink-report", 0, run_reports, uplinks);
-    uplinks->reports = err == ERR_OK;
-    return err;
+    for (uint32_t i = 0; i < configs->count && err == ERR_OK; i++) {
+        const struct target_options *target = &configs->all[i].target;
+        struct gateway_feed *feed = gateway_writer_feed(
+            writer, FLOW_UPLINK, slice_from_text(target->database), target->name);
+
+        err = feed == NULL ? err_set(ERR_NO_MEMORY, "no memory for uplinks")
+                           : gateway_uplink_start(configs, i, uplinks->site, uplinks->leases, feed,
+                                                  &uplinks->entries[i].uplink);
+    }
+    return err != ERR_OK
+               ? err
+               : gateway_thread_start(&uplinks->reporter, "uplink-report", run_reports, uplinks);
 }
 
 enum err gateway_uplinks_start(const struct uplink_configs *configs, const struct local_site *site,
-                               struct gateway_uplinks **ret_uplinks)
+                               struct gateway_writer *writer, struct gateway_uplinks **ret_uplinks)
 {
     struct gateway_uplinks *uplinks;
     enum err err;
@@ -233,9 +236,7 @@ enum err gateway_uplinks_start(const struct uplink_configs *configs, const struc
                                                     configs->all[i].target.database};
         describe_target(&configs->all[i], entry->target, sizeof entry->target);
     }
-    pthread_mutex_init(&uplinks->mutex, NULL);
-    thread_cond_init(&uplinks->wake);
-    err = start_threads(uplinks);
+    err = start_threads(uplinks, writer);
     if (err != ERR_OK) {
         struct err_note why;
 
@@ -255,16 +256,9 @@ void gateway_uplinks_stop(struct gateway_uplinks *uplinks)
         return;
     for (; started < uplinks->configs->count && uplinks->entries[started].uplink != NULL; started++)
         gateway_uplink_wind_down(uplinks->entries[started].uplink);
-    pthread_mutex_lock(&uplinks->mutex);
-    uplinks->stopping = true;
-    pthread_cond_signal(&uplinks->wake);
-    pthread_mutex_unlock(&uplinks->mutex);
-    if (uplinks->reports)
-        thread_join(&uplinks->reporter);
+    gateway_thread_stop(&uplinks->reporter);
     for (uint32_t i = 0; i < started; i++)
         gateway_uplink_stop(uplinks->entries[i].uplink);
     gateway_leases_stop(uplinks->leases);
-    pthread_cond_destroy(&uplinks->wake);
-    pthread_mutex_destroy(&uplinks->mutex);
     free(uplinks);
 }

@@ -7,6 +7,8 @@
 
 #include "client/common/payload/payload_type.h"
 #include "client/common/protocol/level.h"
+#include "client/gateway/gateway_feed.h"
+#include "client/lib/batch_sender.h"
 #include "client/lib/client.h"
 #include "storage/base/clk.h"
 #include "storage/base/dead_letter_key.h"
@@ -17,12 +19,18 @@ enum {
     TIMEOUT_MS = 5000, /* The timeout of one attempt. */
     RETRY_MS = 1000,
     LOG_EVERY_MS = 10000,
-    TROUBLE_QUIET_MS = 5000, /* Elections are routine, so shorter failures are no problem. */
     ROUND_ROWS_MAX = 4096,
     ROUND_BYTES_MAX = 1024 * 1024,
-    /* A client remembers every series, and devices may invent names, so it is replaced after this
-     * many. */
+    TURN_ROWS = 64, /* A round takes this many rows from each feed, until it is full. */
+    /* A client remembers every series, so it is replaced after this many. But a new one has to
+     * declare all fields again, so it lasts for CLIENT_LIFE_MS, unless devices invent the series or
+     * there are far more than scraping needs. */
     CLIENT_SERIES_MAX = 100000,
+    CLIENT_SERIES_LIMIT = 20 * CLIENT_SERIES_MAX,
+    CLIENT_LIFE_MS = 3600000,
+    /* A declaration that the site has refused is not repeated for this long. */
+    REFUSAL_MS = 5000,
+    REFUSALS = 1024,
 };
 
 struct row {
@@ -30,20 +38,23 @@ struct row {
     struct gateway_feed *feed;
     gateway_writer_cb done;
     void *ctx;
-    uint64_t number; /* How many rows its destination got before it. */
+    uint64_t number; /* How many rows its feed got before it. */
     enum err err;    /* The outcome of the last attempt. */
     bool together;   /* `err` is that of a batch in which another row may be at fault. */
+    bool is_suspect; /* It had to be sent alone. */
     enum gateway_row kind;
     char *cause; /* Owned: the detail of `err`, or NULL. */
     size_t size;
     uint8_t data[]; /* See encode(). */
 };
 
-struct row_list {
-    struct row *first, *last;
+struct refusal {
+    uint64_t hash; /* Of the names of a table and its fields. */
+    uint64_t until_ms;
+    struct err_note why;
 };
 
-/* The queue, thread and client for the rows of one database. */
+/* The thread and client for the rows of one database. */
 struct destination {
     struct gateway_writer *writer;
     char *database;   /* Owned. */
@@ -52,43 +63,27 @@ struct destination {
     pthread_cond_t work;
 
     /* Guarded by the writer's mutex. */
-    struct row_list queue;
-    size_t bytes;         /* The size of the rows in the queue and in flight. */
-    bool is_stale;        /* The client was opened with an earlier `site`. */
-    uint64_t trouble_ms;  /* Since when the rounds have failed, or 0. */
-    uint64_t put_count;   /* The rows that were ever queued. */
-    uint64_t retry_mark;  /* `put_count` at the last retry. The rows from there on are in order. */
-    uint64_t passed_mark; /* No row with a lower number waits. */
-    char trouble_text[ERR_DETAIL_MAX];
+    struct gateway_feed *feeds; /* The one whose turn is next, in a ring. */
+    uint32_t feed_count;
+    uint64_t queued; /* The rows in the queues of its feeds. */
+    size_t bytes;    /* The size of those, and of the rows in flight. */
+    bool is_stale;   /* The client was opened with an earlier `site`. */
 
     /* Only the destination's thread uses these. */
     struct millrace *client; /* Owned; NULL while it is not connected. */
     uint32_t series_max;     /* The highest number that the client has given to a series. */
-    uint64_t sent;           /* Rows that the clients have taken. */
-    struct err_note trouble; /* The last error of a round that is no row's own fault. */
-    uint64_t abandoned;      /* Kept rows that were dropped at shutdown. */
-    struct payload *payload; /* Owned, for payload_retype(). */
+    uint32_t invented;       /* Those of its series that came with a callback. */
+    uint64_t opened_ms;
+    struct refusal *refusals; /* Owned: REFUSALS of them, by their hash; or NULL. */
+    uint64_t sent;            /* Rows that the clients have taken. */
+    struct err_note trouble;  /* The last error of a round that is no row's own fault. */
+    uint64_t abandoned;       /* Kept rows that were dropped at shutdown. */
+    struct payload *payload;  /* Owned, for payload_retype(). */
     struct line line;
     uint32_t series; /* The series of `line`. */
 
     /* Rows that on_ack() is done with. Its release pairs with the acquire in await_responses(). */
     _Atomic uint64_t responses;
-};
-
-/* It is guarded by the writer's mutex. */
-struct gateway_feed {
-    struct gateway_writer *writer;
-    struct gateway_feed *next;
-    enum flow_kind kind;
-    char *database; /* Owned. */
-    char name[FLOW_NAME_MAX + 1];
-    struct destination *destination; /* NULL until it is needed. */
-    bool is_reported;                /* It is in the report that is being made. */
-    bool has_stored;
-    uint64_t waiting; /* Its kept rows in the queue and in flight. */
-    uint64_t owed_ms; /* Since when it has had values, of which none was stored; or 0. */
-    uint64_t lost, loss_ms;
-    char loss[FLOW_TEXT_MAX + 1];
 };
 
 struct gateway_writer {
@@ -108,14 +103,6 @@ static void list_add(struct row_list *list, struct row *row)
     row->next = NULL;
     *(list->first != NULL ? &list->last->next : &list->first) = row;
     list->last = row;
-}
-
-/* The caller holds the mutex. */
-static void lose(struct gateway_feed *feed, uint64_t count, const char *what, const char *why)
-{
-    feed->lost += count;
-    feed->loss_ms = clk_coarse_ms();
-    flow_set_text(feed->loss, "%s%s", what, why);
 }
 
 /* ---- Rows in the queue --------------------------------------------------------------------- */
@@ -190,14 +177,23 @@ static void on_ack(void *ctx, const struct millrace_ack *ack)
 {
     struct destination *destination = ctx;
     enum err err = (enum err)ack->code;
+    bool is_whole = ack->rows > 1 && err_is_rejection(err) && !batch_sender_rejects_each();
 
     for (uint32_t i = 0; i < ack->rows; i++) {
         struct row *row = ack->tags[i];
 
         set_outcome(row, err, ack->text);
-        row->together = ack->rows > 1 && err_is_rejection(err) && err != ERR_TOO_OLD;
+        row->together = is_whole;
     }
     atomic_fetch_add_explicit(&destination->responses, ack->rows, memory_order_release);
+}
+
+static bool is_worn(const struct destination *destination)
+{
+    return destination->invented >= CLIENT_SERIES_MAX ||
+           destination->series_max >= CLIENT_SERIES_LIMIT ||
+           (destination->series_max >= CLIENT_SERIES_MAX &&
+            clk_coarse_ms() - destination->opened_ms > CLIENT_LIFE_MS);
 }
 
 /* Open or replace the client if necessary. It is also replaced after a failure, because it refuses
@@ -215,7 +211,7 @@ static enum err connect_client(struct destination *destination)
     enum err err;
 
     pthread_mutex_lock(&destination->writer->mutex);
-    is_good = destination->client != NULL && destination->series_max < CLIENT_SERIES_MAX &&
+    is_good = destination->client != NULL && !is_worn(destination) &&
               destination->trouble.code == ERR_OK && !destination->is_stale;
     if (!is_good)
         site = local_site_copy(destination->writer->site);
@@ -231,7 +227,8 @@ static enum err connect_client(struct destination *destination)
     if (err == ERR_OK) {
         (void)millrace_close(destination->client); /* No row is in flight. */
         destination->client = client;
-        destination->series_max = 0;
+        destination->series_max = destination->invented = 0;
+        destination->opened_ms = clk_coarse_ms();
     }
     if (destination->client != NULL)
         return ERR_OK;
@@ -268,12 +265,53 @@ static enum err look_up(void *ctx, const struct slice *names, uint32_t count)
     return client_declare_look_up(destination->client, table_of(destination), names, count);
 }
 
+static uint64_t hash_names(const struct line *line)
+{
+    uint64_t hash = key_hash(line->table.data, line->table.size);
+
+    for (uint32_t i = 0; i < line->field_count; i++)
+        hash = 31 * hash + key_hash(line->fields[i].name.data, line->fields[i].name.size);
+    return hash;
+}
+
+static bool is_declared(struct destination *destination)
+{
+    for (uint32_t i = 0; i < destination->line.field_count; i++) {
+        if (type_in_table(destination, destination->line.fields[i].name) == 0)
+            return false;
+    }
+    return true;
+}
+
+/* A table or a field beyond a limit would otherwise cost a round trip for each of its rows. */
+static enum err note_refusal(struct destination *destination)
+{
+    struct refusal refusal = {hash_names(&destination->line),
+                              .until_ms = clk_coarse_ms() + REFUSAL_MS};
+
+    err_save(&refusal.why, ERR_LIMIT);
+    if (destination->refusals == NULL)
+        destination->refusals = calloc(REFUSALS, sizeof *destination->refusals);
+    if (destination->refusals != NULL && !is_declared(destination))
+        destination->refusals[refusal.hash % REFUSALS] = refusal;
+    return err_restore(&refusal.why);
+}
+
 static enum err write_line(struct destination *destination, uint32_t series)
 {
     struct line *line = &destination->line;
+    enum err err;
 
-    return client_write_row(destination->client, series, line->time_ns, line->fields,
-                            line->field_count);
+    if (destination->refusals != NULL) {
+        uint64_t hash = hash_names(line);
+        const struct refusal *refusal = &destination->refusals[hash % REFUSALS];
+
+        if (refusal->hash == hash && clk_coarse_ms() < refusal->until_ms)
+            return err_restore(&refusal->why);
+    }
+    err = client_write_row(destination->client, series, line->time_ns, line->fields,
+                           line->field_count);
+    return err == ERR_LIMIT ? note_refusal(destination) : err;
 }
 
 /* An older site would store dead letters in a database that never expires. */
@@ -304,8 +342,10 @@ static enum err send_row(struct destination *destination, struct row *row)
     err = client_series(destination->client, line->table, line->tags, line->tag_count, &series);
     if (err != ERR_OK)
         return err;
-    if (series > destination->series_max)
+    if (series > destination->series_max) {
         destination->series_max = series;
+        destination->invented += row->done != NULL;
+    }
     millrace_tag_rows(destination->client, row);
     destination->series = series;
     err = payload_type_defer(destination->payload, line, type_in_table, look_up, report_split,
@@ -327,35 +367,51 @@ static void await_responses(struct destination *destination)
         (void)millrace_flush(destination->client, TIMEOUT_MS);
 }
 
-/* Give each row an outcome. Rows are first sent together. The site rejects a batch as a whole, so
- * the rows of a rejected batch are then sent one by one. After an error that is not a row's own,
- * the rest is not tried. */
+/* After an error that is not a row's own, which is kept in `stop`, no further row is tried. */
+static void try_row(struct destination *destination, struct row *row, struct err_note *stop)
+{
+    enum err err = stop->code != ERR_OK ? err_restore(stop) : send_row(destination, row);
+
+    if (err != ERR_OK)
+        set_outcome(row, err, err_detail());
+    if (err != ERR_OK && !err_is_rejection(err))
+        err_save(stop, err);
+}
+
+/* Resend the rows of batches that were rejected whole, in groups of one feed and up to `size`. */
+static void divide(struct destination *destination, struct row *row, uint32_t size,
+                   struct err_note *stop)
+{
+    while (row != NULL) {
+        struct row *first = row;
+        uint32_t count = 0;
+
+        for (; row != NULL && row->feed == first->feed && count < size; row = row->next) {
+            if (!row->together)
+                continue;
+            row->is_suspect |= size == 1;
+            try_row(destination, row, stop);
+            count++;
+        }
+        await_responses(destination);
+        for (; first != row; first = first->next) {
+            if (count > 0 && first->err != ERR_OK && !err_is_rejection(first->err))
+                err_save(stop, restore_outcome(first));
+        }
+    }
+}
+
+/* Give each row an outcome. */
 static void attempt(struct destination *destination, struct row *first)
 {
     struct err_note stop;
 
     err_save(&stop, connect_client(destination));
-    for (struct row *row = first; row != NULL; row = row->next) {
-        enum err err = stop.code != ERR_OK ? err_restore(&stop) : send_row(destination, row);
-
-        if (err != ERR_OK)
-            set_outcome(row, err, err_detail());
-        if (err != ERR_OK && !err_is_rejection(err))
-            err_save(&stop, err);
-    }
+    for (struct row *row = first; row != NULL; row = row->next)
+        try_row(destination, row, &stop);
     await_responses(destination);
-    for (struct row *row = first; row != NULL; row = row->next) {
-        enum err err;
-
-        if (!row->together)
-            continue;
-        err = stop.code != ERR_OK ? err_restore(&stop) : send_row(destination, row);
-        if (err != ERR_OK)
-            set_outcome(row, err, err_detail());
-        await_responses(destination);
-        if (row->err != ERR_OK && !err_is_rejection(row->err))
-            err_save(&stop, restore_outcome(row));
-    }
+    divide(destination, first, TURN_ROWS, &stop);
+    divide(destination, first, 1, &stop);
 }
 
 /* ---- The thread of a destination ---- */
@@ -371,13 +427,16 @@ static void finish(struct destination *destination, struct row *row)
     DCHECK(destination->bytes >= sizeof *row + row->size);
     DCHECK(writer->counts.waiting > 0);
     destination->bytes -= sizeof *row + row->size;
+    row->feed->bytes -= sizeof *row + row->size;
+    row->feed->is_suspect |= row->is_suspect;
     writer->counts.waiting--;
     row->feed->has_stored |= row->err == ERR_OK && row->kind != GATEWAY_ROW_STATUS;
     if (row->done == NULL) {
         row->feed->waiting--;
         if (row->err != ERR_OK && !has_expired)
-            lose(row->feed, 1, rejected ? "a row was rejected: " : "a row was dropped at a stop: ",
-                 row->cause != NULL ? row->cause : err_name(row->err));
+            gateway_feed_lose(
+                row->feed, 1, rejected ? "a row was rejected: " : "a row was dropped at a stop: ",
+                row->cause != NULL ? row->cause : err_name(row->err), clk_coarse_ms());
         else if (row->kind != GATEWAY_ROW_STATUS)
             row->feed->owed_ms = 0;
     }
@@ -398,15 +457,33 @@ static void finish(struct destination *destination, struct row *row)
     free(row);
 }
 
-static void publish_trouble(struct destination *destination)
+static bool is_transient(const struct row *row)
 {
-    pthread_mutex_lock(&destination->writer->mutex);
-    if (destination->trouble.code == ERR_OK)
-        destination->trouble_ms = 0;
-    else if (destination->trouble_ms == 0)
-        destination->trouble_ms = clk_coarse_ms();
-    memcpy(destination->trouble_text, destination->trouble.detail, ERR_DETAIL_MAX);
-    pthread_mutex_unlock(&destination->writer->mutex);
+    return row->err != ERR_OK && !err_is_rejection(row->err);
+}
+
+/* A feed's trouble ends with a round in which none of its rows has any. */
+static void note_trouble(struct gateway_writer *writer, const struct row *first)
+{
+    uint64_t now_ms;
+
+    pthread_mutex_lock(&writer->mutex);
+    now_ms = clk_coarse_ms();
+    for (const struct row *row = first; row != NULL; row = row->next)
+        row->feed->last_trouble_ms = 0;
+    for (const struct row *row = first; row != NULL; row = row->next) {
+        struct gateway_feed *feed = row->feed;
+
+        if (!is_transient(row) || feed->last_trouble_ms != 0)
+            continue;
+        feed->last_trouble_ms = now_ms;
+        feed->trouble_ms = feed->trouble_ms != 0 ? feed->trouble_ms : now_ms;
+        (void)snprintf(feed->trouble, sizeof feed->trouble, "%s",
+                       row->cause != NULL ? row->cause : err_name(row->err));
+    }
+    for (const struct row *row = first; row != NULL; row = row->next)
+        row->feed->trouble_ms = row->feed->last_trouble_ms != 0 ? row->feed->trouble_ms : 0;
+    pthread_mutex_unlock(&writer->mutex);
 }
 
 /* Try some rows once, and return those that have to be retried. Sets `trouble`. */
@@ -416,14 +493,13 @@ static struct row_list run_round(struct destination *destination, struct row *ro
     bool had_trouble = destination->trouble.code != ERR_OK;
 
     attempt(destination, row);
+    note_trouble(destination->writer, row);
     destination->trouble.code = ERR_OK;
     for (struct row *next; row != NULL; row = next) {
-        bool is_transient = row->err != ERR_OK && !err_is_rejection(row->err);
-
         next = row->next;
-        if (is_transient)
+        if (is_transient(row))
             err_save(&destination->trouble, restore_outcome(row));
-        if (is_transient && row->done == NULL)
+        if (is_transient(row) && row->done == NULL)
             list_add(&retry, row);
         else
             finish(destination, row);
@@ -433,7 +509,6 @@ static struct row_list run_round(struct destination *destination, struct row *ro
                   destination->database, destination->trouble.detail);
     else if (had_trouble)
         log_info("database=%s rows are stored again", destination->database);
-    publish_trouble(destination);
     return retry;
 }
 
@@ -442,49 +517,85 @@ static struct row_list run_round(struct destination *destination, struct row *ro
 static uint64_t fail_queued(struct destination *destination, bool all)
 {
     struct row_list failed = {0};
+    struct gateway_feed *feed;
     struct row *row, *next;
     uint64_t dropped = 0;
 
     pthread_mutex_lock(&destination->writer->mutex);
-    row = destination->queue.first;
-    destination->queue.first = NULL;
-    for (; row != NULL; row = next) {
-        next = row->next;
-        list_add(all || row->done != NULL ? &failed : &destination->queue, row);
+    feed = destination->feeds;
+    for (uint32_t i = 0; i < destination->feed_count; i++, feed = feed->neighbor) {
+        row = feed->queue.first;
+        feed->queue.first = NULL;
+        for (; row != NULL; row = next) {
+            bool fails = all || row->done != NULL;
+
+            next = row->next;
+            destination->queued -= fails;
+            list_add(fails ? &failed : &feed->queue, row);
+        }
     }
     pthread_mutex_unlock(&destination->writer->mutex);
+    for (row = failed.first; row != NULL; row = row->next)
+        set_outcome(row, destination->trouble.code, destination->trouble.detail);
+    note_trouble(destination->writer, failed.first);
     for (row = failed.first; row != NULL; row = next) {
         next = row->next;
         dropped += row->done == NULL;
-        set_outcome(row, destination->trouble.code, destination->trouble.detail);
         finish(destination, row);
     }
     return dropped;
 }
 
-/* Wait for rows, and take the first ones. Returns NULL if the writer is closing and none is
- * left. */
+/* The caller holds the mutex, and no row is in flight. */
+static void pass_marks(const struct destination *destination)
+{
+    struct gateway_feed *feed = destination->feeds;
+
+    for (uint32_t i = 0; i < destination->feed_count; i++, feed = feed->neighbor) {
+        if (feed->queue.first == NULL)
+            feed->passed_mark = feed->put_count;
+        else if (feed->queue.first->number >= feed->retry_mark)
+            feed->passed_mark = feed->queue.first->number;
+    }
+}
+
+/* Wait for rows, and take the first ones of each feed. Returns NULL if the writer is closing and
+ * none is left. */
 static struct row *take_round(struct destination *destination)
 {
     struct gateway_writer *writer = destination->writer;
     struct row_list round = {0};
-    size_t bytes = 0;
+    size_t rows = 0, bytes = 0;
+    uint32_t turns = 0, idle = 0;
 
     pthread_mutex_lock(&writer->mutex);
-    if (destination->queue.first == NULL)
-        destination->passed_mark = destination->put_count;
-    else if (destination->queue.first->number >= destination->retry_mark)
-        destination->passed_mark = destination->queue.first->number;
-    while (destination->queue.first == NULL && !writer->closing)
+    pass_marks(destination);
+    while (destination->queued == 0 && !writer->closing)
         pthread_cond_wait(&destination->work, &writer->mutex);
-    for (int i = 0; i < ROUND_ROWS_MAX && bytes < ROUND_BYTES_MAX && destination->queue.first;
-         i++) {
-        struct row *row = destination->queue.first;
+    for (; idle < destination->feed_count && rows < ROUND_ROWS_MAX && bytes < ROUND_BYTES_MAX;
+         turns++) {
+        struct gateway_feed *feed = destination->feeds;
+        bool is_first = turns < destination->feed_count;
 
-        destination->queue.first = row->next;
-        bytes += row->size;
-        list_add(&round, row);
+        destination->feeds = feed->neighbor;
+        idle++;
+        /* A suspect gets a single turn, and then has to earn that name again. */
+        if (is_first) {
+            feed->is_limited = feed->is_suspect;
+            feed->is_suspect &= feed->queue.first == NULL;
+        }
+        for (int i = 0; i < TURN_ROWS && feed->queue.first && (is_first || !feed->is_limited);
+             i++) {
+            struct row *row = feed->queue.first;
+
+            feed->queue.first = row->next;
+            bytes += row->size;
+            rows++;
+            idle = 0;
+            list_add(&round, row);
+        }
     }
+    destination->queued -= rows;
     pthread_mutex_unlock(&writer->mutex);
     return round.first;
 }
@@ -500,8 +611,9 @@ static bool requeue(struct destination *destination, struct row *row)
     pthread_mutex_lock(&writer->mutex);
     for (struct row *next; row != NULL; row = next) {
         next = row->next;
-        list_add(&destination->queue, row);
-        destination->retry_mark = destination->put_count;
+        list_add(&row->feed->queue, row);
+        row->feed->retry_mark = row->feed->put_count;
+        destination->queued++;
     }
     for (;;) {
         uint64_t now_ms = clk_coarse_ms();
@@ -541,6 +653,7 @@ static void free_destination(struct destination *destination)
 {
     pthread_cond_destroy(&destination->work);
     payload_free(destination->payload);
+    free(destination->refusals);
     free(destination->database);
     free(destination);
 }
@@ -583,40 +696,74 @@ static enum err find_destination(struct gateway_writer *writer, struct slice dat
     return ERR_OK;
 }
 
-/* The caller holds the mutex. */
-static enum err enqueue(struct destination *destination, const struct line *line,
+/* The caller holds the mutex, as for the next three. */
+static enum err connect_feed(struct gateway_feed *feed)
+{
+    struct destination *destination = NULL;
+    enum err err;
+
+    if (feed->destination != NULL)
+        return ERR_OK;
+    err = find_destination(feed->writer, slice_from_text(feed->database), &destination);
+    if (err != ERR_OK)
+        return err;
+    feed->destination = destination;
+    if (destination->feed_count++ == 0)
+        destination->feeds = feed->neighbor = feed;
+    feed->neighbor = destination->feeds->neighbor;
+    destination->feeds->neighbor = feed;
+    return ERR_OK;
+}
+
+static size_t reserve_of(const struct gateway_feed *feed)
+{
+    return feed->writer->site->buffer_bytes / 4 / feed->destination->feed_count;
+}
+
+/* Whether a feed can take more bytes, without using the reserves of the others. */
+static bool fits(const struct gateway_feed *feed, size_t size)
+{
+    size_t buffer = feed->writer->site->buffer_bytes, reserve = reserve_of(feed);
+    size_t used = feed->destination->bytes + size;
+
+    if (used <= buffer / 4 * 3)
+        return true;
+    if (feed->bytes + size <= reserve)
+        return used <= buffer;
+    for (const struct gateway_feed *other = feed->neighbor; other != feed; other = other->neighbor)
+        used += other->bytes < reserve ? reserve - other->bytes : 0;
+    return used <= buffer;
+}
+
+static enum err enqueue(struct gateway_feed *feed, const struct line *line, enum gateway_row kind,
                         gateway_writer_cb done, void *ctx)
 {
-    struct gateway_writer *writer = destination->writer;
-    struct bytes *encoded = &writer->encoded;
+    struct destination *destination = feed->destination;
+    struct bytes *encoded = &feed->writer->encoded;
     struct row *row;
 
     encode(line, encoded);
-    if (destination->bytes + sizeof *row + encoded->size > writer->site->buffer_bytes)
+    if (!fits(feed, sizeof *row + encoded->size))
         return err_set(ERR_BUSY, "%zu bytes of rows await the site, and site.buffer is full",
                        destination->bytes);
     row = encoded->failed ? NULL : calloc(1, sizeof *row + encoded->size);
     if (row == NULL)
         return err_set(ERR_NO_MEMORY, "no memory for a row");
+    row->feed = feed;
+    row->kind = kind;
     row->done = done;
     row->ctx = ctx;
-    row->number = destination->put_count++;
+    row->number = feed->put_count++;
     row->size = encoded->size;
     memcpy(row->data, encoded->data, row->size);
-    list_add(&destination->queue, row);
+    list_add(&feed->queue, row);
+    feed->bytes += sizeof *row + row->size;
+    feed->waiting += done == NULL;
     destination->bytes += sizeof *row + row->size;
-    writer->counts.waiting++;
+    destination->queued++;
+    feed->writer->counts.waiting++;
     pthread_cond_signal(&destination->work);
     return ERR_OK;
-}
-
-/* The caller holds the mutex. */
-static enum err connect_feed(struct gateway_feed *feed)
-{
-    return feed->destination != NULL
-               ? ERR_OK
-               : find_destination(feed->writer, slice_from_text(feed->database),
-                                  &feed->destination);
 }
 
 static enum err put(struct gateway_feed *feed, const struct line *row, enum gateway_row kind,
@@ -629,14 +776,9 @@ static enum err put(struct gateway_feed *feed, const struct line *row, enum gate
     pthread_mutex_lock(&writer->mutex);
     err = connect_feed(feed);
     if (err == ERR_OK)
-        err = enqueue(feed->destination, row, done, ctx);
-    if (err == ERR_OK) {
-        feed->destination->queue.last->feed = feed;
-        feed->destination->queue.last->kind = kind;
-        feed->waiting += done == NULL;
-    } else if (done == NULL) {
-        lose(feed, 1, "a row was dropped: ", err_detail());
-    }
+        err = enqueue(feed, row, kind, done, ctx);
+    if (err != ERR_OK && done == NULL)
+        gateway_feed_lose(feed, 1, "a row was dropped: ", err_detail(), clk_coarse_ms());
     if (done == NULL && kind != GATEWAY_ROW_STATUS && feed->owed_ms == 0)
         feed->owed_ms = clk_coarse_ms();
     writer->counts.dropped +=
@@ -668,7 +810,7 @@ void gateway_writer_lose(struct gateway_feed *feed, uint64_t count, const char *
     (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
     pthread_mutex_lock(&feed->writer->mutex);
-    lose(feed, count, text, "");
+    gateway_feed_lose(feed, count, text, "", clk_coarse_ms());
     pthread_mutex_unlock(&feed->writer->mutex);
 }
 
@@ -680,7 +822,8 @@ bool gateway_writer_has_space(struct gateway_feed *feed)
     pthread_mutex_lock(&writer->mutex);
     /* After an error, putting the row fails too, and says why. */
     has_space = connect_feed(feed) != ERR_OK ||
-                feed->destination->bytes < writer->site->buffer_bytes / 4 * 3;
+                feed->destination->bytes < writer->site->buffer_bytes / 4 * 3 ||
+                (feed->bytes < reserve_of(feed) / 2 && fits(feed, reserve_of(feed) / 2));
     pthread_mutex_unlock(&writer->mutex);
     return has_space;
 }
@@ -690,7 +833,7 @@ uint64_t gateway_writer_mark(struct gateway_feed *feed)
     uint64_t mark;
 
     pthread_mutex_lock(&feed->writer->mutex);
-    mark = connect_feed(feed) == ERR_OK ? feed->destination->put_count : 0;
+    mark = feed->put_count;
     pthread_mutex_unlock(&feed->writer->mutex);
     return mark;
 }
@@ -700,95 +843,46 @@ bool gateway_writer_has_passed(struct gateway_feed *feed, uint64_t mark)
     bool has_passed;
 
     pthread_mutex_lock(&feed->writer->mutex);
-    has_passed = connect_feed(feed) == ERR_OK && feed->destination->passed_mark >= mark;
+    has_passed = feed->passed_mark >= mark;
     pthread_mutex_unlock(&feed->writer->mutex);
     return has_passed;
 }
 
-/* The caller holds the mutex. */
-static struct gateway_feed *find_feed(const struct gateway_writer *writer, enum flow_kind kind,
-                                      struct slice database, const char *name)
+static struct gateway_feed *get_feed(struct gateway_writer *writer, enum flow_kind kind,
+                                     struct slice database, const char *name, const char *part)
 {
-    struct gateway_feed *feed = writer->feeds;
+    struct gateway_feed *feed;
 
-    while (feed != NULL && (feed->kind != kind || !slice_is(database, feed->database) ||
-                            strncmp(feed->name, name, FLOW_NAME_MAX) != 0))
-        feed = feed->next;
+    pthread_mutex_lock(&writer->mutex);
+    feed = gateway_feed_get(&writer->feeds, kind, database, name, part);
+    if (feed != NULL && feed->writer == NULL)
+        feed->writer = writer;
+    pthread_mutex_unlock(&writer->mutex);
     return feed;
 }
 
 struct gateway_feed *gateway_writer_feed(struct gateway_writer *writer, enum flow_kind kind,
                                          struct slice database, const char *name)
 {
-    struct gateway_feed *feed;
-
-    pthread_mutex_lock(&writer->mutex);
-    feed = find_feed(writer, kind, database, name);
-    if (feed == NULL && (feed = malloc(sizeof *feed)) != NULL) {
-        *feed = (struct gateway_feed){writer, writer->feeds, kind,
-                                      .database = strndup(database.data, database.size)};
-        (void)snprintf(feed->name, sizeof feed->name, "%s", name);
-        if (feed->database != NULL) {
-            writer->feeds = feed;
-        } else {
-            free(feed);
-            feed = NULL;
-        }
-    }
-    pthread_mutex_unlock(&writer->mutex);
-    return feed;
+    return get_feed(writer, kind, database, name, "");
 }
 
-/* The caller holds the mutex. */
-static void describe(struct gateway_feed *feed, struct flow *flow)
+struct gateway_feed *gateway_writer_part(struct gateway_feed *feed, const char *part)
 {
-    uint64_t now_ms = clk_coarse_ms();
-    const struct destination *destination = feed->destination;
-
-    flow->has_succeeded = feed->has_stored;
-    if (feed->lost > 0) {
-        flow->lost = feed->lost;
-        flow->loss_age_ms = now_ms - feed->loss_ms;
-        memcpy(flow->loss, feed->loss, sizeof flow->loss);
-    }
-    if (flow->state != FLOW_WORKING && feed->waiting == 0)
-        feed->owed_ms = 0;
-    if (feed->owed_ms != 0 && now_ms - feed->owed_ms > flow->quiet_ms)
-        flow->quiet_ms = now_ms - feed->owed_ms;
-    if (flow->state != FLOW_FAILING && feed->waiting > 0 && destination->trouble_ms != 0 &&
-        now_ms - destination->trouble_ms > TROUBLE_QUIET_MS) {
-        flow->state = FLOW_FAILING;
-        flow_set_text(flow->cause, "rows are not stored: %s", destination->trouble_text);
-    }
+    return get_feed(feed->writer, feed->kind, slice_from_text(feed->database), feed->name, part);
 }
 
 void gateway_writer_complete(struct gateway_writer *writer, struct flow *flow)
 {
-    struct gateway_feed *feed;
-
     pthread_mutex_lock(&writer->mutex);
-    feed = find_feed(writer, flow->kind, slice_from_text(flow->database), flow->name);
-    if (feed != NULL && flow->part[0] == '\0') {
-        feed->is_reported = true;
-        describe(feed, flow);
-    }
+    gateway_feed_complete(writer->feeds, flow, clk_coarse_ms());
     pthread_mutex_unlock(&writer->mutex);
 }
 
 void gateway_writer_orphans(struct gateway_writer *writer, flow_fn take, void *ctx)
 {
-    struct flow flow;
-
     pthread_mutex_lock(&writer->mutex);
-    for (struct gateway_feed *feed = writer->feeds; feed != NULL; feed = feed->next) {
-        if (!feed->is_reported && (feed->lost > 0 || feed->waiting > 0)) {
-            flow_init(&flow, feed->kind, feed->database, feed->name);
-            flow.state = FLOW_IDLE;
-            describe(feed, &flow);
-            take(ctx, &flow);
-        }
-        feed->is_reported = false;
-    }
+    gateway_feed_orphans(writer->feeds, clk_coarse_ms(), take, ctx);
     pthread_mutex_unlock(&writer->mutex);
 }
 
@@ -856,11 +950,7 @@ void gateway_writer_free(struct gateway_writer *writer)
     CHECK(writer->closing);
     for (uint32_t i = 0; i < writer->destination_count; i++)
         free_destination(writer->destinations[i]);
-    for (struct gateway_feed *next; writer->feeds != NULL; writer->feeds = next) {
-        next = writer->feeds->next;
-        free(writer->feeds->database);
-        free(writer->feeds);
-    }
+    gateway_feed_free_all(writer->feeds);
     bytes_fini(&writer->encoded);
     pthread_mutex_destroy(&writer->mutex);
     free(writer->site);

@@ -1,7 +1,7 @@
 /*
  * gateway_writer.h - stores rows in the site, without making their source wait for it.
  *
- *     any thread --gateway_writer_put()--> a queue for each database --> its thread --> the site
+ *     any thread --gateway_writer_put()--> its feed --> the database's thread --> the site
  *
  * FEEDS     Each row belongs to the feed of its source. A feed knows what became of its rows, and
  *           counts the source's losses for as long as the process runs.
@@ -10,9 +10,12 @@
  *           a retry replaces an earlier copy.
  * CALLBACK  A row with a callback gets one attempt and exactly one call, as its sender can retry.
  * TYPES     A value that does not fit the type of its field is moved as payload_retype() says.
- * FAULTS    An error in one row never causes another to be rejected.
- * Memory    A queue holds at most `buffer_bytes` of the site's section. Then new rows are dropped
- *           and counted. Nothing is kept on disk.
+ * FAULTS    An error in one row never causes another to be rejected. Rows beyond a limit of series
+ *           or the retention are rejected in bulk. A batch that is rejected whole is divided, and
+ *           its sources then get only short turns.
+ * FAIRNESS  The feeds of a database take turns, so a backlog delays only its own source.
+ * Memory    The feeds of a database hold at most `buffer_bytes` of the site's section. A quarter of
+ *           that is reserved for them in equal parts. Nothing is kept on disk.
  * Thread    The main one. Any may put rows, check for space, and get the counts.
  */
 #ifndef CLIENT_GATEWAY_GATEWAY_WRITER_H
@@ -55,6 +58,9 @@ void gateway_writer_free(struct gateway_writer *writer);
 struct gateway_feed *gateway_writer_feed(struct gateway_writer *writer, enum flow_kind kind,
                                          struct slice database, const char *name);
 
+/** Likewise for a part of a feed's flow. It has no rows, but losses of its own. */
+struct gateway_feed *gateway_writer_part(struct gateway_feed *feed, const char *part);
+
 enum gateway_row {
     GATEWAY_ROW_VALUES, /* Storing it proves the progress of its source. */
     GATEWAY_ROW_OLD,    /* Likewise, but it may be older than the retention, which is no loss. */
@@ -80,8 +86,8 @@ MUST_CHECK enum err gateway_writer_put_once(struct gateway_feed *feed, const str
 __attribute__((format(printf, 3, 4))) void
 gateway_writer_lose(struct gateway_feed *feed, uint64_t count, const char *format, ...);
 
-/** Whether a source that is able to wait should put more rows. The last quarter of a queue is left
- * to the sources that are not. */
+/** Whether a source that is able to wait should put more rows. Apart from its reserve, it
+ * leaves the last quarter of the buffer to the sources that are not. */
 bool gateway_writer_has_space(struct gateway_feed *feed);
 
 /** The position after the last row of a feed. */
@@ -92,7 +98,7 @@ bool gateway_writer_has_passed(struct gateway_feed *feed, uint64_t mark);
 /* ---- Reports, on one thread at a time -------------------------------------------------------- */
 
 /** Add what the feed with a record's identity knows: its losses, and for how long and why none of
- * its values was stored. The record of a part is left as it is. */
+ * its values was stored. */
 void gateway_writer_complete(struct gateway_writer *writer, struct flow *flow);
 /** End a report: make a record for each feed that has losses or waiting rows, but was in no record
  * since the last call. Its source was removed, or has stopped. `take` must not use the writer. */

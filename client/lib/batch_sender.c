@@ -17,6 +17,13 @@ enum {
     FAILURES_WITH_LEADER = 2, /* After this many failures in a row the leader is looked up again. */
 };
 
+static _Thread_local bool rejects_each;
+
+bool batch_sender_rejects_each(void)
+{
+    return rejects_each;
+}
+
 uint32_t batch_sender_shard(uint64_t request)
 {
     return (uint32_t)(request >> REQUEST_SHARD_SHIFT) - 1;
@@ -275,6 +282,10 @@ static bool split_off(struct io *io, struct batch *batch, enum err code,
     else if (code == ERR_LIMIT)
         err = batch_split_at_limit(batch, &limit, &part);
     (void)err_restore(&why);
+    /* After ERR_END, no row would be left. */
+    rejects_each = (err == ERR_OK || err == ERR_END) &&
+                   (code == ERR_TOO_OLD || (code == ERR_LIMIT && error->fitting < error->id_count &&
+                                            error->id_count == batch->fresh_count));
     if (err != ERR_OK)
         return false;
     if (batch->item.given_up || part->rows == 0)
@@ -343,6 +354,7 @@ enum err batch_sender_refused(struct io *io, struct batch_sender *sender, uint64
         retry_ns = sender_is_paused(&sender->sender) ? 0 : put_off(io, sender, error, code);
         sender_answered(&sender->sender, &batch->item, answer, retry_ns);
     }
+    rejects_each = false;
     free_left(io, sender);
     batch_sender_pump(io, sender);
     return ERR_OK;

@@ -38,6 +38,10 @@ struct batch_sender {
 /** The shard that a request number belongs to; UINT32_MAX: it is not the number of a batch. */
 uint32_t batch_sender_shard(uint64_t request);
 
+/** Within the callback for a rejection: whether the site has rejected each of its rows, instead of
+ * their batch as a whole. */
+bool batch_sender_rejects_each(void);
+
 void batch_sender_init(struct batch_sender *sender, uint32_t shard, uint32_t window);
 
 /** Add a batch to be sent. Takes it over. */

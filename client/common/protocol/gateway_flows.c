@@ -10,9 +10,10 @@
 
 enum { RECORD_BYTES_MAX = sizeof(struct flow) + 64 };
 
-bool gateway_flows_is_urgent(const struct flow *flow)
+static bool is_same_flow(const struct flow *one, const struct flow *other)
 {
-    return flow_has_stopped(flow) || flow->lost > 0 || flow->warning[0] != '\0';
+    return one->kind == other->kind && strcmp(one->name, other->name) == 0 &&
+           strcmp(one->database, other->database) == 0;
 }
 
 /* ---- Records ------------------------------------------------------------------------------- */
@@ -125,11 +126,38 @@ static void add_to(struct gateway_flows_class *class, const struct flow *flow)
     class->count++;
 }
 
+static void end_parts(struct gateway_flows_list *list)
+{
+    struct flow *rest = &list->rest;
+
+    if (list->parts > GATEWAY_FLOWS_PARTS_MAX) {
+        (void)snprintf(rest->part, sizeof rest->part, "(others)");
+        rest->state = FLOW_FAILING;
+        flow_set_text(rest->cause, "%" PRIu32 " more fail; the gateway's log names them",
+                      rest->failing);
+        add_to(&list->urgent, rest);
+    }
+    list->parts = 0;
+}
+
 void gateway_flows_add(void *ctx, const struct flow *flow)
 {
     struct gateway_flows_list *list = ctx;
+    bool has_stopped = flow_has_stopped(flow);
 
-    add_to(gateway_flows_is_urgent(flow) ? &list->urgent : &list->healthy, flow);
+    if (!is_same_flow(flow, &list->rest))
+        end_parts(list);
+    if (has_stopped && flow->part[0] != '\0' && flow->lost == 0) {
+        if (list->parts++ == 0)
+            flow_init(&list->rest, flow->kind, flow->database, flow->name);
+        if (list->parts > GATEWAY_FLOWS_PARTS_MAX) {
+            list->rest.failing++;
+            return;
+        }
+    }
+    add_to(has_stopped || flow->lost > 0 || flow->warning[0] != '\0' ? &list->urgent
+                                                                     : &list->healthy,
+           flow);
 }
 
 static void add_healthy(void *class, const struct flow *flow)
@@ -159,9 +187,11 @@ static void put_overflow(uint32_t urgent, uint32_t healthy, const char *host, st
 
 void gateway_flows_finish(struct gateway_flows_list *list, const char *host, struct bytes *out)
 {
-    struct gateway_flows_class all = list->urgent;
+    struct gateway_flows_class all;
     uint32_t healthy;
 
+    end_parts(list);
+    all = list->urgent;
     if (!list->healthy.bytes.failed)
         gateway_flows_each(bytes_text(&list->healthy.bytes), 0, add_healthy, &all);
     healthy = all.omitted - list->urgent.omitted + list->healthy.omitted;
@@ -267,20 +297,21 @@ static void give_parts(struct translation *translation)
 static void translate(void *ctx, const struct flow *flow)
 {
     struct translation *translation = ctx;
-    const struct flow *first = &translation->first;
+    bool is_whole = flow->part[0] == '\0' || flow->kind == FLOW_GATEWAY;
     uint32_t count = flow->failing > 0 ? flow->failing : 1;
 
-    if (flow->kind != first->kind || strcmp(flow->name, first->name) != 0 ||
-        strcmp(flow->database, first->database) != 0)
+    if (strcmp(flow->part, GATEWAY_FLOWS_ELSEWHERE) == 0)
+        return;
+    if (!is_same_flow(flow, &translation->first))
         give_parts(translation);
-    if (flow_has_stopped(flow) && (flow->part[0] == '\0' || flow->kind == FLOW_GATEWAY)) {
+    if (flow_has_stopped(flow) && is_whole) {
         give_stop(translation, flow, count);
     } else if (flow_has_stopped(flow)) {
         if (translation->parts == 0)
             translation->first = *flow;
         translation->parts += count;
     }
-    if (flow->lost > 0 && flow->loss_age_ms < GATEWAY_FLOWS_LOSS_SHOWN_MS)
+    if (is_whole && flow->lost > 0 && flow->loss_age_ms < GATEWAY_FLOWS_LOSS_SHOWN_MS)
         give(translation, flow, 1, flow->loss, "");
 }
 

@@ -6,7 +6,8 @@
  * directions, for a site that runs both releases and for the status's `task_problems`.
  *
  * LIMITS   A payload has at most GATEWAY_FLOWS_MAX records and about GATEWAY_FLOWS_BYTES_MAX bytes.
- *          Healthy records are left out first, and a further record says what is missing.
+ *          Healthy records are left out first, and a further record says what is missing. Beyond
+ *          GATEWAY_FLOWS_PARTS_MAX, the stopped parts of a flow become a single one.
  * BYTES    See "CONFIG" in docs/internals/protocol.md.
  * Thread   Any.
  */
@@ -18,13 +19,15 @@
 
 enum {
     GATEWAY_FLOWS_MAX = 1024,
+    GATEWAY_FLOWS_PARTS_MAX = 32,
     GATEWAY_FLOWS_BYTES_MAX = 192 * 1024,
     /* A problem of a report cannot be acknowledged, so one that stands for a loss expires. */
     GATEWAY_FLOWS_LOSS_SHOWN_MS = 3600000,
 };
 
-/** Whether a record is a problem, or has a loss or a warning. */
-bool gateway_flows_is_urgent(const struct flow *flow);
+/** The part of a record whose gateway leaves the flow to another machine, such as a bus with
+ * `machine`. The record stands for the whole flow, but only if no other gateway reports that. */
+#define GATEWAY_FLOWS_ELSEWHERE "(elsewhere)"
 
 /** Append one record. */
 void gateway_flows_put_record(const struct flow *flow, struct bytes *out);
@@ -40,6 +43,8 @@ struct gateway_flows_list {
         struct bytes bytes; /* Owned. */
         uint32_t count, omitted;
     } urgent, healthy;
+    uint32_t parts;   /* The stopped parts in a row that belong to one flow. */
+    struct flow rest; /* Names that flow. `failing` counts its parts that were left out. */
 };
 
 /** A flow_fn whose `list` is a struct gateway_flows_list. */
@@ -68,7 +73,7 @@ bool gateway_flows_from_problem(const struct gateway_problem *problem, struct fl
 typedef void (*gateway_flows_problem_fn)(void *ctx, const struct gateway_problem *problem);
 
 /** Pass the problems among some valid records of the gateway `host` to `take`. The parts of a
- * source become one problem. */
+ * source become one problem, which ends with their failure, whatever they have lost. */
 void gateway_flows_problems(struct slice records, uint64_t age_ms, const char *host,
                             gateway_flows_problem_fn take, void *ctx);
 

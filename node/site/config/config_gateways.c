@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "client/common/monitoring/monitoring_document.h"
 #include "client/common/protocol/gateway_mark.h"
@@ -31,6 +32,7 @@ static struct heard {
 } heard[GATEWAY_MARKS_MAX];
 
 static struct config_roster roster;
+static uint64_t older_until_ms;     /* Until then, a gateway runs that sends no records. */
 static uint64_t overflow_until_ms;  /* Until then, a report that was not kept is a problem. */
 static uint64_t monitored_until_ms; /* Until then, a gateway that follows the plan counts as up. */
 static uint64_t leading_since_ms;   /* It is 0 while this node is not the meta leader. */
@@ -94,6 +96,11 @@ static enum err keep(struct kept report)
     return ERR_OK;
 }
 
+static bool is_elsewhere(const struct flow *flow)
+{
+    return strcmp(flow->part, GATEWAY_FLOWS_ELSEWHERE) == 0;
+}
+
 /* A report whose records are being checked. */
 struct intake {
     const struct worker *worker;
@@ -115,7 +122,7 @@ static void admit(void *ctx, const struct flow *flow)
     } else if (may_write(intake->worker, intake->client, database)) {
         gateway_flows_put_record(flow, &intake->allowed);
         intake->is_gateway = true;
-    } else if (flow_has_stopped(flow)) {
+    } else if (flow_has_stopped(flow) && !is_elsewhere(flow)) {
         intake->denied = quote(database);
     }
 }
@@ -286,6 +293,8 @@ enum err config_gateways_serve(const struct worker *worker, struct slice client,
         err = keep_records(worker, client, &decoded, &flows, now_ms);
     if (err != ERR_OK)
         return err;
+    if (request->op == CONFIG_REPORT)
+        older_until_ms = now_ms + GATEWAY_REPORT_VALID_MS;
     follows_plan = !note_running(worker, client, &decoded, now_ms);
     bytes_clear(out);
     if (!gateway_mark_exists(documents, client))
@@ -384,29 +393,69 @@ static bool follow_leader(const struct worker *worker, uint64_t now_ms)
     return leads;
 }
 
+static uint64_t identity_of(const struct flow *flow)
+{
+    uint64_t words[] = {flow->kind, key_hash(flow->database, strlen(flow->database)),
+                        key_hash(flow->name, strlen(flow->name))};
+
+    return key_hash(words, sizeof words);
+}
+
 struct flow_taker {
     config_gateways_flow_fn take;
     void *ctx;
     uint64_t process;
+    struct bytes run;       /* Owned: the identities of the flows that some gateway runs. */
+    struct bytes elsewhere; /* Owned: the stopped records of flows that are left to others. */
 };
 
 static void take_flow(void *ctx, const struct flow *flow)
 {
-    const struct flow_taker *taker = ctx;
+    struct flow_taker *taker = ctx;
+    uint64_t identity = identity_of(flow);
 
-    taker->take(taker->ctx, taker->process, flow);
+    if (!is_elsewhere(flow)) {
+        bytes_put(&taker->run, &identity, sizeof identity);
+        taker->take(taker->ctx, taker->process, flow);
+    } else if (flow_has_stopped(flow)) {
+        gateway_flows_put_record(flow, &taker->elsewhere);
+    }
+}
+
+static void take_orphan(void *ctx, const struct flow *flow)
+{
+    struct flow_taker *taker = ctx;
+    uint64_t identity = identity_of(flow);
+    struct flow orphan = *flow;
+
+    orphan.part[0] = '\0';
+    if (bsearch(&identity, taker->run.data, taker->run.size / sizeof identity, sizeof identity,
+                array_compare_u64) == NULL)
+        taker->take(taker->ctx, 0, &orphan);
 }
 
 void config_gateways_flows(const struct worker *worker, config_gateways_flow_fn take, void *ctx)
 {
+    struct flow_taker taker = {take, .ctx = ctx};
     uint64_t now_ms = worker_now_ms();
 
     if (!follow_leader(worker, now_ms))
         return;
-    for (const struct kept *at = reports; at < reports + REPORTS_MAX; at++)
-        gateway_flows_each(bytes_text(&at->records), now_ms - at->received_ms, take_flow,
-                           &(struct flow_taker){take, ctx, at->process});
-    give_own(meta_state(worker->node->meta), now_ms, take_flow, &(struct flow_taker){take, ctx, 0});
+    bytes_put_u64(&taker.run, 0); /* It is never empty. */
+    for (const struct kept *at = reports; at < reports + REPORTS_MAX; at++) {
+        taker.process = at->process;
+        gateway_flows_each(bytes_text(&at->records), now_ms - at->received_ms, take_flow, &taker);
+    }
+    taker.process = 0;
+    give_own(meta_state(worker->node->meta), now_ms, take_flow, &taker);
+    if (!is_new_leader(now_ms) && now_ms >= older_until_ms && !taker.run.failed &&
+        !taker.elsewhere.failed) {
+        qsort(taker.run.data, taker.run.size / sizeof(uint64_t), sizeof(uint64_t),
+              array_compare_u64);
+        gateway_flows_each(bytes_text(&taker.elsewhere), 0, take_orphan, &taker);
+    }
+    bytes_fini(&taker.run);
+    bytes_fini(&taker.elsewhere);
 }
 
 struct problem_taker {

@@ -238,6 +238,24 @@ Test(gateway_lease, an_outage_of_an_old_site_is_not_logged_as_a_standby, .init =
     stop();
 }
 
+static bool has_stopped(void)
+{
+    struct flow flow = {.quiet_ms = UINT32_MAX, .patience_ms = 8000};
+
+    (void)gateway_lease_describe(leases, 0, &flow);
+    return flow_has_stopped(&flow);
+}
+
+Test(gateway_lease, only_another_holder_excuses_a_source_from_progress, .init = start)
+{
+    verdict = LEASE_TAKEN;
+    cr_assert(!play(20) && !has_stopped());
+    verdict = LEASE_NOT_HELD;
+    cr_assert(!play(3) && !has_stopped());
+    cr_assert(!play(10) && has_stopped());
+    stop();
+}
+
 Test(gateway_lease, a_denial_is_reported_while_it_lasts, .init = start)
 {
     verdict = LEASE_DENIED;

@@ -5,6 +5,7 @@
 #include <semaphore.h>
 #include <stdlib.h>
 
+#include "client/lib/batch_sender.h"
 #include "client/lib/client.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
@@ -21,7 +22,8 @@ static unsigned site_id = 1;
 static _Atomic bool refuses_open, refuses_rows;
 static unsigned failures_at_close; /* The site is back after this many; 0 for never. */
 static _Atomic bool is_closing;
-static _Atomic uint64_t stored_sum;
+static _Atomic uint64_t stored_sum, flushes;
+static _Atomic bool rejects_each;
 
 /* ---- The fake library ---- */
 
@@ -29,7 +31,7 @@ struct played {
     struct millrace client;
     struct millrace_options options;
     unsigned site_id;
-    void *tag, *tags[64];
+    void *tag, *tags[4096];
     uint32_t count;
     uint64_t sum;
     bool is_bad;
@@ -88,6 +90,11 @@ enum err client_series(struct millrace *client, struct slice table, const struct
     return ERR_OK;
 }
 
+bool batch_sender_rejects_each(void)
+{
+    return rejects_each;
+}
+
 void millrace_tag_rows(struct millrace *client, void *tag)
 {
     played_of(client)->tag = tag;
@@ -116,6 +123,7 @@ enum millrace_code millrace_flush(struct millrace *client, uint32_t timeout_ms)
                                .text = "played"};
 
     (void)timeout_ms;
+    flushes++;
     stored_sum += ack.code == MILLRACE_OK ? played->sum : 0;
     played->options.on_ack(played->options.ctx, &ack);
     played->sum = played->count = 0;
@@ -141,9 +149,11 @@ static void on_done(void *ctx, enum err err)
     sem_post(&called_back);
 }
 
+static const char *source = "line";
+
 static struct gateway_feed *feed_of(const char *database)
 {
-    return gateway_writer_feed(writer, FLOW_BUS, slice_from_text(database), "line");
+    return gateway_writer_feed(writer, FLOW_BUS, slice_from_text(database), source);
 }
 
 static uint64_t stop(void)
@@ -252,5 +262,67 @@ Test(gateway_writer, the_client_stays_while_the_configured_nodes_are_down)
     cr_assert_eq(store(), ERR_TIMEOUT);
     refuses_rows = false;
     cr_assert(stores_again());
+    stop();
+}
+
+static uint64_t lost_by(const char *name)
+{
+    struct flow flow;
+
+    flow_init(&flow, FLOW_BUS, "a", name);
+    gateway_writer_complete(writer, &flow);
+    return flow.lost;
+}
+
+/* Queue rows while the site is down, so that they are sent together. */
+static void queue(const char *name, uint64_t value, unsigned count)
+{
+    refuses_open = true;
+    site.buffer_bytes = 1 << 20;
+    site.drain_ns = 3600 * NS_PER_S;
+    cr_assert_eq(gateway_writer_change(writer, &site), ERR_OK);
+    source = name;
+    while (count-- > 0)
+        cr_assert_eq(put("a", value, NULL), ERR_OK);
+}
+
+static void drain(void)
+{
+    refuses_open = false;
+    cr_assert_eq(gateway_writer_drain(writer), 0);
+}
+
+Test(gateway_writer, rows_beyond_a_limit_are_not_sent_again)
+{
+    rejects_each = true;
+    queue("exporter", BAD_VALUE, 1000);
+    drain();
+    cr_assert_leq(flushes, 2);
+    cr_assert_eq(lost_by("exporter"), 1000);
+    gateway_writer_free(writer);
+}
+
+Test(gateway_writer, a_rejected_batch_is_divided_and_only_its_culprit_loses)
+{
+    queue("plc", 1, 1000);
+    queue("exporter", BAD_VALUE, 2);
+    drain();
+    cr_assert(stored_sum == 1000 && lost_by("plc") == 0 && lost_by("exporter") == 2);
+    cr_assert_lt(flushes, 30);
+    gateway_writer_free(writer);
+}
+
+Test(gateway_writer, one_source_cannot_take_the_whole_buffer)
+{
+    refuses_open = true;
+    cr_assert(gateway_writer_has_space(feed_of("a")));
+    source = "exporter";
+    while (put("a", 1, NULL) == ERR_OK)
+        continue;
+    cr_assert_not(gateway_writer_has_space(feed_of("a")));
+    source = "line";
+    cr_assert(gateway_writer_has_space(feed_of("a")));
+    cr_assert_eq(put("a", 1, NULL), ERR_OK);
+    cr_assert(lost_by("line") == 0 && lost_by("exporter") == 1);
     stop();
 }
