@@ -26,7 +26,7 @@ class Case(NamedTuple):
 
 def without_unknown_names(text: str) -> str:
     """InfluxDB gives no warning for an unknown table or field."""
-    message = r'\s*\{\s*"level": ?"warning",\s*"text": ?"(?:database|table|the tables) (?:\\.|[^"])*? no (?:table|field) '
+    message = r'\s*\{\s*"level": ?"warning",\s*"text": ?"(?:database|table|the) (?:\\.|[^"])*? no (?:table|field) '
     text = re.sub(message + r'(?:\\.|[^"\\])*"\s*\},?', "", text)
     return re.sub(r',\s*"messages": ?\[\s*\]', "", re.sub(r'\},(\s*\])', r"}\1", text))
 

@@ -29,6 +29,7 @@
 #include "node/api/http/gzip.h"
 #include "node/api/http/http_link.h"
 #include "node/api/http/http_server.h"
+#include "node/api/http/http_status.h"
 #include "node/write/ingest/ingest.h"
 #include "storage/base/sm.h"
 #include "storage/text/quoted_text.h"
@@ -67,15 +68,6 @@ static inline void http_put_json_string(struct bytes *out, const char *text)
 {
     quoted_text_json(out, (struct slice){text, strlen(text)});
 }
-
-/* ---- http_status.c ------------------------------------------------------------------------- */
-
-/** The reason phrase of the status line, such as "Not Found". Static; never NULL. */
-const char *http_status_reason(unsigned status);
-/** The "code" member of a JSON error, such as "invalid" or "not found". Static; never NULL. */
-const char *http_status_code(unsigned status);
-/** The status for an error of a write on any route, or of a Prometheus read. */
-unsigned http_status_of(enum err code);
 
 /* ---- http_route.c -------------------------------------------------------------------------- */
 

@@ -288,6 +288,7 @@ void http_otlp_check_wait(struct http_conn *conn, uint64_t waited_ms)
     if (conn_now_side(&conn->conn) != CONN_NOW_THERE && !http_otlp_is_try(route)) {
         metric_add(METRIC_OTLP_FAILED, 1);
         log_every(LOG_MS, LOG_WARN, "otlp: an exporter has disconnected, so %s", text);
+        http_report_exporter(conn, text);
     }
     http_write_reset(conn);
     respond_error(conn, route, HTTP_STATUS_SERVICE_UNAVAILABLE, "Retry-After: 1\r\n", text);

@@ -55,5 +55,5 @@ void http_report_response(const struct http_conn *conn, const struct http_answer
 
 void http_report_exporter(const struct http_conn *conn, const char *problem)
 {
-    report(conn, PORT_FLOWS_OTLP, (struct slice){"", 0}, "was refused", problem);
+    report(conn, PORT_FLOWS_OTLP, (struct slice){"", 0}, "has failed", problem);
 }

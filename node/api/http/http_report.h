@@ -16,7 +16,7 @@
 /** Report a response to the current request, if that is a write and the response is an error or has
  * a `problem`. */
 void http_report_response(const struct http_conn *conn, const struct http_answer *response);
-/** Report an OTLP exporter that has reached no route, and whose request is therefore no write. */
+/** Report an OTLP exporter that no such response covers: it has reached no route, or has left. */
 void http_report_exporter(const struct http_conn *conn, const char *problem);
 
 #endif

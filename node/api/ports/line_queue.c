@@ -90,7 +90,7 @@ static void pause_piece(struct line_piece *piece, const char *why)
               line_source_transport(piece->source.transport), why);
 }
 
-/* Whether a piece is a datagram without any valid line, as from a program that has the wrong port. */
+/* Whether a piece is a datagram without any valid line, as one sent to the wrong port. */
 static bool is_stray(const struct line_queue *queue, const struct ingest_result *result)
 {
     for (uint32_t i = 0; i < result->error_count; i++) {

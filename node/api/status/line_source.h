@@ -2,8 +2,8 @@
  * line_source.h - counters and warnings for each sender of line protocol over UDP and TCP.
  *
  * These senders receive no responses, so they believe that their lines are stored. Whatever is not
- * stored is therefore counted, logged, and reported as a loss (node/worker/port_flows.h). Only input
- * that is no line protocol at all, and a refused connection, are warnings.
+ * stored is therefore counted, logged, and reported as a loss (node/worker/port_flows.h). Only
+ * input that is no line protocol at all, and a refused connection, are warnings.
  *
  * LIMITS   The first LINE_SOURCES_MAX addresses of each port have their own counters; later ones
  *          share those of "other". Addresses that are not allowed to send take no slot.
@@ -38,9 +38,9 @@ const char *line_source_transport(enum line_transport transport);
 struct line_source line_source_of(enum line_transport transport, const struct in6_addr *address,
                                   const char *database);
 void line_source_add(const struct line_source *source, enum line_count count, uint64_t amount);
-/** Log and report what was not stored: `lost` lines or pieces of text, or a warning if that is 0. */
-void line_source_report(const struct line_source *source, uint64_t lost, const char *format, ...)
-    PRINTF_LIKE(3, 4);
+/** Log and report a loss of `lost_count` lines or pieces of text, or a warning if that is 0. */
+void line_source_report(const struct line_source *source, uint64_t lost_count, const char *format,
+                        ...) PRINTF_LIKE(3, 4);
 /** Count text that was dropped, in whole or in part, and report it as one loss. */
 void line_source_drop(const struct line_source *source, size_t size, const char *why);
 /** Count and log a datagram or connection from an address that may not send. */

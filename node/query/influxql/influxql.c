@@ -308,7 +308,7 @@ static enum err fail(struct job *job, struct job_env *env, enum err err)
         return err;
     if (query->phase == SKIPPING || query->phase == SUGGESTING ||
         query->response.results == query->count)
-        return ERR_OK; /* Only the end of the response, or of a complete result, is left to write. */
+        return ERR_OK; /* Only the end of the response or of a complete result is left. */
     if (query->inner != NULL && query->inner->fail != NULL &&
         query->inner->fail(query->inner, env, err) == ERR_OK)
         return ERR_OK;

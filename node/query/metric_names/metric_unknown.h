@@ -1,8 +1,8 @@
 /*
  * metric_unknown.h - says why no field has a metric name, and which name may have been meant.
  *
- *     temp         no metric is named "temp"; did you mean "ovens_temp"?
- *     esp_temp     "esp_temp" is the string field "temp" of table "esp", but PromQL reads only numbers
+ *     temp       no metric is named "temp"; did you mean "ovens_temp"?
+ *     esp_temp   "esp_temp" is the string field "temp" of table "esp", but PromQL reads ...
  *
  * Thread   Any.
  */

@@ -1,5 +1,5 @@
 /*
- * ruler_flows.h - the records (client/common/protocol/flow.h) of the rules that this node evaluates.
+ * ruler_flows.h - the records (client/common/protocol/flow.h) of the rules on their evaluator.
  *
  * Each group has a record that proves its progress, which is that one of its rules was evaluated.
  * A record ages from when it was published, so an evaluator that hangs is a problem without saying

@@ -105,7 +105,7 @@ def test_parameters_and_number_formats(site):
     assert values(site, "sum(pump_on)", time=START + 600, lookback_delta="11m", consistency="linearizable") == ["2"]
     assert values(site, "sum(pump_on)", time="2023-11-14T23:14:00+01:00") == ["2"]
     assert data(site, "query?db=plant&rp=autogen", base="/api/v1/", query="count(many)", time=START)["result"] != []
-    assert data(site, "query", base="/api/v1/", query="many", time=START)["result"] == []
+    assert data(site, "query", base="/api/v1/", query="absent(many)", time=START)["result"] != []
     assert abs(float(data(site, "query", query="time()")["result"][1]) - time.time()) < 600
     assert data(site, "query", query='"a\\n"', time=-1.5) == {"resultType": "string", "result": [-1.5, "a\n"]}
     for text in "0.1", "1e-07", "1e+21", "100000000000000000000", "NaN", "+Inf", "-Inf":

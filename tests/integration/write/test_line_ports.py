@@ -8,6 +8,7 @@ import socket
 import pytest
 
 from harness import CLOSE_TIMEOUT, must, wait_until
+from harness.problems import listed, wait_problem
 
 T = 1700000000
 
@@ -78,6 +79,25 @@ def test_datagrams_are_stored_counted_and_their_faults_logged(site):
         return "port=udp source=127.0.0.3 refused=1 'udp v=': field" in site.nodes[0].log.read_text()
 
     wait_until(is_logged, "not logged")
+
+
+def test_what_a_sender_believes_stored_is_a_loss_and_a_stray_message_a_warning(make_cluster):
+    site = start(make_cluster(nodes=1, shards=1))
+    node, source = site.nodes[0], "127.0.0.2"
+    send_datagram(site, "127.0.1.1", "foreign v=1")
+    send_datagram(site, source, "hello")
+    with connect(site, source) as stream:
+        stream.sendall(b"GET / HTTP/1.1\r\n\r\n")
+        wait_closed(stream)
+    assert wait_problem(node, "flow_warning", "'hello'")["database"] == "plant"
+    wait_problem(node, "flow_warning", "HTTP request")
+    wait_until(lambda: listed(node)[0] == 0, lambda: listed(node))
+
+    send_datagram(site, source, "t v=1\nt v=\nt w=")
+    send_stream(site, source, "t v=2\nt v=3")
+    assert wait_problem(node, "flow_loss", "'t v='")["count"] == 2
+    assert wait_problem(node, "flow_loss", "in the middle of a line")["database"] == "plant"
+    assert listed(node)[0] == 1
 
 
 def test_other_networks_are_kept_out(site):

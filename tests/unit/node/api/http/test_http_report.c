@@ -80,8 +80,8 @@ Test(http_report, successes_retries_and_other_requests_are_none, .init = start, 
     cr_assert_eq(find("", "", "").count, 0);
 }
 
-static enum err judge(void *ctx, const struct access_key *key, unsigned roles,
-                      struct slice database, struct allowance **seat)
+static enum err check_access(void *ctx, const struct access_key *key, unsigned roles,
+                             struct slice database, struct allowance **seat)
 {
     static struct allowance known;
 
@@ -97,7 +97,7 @@ static void leave(struct allowance *seat)
 
 Test(http_report, a_client_writes_only_into_what_it_may, .init = start, .fini = stop)
 {
-    site.server->handlers.judge = judge;
+    site.server->handlers.judge = check_access;
     site.server->handlers.leave = leave;
     hang_up(ask("POST /write?db=a" REST, 401));
     hang_up(ask("PUT /write?db=a" REST, 405));

@@ -1,6 +1,7 @@
 /*
  * The status tables of the manual. Each cause in docs/reference/http-api.md is provoked on each
- * write route, and docs/write/line-protocol.md has to show that every agent retries after a temporary one.
+ * write route, and docs/write/line-protocol.md has to show that every agent retries after a
+ * temporary one.
  */
 #include "node/api/http/http_internal.h"
 #include "node/worker/allowance.h"
