@@ -95,6 +95,8 @@ static uint64_t digest(struct payload *payload, const struct payload_rules *rule
     CHECK((result.verdict == PAYLOAD_ROWS) == (result.row_count > 0));
     CHECK((result.verdict == PAYLOAD_REJECTED) == (result.reason[0] != '\0'));
     CHECK(encoding_valid(slice_from_text(result.reason)) == strlen(result.reason));
+    CHECK((result.doubt != PAYLOAD_DOUBT_NONE) == (result.doubt_reason[0] != '\0'));
+    CHECK(encoding_valid(slice_from_text(result.doubt_reason)) == strlen(result.doubt_reason));
     bytes_put_u32(&text, result.stamps);
     for (uint32_t at = 0; at < result.row_count; at++) {
         payload_row(payload, at, INT64_C(1800000000000000000), &row);
@@ -180,6 +182,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     message.sparkplug = sparkplug_new(2048, SIZE_MAX);
     CHECK(message.sparkplug != NULL);
     memset(&payload->tables, 0, sizeof payload->tables); /* An input must not depend on others. */
+    memset(payload->trails, 0, sizeof payload->trails);
+    memset(payload->texts, 0, sizeof payload->texts);
     payload_explain(payload, check_note, NULL);
     first = digest(payload, own != NULL ? own : standard, &message);
     payload_explain(payload, NULL, NULL);

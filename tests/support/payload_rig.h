@@ -107,7 +107,8 @@ static inline void expect(const char *topic, const char *payload, const char *ro
                      payload, rows_text(), rows);
 }
 
-/** As expect(), with ' for " in both texts, and with the counts of lost and of bad values. */
+/** As expect(), with ' for " in both texts, and with the counts of lost and of bad values. A likely
+ * doubt counts as one that is lost, since it has the message kept too. */
 static inline void expect_json(const char *topic, const char *payload, const char *rows,
                                uint32_t left_out, uint32_t bad_quality)
 {
@@ -120,9 +121,10 @@ static inline void expect_json(const char *topic, const char *payload, const cha
             *at = '"';
     }
     expect(topic, texts[0], texts[1]);
-    cr_expect(rig.result.left_out == left_out && rig.result.bad_quality == bad_quality,
-              "%.300s\n  has %u lost and %u bad values: %s", payload, rig.result.left_out,
-              rig.result.bad_quality, rig.result.left_out_reason);
+    cr_expect(rig.result.left_out + (rig.result.doubt == PAYLOAD_DOUBT_LIKELY) == left_out &&
+                  rig.result.bad_quality == bad_quality,
+              "%.300s\n  has %u lost and %u bad values: %s%s", payload, rig.result.left_out,
+              rig.result.bad_quality, rig.result.left_out_reason, rig.result.doubt_reason);
 }
 
 static inline void expect_rejected(const char *topic, const char *payload, const char *says)

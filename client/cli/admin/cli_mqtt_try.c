@@ -28,6 +28,7 @@ struct trial {
     struct cli_mqtt_trial options;
     struct bytes input, binary, notes, out;
     unsigned note_count;
+    uint32_t message_count;
     struct line row;
 };
 
@@ -208,6 +209,7 @@ static int try_message(struct trial *trial, struct slice topic, struct slice byt
         .topic = topic,
         .bytes = bytes,
         .sparkplug = trial->sparkplug,
+        .sequence = trial->message_count++,
         .client = slice_from_text(trial->options.identifier),
         .arrival_ns = trial->options.arrival_ns != 0 ? trial->options.arrival_ns : clk_wall_ns()};
     struct payload_result result;

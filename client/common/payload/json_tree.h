@@ -24,7 +24,9 @@ struct json_node {
     struct line_field field;
     uint32_t span;
     uint8_t kind; /* enum json_kind */
-    bool is_used; /* For the caller; false at first. */
+    /* These are for the caller, and false at first. */
+    bool is_used;              /* It is not to become a field. */
+    bool is_placed, is_wanted; /* See payload_account.h. */
 };
 
 struct json_tree {

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 
 #include "client/common/formats/line_text.h"
+#include "client/common/payload/payload_account.h"
+#include "client/common/payload/payload_doubt.h"
 #include "client/common/payload/payload_edgex.h"
 #include "client/common/payload/payload_finish.h"
 #include "client/common/payload/payload_json.h"
@@ -166,7 +168,11 @@ static enum err decode_json(struct payload *payload, struct slice text)
                                           (payload->message->content == PAYLOAD_CONTENT_SENML ||
                                            payload_senml_detect(payload->json.nodes))))
         return payload_senml_rows(payload);
-    return payload_json_rows(payload);
+    err = payload_json_rows(payload);
+    payload->has_members = payload->json.nodes->kind > JSON_KIND_SCALAR;
+    if (err == ERR_OK && payload->has_members)
+        payload_account_close(payload);
+    return err;
 }
 
 /* A payload that is not JSON is a bare value, line protocol, or else text. */
@@ -265,9 +271,12 @@ enum err payload_decode(struct payload *payload, const struct payload_rules *rul
     payload->result = (struct payload_result){.verdict = PAYLOAD_IGNORED,
                                               .rule = &payload->rule->rule,
                                               .reason = "",
-                                              .left_out_reason = ""};
+                                              .left_out_reason = "",
+                                              .doubt_reason = ""};
     if (!is_ignored(payload->rule, message->topic) && (err = decode(payload)) == ERR_OK)
         err = payload_finish_rows(payload);
+    if (err == ERR_OK && payload->has_members)
+        payload_doubt_rows(payload);
     if (err == ERR_NO_MEMORY)
         return err;
     if (err != ERR_OK) {

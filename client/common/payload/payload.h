@@ -5,6 +5,8 @@
  *
  * A message is decoded whole, so it is either rejected or gives all of its rows.
  *
+ * VALUES    Each value is in a row, is ignored by its rule or format, or counts as `left_out`
+ *           (payload_account.h). The caller keeps a message that has such values, or a `doubt`.
  * TIME      Rows without a plausible timestamp (payload_time.h) count from the arrival time. They
  *           use `stamps` consecutive nanoseconds, so the next message of their series should arrive
  *           at least that much later.
@@ -37,6 +39,13 @@ enum payload_verdict {
     PAYLOAD_REJECTED, /* It can never be stored. */
 };
 
+/** Whether rows, although they have all values, may lack an identity or their time. */
+enum payload_doubt {
+    PAYLOAD_DOUBT_NONE,
+    PAYLOAD_DOUBT_POSSIBLE, /* Ordinary devices cause this too, now and then. */
+    PAYLOAD_DOUBT_LIKELY,   /* The user should be warned. */
+};
+
 struct payload;
 struct sparkplug; /* What a connection or a subscription remembers between its messages. */
 
@@ -50,6 +59,7 @@ struct payload_message {
     enum payload_content content;
     bool is_will; /* It was written before its connection began, so its timestamps are not used. */
     int64_t arrival_ns; /* By the site's clock, as for payload_row(). 0: that time is unknown. */
+    uint32_t sequence;  /* It orders messages that are given one arrival time. */
 };
 
 /** Valid until the next payload_decode() or payload_rest(). */
@@ -59,11 +69,13 @@ struct payload_result {
     uint32_t row_count;              /* 0 unless the verdict is PAYLOAD_ROWS. */
     uint32_t stamps;                 /* See TIME. 0: every row has a timestamp of its own. */
     uint32_t left_out;               /* Values that could not be stored, although others may. */
-    uint32_t bad_quality;            /* Values that their source marks as bad or stale. */
+    uint32_t bad_quality;            /* Values that are marked as bad or stale. */
     uint32_t implausible_times;      /* Rows that got the arrival time instead of their own. */
     bool keeps_ties;    /* Rows that have their own time are to pass through payload_ties.h. */
     const char *reason; /* Why it is rejected: one line of UTF-8. Otherwise "". */
     const char *left_out_reason; /* The same for the first value that was left out. */
+    enum payload_doubt doubt;
+    const char *doubt_reason; /* The same for the strongest doubt, with the rule to write. */
 };
 
 /** NULL: there is no memory. */

@@ -53,6 +53,8 @@ void payload_build_reset(struct payload *payload)
     payload->table = payload->field = (struct slice){0};
     payload->series = NULL;
     payload->has_buckets = payload->is_verbatim = payload->has_shapes = false;
+    payload->has_members = false;
+    payload->local_time = NULL;
 }
 
 static enum err add_chunk(struct payload *payload, size_t size)
@@ -364,6 +366,23 @@ void payload_build_leave_out(struct payload *payload, struct slice name, const c
         payload->result.left_out_reason = reason;
     }
     payload_build_note(payload, name, why);
+}
+
+void payload_build_doubt(struct payload *payload, enum payload_doubt doubt, struct slice name,
+                         const char *why)
+{
+    char *reason = payload->doubt_reason, what[QUOTE_MAX + 32];
+
+    if (doubt <= payload->result.doubt && payload->note == NULL)
+        return;
+    (void)snprintf(what, sizeof what, "check \"%s\"", quote(name).text);
+    payload_build_remark(payload, what, why);
+    if (doubt <= payload->result.doubt)
+        return;
+    (void)snprintf(reason, sizeof payload->doubt_reason, "%s: %s", what, why);
+    reason[encoding_valid(slice_from_text(reason))] = '\0';
+    payload->result.doubt = doubt;
+    payload->result.doubt_reason = reason;
 }
 
 void payload_build_bad_quality(struct payload *payload, struct slice name, const char *why)

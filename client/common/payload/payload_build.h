@@ -21,6 +21,7 @@
 #include "client/common/payload/payload_tables.h"
 
 enum { PAYLOAD_SCRATCH_SIZE = 32 * 1024, PAYLOAD_BUCKET_BITS = 14, PAYLOAD_UPTIMES = 4096 };
+enum { PAYLOAD_TRAILS = 4096, PAYLOAD_TEXTS = 16384 };
 
 #define PAYLOAD_IMPLAUSIBLE \
     "it is not plausible at the arrival time; to use it, set trust_time in a rule"
@@ -37,6 +38,20 @@ struct payload_uptime {
     uint64_t topic; /* Its hash. */
     int64_t read_ns, arrival_ns;
     int64_t rate; /* How many times faster than the site's clock it advances; 0: it is no uptime. */
+};
+
+/* The history of one field of a series (payload_doubt.h). */
+struct payload_trail {
+    uint64_t key;
+    int64_t order; /* The message that had it last, */
+    uint32_t row;  /* and its row there. */
+    uint8_t score; /* For a text, how often it returns. For a time, how lately it has repeated. */
+    uint8_t doubt; /* The `enum payload_doubt` of its last time. */
+    bool was_off;  /* That time was far from the arrival. */
+    bool has_pace; /* As a local time, it has kept pace with the site at `offset_ns`. */
+    int64_t value; /* The last time, or the hash of the last text. */
+    int64_t offset_ns;
+    int64_t probed_ns, probe_ns; /* An earlier arrival, and the offset at that time. */
 };
 
 struct payload_series {
@@ -71,9 +86,11 @@ struct payload {
     bool has_table;     /* The rule names the table, itself or by {_table}. */
     uint32_t tag_count;
     struct tag tags[TAG_COUNT_MAX];
-    bool is_verbatim; /* Values are neither skipped nor renamed, as in line protocol. */
-    bool has_shapes;  /* payload_json.h offers each object and array to payload_shape.h. */
-    bool has_hints;   /* Then: some member has a name that marks an envelope or a quality. */
+    bool is_verbatim;       /* Values are neither skipped nor renamed, as in line protocol. */
+    bool has_shapes;        /* payload_json.h offers each object and array to payload_shape.h. */
+    bool has_hints;         /* Then: some member has a name that marks an envelope or a quality. */
+    bool has_members;       /* The rows are from the free members of payload->json. */
+    const char *local_time; /* The text of a timestamp that is a field for lack of a zone. */
     struct payload_result result;
     struct json_tree json, inner; /* The payload, and JSON inside one of its strings. */
     struct payload_memory memory;
@@ -82,6 +99,8 @@ struct payload {
     /* These are remembered between messages: */
     struct payload_uptime uptimes[PAYLOAD_UPTIMES];
     struct payload_tables tables;
+    struct payload_trail trails[PAYLOAD_TRAILS];
+    uint32_t texts[PAYLOAD_TEXTS]; /* Parts of the hashes of texts that those fields have had. */
 
     /* The rest belongs to the builder: */
     void (*note)(void *ctx, const char *text);
@@ -97,7 +116,7 @@ struct payload {
     bool has_buckets;  /* The buckets were filled for this message. */
     /* Owned: the names from payload_retype(), and a buffer for the next call. */
     struct bytes renamed, spare;
-    char reason[ERR_DETAIL_MAX], left_out_reason[ERR_DETAIL_MAX];
+    char reason[ERR_DETAIL_MAX], left_out_reason[ERR_DETAIL_MAX], doubt_reason[ERR_DETAIL_MAX];
     uint32_t buckets[1 << PAYLOAD_BUCKET_BITS]; /* 1 + a shared row, by series and time. */
     _Alignas(8) char scratch[PAYLOAD_SCRATCH_SIZE];
 };
@@ -152,7 +171,11 @@ void payload_build_record(struct payload *payload, uint32_t row, uint32_t first)
  * why  UTF-8. Messages are grouped by it, so it should not contain the value.
  */
 void payload_build_leave_out(struct payload *payload, struct slice name, const char *why);
-/** Count a value that is not stored because its source marks it as bad or stale. */
+/** Say that a member, although it is stored, may be misread. With PAYLOAD_DOUBT_NONE, that is only a
+ * remark. `why` is as above, and names the rule to write. */
+void payload_build_doubt(struct payload *payload, enum payload_doubt doubt, struct slice name,
+                         const char *why);
+/** Count a value that is not stored because its format or its rule marks it as bad or stale. */
 void payload_build_bad_quality(struct payload *payload, struct slice name, const char *why);
 /** Explain why a part is omitted on purpose, without counting it. */
 void payload_build_note(struct payload *payload, struct slice name, const char *why);

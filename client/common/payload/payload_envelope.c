@@ -2,6 +2,7 @@
 
 #include <strings.h>
 
+#include "client/common/payload/payload_account.h"
 #include "client/common/payload/payload_json.h"
 
 enum { PAIR_TAGS_MAX = 32 };
@@ -68,9 +69,11 @@ static enum err add_point(struct payload *payload, uint32_t parent, struct json_
 {
     struct payload_time time = payload_reading_enter(payload, parent);
     struct json_node *stamp = payload_member_scan(point).of[PAYLOAD_ROLE_TIME];
+    struct json_node *table = table_of_point(point);
 
+    table->is_placed = true; /* Or the rule overrides it. */
     if (!payload->has_table)
-        payload->table = table_of_point(point)->field.text;
+        payload->table = table->field.text;
     payload_reading_time(payload, stamp, &time);
     if (stamp != NULL && !stamp->is_used && stamp->kind != JSON_KIND_NULL)
         payload_build_leave_out(payload, stamp->field.name, "it is not a usable time");
@@ -261,6 +264,7 @@ static enum err add_litmus(struct payload *payload, uint32_t parent, struct slic
         return ERR_END;
     if (value != NULL && slice_equal(success->field.text, PAYLOAD_TEXT("false"))) {
         value->is_used = true;
+        payload_account_ignore(value);
         payload_build_bad_quality(payload, tag->field.text, PAYLOAD_BAD_QUALITY);
     }
     time = payload_reading_enter(payload, parent);

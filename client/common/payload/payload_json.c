@@ -1,5 +1,6 @@
 #include "client/common/payload/payload_json.h"
 
+#include "client/common/payload/payload_account.h"
 #include "client/common/payload/payload_radio.h"
 #include "client/common/payload/payload_reading.h"
 #include "client/common/payload/payload_record.h"
@@ -89,8 +90,10 @@ enum err payload_json_flatten(struct payload *payload, uint32_t row, struct slic
 {
     enum err err;
 
-    if (node->kind <= JSON_KIND_SCALAR)
+    if (node->kind <= JSON_KIND_SCALAR) {
+        node->is_placed = true;
         return add_scalar(payload, row, name, node);
+    }
     err = payload->has_shapes ? payload_shape_add(payload, row, name, node, false) : ERR_END;
     return err == ERR_END ? payload_json_members(payload, row, name, node) : err;
 }
@@ -107,11 +110,13 @@ enum err payload_json_members(struct payload *payload, uint32_t row, struct slic
     JSON_TREE_EACH (child, node) {
         enum err err = ERR_OK;
 
-        if (!child->is_used)
-            err =
-                name.size == 0 && node->kind == JSON_KIND_OBJECT && child->kind == JSON_KIND_SCALAR
-                    ? payload_build_value(payload, row, &child->field)
-                    : add_child(payload, row, name, child, position);
+        if (!child->is_used && name.size == 0 && node->kind == JSON_KIND_OBJECT &&
+            child->kind == JSON_KIND_SCALAR) {
+            child->is_placed = true;
+            err = payload_build_value(payload, row, &child->field);
+        } else if (!child->is_used) {
+            err = add_child(payload, row, name, child, position);
+        }
         if (err != ERR_OK)
             return err;
         position++;
@@ -166,15 +171,16 @@ static enum err add_listed(struct payload *payload, uint32_t row, struct json_no
         payload_build_note(payload, item->path, "the rule's field is not in the message");
         return ERR_OK;
     }
-    if (payload->has_hints && is_marked_bad(record, node)) {
-        payload_build_bad_quality(payload, item->path, PAYLOAD_BAD_QUALITY);
-        return ERR_OK;
-    }
+    payload_account_want(node);
     /* {_field} names the only listed value, and is the prefix of several. */
     if (node->kind != JSON_KIND_OBJECT && (name.size == 0 || payload->rule->fields.count > 1)) {
         err = last_name(payload, item, node, &name);
         if (err == ERR_OK && payload->field.size > 0)
             err = payload_build_join(payload, payload->field, PAYLOAD_TEXT("_"), name, &name);
+    }
+    if (err == ERR_OK && payload->has_hints && is_marked_bad(record, node)) {
+        payload_reading_count_doubtful(payload, item->path);
+        err = payload_reading_doubtful_name(payload, name, &name);
     }
     if (err == ERR_OK)
         err = payload_json_flatten(payload, row, name, node);
@@ -249,7 +255,7 @@ static enum err take_tags(struct payload *payload, struct json_node *record)
         bool found = node != NULL && node->kind == JSON_KIND_SCALAR;
 
         if (found)
-            node->is_used = true;
+            node->is_used = node->is_placed = true;
         else
             payload_build_note(payload, tags->items[i].path, "the rule's tag has no value");
         err = payload_build_tag(payload, tags->items[i].name,
@@ -264,7 +270,7 @@ static enum err add_record(struct payload *payload, struct json_node *record, in
     struct payload_time time = {.ns = *untimed};
     uint32_t row = 0;
     enum err err = take_tags(payload, record);
-    const struct json_node *unused_time = payload_time_find(payload, record, &time);
+    struct json_node *unused_time = payload_time_find(payload, record, &time);
 
     *untimed += !time.is_own;
     if (err == ERR_OK && (payload->series == NULL || payload->rule->tags.count > 0))
@@ -282,7 +288,7 @@ static enum err add_record(struct payload *payload, struct json_node *record, in
         check_measurements(payload, row, record);
     if (err == ERR_OK && unused_time != NULL && unused_time->kind == JSON_KIND_SCALAR &&
         unused_time->field.name.size > 0 && payload->rows[row].count > 0)
-        err = payload_build_value(payload, row, &unused_time->field);
+        err = payload_json_flatten(payload, row, unused_time->field.name, unused_time);
     return err;
 }
 

@@ -1,5 +1,6 @@
 #include "client/common/payload/payload_list.h"
 
+#include "client/common/payload/payload_doubt.h"
 #include "client/common/payload/payload_json.h"
 #include "client/common/payload/payload_time.h"
 
@@ -8,9 +9,6 @@ static const char *const plain_names[] = {
     "values",   "vals",         "tags",    "metrics", "data",   "items",
     "readings", "measurements", "samples", "records", "points", "datapoints",
     "history",  "telemetry",    "payload", "value",   NULL};
-
-/* These members may be a quality, but are as often a measurement. */
-static const char *const states[] = {"status", "good", "valid", "isvalid", NULL};
 
 /* A summary of the records of a list. */
 struct survey {
@@ -27,20 +25,11 @@ struct survey {
 
 /* ---- Records ------------------------------------------------------------------------------- */
 
-/* A UUID is usually that of an event, and would give each message new fields or series. */
-static bool is_uuid(const struct json_node *node)
-{
-    struct slice text = node->field.text;
-
-    return text.size == 36 && text.data[8] == '-' && text.data[13] == '-' && text.data[18] == '-' &&
-           text.data[23] == '-';
-}
-
 static struct json_node *owner_of(const struct payload_members *members)
 {
     struct json_node *owner = members->of[PAYLOAD_ROLE_OWNER];
 
-    return owner != NULL && !is_uuid(owner) ? owner : NULL;
+    return owner != NULL && !payload_member_is_uuid(owner) ? owner : NULL;
 }
 
 /* The member that names the value of a record. NULL: there is none. */
@@ -72,7 +61,6 @@ static bool is_reading(const struct payload_members *members, bool is_plain)
     if (members->of[PAYLOAD_ROLE_VALUE] != NULL || (is_plain && payload_member_has_error(members)))
         return true;
     return members->others == 0 && mark != NULL &&
-           payload_member_among(mark->field.name, states) < 0 &&
            payload_member_quality(mark) == PAYLOAD_QUALITY_BAD;
 }
 
@@ -90,17 +78,19 @@ static enum err field_name(struct payload *payload, struct slice prefix,
 
 /* Values of one name may still differ in their device or their kind, so those become tags. */
 static enum err add_reading(struct payload *payload, struct payload_time time, struct slice prefix,
-                            struct json_node *record, const struct payload_members *members)
+                            const struct payload_members *members)
 {
     struct json_node *label = name_of(members), *owner = owner_of(members);
     struct json_node *kind = members->of[PAYLOAD_ROLE_KIND];
+    enum payload_reading_fate fate;
     struct slice name = {0};
     uint32_t row = 0;
     enum err err = field_name(payload, prefix, label, &name);
 
-    if (err != ERR_OK || !payload_reading_is_good(payload, name, members))
+    if (err != ERR_OK ||
+        (fate = payload_reading_assess(payload, name, members)) == PAYLOAD_READING_IGNORED)
         return err;
-    label->is_used = true;
+    label->is_used = label->is_placed = true;
     /* A numeric id beside a name may count the readings. */
     if (owner != NULL && owner != label &&
         (owner->field.type == FIELD_STRING || !payload_member_is(owner, "id")))
@@ -112,7 +102,7 @@ static enum err add_reading(struct payload *payload, struct payload_time time, s
         err = payload_reading_row(payload, time, &row);
     if (err != ERR_OK)
         return err;
-    return payload_reading_add(payload, row, name, record, members->of[PAYLOAD_ROLE_VALUE]);
+    return payload_reading_add(payload, row, name, members, fate);
 }
 
 static bool has_unused_value(struct json_node *record)
@@ -261,8 +251,7 @@ static enum err add_readings(struct payload *payload, uint32_t parent, struct sl
         enum err err = ERR_OK;
 
         if (name_of(&members) != NULL)
-            err = add_reading(payload, payload_reading_enter(payload, parent), prefix, record,
-                              &members);
+            err = add_reading(payload, payload_reading_enter(payload, parent), prefix, &members);
         else if (record->span > 1 || record->kind == JSON_KIND_SCALAR)
             payload_build_leave_out(payload, name, "a value of this list has no name");
         if (err != ERR_OK)
@@ -320,11 +309,11 @@ enum err payload_list_add(struct payload *payload, uint32_t parent, struct slice
                                 "it is too long for a field at each position; set rows in a rule");
         return ERR_OK;
     }
-    if (survey.is_doubtful || survey.timed > 1 ||
-        (is_plain && (survey.timed > 0 || survey.has_date)))
-        payload_build_leave_out(payload, name,
-                                "its records seem to have names or times, but are stored by "
-                                "position; set rows and name in a rule, or flatten: true");
+    if (!payload_doubt_list(payload, list) && (survey.is_doubtful || survey.timed > 1 ||
+                                               (is_plain && (survey.timed > 0 || survey.has_date))))
+        payload_build_doubt(payload, PAYLOAD_DOUBT_LIKELY, name,
+                            "its records seem to have names or times, but are stored by "
+                            "position; set rows and name in a rule, or flatten: true");
     return ERR_END;
 }
 
@@ -351,8 +340,7 @@ static bool has_quality(const struct payload_members *members)
 {
     struct json_node *mark = members->of[PAYLOAD_ROLE_QUALITY];
 
-    return mark != NULL && (!payload_member_is(mark, "status") ||
-                            payload_member_quality(mark) == PAYLOAD_QUALITY_BAD);
+    return mark != NULL && !payload_member_is(mark, "status");
 }
 
 enum err payload_list_add_object(struct payload *payload, uint32_t parent, struct slice name,
@@ -368,12 +356,13 @@ enum err payload_list_add_object(struct payload *payload, uint32_t parent, struc
     /* An array of records with `n` gets here only if a rule has turned SenML off. */
     if (!is_reading(&members, false) || members.is_name_used || !(is_element || is_opcua) ||
         payload_member_is(label, "n")) {
-        /* The quality stays a field, so the row shows why it has no value. */
+        enum err err = ERR_OK;
+
         if (payload_member_bad_value(&members) != NULL) {
-            value->is_used = true;
-            payload_build_bad_quality(payload, value->field.name, PAYLOAD_BAD_QUALITY);
+            payload_reading_count_doubtful(payload, value->field.name);
+            err = payload_reading_doubtful_name(payload, value->field.name, &value->field.name);
         }
-        return ERR_END;
+        return err == ERR_OK ? ERR_END : err;
     }
     time = payload_reading_enter(payload, parent);
     if (label == members.of[PAYLOAD_ROLE_OWNER] && !has_quality(&members) && !is_opcua &&
@@ -384,8 +373,7 @@ enum err payload_list_add_object(struct payload *payload, uint32_t parent, struc
         return add_owned(payload, time, name, object, label);
     }
     if (is_element && stamp != NULL && payload_member_among(stamp->field.name, common_times) >= 0)
-        members.of[PAYLOAD_ROLE_TIME] = NULL; /* payload_time_find() has rejected and counted it. */
+        members.of[PAYLOAD_ROLE_TIME] = NULL; /* payload_time_find() has explained it. */
     /* The records of an array are a nanosecond apart, but different names can share a row. */
-    return add_reading(payload, time.is_own ? time : (struct payload_time){0}, name, object,
-                       &members);
+    return add_reading(payload, time.is_own ? time : (struct payload_time){0}, name, &members);
 }

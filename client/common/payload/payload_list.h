@@ -5,8 +5,8 @@
  *     "disks":[{"name":"sda","used":7}]     named records    disks=sda disks_used=7
  *     "samples":[{"ts":...,"bar":4}]        samples          bar=4 at that time
  *
- * Any other list is flattened by position. If its records seem to have names or times, it is also
- * counted as a loss, so that the message is kept and the status suggests a rule.
+ * Any other list is flattened by position. If its records seem to have names or times, that is
+ * a doubt, so that the message is kept and the status suggests a rule.
  *
  * Functions return ERR_END for a node that the caller has to flatten. `parent` is the row that the
  * node would go to, and `name` its name there. Other errors and thread as in payload_build.h.

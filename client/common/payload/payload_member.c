@@ -78,6 +78,14 @@ bool payload_member_is_word(const struct json_node *node)
              number.field.type != FIELD_BOOL);
 }
 
+bool payload_member_is_uuid(const struct json_node *node)
+{
+    struct slice text = node->field.text;
+
+    return text.size == 36 && text.data[8] == '-' && text.data[13] == '-' && text.data[18] == '-' &&
+           text.data[23] == '-';
+}
+
 /* ---- Roles --------------------------------------------------------------------------------- */
 
 static bool is_data_type(struct slice text)
@@ -218,8 +226,6 @@ enum payload_quality payload_member_status(struct json_node *status)
 
 static enum payload_quality interpret_code(const struct json_node *member, int64_t code)
 {
-    if (payload_member_among(member->field.name, WORDS("good", "valid", "isvalid")) >= 0)
-        return code != 0 ? PAYLOAD_QUALITY_GOOD : PAYLOAD_QUALITY_BAD;
     /* Ignition and Siemens extend OPC DA's good codes, and only to this range. */
     if (payload_member_is(member, "qualitycode"))
         return code >= 128 && code <= 255 ? PAYLOAD_QUALITY_GOOD : PAYLOAD_QUALITY_BAD;
@@ -236,9 +242,9 @@ enum payload_quality payload_member_quality(struct json_node *member)
     enum payload_quality quality = payload_member_status(member);
     int64_t code;
 
-    /* A `status` is often the state of a machine, which is worth storing. */
-    if (payload_member_is(member, "status"))
-        return quality == PAYLOAD_QUALITY_BAD ? quality : PAYLOAD_QUALITY_UNKNOWN;
+    /* These are as often the state of a machine, or the verdict on a part. */
+    if (payload_member_among(member->field.name, WORDS("status", "good", "valid", "isvalid")) >= 0)
+        return PAYLOAD_QUALITY_UNKNOWN;
     if (member->kind != JSON_KIND_SCALAR || payload_member_is(member, "statuscode"))
         return quality;
     if (read_code(member, &code))

@@ -54,13 +54,17 @@ bool payload_member_is(const struct json_node *member, const char *word);
 /** Whether a node is a string that is neither empty nor a number. NULL is none. */
 bool payload_member_is_word(const struct json_node *node);
 
+/** A UUID is usually that of an event, and would give each message new fields or series. */
+bool payload_member_is_uuid(const struct json_node *node);
+
 /** Whether `error` has a message or a code other than 0, and no measurement is beside it. */
 bool payload_member_has_error(const struct payload_members *members);
 
-/** Interpret a member that has the role of a quality, or that a rule names as one. */
+/** Interpret a member that has the role of a quality, or that a rule names as one. Outside a format
+ * or a rule, that is a guess, which may only choose the field of a value. */
 enum payload_quality payload_member_quality(struct json_node *member);
 
-/** The value of any object, if a member that can only be its quality says that it is bad. */
+/** The value of any object, if a member that is probably its quality says that it is bad. */
 struct json_node *payload_member_bad_value(const struct payload_members *members);
 
 /** Interpret an OPC UA StatusCode: a number, a symbol, or an object with either. */

@@ -1,5 +1,6 @@
 #include "client/common/payload/payload_opcua.h"
 
+#include "client/common/payload/payload_account.h"
 #include "client/common/payload/payload_json.h"
 #include "client/common/payload/payload_type.h"
 
@@ -99,6 +100,7 @@ static void join_halves(struct json_node *pair, enum field_type type)
     low = pair[2].field;
     if (!payload_type_convert(&high, FIELD_INT) || !payload_type_convert(&low, FIELD_INT))
         return;
+    payload_account_ignore(pair);  /* Both halves are in the value. */
     pair->kind = JSON_KIND_SCALAR; /* Its span stays, so that its parent skips the halves. */
     pair->field.type = type;
     pair->field.is_inferred = false;
@@ -141,6 +143,16 @@ static struct json_node *time_of(const struct wrapper *wrapper)
     return NULL;
 }
 
+/* The format defines all members beside the content. A time that is read, and turns out to be
+ * unusable, counts again. */
+static void ignore_header(struct json_node *object, const struct json_node *content)
+{
+    JSON_TREE_EACH (member, object) {
+        if (member != content)
+            payload_account_ignore(member);
+    }
+}
+
 static enum err add_field(struct payload *payload, struct payload_time time, struct slice name,
                           struct json_node *node, const struct json_node *type);
 
@@ -151,7 +163,9 @@ static enum err add_members(struct payload *payload, struct payload_time time, s
         struct slice name = {0};
         enum err err = payload_reading_name(payload, prefix, member->field.name, &name);
 
-        if (err == ERR_OK && !member->is_used && !payload_member_is(member, "uatypeid"))
+        if (payload_member_is(member, "uatypeid"))
+            payload_account_ignore(member);
+        else if (err == ERR_OK && !member->is_used)
             err = add_field(payload, time, name, member, NULL);
         if (err != ERR_OK)
             return err;
@@ -170,14 +184,17 @@ static enum err add_field(struct payload *payload, struct payload_time time, str
 
     /* A publisher replaces the value of a field that is bad with its status (Part 14). */
     if (is_wrapped ? is_bad(wrapper.of[STATUS]) : type_of(type) == UA_STATUS_CODE && is_bad(node)) {
+        payload_account_ignore(node);
         payload_build_bad_quality(payload, name, PAYLOAD_BAD_QUALITY);
         return ERR_OK;
     }
     if (is_wrapped && wrapper.of[VALUE] == NULL) {
+        payload_account_ignore(node);
         payload_build_note(payload, name, "it has no value");
         return ERR_OK;
     }
     if (is_wrapped) {
+        ignore_header(node, wrapper.of[VALUE]);
         payload_reading_time(payload, time_of(&wrapper), &time);
         return add_field(payload, time, name, wrapper.of[VALUE], wrapper.of[TYPE]);
     }
@@ -225,11 +242,14 @@ static enum err add_data_set(struct payload *payload, uint32_t parent, struct sl
     if (fields == NULL && get(message, "DataSetWriterId") == NULL &&
         get(message, "SequenceNumber") == NULL && !has_text(get(message, "MessageType"), "ua-"))
         fields = message; /* It has no header. */
+    if (fields != message)
+        ignore_header(message, fields);
     if (fields == NULL || fields->kind == JSON_KIND_NULL) {
         payload_build_note(payload, PAYLOAD_TEXT("Payload"), "it is an OPC UA keep-alive");
         return ERR_OK;
     }
     if (fields != message && is_bad(get(message, "Status")) && !has_bad_field(fields)) {
+        payload_account_ignore(fields);
         JSON_TREE_EACH (field, fields)
             payload_build_bad_quality(payload, field->field.name, PAYLOAD_BAD_QUALITY);
         return ERR_OK;
@@ -252,6 +272,7 @@ static enum err add_network_message(struct payload *payload, uint32_t parent, st
 {
     struct json_node *publisher = get(object, "PublisherId");
 
+    ignore_header(object, messages);
     if (messages->kind != JSON_KIND_ARRAY)
         return add_data_set(payload, parent, prefix, publisher, messages);
     JSON_TREE_EACH (message, messages) {
@@ -263,16 +284,28 @@ static enum err add_network_message(struct payload *payload, uint32_t parent, st
     return ERR_OK;
 }
 
-/* Display names need not be unique, so the node id is a tag beside them. */
+/* Display names need not be unique, so the node id is a tag beside them. Members beyond
+ * the header are the user's, and become NAME_MEMBER. */
 static enum err add_sample(struct payload *payload, uint32_t parent, struct slice prefix,
                            struct json_node *sample)
 {
+    static const char *const header[] = {"NodeId",        "DisplayName", "ApplicationUri",
+                                         "EndpointUrl",   "Timestamp",   "Status",
+                                         "SequenceNumber"};
     struct payload_time time = payload_reading_enter(payload, parent);
+    struct json_node *value = get(sample, "Value");
     struct json_node *id = get(sample, "NodeId"), *label = get(sample, "DisplayName");
     struct slice name = {0};
     enum err err = payload_reading_tag(payload, PAYLOAD_TEXT("publisher"),
                                        either(sample, "ApplicationUri", "EndpointUrl"));
 
+    for (size_t i = 0; i < sizeof header / sizeof *header; i++) {
+        struct json_node *member = get(sample, header[i]);
+
+        payload_account_ignore(member);
+        if (member != NULL)
+            member->is_used = true;
+    }
     label = payload_member_is_word(label) ? label : id;
     payload_reading_time(payload, get(sample, "Timestamp"), &time);
     if (err == ERR_OK && label != id)
@@ -282,10 +315,14 @@ static enum err add_sample(struct payload *payload, uint32_t parent, struct slic
     if (err == ERR_OK)
         err = payload_build_series(payload);
     if (err == ERR_OK && is_bad(get(sample, "Status"))) {
+        payload_account_ignore(sample);
         payload_build_bad_quality(payload, name, PAYLOAD_BAD_QUALITY);
         return ERR_OK;
     }
-    return err == ERR_OK ? add_field(payload, time, name, get(sample, "Value"), NULL) : err;
+    value->is_used = true;
+    if (err == ERR_OK)
+        err = add_field(payload, time, name, value, NULL);
+    return err == ERR_OK ? add_members(payload, time, name, sample) : err;
 }
 
 static bool is_data_set(struct json_node *object, const struct json_node *type)
@@ -316,6 +353,7 @@ enum err payload_opcua_add(struct payload *payload, uint32_t parent, struct slic
         return add_network_message(payload, parent, name, object, messages);
     if (has_text(type, "ua-metadata") || has_text(type, "ua-application") ||
         has_text(type, "ua-endpoints") || has_text(type, "ua-connection")) {
+        payload_account_ignore(object);
         payload_build_note(payload, type->field.text, "it only describes an OPC UA publisher");
         return ERR_OK;
     }

@@ -75,6 +75,7 @@ enum err payload_override_refine(struct payload_mapping *rule)
         }
         refined[at] = *built_in;
         refined[at].rule.database = rule->rule.database;
+        refined[at].rule.text = rule->rule.text;
         refined[at].flattens = rule->flattens;
         refined[at].zone = rule->zone;
         refined[at].client_tag = rule->client_tag;

@@ -71,7 +71,7 @@ enum err payload_radio_tags(struct payload *payload)
             identifies |= slice_equal(member->field.name, slice_from_text(names[i]));
         if (identifies && member->kind == JSON_KIND_SCALAR && err == ERR_OK &&
             !has_tag(payload, member->field.name)) {
-            member->is_used = true;
+            member->is_used = member->is_placed = true;
             err = payload_build_tag(payload, member->field.name, member->field.text);
         } else {
             others += member->kind != JSON_KIND_NULL &&

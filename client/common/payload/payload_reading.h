@@ -24,7 +24,7 @@ MUST_CHECK enum err payload_reading_tag(struct payload *payload, struct slice na
                                         struct json_node *value);
 
 /** If a node is a timestamp, mark it as used and set `time`, unless the rule says `time: arrival`.
- * Otherwise it is counted, and a number stays a field. `node` may be NULL. */
+ * Otherwise it stays a field. `node` may be NULL. */
 void payload_reading_time(struct payload *payload, struct json_node *node,
                           struct payload_time *time);
 
@@ -36,13 +36,27 @@ MUST_CHECK enum err payload_reading_row(struct payload *payload, struct payload_
 MUST_CHECK enum err payload_reading_name(struct payload *payload, struct slice prefix,
                                          struct slice name, struct slice *ret_name);
 
-/** Whether the quality of a record lets its value be stored. Otherwise the value has been counted.
- * A quality that says "good" is marked as used, and one of unknown meaning stays a field. */
-bool payload_reading_is_good(struct payload *payload, struct slice name,
-                             const struct payload_members *members);
+/** Where the value of a record goes. */
+enum payload_reading_fate {
+    PAYLOAD_READING_STORED,
+    PAYLOAD_READING_DOUBTFUL, /* A guess takes it for bad, so its field is NAME_doubtful. */
+    PAYLOAD_READING_IGNORED,  /* Its format or its rule marks it as bad. */
+};
+
+/** Count a value that is not good. Only in the formats of Kepware, Siemens Industrial Edge and
+ * Node-RED's OPC UA nodes is it ignored, and the quality itself no field. */
+enum payload_reading_fate payload_reading_assess(struct payload *payload, struct slice name,
+                                                 const struct payload_members *members);
+
+/** Count a value that a guess takes for bad. */
+void payload_reading_count_doubtful(struct payload *payload, struct slice name);
+/** The field of such a value. */
+MUST_CHECK enum err payload_reading_doubtful_name(struct payload *payload, struct slice name,
+                                                  struct slice *ret_name);
 
 /** Add the value of a record as `name`, and its other unused members as NAME_MEMBER. */
 MUST_CHECK enum err payload_reading_add(struct payload *payload, uint32_t row, struct slice name,
-                                        struct json_node *record, struct json_node *value);
+                                        const struct payload_members *members,
+                                        enum payload_reading_fate fate);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include <strings.h>
 
+#include "client/common/payload/payload_account.h"
 #include "client/common/payload/payload_json.h"
 #include "client/common/payload/payload_reading.h"
 
@@ -18,7 +19,7 @@ static enum err read_context(struct payload *payload, struct json_node *node,
 
         if (value == NULL || value->kind != JSON_KIND_SCALAR)
             continue;
-        value->is_used = true;
+        value->is_used = value->is_placed = true;
         if ((err = payload_build_tag(payload, rule->tags.items[i].name, value->field.text)) !=
             ERR_OK)
             return err;
@@ -43,16 +44,13 @@ static bool is_listed(const struct payload_list *good, struct slice text)
 }
 
 /* Sources such as OPC UA omit the quality of a good value. */
-static bool is_good(struct payload *payload, struct slice name, struct json_node *record,
-                    const struct payload_members *members)
+static bool is_good(struct payload *payload, struct slice name, struct json_node *record)
 {
     const struct payload_mapping *rule = payload->rule;
     struct json_node *mark;
     enum payload_quality quality;
 
-    if (rule->quality.size == 0)
-        return rule->flattens || payload_reading_is_good(payload, name, members);
-    if ((mark = json_tree_find(record, rule->quality)) == NULL)
+    if (rule->quality.size == 0 || (mark = json_tree_find(record, rule->quality)) == NULL)
         return true;
     mark->is_used = true;
     if (rule->good.count == 0) {
@@ -65,6 +63,7 @@ static bool is_good(struct payload *payload, struct slice name, struct json_node
         quality =
             is_listed(&rule->good, mark->field.text) ? PAYLOAD_QUALITY_GOOD : PAYLOAD_QUALITY_BAD;
     }
+    payload_account_ignore(quality == PAYLOAD_QUALITY_BAD ? record : mark);
     if (quality == PAYLOAD_QUALITY_BAD)
         payload_build_bad_quality(payload, name, PAYLOAD_BAD_QUALITY);
     else if (quality != PAYLOAD_QUALITY_GOOD)
@@ -78,17 +77,27 @@ static enum err add_named(struct payload *payload, struct payload_time time,
                           struct json_node *record, struct json_node *label)
 {
     struct slice field = payload->field, name = {0};
+    enum payload_reading_fate fate = PAYLOAD_READING_STORED;
     struct payload_members members;
     uint32_t row = 0, first = payload->value_count;
     enum err err = payload_reading_name(payload, field, label->field.text, &name);
 
-    label->is_used = true;
+    label->is_used = label->is_placed = true;
     members = payload_member_scan(record);
-    if (err != ERR_OK || !is_good(payload, name, record, &members) ||
+    if (err != ERR_OK || !is_good(payload, name, record))
+        return err;
+    if (payload->rule->quality.size == 0 && !payload->rule->flattens)
+        fate = payload_reading_assess(payload, name, &members);
+    if (fate == PAYLOAD_READING_IGNORED ||
         (err = payload_reading_row(payload, time, &row)) != ERR_OK)
         return err;
     if (payload->rule->fields.count == 0)
-        return payload_reading_add(payload, row, name, record, members.of[PAYLOAD_ROLE_VALUE]);
+        return payload_reading_add(payload, row, name, &members, fate);
+    if (fate == PAYLOAD_READING_DOUBTFUL) {
+        members.of[PAYLOAD_ROLE_QUALITY]->is_used = true; /* It must not be assessed again. */
+        if ((err = payload_reading_doubtful_name(payload, name, &name)) != ERR_OK)
+            return err;
+    }
     if (payload->rule->fields.count == 1 &&
         json_tree_find(record, payload->rule->fields.items[0].path) == NULL)
         payload_build_leave_out(payload, name, "its record lacks the rule's value");
@@ -102,12 +111,11 @@ static enum err add_named(struct payload *payload, struct payload_time time,
 static enum err add_unnamed(struct payload *payload, struct payload_time time,
                             struct json_node *record)
 {
-    struct payload_members members = payload_member_scan(record);
     struct slice name = payload->field.size > 0 ? payload->field : PAYLOAD_TEXT("value");
     uint32_t row = 0;
     enum err err;
 
-    if (payload->rule->quality.size > 0 && !is_good(payload, name, record, &members))
+    if (!is_good(payload, name, record))
         return ERR_OK;
     if ((err = payload_build_series(payload)) != ERR_OK ||
         (err = payload_build_row(payload, time, &row)) != ERR_OK)

@@ -504,7 +504,7 @@ static enum err unknown_key(struct slice key)
 static enum err read_rule(struct reading *reading)
 {
     const struct yaml_node *node = reading->node;
-    size_t lines[KEYS] = {0};
+    size_t lines[KEYS] = {0}, start = reading->rules->text_size;
 
     if (node->kind != YAML_MAPPING)
         return err_set(ERR_INVALID, "expected {topic: ..., table: ...}");
@@ -526,7 +526,10 @@ static enum err read_rule(struct reading *reading)
         if ((err = read_key(reading, key)) != ERR_OK)
             return err_wrap(err, "%s", keys[key]);
     }
-    print(reading, "}\n");
+    print(reading, "}");
+    reading->rule->rule.text =
+        (struct slice){reading->rules->text + start, reading->rules->text_size - start};
+    print(reading, "\n");
     reading->node = node;
     return reading->is_full ? too_long() : check_rule(reading->rule, lines);
 }

@@ -6,7 +6,7 @@
  *
  * The first rule that matches counts: the user's in their order, then the built-in ones, and last
  * the default rule, which matches every topic. payload_override.h has the exception.
- * docs/write/mqtt-payloads.md describes the keys.
+ * docs/write/mqtt-rules.md describes the keys.
  *
  * Thread   Any. Rules never change once they are read.
  */
@@ -31,6 +31,9 @@ struct payload_rule {
     const char *name;      /* "rule 3", "default", or that of a built-in rule, such as "shelly". */
     const char *topic;     /* The pattern as it was written. */
     struct slice database; /* Empty: the caller's. */
+    /* The user's rule that has matched, as its line of payload_rules_text() without the newline.
+     * Empty: there is none. */
+    struct slice text;
 };
 
 struct payload_rules;

@@ -157,6 +157,8 @@ static enum err read_member(struct payload *payload, const struct json_node *mem
             ERR_INVALID, "\"%s\" is not a %s; if this is not SenML, set format: json in a rule",
             labels[label].name.data,
             labels[label].type == FIELD_FLOAT ? "number" : field_type_name(labels[label].type));
+    if (label >= BASES && pack->found[label] != NULL)
+        payload_build_leave_out(payload, name, "a later value has the same name");
     pack->found[label] = member;
     return ERR_OK;
 }

@@ -71,6 +71,11 @@ static __attribute__((noinline)) bool follow_uptime(struct payload *payload, int
     return false;
 }
 
+bool payload_time_is_in_range(int64_t time_ns, int64_t arrival_ns)
+{
+    return time_ns - arrival_ns >= -PAST_MAX && time_ns - arrival_ns <= DAY;
+}
+
 bool payload_time_is_plausible(struct payload *payload, struct payload_time time)
 {
     int64_t arrival_ns = payload->message->arrival_ns;
@@ -88,18 +93,11 @@ bool payload_time_is_plausible(struct payload *payload, struct payload_time time
         return false;
     if (llabs(time.ns - arrival_ns) <= MINUTE) /* Even an uptime would be nearly right. */
         return true;
-    is_in_range = time.ns - arrival_ns >= -PAST_MAX && time.ns - arrival_ns <= DAY;
+    is_in_range = payload_time_is_in_range(time.ns, arrival_ns);
     return !follow_uptime(payload, time.ns, is_in_range) && is_in_range;
 }
 
 /* ---- One node ------------------------------------------------------------------------------ */
-
-enum reading {
-    READING_TIME,
-    READING_LOCAL, /* It has no UTC offset, and the rule has no zone. It is read as UTC. */
-    READING_UNSET, /* A date that only a clock which was never set would give. */
-    READING_OTHER,
-};
 
 static struct payload_time from_wall(const struct time_zone *zone, int64_t wall_ns)
 {
@@ -114,8 +112,9 @@ static struct payload_time from_wall(const struct time_zone *zone, int64_t wall_
                                  true, by_old && by_new ? before_s - after_s : 0};
 }
 
-static enum reading read_node(const struct payload_mapping *rule, const struct json_node *node,
-                              struct payload_time *time)
+enum payload_time_kind payload_time_classify(const struct payload_mapping *rule,
+                                             const struct json_node *node,
+                                             struct payload_time *time)
 {
     bool has_offset = true;
     int64_t ns;
@@ -123,28 +122,26 @@ static enum reading read_node(const struct payload_mapping *rule, const struct j
     if (!payload_json_epoch(node, 0, &ns)) {
         if (node->kind != JSON_KIND_SCALAR || node->field.type != FIELD_STRING ||
             !calendar_read_wall(node->field.text, &ns, &has_offset))
-            return READING_OTHER;
+            return PAYLOAD_TIME_OTHER;
         if (epoch_likely_unit(ns / NS_PER_S) != NS_PER_S)
-            return READING_UNSET;
+            return PAYLOAD_TIME_UNSET;
     }
     *time = has_offset || rule->zone == NULL ? (struct payload_time){ns, true, 0}
                                              : from_wall(rule->zone, ns);
-    return has_offset || rule->zone != NULL ? READING_TIME : READING_LOCAL;
+    return has_offset || rule->zone != NULL ? PAYLOAD_TIME_KNOWN : PAYLOAD_TIME_LOCAL;
 }
 
 static const char no_time[] =
     "it is not a time from 1990 to 2099, so it is not the row's timestamp";
-static const char no_offset[] =
-    "it has no UTC offset, so it is not the row's timestamp; set zone in a rule";
 
 const char *payload_time_read(const struct payload_mapping *rule, const struct json_node *node,
                               struct payload_time *ret_time)
 {
     struct payload_time time;
-    enum reading reading = read_node(rule, node, &time);
+    enum payload_time_kind kind = payload_time_classify(rule, node, &time);
 
-    if (reading != READING_TIME)
-        return reading == READING_LOCAL ? no_offset : no_time;
+    if (kind != PAYLOAD_TIME_KNOWN)
+        return kind == PAYLOAD_TIME_LOCAL ? PAYLOAD_TIME_NO_OFFSET : no_time;
     *ret_time = time;
     return NULL;
 }
@@ -159,42 +156,33 @@ static inline bool is_time_name(struct slice name)
            (name.data[1] | 0x20) == 'i' && strncasecmp(name.data, "timestamp", name.size) == 0;
 }
 
-/* Whether a local time is that of the arrival in some zone. Zones are quarters of an hour apart. */
-static bool is_current(int64_t wall_ns, int64_t arrival_ns)
-{
-    int64_t apart_ns = llabs(wall_ns - arrival_ns) + 2 * MINUTE;
-
-    return apart_ns < 15 * 60 * MINUTE && apart_ns % (15 * MINUTE) <= 4 * MINUTE;
-}
-
-/* Account for a member that should have been the timestamp of a record which has none. Returns
- * whether it is to be stored as a field. */
-static bool explain_unused(struct payload *payload, const struct json_node *node, bool is_alone)
+/* Explain a member that should have been the timestamp of a record which has none. */
+static void explain_unused(struct payload *payload, const struct json_node *node, bool is_alone)
 {
     struct payload_time time = {0};
-    enum reading reading = read_node(payload->rule, node, &time);
+    enum payload_time_kind kind = payload_time_classify(payload->rule, node, &time);
     char what[QUOTE_MAX + 32];
 
     if (node->kind != JSON_KIND_SCALAR || node->field.text.size == 0)
-        return true;
-    if (reading == READING_LOCAL) {
-        if (is_alone && is_current(time.ns, payload->message->arrival_ns))
-            payload_build_note(payload, node->field.name, no_offset);
+        return;
+    if (kind == PAYLOAD_TIME_LOCAL) {
+        /* It may be the time of sending, which only further messages can show (payload_doubt.h). */
+        if (is_alone && payload->rule->time.size == 0 &&
+            payload_time_is_in_range(time.ns, payload->message->arrival_ns))
+            payload->local_time = node->field.text.data;
         else
-            payload_build_leave_out(payload, node->field.name, no_offset);
-        return false;
+            payload_build_doubt(payload,
+                                is_alone && payload->rule->time.size == 0 ? PAYLOAD_DOUBT_NONE
+                                                                          : PAYLOAD_DOUBT_LIKELY,
+                                node->field.name, PAYLOAD_TIME_NO_OFFSET);
+        return;
     }
     payload->result.implausible_times++;
-    if (reading == READING_UNSET && is_alone) {
-        payload_build_note(payload, node->field.name, no_time);
-        return false;
-    }
     if (payload->note != NULL) {
         (void)snprintf(what, sizeof what, "\"%s\" is a field", quote(node->field.name).text);
         payload_build_remark(payload, what,
-                             reading == READING_TIME ? PAYLOAD_IMPLAUSIBLE : no_time);
+                             kind == PAYLOAD_TIME_KNOWN ? PAYLOAD_IMPLAUSIBLE : no_time);
     }
-    return true;
 }
 
 /* Whether a member says nothing that `time` does not, or is a clock that the rule disregards. */
@@ -202,18 +190,18 @@ static bool is_redundant(const struct payload_mapping *rule, const struct json_n
                          struct payload_time time)
 {
     struct payload_time other = {0};
-    enum reading reading = read_node(rule, node, &other);
+    enum payload_time_kind kind = payload_time_classify(rule, node, &other);
 
-    if (reading == READING_TIME && rule->time.size == 0)
-        return llabs(other.ns - time.ns) < NS_PER_S;
-    return reading != READING_OTHER;
+    if (!time.is_own)
+        return kind != PAYLOAD_TIME_OTHER;
+    return kind == PAYLOAD_TIME_KNOWN && llabs(other.ns - time.ns) < NS_PER_S;
 }
 
 static bool take(struct payload *payload, struct json_node *node, struct payload_time *time)
 {
     struct payload_time read;
 
-    if (read_node(payload->rule, node, &read) != READING_TIME ||
+    if (payload_time_classify(payload->rule, node, &read) != PAYLOAD_TIME_KNOWN ||
         !payload_time_is_plausible(payload, read))
         return false;
     *time = read;
@@ -230,12 +218,14 @@ struct json_node *payload_time_find(struct payload *payload, struct json_node *r
     bool by_arrival = named == NULL && slice_equal(rule->time, PAYLOAD_TEXT("arrival"));
     uint32_t others = 0;
 
-    if (named != NULL && take(payload, named, time))
+    if (named != NULL && take(payload, named, time)) {
         taken = named;
-    else if (named != NULL && explain_unused(payload, named, is_alone))
+    } else if (named != NULL) {
+        explain_unused(payload, named, is_alone);
         field = named;
-    else if (named == NULL && rule->time.size > 0 && !by_arrival)
+    } else if (rule->time.size > 0 && !by_arrival) {
         payload_build_note(payload, rule->time, "the rule's time is not in the message");
+    }
     JSON_TREE_EACH (member, record) {
         if (member == named || !is_time_name(member->field.name))
             continue;
@@ -246,17 +236,17 @@ struct json_node *payload_time_find(struct payload *payload, struct json_node *r
         }
     }
     if (taken != NULL)
-        taken->is_used = true;
-    if (named != NULL && (field == NULL || rule->fields.count > 0))
-        named->is_used = true;
+        taken->is_used = taken->is_placed = true;
+    if (field != NULL && rule->fields.count > 0)
+        field->is_used = true;
     for (struct json_node *member = record + 1; others > 0; member += member->span) {
         if (member == named || member == taken || !is_time_name(member->field.name))
             continue;
         others--;
         if (taken == NULL && rule->time.size == 0) {
-            member->is_used |= !explain_unused(payload, member, is_alone);
+            explain_unused(payload, member, is_alone);
         } else if ((taken != NULL || by_arrival) && is_redundant(rule, member, *time)) {
-            member->is_used = true;
+            member->is_used = member->is_placed = true;
             if (rule->fields.count == 0)
                 payload_build_note(payload, member->field.name, "the time is taken elsewhere");
         }

@@ -16,6 +16,24 @@
 
 #include "client/common/payload/payload_build.h"
 
+#define PAYLOAD_TIME_NO_OFFSET \
+    "it has no UTC offset, so it is not the row's timestamp; set zone in a rule"
+
+enum payload_time_kind {
+    PAYLOAD_TIME_KNOWN,
+    PAYLOAD_TIME_LOCAL, /* It has no UTC offset, and the rule has no zone. It is read as UTC. */
+    PAYLOAD_TIME_UNSET, /* A date that only a clock which was never set would give. */
+    PAYLOAD_TIME_OTHER,
+};
+
+/** Read any node. `time` is set for the first two kinds. */
+enum payload_time_kind payload_time_classify(const struct payload_mapping *rule,
+                                             const struct json_node *node,
+                                             struct payload_time *time);
+
+/** Whether a positive time is from two years before a known arrival to a day after it. */
+bool payload_time_is_in_range(int64_t time_ns, int64_t arrival_ns);
+
 /** Whether a row of the current message may have this time. One that is not its own must not be
  * far from the arrival either. */
 bool payload_time_is_plausible(struct payload *payload, struct payload_time time);
@@ -26,8 +44,8 @@ const char *payload_time_read(const struct payload_mapping *rule, const struct j
                               struct payload_time *ret_time);
 
 /**
- * Find the timestamp of a record, or leave `time` as it is. Members that are not to become fields
- * are marked as used.
+ * Find the timestamp of a record, or leave `time` as it is. Its member is marked as used, and so
+ * are those that repeat it or that `time: arrival` disregards. Any other stays a field.
  *
  * Returns a node that the caller has to store although the rule's `fields` lack it, or NULL.
  */

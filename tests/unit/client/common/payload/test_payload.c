@@ -173,10 +173,13 @@ Test(payload, a_top_level_time_is_the_timestamp)
            "a,topic=a x=1 1769860800500000000");
     expect("a", "{\"ts\":1769860800,\"time\":\"noon\",\"x\":1}",
            "a,topic=a time_=\"noon\",x=1 1769860800000000000");
-    expect("a", "{\"time\":\"2026-01-31T12:00:00\",\"x\":1}", "a,topic=a x=1");
+    expect("a", "{\"time\":\"2026-01-31T12:00:00\",\"x\":1}",
+           "a,topic=a time_=\"2026-01-31T12:00:00\",x=1");
     cr_assert_eq(rig.result.stamps, 1);
-    expect("a", "{\"time\":\"1970-01-01T00:00:07Z\",\"x\":1}", "a,topic=a x=1");
-    expect("a", "{\"time\":\"2100-01-01T00:00:00Z\",\"x\":1}", "a,topic=a x=1");
+    expect("a", "{\"time\":\"1970-01-01T00:00:07Z\",\"x\":1}",
+           "a,topic=a time_=\"1970-01-01T00:00:07Z\",x=1");
+    expect("a", "{\"time\":\"2100-01-01T00:00:00Z\",\"x\":1}",
+           "a,topic=a time_=\"2100-01-01T00:00:00Z\",x=1");
     expect("a", "{\"ts\":86400,\"times\":1,\"o\":{\"ts\":2}}", "a,topic=a ts=86400,times=1,o_ts=2");
 }
 

@@ -130,8 +130,10 @@ Test(payload_envelope, neuron_counts_its_errors_and_separates_drivers_that_share
                 "n,device=plc,device_group=fast,topic=n node='plc',group='fast',values_a=1,"
                 "errors_b=2014 1799999990000000000",
                 0, 1);
-    expect_json("n/fast",
-                "{'node':'plc','group':'fast','timestamp':1799999990000,"
-                "'tags':[{'name':'b','error':2014},{'name':'a','value':1}]}",
-                "n,device=plc,topic=n/fast node='plc',group='fast',a=1 1799999990000000000", 0, 1);
+    expect_json(
+        "n/fast",
+        "{'node':'plc','group':'fast','timestamp':1799999990000,"
+        "'tags':[{'name':'b','error':2014},{'name':'a','value':1}]}",
+        "n,device=plc,topic=n/fast node='plc',group='fast',b_error=2014,a=1 1799999990000000000", 0,
+        1);
 }

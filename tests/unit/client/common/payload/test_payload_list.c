@@ -24,7 +24,9 @@ Test(payload_list, kepware_gives_each_tag_its_field_time_and_quality)
                 "[{'tagname':'A','timestamp':1799999998000,'value':1,'quality':true},"
                 "{'tagname':'B','timestamp':1799999998000,'value':2,'quality':'true'},"
                 "{'tagname':'C','timestamp':1799999998000,'value':3,'quality':'false'}]",
-                "k,topic=k A=1,B=2 1799999998000000000", 0, 1);
+                "k,topic=k A=1,A_quality=true,B=2,B_quality='true',C_doubtful=3,C_quality='false' "
+                "1799999998000000000",
+                0, 1);
     expect_json("k", "[{'id':'A','v':1,'q':true,'t':1799999998000}]",
                 "k,topic=k A=1 1799999998000000000", 0, 0);
 }
@@ -37,7 +39,7 @@ Test(payload_list, a_value_without_a_time_has_that_of_its_message)
     expect_json("a", "{'data':[{'name':'x','value':1,'ts':512}]}", "a,topic=a x=1,x_ts=512", 0, 0);
     cr_expect_eq(rig.result.implausible_times, 1);
     expect_json("a", "{'data':[{'name':'x','value':1,'ts':'2027-01-15 06:00:00'}]}",
-                "a,topic=a x=1", 1, 0);
+                "a,topic=a x=1,x_ts='2027-01-15 06:00:00'", 1, 0);
     use_rules("[{topic: a, time: arrival}]");
     expect_json("a", "{'data':[{'name':'x','value':1,'t':1799999990}]}", "a,topic=a x=1", 0, 0);
 }
@@ -45,7 +47,7 @@ Test(payload_list, a_value_without_a_time_has_that_of_its_message)
 Test(payload_list, nothing_of_a_named_value_is_lost)
 {
     expect_json("a", "{'data':[{'name':'x','value':{'a':1},'unit':'V','type':'float','max':9}]}",
-                "a,topic=a x_a=1,x_unit='V',x_max=9", 0, 0);
+                "a,topic=a x_a=1,x_unit='V',x_type='float',x_max=9", 0, 0);
     expect_json("a", "{'in':[{'name':'x','value':1}],'out':[{'id':7,'value':2}]}",
                 "a,topic=a in_x=1,out_id7=2", 0, 0);
     expect_json("a", "{'data':[{'name':'x','value':1},{'name':'x','value':2}]}",
@@ -89,7 +91,10 @@ Test(payload_list, a_fault_is_stored_like_any_other_state)
     expect_json("a", "[{'name':'key','valid':false}]", "a,topic=a name='key',valid=false", 0, 0);
     expect_json("a", "[{'id':'s','value':1,'status':0}]",
                 "a,item=s,topic=a id='s',value=1,status=0", 0, 0);
-    expect_json("a", "[{'id':'s','value':1,'status':'stale'}]", "nothing", 0, 1);
+    expect_json("a", "[{'id':'s','value':1,'status':'stale'}]",
+                "a,item=s,topic=a id='s',value=1,status='stale'", 0, 0);
+    expect_json("a", "{'data':[{'name':'depth','value':30.42,'good':false}]}",
+                "a,topic=a depth=30.42,depth_good=false", 0, 0);
 }
 
 Test(payload_list, a_record_that_is_only_a_name_has_a_row)
@@ -120,7 +125,7 @@ Test(payload_list, records_of_one_name_and_time_stay_whole)
 Test(payload_list, a_name_that_returns_keeps_its_value_and_its_other_members_together)
 {
     expect_json("a", "[{'type':'t','room':'a','value':3},{'type':'t','room':'b','value':3}]",
-                "a,topic=a t=3,t_room='a'\na,topic=a t=3,t_room='b' @1", 0, 0);
+                "a,topic=a t=3,t_room='a'\na,topic=a t=3,t_room='b' @1", 1, 0);
     expect_json("a", "[{'name':'x','value':1},{'name':'x','value':2},{'name':'x','value':1}]",
                 "a,topic=a x=1\na,topic=a x=2 @1\na,topic=a x=1 @2", 0, 0);
     expect_json("a",
@@ -214,7 +219,7 @@ Test(payload_list, a_list_that_is_not_understood_is_counted)
 {
     expect_json("a", "{'w':[{'kanal':'T1','wert':1}]}", "a,topic=a w_0_kanal='T1',w_0_wert=1", 1,
                 0);
-    cr_expect_not_null(strstr(rig.result.left_out_reason, "set rows and name"));
+    cr_expect_not_null(strstr(rig.result.doubt_reason, "set rows and name"));
     expect_json("a", "{'w':[{'wert':1,'kanal':'T1'}]}", "a,topic=a w_0_wert=1,w_0_kanal='T1'", 1,
                 0);
     expect_json("a", "{'w':[['T1',1]]}", "a,topic=a w_0_0='T1',w_0_1=1", 1, 0);
@@ -232,7 +237,7 @@ Test(payload_list, an_array_too_long_for_fields_spares_the_rest_of_its_message)
     cr_expect_not_null(strstr(rig.result.left_out_reason, "set rows"));
 }
 
-Test(payload_list, a_single_bad_value_is_not_stored)
+Test(payload_list, a_single_bad_value_has_a_field_of_its_own)
 {
     static const char ignition[] =
         "{'name':'Fan','dataType':'Float','value':3,'timestamp':1799999990000,'qualityCode':%s}";
@@ -244,10 +249,11 @@ Test(payload_list, a_single_bad_value_is_not_stored)
                 0, 0);
     (void)snprintf(text, sizeof text, ignition, "-2147483132");
     expect_json("u", text,
-                "u,topic=u name='Fan',dataType='Float',qualityCode=-2147483132 1799999990000000000",
+                "u,topic=u name='Fan',dataType='Float',value_doubtful=3,qualityCode=-2147483132 "
+                "1799999990000000000",
                 0, 1);
-    expect_json("a", "{'p':{'value':1,'quality':'Bad_Stale'}}", "a,topic=a p_quality='Bad_Stale'",
-                0, 1);
+    expect_json("a", "{'p':{'value':1,'quality':'Bad_Stale'}}",
+                "a,topic=a p_value_doubtful=1,p_quality='Bad_Stale'", 0, 1);
     expect_json("a", "{'v':230,'q':-40}", "a,topic=a v=230,q=-40", 0, 0);
     expect_json("a", "{'value':1,'quality':0}", "a,topic=a value=1,quality=0", 0, 0);
 }
@@ -255,23 +261,24 @@ Test(payload_list, a_single_bad_value_is_not_stored)
 Test(payload_list, a_rule_that_selects_a_value_does_not_hide_its_quality)
 {
     use_rules("[{topic: a, fields: [value, p.v]}]");
-    expect_json("a", "{'value':1,'quality':'BAD','p':{'v':2,'q':true}}", "a,topic=a v=2", 0, 1);
-    expect_json("a", "{'value':1,'quality':'GOOD','p':{'v':2,'q':false}}", "a,topic=a value=1", 0,
-                1);
+    expect_json("a", "{'value':1,'quality':'BAD','p':{'v':2,'q':true}}",
+                "a,topic=a value_doubtful=1,v=2", 0, 1);
+    expect_json("a", "{'value':1,'quality':'GOOD','p':{'v':2,'q':false}}",
+                "a,topic=a value=1,v_doubtful=2", 0, 1);
 }
 
 Test(payload_list, an_ambiguous_quality_is_never_taken_for_good)
 {
     expect_json("a", "[{'name':'x','value':1,'quality':0},{'name':'y','value':2,'quality':87}]",
-                "a,topic=a y=2,y_quality=87", 1, 0);
+                "a,topic=a x_doubtful=1,x_quality=0,y=2,y_quality=87", 1, 0);
 }
 
 Test(payload_list, the_rule_that_an_ambiguous_quality_calls_for_stores_its_value)
 {
     static const char message[] = "{'d':[{'tag':'A','value':1,'quality':0}]}";
 
-    expect_json("a", message, "nothing", 1, 0);
-    cr_expect_not_null(strstr(rig.result.left_out_reason, "set rows, name, quality and good"));
+    expect_json("a", message, "a,topic=a d_A_doubtful=1,d_A_quality=0", 1, 0);
+    cr_expect_not_null(strstr(rig.result.doubt_reason, "set rows, name, quality and good"));
     use_rules("[{topic: a, rows: d, name: tag, quality: quality, good: [0]}]");
     expect_json("a", message, "a,topic=a A=1", 0, 0);
 }

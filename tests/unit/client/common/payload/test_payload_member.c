@@ -60,8 +60,8 @@ Test(payload_member, a_quality_is_read_by_the_convention_of_its_name)
         {"{\"statusCode\":{}}", PAYLOAD_QUALITY_GOOD},
         {"{\"statusCode\":{\"value\":2147483648}}", PAYLOAD_QUALITY_BAD},
         {"{\"status\":\"error\"}", PAYLOAD_QUALITY_UNKNOWN},
-        {"{\"status\":\"stale\"}", PAYLOAD_QUALITY_BAD},
-        {"{\"valid\":0}", PAYLOAD_QUALITY_BAD},
+        {"{\"status\":\"stale\"}", PAYLOAD_QUALITY_UNKNOWN},
+        {"{\"valid\":0}", PAYLOAD_QUALITY_UNKNOWN},
     };
 
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)

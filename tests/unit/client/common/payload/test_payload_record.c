@@ -24,10 +24,10 @@ Test(payload_record, a_rule_names_the_list_and_the_members_of_its_records)
 Test(payload_record, the_usual_members_need_no_key)
 {
     use_rules("[{topic: a, rows: w, name: k}, {topic: b, rows: w, name: k, value: v}]");
-    expect_json("a",
-                "{'bat':9,'w':[{'k':'T','v':1,'t':1799999990,'x':2},{'k':'P','v':0,'q':false}]}",
-                "a,topic=a bat=9\na,topic=a T=1,T_x=2 1799999990000000000", 0, 1);
-    expect_json("b", "{'w':[{'k':'P','v':0,'q':false}]}", "nothing", 0, 1);
+    expect_json(
+        "a", "{'bat':9,'w':[{'k':'T','v':1,'t':1799999990,'x':2},{'k':'P','v':0,'q':false}]}",
+        "a,topic=a P_doubtful=0,P_q=false,bat=9\na,topic=a T=1,T_x=2 1799999990000000000", 0, 1);
+    expect_json("b", "{'w':[{'k':'P','v':0,'q':false}]}", "b,topic=b P_doubtful=0", 0, 1);
     expect_json("a", "{'bat':9}", "a,topic=a bat=9", 0, 0);
 }
 

@@ -161,7 +161,7 @@ Test(payload_rules, time_and_zone_place_a_row)
               "- {topic: d, zone: Europe/Berlin}\n"
               "");
     expect("a", "{\"m\":{\"at\":\"2026-01-31 07:00:00\",\"x\":1},\"ts\":1700000000}",
-           "a,topic=a m_x=1 1769860800000000000");
+           "a,topic=a m_x=1,ts=1700000000 1769860800000000000");
     expect("a", "{\"m\":{\"at\":\"2026-01-31T12:00:00Z\",\"x\":1}}",
            "a,topic=a m_x=1 1769860800000000000");
     expect("a", "{\"x\":1,\"ts\":1700000000}", "a,topic=a x=1,ts=1700000000");

@@ -85,15 +85,16 @@ Test(payload_time, a_second_time_is_a_field_unless_it_repeats_the_first)
     expect("a", "{\"ts\":1800000000,\"time\":12.75}", "a,topic=a time_=12.75");
 }
 
-Test(payload_time, a_local_time_is_a_loss_unless_it_is_the_arrival)
+Test(payload_time, a_local_time_is_a_field_whatever_its_distance_from_the_arrival)
 {
-    expect("a", "{\"Time\":\"2027-01-15T13:45:10\",\"x\":1}", "a,topic=a x=1");
-    cr_expect_eq(rig.result.left_out, 0);
-    expect("a", "{\"Time\":\"2027-01-15T08:37:00\",\"x\":1}", "a,topic=a x=1");
-    cr_expect(rig.result.left_out == 1 && strstr(rig.result.left_out_reason, "set zone") != NULL);
-    expect("a", "[{\"time\":\"2027-01-15 08:00\",\"x\":1},{\"time\":\"2027-01-15 09:00\",\"x\":2}]",
-           "a,topic=a x=1\na,topic=a x=2 @1");
-    cr_expect_eq(rig.result.left_out, 2);
+    expect_json("a", "{'Time':'2027-01-15T13:45:10','x':1}",
+                "a,topic=a Time='2027-01-15T13:45:10',x=1", 0, 0);
+    expect_json("b", "{'Time':'2027-01-15T08:37:00','x':1}",
+                "b,topic=b Time='2027-01-15T08:37:00',x=1", 0, 0);
+    cr_expect_not_null(strstr(rig.result.doubt_reason, "set zone"));
+    expect_json("c", "[{'ts':'2027-01-15 08:00','x':1},{'ts':'2027-01-15 09:00','x':2}]",
+                "c,topic=c ts='2027-01-15 08:00',x=1\nc,topic=c ts='2027-01-15 09:00',x=2 @1", 1,
+                0);
 }
 
 Test(payload_time, a_rule_can_trust_the_device)

@@ -1,0 +1,424 @@
+#include "client/common/payload/payload_doubt.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "client/common/payload/payload_member.h"
+#include "client/common/payload/payload_time.h"
+#include "storage/base/clk.h"
+#include "storage/base/integers.h"
+#include "storage/text/quote.h"
+
+#define OFF_NS   (120 * NS_PER_S) /* A time that is this close is as good as the arrival. */
+#define PACE_NS  (2 * NS_PER_S)   /* The shortest span that shows the pace of a clock. */
+#define RETRY_NS (60 * NS_PER_S)  /* A message this far behind the last one is decoded again. */
+
+enum {
+    PROBES = 4,
+    PAIRS_MAX = 64, /* These two bound the work for one message. */
+    FIELDS_MAX = 64,
+    RETURN_SCORE = 3, /* A text that stays the same takes 1 off. */
+    DOUBT_SCORE = 4 * RETURN_SCORE,
+    SCORE_MAX = 6 * RETURN_SCORE,
+    CALM_ROWS = 8, /* A time that has repeated is that of an event, for so many changes. */
+};
+
+/* A field is the first member of its value. NULL: it is the last of its row. */
+static inline const struct line_field *next_field(const struct payload *payload,
+                                                  const struct payload_draft *row,
+                                                  const struct line_field *field)
+{
+    const struct payload_value *value = (const struct payload_value *)field;
+
+    return value == &payload->values[row->last] ? NULL : &payload->values[value->next].field;
+}
+
+#define EACH_FIELD(name, payload, row)                                                         \
+    for (const struct line_field *name = &(payload)->values[(row)->first].field; name != NULL; \
+         name = next_field(payload, row, name))
+
+/* ---- Advice -------------------------------------------------------------------------------- */
+
+/* Where a member is, in the terms of a rule. */
+struct location {
+    char rows[128], path[128];
+    struct json_node *record, *node;
+};
+
+static void append(char *text, size_t capacity, const char *joint, const char *part)
+{
+    size_t size = strlen(text);
+
+    (void)snprintf(text + size, capacity - size, "%s%s", size > 0 ? joint : "", part);
+}
+
+static struct location locate(const struct payload *payload, struct json_node *node)
+{
+    struct location at = {.record = payload->json.nodes, .node = node};
+
+    for (struct json_node *parent = at.record, *child; parent != node; parent = child) {
+        char position[16];
+        unsigned count = 0;
+
+        for (child = parent + 1; child + child->span <= node; child += child->span)
+            count++;
+        (void)snprintf(position, sizeof position, "%u", count);
+        if (parent->kind == JSON_KIND_ARRAY && child->kind > JSON_KIND_SCALAR) {
+            append(at.rows, sizeof at.rows, ".*.", at.path);
+            at.path[0] = '\0';
+            at.record = child;
+        } else {
+            append(at.path, sizeof at.path, ".",
+                   parent->kind == JSON_KIND_ARRAY ? position : quote(child->field.name).text);
+        }
+    }
+    return at;
+}
+
+/* The member that a field is from. NULL: there is none that a rule should name, since it is the
+ * value of a named record, or describes one. */
+static struct json_node *member_of(const struct payload *payload, const struct line_field *field)
+{
+    for (uint32_t i = 1; i < payload->json.count; i++) {
+        struct json_node *node = &payload->json.nodes[i];
+        enum payload_role role;
+
+        if (node->field.text.data != field->text.data)
+            continue;
+        role = payload_member_role(node);
+        return role < PAYLOAD_ROLE_VALUE || role == PAYLOAD_ROLE_TIME || role == PAYLOAD_ROLES
+                   ? node
+                   : NULL;
+    }
+    return NULL;
+}
+
+/* The keys that make the records around a member rows, each followed by a comma. */
+static void put_rows(const struct location *at, char *text, size_t capacity)
+{
+    struct payload_members members = payload_member_scan(at->record);
+    const struct json_node *name = members.of[PAYLOAD_ROLE_NAME];
+
+    text[0] = '\0';
+    if (at->rows[0] == '\0')
+        return;
+    if (name != NULL && name != at->node && members.of[PAYLOAD_ROLE_VALUE] != NULL)
+        (void)snprintf(text, capacity, "rows: \"%s\", name: \"%s\", ", at->rows,
+                       quote(name->field.name).text);
+    else
+        (void)snprintf(text, capacity, "rows: \"%s\", ", at->rows);
+}
+
+static void doubt_identity(struct payload *payload, const struct line_field *field)
+{
+    char rows[200], why[512];
+    struct json_node *member = member_of(payload, field);
+    struct location at;
+
+    if (member == NULL)
+        return;
+    at = locate(payload, member);
+    put_rows(&at, rows, sizeof rows);
+    (void)snprintf(why, sizeof why,
+                   "it seems to tell apart devices that share a series; set %stags: [\"%s\"] in a "
+                   "rule, or else types: {\"%s\": string}",
+                   rows, at.path, quote(field->name).text);
+    payload_build_doubt(payload, PAYLOAD_DOUBT_LIKELY, field->name, why);
+}
+
+static void doubt_time(struct payload *payload, enum payload_doubt doubt, struct json_node *member,
+                       bool is_local)
+{
+    struct location at = locate(payload, member);
+    char rows[200], why[512];
+
+    put_rows(&at, rows, sizeof rows);
+    (void)snprintf(why, sizeof why,
+                   "it is a time, but not the timestamp of its values; if it should be, set "
+                   "%stime: \"%s\"%s in a rule",
+                   rows, at.path, is_local ? " and zone" : "");
+    payload_build_doubt(payload, doubt, slice_from_text(at.path), why);
+}
+
+/* ---- Memory -------------------------------------------------------------------------------- */
+
+/* Find the history of a field, or else begin it. `ret_is_seen`: it has had this row already. */
+static struct payload_trail *follow(struct payload *payload, uint32_t row, struct slice name,
+                                    bool *ret_is_seen)
+{
+    struct slice head = payload->rows[row].series->head;
+    uint64_t key = key_hash(head.data, head.size) * 31 + key_hash(name.data, name.size);
+    int64_t order = payload->message->arrival_ns + payload->message->sequence;
+    struct payload_trail *trail = NULL;
+
+    for (uint64_t i = 0; i < PROBES && (trail == NULL || trail->key != key); i++) {
+        struct payload_trail *each = &payload->trails[(key + i) % PAYLOAD_TRAILS];
+
+        if (trail == NULL || each->key == key || each->order < trail->order)
+            trail = each;
+    }
+    if (trail->key != key)
+        *trail = (struct payload_trail){.key = key};
+    *ret_is_seen = order == trail->order ? row <= trail->row
+                                         : order < trail->order && order > trail->order - RETRY_NS;
+    if (!*ret_is_seen) {
+        trail->order = order;
+        trail->row = row;
+    }
+    return trail;
+}
+
+/* ---- Identities ---------------------------------------------------------------------------- */
+
+static bool is_number(const struct line_field *field)
+{
+    return field_type_is_number(field->type) ||
+           (field->type == FIELD_STRING && !payload_member_is_word(&(struct json_node){
+                                               .field = *field, .kind = JSON_KIND_SCALAR}));
+}
+
+static const struct line_field *find_field(const struct payload *payload,
+                                           const struct payload_draft *row, struct slice name)
+{
+    EACH_FIELD (field, payload, row) {
+        if (slice_equal_short(field->name, name))
+            return field;
+    }
+    return NULL;
+}
+
+static bool collides(const struct payload *payload, const struct payload_draft *left,
+                     const struct payload_draft *right)
+{
+    if (left->time.is_own != right->time.is_own ||
+        (left->time.is_own
+             ? left->time.ns / PAYLOAD_TIE_UNIT_NS != right->time.ns / PAYLOAD_TIE_UNIT_NS
+             : payload->result.implausible_times > 0) ||
+        left->count > FIELDS_MAX || right->count > FIELDS_MAX ||
+        !slice_equal(left->series->head, right->series->head))
+        return false;
+    EACH_FIELD (field, payload, right) {
+        if (is_number(field) && find_field(payload, left, field->name) != NULL)
+            return true;
+    }
+    return false;
+}
+
+static bool may_identify(const struct payload *payload, const struct line_field *field)
+{
+    struct json_node node = {.field = *field, .kind = JSON_KIND_SCALAR};
+    struct payload_time time;
+
+    return field->is_inferred && payload_member_is_word(&node) && !payload_member_is_uuid(&node) &&
+           payload_time_classify(payload->rule, &node, &time) == PAYLOAD_TIME_OTHER;
+}
+
+static void check_collisions(struct payload *payload)
+{
+    const struct payload_draft *rights[PAIRS_MAX];
+    const struct line_field *best = NULL;
+    uint32_t count = 0, best_votes = 0;
+
+    for (uint32_t i = 1; i < payload->result.row_count && count < PAIRS_MAX; i++) {
+        if (collides(payload, &payload->rows[i - 1], &payload->rows[i]))
+            rights[count++] = &payload->rows[i];
+    }
+    if (count == 0)
+        return;
+    EACH_FIELD (field, payload, rights[0]) {
+        uint32_t votes = 0;
+
+        if (!may_identify(payload, field))
+            continue;
+        for (uint32_t i = 0; i < count; i++) {
+            const struct line_field *left = find_field(payload, rights[i] - 1, field->name);
+            const struct line_field *right = find_field(payload, rights[i], field->name);
+
+            votes += left != NULL && right != NULL && !slice_equal(left->text, right->text);
+        }
+        if (votes > best_votes && member_of(payload, field) != NULL) {
+            best = field;
+            best_votes = votes;
+        }
+    }
+    if (best != NULL && best_votes > count / 2)
+        doubt_identity(payload, best);
+}
+
+/* Such as an address or "sensor-7". States are words, quantities are digits before a unit, and
+ * times of day have no letter. */
+static bool is_identifier(struct slice text)
+{
+    size_t digits = 0, leading = 0, letters = 0;
+
+    if (text.size < 5 || text.size > 64)
+        return false;
+    for (size_t i = 0; i < text.size; i++) {
+        unsigned char c = (unsigned char)text.data[i];
+        bool is_digit = c >= '0' && c <= '9';
+
+        if (!is_digit && c != '_' && c != ':' && (c != '-' || i == 0) && !isalpha(c))
+            return false;
+        leading += is_digit && leading == i;
+        digits += is_digit;
+        letters += isalpha(c) != 0;
+    }
+    return leading >= 8 || (digits > leading && letters > 0);
+}
+
+static void check_alternation(struct payload *payload, uint32_t row, const struct line_field *field)
+{
+    bool is_seen, has_number = false;
+    struct payload_trail *trail = follow(payload, row, field->name, &is_seen);
+    uint64_t text = key_hash(field->text.data, field->text.size) ^ trail->key;
+    uint32_t *known = &payload->texts[text % PAYLOAD_TEXTS];
+
+    if (!is_seen) {
+        if ((int64_t)text == trail->value)
+            trail->score = (uint8_t)(trail->score - (trail->score > 0));
+        else if (*known == (uint32_t)(text >> 32) && trail->score < SCORE_MAX)
+            trail->score += RETURN_SCORE;
+        trail->value = (int64_t)text;
+        *known = (uint32_t)(text >> 32);
+    }
+    if (trail->score < DOUBT_SCORE || payload->result.doubt == PAYLOAD_DOUBT_LIKELY)
+        return;
+    EACH_FIELD (other, payload, &payload->rows[row])
+        has_number |= is_number(other);
+    if (has_number)
+        doubt_identity(payload, field);
+}
+
+/* ---- Times --------------------------------------------------------------------------------- */
+
+/* This spares nearly all values the attempt to read them as times. */
+static inline bool may_be_time(const struct line_field *field)
+{
+    if (field->text.size < 10)
+        return false;
+    if (field->type == FIELD_FLOAT)
+        return float_from_bits(field->bits) > 1e9;
+    return field->type != FIELD_STRING ||
+           (field->text.data[0] >= '1' && field->text.data[0] <= '2');
+}
+
+/* Whether a node is a time that a recent reading may have. */
+static bool read_recent(const struct payload *payload, const struct json_node *node,
+                        int64_t *ret_ns, bool *ret_is_local)
+{
+    struct payload_time time = {0};
+    enum payload_time_kind kind = node->kind == JSON_KIND_SCALAR && may_be_time(&node->field)
+                                      ? payload_time_classify(payload->rule, node, &time)
+                                      : PAYLOAD_TIME_OTHER;
+
+    *ret_ns = time.ns;
+    *ret_is_local = kind == PAYLOAD_TIME_LOCAL;
+    return kind <= PAYLOAD_TIME_LOCAL &&
+           payload_time_is_in_range(time.ns, payload->message->arrival_ns);
+}
+
+bool payload_doubt_list(struct payload *payload, struct json_node *list)
+{
+    struct json_node *first = list + 1, *second = first + first->span;
+
+    if (second >= list + list->span || payload->rule->fields.count > 0)
+        return false;
+    for (uint32_t i = 1; i < first->span && i < second->span; i++) {
+        int64_t first_ns, second_ns;
+        bool is_local;
+
+        if (!slice_equal(first[i].field.name, second[i].field.name) ||
+            !read_recent(payload, &first[i], &first_ns, &is_local) ||
+            !read_recent(payload, &second[i], &second_ns, &is_local) || first_ns == second_ns)
+            continue;
+        doubt_time(payload, PAYLOAD_DOUBT_LIKELY, &first[i], is_local);
+        return true;
+    }
+    return false;
+}
+
+/* Whether a local time is at the offset from the arrival that it is known to have. */
+static bool keeps_offset(struct payload_trail *trail, int64_t offset_ns, int64_t arrival_ns)
+{
+    int64_t elapsed_ns = arrival_ns - trail->probed_ns;
+
+    if (trail->probed_ns == 0)
+        trail->offset_ns = offset_ns;
+    if (trail->probed_ns != 0 && elapsed_ns >= PACE_NS &&
+        llabs(offset_ns - trail->probe_ns) <= min_i64(elapsed_ns / 2, OFF_NS)) {
+        trail->offset_ns = offset_ns;
+        trail->has_pace = true;
+    }
+    if (llabs(elapsed_ns) >= PACE_NS) {
+        trail->probed_ns = arrival_ns;
+        trail->probe_ns = offset_ns;
+    }
+    return llabs(offset_ns - trail->offset_ns) <= OFF_NS;
+}
+
+/* A single step of a local clock is only a possible doubt, since summer time has that too. */
+static enum payload_doubt follow_clock(struct payload_trail *trail, int64_t time_ns,
+                                       int64_t arrival_ns, bool is_local, bool is_named)
+{
+    bool is_off = is_local ? !keeps_offset(trail, time_ns - arrival_ns, arrival_ns)
+                           : time_ns < arrival_ns - OFF_NS;
+    bool is_changing = trail->value != 0 && trail->value != time_ns && trail->score == 0;
+    bool was_off = trail->was_off;
+
+    trail->score =
+        (uint8_t)(trail->value == time_ns ? CALM_ROWS : trail->score - (trail->score > 0));
+    trail->value = time_ns;
+    trail->was_off = is_off;
+    if (is_off && (is_named || is_changing))
+        return was_off || !is_local ? PAYLOAD_DOUBT_LIKELY : PAYLOAD_DOUBT_POSSIBLE;
+    return is_named && !trail->has_pace ? PAYLOAD_DOUBT_POSSIBLE : PAYLOAD_DOUBT_NONE;
+}
+
+/* False: the field is no time. */
+static bool check_clock(struct payload *payload, uint32_t row, const struct line_field *field)
+{
+    struct json_node node = {.field = *field, .kind = JSON_KIND_SCALAR};
+    bool is_named = field->text.data == payload->local_time, is_local, is_seen;
+    struct payload_trail *trail;
+    struct json_node *member;
+    int64_t time_ns;
+
+    if (!read_recent(payload, &node, &time_ns, &is_local))
+        return false;
+    if (payload->rows[row].time.is_own || payload->rule->time.size > 0)
+        return true;
+    trail = follow(payload, row, field->name, &is_seen);
+    if (!is_seen)
+        trail->doubt =
+            (uint8_t)follow_clock(trail, time_ns, payload->message->arrival_ns, is_local, is_named);
+    if (trail->doubt <= payload->result.doubt && (payload->note == NULL || row > 0))
+        return true; /* An explanation names any time of the first row. */
+    if (is_named)
+        payload_build_doubt(payload, trail->doubt, field->name, PAYLOAD_TIME_NO_OFFSET);
+    else if ((member = member_of(payload, field)) != NULL)
+        doubt_time(payload, trail->doubt, member, is_local);
+    return true;
+}
+
+/* ---- Rows ---------------------------------------------------------------------------------- */
+
+void payload_doubt_rows(struct payload *payload)
+{
+    const struct payload_message *message = payload->message;
+
+    if (payload->rule->flattens || payload->rule->raw.size > 0 || message->is_will ||
+        message->arrival_ns <= 0)
+        return;
+    if (payload->result.row_count > 1 && payload->result.doubt == PAYLOAD_DOUBT_NONE)
+        check_collisions(payload);
+    for (uint32_t row = 0; row < payload->result.row_count; row++) {
+        EACH_FIELD (field, payload, &payload->rows[row]) {
+            if (field->text.size < 5 || !field->is_inferred ||
+                (may_be_time(field) && check_clock(payload, row, field)))
+                continue;
+            if (field->type == FIELD_STRING && is_identifier(field->text))
+                check_alternation(payload, row, field);
+        }
+    }
+}

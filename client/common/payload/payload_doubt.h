@@ -1,0 +1,32 @@
+/*
+ * payload_doubt.h - notices from their structure that the rows of JSON messages have missed an
+ * identity or a time, and says which rule to write. It never changes a row.
+ *
+ * COLLISION    Neighboring records have one series, time and numeric field, and most of them differ
+ *              in one text.
+ * ALTERNATION  A text of a series keeps returning to earlier values. States do that too, so it
+ *              must have the form of an identifier, and return about once in four rows or more.
+ * LISTS        The records of a list that is stored by position have different times in one place.
+ * CLOCKS       A row has the arrival time, and a member is a time that changes with every row and
+ *              is more than two minutes off. A local time is compared with the offset at which it
+ *              has been seen to keep pace with the site. Until then, one that is named like a
+ *              timestamp is a possible doubt.
+ *
+ * A rule settles a doubt by naming the member, by declaring its type, or with `flatten: true`.
+ *
+ * Memory   Fixed. The member that was seen longest ago is forgotten first. Decoding a message again
+ *          teaches nothing.
+ * Thread   That of the `struct payload`.
+ */
+#ifndef CLIENT_COMMON_PAYLOAD_PAYLOAD_DOUBT_H
+#define CLIENT_COMMON_PAYLOAD_PAYLOAD_DOUBT_H
+
+#include "client/common/payload/payload_build.h"
+
+/** Doubt a list whose records have their own times. False: they have none. */
+bool payload_doubt_list(struct payload *payload, struct json_node *list);
+
+/** Check the finished rows of payload->json. */
+void payload_doubt_rows(struct payload *payload);
+
+#endif
