@@ -89,10 +89,10 @@ struct request {
     struct route *route; /* That of the default database, until its rule is known. */
 
     /* These are for its dead letter. */
-    struct slice database; /* Borrowed from the configuration. */
+    struct slice database, rule; /* Borrowed from the configuration. */
     size_t body_size;
     char body[BODY_MAX];
-    bool has_rows, is_truncated;
+    bool has_rows, is_truncated, is_doubted;
     bool is_keeping; /* The writer has the letter, and is done with the other rows. */
     uint32_t left_out, bad_quality, implausible_times;
 
@@ -457,13 +457,14 @@ static bool keep(struct request *request)
                                  .content = (uint8_t)request->content,
                                  .is_coap = true,
                                  .is_truncated = request->is_truncated,
+                                 .rule = request->rule,
                                  .left_out = request->left_out,
                                  .is_rejected =
                                      request->outcome.code != COAP_RESPONSE_CODE_CHANGED};
     enum err err;
 
-    if ((!letter.is_rejected && letter.left_out == 0) || request->is_keeping ||
-        request->exchange->is_kept ||
+    if ((!letter.is_rejected && letter.left_out == 0 && !request->is_doubted) ||
+        request->is_keeping || request->exchange->is_kept ||
         request->outcome.code == COAP_RESPONSE_CODE_SERVICE_UNAVAILABLE)
         return false;
     letter.source =
@@ -533,6 +534,8 @@ static void note_result(struct request *request, struct slice body,
     request->body_size = body.size;
     memcpy(request->body, body.data, body.size);
     request->has_rows = result->row_count > 0;
+    request->rule = rule->text;
+    request->is_doubted = result->doubt != PAYLOAD_DOUBT_NONE;
     request->left_out = result->left_out;
     request->bad_quality = result->bad_quality;
     request->implausible_times = result->implausible_times;
@@ -543,6 +546,8 @@ static void note_result(struct request *request, struct slice body,
         reject(request, COAP_RESPONSE_CODE_BAD_REQUEST, result->reason);
     else if (result->left_out > 0)
         (void)snprintf(request->cause, sizeof request->cause, "%s", result->left_out_reason);
+    else if (request->is_doubted)
+        (void)snprintf(request->cause, sizeof request->cause, "%s", result->doubt_reason);
 }
 
 /* The outcome has no code if the response follows the commit. */

@@ -27,7 +27,7 @@ struct reading {
     struct line row;
 };
 
-static void get_row(const struct millrace_result *part, size_t at, struct line *row)
+void cli_mqtt_letters_get_row(const struct millrace_result *part, size_t at, struct line *row)
 {
     row->tag_count = row->field_count = 0;
     for (size_t column = 0; column < millrace_result_columns(part); column++) {
@@ -62,7 +62,7 @@ static int take_part(void *ctx, const struct millrace_result *part)
     for (size_t at = 0; at < rows && err == ERR_OK; at++) {
         struct dead_letter letter;
 
-        get_row(part, at, &reading->row);
+        cli_mqtt_letters_get_row(part, at, &reading->row);
         err = dead_letter_read(&reading->row, &reading->scratch, &letter);
         if (err == ERR_INVALID) /* Another writer has stored this row. */
             err = ERR_OK;

@@ -43,6 +43,9 @@ MUST_CHECK enum err cli_mqtt_letters_read(struct millrace *m,
                                           const struct millrace_options *connect,
                                           const struct cli_mqtt_letters_scan *scan);
 
+/** Get the time, tags and fields of a row of any scan, which they borrow from. */
+void cli_mqtt_letters_get_row(const struct millrace_result *part, size_t at, struct line *row);
+
 /** Begin a summary. Returns NULL if memory is short. */
 json_t *cli_mqtt_letters_summary(void);
 /** Count a letter. ERR_NO_MEMORY. */

@@ -77,7 +77,7 @@ static void print_remedies(const json_t *summary)
 static void print_outstanding(const json_t *summary)
 {
     if (cli_json_integer(summary, "messages") > 0) {
-        printf("\nKept messages that were rejected or lost values: %" PRId64 "\n",
+        printf("\nKept messages that were rejected, lost values or may be misread: %" PRId64 "\n",
                cli_json_integer(summary, "messages"));
         cli_mqtt_letters_print(summary);
         print_remedies(summary);
@@ -93,7 +93,7 @@ void cli_mqtt_losses_print(const json_t *sum)
     size_t at;
 
     if (cli_json_integer(counts, "bad_quality") > 0)
-        printf("\nValues that were not stored because their source marked them as bad or stale: "
+        printf("\nValues that are marked as bad or stale, and are omitted or in NAME_doubtful: "
                "%" PRId64 "\n",
                cli_json_integer(counts, "bad_quality"));
     if (cli_json_integer(counts, "implausible_times") > 0)

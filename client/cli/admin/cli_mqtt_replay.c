@@ -1,7 +1,8 @@
 /*
  * cli_mqtt_replay.c - `millrace mqtt replay`: decodes dead letters again, and stores their rows.
  *
- *     a batch of letters --decode--> rows --committed--> the letters' new states --committed--> ...
+ *     a batch of letters --> delete their earlier rows (cli_mqtt_earlier.h) --> write their rows
+ *                                                  --committed--> their new states --committed--> ...
  *
  * REPEATS    A letter is marked only after its rows are committed. Their timestamps follow from its
  *            arrival time, so the rows of an interrupted replay replace themselves in the next.
@@ -19,6 +20,7 @@
 
 #include "client/cli/admin/cli_json.h"
 #include "client/cli/admin/cli_mqtt.h"
+#include "client/cli/admin/cli_mqtt_earlier.h"
 #include "client/cli/admin/cli_mqtt_letters.h"
 #include "client/cli/common/cli.h"
 #include "client/common/formats/mqtt_packet.h"
@@ -42,6 +44,10 @@ enum {
 struct entry {
     struct dead_letter letter; /* Its new state, without its payload. */
     bool is_unchanged;         /* Nothing was written for it. */
+    bool is_doubted;           /* Its new rows may still lack an identity or a time. */
+    bool was_rejected;
+    /* Unless it is unchanged, its topic, client and payload are there in `texts`. */
+    size_t texts_at, topic_size, client_size, payload_size;
     uint32_t rows;
     struct err_note failure; /* The first error on this thread. */
     char topic[TOPIC_MAX], reason[ERR_DETAIL_MAX];
@@ -61,6 +67,7 @@ struct replay {
     struct millrace_options connect;
     struct payload_rules *rules;
     struct payload *payload;
+    struct cli_mqtt_earlier *earlier;
     struct payload_ties_source ties;
     struct millrace *reader;
     struct millrace_result series; /* The series that was read last. */
@@ -73,11 +80,12 @@ struct replay {
     uint64_t stored, rows, ignored;
     uint64_t bad_quality, corrected; /* Values that were not written. */
     uint64_t skipped;                /* Letters of the other protocol. */
-    json_t *failing;                 /* A summary. */
+    struct cli_mqtt_earlier_counts earlier_rows;
+    json_t *failing; /* A summary. */
 
     uint32_t entry_count;
     struct entry entries[CLI_MQTT_LETTERS_BATCH];
-    struct bytes scratch;
+    struct bytes texts, scratch;
     struct line row;
 };
 
@@ -311,32 +319,64 @@ static struct entry *add_entry(struct replay *replay, const struct dead_letter *
     replay->entry_count++;
     *entry = (struct entry){.letter = *letter, .is_unchanged = true};
     entry->letter.topic = (struct slice){memcpy(entry->topic, letter->topic.data, size), size};
-    entry->letter.payload = entry->letter.client = (struct slice){"", 0};
+    entry->letter.payload = entry->letter.client = entry->letter.rule = (struct slice){"", 0};
     set_reason(entry, letter->reason);
     return entry;
 }
 
 /* Whether to store the rows that a letter yields now. A letter that was stored with some values
  * missing is written again only if it now loses fewer, because its other rows may have been deleted
- * or corrected since. */
+ * or corrected since. One that has lost nothing needs another rule. */
 static bool is_worth_storing(const struct dead_letter *letter, const struct payload_result *result)
 {
     if (result->verdict == PAYLOAD_IGNORED)
         return true;
     if (letter->is_truncated || result->verdict == PAYLOAD_REJECTED)
         return false;
+    if (!letter->is_rejected && letter->left_out == 0 &&
+        slice_equal(letter->rule, result->rule->text))
+        return false;
     return result->left_out == 0 || letter->is_rejected || result->left_out < letter->left_out;
+}
+
+static struct payload_message message_of(const struct dead_letter *letter)
+{
+    return (struct payload_message){.topic = letter->topic,
+                                    .bytes = letter->payload,
+                                    .client = letter->client,
+                                    .content = (enum payload_content)letter->content,
+                                    .arrival_ns = letter->arrival_ns};
+}
+
+/* Give an entry its new state, and copy its message, whose rows are written with the batch. */
+static enum err accept_letter(struct replay *replay, struct entry *entry,
+                              const struct dead_letter *letter, const struct payload_result *result)
+{
+    entry->was_rejected = letter->is_rejected;
+    entry->is_unchanged = entry->letter.is_rejected = false;
+    entry->is_doubted = result->doubt == PAYLOAD_DOUBT_LIKELY;
+    entry->letter.left_out = result->left_out;
+    entry->letter.rule = result->rule->text;
+    if (result->left_out > 0 || entry->is_doubted)
+        set_reason(entry, slice_from_text(result->left_out > 0 ? result->left_out_reason
+                                                               : result->doubt_reason));
+    replay->bad_quality += result->bad_quality;
+    entry->texts_at = replay->texts.size;
+    entry->topic_size = letter->topic.size;
+    entry->client_size = letter->client.size;
+    entry->payload_size = letter->payload.size;
+    bytes_put(&replay->texts, letter->topic.data, letter->topic.size);
+    bytes_put(&replay->texts, letter->client.data, letter->client.size);
+    bytes_put(&replay->texts, letter->payload.data, letter->payload.size);
+    bytes_put_u8(&replay->texts, 0);
+    return replay->texts.failed ? err_set(ERR_NO_MEMORY, "no memory for a message") : ERR_OK;
 }
 
 static enum err replay_letter(void *ctx, const char *database, const struct dead_letter *letter)
 {
     struct replay *replay = ctx;
     const struct cli_mqtt_replay *options = replay->options;
-    struct payload_message message = {.topic = letter->topic,
-                                      .bytes = letter->payload,
-                                      .client = letter->client,
-                                      .content = (enum payload_content)letter->content,
-                                      .arrival_ns = letter->arrival_ns};
+    struct payload_message message = message_of(letter);
     struct slice own = slice_from_text(database), target;
     struct payload_result result;
     struct entry *entry;
@@ -363,14 +403,32 @@ static enum err replay_letter(void *ctx, const char *database, const struct dead
         set_reason(entry, slice_from_text(err_detail()));
         return ERR_OK;
     }
-    entry->is_unchanged = entry->letter.is_rejected = false;
-    entry->letter.left_out = result.left_out;
-    if (result.left_out > 0)
-        set_reason(entry, slice_from_text(result.left_out_reason));
-    replay->bad_quality += result.bad_quality;
+    /* A rule that ignores a message only dismisses it. */
+    if (result.row_count > 0 && !options->is_dry)
+        err = cli_mqtt_earlier_add(replay->earlier, letter, &message, replay->payload,
+                                   slice_equal(target, own) ? result.row_count : 0);
+    if (err != ERR_INVALID)
+        return err == ERR_OK ? accept_letter(replay, entry, letter, &result) : err;
+    set_reason(entry, slice_from_text(err_detail()));
+    return ERR_OK;
+}
+
+static enum err write_entry(struct replay *replay, struct entry *entry, struct slice own)
+{
+    struct payload_message message = message_of(&entry->letter);
+    struct payload_result result;
+    enum err err;
+
+    message.topic =
+        (struct slice){(const char *)replay->texts.data + entry->texts_at, entry->topic_size};
+    message.client = (struct slice){message.topic.data + entry->topic_size, entry->client_size};
+    message.bytes = (struct slice){message.client.data + entry->client_size, entry->payload_size};
+    if ((err = payload_decode(replay->payload, replay->rules, &message, &result)) != ERR_OK)
+        return err;
     /* With several stamps, another rule may give one of them to another row. */
-    return write_rows(replay, entry, target, result.row_count,
-                      (!letter->is_rejected || result.row_count > 1) && result.stamps == 1);
+    return write_rows(replay, entry, result.rule->database.size > 0 ? result.rule->database : own,
+                      result.row_count,
+                      (!entry->was_rejected || result.row_count > 1) && result.stamps == 1);
 }
 
 /* ---- One batch ----------------------------------------------------------------------------- */
@@ -387,7 +445,8 @@ static enum err settle(struct replay *replay, struct entry *entry, const char *d
         letter->is_rejected = true;
         set_reason(entry, slice_from_text(failure->detail));
     }
-    letter->is_replayed = !entry->is_unchanged && !letter->is_rejected && letter->left_out == 0;
+    letter->is_replayed =
+        !entry->is_unchanged && !letter->is_rejected && letter->left_out == 0 && !entry->is_doubted;
     replay->rows += entry->rows - entry->failed_rows;
     replay->stored += letter->is_replayed && entry->rows > 0;
     replay->ignored += letter->is_replayed && entry->rows == 0;
@@ -427,11 +486,20 @@ static enum err finish_batch(void *ctx, const char *policy)
     struct replay *replay = ctx;
     uint32_t count = replay->entry_count;
     struct policy_storage database;
+    struct millrace *m = NULL;
     enum err err = ERR_OK;
 
-    await_responses(replay);
     replay->entry_count = 0;
     (void)policy_join(policy_owner(slice_from_text(policy)), slice_from_text(""), &database);
+    if (!cli_mqtt_earlier_is_empty(replay->earlier) &&
+        (err = find_target(replay, policy_storage_name(&database), &m)) == ERR_OK)
+        err = cli_mqtt_earlier_remove(replay->earlier, m, &replay->earlier_rows);
+    for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
+        if (!replay->entries[i].is_unchanged)
+            err = write_entry(replay, &replay->entries[i], policy_storage_name(&database));
+    }
+    bytes_clear(&replay->texts);
+    await_responses(replay);
     for (uint32_t i = 0; i < count && err == ERR_OK; i++)
         err = settle(replay, &replay->entries[i], database.text);
     return err != ERR_OK || replay->options->is_dry ? err : write_states(replay, policy, count);
@@ -498,12 +566,13 @@ static void report(const struct replay *replay)
     int64_t failing = cli_json_integer(replay->failing, "messages");
 
     if (options->json) {
-        json_t *json =
-            json_pack("{s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:O}", "dry_run", options->is_dry,
-                      "stored", (json_int_t)replay->stored, "rows", (json_int_t)replay->rows,
-                      "ignored", (json_int_t)replay->ignored, "skipped",
-                      (json_int_t)replay->skipped, "bad_quality", (json_int_t)replay->bad_quality,
-                      "corrected", (json_int_t)replay->corrected, "failing", replay->failing);
+        json_t *json = json_pack(
+            "{s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:O}", "dry_run", options->is_dry,
+            "stored", (json_int_t)replay->stored, "rows", (json_int_t)replay->rows, "ignored",
+            (json_int_t)replay->ignored, "skipped", (json_int_t)replay->skipped, "bad_quality",
+            (json_int_t)replay->bad_quality, "corrected", (json_int_t)replay->corrected, "replaced",
+            (json_int_t)replay->earlier_rows.replaced, "spared",
+            (json_int_t)replay->earlier_rows.spared, "failing", replay->failing);
 
         cli_json_print(json);
         json_decref(json);
@@ -514,8 +583,14 @@ static void report(const struct replay *replay)
            options->is_dry ? "Messages that would be stored" : "Messages stored", replay->stored,
            replay->rows, replay->ignored, failing);
     cli_mqtt_letters_print(replay->failing);
+    if (replay->earlier_rows.replaced > 0)
+        printf("Earlier rows of these messages that were replaced: %" PRIu64 "\n",
+               replay->earlier_rows.replaced);
+    if (replay->earlier_rows.spared > 0)
+        printf("Earlier rows that stay because they also have other values: %" PRIu64 "\n",
+               replay->earlier_rows.spared);
     if (replay->bad_quality > 0)
-        printf("Values left out because their source marked them as bad or stale: %" PRIu64 "\n",
+        printf("Values that their source marked as bad or stale: %" PRIu64 "\n",
                replay->bad_quality);
     if (replay->corrected > 0)
         printf("Values left out because their rows have other values now: %" PRIu64 "\n",
@@ -564,6 +639,7 @@ int cli_mqtt_replay(const struct millrace_options *connect, const struct cli_mqt
     if (code == CLI_OK)
         code = load_rules(m, options, &replay.rules);
     if (code == CLI_OK && ((replay.payload = payload_new()) == NULL ||
+                           (replay.earlier = cli_mqtt_earlier_new()) == NULL ||
                            (ties = payload_ties_new(TIES_BYTES)) == NULL ||
                            (replay.failing = cli_mqtt_letters_summary()) == NULL))
         code = cli_error("mqtt", CLI_FAILED, "%s", strerror(ENOMEM));
@@ -577,6 +653,8 @@ int cli_mqtt_replay(const struct millrace_options *connect, const struct cli_mqt
     json_decref(replay.failing);
     payload_free(replay.payload);
     payload_rules_free(replay.rules);
+    cli_mqtt_earlier_free(replay.earlier);
+    bytes_fini(&replay.texts);
     bytes_fini(&replay.scratch);
     (void)millrace_close(m);
     return code;

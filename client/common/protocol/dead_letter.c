@@ -100,7 +100,8 @@ static size_t stored_size(struct slice text)
 size_t dead_letter_size(const struct dead_letter *letter)
 {
     return ROW_OVERHEAD + stored_size(letter->topic) + stored_size(letter->client) +
-           stored_size(payload_of(letter)) + letter->source.size + letter->reason.size;
+           stored_size(payload_of(letter)) + letter->source.size + letter->reason.size +
+           letter->rule.size;
 }
 
 static struct line_field *add_field(struct line *row, enum column column)
@@ -140,8 +141,9 @@ static enum err begin_row(const struct dead_letter *letter, struct bytes *scratc
                           struct line *row, char **ret_space)
 {
     size_t head_size = 2 + letter->origin.size;
+    struct slice reason = letter->reason;
     char *head;
-    enum err err = reserve(scratch, head_size + more, &head);
+    enum err err = reserve(scratch, head_size + reason.size + 1 + letter->rule.size + more, &head);
 
     CHECK(letter->origin.size > 0);
     if (err != ERR_OK)
@@ -158,7 +160,16 @@ static enum err begin_row(const struct dead_letter *letter, struct bytes *scratc
     add_field(row, LEFT_OUT)->bits = letter->left_out;
     add_field(row, REJECTED)->bits = letter->is_rejected;
     add_field(row, REPLAYED)->bits = letter->is_replayed;
-    add_text(row, REASON, letter->reason);
+    if (letter->rule.size > 0) {
+        char *start = *ret_space, *end = start;
+
+        if (reason.size > 0)
+            end = mempcpy(start, reason.data, encoding_valid(reason));
+        *end++ = '\n';
+        *ret_space = mempcpy(end, letter->rule.data, letter->rule.size);
+        reason = (struct slice){start, (size_t)(*ret_space - start)};
+    }
+    add_text(row, REASON, reason);
     return ERR_OK;
 }
 
@@ -225,6 +236,7 @@ enum err dead_letter_read(const struct line *row, struct bytes *scratch,
 {
     struct line_field of[COLUMNS + 1]; /* The last takes the unknown fields. */
     struct dead_letter letter = {.arrival_ns = row->time_ns};
+    const char *rule;
     char *space;
     enum err err;
 
@@ -252,6 +264,11 @@ enum err dead_letter_read(const struct line *row, struct bytes *scratch,
     letter.is_retained = of[RETAINED].bits != 0;
     letter.is_truncated = of[TRUNCATED].bits != 0;
     letter.reason = of[REASON].text;
+    rule = memmem(letter.reason.data, letter.reason.size, "\n- {", 4);
+    if (rule != NULL) {
+        letter.reason.size = (size_t)(rule - letter.reason.data);
+        letter.rule = (struct slice){rule + 1, of[REASON].text.size - letter.reason.size - 1};
+    }
     letter.left_out = (uint32_t)of[LEFT_OUT].bits;
     letter.is_rejected = of[REJECTED].bits != 0;
     letter.is_replayed = of[REPLAYED].bits != 0;

@@ -8,6 +8,8 @@
  *           devices cannot add series. The fields are fixed, so they cannot add names either.
  * BYTES     A topic, client or payload that is not UTF-8, or has a NUL, is stored in hexadecimal,
  *           in the field NAME_hex. It thus survives JSON, CSV and an export.
+ * RULE      The field `reason` has the user's rule as a second line, if there was one. A column of
+ *           its own would keep an older meta leader from recognizing the table's declaration.
  * LEVEL     These rows are written from LEVEL_DEAD_LETTERS on. The meta leader then creates the
  *           policy with their first declaration, and its retention makes them expire.
  * Thread    Any.
@@ -39,7 +41,8 @@ struct dead_letter {
 
     /* A replay changes these: */
     struct slice reason;
-    uint32_t left_out; /* Values that decoding has lost. */
+    struct slice rule; /* The `text` of the rule by which its rows were stored. It may be empty. */
+    uint32_t left_out; /* Values that decoding has lost. It may be kept for a doubt alone. */
     bool is_rejected;  /* Otherwise all values but those are stored. */
     bool is_replayed;  /* Nothing is outstanding. */
 };

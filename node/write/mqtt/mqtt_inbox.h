@@ -13,6 +13,9 @@
  * KEEPING   A message that is rejected or loses values is first committed as a dead letter
  *           (client/common/protocol/dead_letter.h), in a run of its own kind. If that exceeds the
  *           budget or can never succeed, the message is counted as discarded, and blocks nothing.
+ *           One with only a doubt is kept likewise, but has lost nothing if that fails.
+ * PROBLEMS  A message that is kept, or is likely misread, is a warning in port_flows.h. One that is
+ *           discarded is a loss there, and so is one with QoS 0 that the inbox drops.
  * TIES      A row must not replace another reading with the same timestamp. If that requires a
  *           lookup of its series (mqtt_lookup.h), later messages wait.
  * SETTINGS  A message gets its rules and its database together, before it is first decoded. It

@@ -8,7 +8,7 @@
 #include "storage/text/quote.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct dead_letter_budget budget;
+static struct dead_letter_budget losses, doubts;
 static struct mqtt_trouble last_discard;
 static struct mqtt_trouble blocked[MQTT_TROUBLE_BLOCKED_MAX]; /* The oldest first. */
 static _Atomic uint32_t blocked_count;                        /* Written under the lock. */
@@ -31,7 +31,8 @@ enum err mqtt_trouble_charge(const struct dead_letter *letter, uint64_t bound, u
     if (bound == 0)
         return err_set(ERR_LIMIT, "mqtt.rejected_bytes is 0");
     pthread_mutex_lock(&lock);
-    fits = dead_letter_budget_take(&budget, bound, letter, now_ms);
+    fits = dead_letter_budget_take(letter->is_rejected || letter->left_out > 0 ? &losses : &doubts,
+                                   bound, letter, now_ms);
     pthread_mutex_unlock(&lock);
     if (fits)
         return ERR_OK;

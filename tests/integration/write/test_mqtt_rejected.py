@@ -86,7 +86,7 @@ def replay(site, *arguments):
 def unmark(site, database):
     """As if each replay had been interrupted between storing the rows and marking their messages."""
     site.nodes[0].write(f"/write?db={database}/_rejected", "".join(
-        f"_messages,origin={row['origin']} replayed=false {row['time']}\n" for row in kept(site, database)))
+        f"_messages,origin={row['origin']} replayed=false,rejected=true {row['time']}\n" for row in kept(site, database)))
 
 
 def test_messages_are_kept_as_they_arrived_and_out_of_the_way(site):
@@ -186,6 +186,61 @@ def test_a_replay_spares_corrected_values_and_counts_those_of_bad_quality(site):
         failed = site.run("mqtt", "replay", "--db", name)
         assert failed.returncode == 1 and problem in failed.stderr
         assert problem in site.run("mqtt", "status", "--db", name).stdout
+
+
+def test_a_replay_replaces_the_rows_at_the_arrival_time_and_no_others(site):
+    def reading(second):
+        return "meter", json.dumps({"ts": time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(second)), "liters": 10})
+
+    rule = {"topic": "meter", "database": "zoned", "table": "it's old"}
+    seconds = [int(time.time()) - 900 * n for n in range(6, 0, -1)]
+    reload(site, rule)
+    with Client(port(site.nodes[0])) as client:
+        assert not any(client.publish_all([*map(reading, seconds[:3]), ("meter", '{"liters":10}'),
+                                           *map(reading, seconds[3:])]))
+    before = query(site, "zoned", """SELECT * FROM "it's old" """)
+    assert "set zone in a rule" in must(site.run("mqtt", "status", "--db", "zoned"))
+    assert replay(site, "--db", "zoned") == (0, 0, 6), "no rule has changed"
+    site.nodes[0].write("/write?db=zoned", f"it's\\ old,topic=meter note=1 {before[-1]['time']}\n"
+                                           f"it's\\ old,topic=meter,copy=1 ts=\"{before[0]['ts']}\" {before[0]['time']}")
+    reload(site, {**rule, "table": "new", "zone": "UTC"})
+    found = json.loads(must(site.run("mqtt", "replay", "--db", "zoned", "--json")))
+    assert (found["stored"], found["replaced"], found["spared"]) == (6, 5, 1)
+    assert [(row["time"], row["liters"]) for row in query(site, "zoned", "SELECT * FROM new")] == [
+        (second * 10**9, 10) for second in seconds]
+    assert [row["time"] for row in query(site, "zoned", """SELECT * FROM "it's old" """)] == [
+        before[at]["time"] for at in (0, 3, 6)]
+
+
+def test_a_replay_moves_colliding_sensors_to_their_series_and_spares_other_readings_of_that_second(site):
+    def record(mac, temp):
+        return {"ts": second, "mac": mac, "temp": temp}
+
+    second = int(time.time()) - 5
+    reload(site, {"topic": "ble", "database": "ble"})
+    with Client(port(site.nodes[0])) as client:
+        for message in record("A", 2.5), [record("A", -18), record("B", 2.5)], record("B", -18):
+            assert client.publish("ble", json.dumps(message)) == 0
+    assert 'set tags: ["mac"] in a rule' in must(site.run("mqtt", "status", "--db", "ble"))
+    reload(site, {"topic": "ble", "database": "ble", "tags": ["mac"]})
+    assert replay(site, "--db", "ble") == (1, 0, 0)
+    lines = must(site.run("export", "--db", "ble", "--table", "ble")).splitlines()
+    assert sorted(line.rsplit(" ", 1)[0] for line in lines if line[0] != "#") == [
+        "ble,mac=A temp=-18", "ble,mac=B temp=2.5", 'ble,topic=ble mac="A",temp=2.5', 'ble,topic=ble mac="B",temp=-18']
+
+
+def test_a_replay_replaces_fields_of_every_type_and_a_dismissal_deletes_nothing(site):
+    values = [True, -7, 1e-9, 1e22, 2**63 + 1, -2**60, 'a\'"\\\nb']
+    reload(site, {"topic": "kinds/+", "database": "kinds"})
+    with Client(port(site.nodes[0])) as client:
+        for topic in "kinds/a", "kinds/b":
+            assert not any(client.publish_all([(topic, json.dumps({f"f{n}": value, "": 1, "x": n}))
+                                               for n, value in enumerate(values)]))
+    reload(site, {"topic": "kinds/a", "database": "kinds", "fields": ["x"]}, {"topic": "kinds/b", "ignore": True})
+    assert replay(site, "--db", "kinds") == (len(values), len(values), 0)
+    rows = query(site, "kinds", "SELECT * FROM kinds")
+    assert [(row["topic"], row["x"], len(row)) for row in rows] == [
+        (topic, n, size) for topic, size in (("kinds/a", 3), ("kinds/b", 4)) for n in range(len(values))]
 
 
 def test_the_kept_messages_of_a_policy_are_dropped_with_it(site):

@@ -4,6 +4,7 @@
  */
 #include "client/common/protocol/level.h"
 #include "node/query/executor/database_list.h"
+#include "node/worker/port_flows.h"
 #include "node/write/mqtt/mqtt_inbox.h"
 #include "node/write/mqtt/mqtt_trouble.h"
 #include "tests/support/seed.h"
@@ -242,4 +243,49 @@ Test(mqtt_inbox, a_letter_beyond_the_series_limit_is_counted_as_discarded, .init
     cr_assert(counted(MQTT_COUNT_DISCARDED) == 1 && counted(MQTT_COUNT_KEPT) == 0);
     cr_assert_eq(mqtt_trouble_last_discard().code, ERR_LIMIT);
     stop();
+}
+
+static void take_flow(void *ctx, const struct flow *flow)
+{
+    *(struct flow *)ctx = *flow;
+}
+
+static struct flow reported(void)
+{
+    struct flow flow = {0};
+
+    port_flows_each(take_flow, &flow);
+    return flow;
+}
+
+Test(mqtt_inbox, a_kept_message_is_a_warning_and_a_discarded_one_a_loss, .init = start)
+{
+    publish("{\"x\":1}");
+    respond();
+    cr_expect_str_empty(reported().warning);
+    publish("{0");
+    respond();
+    cr_expect(strstr(reported().warning, "was rejected: JSON") != NULL && reported().lost == 0);
+    node.options.mqtt.rejected_bytes = 0;
+    publish("[{\"mac\":\"a\",\"x\":1},{\"mac\":\"b\",\"x\":2}]");
+    respond();
+    cr_expect_not_null(strstr(reported().warning, "set tags: [\"mac\"]"));
+    cr_expect(reported().lost == 0 && counted(MQTT_COUNT_DISCARDED) == 0, "its values are stored");
+    publish("{1");
+    respond();
+    cr_expect(reported().lost == 1 && strstr(reported().loss, "mqtt.rejected_bytes") != NULL);
+    cr_expect(acked == 4 && strcmp(reported().database, "db") == 0);
+    stop();
+}
+
+Test(mqtt_inbox, only_messages_with_qos_0_are_lost_with_their_connection, .init = start)
+{
+    struct mqtt_publish message = {.topic = slice_from_text("a"), .payload = slice_from_text("1")};
+
+    for (unsigned i = 0; i < 3; i++) {
+        message.qos = i == 0;
+        cr_assert(mqtt_inbox_add(&inbox, &message, MQTT_INBOX_MESSAGE));
+    }
+    stop();
+    cr_expect_eq(reported().lost, 2);
 }
