@@ -15,7 +15,7 @@
  * A rule settles a doubt by naming the member, by declaring its type, or with `flatten: true`.
  *
  * Memory   Fixed. The member that was seen longest ago is forgotten first. Decoding a message again
- *          teaches nothing.
+ *          changes nothing.
  * Thread   That of the `struct payload`.
  */
 #ifndef CLIENT_COMMON_PAYLOAD_PAYLOAD_DOUBT_H

@@ -13,14 +13,14 @@ static uint64_t age_of(uint64_t then_ms, uint64_t now_ms)
 void mqtt_flows_broker(const struct mqtt_subscriber_status *status, bool has_other_leader,
                        uint64_t now_ms, struct flow *flow)
 {
-    bool has_given_up = status->left_ms != 0 &&
-                        age_of(status->proven_ms, status->left_ms) > MQTT_FLOWS_PATIENCE_MS &&
-                        age_of(status->left_ms, now_ms) <= MQTT_FLOWS_PATIENCE_MS + 2000;
+    bool has_left_unreached = status->left_ms != 0 &&
+                              age_of(status->proven_ms, status->left_ms) > MQTT_FLOWS_PATIENCE_MS &&
+                              age_of(status->left_ms, now_ms) <= MQTT_FLOWS_PATIENCE_MS + 2000;
 
     flow->patience_ms = MQTT_FLOWS_PATIENCE_MS;
     flow->has_succeeded = status->has_subscribed;
     flow->quiet_ms = age_of(status->proven_ms, now_ms);
-    if (!status->is_active && !has_given_up) {
+    if (!status->is_active && !has_left_unreached) {
         flow->state = has_other_leader ? FLOW_STANDBY : FLOW_WORKING;
         flow->quiet_ms = age_of(status->led_ms, now_ms);
         if (!has_other_leader) {

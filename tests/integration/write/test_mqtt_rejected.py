@@ -86,7 +86,8 @@ def replay(site, *arguments):
 def unmark(site, database):
     """As if each replay had been interrupted between storing the rows and marking their messages."""
     site.nodes[0].write(f"/write?db={database}/_rejected", "".join(
-        f"_messages,origin={row['origin']} replayed=false,rejected=true {row['time']}\n" for row in kept(site, database)))
+        f"_messages,origin={row['origin']} replayed=false,rejected=true {row['time']}\n"
+        for row in kept(site, database)))
 
 
 def test_messages_are_kept_as_they_arrived_and_out_of_the_way(site):
@@ -201,8 +202,9 @@ def test_a_replay_replaces_the_rows_at_the_arrival_time_and_no_others(site):
     before = query(site, "zoned", """SELECT * FROM "it's old" """)
     assert "set zone in a rule" in must(site.run("mqtt", "status", "--db", "zoned"))
     assert replay(site, "--db", "zoned") == (0, 0, 6), "no rule has changed"
-    site.nodes[0].write("/write?db=zoned", f"it's\\ old,topic=meter note=1 {before[-1]['time']}\n"
-                                           f"it's\\ old,topic=meter,copy=1 ts=\"{before[0]['ts']}\" {before[0]['time']}")
+    site.nodes[0].write("/write?db=zoned",
+                        f"it's\\ old,topic=meter note=1 {before[-1]['time']}\n"
+                        f"it's\\ old,topic=meter,copy=1 ts=\"{before[0]['ts']}\" {before[0]['time']}")
     reload(site, {**rule, "table": "new", "zone": "UTC"})
     found = json.loads(must(site.run("mqtt", "replay", "--db", "zoned", "--json")))
     assert (found["stored"], found["replaced"], found["spared"]) == (6, 5, 1)

@@ -96,7 +96,7 @@ Test(payload_doubt, states_quantities_and_batches_are_no_identities)
     }
 }
 
-Test(payload_doubt, a_message_that_is_decoded_again_teaches_nothing)
+Test(payload_doubt, a_message_that_is_decoded_again_changes_nothing)
 {
     for (unsigned retry = 0; retry < 5; retry++) {
         for (unsigned i = 0; i < 8; i++)
