@@ -6,28 +6,35 @@ set -eu
 folder=$1
 shift
 
-version=1.4.11.1
-sha256=2979c0f09b766fd6470bdf06c8500c90ed51327aae1c22af132641a44178b722
+# The newest release that Debian has. It is only in the unstable suite, whose pool drops it when a
+# newer one arrives. Then that of Debian 13 is used, which lacks security fixes; see SECURITY.md.
+releases="1.4.18:fe4db1e13bb32c1030761efbdd5f917e616ae7b8c511787866ae846128c045ba
+    1.4.11.1:2979c0f09b766fd6470bdf06c8500c90ed51327aae1c22af132641a44178b722"
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 # shellcheck disable=SC2016  # Words of apt, not variables.
 mirror=$(apt-get indextargets --format '$(REPO_URI)|$(LABEL)' |
     sed -nE 's/[|](Debian|Ubuntu)$//p' | head -n 1)
-for component in main universe ""; do
-    if [ -z "$component" ]; then
-        echo "cannot download open62541 $version; docs/start/installation.md says how to build it" >&2
+for release in $releases ""; do
+    if [ -z "$release" ]; then
+        echo "cannot download open62541; docs/start/installation.md says how to build it" >&2
         exit 1
     fi
-    ! /usr/lib/apt/apt-helper -o APT::Sandbox::User="$(id -un)" download-file \
-        "${mirror}pool/$component/o/open62541/open62541_$version.orig.tar.gz" "$work/source.tar.gz" \
-        "SHA256:$sha256" || break
+    version=${release%:*}
+    for component in main universe; do
+        ! /usr/lib/apt/apt-helper -o APT::Sandbox::User="$(id -un)" download-file \
+            "${mirror}pool/$component/o/open62541/open62541_$version.orig.tar.gz" "$work/source.tar.gz" \
+            "SHA256:${release#*:}" || break 2
+    done
+    echo "warning: the mirror lacks open62541 $version; SECURITY.md says what older releases lack" >&2
 done
 tar -xf "$work/source.tar.gz" -C "$work" --strip-components=1
 
 # What neither the gateway nor the test server uses is left out. The build type MinSizeRel would
 # turn off the stack protector. The folder's name is random, and must not get into the packages.
-cmake -G Ninja -S "$work" -B "$work/build" --log-level=WARNING -D OPEN62541_VERSION="v${version%.*}" \
+cmake -G Ninja -S "$work" -B "$work/build" --log-level=WARNING \
+    -D OPEN62541_VERSION="v$(echo "$version" | cut -d. -f1-3)" \
     -D CMAKE_BUILD_TYPE=Release -D CMAKE_INTERPROCEDURAL_OPTIMIZATION=OFF \
     -D CMAKE_C_FLAGS_RELEASE="-O2 -DNDEBUG -ffile-prefix-map=$work=." \
     -D CMAKE_POSITION_INDEPENDENT_CODE=ON -D CMAKE_INSTALL_LIBDIR=lib \
