@@ -92,7 +92,9 @@ void gateway_metrics_opcua(struct gateway_opcua *opcua, struct bytes *out)
                                         "Messages that were lost on the way, and recovered"},
         [GAUGES + OPCUA_HISTORY_SAMPLES] = {"opcua_history_samples_total",
                                             "Samples that were read from the server's history"},
-        [GAUGES + OPCUA_FAILURES] = {"opcua_failures_total", "Failed connections and requests"}};
+        [GAUGES + OPCUA_FAILURES] = {"opcua_failures_total", "Failed connections and requests"},
+        [GAUGES + OPCUA_BAD_SAMPLES] = {"opcua_bad_samples_total",
+                                        "Samples that were Bad, or whose source was lost"}};
     struct gateway_opcua_status one;
 
     for (size_t kind = 0; kind < sizeof families / sizeof *families; kind++) {

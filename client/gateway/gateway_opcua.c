@@ -31,6 +31,8 @@ enum {
     LINGER_MS = 10000,
 };
 
+#define CHECK_DEVICES \
+    "check the devices behind the OPC UA server; exclude variables that are out of use"
 #define NO_READER \
     "gaps are neither filled nor counted; give the gateway's client the roles reader,writer"
 
@@ -38,7 +40,17 @@ static_assert(2 * OPCUA_SERVERS_MAX <= GATEWAY_LEASES_MAX, "each server may need
 
 enum role { ROLE_NONE, ROLE_STANDBY, ROLE_HOLDER };
 
-/* One server. It is for its thread alone, except `shown`. */
+/* What the records of a server say, besides its status. */
+struct proof {
+    uint64_t success_ms; /* When the server last responded, or another gateway had its lease. */
+    uint64_t patience_ms;
+    uint32_t stopped;              /* The variables that have stopped. */
+    bool is_part;                  /* They are the only failure, and others still have values. */
+    char cause[FLOW_TEXT_MAX + 1]; /* Why they have. */
+    char warning[FLOW_TEXT_MAX + 1];
+};
+
+/* One server. It is for its thread alone, except `shown` and `shown_proof`. */
 struct source {
     struct gateway_opcua *opcua;
     struct opcua_collector *collector; /* Owned. */
@@ -58,7 +70,8 @@ struct source {
     int64_t marked_ns; /* The rows before `mark` have all samples until this time. */
     struct gateway_opcua_status status;
     struct gateway_opcua_status shown; /* A copy for other threads. Guarded by the mutex. */
-    uint64_t shown_ms;                 /* When that was made. Guarded by the mutex. */
+    struct proof proof, shown_proof;   /* Likewise. */
+    uint64_t lost;                     /* The losses of the collector that the feed knows of. */
 };
 
 struct gateway_opcua {
@@ -119,10 +132,12 @@ static void set_state(struct source *source, const char *state, const char *erro
     struct gateway_opcua_status *status = &source->status;
 
     if (status->state != NULL && strcmp(status->state, state) == 0 &&
-        strcmp(status->error, error) == 0)
+        strncmp(status->error, error, sizeof status->error - 1) == 0)
         return;
     status->state = state;
-    (void)snprintf(status->error, sizeof status->error, "%s", error);
+    source->proof.is_part = false;
+    (void)snprintf(status->error, sizeof status->error, "%.*s", (int)sizeof status->error - 1,
+                   error);
     source->status_ms = 0;
     LOG_LINE(error[0] == '\0' ? LOG_INFO : LOG_WARN, "server=%s state=%s %s",
              server_of(source)->name, state, error[0] == '\0' ? "works" : error);
@@ -148,11 +163,19 @@ static void follow_writer(struct source *source)
 
 static void follow_losses(struct source *source)
 {
-    char *loss = source->collector->series.loss;
+    const struct opcua_series *series = &source->collector->series;
 
-    if (loss[0] != '\0')
-        gateway_writer_lose(source->feed, 1, "%s", loss);
-    loss[0] = '\0';
+    if (series->lost > source->lost)
+        gateway_writer_lose(source->feed, series->lost - source->lost, "%s", series->loss);
+    source->lost = series->lost;
+}
+
+/* A healthy server may take this long to respond. */
+static uint64_t patience_of(const struct opcua_collector *collector)
+{
+    return GATEWAY_SOURCE_PATIENCE_MS +
+           max_u64((uint64_t)(collector->session.server->timeout_ns / NS_PER_MS),
+                   collector->publish.silence_ms);
 }
 
 /* Show the status to other threads, and write it if that is due. */
@@ -172,13 +195,17 @@ static void report(struct source *source)
     status->offset_s = collector->session.clock.offset_s;
     if (status->counters[OPCUA_GAPS] != collector->series.counters[OPCUA_GAPS])
         source->status_ms = 0;
+    if (!status->is_holder &&
+        gateway_lease_state(source->opcua->leases, source->lease) == GATEWAY_LEASE_TAKEN)
+        source->proof.success_ms = clk_coarse_ms();
+    source->proof.patience_ms = patience_of(collector);
     follow_writer(source);
     follow_losses(source);
     for (int i = 0; i < OPCUA_COUNTERS; i++)
         status->counters[i] = collector->series.counters[i];
     pthread_mutex_lock(&source->opcua->mutex);
     source->shown = *status;
-    source->shown_ms = clk_coarse_ms();
+    source->shown_proof = source->proof;
     pthread_mutex_unlock(&source->opcua->mutex);
     if (status->is_holder && status->state != NULL && clk_coarse_ms() >= source->status_ms) {
         source->status_ms = clk_coarse_ms() + STATUS_MS;
@@ -186,16 +213,61 @@ static void report(struct source *source)
     }
 }
 
-static void count_problem(void *ctx, const char *path, const char *reason)
+/* Write "PATH: REASON", with only the end of a long path. */
+static void describe_path(char *text, size_t size, const char *path, const char *reason)
 {
-    struct gateway_opcua_status *survey = ctx;
     const char *cut = path + strlen(path) - min_size(strlen(path), PATH_SHOWN_MAX);
 
     while (((uint8_t)*cut & 0xc0) == 0x80) /* It begins with a whole character. */
         cut++;
+    if (snprintf(text, size, "%s%s: %s", cut != path ? "..." : "", cut, reason) < 0)
+        text[0] = '\0';
+}
+
+static void count_problem(void *ctx, const char *path, const char *reason)
+{
+    struct gateway_opcua_status *survey = ctx;
+
     if (survey->refused++ == 0)
-        (void)snprintf(survey->error, sizeof survey->error, "%s%s: %s", cut != path ? "..." : "",
-                       cut, reason);
+        describe_path(survey->error, sizeof survey->error, path, reason);
+}
+
+/* Write "N of M variables WHAT (PATH: REASON)REST". The reason is the status unless it is given. */
+static void describe_tally(char text[FLOW_TEXT_MAX + 1], const struct source *source,
+                           struct opcua_tally tally, const char *what, const char *reason,
+                           const char *rest)
+{
+    char example[2 * PATH_SHOWN_MAX];
+
+    if (reason == NULL)
+        reason = opcua_series_failure(tally.first);
+    describe_path(example, sizeof example,
+                  opcua_series_path(&source->collector->series, tally.first), reason);
+    flow_set_text(text, "%" PRIu32 " of %" PRIu32 " variables %s (%s)%s", tally.count,
+                  source->status.variables, what, example, rest);
+}
+
+static void check_values(struct source *source)
+{
+    struct opcua_health health = opcua_collector_health(source->collector);
+    struct proof *proof = &source->proof;
+    char text[FLOW_TEXT_MAX + 1] = "", unused[FLOW_TEXT_MAX + 1] = "", offset[64];
+
+    proof->stopped = health.stopped.count;
+    if (health.stopped.count > 0)
+        describe_tally(proof->cause, source, health.stopped, "have no value", NULL, "");
+    if (health.mistimed.count > 0) {
+        (void)snprintf(offset, sizeof offset, "%+" PRId64 " s",
+                       health.mistimed.first->last.error_s);
+        describe_tally(text, source, health.mistimed,
+                       "have source timestamps that disagree with the server's", offset,
+                       "; set the device's clock, or choose a clock with the setting time");
+    }
+    if (health.unused.count > 0)
+        describe_tally(unused, source, health.unused, "have never had a value", NULL,
+                       "; " CHECK_DEVICES);
+    flow_set_text(proof->warning, "%s%s%s", text, text[0] != '\0' && unused[0] != '\0' ? "; " : "",
+                  unused);
 }
 
 static void note_success(struct source *source)
@@ -205,6 +277,8 @@ static void note_success(struct source *source)
 
     source->is_ready = true;
     source->pause_ms = 0;
+    if (source->role == ROLE_HOLDER)
+        source->proof.success_ms = clk_coarse_ms();
     if (collector->began_ns == 0 && (!collector->has_tree || collector->is_monitoring))
         return;
     source->status.variables = opcua_collector_survey(collector, count_problem, &survey);
@@ -218,12 +292,20 @@ static void note_success(struct source *source)
                       server_of(source)->name);
         (void)snprintf(survey.error, sizeof survey.error, "%s", err_detail());
     }
+    check_values(source);
     if (source->status.variables == 0)
         set_state(source, "error", survey.refused > 0 ? survey.error : OPCUA_NO_VARIABLES);
     else if (source->lacks_reader)
         set_state(source, "partial", NO_READER);
+    else if (survey.refused > 0)
+        set_state(source, "partial", survey.error);
+    else if (source->proof.stopped > 0)
+        set_state(source, "partial", source->proof.cause);
     else
-        set_state(source, survey.refused > 0 ? "partial" : "ok", survey.error);
+        set_state(source, "ok", "");
+    source->proof.is_part = source->proof.stopped > 0 &&
+                            source->proof.stopped < source->status.variables &&
+                            survey.refused == 0 && !source->lacks_reader;
 }
 
 /* One failure after a success is retried at once, and is not worth a change of the state. Neither
@@ -349,6 +431,7 @@ static void change_role(struct source *source, enum role role)
     source->role_ms = clk_coarse_ms();
     source->failing_ms = source->read_ms = source->status_ms = 0;
     source->has_read = source->lacks_reader = false;
+    source->proof = (struct proof){.success_ms = source->proof.success_ms};
     source->collector->is_active = role == ROLE_HOLDER;
 }
 
@@ -528,7 +611,9 @@ static enum err change(void *arg, const struct gateway_config *whole)
         source->collector->session.server = source->status.server = source->shown.server =
             &config->servers[opcua->count];
         source->step_ms = 0; /* Whoever reloads may have just fixed the server. */
-        source->shown_ms = clk_coarse_ms();
+        if (source->proof.success_ms == 0)
+            source->proof = source->shown_proof = (struct proof){
+                .success_ms = clk_coarse_ms(), .patience_ms = patience_of(source->collector)};
     }
     err = request_leases(opcua);
     while (err == ERR_OK && opcua->started_count < opcua->count) {
@@ -576,27 +661,58 @@ bool gateway_opcua_status(struct gateway_opcua *opcua, uint32_t at,
     return true;
 }
 
+static void blame_variables(struct flow *flow, const struct proof *proof)
+{
+    flow->state = FLOW_FAILING;
+    flow->failing = proof->stopped;
+    flow_set_text(flow->cause, "%s", proof->cause);
+    flow_set_text(flow->remedy, CHECK_DEVICES);
+}
+
+static void give_flow(const struct gateway_opcua_status *status, const struct proof *proof,
+                      flow_fn take, void *ctx)
+{
+    bool is_partial = status->state != NULL && strcmp(status->state, "partial") == 0;
+    bool has_stopped = status->is_holder && is_partial && proof->stopped > 0;
+    struct flow flow;
+
+    flow_init(&flow, FLOW_OPCUA, status->server->database, status->server->name);
+    flow.quiet_ms = clk_coarse_ms() - proof->success_ms;
+    flow.patience_ms = proof->patience_ms;
+    flow_set_text(flow.warning, "%s", proof->warning);
+    if (!status->is_holder && flow.quiet_ms <= flow.patience_ms) {
+        flow.state = FLOW_STANDBY;
+    } else if (!status->is_holder) {
+        flow_set_text(flow.cause, "no gateway holds its lease");
+    } else if (has_stopped && proof->stopped == status->variables) {
+        blame_variables(&flow, proof);
+    } else if (status->error[0] != '\0' && !proof->is_part) {
+        flow.state = FLOW_FAILING;
+        flow.failing = is_partial ? status->refused : 0;
+        flow_set_text(flow.cause, "%s", status->error);
+    }
+    take(ctx, &flow);
+    if (!has_stopped || proof->stopped == status->variables)
+        return;
+    flow_init(&flow, FLOW_OPCUA, status->server->database, status->server->name);
+    (void)snprintf(flow.part, sizeof flow.part, "variables");
+    blame_variables(&flow, proof);
+    take(ctx, &flow);
+}
+
 static void give_flows(void *arg, flow_fn take, void *ctx)
 {
     struct gateway_opcua *opcua = arg;
-    struct flow flow;
 
     for (uint32_t i = 0; i < opcua->count; i++) {
-        const struct source *source = opcua->sources[i];
-        const struct gateway_opcua_status *shown = &source->shown;
+        struct gateway_opcua_status status;
+        struct proof proof;
 
         pthread_mutex_lock(&opcua->mutex);
-        flow_init(&flow, FLOW_OPCUA, shown->server->database, shown->server->name);
-        flow.quiet_ms = clk_coarse_ms() - source->shown_ms;
-        flow.patience_ms = 2 * GATEWAY_SOURCE_PATIENCE_MS;
-        if (!shown->is_holder) {
-            flow.state = FLOW_STANDBY;
-        } else if (shown->error[0] != '\0') {
-            flow.state = FLOW_FAILING;
-            flow_set_text(flow.cause, "%s", shown->error);
-        }
+        status = opcua->sources[i]->shown;
+        proof = opcua->sources[i]->shown_proof;
         pthread_mutex_unlock(&opcua->mutex);
-        take(ctx, &flow);
+        give_flow(&status, &proof, take, ctx);
     }
 }
 

@@ -10,6 +10,10 @@
  *           samples for it. The remaining gateways leave the main lease to it.
  * PRESSURE  While the writer is full, nothing is requested or acknowledged, so the samples wait
  *           in the server's queues.
+ * FLOW      A server succeeds whenever it responds, since constant values send nothing. It fails
+ *           while it cannot be used, a selected variable is left out, or no variable has a value.
+ *           If only some have stopped, they are its part "variables", so that acknowledging a
+ *           broken sensor hides no failure of the server.
  * RELOAD    A server whose settings have not changed keeps its session, and loses no sample.
  * Thread    See gateway_source.h.
  */

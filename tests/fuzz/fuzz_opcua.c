@@ -66,9 +66,9 @@ static void add_sample(struct opcua_series *series, struct slice path, uint8_t k
     if (kind == KIND_CLOCK)
         opcua_clock_observe(&series->session->clock, sample.serverTimestamp, NOW_NS, NOW_NS);
     if (kind == KIND_PAST)
-        opcua_series_put_past(series, variable, &sample);
+        opcua_series_put_past(series, variable, &sample, NOW_NS - NS_PER_S);
     else
-        (void)opcua_series_put(series, variable, &sample, 0);
+        (void)opcua_series_put(series, variable, &sample, 0, NOW_NS - NS_PER_S);
     UA_DataValue_clear(&sample);
 }
 

@@ -9,6 +9,7 @@ a port and options as NAME=NUMBER, and reads its certificate from the current fo
     shift=N      move the index of the plant's namespace, and all numeric IDs, by N
     clock=N      set the clock N seconds ahead
     login=N      take N seconds to activate a session; only open62541
+    texts=N      add Notes/TextM, which are N texts of 12 KB that change with each tick; only open62541
     sha1=N       encrypt the password with Basic128Rsa15 or Basic256, for 128 or 256; only open62541
 
 Below Objects/Plant they have:
@@ -20,6 +21,8 @@ Below Objects/Plant they have:
 
 A request may have 50 nodes to browse, 100 to read or 500 to monitor, and a subscription 1,000 items. A server prints
 `ready`, and each tick and round with its number and its time in milliseconds. It exits when its stdin is closed.
+
+A third one, tests/opcua/server.py on asyncua, has only Line/Tick, and options of its own.
 """
 import calendar
 import functools
@@ -36,6 +39,7 @@ from .programs import BIN, ROOT, cannot_run, must, output_of, spawn
 from .waiting import wait_until
 
 NODE_MODULES = ROOT / "build/node-opcua/node_modules"
+ASYNCUA = ROOT / "build/asyncua/bin/python"
 KINDS = ["open62541", "node-opcua"]
 
 
@@ -73,8 +77,11 @@ class Server:
     def __init__(self, folder, kind="open62541", trusts=None, programs=BIN, **options):
         if kind == "node-opcua" and not NODE_MODULES.exists():
             cannot_run("it needs node-opcua: run tests/support/install_deps.sh node-opcua")
-        self.command = ([pathlib.Path(programs).resolve() / "opcua_server"] if kind == "open62541"
-                        else ["node", ROOT / "tests/opcua/server.js"])
+        if kind == "asyncua" and not ASYNCUA.exists():
+            cannot_run("it needs asyncua: run tests/support/install_deps.sh asyncua, with micromamba on the PATH")
+        self.command = {"open62541": [pathlib.Path(programs).resolve() / "opcua_server"],
+                        "node-opcua": ["node", ROOT / "tests/opcua/server.js"],
+                        "asyncua": [ASYNCUA, ROOT / "tests/opcua/server.py"]}[kind]
         self.folder, self.options = pathlib.Path(folder), options
         self.folder.mkdir()
         self.log = self.folder / "server.log"
@@ -135,6 +142,10 @@ class Server:
 
     def remove_spare(self):
         self.process.stdin.write(b"r")
+
+    def unplug(self):
+        """Make all variables of Line Bad, as if the server had lost its PLC. Only open62541 can."""
+        self.process.stdin.write(b"u")
 
     def ledger(self, what="tick"):
         """The time of each tick or round so far, by its number, in nanoseconds of the server's clock."""

@@ -78,6 +78,39 @@ def test_a_cut_of_ten_seconds_loses_nothing(site, collect, blow):
         print(f"{line.wait_exact(first)} samples are exact")
 
 
+def test_a_backlog_that_exceeds_a_message_loses_nothing(site, tmp_path):
+    with Server(tmp_path / "server", texts=30) as server, Link(server.port) as link:
+        line = Collection(site, server, "backlog", url=f"opc.tcp://{link.address}",
+                          paths=["Plant/Line/#", "Plant/Notes/#"])
+        with line.gateway() as gateway:
+            first = line.wait_next_tick()
+            link.cut()
+            end = max(server.ledger()) + 32  # That makes 11 MB.
+            wait_until(lambda: end in server.ledger(), "the server stands still")
+            link.restore()
+            line.wait_exact(first)
+            assert "may lack" not in gateway.said()
+
+
+def test_the_status_fails_when_the_server_has_lost_its_plc(make_cluster, tmp_path):
+    site = make_cluster(nodes=1, shards=1, workers=1).start()
+
+    def problems():
+        return [(each["kind"], each["count"], each["cause"])
+                for each in json.loads(site.run("status", "--json").stdout)["problems"]
+                if each["subject"] == "opcua unplugged"]
+
+    with Server(tmp_path / "server") as server:
+        line = Collection(site, server, "unplugged")
+        with line.gateway():
+            line.wait_next_tick()
+            assert not problems()
+            server.unplug()
+            (kind, count, cause), = wait_until(problems, line.status, pause_max=2)
+            assert (kind, count) == ("flow_stopped", 3) and "BadNoCommunication" in cause
+            assert site.run("status").returncode == 1
+
+
 @pytest.mark.parametrize("blow", [signal.SIGKILL, signal.SIGSTOP])
 @pytest.mark.parametrize("remedy", ["standby", "history"])
 def test_a_failover_loses_nothing(site, collect, remedy, blow):

@@ -23,7 +23,13 @@
 #define SCALAR(folder, name, type, ...) \
     add_scalar(folder, name, TYPE(type), __VA_ARGS__, UA_STATUSCODE_GOOD)
 
-enum { TICKS_MAX = 100000, SENSORS_MAX = 100000, HISTORY_PAGE = 10 };
+enum {
+    TICKS_MAX = 100000,
+    SENSORS_MAX = 100000,
+    HISTORY_PAGE = 10,
+    TEXTS_MAX = 100,
+    TEXT_SIZE = 12000
+};
 
 static char **arguments;
 static long clock_offset_s;
@@ -31,10 +37,10 @@ static UA_Server *server;
 static UA_UInt16 plant_namespace;
 static UA_UInt32 last_id;
 static UA_ByteString trusted;
-static UA_NodeId tick_node, spare_node, sensors[SENSORS_MAX];
-static size_t sensor_count, tick_count;
+static UA_NodeId tick_node, spare_node, setpoint_node, sensors[SENSORS_MAX], texts[TEXTS_MAX];
+static size_t sensor_count, text_count, tick_count;
 static UA_DateTime tick_times[TICKS_MAX];
-static bool is_stopping;
+static bool is_stopping, is_unplugged;
 
 /* The library reads the wall clock through this function alone. */
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
@@ -285,6 +291,24 @@ static void obey(void)
     is_stopping = read(STDIN_FILENO, &command, 1) != 1;
     if (command == 'r')
         must(UA_Server_deleteNode(server, spare_node, true), "removing Spare");
+    if (command == 'u') {
+        const UA_NodeId line[] = {tick_node, spare_node, setpoint_node};
+
+        is_unplugged = true;
+        for (size_t i = 0; i < COUNT(line); i++)
+            set(line[i], (UA_Variant){.type = TYPE(DOUBLE), .data = &(double){0}},
+                UA_STATUSCODE_BADNOCOMMUNICATION, UA_DateTime_now());
+    }
+}
+
+static void change_texts(UA_DateTime now)
+{
+    static UA_Byte letters[TEXT_SIZE];
+    UA_String note = {sizeof letters, letters};
+
+    memset(letters, 'a' + (int)(tick_count % 26), sizeof letters);
+    for (size_t i = 0; i < text_count; i++)
+        set(texts[i], (UA_Variant){.type = TYPE(STRING), .data = &note}, UA_STATUSCODE_GOOD, now);
 }
 
 static void tick(UA_Server *unused, void *context)
@@ -295,11 +319,13 @@ static void tick(UA_Server *unused, void *context)
     (void)context;
     obey();
     /* A late timer fires again at once, and two samples at one time would be one row. */
-    if (tick_count == TICKS_MAX || (tick_count > 0 && now <= tick_times[tick_count - 1]))
+    if (is_unplugged || tick_count == TICKS_MAX ||
+        (tick_count > 0 && now <= tick_times[tick_count - 1]))
         return;
     report("tick", tick_count, now);
     tick_times[tick_count] = now;
     set_number(tick_node, (double)tick_count++, now);
+    change_texts(now);
 }
 
 static void change_sensors(UA_Server *unused, void *context)
@@ -318,14 +344,18 @@ static void change_sensors(UA_Server *unused, void *context)
 static void read_ticks(const UA_ReadRawModifiedDetails *details, const UA_ByteString *point,
                        UA_HistoryReadResult *result, UA_HistoryData *history)
 {
+    UA_DateTime end = details->endTime;
     size_t at = 0;
 
     if (point->length == sizeof at)
         memcpy(&at, point->data, sizeof at);
     while (at < tick_count && tick_times[at] < details->startTime)
         at++;
+    /* Backward, it returns only the first value. */
+    if (end < details->startTime && at > 0)
+        end = tick_times[--at] + 1;
     history->dataValues = UA_Array_new(HISTORY_PAGE, TYPE(DATAVALUE));
-    for (; at < tick_count && tick_times[at] < details->endTime; at++) {
+    for (; at < tick_count && tick_times[at] < end; at++) {
         if (history->dataValuesSize == HISTORY_PAGE) {
             must(UA_ByteString_copy(&(UA_ByteString){sizeof at, (UA_Byte *)&at},
                                     &result->continuationPoint),
@@ -375,13 +405,19 @@ static void add_plant(void)
     folder = add_folder(plant, "Line");
     tick_node = SCALAR(folder, "Tick", DOUBLE, &(double){0});
     spare_node = SCALAR(folder, "Spare", DOUBLE, &(double){1});
-    set_number(SCALAR(folder, "Setpoint", DOUBLE, &(double){0}), 250,
-               UA_DateTime_now() - 3600 * UA_DATETIME_SEC);
+    setpoint_node = SCALAR(folder, "Setpoint", DOUBLE, &(double){0});
+    set_number(setpoint_node, 250, UA_DateTime_now() - 3600 * UA_DATETIME_SEC);
     if (option("history")) {
         must(UA_Server_writeHistorizing(server, tick_node, true), "historizing");
         must(UA_Server_writeAccessLevel(server, tick_node,
                                         UA_ACCESSLEVELMASK_READ | UA_ACCESSLEVELMASK_HISTORYREAD),
              "offering history");
+    }
+    for (; text_count < (size_t)option("texts") && text_count < TEXTS_MAX; text_count++) {
+        if (text_count == 0)
+            folder = add_folder(plant, "Notes");
+        (void)snprintf(name, sizeof name, "Text%zu", text_count);
+        texts[text_count] = SCALAR(folder, name, STRING, &(UA_String){0});
     }
     for (; sensor_count < (size_t)option("sensors") && sensor_count < SENSORS_MAX; sensor_count++) {
         (void)snprintf(name, sizeof name, "Press%zu", sensor_count / 100);

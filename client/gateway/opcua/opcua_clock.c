@@ -10,6 +10,10 @@
 #define STAMP_MAX   (8000 * YEAR) /* Later ones stand for "never", and would overflow. */
 #define AHEAD_MAX   (60 * UA_DATETIME_SEC)
 #define QUEUED_MAX  (120 * UA_DATETIME_SEC)
+/* A sample may take this long from its source to the server, without a doubt about its clock. */
+#define LATE_NS (60 * NS_PER_S)
+/* Two timestamps that are this close come from one clock, or might as well. */
+#define SAME_NS (100 * NS_PER_MS)
 
 enum { TOLERANCE_S = 5, DRIFT_S = 2, ROUND_TRIP_MAX_S = 2 };
 
@@ -63,21 +67,125 @@ UA_DateTime opcua_clock_to_server(const struct opcua_clock *clock, int64_t time_
     return ticks_of(time_ns) + clock->offset_s * UA_DATETIME_SEC;
 }
 
-int64_t opcua_clock_stamp(const struct opcua_clock *clock, struct opcua_stamps *last,
-                          const UA_DataValue *sample, bool is_first, int64_t now_ns)
-{
-    bool is_bad = UA_StatusCode_isBad(sample->status);
-    bool may_recur = is_first && !last->is_stuck && is_bad == last->is_bad;
-    bool is_stuck = sample->sourceTimestamp == last->source && !may_recur;
-    int64_t floor_ns = is_bad != last->is_bad ? last->time_ns : 0;
-    int64_t time_ns = is_stuck ? 0 : opcua_clock_to_site(clock, sample->sourceTimestamp, now_ns);
+/* ---- The time of a sample ------------------------------------------------------------------ */
 
-    if (time_ns <= floor_ns && (sample->serverTimestamp != last->server || may_recur))
-        time_ns = opcua_clock_to_site(clock, sample->serverTimestamp, now_ns);
-    /* The samples of one message arrive together, but each needs a time of its own. */
-    if (time_ns <= floor_ns || (time_ns == last->time_ns && !may_recur))
-        time_ns = max_i64(now_ns, min_i64(last->time_ns + 1, now_ns + AHEAD_MAX * NS_PER_TICK));
-    *last = (struct opcua_stamps){sample->sourceTimestamp, sample->serverTimestamp, time_ns, is_bad,
-                                  is_stuck};
-    return time_ns;
+/* A sample, compared with the last one. Its times are the site's, or 0 if they are useless. */
+struct timing {
+    int64_t source_ns, server_ns;
+    int64_t seen_ns;  /* The server got it no earlier than this. */
+    int64_t slack_ns; /* How much earlier a timely sample may have been measured. */
+    bool is_change;   /* Its value is new, so its timestamps should be too. */
+    bool is_older;    /* A Read has overtaken it, or the server's clock has been set back. */
+    bool is_stuck;    /* Its source timestamp should have advanced, but has not. */
+};
+
+static struct timing compare(const struct opcua_clock *clock, const struct opcua_stamps *last,
+                             const UA_DataValue *sample, const struct opcua_arrival *arrival)
+{
+    UA_DateTime source = sample->sourceTimestamp, server = sample->serverTimestamp;
+    bool has_same_code = sample->status >> 16 == last->status >> 16;
+    struct timing timing = {.source_ns = opcua_clock_to_site(clock, source, arrival->now_ns),
+                            .server_ns = opcua_clock_to_site(clock, server, arrival->now_ns),
+                            .slack_ns = LATE_NS + arrival->sampling_ns,
+                            .is_change = !arrival->is_first && has_same_code &&
+                                         !UA_StatusCode_isBad(sample->status)};
+
+    timing.seen_ns = max_i64(timing.server_ns, arrival->after_ns);
+    timing.is_older =
+        has_same_code && last->clock != OPCUA_TIME_ARRIVAL && source <= last->source &&
+        server <= last->server &&
+        (is_set(server) ? server < last->server : is_set(source) && source < last->source);
+    timing.is_stuck =
+        is_set(source) && (source == last->source || (source < last->source && !timing.is_older));
+    return timing;
+}
+
+/* Learn from a live change whether the variable's clock is right. */
+static void check(const struct opcua_clock *clock, struct opcua_stamps *last, UA_DateTime source,
+                  const struct timing *timing, const struct opcua_arrival *arrival)
+{
+    int64_t other_ns = timing->server_ns != 0 ? timing->server_ns : arrival->after_ns;
+    bool is_same = llabs(timing->source_ns - other_ns) <= SAME_NS + arrival->sampling_ns;
+    bool is_late = timing->source_ns < timing->seen_ns - timing->slack_ns;
+    UA_DateTime error;
+
+    if (last->clock == OPCUA_TIME_SOURCE && is_set(source)) {
+        if (timing->source_ns == 0 || (timing->is_stuck && !is_same) ||
+            (is_late && (!last->is_proven || timing->source_ns < last->repeated_ns)))
+            last->clock = OPCUA_TIME_SERVER;
+        else if (!is_late && !timing->is_stuck && timing->seen_ns != 0)
+            last->is_proven = true;
+    }
+    if (last->clock == OPCUA_TIME_SERVER && timing->server_ns != 0 &&
+        timing->server_ns < arrival->after_ns - timing->slack_ns)
+        last->clock = OPCUA_TIME_ARRIVAL;
+    last->error_s = 0;
+    if (!is_set(source) || (last->clock == OPCUA_TIME_SOURCE && !is_late))
+        return;
+    error = source -
+            opcua_clock_to_server(clock, timing->seen_ns != 0 ? timing->seen_ns : arrival->now_ns);
+    if (llabs(error) > DRIFT_S * UA_DATETIME_SEC + arrival->sampling_ns / NS_PER_TICK)
+        last->error_s = error / UA_DATETIME_SEC;
+}
+
+/* The time by the variable's clock, or by the next one that is of use. */
+static int64_t choose(const struct opcua_stamps *last, const UA_DataValue *sample,
+                      const struct timing *timing, const struct opcua_arrival *arrival)
+{
+    int64_t floor_ns = max_i64(last->time_ns, last->repeated_ns);
+    /* A failure or a recovery must not be hidden among the older rows. */
+    int64_t oldest_ns = timing->is_change ? 1 : max_i64(1, floor_ns - timing->slack_ns);
+    int64_t recent_ns =
+        (arrival->after_ns != 0 ? arrival->after_ns : arrival->now_ns) - TOLERANCE_S * NS_PER_S;
+
+    if (last->clock == OPCUA_TIME_SOURCE && timing->source_ns >= oldest_ns) {
+        if (!timing->is_stuck)
+            return timing->source_ns;
+        if (timing->is_change && arrival->setting == OPCUA_TIME_SOURCE)
+            return sample->sourceTimestamp == last->source ? floor_ns + 1 : timing->source_ns;
+    }
+    if (last->clock != OPCUA_TIME_ARRIVAL && timing->server_ns >= oldest_ns &&
+        (sample->serverTimestamp != last->server || timing->server_ns >= recent_ns))
+        return timing->server_ns;
+    return arrival->now_ns;
+}
+
+static int64_t keep_order(const struct opcua_stamps *last, int64_t time_ns,
+                          const struct timing *timing, const struct opcua_arrival *arrival)
+{
+    int64_t floor_ns = max_i64(last->time_ns, last->repeated_ns);
+
+    if (time_ns > floor_ns)
+        return time_ns;
+    if (time_ns == last->time_ns || (!timing->is_older && floor_ns - time_ns <= timing->slack_ns))
+        return floor_ns + 1;
+    return time_ns +
+           (time_ns <= last->repeated_ns && time_ns % max_i64(arrival->repeat_ns, 1) == 0);
+}
+
+int64_t opcua_clock_stamp(const struct opcua_clock *clock, struct opcua_stamps *last,
+                          const UA_DataValue *sample, const struct opcua_arrival *arrival)
+{
+    struct timing timing = compare(clock, last, sample, arrival);
+    int64_t time_ns;
+
+    if (arrival->setting != OPCUA_TIME_CHECKED)
+        last->clock = arrival->setting;
+    else if (timing.is_change)
+        check(clock, last, sample->sourceTimestamp, &timing, arrival);
+    time_ns = choose(last, sample, &timing, arrival);
+    if (timing.is_change) {
+        int64_t lag_ns = timing.seen_ns - time_ns - arrival->sampling_ns;
+
+        if (arrival->setting != OPCUA_TIME_SOURCE)
+            lag_ns = min_i64(lag_ns, LATE_NS);
+        last->lag_ns = max_i64(lag_ns, last->lag_ns - last->lag_ns / 8);
+    }
+    last->time_ns = keep_order(last, time_ns, &timing, arrival);
+    last->status = sample->status;
+    if (is_set(sample->sourceTimestamp))
+        last->source = sample->sourceTimestamp;
+    if (is_set(sample->serverTimestamp))
+        last->server = sample->serverTimestamp;
+    return last->time_ns;
 }

@@ -9,6 +9,8 @@
 #define STARVED_NS (5 * NS_PER_S)
 /* Without repeats, constant values are still read this often, to find the items that are dead. */
 #define CONFIRM_NS (60 * NS_PER_S)
+/* A server takes a few seconds to reach a device, after its own start or after one failure. */
+#define FAILED_NS (20 * NS_PER_S)
 
 enum {
     WORK_MS = 1000,
@@ -54,7 +56,7 @@ void opcua_collector_close(struct opcua_collector *collector)
     restart_repeats(collector);
     opcua_types_fini(&series->types);
     opcua_tree_fini(&collector->tree);
-    opcua_history_restart(&collector->history, collector->publish.gap_ns);
+    opcua_history_restart(&collector->history, collector->publish.gap_ns, true);
     clear_problems(collector);
     collector->publish = (struct opcua_publish){.series = series};
     collector->began_ns = 0;
@@ -90,7 +92,7 @@ void opcua_collector_succeed(struct opcua_collector *collector, int64_t collecte
     } else if (collector->publish.is_enabled && collector->began_ns == 0) {
         collector->collected_ns = max_i64(collector->collected_ns, collected_ns);
     } else if (collector->publish.is_enabled && collected_ns < collector->began_ns) {
-        opcua_history_restart(&collector->history, collected_ns);
+        opcua_history_restart(&collector->history, collected_ns, true);
     }
 }
 
@@ -123,10 +125,11 @@ static void follow_progress(struct opcua_collector *collector)
     if (!publish->is_enabled || collector->began_ns == 0)
         return;
     if (publish->gap_ns != 0)
-        opcua_history_restart(&collector->history, publish->gap_ns);
+        opcua_history_restart(&collector->history, publish->gap_ns, publish->is_gap_total);
     publish->gap_ns = 0;
+    publish->is_gap_total = false;
     if (collector->collected_ns != 0 && collector->collected_ns < collector->began_ns)
-        opcua_history_restart(&collector->history, collector->collected_ns);
+        opcua_history_restart(&collector->history, collector->collected_ns, true);
     collector->collected_ns = max_i64(through_ns, collector->began_ns);
     if (!publish->has_doubts)
         plan_repeats(collector, through_ns);
@@ -151,7 +154,7 @@ static bool selects_any(const struct opcua_tree *tree, const char *pattern)
     struct opcua_patterns one = {&pattern, 1};
 
     for (uint32_t i = 0; i < tree->count; i++) {
-        if (tree->nodes[i].is_selected &&
+        if (tree->nodes[i].matches &&
             opcua_path_match(&one, slice_from_text(tree->nodes[i].path)) != NULL)
             return true;
     }
@@ -295,10 +298,28 @@ static enum err run(struct opcua_collector *collector)
     return err;
 }
 
-enum err opcua_collector_step(struct opcua_collector *collector)
+/* The server has discarded a session that was not used for this long. */
+static bool has_expired(const struct opcua_collector *collector)
+{
+    return clk_coarse_ms() - collector->connected_ms > UINT64_C(2000) * OPCUA_SESSION_TIMEOUT_S;
+}
+
+static enum err reconnect(struct opcua_collector *collector)
 {
     struct opcua_session *session = &collector->session;
-    enum err err = session->is_connected ? ERR_OK : opcua_session_connect(session);
+    enum err err = opcua_session_connect(session);
+
+    if (err != ERR_OK || !session->is_replaced)
+        return err;
+    err = has_expired(collector) ? err_set(ERR_NOT_FOUND, "the session has expired")
+                                 : opcua_publish_transfer(&collector->publish);
+    session->is_replaced = err != ERR_OK;
+    return err;
+}
+
+enum err opcua_collector_step(struct opcua_collector *collector)
+{
+    enum err err = collector->session.is_connected ? ERR_OK : reconnect(collector);
     struct err_note note;
 
     if (err == ERR_OK)
@@ -308,8 +329,7 @@ enum err opcua_collector_step(struct opcua_collector *collector)
         return err;
     }
     err_save(&note, err);
-    if (err == ERR_NOT_FOUND ||
-        clk_coarse_ms() - collector->connected_ms > UINT64_C(2000) * OPCUA_SESSION_TIMEOUT_S)
+    if (err == ERR_NOT_FOUND || has_expired(collector))
         opcua_collector_close(collector);
     return err_restore(&note);
 }
@@ -334,4 +354,43 @@ uint32_t opcua_collector_survey(const struct opcua_collector *collector, opcua_p
                  variable->problem != NULL ? variable->problem : OPCUA_UNREADABLE);
     }
     return count;
+}
+
+static void add_to_tally(struct opcua_tally *tally, const struct opcua_variable *variable)
+{
+    if (tally->count++ == 0)
+        tally->first = variable;
+}
+
+static bool is_cut_off(UA_StatusCode status)
+{
+    return status >> 16 == UA_STATUSCODE_BADNOCOMMUNICATION >> 16 ||
+           status >> 16 == UA_STATUSCODE_UNCERTAINNOCOMMUNICATIONLASTUSABLEVALUE >> 16;
+}
+
+struct opcua_health opcua_collector_health(const struct opcua_collector *collector)
+{
+    const struct opcua_series *series = &collector->series;
+    const struct opcua_publish *publish = &collector->publish;
+    int64_t due_ns = opcua_publish_through(publish) - FAILED_NS;
+    struct opcua_health health = {0};
+    bool has_value = false;
+
+    for (uint32_t i = 0; i < series->variable_count; i++)
+        has_value |=
+            series->variables[i].state == OPCUA_MONITORED && series->variables[i].failed_ns == 0;
+    for (uint32_t i = 0; i < series->variable_count && publish->is_enabled; i++) {
+        const struct opcua_variable *variable = &series->variables[i];
+
+        if (variable->state != OPCUA_MONITORED)
+            continue;
+        if (variable->last.error_s != 0)
+            add_to_tally(&health.mistimed, variable);
+        if (variable->failed_ns != 0 && max_i64(variable->failed_ns, publish->enabled_ns) < due_ns)
+            add_to_tally(!has_value || variable->was_measured || is_cut_off(variable->last.status)
+                             ? &health.stopped
+                             : &health.unused,
+                         variable);
+    }
+    return health;
 }

@@ -76,4 +76,22 @@ typedef void (*opcua_problem_fn)(void *ctx, const char *path, const char *reason
 uint32_t opcua_collector_survey(const struct opcua_collector *collector, opcua_problem_fn take,
                                 void *ctx);
 
+/** Some of the monitored variables, and the first of them. */
+struct opcua_tally {
+    uint32_t count;
+    const struct opcua_variable *first; /* Borrowed until the next step. */
+};
+
+/** What is wrong with the values of monitored variables. A variable counts as failed once it has
+ * had no measured value for 20 s. */
+struct opcua_health {
+    /* Those that have failed, if they have had a value before, if the server says that it cannot
+     * reach their source, or if no variable has a value. */
+    struct opcua_tally stopped;
+    struct opcua_tally unused; /* The others that have failed, such as the spare inputs of a PLC. */
+    struct opcua_tally mistimed; /* Those whose two timestamps disagree. */
+};
+
+struct opcua_health opcua_collector_health(const struct opcua_collector *collector);
+
 #endif

@@ -36,6 +36,7 @@ struct opcua_server opcua_config_default(const char *url)
                                  .timeout_ns = 15 * NS_PER_S,
                                  .repeat_ns = 60 * NS_PER_S,
                                  .history_ns = 24 * HOUR_NS,
+                                 .time = OPCUA_TIME_CHECKED,
                                  .series_max = 20000};
 }
 
@@ -196,6 +197,8 @@ static void read_sampling(struct yaml_value entry, struct opcua_server *server)
                                               366 * 24 * HOUR_NS, server->history_ns);
     server->timeout_ns = yaml_config_duration(yaml_config_get(entry, "timeout"), 100 * NS_PER_MS,
                                               300 * NS_PER_S, server->timeout_ns);
+    server->time = (enum opcua_time)yaml_config_choice(yaml_config_get(entry, "time"),
+                                                       "source, server, arrival", server->time);
     server->has_standby = yaml_config_choice(yaml_config_get(entry, "standby"), "false, true", 0);
     server->series_max = (uint32_t)yaml_config_int(yaml_config_get(entry, "max_series"), 1,
                                                    SERIES_MAX, server->series_max);
@@ -208,7 +211,7 @@ static void read_server(struct yaml_value entry, struct opcua_config *config)
 
     yaml_config_keys(entry, "name, url, server_sha256, security, user, password_file, paths, "
                             "exclude, database, table, tags, every, deadband, repeat, history, "
-                            "timeout, standby, max_series");
+                            "time, timeout, standby, max_series");
     name = yaml_config_need(entry, "name");
     url = yaml_config_need(entry, "url");
     table = yaml_config_get(entry, "table");
@@ -302,6 +305,6 @@ bool opcua_config_equal(const struct opcua_server *a, const struct opcua_server 
            patterns_equal(&a->paths, &b->paths) && patterns_equal(&a->exclude, &b->exclude) &&
            a->every_ns == b->every_ns && a->timeout_ns == b->timeout_ns &&
            a->repeat_ns == b->repeat_ns && a->history_ns == b->history_ns &&
-           a->deadband == b->deadband && a->has_standby == b->has_standby &&
+           a->deadband == b->deadband && a->has_standby == b->has_standby && a->time == b->time &&
            a->series_max == b->series_max;
 }

@@ -24,6 +24,14 @@ enum {
     OPCUA_TAGS_MAX = 8, /* The limit for `tags`, and for the names in one pattern. */
 };
 
+/** The clock that gives samples their time (opcua_clock.h). */
+enum opcua_time {
+    OPCUA_TIME_SOURCE,
+    OPCUA_TIME_SERVER,
+    OPCUA_TIME_ARRIVAL,
+    OPCUA_TIME_CHECKED, /* The first of those that does not prove wrong. */
+};
+
 struct opcua_server {
     const char *name, *url, *database, *table;
     struct opcua_fingerprint pins[OPCUA_PINS_MAX];
@@ -36,6 +44,7 @@ struct opcua_server {
     int64_t every_ns, timeout_ns;
     int64_t repeat_ns, history_ns; /* 0 turns them off. */
     double deadband;               /* Likewise. */
+    enum opcua_time time;
     bool has_standby;
     uint32_t series_max;
 };

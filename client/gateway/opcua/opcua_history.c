@@ -5,22 +5,34 @@
 
 /* It covers a clock that is not corrected, and samples that reach the server late. */
 #define OVERLAP_NS (10 * NS_PER_S)
+/* A period begins this much before a sample that it must include. Servers round its limits. */
+#define ROUNDING UA_DATETIME_MSEC
+
+#define USE_STANDBY "run a second gateway with standby: true"
 
 enum { PAGE_SAMPLES = 1000, PAGES_MAX = 100000, ATTEMPTS_MAX = 3 };
 
+static void clear_reading(struct opcua_reading *reading)
+{
+    UA_ByteString_clear(&reading->continuation);
+    *reading = (struct opcua_reading){0};
+}
+
 void opcua_history_fini(struct opcua_history *history)
 {
-    UA_ByteString_clear(&history->continuation);
+    clear_reading(&history->reading);
     *history = (struct opcua_history){0};
 }
 
-void opcua_history_restart(struct opcua_history *history, int64_t since_ns)
+void opcua_history_restart(struct opcua_history *history, int64_t since_ns, bool is_total)
 {
     int64_t earlier_ns = history->since_ns;
 
+    is_total = history->is_total || (is_total && since_ns != 0);
     opcua_history_fini(history);
     history->since_ns =
         earlier_ns != 0 && since_ns != 0 ? min_i64(earlier_ns, since_ns) : earlier_ns + since_ns;
+    history->is_total = is_total;
 }
 
 static void count_gap(struct opcua_history *history, struct opcua_series *series, const char *path,
@@ -33,23 +45,121 @@ static void count_gap(struct opcua_history *history, struct opcua_series *series
     opcua_series_lose(series, history->since_ns, path, cause, remedy);
 }
 
-static enum err take_page(struct opcua_series *series, struct opcua_variable *variable,
-                          const UA_HistoryReadResult *result)
-{
-    const UA_ExtensionObject *object = &result->historyData;
-    const UA_HistoryData *page = object->content.decoded.data;
-    enum err err = ERR_OK;
+/* ---- Pages --------------------------------------------------------------------------------- */
 
+/* The timestamp by which a history is ordered. */
+static UA_DateTime position_of(const UA_DataValue *sample)
+{
+    return sample->sourceTimestamp != 0 ? sample->sourceTimestamp : sample->serverTimestamp;
+}
+
+/* The time of a sample by its variable's clock, or 0. */
+static int64_t time_of(const struct opcua_session *session, const struct opcua_variable *variable,
+                       const UA_DataValue *sample)
+{
+    return opcua_clock_to_site(&session->clock,
+                               variable->last.clock == OPCUA_TIME_SOURCE ? position_of(sample)
+                                                                         : sample->serverTimestamp,
+                               opcua_session_now_ns(session));
+}
+
+/* The position in a variable's history of a time of the site. */
+static UA_DateTime position_at(const struct opcua_session *session,
+                               const struct opcua_variable *variable, int64_t time_ns)
+{
+    const struct opcua_stamps *last = &variable->last;
+    bool has_two_clocks =
+        last->clock != OPCUA_TIME_SOURCE && last->source != 0 && last->server != 0;
+
+    return opcua_clock_to_server(&session->clock, time_ns) +
+           (has_two_clocks ? last->source - last->server : 0);
+}
+
+/* Request a page, or release `point` if `details` requests no samples. `ret_page` is borrowed from
+ * the response, which the caller clears in any case. */
+static enum err request_page(struct opcua_session *session, const struct opcua_variable *variable,
+                             UA_ReadRawModifiedDetails details, UA_ByteString point,
+                             UA_HistoryReadResponse *response, UA_HistoryData *ret_page)
+{
+    UA_HistoryReadValueId node = {.nodeId = variable->id, .continuationPoint = point};
+    UA_HistoryReadRequest request = {.timestampsToReturn = variable->last.clock == OPCUA_TIME_SOURCE
+                                                               ? UA_TIMESTAMPSTORETURN_SOURCE
+                                                               : UA_TIMESTAMPSTORETURN_BOTH,
+                                     .releaseContinuationPoints = details.numValuesPerNode == 0,
+                                     .nodesToRead = &node,
+                                     .nodesToReadSize = 1};
+    const UA_HistoryReadResult *result;
+    enum err err;
+
+    UA_ExtensionObject_setValueNoDelete(&request.historyReadDetails, &details,
+                                        OPCUA_TYPE(READRAWMODIFIEDDETAILS));
+    err = OPCUA_CALL(session, HISTORYREAD, &request, response);
+    if (err != ERR_OK)
+        return err;
+    if (response->resultsSize != 1)
+        return err_set(ERR_INVALID, "its history is malformed");
+    result = response->results;
     if (UA_StatusCode_isBad(result->statusCode) && result->statusCode != UA_STATUSCODE_BADNODATA)
         return err_set(ERR_INVALID, "its history cannot be read (%s)",
                        UA_StatusCode_name(result->statusCode));
-    if (object->encoding < UA_EXTENSIONOBJECT_DECODED ||
-        object->content.decoded.type != OPCUA_TYPE(HISTORYDATA))
+    *ret_page = result->historyData.encoding >= UA_EXTENSIONOBJECT_DECODED &&
+                        result->historyData.content.decoded.type == OPCUA_TYPE(HISTORYDATA)
+                    ? *(const UA_HistoryData *)result->historyData.content.decoded.data
+                    : (UA_HistoryData){0};
+    return ERR_OK;
+}
+
+/* These are statements about the history, and not samples. */
+static bool is_placeholder(const UA_DataValue *sample)
+{
+    return sample->status >> 16 == UA_STATUSCODE_BADBOUNDNOTFOUND >> 16 ||
+           sample->status >> 16 == UA_STATUSCODE_BADNODATA >> 16;
+}
+
+static enum err take_sample(struct opcua_history *history, struct opcua_series *series,
+                            struct opcua_variable *variable, const UA_DataValue *sample)
+{
+    struct opcua_reading *reading = &history->reading;
+    int64_t time_ns = time_of(series->session, variable, sample);
+    enum err err = opcua_types_learn_value(&series->types, series->session, &sample->value);
+
+    if (err != ERR_OK || is_placeholder(sample))
+        return err;
+    if (time_ns == 0 || sample->status >> 16 == UA_STATUSCODE_BADDATALOST >> 16) {
+        count_gap(history, series, opcua_series_path(series, variable),
+                  time_ns == 0 ? "its history lacks the timestamps that its live samples use"
+                               : "the server reports that its history has lost samples",
+                  "to avoid gaps, " USE_STANDBY);
+    }
+    reading->newest = max_i64(reading->newest, position_of(sample));
+    if (time_ns == 0)
         return ERR_OK;
+    reading->ties = time_ns == reading->newest_ns ? reading->ties + 1 : 0;
+    reading->newest_ns = time_ns;
+    reading->digest = opcua_series_digest(series, variable, sample);
+    reading->has_start |= time_ns <= history->since_ns;
+    opcua_series_put_past(series, variable, sample, time_ns + reading->ties);
+    return ERR_OK;
+}
+
+/* A page without a continuation point `rejoins`: it has the newest sample of the last one again. */
+static enum err take_page(struct opcua_history *history, struct opcua_series *series,
+                          struct opcua_variable *variable, const UA_HistoryData *page, bool rejoins)
+{
+    struct opcua_reading *reading = &history->reading;
+    UA_DateTime known = reading->newest;
+    enum err err = ERR_OK;
+
+    if (rejoins && (page->dataValuesSize == 0 || position_of(page->dataValues) > known))
+        count_gap(history, series, opcua_series_path(series, variable),
+                  "the server discarded a part of its history while that was being read",
+                  "keep more history on the server, or " USE_STANDBY);
+    /* Samples with one time are numbered from the first again, so they replace themselves. */
+    if (rejoins && page->dataValuesSize > 0)
+        reading->newest_ns = 0;
     for (size_t i = 0; i < page->dataValuesSize && err == ERR_OK; i++) {
-        err = opcua_types_learn_value(&series->types, series->session, &page->dataValues[i].value);
-        if (err == ERR_OK)
-            opcua_series_put_past(series, variable, &page->dataValues[i]);
+        if (!rejoins || position_of(&page->dataValues[i]) >= known)
+            err = take_sample(history, series, variable, &page->dataValues[i]);
     }
     return err;
 }
@@ -57,73 +167,166 @@ static enum err take_page(struct opcua_series *series, struct opcua_variable *va
 static enum err read_page(struct opcua_history *history, struct opcua_series *series,
                           struct opcua_variable *variable)
 {
-    UA_ReadRawModifiedDetails details = {
-        .startTime = history->from, .endTime = history->until, .numValuesPerNode = PAGE_SAMPLES};
-    UA_HistoryReadValueId node = {.nodeId = variable->id,
-                                  .continuationPoint = history->continuation};
-    UA_HistoryReadRequest request = {.timestampsToReturn = UA_TIMESTAMPSTORETURN_SOURCE,
-                                     .nodesToRead = &node,
-                                     .nodesToReadSize = 1};
+    struct opcua_reading *reading = &history->reading;
+    UA_DateTime known = reading->newest;
+    bool rejoins = known != 0 && reading->continuation.length == 0, is_full;
+    /* A page that got no response may have been too large. */
+    uint32_t count = opcua_session_fit(PAGE_SAMPLES >> (3 * reading->failures), variable->size);
+    UA_ReadRawModifiedDetails details = {.endTime = reading->until,
+                                         .numValuesPerNode = max_u32(count, 2)};
     UA_HistoryReadResponse response;
+    UA_HistoryData page = {0};
     enum err err;
 
-    UA_ExtensionObject_setValueNoDelete(&request.historyReadDetails, &details,
-                                        OPCUA_TYPE(READRAWMODIFIEDDETAILS));
-    err = OPCUA_CALL(series->session, HISTORYREAD, &request, &response);
-    UA_ByteString_clear(&history->continuation);
-    if (err == ERR_OK && (response.resultsSize != 1 || ++history->pages > PAGES_MAX))
-        err = err_set(ERR_INVALID, "its history is malformed, or does not end");
+    details.startTime = reading->from = rejoins ? known - ROUNDING : reading->from;
+    err = request_page(series->session, variable, details, reading->continuation, &response, &page);
+    UA_ByteString_clear(&reading->continuation);
+    if (err == ERR_OK && ++reading->pages > PAGES_MAX)
+        err = err_set(ERR_INVALID, "its history does not end");
     if (err == ERR_OK)
-        err = take_page(series, variable, response.results);
+        err = take_page(history, series, variable, &page, rejoins);
     if (err == ERR_OK) {
-        history->continuation = response.results->continuationPoint;
+        reading->continuation = response.results->continuationPoint;
         response.results->continuationPoint = UA_BYTESTRING_NULL;
     }
     UA_HistoryReadResponse_clear(&response);
-    return err;
+    if (err != ERR_OK || reading->continuation.length > 0)
+        return err;
+    is_full = page.dataValuesSize >= details.numValuesPerNode;
+    if (is_full && rejoins && reading->newest == known)
+        return err_set(ERR_INVALID, "its history has more than a page with one timestamp");
+    /* A server may have a smaller limit of its own, so a short page is not the end either. */
+    reading->is_complete = (rejoins && reading->newest == known) || reading->newest == 0 ||
+                           (!is_full && reading->newest_ns >= history->began_ns);
+    return ERR_OK;
+}
+
+/* ---- Proof --------------------------------------------------------------------------------- */
+
+/* Read backward from the gap. Unlike bounding values, every server with a history supports that. */
+static enum err find_start(struct opcua_history *history, struct opcua_series *series,
+                           const struct opcua_variable *variable)
+{
+    struct opcua_session *session = series->session;
+    struct opcua_reading *reading = &history->reading;
+    UA_ReadRawModifiedDetails details = {.startTime =
+                                             position_at(session, variable, history->since_ns),
+                                         .endTime = UA_DATETIME_UNIX_EPOCH + UA_DATETIME_SEC,
+                                         .numValuesPerNode = 1};
+    UA_HistoryReadResponse response, released = {0};
+    UA_HistoryData page = {0};
+    enum err err = request_page(session, variable, details, UA_BYTESTRING_NULL, &response, &page);
+
+    if (err == ERR_OK && page.dataValuesSize > 0 && !is_placeholder(page.dataValues)) {
+        int64_t time_ns = time_of(session, variable, page.dataValues);
+
+        reading->has_start = time_ns != 0 && time_ns <= history->since_ns;
+        if (reading->newest_ns == 0)
+            reading->digest = opcua_series_digest(series, variable, page.dataValues);
+    }
+    details.numValuesPerNode = 0;
+    if (err == ERR_OK && response.results->continuationPoint.length > 0)
+        err = request_page(session, variable, details, response.results->continuationPoint,
+                           &released, &page);
+    UA_HistoryReadResponse_clear(&released);
+    UA_HistoryReadResponse_clear(&response);
+    return err == ERR_INVALID ? ERR_OK : err;
+}
+
+static enum err prove(struct opcua_history *history, struct opcua_series *series,
+                      struct opcua_variable *variable)
+{
+    const struct opcua_reading *reading = &history->reading;
+    const char *path = opcua_series_path(series, variable);
+    bool has_source_clock = variable->last.clock == OPCUA_TIME_SOURCE;
+    bool is_older = variable->live_ns != 0 && variable->live_ns <= history->since_ns;
+    enum err err = reading->has_start || (is_older && has_source_clock)
+                       ? ERR_OK
+                       : find_start(history, series, variable);
+
+    if (err != ERR_OK)
+        return err;
+    if (!reading->has_start && !(is_older && has_source_clock))
+        count_gap(history, series, path, "the server's history of it does not reach back that far",
+                  "keep more history on the server, or " USE_STANDBY);
+    else if (variable->live_ns > max_i64(history->since_ns, reading->newest_ns + OVERLAP_NS) &&
+             variable->live_digest != reading->digest)
+        count_gap(history, series, path, "the server's history of it ends before its last change",
+                  "check that the server records each change, or " USE_STANDBY);
+    if (has_source_clock && !variable->last.is_proven && !history->is_counted)
+        variable->unverified_ns = history->since_ns;
+    return ERR_END;
+}
+
+/* ---- Steps --------------------------------------------------------------------------------- */
+
+/* Returns ERR_END when the variable is done, and ERR_INVALID if it cannot be. */
+static enum err fill(struct opcua_history *history, struct opcua_series *series,
+                     struct opcua_variable *variable)
+{
+    const struct opcua_session *session = series->session;
+    struct opcua_reading *reading = &history->reading;
+
+    if (variable->state != OPCUA_MONITORED || !(history->is_total || variable->has_gap))
+        return ERR_END;
+    if (!variable->has_history)
+        return err_set(ERR_INVALID, "the server keeps no history of it");
+    if (variable->last.clock == OPCUA_TIME_ARRIVAL)
+        return err_set(ERR_INVALID, "its history has no times of arrival");
+    if (reading->until == 0) {
+        reading->from = position_at(session, variable,
+                                    max_i64(history->since_ns - OVERLAP_NS,
+                                            history->began_ns - session->server->history_ns));
+        reading->until = position_at(session, variable, history->began_ns + OVERLAP_NS);
+    }
+    return (reading->is_complete ? prove : read_page)(history, series, variable);
 }
 
 static void begin(struct opcua_history *history, struct opcua_series *series)
 {
     const struct opcua_session *session = series->session;
-    int64_t now_ns = opcua_session_now_ns(session),
-            oldest_ns = now_ns - session->server->history_ns;
 
-    if (history->since_ns < oldest_ns)
+    history->began_ns = opcua_session_now_ns(session);
+    if (history->since_ns < history->began_ns - session->server->history_ns)
         count_gap(history, series, "all variables", "the gap is longer than the setting history",
                   "raise that to fill such gaps");
     if (session->server->history_ns == 0)
         history->at = series->variable_count;
-    history->from =
-        opcua_clock_to_server(&session->clock, max_i64(history->since_ns - OVERLAP_NS, oldest_ns));
-    history->until = opcua_clock_to_server(&session->clock, now_ns + OVERLAP_NS);
+    for (uint32_t i = 0; i < series->variable_count; i++) {
+        struct opcua_variable *variable = &series->variables[i];
+
+        variable->live_ns = variable->failed_ns == 0 ? variable->last.time_ns : 0;
+        variable->live_digest = variable->digest;
+    }
 }
 
 enum err opcua_history_step(struct opcua_history *history, struct opcua_series *series)
 {
     struct opcua_variable *variable;
-    enum err err = ERR_OK;
+    enum err err;
 
-    if (history->since_ns != 0 && history->until == 0)
+    if (history->since_ns == 0)
+        return ERR_END;
+    if (history->began_ns == 0)
         begin(history, series);
-    if (history->since_ns == 0 || history->at == series->variable_count) {
+    if (history->at == series->variable_count) {
+        for (uint32_t i = 0; i < series->variable_count; i++)
+            series->variables[i].has_gap = false;
         opcua_history_fini(history);
         return ERR_END;
     }
     variable = &series->variables[history->at];
-    if (variable->state == OPCUA_MONITORED)
-        err = variable->has_history ? read_page(history, series, variable)
-                                    : err_set(ERR_INVALID, "the server keeps no history of it");
+    err = fill(history, series, variable);
     /* A history that is too slow to read would otherwise hold up the live samples forever. */
-    if (err != ERR_OK && err != ERR_INVALID && ++history->failures < ATTEMPTS_MAX)
+    if (err == ERR_OK ||
+        (err != ERR_END && err != ERR_INVALID && ++history->reading.failures < ATTEMPTS_MAX))
         return err;
-    if (err != ERR_OK)
+    if (err != ERR_END)
         count_gap(history, series, opcua_series_path(series, variable), err_detail(),
-                  "to avoid gaps, enable history on the server, or run a second gateway with "
-                  "standby: true");
-    if (history->continuation.length == 0) {
-        history->at++;
-        history->pages = history->failures = 0;
-    }
-    return err == ERR_INVALID ? ERR_OK : err;
+                  variable->has_history
+                      ? "to avoid gaps, " USE_STANDBY
+                      : "to avoid gaps, enable history on the server, or " USE_STANDBY);
+    history->at++;
+    clear_reading(&history->reading);
+    return err == ERR_END || err == ERR_INVALID ? ERR_OK : err;
 }

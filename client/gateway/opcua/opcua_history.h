@@ -2,8 +2,15 @@
  * opcua_history.h - fills a gap from the history that a server keeps of some variables.
  *
  * It reads one page of one variable in each step, so the caller can go on publishing. The period
- * overlaps the samples on both sides of the gap, which replace themselves. A gap counts as
- * OPCUA_GAPS if any variable has no history, cannot be read, or needs more than `history` allows.
+ * overlaps the samples on both sides of the gap, which replace themselves.
+ *
+ * A response proves nothing by itself: many histories are rings, and some servers end a page
+ * without a continuation point. So a gap is a loss, and counts as OPCUA_GAPS, unless for each of
+ * its variables:
+ *
+ *   - the history has a sample from before the gap, or the live value is that old;
+ *   - each page continues the one before, by a continuation point or from its last sample;
+ *   - the history reaches the live value.
  *
  * Thread   One at a time.
  */
@@ -12,18 +19,31 @@
 
 #include "client/gateway/opcua/opcua_series.h"
 
+/** How far the history of one variable has been read. Zeroed, it has not begun. */
+struct opcua_reading {
+    UA_DateTime from, until; /* The period, by the timestamps that order the history. */
+    UA_DateTime newest;      /* That timestamp of the newest sample so far, or 0. */
+    int64_t newest_ns;       /* Its time, without `ties`. */
+    uint64_t digest;         /* That of its value. */
+    uint32_t ties;           /* The samples before it that have the same time. */
+    uint32_t pages, failures;
+    UA_ByteString continuation; /* Owned. */
+    bool has_start;             /* A sample is from before the gap. */
+    bool is_complete;           /* There are no more pages. */
+};
+
 /** Zeroed, it has no gap. */
 struct opcua_history {
-    int64_t since_ns;           /* The start of the gap, or 0 if there is none. */
-    UA_DateTime from, until;    /* The period that is being read; 0 before the first step. */
-    uint32_t at;                /* The variable that is being read. */
-    uint32_t pages, failures;   /* Those of that variable. */
-    UA_ByteString continuation; /* Owned. */
+    int64_t since_ns; /* The start of the gap, or 0 if there is none. */
+    bool is_total;    /* It affects all variables, and not only those with `has_gap`. */
+    int64_t began_ns; /* The time of the first step, or 0. */
+    uint32_t at;      /* The variable that is being read. */
+    struct opcua_reading reading;
     bool is_counted;
 };
 
 /** Extend the gap back to `since_ns`, unless that is 0, and begin again with the first variable. */
-void opcua_history_restart(struct opcua_history *history, int64_t since_ns);
+void opcua_history_restart(struct opcua_history *history, int64_t since_ns, bool is_total);
 /** Forget the gap. */
 void opcua_history_fini(struct opcua_history *history);
 

@@ -10,11 +10,31 @@
 
 enum { QUEUE_MIN = 10, QUEUE_MAX = 1000, SAMPLING_MAX_MS = 86400000 };
 
-/* Variables that are monitored by one request. */
+/* Variables that are monitored or read by one request. */
 struct batch {
     struct opcua_variable *variables[OPCUA_BATCH_MAX];
     size_t count;
+    uint64_t size; /* Their values take about this many bytes. */
 };
+
+/* Returns false if the variable has to wait for the next request. */
+static bool add_to_batch(struct batch *batch, const struct opcua_session *session,
+                         struct opcua_variable *variable)
+{
+    uint64_t size = batch->size + variable->size + OPCUA_SAMPLE_OVERHEAD;
+
+    if (batch->count == session->batch || (batch->count > 0 && size > OPCUA_MESSAGE_MAX / 2))
+        return false;
+    batch->variables[batch->count++] = variable;
+    batch->size = size;
+    return true;
+}
+
+static void refuse(struct opcua_variable *variable, UA_StatusCode status)
+{
+    variable->state = OPCUA_REFUSED;
+    variable->problem = UA_StatusCode_name(status);
+}
 
 /* ---- A new tree ---------------------------------------------------------------------------- */
 
@@ -56,6 +76,7 @@ static enum err adopt_node(struct opcua_publish *publish, struct opcua_node *nod
     variable->id = node->id;
     node->id = UA_NODEID_NULL;
     variable->members = node->members;
+    variable->elements = node->elements;
     variable->state = OPCUA_PENDING;
     variable->has_vanished = false;
     return err;
@@ -80,7 +101,7 @@ enum err opcua_items_adopt(struct opcua_publish *publish, struct opcua_tree *tre
         /* Not every server reports that it has deleted a node. */
         if (variable->state == OPCUA_MONITORED && !variable->has_vanished)
             (void)opcua_series_put(series, variable,
-                                   &(UA_DataValue){.status = UA_STATUSCODE_BADNODEIDUNKNOWN}, 0);
+                                   &(UA_DataValue){.status = UA_STATUSCODE_BADNODEIDUNKNOWN}, 0, 0);
         err = retire(publish, variable);
     }
     return err;
@@ -88,35 +109,91 @@ enum err opcua_items_adopt(struct opcua_publish *publish, struct opcua_tree *tre
 
 /* ---- Attributes ---------------------------------------------------------------------------- */
 
-/* A structure without a definition can only be read through the members that are listed. */
-static size_t count_fields(struct opcua_type type)
+/* Whether a field of a structure is collected as a variable, or is not wanted. */
+static bool has_member(const struct opcua_series *series, const struct opcua_variable *variable,
+                       struct slice name)
 {
-    if (type.built_in == NULL)
-        return type.structure != NULL ? type.structure->fieldsSize : 0;
-    return type.built_in->typeKind == UA_DATATYPEKIND_STRUCTURE ? type.built_in->membersSize
-                                                                : SIZE_MAX;
+    struct opcua_path path;
+
+    opcua_path_set(&path, slice_from_text(opcua_series_path(series, variable)));
+    return opcua_path_add(&path, name) &&
+           (opcua_series_is_listed(series, opcua_path_slice(&path)) ||
+            opcua_path_match(&series->session->server->exclude, opcua_path_slice(&path)) != NULL);
+}
+
+/* Whether the type is a structure, and the variables below this one have all of its fields. */
+static bool has_all_fields(const struct opcua_series *series, const struct opcua_variable *variable,
+                           struct opcua_type type)
+{
+    const UA_DataType *own = type.built_in;
+    bool has_all =
+        own != NULL ? own->typeKind == UA_DATATYPEKIND_STRUCTURE : type.structure != NULL;
+
+    for (size_t i = 0; has_all && own != NULL && i < own->membersSize; i++)
+        has_all = has_member(series, variable, slice_from_text(own->members[i].memberName));
+    for (size_t i = 0; has_all && own == NULL && i < type.structure->fieldsSize; i++)
+        has_all = has_member(series, variable, opcua_session_slice(type.structure->fields[i].name));
+    return has_all;
+}
+
+/* Without a definition, a structure can only be read through the members that are listed. Some
+ * servers offer a long array only through its elements. */
+static bool is_covered(const struct opcua_variable *variable, const UA_DataValue *read)
+{
+    const UA_Variant *value = &read->value;
+
+    if (UA_StatusCode_isBad(read->status))
+        return variable->is_array && variable->elements > 0;
+    if (UA_Variant_isScalar(value))
+        return value->type == OPCUA_TYPE(EXTENSIONOBJECT);
+    return variable->elements > 0 &&
+           (variable->elements >= value->arrayLength ||
+            (value->arrayDimensionsSize > 1 && variable->elements == value->arrayDimensions[0]));
+}
+
+/* Only its value tells how long an array is, and whether an unknown type is a structure. */
+static enum err skip_if_covered(struct opcua_series *series, struct opcua_variable *variable)
+{
+    UA_ReadResponse response;
+    UA_DataValue refusal = {.status = UA_STATUSCODE_BAD};
+    enum err err =
+        opcua_session_read(series->session, &variable->id, 1, UA_ATTRIBUTEID_VALUE, &response);
+
+    if (is_covered(variable, err == ERR_OK ? response.results : &refusal))
+        variable->state = OPCUA_ABSENT;
+    UA_ReadResponse_clear(&response);
+    return err == ERR_INVALID ? ERR_OK : err;
+}
+
+static enum err take_type(struct opcua_series *series, struct opcua_variable *variable,
+                          const UA_NodeId *id)
+{
+    enum err err = opcua_types_learn(&series->types, series->session, id);
+    struct opcua_type type = opcua_types_find(&series->types, id);
+
+    if (err == ERR_OK && variable->members > 0) {
+        if (variable->is_array || (type.built_in == NULL && type.structure == NULL))
+            err = skip_if_covered(series, variable);
+        else if (has_all_fields(series, variable, type))
+            variable->state = OPCUA_ABSENT;
+    }
+    if (variable->state == OPCUA_PENDING &&
+        (variable->is_array || type.built_in == NULL || !type.built_in->pointerFree))
+        series->size_max = max_u32(series->size_max, OPCUA_TEXT_MAX);
+    return err;
 }
 
 static enum err take_attribute(struct opcua_series *series, struct opcua_variable *variable,
                                UA_AttributeId attribute, const UA_Variant *value)
 {
-    struct opcua_type type;
-    enum err err;
-
-    if (attribute == UA_ATTRIBUTEID_ACCESSLEVEL) {
+    if (attribute == UA_ATTRIBUTEID_ACCESSLEVEL)
         variable->has_history = UA_Variant_hasScalarType(value, OPCUA_TYPE(BYTE)) &&
                                 (*(const UA_Byte *)value->data & UA_ACCESSLEVELMASK_HISTORYREAD);
-    } else if (attribute == UA_ATTRIBUTEID_VALUERANK) {
-        if (variable->members > 0 && UA_Variant_hasScalarType(value, OPCUA_TYPE(INT32)) &&
-            *(const int32_t *)value->data >= UA_VALUERANK_ONE_OR_MORE_DIMENSIONS)
-            variable->state = OPCUA_ABSENT;
-    } else if (UA_Variant_hasScalarType(value, OPCUA_TYPE(NODEID))) {
-        err = opcua_types_learn(&series->types, series->session, value->data);
-        type = opcua_types_find(&series->types, value->data);
-        if (variable->members > 0 && variable->members >= count_fields(type))
-            variable->state = OPCUA_ABSENT;
-        return err;
-    }
+    else if (attribute == UA_ATTRIBUTEID_VALUERANK)
+        variable->is_array = UA_Variant_hasScalarType(value, OPCUA_TYPE(INT32)) &&
+                             *(const int32_t *)value->data >= UA_VALUERANK_ONE_OR_MORE_DIMENSIONS;
+    else if (UA_Variant_hasScalarType(value, OPCUA_TYPE(NODEID)))
+        return take_type(series, variable, value->data);
     return ERR_OK;
 }
 
@@ -129,7 +206,7 @@ static enum err take_value(struct opcua_series *series, struct opcua_variable *v
     if (err != ERR_OK)
         return err;
     variable->has_sample = false;
-    (void)opcua_series_put(series, variable, sample, 0);
+    (void)opcua_series_put(series, variable, sample, 0, 0);
     variable->has_sample = variable->is_in_doubt = false;
     return ERR_OK;
 }
@@ -161,12 +238,6 @@ static enum err read_attribute(struct opcua_series *series, const struct batch *
 
 /* ---- Items --------------------------------------------------------------------------------- */
 
-static void refuse(struct opcua_variable *variable, UA_StatusCode status)
-{
-    variable->state = OPCUA_REFUSED;
-    variable->problem = UA_StatusCode_name(status);
-}
-
 static bool has_deadband(const struct opcua_server *server, const struct opcua_variable *variable)
 {
     return server->deadband > 0 && !variable->refuses_deadband;
@@ -185,9 +256,11 @@ static void take_result(struct opcua_publish *publish, struct opcua_variable *va
             result->revisedSamplingInterval > 0
                 ? (uint32_t)fmin(result->revisedSamplingInterval, SAMPLING_MAX_MS)
                 : 0;
+        variable->queue_size = max_u32(1, result->revisedQueueSize);
+        variable->failed_ns = opcua_session_now_ns(publish->series->session);
         subscription->item_count++;
-        if (publish->queue_size == 0 || result->revisedQueueSize < publish->queue_size)
-            publish->queue_size = max_u32(1, result->revisedQueueSize);
+        if (publish->queue_size == 0 || variable->queue_size < publish->queue_size)
+            publish->queue_size = variable->queue_size;
     } else if (result->statusCode == UA_STATUSCODE_BADTOOMANYMONITOREDITEMS) {
         /* If even an empty subscription has no space, the limit is that of the whole server. */
         subscription->is_full = subscription->item_count > 0;
@@ -297,9 +370,12 @@ enum err opcua_items_verify(struct opcua_publish *publish)
     struct batch batch = {.count = 0};
     enum err err;
 
-    for (uint32_t i = 0; i < series->variable_count && batch.count < series->session->batch; i++) {
-        if (series->variables[i].state == OPCUA_MONITORED && series->variables[i].is_in_doubt)
-            batch.variables[batch.count++] = &series->variables[i];
+    for (uint32_t i = 0; i < series->variable_count; i++) {
+        struct opcua_variable *variable = &series->variables[i];
+
+        if (variable->state == OPCUA_MONITORED && variable->is_in_doubt &&
+            !add_to_batch(&batch, series->session, variable))
+            break;
     }
     publish->has_doubts = batch.count > 0;
     err = batch.count > 0 ? read_attribute(series, &batch, UA_ATTRIBUTEID_VALUE) : ERR_OK;
@@ -318,8 +394,7 @@ static enum err replace_item(struct opcua_publish *publish, struct opcua_variabl
               publish->series->session->server->name, opcua_series_path(publish->series, variable));
     variable->state = OPCUA_PENDING;
     publish->has_pending = true;
-    if (publish->gap_ns == 0 || since_ns < publish->gap_ns)
-        publish->gap_ns = since_ns;
+    opcua_publish_note_gap(publish, variable, since_ns);
     /* It is unknown whether the item still exists, so the session has to end. */
     return err == ERR_UNAVAILABLE ? err_wrap(ERR_NOT_FOUND, "cannot replace an item") : err;
 }
@@ -328,24 +403,34 @@ static enum err replace_item(struct opcua_publish *publish, struct opcua_variabl
 static enum err confirm_value(struct opcua_publish *publish, const struct opcua_confirmation *pass,
                               struct opcua_variable *variable, const UA_DataValue *read)
 {
+    struct opcua_series *series = publish->series;
     int64_t sampling_ns = variable->sampling_ms * NS_PER_MS;
 
     variable->is_withheld = variable->is_unreadable = false;
-    if (opcua_series_agrees(publish->series, variable, read)) {
+    if (opcua_series_agrees(series, variable, read)) {
         variable->differs_ns = 0;
         return ERR_OK;
     }
     if (read->status == UA_STATUSCODE_BADNODEIDUNKNOWN ||
         read->status == UA_STATUSCODE_BADNODEIDINVALID) {
-        (void)opcua_series_put(publish->series, variable, &(UA_DataValue){.status = read->status},
-                               0);
+        (void)opcua_series_put(series, variable, &(UA_DataValue){.status = read->status}, 0, 0);
         publish->has_vanished = variable->has_vanished = true;
         return ERR_OK;
     }
-    /* With slow sampling, repeats are meant to bridge the time until the next sample. */
-    variable->is_withheld = UA_StatusCode_isBad(read->status) || sampling_ns < pass->period_ns;
+    /* With slow sampling, repeats bridge the time until the next sample. Those of the old value
+     * would come after that sample's timestamp, so the new one is taken now. */
+    if (opcua_series_is_measured(read->status) && sampling_ns >= pass->period_ns &&
+        series->session->server->repeat_ns > 0) {
+        enum err err = opcua_types_learn_value(&series->types, series->session, &read->value);
+
+        if (err == ERR_OK)
+            (void)opcua_series_put(series, variable, read, 0, 0);
+        variable->is_withheld = err != ERR_OK;
+        return err;
+    }
+    variable->is_withheld = true;
     if (variable->differs_ns == 0)
-        variable->differs_ns = opcua_session_now_ns(publish->series->session);
+        variable->differs_ns = opcua_session_now_ns(series->session);
     if (pass->through_ns - variable->differs_ns <= LATE_NS + 2 * sampling_ns)
         return ERR_OK;
     return replace_item(publish, variable, variable->differs_ns - pass->period_ns);
@@ -359,11 +444,12 @@ enum err opcua_items_confirm(struct opcua_publish *publish, struct opcua_confirm
     uint32_t at = pass->at;
     enum err err;
 
-    for (; at < series->variable_count && batch.count < series->session->batch; at++) {
+    for (; at < series->variable_count; at++) {
         struct opcua_variable *variable = &series->variables[at];
 
-        if (variable->state == OPCUA_MONITORED && variable->last.time_ns < pass->slot_ns)
-            batch.variables[batch.count++] = variable;
+        if (variable->state == OPCUA_MONITORED && variable->last.time_ns < pass->slot_ns &&
+            !add_to_batch(&batch, series->session, variable))
+            break;
     }
     if (batch.count == 0)
         return ERR_END;

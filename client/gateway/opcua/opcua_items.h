@@ -4,7 +4,7 @@
  *     opcua_tree.h --opcua_items_adopt()--> pending variables --opcua_items_step()--> monitored
  *
  * The variables that a new tree has in common with the last one keep their items, so browsing again
- * loses nothing. An array or a structure whose members the server lists as variables gets no item.
+ * loses nothing. An array or a structure gets no item if each of its parts is a variable.
  * A variable that the server refuses does not affect the others. All items share one subscription,
  * unless the server limits their number in each.
  *

@@ -107,3 +107,21 @@ bool opcua_path_continues(const struct opcua_patterns *patterns, struct slice pa
 {
     return find(patterns, path, CONTINUES) != NULL;
 }
+
+uint64_t opcua_path_progress(const struct opcua_patterns *patterns, struct slice path,
+                             uint64_t seed)
+{
+    uint64_t depth = 1;
+
+    for (size_t i = 0; i < path.size; i++)
+        depth += path.data[i] == '/';
+    for (uint32_t i = 0; i < patterns->count; i++) {
+        int outcome = compare(patterns->all[i], path);
+        /* The depth no longer matters to a pattern that has reached its #. */
+        uint64_t parts[] = {seed, i, outcome == (MATCHES | CONTINUES) ? 0 : depth};
+
+        if (outcome != 0)
+            seed = key_hash(parts, sizeof parts);
+    }
+    return seed + 1;
+}

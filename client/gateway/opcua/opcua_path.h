@@ -41,5 +41,9 @@ MUST_CHECK bool opcua_path_add(struct opcua_path *path, struct slice name);
 const char *opcua_path_match(const struct opcua_patterns *patterns, struct slice path);
 /** Whether a pattern could match something below the path. */
 bool opcua_path_continues(const struct opcua_patterns *patterns, struct slice path);
+/** A hash of how far each pattern has got at a path. If two paths have the same, the same patterns
+ * match them, and whatever follows them. `seed` is that of other patterns, or 0. */
+uint64_t opcua_path_progress(const struct opcua_patterns *patterns, struct slice path,
+                             uint64_t seed);
 
 #endif

@@ -31,7 +31,6 @@ struct opcua_series_entry {
     UA_StatusCode quality;
     struct line_field value; /* Its text is owned. */
     int64_t time_ns;
-    int64_t began_ns, repeated_ns; /* The slots after the first, up to the second, have repeats. */
 };
 
 /* A sample on its way into rows. */
@@ -43,6 +42,7 @@ struct sample {
     UA_StatusCode quality;
     bool is_first, is_past, is_known;
     const char *problem;
+    uint64_t digest;
     uint32_t fed_count, fed[OPCUA_LEAVES_MAX];
 };
 
@@ -127,10 +127,25 @@ struct opcua_variable *opcua_series_variable(struct opcua_series *series, struct
     return &series->variables[series->entries[at].variable];
 }
 
+bool opcua_series_is_listed(const struct opcua_series *series, struct slice path)
+{
+    uint32_t at = find_entry(series, path);
+
+    return at != NONE && series->entries[at].variable != NONE &&
+           series->variables[series->entries[at].variable].is_listed;
+}
+
 const char *opcua_series_path(const struct opcua_series *series,
                               const struct opcua_variable *variable)
 {
     return series->entries[variable->series].path;
+}
+
+const char *opcua_series_failure(const struct opcua_variable *variable)
+{
+    return opcua_series_is_measured(variable->last.status)
+               ? "the server sends no sample"
+               : UA_StatusCode_name(variable->last.status);
 }
 
 static void trust(struct opcua_variable *variable)
@@ -207,20 +222,12 @@ static void write_row(struct opcua_series *series, const struct opcua_series_ent
     series->session->host.put(series->session->host.ctx, row, may_be_old);
 }
 
-static void write_sample(const struct sample *sample, struct opcua_series_entry *entry,
+static void write_sample(const struct sample *sample, const struct opcua_series_entry *entry,
                          const struct line_field *value)
 {
-    int64_t repeat_ns = sample->series->session->server->repeat_ns, slot_ns = entry->repeated_ns;
-
-    if (sample->is_known)
-        return;
-    write_row(sample->series, entry, value, sample->quality, sample->time_ns,
-              sample->is_first || sample->is_past);
-    if (sample->is_first || sample->is_past)
-        return;
-    for (int i = 0; i < SLOTS_MAX && slot_ns > sample->time_ns && slot_ns > entry->began_ns;
-         i++, slot_ns -= repeat_ns)
-        write_row(sample->series, entry, value, sample->quality, slot_ns, false);
+    if (!sample->is_known)
+        write_row(sample->series, entry, value, sample->quality, sample->time_ns,
+                  sample->is_first || sample->is_past);
 }
 
 /* ---- Samples ------------------------------------------------------------------------------- */
@@ -258,6 +265,16 @@ static bool is_fed_by_other(const struct sample *sample, const struct opcua_seri
     return entry->is_live && entry->owner != sample->owner;
 }
 
+static void digest_leaf(void *ctx, const struct line_field *leaf)
+{
+    uint64_t *digest = ctx;
+    uint64_t parts[] = {*digest, leaf->type == FIELD_STRING
+                                     ? key_hash(leaf->text.data, leaf->text.size)
+                                     : leaf->bits};
+
+    *digest = key_hash(parts, sizeof parts);
+}
+
 static void take_leaf(void *ctx, const struct line_field *leaf)
 {
     struct sample *sample = ctx;
@@ -267,6 +284,7 @@ static void take_leaf(void *ctx, const struct line_field *leaf)
         leaf->name.size == own.size ? sample->variable->series : find_entry(series, leaf->name);
     struct opcua_series_entry *entry;
 
+    digest_leaf(&sample->digest, leaf);
     if (at == NONE && opcua_path_match(&series->session->server->exclude, leaf->name) != NULL)
         return;
     if (at == NONE && (at = add_entry(series, leaf->name, own)) == NONE) {
@@ -298,6 +316,25 @@ static void end_series(const struct sample *sample, uint32_t at)
         forget_value(sample->series, entry);
 }
 
+static UA_StatusCode quality_of(UA_StatusCode status)
+{
+    if ((status & OVERFLOW_BITS) != OVERFLOW_BITS)
+        return status;
+    return status & ((status & INFO_BITS) == UA_STATUSCODE_INFOBITS_OVERFLOW
+                         ? ~(UA_StatusCode)OVERFLOW_BITS
+                         : ~(UA_StatusCode)UA_STATUSCODE_INFOBITS_OVERFLOW);
+}
+
+static void leave_out(const struct sample *sample)
+{
+    struct opcua_series *series = sample->series;
+
+    series->counters[OPCUA_LEFT_OUT]++;
+    series->lost++;
+    (void)snprintf(series->loss, sizeof series->loss, "left out a value of %s: %.200s",
+                   quote(path_of(series, sample->variable->series)).text, sample->problem);
+}
+
 static void convert(struct sample *sample, const UA_DataValue *data)
 {
     struct opcua_series *series = sample->series;
@@ -305,11 +342,7 @@ static void convert(struct sample *sample, const UA_DataValue *data)
     const char *problem = NULL;
 
     sample->owner = (uint32_t)(variable - series->variables);
-    sample->quality = data->status;
-    if ((data->status & OVERFLOW_BITS) == OVERFLOW_BITS)
-        sample->quality &= (data->status & INFO_BITS) == UA_STATUSCODE_INFOBITS_OVERFLOW
-                               ? ~(UA_StatusCode)OVERFLOW_BITS
-                               : ~(UA_StatusCode)UA_STATUSCODE_INFOBITS_OVERFLOW;
+    sample->quality = quality_of(data->status);
     sample->fed_count = 0;
     sample->problem = NULL;
     series->round++;
@@ -317,7 +350,8 @@ static void convert(struct sample *sample, const UA_DataValue *data)
         problem = opcua_value_flatten(&series->types, path_of(series, variable->series),
                                       &data->value, take_leaf, sample);
     sample->problem = problem != NULL ? problem : sample->problem;
-    series->counters[OPCUA_LEFT_OUT] += sample->problem != NULL;
+    if (sample->problem != NULL && !sample->is_known)
+        leave_out(sample);
     if (sample->is_past && sample->fed_count > 0)
         return;
     for (uint32_t i = 0; i < variable->fed_count; i++)
@@ -354,40 +388,95 @@ static void compare_leaf(void *ctx, const struct line_field *leaf)
         is_near(&comparison->series->entries[at].value, leaf, comparison->tolerance);
 }
 
-/* A server may send its last sample again, as after a short cut. That must keep its time, unlike a
+uint64_t opcua_series_digest(const struct opcua_series *series,
+                             const struct opcua_variable *variable, const UA_DataValue *data)
+{
+    uint64_t digest = 0;
+
+    if (!UA_StatusCode_isBad(data->status))
+        (void)opcua_value_flatten(&series->types, path_of(series, variable->series), &data->value,
+                                  digest_leaf, &digest);
+    return digest;
+}
+
+/* A server may send its last sample again, as in a new session. That must keep its time, unlike a
  * change whose timestamps stand still. */
 static bool is_resent(const struct opcua_series *series, const struct opcua_variable *variable,
                       const UA_DataValue *data)
 {
-    struct comparison comparison = {.series = series,
-                                    .owner = (uint32_t)(variable - series->variables)};
+    const struct opcua_stamps *last = &variable->last;
+    bool has_same_stamp = data->sourceTimestamp != 0
+                              ? data->sourceTimestamp == last->source
+                              : data->serverTimestamp != 0 && data->serverTimestamp == last->server;
 
-    if (data->sourceTimestamp == 0 || data->sourceTimestamp != variable->last.source ||
-        variable->fed_count == 0 || series->entries[variable->fed[0]].quality != data->status)
-        return false;
-    (void)opcua_value_flatten(&series->types, path_of(series, variable->series), &data->value,
-                              compare_leaf, &comparison);
-    return comparison.equal_count == variable->fed_count &&
-           comparison.leaf_count == variable->fed_count;
+    return has_same_stamp && quality_of(data->status) == quality_of(last->status) &&
+           opcua_series_digest(series, variable, data) == variable->digest;
+}
+
+static int64_t stamp(struct opcua_series *series, struct opcua_variable *variable,
+                     const UA_DataValue *data, int64_t now_ns, int64_t after_ns)
+{
+    const struct opcua_server *server = series->session->server;
+    const struct opcua_stamps *last = &variable->last;
+    struct opcua_arrival arrival = {.setting = server->time,
+                                    .is_first = !variable->has_sample,
+                                    .now_ns = now_ns,
+                                    .after_ns = after_ns,
+                                    .sampling_ns = variable->sampling_ms * NS_PER_MS,
+                                    .repeat_ns = server->repeat_ns};
+    int64_t time_ns = opcua_clock_stamp(&series->session->clock, &variable->last, data, &arrival);
+
+    if (variable->unverified_ns != 0 && last->clock != OPCUA_TIME_SOURCE && last->error_s != 0) {
+        series->counters[OPCUA_GAPS]++;
+        opcua_series_lose(series, variable->unverified_ns, opcua_series_path(series, variable),
+                          "its history was read by the source's clock, which has proven wrong",
+                          "set that clock, or set time: server");
+    }
+    if (last->is_proven || last->clock != OPCUA_TIME_SOURCE)
+        variable->unverified_ns = 0;
+    return time_ns;
+}
+
+static void note_sample(struct opcua_series *series, struct opcua_variable *variable,
+                        const UA_DataValue *data, int64_t now_ns)
+{
+    const UA_Variant *value = &data->value;
+
+    if (opcua_series_is_measured(data->status)) {
+        variable->was_measured = true;
+        variable->failed_ns = 0;
+    } else if (variable->failed_ns == 0) {
+        variable->failed_ns = now_ns;
+    }
+    variable->has_sample = true;
+    if (value->type == NULL || (value->type->pointerFree && UA_Variant_isScalar(value)))
+        return;
+    variable->size =
+        max_u32(variable->size, (uint32_t)UA_calcSizeBinary(value, OPCUA_TYPE(VARIANT)));
+    series->size_max = max_u32(series->size_max, variable->size);
 }
 
 int64_t opcua_series_put(struct opcua_series *series, struct opcua_variable *variable,
-                         const UA_DataValue *data, int64_t known_ns)
+                         const UA_DataValue *data, int64_t known_ns, int64_t after_ns)
 {
     const struct opcua_clock *clock = &series->session->clock;
     int64_t now_ns = opcua_session_now_ns(series->session);
-    bool may_recur = !variable->has_sample || is_resent(series, variable, data);
-    int64_t time_ns = opcua_clock_stamp(clock, &variable->last, data, may_recur, now_ns);
+    bool recurs = is_resent(series, variable, data);
+    int64_t time_ns =
+        recurs ? variable->last.time_ns : stamp(series, variable, data, now_ns, after_ns);
     int64_t seen_ns = max_i64(time_ns, opcua_clock_to_site(clock, data->serverTimestamp, now_ns));
     struct sample sample = {.series = series,
                             .variable = variable,
                             .time_ns = time_ns,
-                            .is_first = may_recur,
+                            .is_first = recurs || !variable->has_sample,
                             .is_known = seen_ns < known_ns};
 
     convert(&sample, data);
     series->counters[OPCUA_SAMPLES] += !sample.is_known;
-    variable->has_sample = true;
+    series->counters[OPCUA_BAD_SAMPLES] +=
+        !sample.is_known && !opcua_series_is_measured(data->status);
+    note_sample(series, variable, data, now_ns);
+    variable->digest = sample.digest;
     variable->problem = sample.problem;
     trust(variable);
     if (sample.fed_count == 0)
@@ -403,25 +492,19 @@ int64_t opcua_series_put(struct opcua_series *series, struct opcua_variable *var
 }
 
 void opcua_series_put_past(struct opcua_series *series, struct opcua_variable *variable,
-                           const UA_DataValue *data)
+                           const UA_DataValue *data, int64_t time_ns)
 {
-    const struct opcua_clock *clock = &series->session->clock;
-    int64_t now_ns = opcua_session_now_ns(series->session);
-    struct sample sample = {.series = series,
-                            .variable = variable,
-                            .time_ns = opcua_clock_to_site(clock, data->sourceTimestamp, now_ns),
-                            .is_past = true};
+    struct sample sample = {
+        .series = series, .variable = variable, .time_ns = time_ns, .is_past = true};
 
-    if (sample.time_ns == 0)
-        sample.time_ns = opcua_clock_to_site(clock, data->serverTimestamp, now_ns);
-    series->counters[sample.time_ns != 0 ? OPCUA_HISTORY_SAMPLES : OPCUA_LEFT_OUT]++;
-    if (sample.time_ns != 0)
-        convert(&sample, data);
+    series->counters[OPCUA_HISTORY_SAMPLES]++;
+    convert(&sample, data);
 }
 
 void opcua_series_lose(struct opcua_series *series, int64_t since_ns, const char *path,
                        const char *cause, const char *remedy)
 {
+    series->lost++;
     (void)snprintf(series->loss, sizeof series->loss, "may lack samples since %s: %s: %.200s; %s",
                    quote_time(since_ns).text, quote(slice_from_text(path)).text, cause, remedy);
     if (log_line_allowed(&series->gap_log, 10000))
@@ -440,8 +523,9 @@ bool opcua_series_agrees(const struct opcua_series *series, const struct opcua_v
                                     .tolerance = 2 * series->session->server->deadband};
     uint32_t count = 0;
 
-    if (UA_StatusCode_isBad(read->status) || variable->last.is_bad)
-        return UA_StatusCode_isBad(read->status) == variable->last.is_bad;
+    if (!opcua_series_is_measured(read->status) || !opcua_series_is_measured(variable->last.status))
+        return opcua_series_is_measured(read->status) ==
+               opcua_series_is_measured(variable->last.status);
     for (uint32_t i = 0; i < variable->fed_count; i++)
         count += is_current(&comparison, variable->fed[i]);
     (void)opcua_value_flatten(&series->types, path_of(series, variable->series), &read->value,
@@ -456,16 +540,21 @@ int64_t opcua_series_due(int64_t through_ns, int64_t period_ns)
 
 static void repeat_slot(struct opcua_series *series, int64_t slot_ns)
 {
-    for (uint32_t i = 0; i < series->count; i++) {
-        struct opcua_series_entry *entry = &series->entries[i];
+    int64_t repeat_ns = series->session->server->repeat_ns;
 
-        if (!entry->is_live || entry->time_ns >= slot_ns ||
-            series->variables[entry->owner].is_withheld)
+    for (uint32_t i = 0; i < series->count; i++) {
+        const struct opcua_series_entry *entry = &series->entries[i];
+        struct opcua_variable *variable = entry->is_live ? &series->variables[entry->owner] : NULL;
+        int64_t time_ns = slot_ns;
+
+        if (variable == NULL || variable->is_withheld || !opcua_series_is_measured(entry->quality))
             continue;
-        if (entry->repeated_ns != slot_ns - series->session->server->repeat_ns)
-            entry->began_ns = slot_ns - 1;
-        entry->repeated_ns = slot_ns;
-        write_row(series, entry, &entry->value, entry->quality, slot_ns, false);
+        if (variable->last.lag_ns > SETTLE_NS / 2)
+            time_ns = floor_divide(slot_ns - variable->last.lag_ns, repeat_ns) * repeat_ns;
+        if (entry->time_ns >= time_ns)
+            continue;
+        variable->last.repeated_ns = max_i64(variable->last.repeated_ns, time_ns);
+        write_row(series, entry, &entry->value, entry->quality, time_ns, false);
     }
 }
 

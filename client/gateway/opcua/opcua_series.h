@@ -7,8 +7,8 @@
  *          each leaf, except where another variable has that path.
  * NO VALUE If a sample is bad, null or cannot be converted, each series that the variable fed last
  *          gets PromQL's staleness marker. So does one that a sample no longer has a leaf for.
- * REPEATS  A value that stays is written again at each slot. If a sample turns out to be older than
- *          a repeat, it replaces that too.
+ * REPEATS  A value that stays is written again at each slot, while the server has its source. The
+ *          repeats of a variable whose changes arrive late wait as long.
  * Limits   `max_series` paths since the start, and OPCUA_TEXTS_BYTES_MAX of current texts.
  * Thread   One at a time.
  */
@@ -35,16 +35,30 @@ struct opcua_variable {
     enum opcua_variable_state state;
     const char *problem; /* A constant text that says why it is refused or loses values, or NULL. */
     bool has_sample;     /* One has arrived since it was monitored. */
+    bool was_measured;   /* A sample has had a measured value since the start. */
+    int64_t failed_ns;   /* Since when it has had none, or since it was monitored; or 0. */
     struct opcua_stamps last;
+    uint64_t digest; /* That of its last value. */
+    uint32_t size;   /* The bytes of its largest value in a message, roughly. */
     uint32_t *fed, fed_count, fed_capacity; /* Owned: the series of its last value. */
 
     /* These are for opcua_items.h. */
     UA_NodeId id; /* Owned. */
-    uint32_t members, subscription, item;
-    bool is_listed, has_history, refuses_deadband;
+    uint32_t members, elements, subscription, item;
+    bool is_listed, is_array, has_history, refuses_deadband;
     bool is_in_doubt;     /* A lost message may have had a newer value. */
     bool has_vanished;    /* Its last sample said that the node no longer exists. */
     uint32_t sampling_ms; /* The interval that the server has granted. */
+
+    /* These are for opcua_publish.h. */
+    uint32_t queue_size; /* The one that the server has granted. */
+    uint32_t backlog;    /* Its samples that were queued during the last interruption. */
+
+    /* These are for opcua_history.h. */
+    bool has_gap;          /* A gap that does not affect all variables affects this one. */
+    int64_t live_ns;       /* The time of its value when the history began to be read, or 0. */
+    uint64_t live_digest;  /* The digest of that value. */
+    int64_t unverified_ns; /* The start of a gap that was filled by a clock that is not proven. */
 
     /* opcua_items_confirm() sets these, and a sample clears them. */
     bool is_withheld;   /* The server has not confirmed its value, which must not repeat. */
@@ -60,6 +74,7 @@ enum opcua_counter {
     OPCUA_REPUBLISHED,
     OPCUA_HISTORY_SAMPLES,
     OPCUA_FAILURES,
+    OPCUA_BAD_SAMPLES, /* Those that opcua_series_is_measured() rejects. */
     OPCUA_COUNTERS
 };
 
@@ -71,8 +86,9 @@ struct opcua_series {
     uint32_t variable_count, variable_capacity;
     uint64_t counters[OPCUA_COUNTERS];
     struct log_line_limit gap_log; /* Servers often have a gap together, and each must be named. */
-    char
-        loss[OPCUA_LOSS_MAX]; /* The last loss of samples, with its remedy. The caller clears it. */
+    uint64_t lost;                 /* Gaps, overflows and samples that were left out. */
+    char loss[OPCUA_LOSS_MAX];     /* The last of them, with its cause and remedy. */
+    uint32_t size_max;             /* The largest `size` that a variable has had, or may have. */
 
     struct opcua_series_entry *entries;
     uint32_t count, capacity;
@@ -83,23 +99,40 @@ struct opcua_series {
     struct line row;
 };
 
+/** Whether a sample with this status has a current value. With the two codes of Uncertain, the
+ * server only remembers one from before it lost the source (OPC 10000-8, 7.3.2). */
+static inline bool opcua_series_is_measured(UA_StatusCode status)
+{
+    return !UA_StatusCode_isBad(status) &&
+           status >> 16 != UA_STATUSCODE_UNCERTAINNOCOMMUNICATIONLASTUSABLEVALUE >> 16 &&
+           status >> 16 != UA_STATUSCODE_UNCERTAINLASTUSABLEVALUE >> 16;
+}
+
 void opcua_series_fini(struct opcua_series *series);
 
 /** Find or add the variable of a path. It moves when another is added. NULL: a limit is reached. */
 struct opcua_variable *opcua_series_variable(struct opcua_series *series, struct slice path);
+/** Whether the last tree has a variable with this path. */
+bool opcua_series_is_listed(const struct opcua_series *series, struct slice path);
 const char *opcua_series_path(const struct opcua_series *series,
                               const struct opcua_variable *variable);
+/** A constant text that says why a variable has no measured value. */
+const char *opcua_series_failure(const struct opcua_variable *variable);
 /** Make a variable absent, so that its values no longer repeat. */
 void opcua_series_retire(struct opcua_series *series, struct opcua_variable *variable);
 
 /** Write the rows of a sample, and return its time. If the server got the sample before `known_ns`,
- * another gateway has written them, and it is only remembered. */
+ * another gateway has written them, and it is only remembered. The server did not have it yet at
+ * `after_ns`. Both may be 0. */
 int64_t opcua_series_put(struct opcua_series *series, struct opcua_variable *variable,
-                         const UA_DataValue *sample, int64_t known_ns);
+                         const UA_DataValue *sample, int64_t known_ns, int64_t after_ns);
 /** Write the rows of a sample from the server's history. It does not affect the current values. */
 void opcua_series_put_past(struct opcua_series *series, struct opcua_variable *variable,
-                           const UA_DataValue *sample);
-/** Log that samples may be missing since a time, and keep that in `loss`. */
+                           const UA_DataValue *sample, int64_t time_ns);
+/** A hash of the value of a sample. */
+uint64_t opcua_series_digest(const struct opcua_series *series,
+                             const struct opcua_variable *variable, const UA_DataValue *sample);
+/** Count and log that samples may be missing since a time. */
 void opcua_series_lose(struct opcua_series *series, int64_t since_ns, const char *path,
                        const char *cause, const char *remedy);
 

@@ -16,7 +16,6 @@ enum {
     POLL_MS = 100, /* The time between checks for cancellation. */
     CLOSE_MS = 1000,
     NONCE_SIZE = 32,
-    MESSAGE_MAX = 8 * 1024 * 1024,
 };
 
 typedef UA_StatusCode (*policy_init_fn)(UA_SecurityPolicy *policy, UA_ByteString cert,
@@ -332,7 +331,7 @@ static enum err new_client(struct opcua_session *session, const UA_EndpointDescr
 
     CHECK(session->client == NULL);
     own.endpointUrl = borrow(session->server->url);
-    config.localConnectionConfig.localMaxMessageSize = MESSAGE_MAX;
+    config.localConnectionConfig.localMaxMessageSize = OPCUA_MESSAGE_MAX;
     if (status == UA_STATUSCODE_GOOD &&
         UA_EndpointDescription_copy(&own, &config.endpoint) == UA_STATUSCODE_GOOD)
         session->client = UA_Client_newWithConfig(&config);
@@ -367,25 +366,34 @@ static bool await_ready(struct opcua_session *session, UA_StatusCode status, boo
     return session->is_connected;
 }
 
-/* Open a channel, and activate the session on it if `has_session`. */
-static bool open_channel(struct opcua_session *session, bool has_session)
+static bool open_channel(struct opcua_session *session)
 {
-    const char *url = session->server->url;
-
-    return await_ready(session,
-                       has_session ? UA_Client_connectAsync(session->client, url)
-                                   : UA_Client_connectSecureChannelAsync(session->client, url),
-                       has_session);
+    return await_ready(
+        session, UA_Client_connectSecureChannelAsync(session->client, session->server->url), false);
 }
 
-void opcua_session_close(struct opcua_session *session)
+static void forget_token(struct opcua_session *session)
+{
+    UA_NodeId_clear(&session->token);
+    UA_ByteString_clear(&session->nonce);
+    session->is_nonce_in_doubt = false;
+}
+
+static void delete_client(struct opcua_session *session)
 {
     if (session->client != NULL) {
         UA_Client_getConfig(session->client)->timeout = CLOSE_MS;
         UA_Client_delete(session->client);
     }
+    forget_token(session);
     session->client = NULL;
     session->is_connected = false;
+}
+
+void opcua_session_close(struct opcua_session *session)
+{
+    delete_client(session);
+    session->is_replaced = false;
 }
 
 /* ---- Endpoints ----------------------------------------------------------------------------- */
@@ -399,10 +407,9 @@ enum err opcua_session_endpoints(struct opcua_session *session,
     enum err err = new_client(session, &discovery);
 
     if (err == ERR_OK)
-        err = open_channel(session, false)
-                  ? OPCUA_CALL(session, GETENDPOINTS, &request, ret_response)
-                  : unreachable(session);
-    opcua_session_close(session);
+        err = open_channel(session) ? OPCUA_CALL(session, GETENDPOINTS, &request, ret_response)
+                                    : unreachable(session);
+    delete_client(session);
     return err;
 }
 
@@ -541,6 +548,18 @@ static bool is_signed(const UA_SecurityPolicy *policy, const UA_ByteString *pinn
     return is_valid;
 }
 
+/* Activate a session on the open channel, and keep what the next activation needs. */
+static bool activate(struct opcua_session *session, UA_NodeId token, UA_ByteString nonce)
+{
+    if (!await_ready(session, UA_Client_activateSessionAsync(session->client, token, nonce), true))
+        return false;
+    forget_token(session);
+    /* Without memory for them, the next activation fails, and a new session begins. */
+    (void)UA_Client_getSessionAuthenticationToken(session->client, &session->token,
+                                                  &session->nonce);
+    return true;
+}
+
 /* The library needs the server's own certificate for the channel, but then compares the whole chain
  * in the response to CreateSession with it. So it only gets to activate the session. */
 static bool create_session(struct opcua_session *session)
@@ -552,9 +571,9 @@ static bool create_session(struct opcua_session *session)
                                        .endpointUrl = config->endpoint.endpointUrl,
                                        .sessionName = borrow("millrace-gateway"),
                                        .requestedSessionTimeout = OPCUA_SESSION_TIMEOUT_S * 1000,
-                                       .maxResponseMessageSize = UA_INT32_MAX};
+                                       .maxResponseMessageSize = OPCUA_MESSAGE_MAX};
     UA_CreateSessionResponse response;
-    UA_StatusCode status = UA_STATUSCODE_BADAPPLICATIONSIGNATUREINVALID;
+    bool is_active;
 
     if (policy != NULL) {
         request.clientCertificate = policy->localCertificate;
@@ -565,12 +584,12 @@ static bool create_session(struct opcua_session *session)
     if (session->status != UA_STATUSCODE_GOOD ||
         OPCUA_CALL(session, CREATESESSION, &request, &response) != ERR_OK)
         return false;
-    if (policy == NULL ||
-        is_signed(policy, &config->endpoint.serverCertificate, &request, &response))
-        status = UA_Client_activateSessionAsync(session->client, response.authenticationToken,
-                                                response.serverNonce);
+    is_active = policy == NULL ||
+                        is_signed(policy, &config->endpoint.serverCertificate, &request, &response)
+                    ? activate(session, response.authenticationToken, response.serverNonce)
+                    : await_ready(session, UA_STATUSCODE_BADAPPLICATIONSIGNATUREINVALID, true);
     UA_CreateSessionResponse_clear(&response);
-    return await_ready(session, status, true);
+    return is_active;
 }
 
 /* A server need not state its limits, so opcua_session_shrink() also finds them by trial. */
@@ -608,13 +627,35 @@ static enum err open_session(struct opcua_session *session)
         return err;
     err = choose_endpoint(session, &endpoints);
     UA_GetEndpointsResponse_clear(&endpoints);
-    if (err == ERR_OK && !(open_channel(session, false) && create_session(session)))
+    if (err == ERR_OK && !(open_channel(session) && create_session(session)))
         err = explain_refusal(session);
     if (err == ERR_OK)
         read_limits(session);
     else
-        opcua_session_close(session);
+        delete_client(session);
     return err;
+}
+
+/* Returns ERR_END if the server still has the session, but only another can continue it. */
+static enum err resume(struct opcua_session *session)
+{
+    bool has_channel;
+
+    /* There is no channel, so this only makes the library forget the session. */
+    (void)UA_Client_disconnect(session->client);
+    has_channel = open_channel(session);
+    if (has_channel && activate(session, session->token, session->nonce))
+        return ERR_OK;
+    if (classify(session->status) == ERR_UNAVAILABLE) {
+        session->is_nonce_in_doubt |= has_channel;
+        return unreachable(session);
+    }
+    /* After a restart of the server, the IDs of our subscriptions may be another client's. */
+    if (has_channel && session->is_nonce_in_doubt && classify(session->status) != ERR_NOT_FOUND)
+        return ERR_END;
+    return err_set(ERR_NOT_FOUND,
+                   "the server has ended the session (%s); if that recurs, see its log",
+                   UA_StatusCode_name(session->status));
 }
 
 enum err opcua_session_connect(struct opcua_session *session)
@@ -623,13 +664,11 @@ enum err opcua_session_connect(struct opcua_session *session)
 
     session->is_untrusted = false;
     if (session->client != NULL) {
-        if (open_channel(session, true))
-            return ERR_OK;
-        if (classify(session->status) == ERR_UNAVAILABLE)
-            return unreachable(session);
-        return err_set(ERR_NOT_FOUND,
-                       "the server has ended the session (%s); if that recurs, see its log",
-                       UA_StatusCode_name(session->status));
+        err = resume(session);
+        if (err != ERR_END)
+            return err;
+        delete_client(session);
+        session->is_replaced = true;
     }
     err = open_session(session);
     /* A server that hangs up looks like a link that fails. It has refused us only if it then lists

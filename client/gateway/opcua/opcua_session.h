@@ -7,6 +7,9 @@
  *          connects to the configured URL, whatever address the server advertises.
  * RESUME   A session outlives its connection by a minute, and the server queues samples meanwhile.
  *          The library neither reconnects nor replaces the session unless it is told to.
+ *          It also forgets a session whose activation fails, so the token and the nonce are kept
+ *          here. If the response to an activation is lost, so is the nonce that the next one has to
+ *          sign. Only a new session can then take over the subscriptions: see `is_replaced`.
  * Errors   ERR_UNAVAILABLE: the connection is lost, or the request was canceled; ERR_NOT_FOUND: the
  *          server has lost the session or its subscriptions; ERR_DENIED: one side does not trust
  *          the other; ERR_INVALID: the server refused the request.
@@ -29,6 +32,8 @@
 
 enum {
     OPCUA_BATCH_MAX = 500,
+    OPCUA_MESSAGE_MAX = 8 * 1024 * 1024,
+    OPCUA_SAMPLE_OVERHEAD = 128, /* The bytes of a sample besides its text or elements, at most. */
     OPCUA_SESSION_TIMEOUT_S = 60,
     OPCUA_ID_MAX = 4096 + 7, /* The bytes of an encoded node ID, as the standard limits them. */
 };
@@ -49,7 +54,11 @@ struct opcua_session {
     const struct opcua_server *server; /* Borrowed. An equal one may replace it between calls. */
     struct opcua_host host;
     struct opcua_clock clock;
-    UA_Client *client;    /* Owned; NULL while there is no session. */
+    UA_Client *client; /* Owned; NULL while there is no session. */
+    UA_NodeId token;   /* Owned, like the nonce: what resumes the session. */
+    UA_ByteString nonce;
+    bool is_nonce_in_doubt; /* The last activation got no response. */
+    bool is_replaced; /* The subscriptions are still in an earlier session. The caller resets it. */
     bool is_connected;    /* The session has a channel, as far as is known. */
     bool is_untrusted;    /* The last attempt to open it found no pinned certificate. */
     UA_StatusCode status; /* The outcome of the last request. */
@@ -64,6 +73,14 @@ static inline struct slice opcua_session_slice(UA_String text)
 static inline int64_t opcua_session_now_ns(const struct opcua_session *session)
 {
     return session->host.now_ns(session->host.ctx);
+}
+
+/** Halve a number of samples until they fit into a message, if each value has `size` bytes. */
+static inline uint32_t opcua_session_fit(uint32_t count, uint32_t size)
+{
+    while (count > 1 && count * ((uint64_t)size + OPCUA_SAMPLE_OVERHEAD) > OPCUA_MESSAGE_MAX)
+        count /= 2;
+    return count;
 }
 
 /** Fetch the endpoints, while there is no session. The caller clears the response. */

@@ -1,5 +1,6 @@
 #include "client/gateway/opcua/opcua_tree.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 #include "client/gateway/opcua/opcua_types.h"
@@ -12,6 +13,7 @@ enum {
     NODES_PER_SERIES = 2,
     SPARE_NODES = 10000,
     REFERENCES_PER_NODE = 50,
+    VISITS_PER_NODE = 4,
 };
 
 static void clear_node(struct opcua_node *node)
@@ -26,7 +28,8 @@ void opcua_tree_fini(struct opcua_tree *tree)
     for (uint32_t i = 0; i < tree->count; i++)
         clear_node(&tree->nodes[i]);
     free(tree->nodes);
-    key_index_fini(&tree->index);
+    key_index_fini(&tree->visits);
+    key_index_fini(&tree->ids);
     *tree = (struct opcua_tree){0};
 }
 
@@ -40,24 +43,63 @@ static struct slice key_of(const void *owner, uint32_t at)
     return opcua_session_slice(((const struct opcua_tree *)owner)->nodes[at].key);
 }
 
-/* Add a node with these flags, unless it has been visited. */
-static enum err add_node(struct opcua_tree *tree, struct opcua_node node, const UA_NodeId *id,
-                         struct slice path)
+static struct slice id_in(UA_ByteString key)
 {
-    bool has_memory = UA_encodeBinary(id, OPCUA_TYPE(NODEID), &node.key) == UA_STATUSCODE_GOOD &&
-                      UA_NodeId_copy(id, &node.id) == UA_STATUSCODE_GOOD &&
-                      (node.path = strndup(path.data, path.size)) != NULL &&
-                      ARRAY_GROW(tree->nodes, tree->capacity, tree->count, 64) &&
-                      key_index_reserve(&tree->index, 1) == ERR_OK;
-    struct slice key = opcua_session_slice(node.key);
-    uint64_t hash = key_hash(key.data, key.size);
+    return (struct slice){(const char *)key.data, key.length - sizeof(uint64_t)};
+}
 
-    if (!has_memory || key_index_find(&tree->index, tree, key_of, key, hash) != KEY_INDEX_NONE) {
+static struct slice id_of(const void *owner, uint32_t at)
+{
+    return id_in(((const struct opcua_tree *)owner)->nodes[at].key);
+}
+
+static bool make_key(const struct opcua_server *server, const UA_NodeId *id, struct slice path,
+                     UA_ByteString *key)
+{
+    uint64_t progress =
+        opcua_path_progress(&server->exclude, path, opcua_path_progress(&server->paths, path, 0));
+    size_t size = UA_calcSizeBinary(id, OPCUA_TYPE(NODEID));
+
+    if (UA_ByteString_allocBuffer(key, size + sizeof progress) != UA_STATUSCODE_GOOD)
+        return false;
+    memcpy(key->data + size, &progress, sizeof progress);
+    return UA_encodeBinary(id, OPCUA_TYPE(NODEID), &(UA_ByteString){size, key->data}) ==
+           UA_STATUSCODE_GOOD;
+}
+
+/* Add a node with these flags, unless it has been visited alike. ERR_END: the tree is full. */
+static enum err add_node(struct opcua_tree *tree, const struct opcua_server *server,
+                         struct opcua_node node, const UA_NodeId *id, struct slice path)
+{
+    uint64_t hash, id_hash;
+    uint32_t first;
+    bool is_new;
+
+    if (!make_key(server, id, path, &node.key) ||
+        UA_NodeId_copy(id, &node.id) != UA_STATUSCODE_GOOD ||
+        (node.path = strndup(path.data, path.size)) == NULL ||
+        !ARRAY_GROW(tree->nodes, tree->capacity, tree->count, 64) ||
+        key_index_reserve(&tree->visits, 1) != ERR_OK ||
+        key_index_reserve(&tree->ids, 1) != ERR_OK) {
         clear_node(&node);
-        return has_memory ? ERR_OK : err_set(ERR_NO_MEMORY, "no memory to browse the server");
+        return err_set(ERR_NO_MEMORY, "no memory to browse the server");
     }
+    hash = key_hash(node.key.data, node.key.length);
+    id_hash = key_hash(node.key.data, id_in(node.key).size);
+    first = key_index_find(&tree->ids, tree, id_of, id_in(node.key), id_hash);
+    is_new = key_index_find(&tree->visits, tree, key_of, opcua_session_slice(node.key), hash) ==
+             KEY_INDEX_NONE;
+    if (!is_new || tree->count == VISITS_PER_NODE * nodes_max(server) ||
+        (first == KEY_INDEX_NONE && tree->ids.used == nodes_max(server))) {
+        clear_node(&node);
+        return is_new ? ERR_END : ERR_OK;
+    }
+    if (first == KEY_INDEX_NONE)
+        key_index_add(&tree->ids, id_hash, first = tree->count);
     tree->nodes[tree->count] = node;
-    key_index_add(&tree->index, hash, tree->count++);
+    tree->nodes[tree->count].is_selected = node.matches && !tree->nodes[first].is_taken;
+    tree->nodes[first].is_taken |= node.matches;
+    key_index_add(&tree->visits, hash, tree->count++);
     return ERR_OK;
 }
 
@@ -70,10 +112,20 @@ static bool is_standard(const UA_NodeId *id, UA_UInt32 number)
 
 static bool is_skipped(const UA_ReferenceDescription *child)
 {
-    return child->nodeId.serverIndex != 0 || is_standard(&child->nodeId.nodeId, UA_NS0ID_SERVER) ||
+    return is_standard(&child->nodeId.nodeId, UA_NS0ID_SERVER) ||
            is_standard(&child->referenceTypeId, UA_NS0ID_HASPROPERTY) ||
            is_standard(&child->referenceTypeId, UA_NS0ID_HASNOTIFIER) ||
            is_standard(&child->referenceTypeId, UA_NS0ID_HASEVENTSOURCE);
+}
+
+static void count_member(struct opcua_node *parent, UA_String name)
+{
+    bool has_digit = false;
+
+    for (size_t i = 0; i < name.length; i++)
+        has_digit |= isdigit(name.data[i]) != 0;
+    parent->members++;
+    parent->elements += has_digit;
 }
 
 static enum err add_child(struct opcua_tree *tree, const struct opcua_server *server, uint32_t at,
@@ -94,16 +146,26 @@ static enum err add_child(struct opcua_tree *tree, const struct opcua_server *se
     }
     path = opcua_path_slice(&built);
     node.continues = opcua_path_continues(&server->paths, path);
-    node.is_selected =
+    node.matches =
         child->nodeClass == UA_NODECLASS_VARIABLE && opcua_path_match(&server->paths, path) != NULL;
-    if ((!node.continues && !node.is_selected) || opcua_path_match(&server->exclude, path) != NULL)
+    if (!node.continues && !node.matches)
         return ERR_OK;
-    if (count == nodes_max(server)) {
-        parent->problem = TOO_LARGE;
+    if (opcua_path_match(&server->exclude, path) != NULL) {
+        if (node.matches)
+            count_member(parent, child->browseName.name);
         return ERR_OK;
     }
-    err = add_node(tree, node, &child->nodeId.nodeId, path);
-    tree->nodes[at].members += node.is_selected && tree->count > count;
+    if (child->nodeId.serverIndex != 0) {
+        parent->problem = "a child is on another server; exclude it, and collect from that server";
+        return ERR_OK;
+    }
+    err = add_node(tree, server, node, &child->nodeId.nodeId, path);
+    if (err == ERR_END) {
+        tree->nodes[at].problem = TOO_LARGE;
+        return ERR_OK;
+    }
+    if (tree->count > count && tree->nodes[count].is_selected)
+        count_member(&tree->nodes[at], child->browseName.name);
     return err;
 }
 
@@ -186,7 +248,7 @@ enum err opcua_tree_step(struct opcua_tree *tree, struct opcua_session *session)
     uint32_t chosen[OPCUA_BATCH_MAX], count = 0;
 
     if (tree->count == 0)
-        return add_node(tree, (struct opcua_node){.continues = true}, &objects,
+        return add_node(tree, session->server, (struct opcua_node){.continues = true}, &objects,
                         slice_from_text(""));
     while (tree->next < tree->count && !tree->nodes[tree->next].continues)
         tree->next++;

@@ -1,15 +1,16 @@
 /*
  * opcua_tree.h - browses a server for the variables that the configuration selects.
  *
- * It goes breadth first from the folder Objects, and only where a pattern could match. Each node
- * is visited once, so a variable that has several paths gets the shortest, and cycles end. It skips
- * properties, the object Server, nodes of other servers, and all that is below an excluded path.
+ * It goes breadth first from the folder Objects, and only where a pattern could match. A node that
+ * has several paths is visited again only if the patterns could select something else there, so
+ * cycles end. A variable is selected once, at the shortest path that matches. Properties, the
+ * object Server, the hierarchy of events, and all that is below an excluded path are skipped.
  *
  * A step is one request and its continuations, so the caller can go on publishing between steps.
  *
  * Limits   OPCUA_DEPTH_MAX levels, OPCUA_PATH_MAX bytes in a path, and a number of nodes and
  *          references that follows from `max_series`. What is beyond them is a problem, not an
- *          error, and so is a node that cannot be browsed.
+ *          error, and so is a node that cannot be browsed or is on another server.
  * Thread   One at a time.
  */
 #ifndef CLIENT_GATEWAY_OPCUA_OPCUA_TREE_H
@@ -20,12 +21,15 @@
 
 struct opcua_node {
     UA_NodeId id;      /* Owned, like the next two. */
-    UA_ByteString key; /* The encoded ID. */
+    UA_ByteString key; /* The encoded ID, followed by opcua_path_progress(). */
     char *path;
     const char *problem; /* A constant text that says why children are missing, or NULL. */
-    uint32_t members;    /* The selected variables among its children. */
+    uint32_t members;    /* The selected or excluded variables among its children. */
+    uint32_t elements;   /* Those of them whose names have a digit, as an array's do. */
     uint8_t depth;
-    bool is_selected; /* It is a variable, and a pattern matches it. */
+    bool matches;     /* It is a variable, and a pattern matches it. */
+    bool is_selected; /* It also is the first visit of the variable that matches. */
+    bool is_taken;    /* Of a first visit: this or a later one is selected. */
     bool continues;   /* A pattern could match its children, which are not known yet. */
 };
 
@@ -35,7 +39,7 @@ struct opcua_tree {
     uint32_t count, capacity;
     uint32_t next; /* The first node that has not been browsed. */
     uint64_t references;
-    struct key_index index;
+    struct key_index visits, ids; /* All nodes by their keys, and the first visits by their IDs. */
 };
 
 void opcua_tree_fini(struct opcua_tree *tree);

@@ -1,4 +1,5 @@
 """What millrace-gateway stores from open62541's server, and whom it refuses. tests/opcua has the slow tests."""
+import collections
 import contextlib
 import select
 import socket
@@ -7,7 +8,7 @@ import threading
 
 import pytest
 
-from harness import must
+from harness import must, wait_until
 from harness.opcua import CONSTANTS, Collection, Server
 
 
@@ -43,20 +44,24 @@ def test_a_password_may_have_an_older_policy_than_the_channel(line, tmp_path, po
 
 
 @contextlib.contextmanager
-def relay(port, change):
+def relay(port, change, passes=lambda number, message: True):
     """Yields the URL of a proxy. `change` gets the number of the connection and a message of the server, and returns
-    the message to pass on, or None to hang up."""
+    the message to pass on, or None to hang up. It also hangs up unless a message of the client `passes`."""
+    def receive(source):
+        head = source.recv(8, socket.MSG_WAITALL)
+        return head and head + source.recv(int.from_bytes(head[4:], "little") - 8, socket.MSG_WAITALL)
+
     class Handler(socketserver.BaseRequestHandler):
         def handle(self):
             proxy.connections += 1
             with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)) as server:
                 while True:
                     if self.request in select.select([self.request, server], [], [])[0]:
-                        sink, data = server, self.request.recv(65536)
+                        sink, data = server, receive(self.request)
+                        data = data and passes(proxy.connections, data) and data
                     else:
-                        sink, data = self.request, server.recv(8, socket.MSG_WAITALL)
-                        data = data and change(proxy.connections, data + server.recv(
-                            int.from_bytes(data[4:], "little") - 8, socket.MSG_WAITALL))
+                        sink, data = self.request, receive(server)
+                        data = data and change(proxy.connections, data)
                     if not data:
                         return
                     sink.sendall(data)
@@ -101,3 +106,49 @@ def test_a_failing_link_is_told_from_a_server_that_hangs_up(line, is_cut, kind, 
     with relay(line.server.port, lambda number, message: None if is_cut(number) and message[:3] == kind
                else message) as url:
         assert advice in line.gateway(url=url).run("try", line.name).stderr
+
+
+class Cutter:
+    """For relay(): cuts a connection at its message number `plan[0]`, counting both directions, or at once if that is
+    0 or has passed. Then the next number applies, to the next connection. It spares those before `first`."""
+
+    def __init__(self):
+        self.plan, self.first, self.counts = [], 0, collections.Counter()
+
+    def passes(self, connection, message):
+        self.counts[connection] += 1
+        if self.plan and connection >= self.first and self.counts[connection] >= self.plan[0]:
+            del self.plan[0]
+            return None
+        return message
+
+
+# Hello, OpenSecureChannel, FindServers, ActivateSession and the first request, and their responses.
+HANDSHAKE = range(1, 11)
+
+
+def test_a_cut_at_each_message_of_the_handshake_loses_nothing(line, tmp_path):
+    cutter = Cutter()
+    with Server(tmp_path / "server") as server, relay(server.port, cutter.passes, cutter.passes) as url:
+        flapping = Collection(line.site, server, "flapping", url=url)
+        with flapping.gateway() as gateway:
+            first = flapping.wait_next_tick()
+            for number in HANDSHAKE:
+                cutter.plan = [0, number]
+                wait_until(lambda: not cutter.plan, gateway.said)
+                flapping.wait_next_tick()
+            flapping.wait_exact(first)
+            assert "may lack" not in gateway.said()
+
+
+@pytest.mark.extra
+def test_a_cut_at_each_message_of_the_first_handshake_is_no_refusal(line, tmp_path):
+    cutter = Cutter()
+    with Server(tmp_path / "server") as server, relay(server.port, cutter.passes, cutter.passes) as url:
+        gateway = Collection(line.site, server, "first", url=url).gateway()
+        # GetEndpoints has a connection of its own, and a new session has two more messages.
+        for connection, count in ((1, 8), (2, 12)):
+            for number in range(1, count + 1):
+                cutter.plan, cutter.first = [number], max(cutter.counts, default=0) + connection
+                tried = gateway.run("try", "first")
+                assert "Plant/Line/Tick" in tried.stdout or "no connection to" in tried.stderr, (number, tried.stderr)

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 
 #define NEW(count, name) UA_Array_new(count, OPCUA_TYPE(name))
 #define START_S          INT64_C(1800000000)
@@ -24,6 +25,17 @@ static struct {
     enum err read_error;              /* The outcome of each Read of values. */
     const UA_DataType *type;          /* That of v0, which then has two members, or NULL. */
     bool keeps_messages, has_history, has_restarted, is_enabled;
+    uint32_t length;          /* v0 is an array of up to three elements, unless this is 0. */
+    const char *members[2];   /* The names of the two members. */
+    uint32_t oldest, newest;  /* The history has only the ticks between these, unless they are 0. */
+    bool omits_continuations; /* Its pages of history have two ticks, and no continuation point. */
+    uint32_t too_large;       /* The link fails whenever this message is republished. */
+    uint32_t samples_max;     /* The limit for a message. */
+    uint32_t queue_size;      /* It grants this size, unless it is 0. */
+    uint32_t sampling_ms;     /* The interval that it grants. */
+    uint32_t backlog;         /* The next message has this many ticks of each variable, or 1. */
+    UA_StatusCode v0_status;  /* It replaces `status` for v0, unless it is 0. */
+    int64_t skew_s;           /* The error of the source timestamps. */
 } plc;
 static struct opcua_server server;
 static struct opcua_collector *collector;
@@ -51,7 +63,8 @@ static void put(void *ctx, const struct line *row, bool may_be_old)
 static void set_value(UA_DataValue *data, uint32_t tick)
 {
     cr_assert_eq(UA_Variant_setScalarCopy(&data->value, &tick, OPCUA_TYPE(UINT32)), 0);
-    data->sourceTimestamp = UA_DateTime_fromUnixTime(START_S + tick);
+    data->sourceTimestamp = UA_DateTime_fromUnixTime(START_S + tick + plc.skew_s);
+    data->serverTimestamp = plc.skew_s != 0 ? UA_DateTime_fromUnixTime(START_S + tick) : 0;
 }
 
 /* The second page and the later ones continue from the number in `point`. */
@@ -75,8 +88,11 @@ static void list_members(UA_BrowseResult *result)
 {
     list(result, NULL);
     UA_ByteString_clear(&result->continuationPoint);
-    for (size_t i = 0; i < result->referencesSize; i++)
+    for (size_t i = 0; i < result->referencesSize; i++) {
         result->references[i].nodeId.nodeId.identifier.numeric += VARIABLES;
+        UA_String_clear(&result->references[i].browseName.name);
+        result->references[i].browseName.name = UA_String_fromChars(plc.members[i]);
+    }
 }
 
 /* Each variable lists all variables again, so the graph has cycles. */
@@ -105,7 +121,9 @@ static UA_StatusCode monitor(const UA_CreateMonitoredItemsRequest *request,
     for (size_t i = 0; i < response->resultsSize; i++) {
         const UA_MonitoredItemCreateRequest *item = &request->itemsToCreate[i];
 
-        response->results[i].revisedQueueSize = item->requestedParameters.queueSize;
+        response->results[i].revisedSamplingInterval = plc.sampling_ms;
+        response->results[i].revisedQueueSize =
+            plc.queue_size != 0 ? plc.queue_size : item->requestedParameters.queueSize;
         if (item->itemToMonitor.nodeId.identifier.numeric == plc.unknown_id) {
             response->results[i].statusCode = UA_STATUSCODE_BADNODEIDUNKNOWN;
         } else if (*count == plc.items_max) {
@@ -122,14 +140,19 @@ static UA_StatusCode monitor(const UA_CreateMonitoredItemsRequest *request,
 static void fill(UA_NotificationMessage *message, uint32_t id, uint32_t number, uint32_t tick)
 {
     UA_DataChangeNotification *data = UA_DataChangeNotification_new();
+    uint32_t items = plc.item_counts[id], ticks = max_u32(1, plc.backlog);
 
     data->monitoredItems =
-        NEW(data->monitoredItemsSize = plc.item_counts[id], MONITOREDITEMNOTIFICATION);
-    for (size_t i = 0; i < data->monitoredItemsSize; i++) {
-        data->monitoredItems[i].clientHandle = plc.handles[id][i];
-        set_value(&data->monitoredItems[i].value, tick);
-        data->monitoredItems[i].value.status = plc.status;
+        NEW(data->monitoredItemsSize = (size_t)items * ticks, MONITOREDITEMNOTIFICATION);
+    for (uint32_t i = 0; i < data->monitoredItemsSize; i++) {
+        UA_MonitoredItemNotification *sample = &data->monitoredItems[i];
+
+        sample->clientHandle = plc.handles[id][i % items];
+        set_value(&sample->value, tick + 1 - ticks + i / items);
+        sample->value.status =
+            sample->clientHandle == 0 && plc.v0_status != 0 ? plc.v0_status : plc.status;
     }
+    plc.backlog = 0;
     message->sequenceNumber = number;
     message->notificationData = NEW(message->notificationDataSize = 1, EXTENSIONOBJECT);
     UA_ExtensionObject_setValue(message->notificationData, data,
@@ -152,20 +175,32 @@ static UA_StatusCode publish(const UA_PublishRequest *request, UA_PublishRespons
     return UA_STATUSCODE_BADTIMEOUT;
 }
 
-/* It returns one tick at a time. */
+static int64_t tick_at(UA_DateTime time)
+{
+    return floor_divide(time - UA_DateTime_fromUnixTime(START_S + plc.skew_s), UA_DATETIME_SEC);
+}
+
+/* It returns fewer ticks than it should. */
 static void read_history(const UA_HistoryReadRequest *request, UA_HistoryReadResponse *response)
 {
     const UA_ReadRawModifiedDetails *details = request->historyReadDetails.content.decoded.data;
     const UA_ByteString *point = &request->nodesToRead->continuationPoint;
-    int64_t first = UA_DateTime_toUnixTime(details->startTime) - START_S;
-    uint32_t tick = point->length > 0 ? point->data[0] : first < 1 ? 1 : (uint32_t)first;
+    int64_t oldest = max_u32(plc.oldest, 1), newest = plc.newest != 0 ? plc.newest : plc.tick;
+    int64_t tick =
+        point->length > 0 ? point->data[0] : max_i64(oldest, tick_at(details->startTime - 1) + 1);
+    int64_t count = min_i64(1 + plc.omits_continuations, newest + 1 - tick);
     UA_HistoryData *data = UA_HistoryData_new();
 
-    data->dataValues = NEW(data->dataValuesSize = 1, DATAVALUE);
-    set_value(data->dataValues, tick);
+    if (details->endTime < details->startTime) {
+        tick = min_i64(tick_at(details->startTime), newest);
+        count = tick >= oldest;
+    }
+    data->dataValues = NEW(data->dataValuesSize = (size_t)max_i64(count, 0), DATAVALUE);
+    for (int64_t i = 0; i < count; i++)
+        set_value(&data->dataValues[i], (uint32_t)(tick + i));
     response->results = NEW(response->resultsSize = 1, HISTORYREADRESULT);
     UA_ExtensionObject_setValue(&response->results->historyData, data, OPCUA_TYPE(HISTORYDATA));
-    if (tick < plc.tick)
+    if (count > 0 && tick < newest && !plc.omits_continuations)
         response->results->continuationPoint =
             UA_String_fromChars((char[]){(char)(tick + 1), '\0'});
 }
@@ -186,6 +221,11 @@ static UA_StatusCode serve(const UA_DataType *type, const void *request, void *r
     } else if (type == OPCUA_TYPE(CREATESUBSCRIPTIONREQUEST)) {
         plc.is_enabled = ((const UA_CreateSubscriptionRequest *)request)->publishingEnabled;
         ((UA_CreateSubscriptionResponse *)response)->subscriptionId = plc.subscriptions++;
+        plc.samples_max =
+            ((const UA_CreateSubscriptionRequest *)request)->maxNotificationsPerPublish;
+    } else if (type == OPCUA_TYPE(MODIFYSUBSCRIPTIONREQUEST)) {
+        plc.samples_max =
+            ((const UA_ModifySubscriptionRequest *)request)->maxNotificationsPerPublish;
     } else if (type == OPCUA_TYPE(SETPUBLISHINGMODEREQUEST)) {
         UA_SetPublishingModeResponse *set = response;
 
@@ -194,6 +234,8 @@ static UA_StatusCode serve(const UA_DataType *type, const void *request, void *r
     } else if (type == OPCUA_TYPE(REPUBLISHREQUEST)) {
         uint32_t number = ((const UA_RepublishRequest *)request)->retransmitSequenceNumber;
 
+        if (number == plc.too_large)
+            return UA_STATUSCODE_BADTIMEOUT;
         if (!plc.keeps_messages)
             return UA_STATUSCODE_BADMESSAGENOTAVAILABLE;
         fill(&((UA_RepublishResponse *)response)->notificationMessage, 0, number, number);
@@ -262,6 +304,15 @@ enum err opcua_session_read(struct opcua_session *session, const UA_NodeId *ids,
             (void)UA_Variant_setScalarCopy(&ret_response->results[i].value, &plc.type->typeId,
                                            OPCUA_TYPE(NODEID));
     }
+    if (plc.length != 0 && ids[0].identifier.numeric == plc.first_id &&
+        attribute == UA_ATTRIBUTEID_VALUERANK)
+        (void)UA_Variant_setScalarCopy(&ret_response->results->value, &(int32_t){1},
+                                       OPCUA_TYPE(INT32));
+    if (plc.length != 0 && attribute == UA_ATTRIBUTEID_VALUE) {
+        (void)UA_Variant_setArrayCopy(&ret_response->results->value, (uint32_t[3]){0}, plc.length,
+                                      OPCUA_TYPE(UINT32));
+        return ERR_OK;
+    }
     for (size_t i = 0; i < count && attribute == UA_ATTRIBUTEID_VALUE; i++) {
         bool is_v0 = ids[i].identifier.numeric == plc.first_id;
 
@@ -277,6 +328,8 @@ enum err opcua_session_read(struct opcua_session *session, const UA_NodeId *ids,
 static void start(void)
 {
     plc.first_id = FIRST_ID;
+    plc.members[0] = "Low";
+    plc.members[1] = "High";
     plc.items_max = plc.operations_max = VARIABLES;
     server = opcua_config_default("plc");
     collector = opcua_collector_new(&server, (struct opcua_host){.now_ns = now_ns, .put = put});
@@ -343,6 +396,7 @@ Test(opcua_collector, an_overflow_is_a_loss_with_a_remedy)
     plc.status = UA_STATUSCODE_INFOTYPE_DATAVALUE | UA_STATUSCODE_INFOBITS_OVERFLOW;
     run_until(3);
     cr_assert_eq(collector->series.counters[OPCUA_OVERFLOWS], VARIABLES);
+    cr_assert_eq(collector->series.lost, VARIABLES);
     cr_assert_not_null(
         strstr(collector->series.loss, "v4: its queue on the server overflowed; raise every"));
 }
@@ -402,6 +456,18 @@ Test(opcua_collector, an_item_that_misses_a_change_is_replaced)
     cr_assert_eq(collector->series.counters[OPCUA_GAPS], 1);
 }
 
+Test(opcua_collector, a_slowly_sampled_change_keeps_its_time_and_ends_the_old_repeats)
+{
+    uint32_t before;
+
+    plc.sampling_ms = 60000;
+    before = repeat_until(10);
+    plc.untold = 9;
+    cr_assert_eq(repeat_until(20) - before, 10 * (VARIABLES - 1));
+    cr_assert_eq(collector->series.variables[0].last.time_ns, (START_S + 9) * NS_PER_S);
+    cr_assert_gt(stored[9], 5);
+}
+
 Test(opcua_collector, a_change_within_the_deadband_still_repeats)
 {
     uint32_t before;
@@ -434,9 +500,11 @@ Test(opcua_collector, a_sample_that_is_sent_again_keeps_its_time_but_a_change_do
     run_until(3);
     set_value(&sample, 3);
     plc.tick = 5;
-    cr_assert_eq(opcua_series_put(series, series->variables, &sample, 0), (START_S + 3) * NS_PER_S);
+    cr_assert_eq(opcua_series_put(series, series->variables, &sample, 0, 0),
+                 (START_S + 3) * NS_PER_S);
     *(uint32_t *)sample.value.data = 4;
-    cr_assert_eq(opcua_series_put(series, series->variables, &sample, 0), (START_S + 5) * NS_PER_S);
+    cr_assert_eq(opcua_series_put(series, series->variables, &sample, 0, 0),
+                 (START_S + 5) * NS_PER_S);
     UA_DataValue_clear(&sample);
 }
 
@@ -457,6 +525,143 @@ Test(opcua_collector, history_fills_what_a_message_or_a_restart_lost)
     cr_assert_gt(opcua_collector_collected(collector), (START_S + 40) * NS_PER_S);
     cr_assert_eq(collector->series.counters[OPCUA_GAPS], 0);
     cr_assert_eq(collector->series.count, VARIABLES);
+}
+
+/* The gateway is away from tick 5 to tick 40. Returns the ticks that it misses. */
+static uint32_t miss_and_refill(void)
+{
+    uint32_t missing = 0;
+
+    plc.has_history = true;
+    run_until(5);
+    opcua_collector_close(collector);
+    plc.tick = 40;
+    run_until(45);
+    for (int tick = 1; tick <= 45; tick++)
+        missing += stored[tick] < VARIABLES;
+    return missing;
+}
+
+static void expect_loss(const char *cause)
+{
+    cr_assert_eq(collector->series.counters[OPCUA_GAPS], 1);
+    cr_assert_eq(collector->series.lost, 1);
+    cr_assert_not_null(strstr(collector->series.loss, cause), "%s", collector->series.loss);
+}
+
+Test(opcua_collector, history_continues_without_a_continuation_point)
+{
+    plc.omits_continuations = true;
+    cr_assert_eq(miss_and_refill(), 0);
+    cr_assert_eq(collector->series.lost, 0, "%s", collector->series.loss);
+}
+
+Test(opcua_collector, a_history_that_begins_in_the_gap_is_stored_and_is_a_loss)
+{
+    plc.oldest = 30;
+    cr_assert_eq(miss_and_refill(), 24);
+    expect_loss("does not reach back");
+}
+
+Test(opcua_collector, a_history_that_ends_in_the_gap_is_a_loss)
+{
+    plc.newest = 20;
+    cr_assert_eq(miss_and_refill(), 20);
+    expect_loss("ends before its last change");
+}
+
+Test(opcua_collector, history_is_placed_by_the_clock_of_its_variable)
+{
+    plc.skew_s = -3600;
+    cr_assert_eq(miss_and_refill(), 0);
+    cr_assert_eq(collector->series.lost, 0, "%s", collector->series.loss);
+    cr_assert_eq(opcua_collector_health(collector).mistimed.count, VARIABLES);
+}
+
+Test(opcua_collector, a_gap_that_was_filled_by_a_wrong_clock_becomes_a_loss)
+{
+    plc.skew_s = -3600;
+    plc.has_history = true;
+    plc.tick = 40;
+    opcua_collector_succeed(collector, (START_S + 5) * NS_PER_S, 0);
+    run_until(45);
+    cr_assert_gt(collector->series.lost, 0);
+    cr_assert_not_null(strstr(collector->series.loss, "has proven wrong"), "%s",
+                       collector->series.loss);
+}
+
+static void interrupt(uint32_t backlog)
+{
+    plc.tick += 10;
+    plc.backlog = backlog;
+    run_until(plc.tick + 3);
+}
+
+Test(opcua_collector, a_queue_that_arrives_full_after_an_interruption_is_a_gap)
+{
+    plc.queue_size = 8;
+    run_until(3);
+    interrupt(7);
+    cr_assert_eq(collector->series.lost, 0);
+    interrupt(8);
+    expect_loss("keeps no history");
+}
+
+Test(opcua_collector, a_message_that_breaks_the_link_is_skipped_and_the_next_are_smaller)
+{
+    plc.keeps_messages = true;
+    run_until(2);
+    cr_assert_eq(plc.samples_max, 2000);
+    plc.lose = 1;
+    plc.too_large = 3;
+    run_until(10);
+    for (int tick = 1; tick <= 10; tick++)
+        cr_assert_eq(stored[tick] >= VARIABLES, tick != 3, "tick %d", tick);
+    expect_loss("keeps no history");
+    cr_assert_lt(plc.samples_max, 500);
+    run_until(60);
+    cr_assert_eq(plc.samples_max, 2000);
+}
+
+Test(opcua_collector, a_message_has_no_more_texts_than_fit)
+{
+    plc.type = OPCUA_TYPE(STRING);
+    server.paths = (struct opcua_patterns){(const char *[]){"+"}, 1};
+    run_until(2);
+    cr_assert_lt(plc.samples_max * OPCUA_TEXT_MAX, OPCUA_MESSAGE_MAX);
+}
+
+static void expect_health(uint32_t tick, uint32_t stopped, uint32_t unused)
+{
+    run_until(tick);
+    cr_assert_eq(opcua_collector_health(collector).stopped.count, stopped, "tick %d", tick);
+    cr_assert_eq(opcua_collector_health(collector).unused.count, unused, "tick %d", tick);
+}
+
+Test(opcua_collector, a_variable_has_stopped_if_it_has_had_a_value)
+{
+    plc.v0_status = UA_STATUSCODE_BADSENSORFAILURE;
+    expect_health(25, 0, 1);
+    plc.v0_status = 0;
+    expect_health(26, 0, 0);
+    plc.v0_status = UA_STATUSCODE_UNCERTAINLASTUSABLEVALUE;
+    expect_health(40, 0, 0);
+    expect_health(50, 1, 0);
+}
+
+Test(opcua_collector, a_variable_has_stopped_if_its_source_cannot_be_reached)
+{
+    plc.v0_status = UA_STATUSCODE_BADNOCOMMUNICATION;
+    expect_health(25, 1, 0);
+}
+
+Test(opcua_collector, variables_have_stopped_if_none_has_a_value)
+{
+    plc.status = UA_STATUSCODE_BAD;
+    expect_health(25, VARIABLES, 0);
+    plc.status = UA_STATUSCODE_GOOD;
+    plc.last_change = 26;
+    expect_health(60, 0, 0);
 }
 
 Test(opcua_collector, a_successor_has_a_gap_unless_it_stood_by)
@@ -544,4 +749,33 @@ Test(opcua_collector, a_structure_with_more_fields_than_variables_is_collected_t
 Test(opcua_collector, a_number_with_variables_below_it_is_collected_too)
 {
     expect_collected(OPCUA_TYPE(UINT32), 3);
+}
+
+Test(opcua_collector, a_structure_with_other_variables_below_it_is_collected_too)
+{
+    plc.members[1] = "Comment";
+    expect_collected(OPCUA_TYPE(RANGE), 3);
+}
+
+static void expect_array(const char *second, uint32_t length, uint32_t variables)
+{
+    plc.members[0] = "[0]";
+    plc.members[1] = second;
+    plc.length = length;
+    expect_collected(OPCUA_TYPE(UINT32), variables);
+}
+
+Test(opcua_collector, an_array_whose_elements_are_all_variables_is_not_collected_twice)
+{
+    expect_array("[1]", 2, 2);
+}
+
+Test(opcua_collector, an_array_with_more_elements_than_variables_is_collected_too)
+{
+    expect_array("[1]", 3, 3);
+}
+
+Test(opcua_collector, an_array_with_other_variables_below_it_is_collected_too)
+{
+    expect_array("Length", 2, 3);
 }

@@ -74,7 +74,7 @@ static UA_DataValue sample(int64_t second, UA_StatusCode status, double value, s
 
 static void feed(const char *path, UA_DataValue data)
 {
-    (void)opcua_series_put(&series, monitor(path), &data, 0);
+    (void)opcua_series_put(&series, monitor(path), &data, 0, 0);
 }
 
 static void expect(const char *expected)
@@ -113,11 +113,49 @@ Test(opcua_series, a_value_repeats_only_when_it_is_known_to_have_stayed)
     expect("a=1:0@1 b=2:0@61 ");
     opcua_series_repeat(&series, at(125));
     expect("a=1:0@60 a=1:0@120 b=2:0@120 ");
-    feed("a", sample(50, 0, 7, 0));
-    expect("a=7:0@50 a=7:0@120 a=7:0@60 ");
     opcua_series_retire(&series, monitor("a"));
     opcua_series_repeat(&series, at(185));
     expect("b=2:0@180 ");
+}
+
+Test(opcua_series, a_late_sample_follows_the_repeats_and_replaces_none)
+{
+    UA_DataValue data;
+
+    opcua_series_repeat(&series, at(1));
+    feed("a", sample(1, 0, 1, 0));
+    opcua_series_repeat(&series, at(125));
+    expect("a=1:0@1 a=1:0@60 a=1:0@120 ");
+    data = sample(110, 0, 7, 0);
+    cr_assert_eq(opcua_series_put(&series, monitor("a"), &data, 0, at(130)), at(120) + 1);
+    expect("a=7:0@120 ");
+    /* Now that its lag is known, a change has arrived before the repeat that would follow it. */
+    opcua_series_repeat(&series, at(185));
+    data = sample(170, 0, 8, 0);
+    (void)opcua_series_put(&series, monitor("a"), &data, 0, at(190));
+    opcua_series_repeat(&series, at(245));
+    expect("a=8:0@170 a=8:0@180 ");
+}
+
+Test(opcua_series, a_value_whose_source_is_lost_does_not_repeat)
+{
+    opcua_series_repeat(&series, at(1));
+    feed("a", sample(1, UA_STATUSCODE_UNCERTAINNOCOMMUNICATIONLASTUSABLEVALUE, 1, 0));
+    feed("b", sample(1, UA_STATUSCODE_UNCERTAINLASTUSABLEVALUE | 0x500, 2, 0));
+    feed("c", sample(1, UA_STATUSCODE_UNCERTAINSENSORNOTACCURATE, 3, 0));
+    opcua_series_repeat(&series, at(65));
+    expect("a=1:408f0000@1 b=2:40900500@1 c=3:40930000@1 c=3:40930000@60 ");
+    cr_assert_eq(series.counters[OPCUA_BAD_SAMPLES], 2);
+}
+
+Test(opcua_series, a_new_session_replaces_a_row_only_with_its_own_value)
+{
+    feed("a", sample(1, 0, 1, 0));
+    opcua_series_retire(&series, monitor("a"));
+    feed("a", sample(1, 0, 1, 0));
+    opcua_series_retire(&series, monitor("a"));
+    feed("a", sample(1, 0, 2, 0));
+    expect("a=1:0@1 a=1:0@1 a=2:0@1000 ");
 }
 
 Test(opcua_series, known_and_past_samples_leave_the_current_value_right)
@@ -125,9 +163,9 @@ Test(opcua_series, known_and_past_samples_leave_the_current_value_right)
     UA_DataValue data = sample(1, 0, 1, 0);
 
     opcua_series_repeat(&series, at(1));
-    (void)opcua_series_put(&series, monitor("a"), &data, at(2));
+    (void)opcua_series_put(&series, monitor("a"), &data, at(2), 0);
     data = sample(0, 0, 9, 0);
-    opcua_series_put_past(&series, monitor("a"), &data);
+    opcua_series_put_past(&series, monitor("a"), &data, at(0));
     opcua_series_repeat(&series, at(65));
     expect("a=9:0@0 a=1:0@60 ");
 }
@@ -150,5 +188,7 @@ Test(opcua_series, elements_count_against_the_limit)
     expect("a/0=1:0@1 a/1=2:0@1 ");
     cr_assert_str_eq(monitor("a")->problem, OPCUA_SERIES_FULL);
     cr_assert_eq(series.counters[OPCUA_LEFT_OUT], 1);
+    cr_assert_eq(series.lost, 1);
+    cr_assert_str_eq(series.loss, "left out a value of a: " OPCUA_SERIES_FULL);
     cr_assert_null(opcua_series_variable(&series, slice_from_text("b")));
 }
