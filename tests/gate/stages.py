@@ -145,7 +145,7 @@ CLIENTS = clusters("clients", "checked", "tests/clients", "not older_release", p
 BROWSER = clusters("browser", "checked", " ".join(BROWSER_FILES), "sweep", purposes="test browser", wants=())
 OTHER_CLIENTS = clusters("other-clients", "checked", " --ignore ".join(["tests/clients", *BROWSER_FILES]),
                          "sweep and not older_release", purposes=FOR_CLIENTS)
-OPCUA = pytest("opcua", "checked", "tests/opcua -rP", purposes="test node-opcua")
+OPCUA = pytest("opcua", "checked", "tests/opcua -rP", purposes="test node-opcua asyncua")
 EMBEDDED = pytest("embedded", "checked", "tests/embedded -rP", purposes="test embedded")
 SQL = pytest("sql", "checked", "tests/sql")
 BI = isolated("bi", f"tests/bi/run --junit-xml {report('bi')}", PACKAGES, purposes="fleet drivers")
@@ -223,7 +223,7 @@ STAGES: dict[str, Stage] = {
     "cross": ("armhf, arm64 and riscv64, emulated", CROSS + ARMHF_UNIT),
     "clients": ("other projects' clients and servers, and Chromium", [CLIENTS]),
     "kubernetes": ("the Helm chart on a real control plane", [KUBERNETES]),
-    "opcua": ("the gateway against two OPC UA servers, through outages", [OPCUA]),
+    "opcua": ("the gateway against three OPC UA servers, through outages", [OPCUA]),
     "embedded": ("the library for microcontrollers: its size, power cuts and QEMU", [EMBEDDED]),
     "sql": ("the PostgreSQL extension under faults, and the drivers of BI tools", [SQL, BI]),
 }

@@ -54,6 +54,14 @@ install_node_opcua() {
             --prefix "$folder" "node-opcua@$version"
 }
 
+# Neither does Debian have asyncua, another such server. A Python that has it goes into build/asyncua.
+install_asyncua() {
+    folder=$(realpath "$(dirname "$0")/../..")/build/asyncua
+    if [ ! -x "$folder/bin/uaserver" ] && command -v micromamba >/dev/null; then
+        micromamba create -q -y --no-pyc -p "$folder" -c conda-forge asyncua=2.1
+    fi
+}
+
 # Debian 12 has no ntfy. It comes from conda-forge, into build/ntfy, where micromamba is available.
 install_ntfy() {
     folder=$(realpath "$(dirname "$0")/../..")/build/ntfy
@@ -121,9 +129,11 @@ for purpose in "$@"; do
         install_arrow ;;
     node-opcua) more=
         install_node_opcua ;;
+    asyncua) more=
+        install_asyncua ;;
     kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"
         install_kubernetes ;;
-    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, inspect, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, embedded, fleet, arrow, node-opcua, kubernetes" >&2
+    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, inspect, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, embedded, fleet, arrow, node-opcua, asyncua, kubernetes" >&2
         exit 2 ;;
     esac
     packages="$packages $more"

@@ -1,0 +1,62 @@
+"""An OPC UA server on loopback, built on asyncua. tests/harness/opcua.py describes its arguments and its output.
+
+asyncua ends a page of history without a continuation point, ignores the sampling interval, and never marks an
+overflow. Its only variable is Plant/Line/Tick. Its options are:
+
+    history=N    keep the last N ticks as history
+    rate=N       count this many times a second, instead of four
+    behind=N     make the source's clock N seconds behind the server's
+"""
+import asyncio
+import datetime
+import sys
+import time
+
+from asyncua import Server, ua
+from asyncua.crypto.permission_rules import User, UserRole
+
+
+class Users:
+    def get_user(self, _server, username=None, password=None, certificate=None):
+        return User(role=UserRole.User) if (username, password) == ("historian", "example") else None
+
+
+def date(ms):
+    return datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc) + datetime.timedelta(milliseconds=ms)
+
+
+async def count(server, tick, rate, behind):
+    number, last = 0, time.time_ns() // 10**6
+    while True:
+        # A busy machine gets as many ticks as an idle one.
+        last += 1000 // rate
+        await asyncio.sleep(max(last / 1000 - time.time(), 0))
+        print("tick", number, last, flush=True)
+        await server.write_attribute_value(tick.nodeid, ua.DataValue(
+            ua.Variant(float(number)), SourceTimestamp=date(last - 1000 * behind), ServerTimestamp=date(last)))
+        number += 1
+        if number == 1:
+            print("ready", flush=True)
+
+
+async def main(port, history=0, rate=4, behind=0):
+    server = Server(user_manager=Users())
+    await server.init()
+    await server.set_application_uri("urn:example:plc")
+    server.set_endpoint(f"opc.tcp://127.0.0.1:{port}")
+    server.set_security_policy([ua.SecurityPolicyType.Basic256Sha256_SignAndEncrypt])
+    await server.load_certificate("server.der")
+    await server.load_private_key("server.key.der")
+    space = await server.register_namespace("urn:example:plant")
+    plant = await server.nodes.objects.add_folder(space, "Plant")
+    tick = await (await plant.add_folder(space, "Line")).add_variable(space, "Tick", -1.0)
+    async with server:
+        if history:
+            await server.historize_node_data_change(tick, period=None, count=history)
+        counter = asyncio.create_task(count(server, tick, rate, behind))
+        await asyncio.to_thread(sys.stdin.read)
+        counter.cancel()
+
+
+if __name__ == "__main__":
+    asyncio.run(main(sys.argv[1], **{word.split("=")[0]: int(word.split("=")[1]) for word in sys.argv[2:]}))
