@@ -15,7 +15,7 @@ def wait_problem(node, kind, text=""):
     """Wait for a problem of this kind, with the text in its subject, part or cause, and return it."""
     def find():
         return next((each for each in listed(node)[1] or [] if each["kind"] == kind and
-                     text in f"{each['subject']}: {each['part']}: {each['cause']}"), None)
+                     text in ": ".join(filter(None, (each["subject"], each["part"], each["cause"])))), None)
 
     return wait_until(find, lambda: f"no {kind} with {text!r} in {listed(node)}", pause_max=COMMAND_PAUSE)
 

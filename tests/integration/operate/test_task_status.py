@@ -3,6 +3,7 @@ import signal
 import time
 
 from harness import must, wait_until
+from harness.problems import wait_problem
 from harness.rules import Receiver, api
 
 GOOD = """
@@ -51,8 +52,8 @@ def test_every_node_shows_the_problems_and_one_without_errors_evaluates(make_clu
             assert found["rule_warning"]["error"].startswith("Hot: several fields")
             assert "503" in found["alertmanager"]["error"] and found["continuous_query"]["name"] == "means"
         assert first.status()["rules"]["loaded"] == 3 and not first.status()["rules"]["evaluating"]
-        status = cluster.run("status").stdout
-        assert f"rules were not loaded: {bad}:1:" in status and "rule warning: Hot: several fields" in status
+        wait_problem(first, "flow_stopped", f"node 1 rules: they were not loaded: {bad}:1:")
+        assert "several fields" in wait_problem(first, "flow_warning", "rule ovens: Hot")["cause"]
 
         bad.write_text("")
         first.process.send_signal(signal.SIGHUP)
@@ -67,7 +68,7 @@ def test_slow_rules_delay_neither_other_groups_nor_a_reload(make_cluster, tmp_pa
     node = make_cluster(nodes=1, settings=f"rules: {{files: {path}, interval: 100ms}}\n"
                                           "limits: {query_time: 10m}\n").start().nodes[0]
     assert "group report" in wait_until(lambda: problems(node).get("slow_rule_group"), node.tail)["error"]
-    assert "slow rule group: group report0 takes longer" in node.run("status").stdout
+    wait_problem(node, "flow_warning", "rule report0")
     path.write_text(f"groups: [{slow}, {{name: fast, rules: [{{record: beat, expr: vector(1)}}]}}]")
     node.process.send_signal(signal.SIGHUP)
     wait_until(lambda: api(node, "query", query="count_over_time(beat[1h]) > 5")["result"], node.tail)

@@ -111,7 +111,7 @@ alertmanager: {{urls: ["{broken.url}", "{secure.url}"], user: me, password_file:
         wait_until(lambda: "status 503" in node.log.read_text(), node.tail)
         assert "alertmanager.timeout" in node.log.read_text()
         wait_until(lambda: "503" in node.status()["rules"]["alertmanagers"][0]["error"], node.tail)
-        wait_until(lambda: f"alerts do not reach {broken.url}: HTTP status 503" in node.run("status").stdout, node.tail)
+        wait_until(lambda: f"alertmanager {broken.url}: HTTP status 503" in node.run("status").stdout, node.tail)
         broken.status = 200
         assert wait_until(lambda: broken.alerts("Always"), node.tail)[0]["startsAt"] == started
 

@@ -1,0 +1,125 @@
+"""One site gets every kind of problem, and every reader must show each: docs/operate/problems.md."""
+import json
+import re
+import signal
+import time
+
+from harness import ROOT, must, total, wait_success, wait_until
+from harness.clocks import DAY, YEAR, Clocks
+from harness.disks import SMALL_LOG, Disks
+from harness.problems import add_udp_port, listed, lose_a_row, wait_healthy, wait_problem
+from harness.tls import Pki, configure, settings
+
+
+class TroubledSite:
+    def __init__(self, cluster, browser, directory):
+        self.cluster, self.browser, self.kinds = cluster, browser, set()
+        self.disks, self.clocks, self.pki = Disks(cluster), Clocks(cluster), Pki(directory / "pki")
+        self.node = cluster.nodes[0]
+        for node in cluster.nodes:
+            self.pki.node(node.number)
+            configure(node, settings(self.pki, node, "accept"))
+            add_udp_port(node)
+
+    def start(self, *nodes):
+        for node in nodes:
+            disk, clock = self.disks.environment(node), self.clocks.environment(node)
+            node.start(environment=disk | clock | {"LD_PRELOAD": f"{disk['LD_PRELOAD']}:{clock['LD_PRELOAD']}",
+                                                   "MILLRACE_FAULT": "mend.piece:broken:1"})
+
+    def check(self, kind, text, severity, code):
+        """All readers show the problem, and the status has this exit code."""
+        node, problem = self.node, wait_problem(self.node, kind, text)
+        name, subject = problem["id"], problem["subject"]
+        assert problem["severity"] == severity and problem["cause"] and problem["remedy"]
+        assert abs(problem["since_unix_s"] - time.time()) < 3600
+
+        def status_shows():
+            done = node.run("status")
+            return done.returncode == code and re.search(rf"{name} {severity} +{kind} .*\n +{subject}: ", done.stdout)
+
+        def doctor_results():
+            done = node.run("doctor", "--json", "--node", node.dir / "admin.sock", node.dir / "none")
+            return {each["result"] for each in json.loads(done.stdout)
+                    if each["detail"].startswith(f"{subject}: ") and problem["remedy"] in each["detail"]}
+
+        wait_until(status_shows, lambda: node.run("status"))
+        wait_until(lambda: name in [each["id"] for each in node.status()["problems"]], "the node's status lacks it")
+        sample = f'millrace_problem{{id="{name}",kind="{kind}",severity="{severity}",subject="{subject}",'
+        wait_until(lambda: sample in node.get("/metrics")[1], f"no {sample}")
+        self.browser.see("#problems .error" if severity == "critical" else "#problems .warn", f"ID {name}")
+        blocks = kind in ("not_ready", "corrupt_file") or severity == "critical" and not kind.startswith("flow_")
+        assert wait_until(doctor_results, "the doctor lacks it") == {"fail" if blocks else "warn"}
+        self.kinds.add(kind)
+        return problem
+
+
+def seal_future_rows(cluster):
+    node, today = cluster.nodes[0], int(time.time()) // DAY
+    node.write("/write?db=ahead&precision=s", "".join(
+        f"d v={day * i % 977 / 7} {day * DAY + i}\n" for day in range(today + 365, today + 375) for i in range(100)))
+    assert node.post("/query?db=ahead&q=DELETE+FROM+d+WHERE+time+%3D+1", b"")[0] == 200
+    wait_until(lambda: min(total(cluster, "segment_rows")) >= 1000, "the rows are not sealed")
+
+
+def corrupt(node):
+    path = max(node.dir.glob("shard-0/*.mrs"), key=lambda path: path.stat().st_size)
+    with path.open("r+b") as file:
+        file.seek(100)
+        file.write(bytes(byte ^ 255 for byte in path.read_bytes()[100:110]))
+
+
+def test_every_reader_shows_every_kind(make_cluster, browser, tmp_path):
+    rules = tmp_path / "rules.yml"
+    rules.write_text("groups: []")
+    cluster = make_cluster(shards=1, workers=1, settings=f"{SMALL_LOG}rules: {{files: [{rules}], interval: 7s}}\n")
+    site = TroubledSite(cluster, browser, tmp_path)
+    first, second, third = cluster.nodes
+
+    site.start(first)
+    wait_until(lambda: listed(first)[1], first.tail)
+    browser.open(first, "/#health")
+    site.check("node_down", "node 3", "critical", 1)
+    site.check("no_leader", "shards", "critical", 1)
+    site.check("recovery", "is not started", "warning", 1)
+    site.start(second, third)
+    cluster.wait_ready()
+    wait_healthy(first)
+    wait_until(lambda: not browser.texts("#problems p"), lambda: browser.texts("#problems p"))
+
+    # Warnings leave the exit code at 0.
+    assert second.post("/write?db=plant", b"tank level=")[0] == 400
+    site.check("flow_warning", "node 2 port http", "warning", 0)
+    wait_success(lambda: first.run("config", "set", "--force", "rules.interval=5s"))
+    site.check("settings", "node 3 settings", "warning", 0)
+    site.pki.path("node2.crt").write_text("not a certificate")
+    site.check("certificate", "node 2 TLS", "warning", 0)
+    seal_future_rows(cluster)
+    limit = max(total(cluster, "segment_bytes")) * 9 // 10
+    must(cluster.run("db", "alter", "ahead", "--retention-bytes", limit, "--yes"))
+    site.check("limit", "future timestamps", "warning", 0)
+    site.clocks.set(third, YEAR)
+    site.check("clock", "node 3 clock", "warning", 0)
+    site.clocks.set(third, 0)
+
+    rules.write_text("groups: [")
+    second.process.send_signal(signal.SIGHUP)
+    site.check("flow_stopped", "node 2 rules", "critical", 1)
+    lose_a_row(third)
+    site.check("flow_loss", "node 3 port udp", "critical", 1)
+    corrupt(second)
+    must(cluster.run("scrub", "--no-wait"))
+    site.check("corrupt_file", "node 2", "warning", 1)
+
+    for node in cluster.nodes:
+        site.disks.set(node, full=True)
+    wait_until(lambda: first.post("/write?db=plant", b"tank level=2")[0] == 503, "writes go on")
+    site.check("writes_stopped", "", "critical", 1)
+    site.check("disk", "it is full", "warning", 1)
+    site.check("not_ready", "", "warning", 1)
+    for node in cluster.nodes:
+        site.disks.set(node)
+
+    source = (ROOT / "client/common/monitoring/problem.c").read_text()
+    assert site.kinds == set(re.findall(r'\[PROBLEM_\w+\] = "(\w+)"', source))
+    assert all(f"| `{kind}` |" in (ROOT / "docs/operate/problems.md").read_text() for kind in site.kinds)
