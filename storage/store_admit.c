@@ -229,27 +229,47 @@ static struct catalog_label widest(const struct store *store, struct slice datab
     return label;
 }
 
+/* Check the limits of the whole shard, which depend on the database only once they are reached. */
+static enum err check_capacity(struct store *store, struct slice database)
+{
+    const struct store_options *options = &store->options;
+    uint32_t keys = catalog_total(store->catalog), series = keys - store->retired.total, own;
+    struct catalog_label label;
+    bool has_series_room;
+
+    if (series < options->series_max && keys < store_quota_catalog_max(store, keys))
+        return ERR_OK;
+    own = catalog_database_series(store->catalog, database);
+    has_series_room =
+        series < store_quota_series_max(store, own - store_retired_of(store, database));
+    if (has_series_room && keys < store_quota_catalog_max(store, own))
+        return ERR_OK;
+    /* The sender then leaves the new series of other databases in its block. */
+    if (series < store_quota_series_max(store, 0) && keys < store_quota_catalog_max(store, 0))
+        store->limit.database = key_hash(database.data, database.size);
+    if (has_series_room)
+        return err_set(ERR_LIMIT,
+                       "shard %u takes no new series: its catalog holds %u keys (%u without rows), "
+                       "the most that memory.limit allows; raise it on every node",
+                       options->shard, keys, store->retired.total);
+    label = widest(store, (struct slice){"", 0});
+    return err_set(
+        ERR_LIMIT,
+        "shard %u takes no new series: it has reached storage.series_max (%u); tag \"%s\" has "
+        "the most values, at least %u: remove the tag, or raise the limit",
+        options->shard, options->series_max, label.name, label.values);
+}
+
 /* Nodes that speak level 1 read the name of the database from the text, which begins with it. */
 static enum err check_quota(struct store *store, struct quota *quota, struct slice key)
 {
     const struct store_options *options = &store->options;
     struct slice database = database_map_name(key);
     struct catalog_label label;
+    enum err err = check_capacity(store, database);
 
-    if (catalog_total(store->catalog) - store->retired.total >= options->series_max) {
-        label = widest(store, (struct slice){"", 0});
-        return err_set(
-            ERR_LIMIT,
-            "shard %u takes no new series: it has reached storage.series_max (%u); tag \"%s\" has "
-            "the most values, at least %u: remove the tag, or raise the limit",
-            options->shard, options->series_max, label.name, label.values);
-    }
-    if (options->catalog_max > 0 && catalog_total(store->catalog) >= options->catalog_max)
-        return err_set(
-            ERR_LIMIT,
-            "shard %u takes no new series: its catalog holds %" PRIu64
-            " keys (%u without rows), the most that memory.limit allows; raise it on every node",
-            options->shard, options->catalog_max, store->retired.total);
+    if (err != ERR_OK)
+        return err;
     if (options->database_series_max == NULL)
         return ERR_OK;
     if (!slice_equal(quota->database, database))

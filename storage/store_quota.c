@@ -8,6 +8,8 @@
 
 /* A series is old once this fraction of series_max has been created after it. */
 enum { NEWER_PARTS = 32 };
+/* A new database may exceed a capacity by this fraction. */
+enum { RESERVE_PARTS = 16 };
 
 /* The samples of series with rows come first, and those of retired ones last. */
 struct samples {
@@ -46,6 +48,32 @@ void store_quota_set(struct store *store, uint32_t percent, bool is_enforced)
 {
     store->quota.percent = percent;
     store->quota.is_enforced = is_enforced;
+}
+
+static bool has_reserve(const struct store_quota *quota)
+{
+    return quota->is_enforced && quota->percent > 0 && quota->percent < QUOTA_OFF;
+}
+
+static uint64_t with_reserve(uint64_t capacity, uint64_t own)
+{
+    return capacity + (2 * own < capacity ? (capacity - 2 * own) / RESERVE_PARTS : 0);
+}
+
+uint64_t store_quota_series_max(const struct store *store, uint64_t own)
+{
+    uint64_t most = store->options.series_max;
+
+    return has_reserve(&store->quota) ? with_reserve(most, own) : most;
+}
+
+uint64_t store_quota_catalog_max(const struct store *store, uint64_t own)
+{
+    uint64_t most = store->options.catalog_max;
+
+    if (most == 0)
+        return UINT64_MAX;
+    return has_reserve(&store->quota) ? with_reserve(most - most / (RESERVE_PARTS + 1), own) : most;
 }
 
 static void draw(const struct store *store, const struct catalog_view *view,

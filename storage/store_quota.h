@@ -9,6 +9,10 @@
  *          keep receiving rows. A series is *active* if it receives a row after many newer series
  *          were created. It then counts toward no quota, so a fleet can grow to the shard's limit.
  *          Activity is tracked only near a quota, and is not persisted.
+ * RESERVE  An application with many tables fills a shard although none of its groups is full. So
+ *          small databases have a reserve, beyond series_max and within catalog_max. The fewer
+ *          series a database has, the more of it it may use, so a second offender leaves some too.
+ *          One with half of the capacity gets none. These counts are exact, and need no census.
  * Memory   Near a quota, a bit for each series, and 44 KiB while a census is taken. Without that
  *          memory, the previous census stays in force.
  * Thread   The store's.
@@ -43,6 +47,11 @@ void store_quota_note(struct store *store, const struct block_view *view);
 
 /** Set quotas.series_percent. Unless `is_enforced`, quotas are only reported. */
 void store_quota_set(struct store *store, uint32_t percent, bool is_enforced);
+
+/** The number of series at which the shard takes no more from a database that has `own` of them. */
+uint64_t store_quota_series_max(const struct store *store, uint64_t own);
+/** The same for the keys of the catalog. */
+uint64_t store_quota_catalog_max(const struct store *store, uint64_t own);
 
 /** Check that admission may add this key. ERR_LIMIT: *ret_group is the group that is full. */
 MUST_CHECK enum err store_quota_check(struct store *store, struct slice key, uint64_t *ret_group);

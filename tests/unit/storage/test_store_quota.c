@@ -26,10 +26,9 @@ static void tear_down(void)
 
 TestSuite(store_quota, .init = set_up, .fini = tear_down);
 
-static enum err write_host(const char *host)
+static enum err write_value(const struct entries_value *value)
 {
-    struct entries_value value = {"cpu", host, 1, "usage", FIELD_INT, 1, NULL, 0};
-    struct buf *entry = entries_block(&(struct entries_from){0}, &value, 1);
+    struct buf *entry = entries_block(&(struct entries_from){0}, value, 1);
     enum store_outcome outcome;
     bool duplicate;
     enum err err = store_admit(replica.store, entry, 1, &duplicate);
@@ -39,6 +38,13 @@ static enum err write_host(const char *host)
     else
         buf_unref(entry);
     return err;
+}
+
+static enum err write_host(const char *host)
+{
+    struct entries_value value = {"cpu", host, 1, "usage", FIELD_INT, 1, NULL, 0};
+
+    return write_value(&value);
 }
 
 static enum err write_id(unsigned id)
@@ -103,6 +109,44 @@ Test(store_quota, a_fleet_whose_series_keep_getting_rows_can_use_nearly_all_capa
             cr_assert_eq(write_id(id), ERR_OK);
     }
     cr_assert_geq(next_id - first, SERIES_MAX * 95 / 100);
+}
+
+/* Write series that are each in a table of their own. Returns how many are admitted. */
+static unsigned fill_tables(const char *database)
+{
+    for (unsigned count = 0;; count++, next_id++) {
+        char table[32];
+        struct entries_value value = {table, "a", 1, "usage", FIELD_INT, 1, NULL, 0};
+
+        (void)snprintf(table, sizeof table, "%s/t%c%c", database, (char)('g' + next_id % 20),
+                       (char)('g' + next_id / 20 % 20));
+        if (write_value(&value) != ERR_OK)
+            return count;
+    }
+}
+
+Test(store_quota, a_database_can_use_the_whole_limit_and_still_leaves_room_for_others)
+{
+    cr_assert_eq(fill_tables("apps"), SERIES_MAX);
+    cr_assert_eq(store_limit(replica.store).database, key_hash("apps", 4));
+    cr_assert_eq(fill_tables("more"), 11);
+    cr_assert_eq(fill_tables("apps"), 0);
+    cr_assert_eq(fill_tables("plant"), 1);
+    cr_assert_eq(store_limit(replica.store).database, 0, "the whole shard is full");
+}
+
+Test(store_quota, a_database_leaves_room_in_the_catalog)
+{
+    store_set_series_limits(replica.store, 1000, 170);
+    cr_assert_eq(fill_tables("apps"), 160);
+    cr_assert_eq(fill_tables("plant"), 9);
+}
+
+Test(store_quota, there_is_no_reserve_without_quotas)
+{
+    store_quota_set(replica.store, QUOTA_OFF, true);
+    cr_assert_eq(fill_tables("apps"), SERIES_MAX);
+    cr_assert_eq(fill_tables("plant"), 0);
 }
 
 Test(store_quota, a_drop_frees_the_quota_but_retired_series_never_fill_the_catalog)
