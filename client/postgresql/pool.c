@@ -42,15 +42,16 @@ static int sql_state(enum millrace_code code)
 
 void pool_fail(Oid server, enum millrace_code code, const char *message)
 {
+    const ForeignServer *site = GetForeignServer(server);
     char *copy = strings_message(message != NULL ? message : millrace_code_name(code));
 
     CHECK_FOR_INTERRUPTS();
-    ereport(ERROR, errcode(sql_state(code)),
-            errmsg("server \"%s\": %s", GetForeignServer(server)->servername, copy),
-            strstr(copy, "port requires TLS") != NULL
-                ? errhint("Attach 'millrace://HOST:PORT?tls-ca=FILE', with a copy of the site's "
-                          "CA certificate that the PostgreSQL server can read.")
-                : 0);
+    ereport(
+        ERROR, errcode(sql_state(code)), errmsg("server \"%s\": %s", site->servername, copy),
+        code == MILLRACE_UNAVAILABLE && *options_get(site->options, "tls_ca", "") == '\0'
+            ? errhint("If the site requires TLS, attach 'millrace://HOST:PORT?tls-ca=FILE', with "
+                      "a copy of its CA certificate that the PostgreSQL server can read.")
+            : 0);
 }
 
 /* ---- Closing ---- */

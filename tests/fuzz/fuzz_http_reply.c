@@ -13,8 +13,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct slice body = {(const char *)data, size}, secret = slice_from_text("secret");
     char quoted[64];
 
-    CHECK(http_reply_read(400, false, body).kind != HTTP_REPLY_STORED);
-    CHECK((http_reply_read(200, false, body).kind == HTTP_REPLY_STORED) == (size == 0));
+    CHECK(http_reply_read(400, false, NULL, body).kind != HTTP_REPLY_STORED);
+    CHECK((http_reply_read(200, false, NULL, body).kind == HTTP_REPLY_STORED) == (size == 0));
     http_reply_quote(body, &secret, 1, quoted, sizeof quoted);
     CHECK(strstr(quoted, "secret") == NULL);
     for (const char *at = quoted; *at != '\0'; at++)

@@ -196,8 +196,8 @@ class Pass:
         try:
             return bool(_native.commit(feed))
         except DeniedError as error:
-            if "belongs to client" not in str(error):
-                raise
+            # Listing takes the same role as a commit, so if that is allowed, the position is not this client's.
+            self._client._call(_native.positions)
             raise ExportError(f"another client has exported to this target: use its credentials, or pass --rebuild "
                               f"once to continue as this one. The site says: {error}") from None
 

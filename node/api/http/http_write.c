@@ -251,6 +251,13 @@ static void put_line(struct bytes *out, const struct ingest_error *error)
     put_number(out, "line_number", error->line);
     bytes_put_text(out, ",\"error_message\":");
     http_put_json_string(out, error->text);
+    bytes_put_text(out, ",\"reason\":");
+    http_put_json_string(out, err_name(err_public(error->code)));
+    if (error->conflict.field != 0) {
+        put_number(out, "field_number", error->conflict.field);
+        bytes_put_text(out, ",\"field_type\":");
+        http_put_json_string(out, field_type_name(error->conflict.type));
+    }
     bytes_put_text(out, "}");
 }
 
@@ -310,9 +317,21 @@ static uint32_t retry_of(const struct http_conn *conn, const struct ingest_resul
     return result->retry_s > wait_s ? result->retry_s : wait_s;
 }
 
-/* Make the headers: Retry-After, and the message as one line of ASCII. */
-static void make_headers(unsigned status, uint32_t retry_s, const char *message, char *out,
-                         size_t room)
+/* The reason code of the whole response (docs/reference/error-codes.md). */
+static const char *reason_of(const struct ingest_result *result)
+{
+    bool is_about_lines = result->code == ERR_OK || err_is_rejection(result->code);
+
+    if (is_about_lines && result->met_capacity)
+        return "capacity";
+    if (result->error_count > 0 && (result->code == ERR_OK || result->code == ERR_INVALID))
+        return err_name(err_public(result->errors[0].code));
+    return err_name(result->code == ERR_OK ? ERR_INVALID : err_public(result->code));
+}
+
+/* Make the headers: Retry-After, the reason, and the message as one line of ASCII. */
+static void make_headers(unsigned status, uint32_t retry_s, const char *reason, const char *message,
+                         char *out, size_t room)
 {
     char text[ERR_DETAIL_MAX];
     bool transient =
@@ -324,13 +343,14 @@ static void make_headers(unsigned status, uint32_t retry_s, const char *message,
         *at = 0x20 <= *at && *at < 0x7f ? *at : '?';
     if (transient)
         (void)snprintf(retry, sizeof retry, "Retry-After: %" PRIu32 "\r\n", retry_s);
-    (void)snprintf(out, room, "%sX-Influxdb-Error: %s\r\n", retry, text);
+    (void)snprintf(out, room, "%sX-Millrace-Reason: %s\r\nX-Influxdb-Error: %s\r\n", retry, reason,
+                   text);
 }
 
 static void answer_result(struct http_conn *conn, const struct ingest_result *result)
 {
     unsigned status = status_of(conn->write.dialect, result);
-    char message[MESSAGE_MAX], headers[ERR_DETAIL_MAX + 80];
+    char message[MESSAGE_MAX], headers[ERR_DETAIL_MAX + 128];
     struct bytes body = {0};
 
     if (status == HTTP_STATUS_NO_CONTENT) {
@@ -338,7 +358,8 @@ static void answer_result(struct http_conn *conn, const struct ingest_result *re
         return;
     }
     make_message(conn->write.dialect, result, message);
-    make_headers(status, retry_of(conn, result), message, headers, sizeof headers);
+    make_headers(status, retry_of(conn, result), reason_of(result), message, headers,
+                 sizeof headers);
     put_body(&conn->write, status, message, result, &body);
     http_answer(conn, &(struct http_answer){.status = status,
                                             .type = "application/json",

@@ -34,9 +34,16 @@ struct worker;
 /* A result lists so many rejected rows. The rest are only counted. */
 enum { INGEST_ERRORS_MAX = 32 };
 
+/** What a type conflict is about. */
+struct ingest_conflict {
+    uint16_t field; /* The number of the field in its row, from 1; 0: it is unknown. */
+    uint8_t type;   /* The `enum field_type` that the field has in its table. */
+};
+
 struct ingest_error {
     uint32_t line; /* The number of the line or series, from 1. */
     enum err code; /* ERR_INVALID, ERR_TYPE_CONFLICT, ERR_LIMIT, ... */
+    struct ingest_conflict conflict;
     char text[ERR_DETAIL_MAX];
     char original[128]; /* The offending input, possibly truncated. */
 };
@@ -48,6 +55,8 @@ struct ingest_result {
     uint64_t accepted; /* The number of rows that are stored. */
     uint64_t rejected; /* The number of invalid rows. */
     bool met_limit;    /* One of them was rejected with ERR_LIMIT, even if it is not listed. */
+    /* A row was rejected only because the site has no room for its new series or names. */
+    bool met_capacity;
     uint32_t error_count;
     struct ingest_error *errors; /* The first invalid rows. Borrowed during the callback. */
     /* For OTLP's data points and native histograms, each of which may become many rows: */

@@ -107,6 +107,7 @@ struct ingest_request {
         /* Why the names of the waiting row were rejected; ERR_OK: they were not. */
         struct err_note refusal;
     } declare;
+    struct ingest_conflict conflict; /* That of the last ingest_put(), until ingest_reject(). */
     char database_name[NAME_SIZE_MAX];
 };
 

@@ -19,8 +19,10 @@ void ingest_reject(struct ingest_request *request, uint32_t number, enum err cod
 {
     struct ingest_result *result = &request->result;
     uint32_t at = result->error_count;
+    struct ingest_conflict conflict = request->conflict;
     struct ingest_error *error;
 
+    request->conflict = (struct ingest_conflict){0};
     metric_add(METRIC_INGEST_REJECTED, rows);
     result->rejected += rows;
     result->met_limit |= code == ERR_LIMIT;
@@ -40,6 +42,7 @@ void ingest_reject(struct ingest_request *request, uint32_t number, enum err cod
     memmove(error + 1, error, (result->error_count - 1 - at) * sizeof *error);
     error->line = number;
     error->code = code;
+    error->conflict = code == ERR_TYPE_CONFLICT ? conflict : (struct ingest_conflict){0};
     (void)snprintf(error->text, sizeof error->text, "%s", text);
     (void)snprintf(
         error->original, sizeof error->original, "%.*s",

@@ -59,6 +59,7 @@ static void take_response(struct ingest_request *request, const struct answer *r
                now_ms - request->declare.since_ms < DECLARE_GIVE_UP_MS) {
         request->resume_ms = now_ms + retry_after_ms(response);
     } else {
+        request->result.met_capacity |= response->code == ERR_LIMIT;
         ingest_fail(request, response->code, response->text);
     }
 }
@@ -132,9 +133,10 @@ static enum err wait_for(struct ingest_request *request, struct slice table_key,
 static enum err wait_for_types(struct ingest_request *request, struct slice table_key,
                                const struct line *row)
 {
-    if (request->declare.refusal.code != ERR_OK)
-        return err_restore(&request->declare.refusal);
-    return wait_for(request, table_key, new_declare(request, table_key, row, NULL, 0));
+    if (request->declare.refusal.code == ERR_OK)
+        return wait_for(request, table_key, new_declare(request, table_key, row, NULL, 0));
+    request->result.met_capacity = true;
+    return err_restore(&request->declare.refusal);
 }
 
 /* ---- Checking ------------------------------------------------------------------------------ */
@@ -159,13 +161,14 @@ static enum err check_field(struct ingest_request *request, struct cached_table 
         if (err != ERR_OK)
             return err;
     }
-    if (type != field->type)
-        return err_set(ERR_TYPE_CONFLICT,
-                       "field type conflict: input field \"%.*s\" on measurement \"%.*s\" is "
-                       "type %s, already exists as type %s",
-                       (int)field->name.size, field->name.data, (int)table->name.size,
-                       table->name.data, field_type_name(field->type), field_type_name(type));
-    return ERR_OK;
+    if (type == field->type)
+        return ERR_OK;
+    request->conflict = (struct ingest_conflict){(uint16_t)(at + 1), (uint8_t)type};
+    return err_set(ERR_TYPE_CONFLICT,
+                   "field type conflict: input field \"%.*s\" on measurement \"%.*s\" is "
+                   "type %s, already exists as type %s",
+                   (int)field->name.size, field->name.data, (int)table->name.size, table->name.data,
+                   field_type_name(field->type), field_type_name(type));
 }
 
 enum err ingest_types_check(struct ingest_request *request, struct cached_table *table,

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from .._errors import InvalidError, make
+from . import older
 from .nodes import Response
 from .result import (BOOLEAN, FLOAT, INTEGER, STRING, TAG, TAG_COLUMN, TIME, UNSIGNED, Cells, End, Event, Rows, Series,
                      Shape)
@@ -24,8 +25,6 @@ _NAME = r'(?:"(?:[^"\\]|\\.)*"|[\w$]*)'
 _SEVERAL_TABLES = re.compile(rf"\bFROM\s*(?:{_NAME}\.)*(?:/|{_NAME}\s*,)", re.IGNORECASE)
 _COUNT = re.compile(r"count(_.*)?", re.DOTALL)
 _FLOAT_FUNCTION = re.compile(r"(mean|median|stddev|integral|moving_average|(non_negative_)?derivative)(_.*)?")
-_CODES = {"not found": "not found", "timeout|time limit|limits.query_time": "timeout", "limit|exceeds": "limit",
-          "no leader|not available|no longer available|retry": "unavailable"}
 _OLD_NODE = "over HTTP, a node before 0.8.0"
 
 
@@ -136,7 +135,7 @@ class Untyped:
         shows_table = is_open = False
         for result in (result for chunk in _objects(response) for result in chunk.get("results", [])):
             if error := result.get("error"):
-                raise make(next((code for words, code in _CODES.items() if re.search(words, error)), "invalid"), error)
+                raise make(older.statement_reason(error), error)
             found = result.get("series", [])
             tables |= {series.get("name", "") for series in found}
             if not is_open and found:

@@ -45,6 +45,7 @@ class Response:
     def __init__(self, raw: http.client.HTTPResponse, node: str) -> None:
         self._raw, self.node = raw, node
         self.status, self.type = raw.status, raw.headers.get_content_type()
+        self.reason = raw.getheader("X-Millrace-Reason")
 
     def broken(self, why: str) -> Failure:
         return Failure(f"{self.node}: the response is incomplete: {why}")

@@ -10,14 +10,15 @@ Thread: one caller at a time, and the sender's own.
 """
 import collections
 import dataclasses
-import re
 import threading
 import time
 import urllib.parse
 import warnings
 from collections.abc import Callable
+from typing import Any
 
 from .._errors import Error, TypeConflictError, make, warn_data
+from . import older
 from .nodes import Failure, Nodes
 
 BATCH_BYTES = 512 * 1024
@@ -26,8 +27,6 @@ NEEDS_UPGRADE = ("over HTTP, an infinity, a newline in a name or tag, or a table
                  "0.8.0: upgrade the site, or use the native protocol")
 
 _WAIT_MAX_S = 0.25  # On Windows, Ctrl-C does not interrupt the wait for a lock.
-_REASONS = {"type conflict": "^field type conflict", "too old": "beyond the retention|does not retain older",
-            "limit": r"limit|quota|at most|more than|has over|no new"}
 
 
 @dataclasses.dataclass
@@ -38,6 +37,7 @@ class Outcome:
     failed: int
     error: Error | None = None
     lines: list[tuple[int, Error]] = dataclasses.field(default_factory=list)
+    first: dict[str, Any] = dataclasses.field(default_factory=dict)  # The first of those, as the node has listed it.
 
 
 @dataclasses.dataclass
@@ -50,10 +50,8 @@ class _Batch:
     outcome: Outcome | None = None
 
 
-def _rejection(text: str, status: int) -> Error:
-    reason = re.sub(r'"[^"]*"', "", text)  # A quoted name or value may contain any word.
-    codes = (code for code, words in _REASONS.items() if re.search(words, reason))
-    return make(next(codes, "limit" if status == 422 else "invalid"), text)
+def _rejection(reason: str | None, text: str, status: int) -> Error:
+    return make("limit" if reason == "capacity" else reason or older.write_reason(text, status), text)
 
 
 class Sender:
@@ -222,9 +220,10 @@ class Sender:
                 raise response.error(said)
             listed = sorted(said.get("data") or said.get("lines") or [], key=lambda line: line["line_number"])
             if not listed or said["accepted"] + said["rejected"] < rows:
-                raise _rejection(said["error"], response.status)
+                raise _rejection(response.reason, said["error"], response.status)
             return Outcome(said["accepted"], said["rejected"], None, [
-                (line["line_number"], _rejection(line["error_message"], response.status)) for line in listed])
+                (line["line_number"], _rejection(line.get("reason"), line["error_message"], response.status))
+                for line in listed], listed[0])
 
         try:
             return self.nodes.retry(post, deadline, self._note_silence)

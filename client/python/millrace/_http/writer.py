@@ -4,12 +4,11 @@ A number takes the type of its field, which a token without the reader role cann
 is new to the client is sent alone: either the node accepts it, or its error names the type. Later rows are queued.
 """
 import functools
-import re
 import time
 from typing import Any
 
 from .._errors import Error, InvalidError, TooOldError, TypeConflictError, make
-from . import lines
+from . import lines, older
 from .nodes import Nodes
 from .sender import BATCH_BYTES, EXTENDED, LINES, NEEDS_UPGRADE, PLAIN, Outcome, Sender
 
@@ -84,7 +83,10 @@ class Writer:
             error = outcome.error or (outcome.lines[0][1] if outcome.failed else None)
             if not isinstance(error, TypeConflictError):
                 break
-            name, own, kind = self._conflict(error, values)
+            about = outcome.first if "reason" in outcome.first else older.conflict(str(error), [v[0] for v in values])
+            if not 0 < about.get("field_number", 0) <= len(values):
+                raise error
+            (name, own, _), kind = values[about["field_number"] - 1], about["field_type"]
             types[name] = kind
             if name in learned or _converted(next(value for value in row if value[0] == name), types)[1] != kind:
                 raise make("type conflict", f'field "{name}" of table "{table}" has the type {kind}, not {own}')
@@ -95,15 +97,6 @@ class Writer:
         # before the retention period would take hours.
         types |= {name: kind for name, kind, _ in values}
         self.sender.count(outcome)
-
-    @staticmethod
-    def _conflict(error: Error, values: list[Value]) -> tuple[str, str, str]:
-        """The field that an error is about, the type that was sent, and the one that the field has."""
-        kind = re.search(r", already exists as type (float|integer|unsigned|boolean|string)$", str(error))
-        for name, own, _ in values:
-            if kind and str(error).startswith(f'field type conflict: input field "{name}" on measurement "'):
-                return name, own, kind[1]
-        raise error
 
     def write_lines(self, text: str | bytes, unit_ns: int) -> int:
         """Only a node can tell which lines are valid, so this waits for each piece."""

@@ -248,7 +248,8 @@ static void read_response(struct http_post *post, struct http_post_response *res
     *response =
         (struct http_post_response){.body_size = post->body.size, .dialect = dialect_of(post)};
     (void)curl_easy_getinfo(post->easy, CURLINFO_RESPONSE_CODE, &response->status);
-    response->reply = http_reply_read(response->status, forwards, body);
+    response->reply =
+        http_reply_read(response->status, forwards, header_of(post, "X-Millrace-Reason"), body);
     if (response->reply.kind == HTTP_REPLY_FAILED)
         obey_retry_after(post);
     location = header_of(post, "Location");

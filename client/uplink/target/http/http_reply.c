@@ -42,8 +42,9 @@ static struct slice message_from(struct slice body, const char *words)
     return (struct slice){reason.data, size < reason.size ? size : 0};
 }
 
-/* Whether the same lines can succeed later. The last four limits are those of Millrace. */
-static bool is_temporary(struct slice body, struct slice partial)
+/* Whether the same lines can succeed later, for a server without reason codes. The last four limits
+ * are those of Millrace before 0.9.0. */
+static bool sounds_temporary(struct slice body, struct slice partial)
 {
     static const char *const limits[] = {"max-series-per-database", "max-values-per-tag"};
     static const char *const quoting[] = {PARTIAL "field type conflict", PARTIAL "unable to parse",
@@ -82,26 +83,26 @@ static bool read_dropped(struct slice reason, uint64_t *ret_count)
     return digits > 0;
 }
 
-static struct http_reply read_rejection(struct slice body)
+static struct http_reply read_rejection(const char *code, struct slice body)
 {
     struct http_reply reply = {.kind = HTTP_REPLY_REJECTED};
     struct slice reason = message_from(body, PARTIAL), rest = body;
 
     for (const char *at; (at = find(rest, "unable to parse '")) != NULL; reply.unparsed++)
         rest = from(rest, at + 1);
-    if (is_temporary(body, reason))
+    if (code != NULL ? strcmp(code, "capacity") == 0 : sounds_temporary(body, reason))
         reply.kind = HTTP_REPLY_FAILED;
     else if (read_dropped(reason, &reply.dropped))
         reply.kind = HTTP_REPLY_PARTIAL;
     return reply;
 }
 
-struct http_reply http_reply_read(long status, bool forwards, struct slice body)
+struct http_reply http_reply_read(long status, bool forwards, const char *reason, struct slice body)
 {
     struct http_reply reply = {.kind = HTTP_REPLY_FAILED};
 
     if (status == 400 || status == 422)
-        return read_rejection(body);
+        return read_rejection(reason, body);
     if (status == 413)
         reply.kind = HTTP_REPLY_TOO_LARGE;
     else if (status >= 200 && status < 300)

@@ -11,6 +11,8 @@
  *     partial write: max-series-per-database limit exceeded: (1000000) dropped=40
  *     partial write: unable to parse 'LINE': ...\nunable to parse 'LINE': ... dropped=0
  *
+ * Millrace sends a reason code with these, which then decides (docs/reference/error-codes.md).
+ *
  * Thread   Any. There is no I/O and no allocation.
  */
 #ifndef CLIENT_UPLINK_TARGET_HTTP_HTTP_REPLY_H
@@ -36,9 +38,10 @@ struct http_reply {
     uint64_t unparsed; /* The lines that the message quotes as unparsable. */
 };
 
-/** Classify a response. `forwards` says that it has a Location or Refresh header. `body` may be
- * truncated. */
-struct http_reply http_reply_read(long status, bool forwards, struct slice body);
+/** Classify a response. `forwards` says that it has a Location or Refresh header. `reason` is its
+ * X-Millrace-Reason, or NULL. `body` may be truncated. */
+struct http_reply http_reply_read(long status, bool forwards, const char *reason,
+                                  struct slice body);
 
 /** Copy the start of a server's text for an error message, as NUL-terminated printable ASCII.
  * Servers may echo the URL, so its query and user information are left out, and each of `secrets`

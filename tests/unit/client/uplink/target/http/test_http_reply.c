@@ -45,13 +45,19 @@ Test(http_reply, only_the_servers_own_words_decide)
 
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct http_reply reply =
-            http_reply_read(cases[i].status, false, slice_from_text(cases[i].body));
+            http_reply_read(cases[i].status, false, NULL, slice_from_text(cases[i].body));
 
         cr_expect(reply.kind == cases[i].reply.kind && reply.dropped == cases[i].reply.dropped &&
                       reply.unparsed == cases[i].reply.unparsed,
                   "%s", cases[i].body);
     }
-    cr_assert_eq(http_reply_read(200, true, (struct slice){0}).kind, HTTP_REPLY_PAGE);
+    cr_assert_eq(http_reply_read(400, false, "capacity", slice_from_text("reworded")).kind,
+                 HTTP_REPLY_FAILED);
+    cr_assert_eq(
+        http_reply_read(400, false, "limit", slice_from_text("partial write: tag quota dropped=1"))
+            .kind,
+        HTTP_REPLY_PARTIAL);
+    cr_assert_eq(http_reply_read(200, true, NULL, (struct slice){0}).kind, HTTP_REPLY_PAGE);
 }
 
 Test(http_reply, a_quote_has_no_query_and_no_secret)
