@@ -21,18 +21,20 @@
 #define EXACT_MS    1000u     /* A timestamp that is this far ahead of the clock is an estimate. */
 #define RESET_MS    86400000u /* One that is further ahead than this is taken to be wrong. */
 
-enum { HEADER_SIZE = 16, UNIT_MAX = 16 }; /* The headers of pages and records have one size. */
+enum { HEADER_SIZE = 16 }; /* The headers of pages and records have one size. */
+enum { UNIT_MAX = MILLRACE_OUTBOX_UNIT_MAX };
 enum { TIMED_ROW = 1, UNTIMED_ROW = 2, ANCHOR = 3 };
 enum { ESTIMATED = 0 };    /* As the start of a record: its time is an estimate. */
 enum { TIME_DIGITS = 13 }; /* Of a time in ms, until the year 2286. */
 enum { TRIES = 8 };        /* A page that fails this often in a row is worn out, and is skipped. */
 enum { SKIP_MAX = 3 };     /* Adjacent pages. If more fail, the fault is not one of a page. */
+enum { PROOF_ROWS = 4 };   /* A torn mark can look ordered by chance, but not so many in a row. */
 
 struct page_header {
     uint32_t magic, sequence, geometry, crc;
 };
 
-/* In flash, the header is followed by the text, padded to a unit, and by one unit for the mark. */
+/* In flash, the header and the text are padded to a unit, and followed by one for the mark. */
 struct record {
     uint32_t crc; /* Begins with the position, so that a record of an earlier lap is invalid. */
     uint32_t start;
@@ -42,6 +44,7 @@ struct record {
 
     uint32_t at, end; /* Its position and the next. These and the rest are not stored. */
     bool is_pending;  /* It is a row that has not been delivered. */
+    bool is_ordered;  /* It is a row with an ordered mark. */
     bool is_torn;     /* If it is not valid: the flash at its position is not erased either. */
 };
 
@@ -80,6 +83,18 @@ static uint32_t page_end(const struct millrace_outbox *box, uint32_t at)
     return ((at - 1) | (box->page_size - 1)) + 1;
 }
 
+/* The offset of the first record in a page. */
+static uint32_t first_offset(const struct millrace_outbox *box)
+{
+    return (int)UNIT_MAX > (int)HEADER_SIZE && box->unit > HEADER_SIZE ? box->unit : HEADER_SIZE;
+}
+
+/* The position of the oldest live page. */
+static NOINLINE uint32_t oldest_page(const struct millrace_outbox *box)
+{
+    return (box->sequence <= box->pages ? 1 : box->sequence - box->pages) * box->page_size;
+}
+
 static uint32_t address_of(const struct millrace_outbox *box, uint32_t at)
 {
     uint32_t address = at + box->offset;
@@ -102,18 +117,22 @@ static bool flash_read(const struct millrace_outbox *box, uint32_t at, void *dat
     return box->device->read(box->device->context, address_of(box, at), data, size);
 }
 
-/* Program and read back each unit. The last one is padded with zeros. */
-static bool flash_write(const struct millrace_outbox *box, uint32_t at, const void *data,
-                        uint32_t size)
+/* Program and read back `size` bytes: those of a header, and then those of a text. The last unit is
+ * padded with zeros. */
+static bool flash_write(const struct millrace_outbox *box, uint32_t at, const void *header,
+                        const char *text, uint32_t size)
 {
     uint32_t words[2 * UNIT_MAX / 4];
     uint8_t *unit = (uint8_t *)words, *found = unit + UNIT_MAX;
 
     for (uint32_t done = 0; done < size; at += box->unit) {
+        /* The analyzer does not follow the bytes and the size of a header whose fields are set. */
+        /* NOLINTBEGIN(clang-analyzer-core.*) */
         for (uint32_t i = 0; i < box->unit; i++, done++)
-            /* The analyzer does not follow the bytes of a header whose fields are all set. */
-            /* NOLINTNEXTLINE(clang-analyzer-core.uninitialized.Assign) */
-            unit[i] = done < size ? ((const uint8_t *)data)[done] : 0;
+            unit[i] = done >= size         ? 0
+                      : done < HEADER_SIZE ? ((const uint8_t *)header)[done]
+                                           : (uint8_t)text[done - HEADER_SIZE];
+        /* NOLINTEND(clang-analyzer-core.*) */
         if (!box->device->program(box->device->context, address_of(box, at), unit, box->unit) ||
             !flash_read(box, at, found, box->unit))
             return false;
@@ -129,7 +148,7 @@ static bool flash_write(const struct millrace_outbox *box, uint32_t at, const vo
 
 static NOINLINE uint32_t span_of(const struct millrace_outbox *box, uint32_t size)
 {
-    return HEADER_SIZE + ((size + 2 * box->unit - 1) & (0 - box->unit));
+    return (HEADER_SIZE + size + 2 * box->unit - 1) & (0 - box->unit);
 }
 
 static uint64_t time_of(const struct record *record)
@@ -140,6 +159,13 @@ static uint64_t time_of(const struct record *record)
 static uint32_t header_crc(const struct record *record)
 {
     return millrace_outbox_crc(record->at, (const char *)record + 4, HEADER_SIZE - 4);
+}
+
+/* It has the two zeros of any mark, and a one that a plain mark lacks. The other bits depend on the
+ * record, so that cells which an erase has missed do not look like it. */
+static uint8_t ordered_mark(const struct record *record)
+{
+    return (uint8_t)(record->crc << 3 | 4);
 }
 
 /* Whether there is a valid record at `at`. Its text is copied unless `text` is NULL. */
@@ -170,6 +196,8 @@ static bool read_record(const struct millrace_outbox *box, uint32_t at, struct r
     record->is_pending =
         record->kind != ANCHOR && (!flash_read(box, record->end - box->unit, piece, 1) ||
                                    (uint8_t)(piece[0] | (piece[0] + 1)) == 255);
+    record->is_ordered =
+        record->kind != ANCHOR && !record->is_pending && (uint8_t)piece[0] == ordered_mark(record);
     return crc == record->crc;
 }
 
@@ -182,7 +210,7 @@ static bool read_next(struct millrace_outbox *box, struct record *record, char *
 
     while (at != box->head && !read_record(box, at, record, text)) {
         torn |= record->is_torn;
-        at = at == page_end(box, at) ? at + HEADER_SIZE : (at | (box->unit - 1)) + 1;
+        at = at == page_end(box, at) ? at + first_offset(box) : (at | (box->unit - 1)) + 1;
     }
     if (from == box->tail) {
         box->torn_pages += torn;
@@ -210,16 +238,56 @@ static void note_time(struct millrace_outbox *box, const struct record *record)
     if (record->start != box->noted_start)
         box->used_ms = 0;
     box->noted_start = record->start;
+    box->needs_anchor = record->kind == UNTIMED_ROW;
     if (record->kind == UNTIMED_ROW) {
         box->unused_ms += time_ms - box->used_ms;
         box->used_ms = time_ms;
-        box->needs_anchor = true;
-    } else if (record->kind == ANCHOR) {
-        box->unused_ms = time_ms + box->used_ms;
-        box->needs_anchor = false;
     } else {
-        box->unused_ms = time_ms;
+        box->unused_ms = record->kind == ANCHOR ? time_ms + box->used_ms : time_ms;
     }
+}
+
+/* Learn from the newest records which times have been used. They must include a row whose time is
+ * known, so the search doubles its reach until they do. An open leaves this for later, since a
+ * device that never learns the time would otherwise read all its rows at each start. */
+static void recall_time(struct millrace_outbox *box)
+{
+    uint32_t newest = box->sequence * box->page_size, all = newest - oldest_page(box);
+    struct record record;
+
+    for (uint32_t back = 0; !box->has_recalled && box->sequence != 0;
+         back += back + box->page_size) {
+        box->has_recalled = back >= all;
+        box->needs_anchor = false;
+        box->unused_ms = 0;
+        box->noted_start = ~box->start;
+        for (record.end = newest - (back < all ? back : all); read_next(box, &record, NULL);) {
+            box->has_recalled |=
+                record.kind == TIMED_ROW || (record.kind == ANCHOR && box->needs_anchor);
+            note_time(box, &record);
+        }
+        if (box->noted_start != box->start)
+            box->used_ms = 0;
+    }
+}
+
+/* Find a page before which all rows are delivered: the newest that begins with ordered marks. */
+static uint32_t find_tail(struct millrace_outbox *box)
+{
+    uint32_t at = box->sequence * box->page_size;
+    struct record record;
+
+    for (; box->sequence != 0 && at != oldest_page(box); at -= box->page_size) {
+        uint32_t count = 0;
+
+        for (record.end = at;
+             read_next(box, &record, NULL) && (record.is_ordered || record.kind == ANCHOR);) {
+            count += record.is_ordered;
+            if (count == PROOF_ROWS)
+                return at;
+        }
+    }
+    return oldest_page(box);
 }
 
 /* The last record is in the page with the highest valid header, or in the next page if that one's
@@ -231,7 +299,7 @@ static void find_records(struct millrace_outbox *box)
 
     /* One record is no proof. 0.8.0 programs it before the header, and a torn erase can make a
      * stale one valid, since a change of its start cancels one of its position in the checksum. */
-    if (read_record(box, (box->sequence + 1) * size + HEADER_SIZE, &record, NULL)) {
+    if (read_record(box, (box->sequence + 1) * size + first_offset(box), &record, NULL)) {
         box->torn_pages++;
         turn_pages(box, read_record(box, record.end, &record, NULL));
     }
@@ -249,10 +317,8 @@ static void find_records(struct millrace_outbox *box)
     }
     read_record(box, at, &record, NULL);
     box->start = box->head = record.is_torn ? end : at;
-    box->tail = box->sequence <= box->pages ? size : end - size - box->pages * size;
-    for (record.end = box->tail; read_next(box, &record, NULL);)
-        note_time(box, &record);
-    box->used_ms = 0;
+    box->tail = find_tail(box);
+    read_pending(box, box->tail, &record, NULL);
 }
 
 enum millrace_outbox_result millrace_outbox_open(struct millrace_outbox *box,
@@ -264,7 +330,7 @@ enum millrace_outbox_result millrace_outbox_open(struct millrace_outbox *box,
     for (size_t i = 0; i < sizeof *box; i++)
         ((volatile char *)box)[i] = 0; /* A compiler would otherwise call memset(). */
     if (size < 64 || (size & (size - 1)) != 0 || device->page_count < 3 || unit - 1 >= UNIT_MAX ||
-        (unit & (unit - 1)) != 0)
+        (unit & (unit - 1)) != 0 || ((int)UNIT_MAX > (int)HEADER_SIZE && size < 4 * unit))
         return MILLRACE_OUTBOX_INVALID;
     box->page_size = size;
     box->unit = unit;
@@ -313,10 +379,12 @@ static bool begin_page(struct millrace_outbox *box, uint32_t sequence)
     uint32_t at = sequence * box->page_size;
 
     page.crc = millrace_outbox_crc(0, &page, HEADER_SIZE - 4);
+    if (at - box->dated_at > box->total - box->page_size) /* That row is about to be erased. */
+        box->dated_size = 0;
     /* An open takes the highest number for the newest page, so numbers must not wrap. */
     return sequence > box->sequence &&
            box->device->erase(box->device->context, address_of(box, at)) &&
-           flash_write(box, at, &page, HEADER_SIZE);
+           flash_write(box, at, &page, NULL, HEADER_SIZE);
 }
 
 /* Write a record at the head, or else in one of the next pages, but at most `pages` after the
@@ -334,12 +402,13 @@ static enum millrace_outbox_result append(struct millrace_outbox *box, struct re
 
         if (span > end - at) {
             ahead = tries / TRIES + 1;
-            at = (box->sequence + ahead) * box->page_size + HEADER_SIZE;
+            at = (box->sequence + ahead) * box->page_size + first_offset(box);
         }
         /* The page that is kept free for an anchor may be worn out, so leave space here too. */
         if (ahead > box->pages + 1 ||
-            !make_space(box, record->kind == UNTIMED_ROW ? at + span + HEADER_SIZE + box->unit : at,
-                        pages, box->device->drop_oldest))
+            !make_space(
+                box, record->kind == UNTIMED_ROW ? at + span + first_offset(box) + box->unit : at,
+                pages, box->device->drop_oldest))
             break;
         record->at = at;
         record->crc = millrace_outbox_crc(header_crc(record), text, record->size);
@@ -350,8 +419,7 @@ static enum millrace_outbox_result append(struct millrace_outbox *box, struct re
             box->flash_errors++;
             continue;
         }
-        written = flash_write(box, at, record, HEADER_SIZE) &&
-                  flash_write(box, at + HEADER_SIZE, text, record->size);
+        written = flash_write(box, at, record, text, HEADER_SIZE + record->size);
         /* A write that has failed may still be valid, and the next open would then find it. Any
          * other record there has survived a failed erase. */
         if (read_record(box, at, &found, NULL) && found.crc == record->crc) {
@@ -405,6 +473,7 @@ enum millrace_outbox_result millrace_outbox_set_time(struct millrace_outbox *box
     if (box->device == NULL || time_ms >> 32 < TIME_MIN_MS >> 32 ||
         time_ms >> 32 > TIME_MAX_MS >> 32)
         return MILLRACE_OUTBOX_INVALID;
+    recall_time(box);
     read_clock(box);
     if (box->unused_ms > time_ms + RESET_MS) {
         box->time_resets++;
@@ -436,7 +505,7 @@ enum millrace_outbox_result millrace_outbox_put(struct millrace_outbox *box, con
     enum millrace_outbox_result result = MILLRACE_OUTBOX_INVALID;
 
     if (box->device != NULL && size <= MILLRACE_OUTBOX_TEXT_MAX && ends_with_field(text, size) &&
-        span_of(box, (uint32_t)size) <= box->device->page_size - HEADER_SIZE) {
+        span_of(box, (uint32_t)size) <= box->page_size - first_offset(box)) {
         struct record row;
 
         read_clock(box);
@@ -457,30 +526,40 @@ static bool is_queued(const struct millrace_outbox *box, uint32_t id)
 }
 
 /* Find when the start of an untimed row began. Starts without an anchor are taken to have ended
- * with their last row, and to have followed each other without a pause. */
-static bool cache_start(struct millrace_outbox *box, const struct record *row)
+ * with their last row, and to have followed each other without a pause. So the first row is dated
+ * backward from the anchor, and each later one forward from the row that was dated before it. */
+static bool date_start(struct millrace_outbox *box, const struct record *row)
 {
-    uint64_t last_ms = time_of(row);
-    uint32_t start = row->start;
+    bool is_forward = row->at - box->dated_at < box->dated_size;
+    uint32_t anchor_at = box->dated_at + box->dated_size, start = 0;
+    uint64_t sum_ms = 0, length_ms = 0;
     struct record later;
 
-    if (box->cached_start == ~start)
-        return true;
-    box->cached_start = 0;
-    box->cached_ms = 0;
-    for (later.end = row->end; read_next(box, &later, NULL); start = later.start) {
+    box->dated_size = 0;
+    for (later.end = is_forward ? box->dated_at : row->at;; start = later.start) {
+        if (!read_next(box, &later, NULL)) {
+            box->needs_anchor = true; /* An anchor may have been written, and become corrupt. */
+            return false;
+        }
+        if (later.kind == TIMED_ROW) /* Both anchors are corrupt, so it stands in for them. */
+            later.start = ESTIMATED;
         if (later.start != start)
-            box->cached_ms -= last_ms + 1;
-        last_ms = later.kind == TIMED_ROW ? 0 : time_of(&later);
-        if (later.kind == ANCHOR) {
-            box->cached_start = ~row->start;
-            box->cached_ms += last_ms;
-            box->cached_is_estimate = later.start != row->start;
-            return true;
+            sum_ms += length_ms;
+        length_ms = time_of(&later) + 1;
+        if (is_forward && later.at == row->at) {
+            box->dated_ms += sum_ms;
+            break;
+        }
+        if (later.kind != UNTIMED_ROW) {
+            box->dated_ms = length_ms - 1 - sum_ms;
+            box->anchor_start = later.start;
+            anchor_at = later.at;
+            break;
         }
     }
-    box->needs_anchor = true; /* An anchor may have been written, and become corrupt. */
-    return false;
+    box->dated_at = row->at;
+    box->dated_size = anchor_at - row->at;
+    return true;
 }
 
 enum millrace_outbox_result millrace_outbox_next(struct millrace_outbox *box, uint32_t *id,
@@ -496,10 +575,10 @@ enum millrace_outbox_result millrace_outbox_next(struct millrace_outbox *box, ui
     time_ms = time_of(&row);
     end = ret_line + row.size;
     if (row.kind == UNTIMED_ROW) {
-        if (!cache_start(box, &row))
+        if (!date_start(box, &row))
             return MILLRACE_OUTBOX_NO_TIME;
-        time_ms += box->cached_ms;
-        if (box->cached_is_estimate)
+        time_ms += box->dated_ms;
+        if (row.start != box->anchor_start)
             row.start = ESTIMATED;
     }
     for (const char *field = ",time_estimated=true"; row.start == ESTIMATED && *field != '\0';)
@@ -516,18 +595,22 @@ enum millrace_outbox_result millrace_outbox_next(struct millrace_outbox *box, ui
 enum millrace_outbox_result millrace_outbox_pop(struct millrace_outbox *box, uint32_t id)
 {
     struct record row;
+    uint8_t mark = 0;
 
     if (!read_pending(box, box->tail, &row, NULL))
         return MILLRACE_OUTBOX_OK;
-    if (id == row.at)
+    if (id == row.at) {
         box->tail = row.end; /* A mark that cannot be programmed must not block the queue. */
-    else if (!is_queued(box, id) || !read_record(box, id, &row, NULL) || !row.is_pending)
+        mark = ordered_mark(&row);
+    } else if (!is_queued(box, id) || !read_record(box, id, &row, NULL) || !row.is_pending) {
         return MILLRACE_OUTBOX_OK;
-    if (flash_write(box, row.end - box->unit, "", 1))
+    }
+    if (flash_write(box, row.end - box->unit, &mark, NULL, 1))
         return MILLRACE_OUTBOX_OK;
     box->flash_errors++;
     /* The next open finds the row again, until the ring has moved past its page. If those rows
      * fill the outbox at each start, no put can move the ring, so a spare anchor does that. */
+    recall_time(box);
     stamp(box, &row, 0, ANCHOR);
     if (!box->needs_anchor)
         append(box, &row, NULL, box->pages);

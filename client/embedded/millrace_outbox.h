@@ -20,8 +20,11 @@
  *    depends only on it and the later, immutable records up to the first anchor, which holds the
  *    time of a start. Such rows leave one more page free, so that their anchor fits.
  * 6. Two rows must not have the same timestamp, or one could overwrite the other. A row or anchor
- *    therefore gets a time after that of the newest record, which each open reads from the flash.
+ *    therefore gets a time after that of the newest record, which is read from the flash.
  * 7. Whatever is programmed is read back, and each failure is counted.
+ * 8. A row gets an *ordered* mark only if no earlier row is undelivered. An open therefore skips the
+ *    pages before such marks. Beyond the page headers, it reads about two pages, and the first row
+ *    of each page that has undelivered ones.
  */
 #ifndef CLIENT_EMBEDDED_MILLRACE_OUTBOX_H
 #define CLIENT_EMBEDDED_MILLRACE_OUTBOX_H
@@ -32,6 +35,11 @@
 
 #ifdef __cplusplus
 extern "C" {
+#endif
+
+/* The largest `unit`. Define it as 32 to 512 for such flash. A write takes twice that of stack. */
+#ifndef MILLRACE_OUTBOX_UNIT_MAX
+#define MILLRACE_OUTBOX_UNIT_MAX 16
 #endif
 
 enum {
@@ -52,9 +60,9 @@ enum millrace_outbox_result {
 
 /** The flash and the clock. `at` counts bytes from the first page. Callbacks return success. */
 struct millrace_device {
-    uint32_t page_size;  /* Bytes that one erase sets to all ones: a power of two, from 64. */
+    uint32_t page_size;  /* Bytes of one erase, to all ones: a power of two, from 64 and 4 units. */
     uint32_t page_count; /* At least 3. */
-    uint32_t unit;       /* Bytes that are programmed at once: 1, 2, 4, 8 or 16. */
+    uint32_t unit;       /* Bytes that are programmed at once: a power of two. */
     bool drop_oldest;    /* A full outbox drops its oldest page instead of refusing the row. */
     void *context;       /* The first argument of each callback. */
     /* Any size and alignment. Fail only if the data is lost for good, as after an ECC error. */
@@ -76,7 +84,7 @@ struct millrace_outbox {
 
     bool knows_time;                      /* The time has been set since the open. */
     bool needs_anchor;                    /* Rows are waiting for an anchor. */
-    bool cached_is_estimate;              /* The cached start has no anchor of its own. */
+    bool has_recalled;                    /* `unused_ms` and `needs_anchor` cover earlier starts. */
     const struct millrace_device *device; /* Borrowed for as long as the outbox is used. */
     uint32_t page_size, unit;             /* Copies from the device, which make the code smaller. */
     uint32_t total, geometry;  /* The bytes of all pages, and the checksum of the sizes. */
@@ -86,8 +94,10 @@ struct millrace_outbox {
     uint32_t start;            /* Identifies this start: `head` at the open. */
     uint32_t noted_start;      /* The start of the newest record. */
     uint32_t clock_ms;         /* The latest reading of the device's clock. */
-    uint32_t cached_start;     /* The complement of a start that has rows to date. */
-    uint64_t cached_ms;        /* The time at which that start began. */
+    uint32_t dated_at;         /* The position of the untimed row that was dated last. */
+    uint32_t dated_size;       /* The distance from there to its anchor; 0: there is no such row. */
+    uint32_t anchor_start;     /* The start of that anchor. */
+    uint64_t dated_ms;         /* The time at which the start of that row began. */
     uint64_t now_ms;    /* As of `clock_ms`: since 1970 if that is known, or else since the open. */
     uint64_t unused_ms; /* The earliest time that the next row may get. */
     uint64_t used_ms;   /* The lowest uptime that the next row without the time may get. */

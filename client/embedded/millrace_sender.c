@@ -99,7 +99,11 @@ enum millrace_outbox_result millrace_sender_start(struct millrace_sender *sender
         return result;
     end = put_text(sender, 1, database);
     *payload_of(sender) = (char)(end - 1);
-    return end > 128 ? MILLRACE_OUTBOX_INVALID : call(sender, USE, put_text(sender, end, "\002ms"));
+    if (end > 128)
+        return MILLRACE_OUTBOX_INVALID;
+    result = call(sender, USE, put_text(sender, end, "\002ms"));
+    sender->site_keeps = sender->frame[SIZE];
+    return result;
 }
 
 enum millrace_outbox_result millrace_sender_set_time(struct millrace_sender *sender,
@@ -120,7 +124,7 @@ enum millrace_outbox_result millrace_sender_set_time(struct millrace_sender *sen
     return result == MILLRACE_OUTBOX_INVALID ? MILLRACE_OUTBOX_NO_TIME : result;
 }
 
-/* A missing permission or database, or a limit, is not the row's fault, and can be corrected. */
+/* The errors that concern one row, and with which a node says that the site has kept it. */
 static bool is_rejection(uint32_t code)
 {
     return code == INVALID || code == TYPE_CONFLICT || code == TOO_LARGE || code == TOO_OLD;
@@ -182,6 +186,8 @@ enum millrace_outbox_result millrace_sender_drain(struct millrace_sender *sender
         result = collect(sender, codes, count);
         /* In order, because only the oldest row can leave the outbox if its mark fails. */
         for (uint32_t i = 0; i < count; i++) {
+            if (is_rejection(codes[i]) && sender->site_keeps == 0)
+                codes[i] = LIMIT;
             if (codes[i] == STORED || is_rejection(codes[i])) {
                 ++*(codes[i] == STORED ? &sender->stored : &sender->rejected);
                 if (millrace_outbox_pop(box, ids[i]) != MILLRACE_OUTBOX_OK)

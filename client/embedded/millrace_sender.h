@@ -5,9 +5,9 @@
  * call blocks in the callbacks. After NETWORK or REFUSED, close the connection, wait, and try
  * another node. Calls must not overlap with each other, or with calls for the outbox.
  *
- * A row leaves the outbox when the site has stored it, or has rejected it for its own fault:
- * invalid, type conflict, too large or too old. Every other error keeps it. A row that a limit
- * refuses does not hold up the others until the outbox is full.
+ * A row leaves the outbox only when the site has stored it, or has kept it among its rejected
+ * messages. A row that the site can neither store nor keep, as at a limit or on a node before 0.9.0,
+ * stays. It does not hold up the others until the outbox is full.
  */
 #ifndef CLIENT_EMBEDDED_MILLRACE_SENDER_H
 #define CLIENT_EMBEDDED_MILLRACE_SENDER_H
@@ -28,10 +28,11 @@ struct millrace_sender {
     void (*report)(void *context, uint32_t code, const char *message);
 
     uint32_t stored;   /* Rows that the site has acknowledged, including repeats. */
-    uint32_t rejected; /* Rows that were dropped because the site can never store them. */
+    uint32_t rejected; /* Rows that the site could not store, and has kept instead. */
     uint32_t error;    /* The code of the node's latest error, such as 19 for denied. */
 
-    uint32_t request;                                  /* Private: the ID of the latest request. */
+    uint32_t site_keeps; /* Private: not 0 if the node keeps the rows that it rejects. */
+    uint32_t request;    /* Private: the ID of the latest request. */
     uint32_t frame[6 + MILLRACE_OUTBOX_LINE_SIZE / 4]; /* Private: a header and its payload. */
 };
 

@@ -6,10 +6,12 @@
 int main(int argc, char **argv)
 {
     static struct rig rig;
+    uint32_t unit;
 
     if (argc != 5)
         return 2;
-    rig_init(&rig, 256, (uint32_t)strtoul(argv[3], NULL, 10), (uint32_t)strtoul(argv[2], NULL, 10));
+    unit = (uint32_t)strtoul(argv[2], NULL, 10);
+    rig_init(&rig, unit > 32 ? 8 * unit : 256, (uint32_t)strtoul(argv[3], NULL, 10), unit);
     rig.random = seed_of_run("power_cuts");
     rig.device.drop_oldest = argv[4][0] == '1';
     rig_cut_power(&rig, strtoull(argv[1], NULL, 10));

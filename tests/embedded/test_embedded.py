@@ -79,7 +79,7 @@ def relay(device, node, rows_max, after_row=lambda rows: None):
 # ---- Without a site ------------------------------------------------------------------------------
 
 
-def test_cortex_m0_needs_under_4_kb_of_code_and_512_bytes_of_state(tmp_path):
+def test_cortex_m0_needs_under_4_5_kb_of_code_and_512_bytes_of_state(tmp_path):
     (tmp_path / "state.c").write_text('#include "client/embedded/millrace_sender.h"\n'
                                       "struct millrace_outbox box;\nstruct millrace_sender sender;\n")
     must(run(*ARM, "-Wl,-e,0", "-o", tmp_path / "all", OUTBOX, SENDER, tmp_path / "state.c"))
@@ -87,7 +87,7 @@ def test_cortex_m0_needs_under_4_kb_of_code_and_512_bytes_of_state(tmp_path):
     must(run(*ARM, "-Wl,-e,0", "-o", tmp_path / "outbox", OUTBOX))
     outbox = int(must(run("arm-none-eabi-size", tmp_path / "outbox")).splitlines()[1].split()[0])
     print(f"{code} bytes of code ({outbox} outbox, {code - outbox} sender), {state} of state")
-    assert code < 4096 and data == 0 and state < 512
+    assert code < 4608 and data == 0 and state < 512
 
 
 def test_wasm32_needs_no_imports(tmp_path):
@@ -99,19 +99,20 @@ def test_wasm32_needs_no_imports(tmp_path):
 
     outbox, both = link(OUTBOX), link(OUTBOX, SENDER)
     print(f"{len(both)} bytes ({len(outbox)} outbox, {len(both) - len(outbox)} sender)")
-    assert b"millrace_sender_drain" in both and len(both) < 7168
+    assert b"millrace_sender_drain" in both and len(both) < 7680
 
 
-def power_cuts(folder, outbox):
-    must(run("cc", "-O2", f"-I{ROOT}", f"-I{SOURCE}", "-o", folder / "power_cuts", HERE / "power_cuts.c", outbox,
-             ROOT / "tests/support/seed.c"))
+def power_cuts(folder, outbox, unit=16):
+    must(run("cc", "-O2", f"-I{ROOT}", f"-I{SOURCE}", f"-DMILLRACE_OUTBOX_UNIT_MAX={max(unit, 16)}", "-o",
+             folder / "power_cuts", HERE / "power_cuts.c", outbox, ROOT / "tests/support/seed.c"))
     return folder / "power_cuts"
 
 
 @pytest.mark.parametrize("cuts, unit, pages, drop_oldest",
-                         [(340000, 4, 4, 0), (330000, 8, 3, 0), (330000, 16, 5, 0), (50000, 8, 4, 1)])
+                         [(340000, 4, 4, 0), (330000, 8, 3, 0), (330000, 16, 5, 0), (50000, 8, 4, 1),
+                          (20000, 1, 12, 0), (20000, 32, 5, 0), (2000, 512, 5, 0)])
 def test_power_cuts_lose_and_change_no_row(tmp_path, cuts, unit, pages, drop_oldest):
-    print(must(run(power_cuts(tmp_path, OUTBOX), cuts, unit, pages, drop_oldest, timeout=5 * TIMEOUT)))
+    print(must(run(power_cuts(tmp_path, OUTBOX, unit), cuts, unit, pages, drop_oldest, timeout=5 * TIMEOUT)))
 
 
 def test_power_cuts_notice_a_missing_checksum(tmp_path):
@@ -216,6 +217,39 @@ def test_revoked_token_loses_no_row(make_cluster, tmp_path):
     assert must(run(*device, data="", environment=new)).startswith("20 stored, 0 rejected")
     lines = must(node.run("query", "SELECT bar FROM pump", "--db", "plant", "--format", "csv")).splitlines()
     assert [float(line.split(",")[-1]) for line in lines[1:]] == list(range(30))
+
+
+def test_row_that_leaves_the_flash_is_stored_or_kept(make_cluster, tmp_path):
+    node = make_cluster(nodes=1, settings="mqtt: {rejected_bytes: 64KiB}\n").start().nodes[0]
+    sender = example("with_sender", tmp_path)
+
+    def device(database, numbers):
+        return run(sender, tmp_path / "flash", "127.0.0.1", node.native, database, data=pressures(numbers))
+
+    def values(database, query):
+        return [row[1:] for row in results(node, database, query)[0]["series"][0]["values"]]
+
+    must(node.run("write", "--db", "plant", data="pump,hall=north bar=3i"))
+    assert must(device("plant", range(20))).startswith("20 stored, 0 rejected")
+    assert values("plant", "SELECT bar_float FROM pump") == [[bar] for bar in range(20)]
+
+    # These rows are older than the retention, and the budget keeps only some of them.
+    must(node.run("db", "create", "brief", "--retention", "1h"))
+    must(run("cc", "-o", tmp_path / "old", f"-I{ROOT}", HERE / "old_rows.c", OUTBOX))
+    must(run(tmp_path / "old", tmp_path / "flash2", data=pressures(range(400))))
+    (tmp_path / "flash2").rename(tmp_path / "flash")
+    result = device("brief", [])
+    kept = int(result.stdout.split()[2])
+    assert result.returncode == 1 and 0 < kept < 400 and "the site cannot keep the row" in result.stderr, result
+    letters = values("brief", "SELECT topic, payload FROM _rejected._messages")
+    assert [topic for topic, _ in letters] == ["outbox"] * kept
+    assert "outbox" in node.run("mqtt", "status").stdout
+    must(node.run("db", "create", "spare"))
+    assert must(device("spare", [])).startswith(f"{400 - kept} stored, 0 rejected")
+    must(node.run("db", "alter", "brief", "--retention", 0))
+    wait_until(lambda: node.run("mqtt", "replay", "--db", "brief").returncode == 0, "the replay fails")
+    rows = [values(database, "SELECT bar FROM pump") for database in ("brief", "spare")]
+    assert sorted(rows[0] + rows[1]) == [[bar] for bar in range(400)]
 
 
 def test_starts_without_the_time_are_ordered_marked_and_stored_once(make_cluster, tmp_path):

@@ -1,8 +1,8 @@
 /*
  * flash_rig.h - NOR flash in memory, and a device that uses an outbox in it while its power is cut.
  *
- * A torn program or erase changes a random subset of the bits that it should. With a unit of 8 or
- * 16 bytes the flash has ECC, so a torn unit may also become unreadable. One fault in four leaves
+ * A torn program or erase changes a random subset of the bits that it should. With a unit of 8
+ * bytes or more the flash has ECC, so a torn unit may also become unreadable. One fault in four leaves
  * the power on, and half of those report success. Include it after millrace_outbox.h.
  */
 #ifndef TESTS_SUPPORT_FLASH_RIG_H
@@ -18,7 +18,7 @@
 #define RIG_TIME_MS          UINT64_C(1700000000000)
 #define RIG_CHECK(condition) ((condition) ? (void)0 : rig_fail(#condition))
 
-enum { RIG_BYTES = 4096, RIG_ROWS = 1024 };
+enum { RIG_BYTES = MILLRACE_OUTBOX_UNIT_MAX > 32 ? 20480 : 4096, RIG_ROWS = 1024 };
 
 struct rig_row {
     uint64_t put_ms, stamp_ms; /* Its true time, and that of its first delivery, or 0. */
@@ -82,7 +82,7 @@ static inline bool rig_program(void *context, uint32_t at, const void *data, siz
 {
     struct rig *rig = context;
     bool again = rig->programmed[at];
-    uint8_t wanted[16];
+    uint8_t wanted[MILLRACE_OUTBOX_UNIT_MAX];
 
     if (rig->off || rig->no_program >> at / rig->device.page_size & 1)
         return false;
@@ -236,7 +236,10 @@ static inline enum millrace_outbox_result rig_deliver(struct rig *rig)
 static inline void rig_cut_power(struct rig *rig, uint64_t cuts)
 {
     for (; rig->cuts < cuts; rig->cuts++) {
-        rig->countdown = 1 + rig_below(rig, rig_below(rig, 2) ? 10 : 800 / rig->device.unit);
+        rig->countdown =
+            1 + rig_below(rig, rig_below(rig, 2)
+                                   ? 10
+                                   : 800 / (rig->device.unit < 16 ? rig->device.unit : 16));
         for (uint32_t puts = rig_below(rig, 100); !rig->off; puts = (puts + 1) % 100) {
             rig->now_ms += 1 + rig_below(rig, 100000);
             if (rig_below(rig, 12) == 0)

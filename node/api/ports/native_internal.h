@@ -4,6 +4,7 @@
  *    native_server.c     listeners, connections, writes, declarations and administration
  *    native_topology.c   the nodes and leaders that a client is told of
  *    native_rows.c       single-row messages
+ *    native_keep.c       the rejected rows of a microcontroller's outbox
  *    native_query.c      queries
  *    native_influxql.c   InfluxQL statements
  *    native_uplink.c     uplinks of other sites, and what a client with a bound tag may request
@@ -38,6 +39,7 @@ struct query;
 struct removal;
 struct tombstone;
 struct native_run;
+struct payload;
 
 struct native_influxql {
     struct query_task *task; /* Owned; NULL: the connection has no statements under way. */
@@ -52,6 +54,7 @@ struct native_conn {
     uint64_t since_ms;              /* When it was accepted, or last seen to be no stranger's. */
     bool admin; /* It came over the admin socket, so whoever uses it may do everything. */
     bool greeted;
+    bool is_outbox;        /* Its client is the sender of client/embedded. */
     bool uplink;           /* Its client reaches no other node, so its writes are forwarded. */
     struct access_key key; /* Who uses it. Set with the HELLO. */
     struct access_key credential;   /* What it has shown, even where nothing is required. */
@@ -69,6 +72,7 @@ struct native_conn {
     char *database;         /* Owned: where its messages go; NULL: none was named. */
     int64_t time_unit_ns;   /* Of the times in its messages. */
     struct native_run *run; /* That the next message may join; NULL between reads. */
+    uint64_t warn_ms;       /* From when on a row that begins no run is reported again. */
     struct prompt_writer writer;
     uint64_t push_ms;      /* From when on it is sent topologies unasked; 0: never. */
     uint64_t nodes_digest; /* The server's, at the greeting or the last of those. */
@@ -90,6 +94,7 @@ struct native_server {
     struct native_conn *conns; /* The newest first. */
     struct native_conn *due;   /* Those with answers to send. A turn does not look at the others. */
     struct native_run *runs;   /* Messages that are not answered. */
+    struct payload *payload;   /* Owned: fits the types of outboxes; NULL until the first. */
     uint64_t access_changes;   /* The worker's, when the seats were last looked at. */
     uint64_t walk_ms;          /* When all connections are checked again. */
     uint64_t nodes_digest;     /* Of the nodes in the site map; 0: not computed. */
@@ -102,6 +107,13 @@ struct native_server {
 /** Answer a request with the error `code`, whose detail was just set. retry_ms 0: it makes no sense
  * to ask again. */
 void native_refuse(struct native_conn *conn, uint64_t number, enum err code, uint32_t retry_ms);
+/** Report rows that were not stored (node/worker/port_flows.h). Call it once for a request. */
+void native_warn(struct slice database, const char *format, ...) PRINTF_LIKE(2, 3);
+/** Whether a write that gets this error needs someone to act, rather than a retry. */
+static inline bool native_is_lasting(enum err code)
+{
+    return err_is_rejection(code) || code == ERR_DENIED || code == ERR_NOT_FOUND;
+}
 /** Whether the node takes another write. ERR_BUSY. */
 MUST_CHECK enum err native_check_inflight(const struct node *node);
 /** Count a request of `size` bytes. A connection that has too many is not read. */
@@ -144,7 +156,7 @@ bool native_rows_wants(void *frames, const struct frame_header *header);
 bool native_rows_take(struct frame_conn *frames, const struct frame_header *header,
                       const uint8_t *payload);
 void native_rows_end(struct frame_conn *frames);
-/** The server closes: messages under way get no answer. */
+/** The server closes: messages under way get no answer, and their memory is freed. */
 void native_rows_abandon_all(struct native_server *server);
 
 /* ---- native_access.c ----------------------------------------------------------------------- */

@@ -7,6 +7,8 @@
  * rejected row gets its error at once, and the stored rows are acknowledged in ranges when the run
  * ends.
  *
+ * OUTBOXES  A microcontroller's rows are treated as MQTT treats them: a value of another type goes
+ *           to another field, and a rejected row is kept (native_keep.h). USE_OK promises that.
  * MEMORY    A run and its text count toward limits.inflight_bytes. A connection that exceeds its
  *           share is not read, and above the whole limit rows are rejected as busy. An idle
  *           connection keeps only the name of its database.
@@ -18,22 +20,29 @@
 #include <string.h>
 
 #include "client/common/formats/line_protocol.h"
+#include "client/common/payload/payload.h"
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "client/common/protocol/sender.h"
 #include "node/api/ports/native_internal.h"
+#include "node/api/ports/native_keep.h"
 #include "node/query/executor/database_list.h"
 #include "node/write/decode/decode_messages.h"
 #include "storage/base/check.h"
 #include "storage/base/probe.h"
 
+enum { WARN_EVERY_MS = 1000 };
+
 struct native_run {
     struct decode_messages rows;
     struct native_run *next, **at; /* The server's list of runs. */
     struct native_conn *conn;
-    struct ingest_request *request;
+    struct ingest_request *request; /* NULL once it is done. */
+    struct native_keep *keep;       /* Owned; NULL unless the client is an outbox. */
+    bool has_warned;
     uint64_t first; /* The request ID of its first row. */
     uint32_t size;  /* The bytes that it counts as in flight. */
+    char database[];
 };
 
 /* ---- Responses ------------------------------------------------------------------------------ */
@@ -50,16 +59,44 @@ static void refuse(struct native_conn *conn, uint64_t number, enum err code)
     native_refuse(conn, number, code, wait_ms);
 }
 
+static struct slice database_of(const struct native_conn *conn)
+{
+    return slice_from_text(conn->database != NULL ? conn->database : "");
+}
+
+/* Refuse USE, or a row that is in no run. Each of the client's rows may come here. */
+static void refuse_early(struct native_conn *conn, uint64_t number, enum err code)
+{
+    if (native_is_lasting(code) && worker_now_ms() >= conn->warn_ms) {
+        conn->warn_ms = worker_now_ms() + WARN_EVERY_MS;
+        native_warn(code == ERR_DENIED ? (struct slice){"", 0} : database_of(conn),
+                    "a client's rows were refused: %s", err_detail());
+    }
+    refuse(conn, number, conn->is_outbox && native_keep_erases(code) ? ERR_LIMIT : code);
+}
+
 static void row_refused(struct decode_messages *rows, uint32_t at, enum err code, uint32_t retry_ms)
 {
     struct native_run *run = CONTAINER_OF(rows, struct native_run, rows);
 
+    if (run->keep != NULL && native_keep_erases(code)) {
+        native_keep_reject(run->keep, at, code);
+        return;
+    }
+    if (!run->has_warned && native_is_lasting(code)) {
+        run->has_warned = true;
+        native_warn(slice_from_text(run->database), "a client's rows were rejected: %s",
+                    err_detail());
+    }
     if (!run->conn->gone)
         native_refuse(run->conn, run->first + at, code, retry_ms);
 }
 
-static void free_run(struct native_run *run)
+static void free_run(void *ctx)
 {
+    struct native_run *run = ctx;
+
+    native_keep_free(run->keep);
     *run->at = run->next;
     if (run->next != NULL)
         run->next->at = run->at;
@@ -87,7 +124,11 @@ static void run_done(void *ctx, const struct ingest_result *result)
         bytes_put_u32(&bytes, at - from);
         frame_conn_send_bytes(&run->conn->frames, FRAME_ROW_OK, run->first + from, &bytes);
     }
-    free_run(run);
+    run->request = NULL;
+    if (run->keep != NULL)
+        native_keep_finish(run->keep, free_run, run);
+    else
+        free_run(run);
 }
 
 void native_rows_abandon_all(struct native_server *server)
@@ -96,9 +137,13 @@ void native_rows_abandon_all(struct native_server *server)
 
     for (struct native_run *run = server->runs; run != NULL; run = next) {
         next = run->next;
-        ingest_abandon(run->request);
+        if (run->request != NULL)
+            ingest_abandon(run->request);
         free_run(run);
     }
+    if (server->payload != NULL)
+        payload_free(server->payload);
+    server->payload = NULL;
 }
 
 /* ---- The database -------------------------------------------------------------------------- */
@@ -132,6 +177,7 @@ static enum err check_use(const struct native_conn *conn)
 void native_rows_use(struct native_conn *conn, uint64_t number, const struct buf *payload)
 {
     struct message_use use;
+    struct bytes promise = {0};
     enum err err = message_get_use(payload->bytes, payload->size, &use);
 
     if (err == ERR_OK) {
@@ -141,10 +187,13 @@ void native_rows_use(struct native_conn *conn, uint64_t number, const struct buf
             frame_conn_close(&conn->frames, "no memory for the name of a database");
         err = check_use(conn);
     }
-    if (err == ERR_OK)
-        frame_conn_send(&conn->frames, FRAME_USE_OK, number, NULL);
-    else
-        refuse(conn, number, err);
+    if (err != ERR_OK) {
+        refuse_early(conn, number, err);
+        return;
+    }
+    if (conn->is_outbox)
+        bytes_put_u8(&promise, 1);
+    frame_conn_send_bytes(&conn->frames, FRAME_USE_OK, number, &promise);
 }
 
 void native_rows_resolve(struct native_conn *conn, uint64_t number, const struct buf *payload)
@@ -169,16 +218,27 @@ void native_rows_resolve(struct native_conn *conn, uint64_t number, const struct
 
 /* ---- Runs ---------------------------------------------------------------------------------- */
 
+static enum err prepare_outbox(struct native_conn *conn, uint64_t number, struct native_run *run)
+{
+    if (conn->server->payload == NULL)
+        conn->server->payload = payload_new();
+    run->rows.payload = conn->server->payload;
+    run->keep = native_keep_new(conn, number);
+    return run->rows.payload != NULL && run->keep != NULL ? ERR_OK
+                                                          : err_set(ERR_NO_MEMORY, "a message");
+}
+
 /* Begin a run at the row with this request ID. Returns NULL after rejecting the row. */
 static struct native_run *begin_run(struct native_conn *conn, uint64_t number)
 {
     struct native_server *server = conn->server;
+    struct slice database = database_of(conn);
     struct policy_storage storage;
     struct ingest_options options = {.database = storage.text,
                                      .time_unit_ns = conn->time_unit_ns,
                                      .allowance = conn->seat,
                                      .writer = &conn->writer};
-    struct native_run *run = calloc(1, sizeof *run);
+    struct native_run *run = calloc(1, sizeof *run + database.size + 1);
     enum err err;
 
     if (run == NULL) {
@@ -187,20 +247,23 @@ static struct native_run *begin_run(struct native_conn *conn, uint64_t number)
     }
     err = check_use(conn);
     if (err == ERR_OK)
-        err = database_list_resolve(
-            server->worker, (struct slice){conn->database, strlen(conn->database)}, &storage);
+        err = database_list_resolve(server->worker, database, &storage);
     if (err == ERR_OK)
         err = native_check_inflight(server->worker->node);
+    if (err == ERR_OK && conn->is_outbox)
+        err = prepare_outbox(conn, number, run);
     if (err == ERR_OK)
         err = decode_messages_begin(server->ingest, &options, &run->rows, run_done, run,
                                     &run->request);
     if (err != ERR_OK) {
-        refuse(conn, number, err);
+        refuse_early(conn, number, err);
+        native_keep_free(run->keep);
         free(run);
         return NULL;
     }
     run->rows.rejected = row_refused;
     run->conn = conn;
+    memcpy(run->database, database.data, database.size);
     run->first = number;
     run->size = (uint32_t)sizeof *run + ingest_request_bytes(run->request);
     run->next = server->runs;
@@ -246,6 +309,7 @@ bool native_rows_take(struct frame_conn *frames, const struct frame_header *head
                       const uint8_t *payload)
 {
     struct native_conn *conn = (struct native_conn *)frames;
+    struct slice text = {(const char *)payload, header->size};
 
     if (header->type != FRAME_ROW)
         return false;
@@ -254,7 +318,11 @@ bool native_rows_take(struct frame_conn *frames, const struct frame_header *head
     if (conn->run == NULL)
         return true;
     conn->run->size += header->size;
-    if (!decode_messages_add(conn->run->request, (const char *)payload, header->size))
+    if (conn->run->keep != NULL)
+        conn->run->size += header->size + NATIVE_KEEP_ROW_BYTES;
+    if ((conn->run->keep != NULL &&
+         !native_keep_add(conn->run->keep, conn->run->rows.count, text)) ||
+        !decode_messages_add(conn->run->request, text.data, header->size))
         refuse(conn, header->request, err_set(ERR_NO_MEMORY, "a row that waits for its types"));
     return true;
 }

@@ -2,6 +2,7 @@
  * The listeners and connections of the native protocol, and the dispatch of its frames
  * (native_internal.h).
  */
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,6 +22,7 @@
 #include "node/cluster/repair/scrub.h"
 #include "node/cluster/routing/peer.h"
 #include "node/cluster/routing/router.h"
+#include "node/worker/port_flows.h"
 #include "node/write/ingest/ingest.h"
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
@@ -55,6 +57,24 @@ void native_refuse(struct native_conn *conn, uint64_t number, enum err code, uin
 
     memcpy(answer.text, err_detail(), sizeof answer.text);
     send_error(conn, number, &answer, NULL);
+}
+
+void native_warn(struct slice database, const char *format, ...)
+{
+    char text[FLOW_TEXT_MAX + 1];
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    port_flows_warn(PORT_FLOWS_NATIVE, database, text);
+}
+
+/* A block may have rows of several databases, so the warning names none. */
+static void warn_of_write(enum err code, const char *text)
+{
+    if (native_is_lasting(code))
+        native_warn((struct slice){"", 0}, "a client's rows were rejected: %s", text);
 }
 
 static void leave_due(struct native_conn *conn)
@@ -224,6 +244,7 @@ static void hello(struct native_conn *conn, const struct frame_header *header,
         return;
     }
     conn->greeted = true;
+    conn->is_outbox = slice_starts_with(message.agent, "outbox ");
     native_topology_greet(conn, message.agent);
     message_put_hello_ok(&answer, &bytes);
     frame_conn_send_bytes(&conn->frames, FRAME_HELLO_OK, header->request, &bytes);
@@ -272,6 +293,7 @@ static void write_done(struct route *route)
         frame_conn_send_bytes(&conn->frames, FRAME_WRITE_OK, write->number, &bytes);
     } else if (!conn->gone) {
         send_error(conn, write->number, &route->answer, request);
+        warn_of_write(route->answer.code, route->answer.text);
     }
     router_free_write(request);
     native_request_ends(conn, size);
@@ -299,6 +321,7 @@ static void serve_write(struct native_conn *conn, const struct frame_header *hea
     if (err != ERR_OK) {
         uint32_t wait_ms = outflow_wait_ms(&node->outflow, NATIVE_RETRY_MS, NATIVE_RETRY_MS_MAX);
 
+        warn_of_write(err, err_detail());
         native_refuse(conn, header->request, err, err == ERR_INVALID ? 0 : wait_ms);
         return;
     }
@@ -343,6 +366,7 @@ static void declare_done(struct route *route)
         frame_conn_send_bytes(&conn->frames, FRAME_DECLARE_OK, declare->number, &bytes);
     } else if (!conn->gone) {
         send_error(conn, declare->number, &route->answer, NULL);
+        warn_of_write(route->answer.code, route->answer.text);
     }
     router_free_declare(&declare->request);
     native_request_ends(conn, size);
@@ -380,6 +404,7 @@ static void serve_declare(struct native_conn *conn, const struct frame_header *h
     if (err == ERR_OK && declare == NULL)
         err = err_set(ERR_NO_MEMORY, "a declaration");
     if (err != ERR_OK) {
+        warn_of_write(err, err_detail());
         native_refuse(conn, header->request, err, err == ERR_NO_MEMORY ? NATIVE_RETRY_MS : 0);
         return;
     }

@@ -1,6 +1,7 @@
 #include "node/write/decode/decode_messages.h"
 
 #include "node/write/decode/decode_lines.h"
+#include "node/write/decode/decode_payload.h"
 #include "node/write/ingest/ingest_decoder.h"
 #include "storage/base/check.h"
 #include "storage/base/metric.h"
@@ -76,15 +77,33 @@ static void rows_failed(const struct block_share *share, const struct answer *re
 
 /* ---- One row ------------------------------------------------------------------------------- */
 
+static enum err put_row(struct messages *messages, struct cached_series *series)
+{
+    struct ingest_request *request = &messages->request;
+    enum err err = ingest_put(request, request->row, series, messages->rows->placed);
+
+    /* The client is at its limit for new series, so that call only checked the row. Now store
+     * it. */
+    if (request->checking && err == ERR_OK && request->state.now == INGEST_OPEN) {
+        request->checking = false;
+        err = ingest_put(request, request->row, series, messages->rows->placed);
+        request->checking = true;
+    }
+    return err;
+}
+
 static enum err put(struct messages *messages, const char *text, uint32_t size)
 {
     struct ingest_request *request = &messages->request;
     struct line_parser *parser = &messages->parser;
-    struct cached_series *series;
+    struct payload *payload = messages->rows->payload;
+    struct cached_series *series = NULL;
     enum err err;
 
     line_parser_feed(parser, text, size, 0);
-    err = decode_lines_next(request, parser, &series);
+    /* Fitting a row takes its table, which is not parsed for a cached series. */
+    err = payload != NULL ? line_parser_next(parser, request->row)
+                          : decode_lines_next(request, parser, &series);
     if (err == ERR_END)
         return err_set(ERR_INVALID,
                        "the message contains no row: expected one line of line protocol");
@@ -95,13 +114,14 @@ static enum err put(struct messages *messages, const char *text, uint32_t size)
                        "the message contains more than one line: send one message per row");
     if (!request->row->has_time)
         ingest_stamp(request, request->row);
-    err = ingest_put(request, request->row, series, messages->rows->placed);
-    /* The client is at its limit for new series, so that call only checked the row. Now store
-     * it. */
-    if (request->checking && err == ERR_OK && request->state.now == INGEST_OPEN) {
-        request->checking = false;
-        err = ingest_put(request, request->row, series, messages->rows->placed);
-        request->checking = true;
+    err = put_row(messages, series);
+    while (err == ERR_TYPE_CONFLICT && payload != NULL) {
+        for (uint32_t i = 0; i < request->row->field_count; i++)
+            request->row->fields[i].is_inferred = false;
+        err = decode_payload_retype(request, payload);
+        if (err != ERR_OK)
+            break;
+        err = put_row(messages, NULL);
     }
     return err;
 }
@@ -178,7 +198,14 @@ enum err decode_messages_begin(struct ingest *ingest, const struct ingest_option
                                                   .row_rejected = row_rejected,
                                                   .rows_failed = rows_failed,
                                                   .close = close_messages};
-    enum err err = ingest_begin(ingest, &decoder, options, done, ctx, ret_request);
+    static const struct ingest_decoder refitting = {.size = sizeof(struct messages),
+                                                    .refits = true,
+                                                    .resume = resume,
+                                                    .row_rejected = row_rejected,
+                                                    .rows_failed = rows_failed,
+                                                    .close = close_messages};
+    enum err err = ingest_begin(ingest, rows->payload != NULL ? &refitting : &decoder, options,
+                                done, ctx, ret_request);
 
     if (err != ERR_OK)
         return err;

@@ -19,11 +19,15 @@
 
 enum { DECODE_MESSAGES_MAX = 256, DECODE_MESSAGES_REJECTED = UINT16_MAX };
 
-/** The outcome for each row. The owner sets `rejected`, and zeroes the rest. */
+struct payload;
+
+/** The outcome for each row. The owner sets the first two members, and zeroes the rest. */
 struct decode_messages {
     /* Called at any time before `done`, also from inside decode_messages_add(). err_detail()
      * describes `code`. */
     void (*rejected)(struct decode_messages *rows, uint32_t at, enum err code, uint32_t retry_ms);
+    /* Borrowed: it fits a row that has a type conflict by payload_retype(). NULL: reject it. */
+    struct payload *payload;
     uint32_t count;                       /* Rows that were added. */
     uint32_t placed;                      /* This many of them are in a block, or were rejected. */
     uint16_t shards[DECODE_MESSAGES_MAX]; /* The shard of each, or DECODE_MESSAGES_REJECTED. */

@@ -74,6 +74,11 @@ static void report_split(void *ctx, struct slice name, struct slice split)
     payload_type_report_split(request->database, request->row->table, name, split);
 }
 
+enum err decode_payload_retype(struct ingest_request *request, struct payload *payload)
+{
+    return payload_retype(payload, request->row, type_of, report_split, request);
+}
+
 static enum err look_up(void *ctx, const struct slice *names, uint32_t count)
 {
     struct ingest_request *request = ctx;
@@ -130,7 +135,7 @@ static enum err put_fitted(struct ingest_request *request, struct decode_payload
         return err;
     err = put(request, rows->number);
     while (err == ERR_TYPE_CONFLICT) {
-        err = payload_retype(rows->payload, request->row, type_of, report_split, request);
+        err = decode_payload_retype(request, rows->payload);
         if (err != ERR_OK)
             break;
         err = put(request, rows->number);

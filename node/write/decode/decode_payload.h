@@ -72,4 +72,7 @@ bool decode_payload_waits(const struct ingest_request *request);
 /** No more rows follow. The request must not be waiting. The client is charged for `bytes`. */
 void decode_payload_end(struct ingest_request *request, uint64_t bytes);
 
+/** For any decoder: payload_retype() for the request's `row`, which has its table. */
+MUST_CHECK enum err decode_payload_retype(struct ingest_request *request, struct payload *payload);
+
 #endif

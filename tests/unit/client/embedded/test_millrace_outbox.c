@@ -78,19 +78,19 @@ static void fill_three_starts(void)
     deliver("t n=1,time_estimated=true 1700000000078");
 }
 
-Test(millrace_outbox, golden_flash_holds_rows_of_three_starts)
+static void read_golden(const char *path, uint8_t golden[6 * 128])
 {
-    FILE *file = fopen(GOLDEN_DIR "/outbox_v1.bin", "rb");
-    uint8_t golden[6 * 128];
+    FILE *file = fopen(path, "rb");
 
-    fill_three_starts();
     cr_assert_not_null(file);
-    cr_assert_eq(fread(golden, 1, sizeof golden, file), sizeof golden);
+    cr_assert_eq(fread(golden, 128, 6, file), 6);
     fclose(file);
-    /* The golden file has one copy of the anchor, which ends here. */
-    cr_assert_arr_eq(rig.cells, golden, 2 * 128 + 16 + 2 * 28 + 20);
+}
+
+static void deliver_golden(const uint8_t golden[6 * 128])
+{
     rig_init(&rig, 128, 6, 4);
-    memcpy(rig.cells, golden, sizeof golden);
+    memcpy(rig.cells, golden, (size_t)6 * 128);
     rig_restart(&rig);
     deliver("t n=2,time_estimated=true 1700000000083");
     deliver("t n=1,time_estimated=true 1700000000094");
@@ -99,6 +99,18 @@ Test(millrace_outbox, golden_flash_holds_rows_of_three_starts)
     deliver("t n=2 1700000000115");
     deliver("t n=3 1700000005115");
     cr_assert_eq(drain() + box->torn_pages, 0);
+}
+
+Test(millrace_outbox, golden_flash_holds_rows_of_three_starts)
+{
+    uint8_t golden[6 * 128];
+
+    fill_three_starts();
+    read_golden(GOLDEN_DIR "/outbox_v1_ordered.bin", golden);
+    cr_assert_arr_eq(rig.cells, golden, sizeof golden);
+    deliver_golden(golden);
+    read_golden(GOLDEN_DIR "/outbox_v1.bin", golden);
+    deliver_golden(golden);
 }
 
 Test(millrace_outbox, full_outbox_without_the_time_drains_after_torn_anchors)
@@ -386,6 +398,138 @@ Test(millrace_outbox, row_with_an_unreadable_mark_is_delivered)
     rig.unreadable[128 + 40] = true;
     rig_restart(&rig);
     cr_assert_str_eq(next(&(uint32_t){0}), "t n=1 1700000000000");
+}
+
+Test(millrace_outbox, row_that_later_ones_have_passed_is_found_after_a_restart)
+{
+    for (uint32_t stuck = 0; stuck < 40; stuck++) {
+        char expected[32];
+
+        rig_init(&rig, 256, 8, 1u << stuck % 3);
+        set_time(RIG_TIME_MS);
+        for (uint32_t i = 0, id = 0; i < 40; i++) {
+            cr_assert_eq(put("t n=1"), MILLRACE_OUTBOX_OK);
+            next(&id);
+            if (i != stuck)
+                cr_assert_eq(millrace_outbox_pop(box, id), MILLRACE_OUTBOX_OK);
+        }
+        rig_restart(&rig);
+        snprintf(expected, sizeof expected, "t n=1 %" PRIu64, RIG_TIME_MS + stuck);
+        deliver(expected);
+        cr_assert_eq(drain(), 0);
+    }
+}
+
+Test(millrace_outbox, timed_row_dates_the_rows_whose_anchors_are_both_lost)
+{
+    rig_init(&rig, 256, 4, 4);
+    put("t n=1");
+    rig.now_ms += 50;
+    set_time(RIG_TIME_MS + 50);
+    put("t n=2");
+    memset(rig.cells + 256 + 16 + 28, 0, (size_t)2 * 20);
+    rig_restart(&rig);
+    set_time(RIG_TIME_MS + 9000);
+    deliver("t n=1,time_estimated=true 1700000000049");
+    deliver("t n=2 1700000000050");
+}
+
+/* ---- The cost of reading, with 1 MiB of flash that never fails ---- */
+
+enum { LARGE_PAGE = 4096, LARGE_PAGES = 256, LARGE_BYTES = LARGE_PAGE * LARGE_PAGES };
+
+static uint8_t large[LARGE_BYTES];
+static uint64_t reads, read_bytes;
+
+static bool large_read(void *context, uint32_t at, void *data, size_t size)
+{
+    (void)context;
+    reads++;
+    read_bytes += size;
+    return memcpy(data, large + at, size) != NULL;
+}
+
+static bool large_program(void *context, uint32_t at, const void *data, size_t size)
+{
+    (void)context;
+    return memcpy(large + at, data, size) != NULL;
+}
+
+static bool large_erase(void *context, uint32_t at)
+{
+    (void)context;
+    return memset(large + at, 0xff, LARGE_PAGE) != NULL;
+}
+
+static void wake(void)
+{
+    static const struct millrace_device device = {LARGE_PAGE,    LARGE_PAGES, 4,
+                                                  false,         &rig,        large_read,
+                                                  large_program, large_erase, rig_clock_ms};
+
+    rig.now_ms += 1000;
+    reads = read_bytes = 0;
+    cr_assert_eq(millrace_outbox_open(box, &device), MILLRACE_OUTBOX_OK);
+}
+
+static void begin_large(void)
+{
+    memset(large, 0xff, sizeof large);
+    rig.now_ms = RIG_TIME_MS;
+    wake();
+}
+
+static void put_rows(uint32_t count)
+{
+    for (; count > 0; count--, rig.now_ms++)
+        cr_assert_eq(put("pump,hall=south bar=2.50"), MILLRACE_OUTBOX_OK);
+}
+
+static void expect_cheap_wake(const char *what)
+{
+    cr_log_info("%s: %" PRIu64 " bytes in %" PRIu64 " reads", what, read_bytes, reads);
+    cr_expect_lt(read_bytes, LARGE_BYTES / 20, "%s: %" PRIu64 " bytes", what, read_bytes);
+}
+
+Test(millrace_outbox, wake_reads_under_a_twentieth_of_the_flash)
+{
+    begin_large();
+    put_rows(20000);
+    wake();
+    put_rows(1);
+    expect_cheap_wake("offline, without the time");
+    set_time(rig.now_ms);
+    put_rows(1);
+    wake();
+    set_time(rig.now_ms);
+    put_rows(1);
+    expect_cheap_wake("offline, with the time");
+    cr_assert_eq(drain(), 20003);
+    wake();
+    put_rows(1);
+    set_time(rig.now_ms);
+    cr_assert_eq(drain(), 1);
+    expect_cheap_wake("all delivered");
+}
+
+/* Restarting for each row would be most of the test's time, so it only begins a new start. */
+static uint64_t bytes_to_drain(uint32_t starts)
+{
+    begin_large();
+    for (uint32_t i = 0; i < starts; i++) {
+        box->start = box->head;
+        put_rows(1);
+    }
+    wake();
+    set_time(rig.now_ms);
+    cr_assert_eq(drain(), starts);
+    cr_log_info("%u starts: %" PRIu64 " bytes in %" PRIu64 " reads", starts, read_bytes, reads);
+    return read_bytes;
+}
+
+Test(millrace_outbox, draining_starts_without_the_time_takes_linear_reads)
+{
+    cr_assert_lt(bytes_to_drain(5000), 12 * bytes_to_drain(500));
 }
 
 Test(millrace_outbox, wrong_arguments_are_refused)

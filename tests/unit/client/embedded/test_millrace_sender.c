@@ -46,6 +46,7 @@ static void fill(void)
     for (int i = 0; i < 3; i++)
         millrace_outbox_put(&rig.box, "t n=1", 5);
     read_at = write_at = sender.request = sender.stored = sender.rejected = 0;
+    sender.site_keeps = 1;
 }
 
 static uint32_t rows_left(void)
@@ -59,12 +60,14 @@ static uint32_t rows_left(void)
     return count;
 }
 
-Test(millrace_sender, row_is_dropped_only_for_its_own_fault)
+Test(millrace_sender, rejected_row_leaves_only_if_the_site_keeps_it)
 {
-    for (uint32_t code = 2; code < 22; code++) {
-        bool dropped = code == 5 || code == 12 || code == 14 || code == 18;
+    for (uint32_t i = 2 * 2; i < 2 * 22; i++) {
+        uint32_t code = i / 2, keeps = i % 2;
+        bool dropped = keeps && (code == 5 || code == 12 || code == 14 || code == 18);
 
         fill();
+        sender.site_keeps = keeps;
         respond(ROW_OK, 2, 2);
         respond(FAILURE, 1, code);
         cr_assert_eq(millrace_sender_drain(&sender, &rig.box),
