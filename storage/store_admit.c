@@ -235,19 +235,18 @@ static enum err check_capacity(struct store *store, struct slice database)
     const struct store_options *options = &store->options;
     uint32_t keys = catalog_total(store->catalog), series = keys - store->retired.total, own;
     struct catalog_label label;
-    bool has_series_room;
+    bool fits_series;
 
     if (series < options->series_max && keys < store_quota_catalog_max(store, keys))
         return ERR_OK;
     own = catalog_database_series(store->catalog, database);
-    has_series_room =
-        series < store_quota_series_max(store, own - store_retired_of(store, database));
-    if (has_series_room && keys < store_quota_catalog_max(store, own))
+    fits_series = series < store_quota_series_max(store, own - store_retired_of(store, database));
+    if (fits_series && keys < store_quota_catalog_max(store, own))
         return ERR_OK;
     /* The sender then leaves the new series of other databases in its block. */
     if (series < store_quota_series_max(store, 0) && keys < store_quota_catalog_max(store, 0))
         store->limit.database = key_hash(database.data, database.size);
-    if (has_series_room)
+    if (fits_series)
         return err_set(ERR_LIMIT,
                        "shard %u takes no new series: its catalog holds %u keys (%u without rows), "
                        "the most that memory.limit allows; raise it on every node",

@@ -22,9 +22,9 @@
  * 6. Two rows must not have the same timestamp, or one could overwrite the other. A row or anchor
  *    therefore gets a time after that of the newest record, which is read from the flash.
  * 7. Whatever is programmed is read back, and each failure is counted.
- * 8. A row gets an *ordered* mark only if no earlier row is undelivered. An open therefore skips the
- *    pages before such marks. Beyond the page headers, it reads about two pages, and the first row
- *    of each page that has undelivered ones.
+ * 8. A row gets an *ordered* mark only if no earlier row is undelivered. An open therefore skips
+ *    the pages before such marks. Beyond the page headers, it reads about two pages, and the first
+ *    row of each page that has undelivered ones.
  */
 #ifndef CLIENT_EMBEDDED_MILLRACE_OUTBOX_H
 #define CLIENT_EMBEDDED_MILLRACE_OUTBOX_H

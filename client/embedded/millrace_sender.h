@@ -6,8 +6,8 @@
  * another node. Calls must not overlap with each other, or with calls for the outbox.
  *
  * A row leaves the outbox only when the site has stored it, or has kept it among its rejected
- * messages. A row that the site can neither store nor keep, as at a limit or on a node before 0.9.0,
- * stays. It does not hold up the others until the outbox is full.
+ * messages. A row that the site can neither store nor keep, as at a limit or on a node before
+ * 0.9.0, stays. It does not hold up the others until the outbox is full.
  */
 #ifndef CLIENT_EMBEDDED_MILLRACE_SENDER_H
 #define CLIENT_EMBEDDED_MILLRACE_SENDER_H

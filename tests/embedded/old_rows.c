@@ -1,4 +1,4 @@
-/* old_rows FLASH_FILE < pressures - fills the flash of the examples with rows that are a day old. */
+/* old_rows FLASH_FILE < pressures - fills the flash of the examples with day-old rows. */
 #include "client/embedded/examples/host.h"
 
 int main(int argc, char **argv)

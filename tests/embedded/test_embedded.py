@@ -247,7 +247,7 @@ def test_row_that_leaves_the_flash_is_stored_or_kept(make_cluster, tmp_path):
     must(node.run("db", "create", "spare"))
     assert must(device("spare", [])).startswith(f"{400 - kept} stored, 0 rejected")
     must(node.run("db", "alter", "brief", "--retention", 0))
-    wait_until(lambda: node.run("mqtt", "replay", "--db", "brief").returncode == 0, "the replay fails")
+    must(node.run("mqtt", "replay", "--db", "brief", "--config", node.config))
     rows = [values(database, "SELECT bar FROM pump") for database in ("brief", "spare")]
     assert sorted(rows[0] + rows[1]) == [[bar] for bar in range(400)]
 

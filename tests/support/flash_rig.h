@@ -2,8 +2,8 @@
  * flash_rig.h - NOR flash in memory, and a device that uses an outbox in it while its power is cut.
  *
  * A torn program or erase changes a random subset of the bits that it should. With a unit of 8
- * bytes or more the flash has ECC, so a torn unit may also become unreadable. One fault in four leaves
- * the power on, and half of those report success. Include it after millrace_outbox.h.
+ * bytes or more the flash has ECC, so a torn unit may also become unreadable. One fault in four
+ * leaves the power on, and half of those report success. Include it after millrace_outbox.h.
  */
 #ifndef TESTS_SUPPORT_FLASH_RIG_H
 #define TESTS_SUPPORT_FLASH_RIG_H

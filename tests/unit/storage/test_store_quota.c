@@ -125,7 +125,7 @@ static unsigned fill_tables(const char *database)
     }
 }
 
-Test(store_quota, a_database_can_use_the_whole_limit_and_still_leaves_room_for_others)
+Test(store_quota, a_database_can_use_the_whole_limit_and_still_leaves_space_for_others)
 {
     cr_assert_eq(fill_tables("apps"), SERIES_MAX);
     cr_assert_eq(store_limit(replica.store).database, key_hash("apps", 4));
@@ -135,7 +135,7 @@ Test(store_quota, a_database_can_use_the_whole_limit_and_still_leaves_room_for_o
     cr_assert_eq(store_limit(replica.store).database, 0, "the whole shard is full");
 }
 
-Test(store_quota, a_database_leaves_room_in_the_catalog)
+Test(store_quota, a_database_leaves_space_in_the_catalog)
 {
     store_set_series_limits(replica.store, 1000, 170);
     cr_assert_eq(fill_tables("apps"), 160);
