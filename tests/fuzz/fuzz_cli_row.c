@@ -99,8 +99,8 @@ static bool fits_a_site(const struct line *row)
 
 static enum err check_row(void *ctx, const struct line *row, bool any_bytes)
 {
-    static const struct intake_sink sink = {NULL,        no_tags, keep_types,
-                                            compare_row, on_bad,  on_note};
+    static const struct intake_sink sink = {NULL,   no_tags, keep_types, compare_row,
+                                            on_bad, on_note, on_bad};
     static const struct intake_options options;
     struct cli_row_printer printer = {.format = CLI_ROW_JSONL};
     struct intake *second;
@@ -140,12 +140,16 @@ static void read_file(const uint8_t *data, size_t size, struct bytes *text)
 
 static void read_rows(uint8_t choice, const struct bytes *text)
 {
-    static const struct intake_sink sink = {NULL, no_tags, keep_types, check_row, on_bad, on_note};
+    static const struct intake_sink sink = {NULL,   no_tags, keep_types, check_row,
+                                            on_bad, on_note, on_bad};
     static const char *const tags[] = {"host"};
     struct intake_options options = {.table = choice & 2 ? NULL : "t",
                                      .tags = choice & 4 ? tags : NULL,
                                      .tag_count = choice >> 2 & 1,
-                                     .has_zone = choice & 4,
+                                     .zone = choice & 4 ? "Europe/Berlin" : NULL,
+                                     .time_format =
+                                         choice >> 3 == 3 ? "%d%b%y %I.%M.%S,%f%p%z/%*" : NULL,
+                                     .time = choice >> 3 == 7 ? "2" : NULL,
                                      .encoding = (choice >> 3 & 3) % 3};
     struct intake *intake = intake_new(&options, &sink);
     size_t step = choice >> 5 ? choice >> 5 : text->size;

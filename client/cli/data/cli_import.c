@@ -8,6 +8,8 @@
 #include "client/cli/data/cli_data.h"
 #include "client/cli/data/cli_store.h"
 #include "client/cli/output/cli_file.h"
+#include "client/cli/read/csv_header.h"
+#include "client/cli/read/time_format.h"
 #include "storage/text/zone.h"
 
 static const char usage[] =
@@ -16,8 +18,14 @@ static const char usage[] =
     "  --format NAME           lp (line protocol), csv, jsonl (also JSON arrays)\n"
     "                          (default: from the file name; otherwise csv with --table, or lp)\n"
     "  --table NAME            table for rows that do not specify one\n"
-    "  --tags NAME[,...]       tag columns, in addition to the table's existing tags; '' for none\n"
-    "  --time [DATE,]NAME      timestamp column (default: time, timestamp, date, ...)\n"
+    "  --tags NAME[,...]       tag columns, in addition to the table's existing tags; --tags ''\n"
+    "                          lets the last of several rows with one series and timestamp win\n"
+    "  --tag NAME=VALUE        add this tag to every row; may be repeated\n"
+    "  --omit COLUMN[,...]     columns to leave out, by name or by number from 1\n"
+    "  --time COLUMN[,...]     timestamp column, or its parts such as date and time of day, by\n"
+    "                          name or number (default: the column that holds times)\n"
+    "  --time-format PATTERN   how to read unusual timestamps, as in '%Y%m%d%H': %Y %y %m %b %d\n"
+    "                          %j %H %I %p %M %S %f %z, and %* for text to ignore\n"
     "  --zone ZONE             time zone for timestamps without one: Europe/Berlin, +01:00, local\n"
     "                          (default: from the title of the time column; otherwise UTC)\n"
     "  --dates dmy|mdy|ymd     how to read 01/02/26 (default: inferred from other dates)\n"
@@ -25,6 +33,7 @@ static const char usage[] =
     "  --precision UNIT        unit of numeric timestamps: ns, us, ms, s, m, h (default: ns for\n"
     "                          lp; otherwise the unit that yields a year from 1990 to "
     "2099)\n" CLI_STORE_ENCODING_HELP
+    "  --dry-run               print what was understood, and store nothing\n"
     "  --timeout DURATION      fail after this long without a response (default: 120s)\n"
     "  --json                  print the summary as JSON on standard output\n"
     "\n"
@@ -36,31 +45,45 @@ static const char usage[] =
     "its database if it has only one. Other rows are written to the database given by --db, which\n"
     "is created if it has never existed.\n"
     "\n"
-    "Invalid lines are reported and skipped, the others are stored, and the exit code is 1. An\n"
-    "import can be interrupted and repeated at any time: rows with the same series and timestamp\n"
-    "are stored only once.\n"
+    "For CSV and JSON, the import prints the columns, types and times that it has understood. A\n"
+    "value that does not fit its field is kept in another, such as NAME_string. Invalid lines are\n"
+    "reported and skipped, the others are stored, and the exit code is 1. Rows that replace each\n"
+    "other fail as well. An import can be interrupted and repeated at any time: rows with the\n"
+    "same series and timestamp are stored only once.\n"
     "\n"
     "Examples\n"
     "  millrace import --db plant plant.jsonl.gz\n"
     "  millrace import --table climate --tags room --zone Europe/Berlin readings.csv\n"
+    "  millrace import --table power --tag meter=7 --time-format '%Y%m%d%H' --dry-run 7.csv\n"
     "  millrace export --db plant | millrace import --node other:7400 --db plant\n"
     "\n" CLI_EXIT_HELP;
 
-/* "A,B" is one column if the header has such a title, and otherwise a date and a time of day. */
+/* "A,B" is one column if the header has such a title, and otherwise the parts of a time. */
 static int parse_time(const struct cli_option *option, char *value)
 {
     static char title[NAME_SIZE_MAX + 1];
+    static struct cli_list parts;
     struct intake_options *read = option->ctx;
-    struct cli_list parts = {0};
 
     (void)snprintf(title, sizeof title, "%s", value);
-    if (!cli_list_add(&parts, value))
-        return cli_usage("import",
-                         "--time: expected one column, or a date column and a time column");
+    parts.count = 0;
+    if (!cli_list_add(&parts, value) || parts.count > CSV_PARTS_MAX + 1)
+        return cli_usage("import", "--time: expected one column, or up to %d with parts of a time",
+                         CSV_PARTS_MAX + 1);
     read->time_title = title;
-    read->date = parts.count == 2 ? parts.items[0] : NULL;
-    read->time = parts.count <= 2 ? parts.items[parts.count - 1] : title;
+    read->parts = parts.items;
+    read->part_count = parts.count - 1;
+    read->time = parts.items[parts.count - 1];
     return CLI_OK;
+}
+
+static int parse_time_format(const struct cli_option *option, char *value)
+{
+    struct intake_options *read = option->ctx;
+
+    read->time_format = value;
+    return time_format_check(value) == ERR_OK ? CLI_OK
+                                              : cli_option_refuse(option, value, err_detail());
 }
 
 static int parse_format(const struct cli_option *option, char *value)
@@ -85,8 +108,32 @@ static int parse_tags(const struct cli_option *option, char *value)
 
     if (*value != '\0' && !cli_list_add(&tags, value))
         return cli_usage("import", "--tags: expected a comma-separated list of names");
+    read->keeps_last |= *value == '\0';
     read->tags = tags.items;
     read->tag_count = tags.count;
+    return CLI_OK;
+}
+
+/* Without an equals sign, it is the abbreviation of --tags that scripts may use. */
+static int parse_tag(const struct cli_option *option, char *value)
+{
+    static struct tag constants[TAG_COUNT_MAX];
+    struct intake_options *read = option->ctx;
+    const char *equals = strchr(value, '=');
+    struct tag tag;
+
+    if (equals == NULL)
+        return parse_tags(option, value);
+    tag = (struct tag){{value, (size_t)(equals - value)}, slice_from_text(equals + 1)};
+    if (tag.name.size == 0 || tag.value.size == 0 || read->constant_count == TAG_COUNT_MAX)
+        return cli_option_refuse(option, value, "expected NAME=VALUE, up to 64 times");
+    for (size_t i = 0; i < read->constant_count; i++)
+        if (slice_equal(constants[i].name, tag.name))
+            return cli_option_refuse(option, value,
+                                     "a tag has one value for all files: import each file with a "
+                                     "command of its own");
+    constants[read->constant_count++] = tag;
+    read->constants = constants;
     return CLI_OK;
 }
 
@@ -94,7 +141,7 @@ static int parse_zone(const struct cli_option *option, char *value)
 {
     struct intake_options *read = option->ctx;
 
-    read->has_zone = true;
+    read->zone = value;
     return zone_set(value) == ERR_OK ? CLI_OK : cli_option_refuse(option, value, err_detail());
 }
 
@@ -140,12 +187,17 @@ int cli_import(int argc, char **argv)
 {
     struct cli_store_options store = {
         .command = "import", .connect = {.timeout_ms = 120000}, .reads_dumps = true};
+    struct cli_list omitted = {0};
     const struct cli_option options[] = {
         CLI_STORE_OPTIONS(&store),
         {"format", .parse = parse_format, .ctx = &store.format},
         {"table", .parse = parse_table, .ctx = &store.read},
         {"tags", .parse = parse_tags, .ctx = &store.read},
         {"time", .parse = parse_time, .ctx = &store.read},
+        {"tag", .parse = parse_tag, .ctx = &store.read},
+        {"omit", .list = &omitted},
+        {"time-format", .parse = parse_time_format, .ctx = &store.read},
+        {"dry-run", .flag = &store.dry_run},
         {"zone", .parse = parse_zone, .ctx = &store.read},
         {"dates", .parse = parse_dates, .ctx = &store.read},
         {"decimal", .parse = parse_decimal, .ctx = &store.read},
@@ -155,6 +207,8 @@ int cli_import(int argc, char **argv)
 
     if (code != CLI_HELPED)
         cli_option_single("import", "db table ");
+    store.read.omitted = omitted.items;
+    store.read.omitted_count = omitted.count;
     store.by_name = !cli_option_given("format ");
     if (code == CLI_OK)
         code = settle_format(&store, argv, argc);

@@ -12,6 +12,7 @@
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_progress.h"
 #include "client/cli/data/cli_influxql.h"
+#include "client/cli/data/cli_understood.h"
 #include "client/cli/output/cli_file.h"
 #include "client/cli/read/dump.h"
 #include "client/cli/read/logger.h"
@@ -234,9 +235,11 @@ static MUST_CHECK enum err cli_dump_select(struct cli_dump *dump, struct millrac
 /* ---- The store ------------------------------------------------------------------------------- */
 
 enum {
-    /* The survey of CSV or JSON reads this many bytes, or what arrives within this time. */
-    SURVEY_SIZE = 4 << 20,
-    SURVEY_MS = 500,
+    SURVEY_MS = 500, /* The survey of a pipe reads what arrives within this time. */
+    /* Several files are all surveyed before the first is stored, up to this many bytes. */
+    PREVIEW_SIZE = 8 << 20,
+    COLUMNS_SHOWN = 40,
+    COLUMNS_SHOWN_DRY = 2048,
     FIRST_LINE_MAX = 4096, /* Bytes that are enough to recognize the file of a logger. */
     BAD_NAMED_MAX = 10,
     NOTES_MAX = 30,
@@ -255,8 +258,11 @@ struct store_run {
     struct cli_dump destinations;
     char target[CLI_DUMP_TARGET_SIZE];   /* The database of `m`, if a dump has chosen it. */
     uint64_t stored_rows, stored_points; /* Stored through the connections before `m`. */
-    uint64_t rows, bad, notes;
-    uint64_t bytes; /* The size of the earlier files. */
+    uint64_t rows, bad, lost, notes;
+    uint64_t dry_points; /* The values that a dry run would store. */
+    uint64_t previewed;  /* The bytes that have been surveyed in advance. */
+    bool is_preview;     /* Files are only surveyed. */
+    uint64_t bytes;      /* The size of the earlier files. */
     uint64_t started_ns;
     struct intake_options read;
     struct intake *intake; /* Owned. For CSV and JSON. */
@@ -315,11 +321,20 @@ static void name_bad(void *ctx, uint64_t line)
                   err_detail());
 }
 
+static void name_lost(void *ctx, uint64_t line)
+{
+    struct store_run *run = ctx;
+
+    if (run->lost++ < BAD_NAMED_MAX)
+        cli_error(run->options->command, 0, "%s: line %" PRIu64 ": %s", run->name, line,
+                  err_detail());
+}
+
 static void note(void *ctx, uint64_t line, const char *text)
 {
     struct store_run *run = ctx;
 
-    if (run->notes++ < NOTES_MAX)
+    if (!run->is_preview && run->notes++ < NOTES_MAX)
         cli_error(run->options->command, 0, "%s: line %" PRIu64 ": note: %s", run->name, line,
                   text);
 }
@@ -348,6 +363,8 @@ static void on_bad_line(void *ctx, uint32_t number)
     const char *blank;
     int64_t ns;
 
+    if (run->m->encoding == ENCODING_UTF8 && encoding_valid(raw) < raw.size)
+        (void)intake_reject_encoding(raw);
     name_bad(run, number);
     while (raw.size > 0 && (unsigned char)raw.data[raw.size - 1] <= ' ')
         raw.size--;
@@ -370,6 +387,27 @@ static void on_bad_line(void *ctx, uint32_t number)
     }
 }
 
+/* As lines_write(), for a dry run. */
+static enum err check_lines(struct store_run *run, struct slice text, bool more, size_t *ret_used)
+{
+    struct line_parser *parser = &run->lines.parser;
+    enum err err;
+
+    line_parser_feed(parser, text.data, text.size, parser->lines);
+    parser->more = more;
+    parser->encoding = run->m->encoding;
+    while ((err = line_parser_next(parser, run->lines.line)) != ERR_END && err != ERR_NO_MEMORY) {
+        if (err == ERR_OK) {
+            run->dry_points += run->lines.line->field_count;
+            on_good_line(run, parser->number);
+        } else {
+            on_bad_line(run, parser->number);
+        }
+    }
+    *ret_used = (size_t)(parser->at - text.data);
+    return err == ERR_END ? ERR_OK : err;
+}
+
 static enum err store_lines(void *ctx, struct slice text, bool more, size_t *ret_used)
 {
     struct store_run *run = ctx;
@@ -378,6 +416,8 @@ static enum err store_lines(void *ctx, struct slice text, bool more, size_t *ret
     if (mark != NULL && !run->options->has_encoding &&
         memmem(mark, text.size - (size_t)(mark - text.data), CLI_ROW_BYTES, strlen(CLI_ROW_BYTES)))
         run->m->encoding = ENCODING_BYTES;
+    if (run->options->dry_run)
+        return check_lines(run, text, more, ret_used);
     run->lines.now_ns = clk_wall_ns();
     return lines_write(&run->lines, run->m, text.data, text.size, more, ret_used);
 }
@@ -428,9 +468,12 @@ static enum err switch_target(struct store_run *run, const char *target)
 static enum err on_declare(void *ctx, const struct dump_policy *policies, size_t count)
 {
     struct store_run *run = ctx;
+    enum err err = ERR_OK;
 
-    return !run->options->reads_dumps
-               ? ERR_OK
+    for (size_t i = 0; run->options->dry_run && i < count && err == ERR_OK; i++)
+        err = check_rename(&run->destinations, &policies[i]);
+    return !run->options->reads_dumps || run->options->dry_run
+               ? err
                : cli_dump_declare(&run->destinations, run->m, policies, count);
 }
 
@@ -446,6 +489,8 @@ static enum err on_select(void *ctx, const struct dump_policy *policy)
              "them apart");
         return ERR_OK;
     }
+    if (run->options->dry_run)
+        return check_rename(&run->destinations, policy);
     err = cli_dump_select(&run->destinations, run->m, policy, target);
     return err == ERR_OK ? switch_target(run, target) : err;
 }
@@ -514,6 +559,44 @@ static enum err fetch_types(void *ctx, struct line *row, bool any_bytes)
     return err;
 }
 
+/* As fetch_types(), but without creating a field or the database. */
+static enum err look_up_types(void *ctx, struct line *row, bool any_bytes)
+{
+    struct store_run *run = ctx;
+    char table[NAME_SIZE_MAX + 1], statement[STATEMENT_SIZE];
+    struct statement_item cells[2];
+    struct bytes response = {0};
+    struct reader reader;
+    enum err err;
+
+    (void)any_bytes;
+    (void)snprintf(table, sizeof table, "%.*s", (int)row->table.size, row->table.data);
+    (void)snprintf(statement, sizeof statement, "SHOW FIELD KEYS FROM %s",
+                   cli_influxql_name(table).text);
+    err = cli_influxql_fetch(run->m, statement, NULL, &response);
+    reader = reader_on(response.data, response.size);
+    while (err == ERR_OK && cli_influxql_row(&reader, cells, 2))
+        for (uint32_t i = 0; i < row->field_count; i++)
+            for (int type = FIELD_FLOAT;
+                 type < FIELD_TYPE_END && slice_equal(cells[0].text, row->fields[i].name); type++)
+                if (slice_is(cells[1].text, field_type_name((enum field_type)type)))
+                    row->fields[i].type = (enum field_type)type;
+    bytes_fini(&response);
+    if (err == ERR_DENIED)
+        note(run, 1, "no permission to read the types of the table, which may be different");
+    return err == ERR_NOT_FOUND || err == ERR_DENIED ? ERR_OK : err;
+}
+
+static enum err count_row(void *ctx, const struct line *row, bool any_bytes)
+{
+    struct store_run *run = ctx;
+
+    (void)any_bytes;
+    run->rows++;
+    run->dry_points += row->field_count;
+    return ERR_OK;
+}
+
 static enum err store_row(void *ctx, const struct line *row, bool any_bytes)
 {
     struct store_run *run = ctx;
@@ -553,7 +636,7 @@ static enum err read_survey(struct source *source, struct bytes *text)
     enum err err = text->size > 0 ? ERR_OK : source_read(source, text);
     uint64_t until_ms = clk_now_ns() / NS_PER_MS + SURVEY_MS;
 
-    while (err == ERR_OK && text->size < SURVEY_SIZE) {
+    while (err == ERR_OK && text->size < INTAKE_SURVEY_SIZE) {
         uint64_t now_ms = clk_now_ns() / NS_PER_MS;
 
         if (!source_is_ready(source, now_ms < until_ms ? (int)(until_ms - now_ms) : 0))
@@ -581,6 +664,23 @@ static enum err detect_format(struct store_run *run, struct source *source, stru
     return err;
 }
 
+/* Stop only for a missing option. Other errors are reported when the file has its turn. */
+static int preview_source(struct store_run *run, struct source *source)
+{
+    struct bytes text = {0};
+    enum err read = detect_format(run, source, &text), err = ERR_END;
+
+    if (run->format != CLI_ROW_LINE && (read == ERR_OK || read == ERR_END)) {
+        intake_begin(run->intake, run->format == CLI_ROW_JSONL);
+        err = intake_survey(run->intake, bytes_text(&text), read == ERR_OK);
+    }
+    run->previewed += err == ERR_OK ? text.size : PREVIEW_SIZE;
+    bytes_fini(&text);
+    return err == ERR_CANCELED
+               ? cli_error(run->options->command, CLI_USAGE, "%s: %s", run->name, err_detail())
+               : CLI_OK;
+}
+
 static int store_source(struct store_run *run, struct source *source)
 {
     struct bytes text = {0};
@@ -588,8 +688,15 @@ static int store_source(struct store_run *run, struct source *source)
     int code;
 
     err_save(&read, detect_format(run, source, &text));
+    if (run->format == CLI_ROW_LINE && run->read.constant_count + run->read.omitted_count > 0) {
+        bytes_fini(&text);
+        return cli_error(run->options->command, CLI_USAGE,
+                         "%s: --tag and --omit do not apply to line protocol; for other input, "
+                         "use --format csv or --format jsonl",
+                         run->name);
+    }
     if (run->format == CLI_ROW_LINE)
-        cli_option_ignore(run->options->command, "zone dates decimal ",
+        cli_option_ignore(run->options->command, "zone dates decimal time-format ",
                           "it does not apply to line protocol");
     intake_begin(run->intake, run->format == CLI_ROW_JSONL);
     while ((code = store_text(run, &text, read.code != ERR_END)) == CLI_OK && read.code == ERR_OK &&
@@ -609,7 +716,7 @@ static int store_named(struct store_run *run, const char *name)
 {
     bool is_stdin = strcmp(name, "-") == 0;
     int fd = is_stdin ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC);
-    uint64_t records = run->rows + run->bad;
+    uint64_t records = run->rows + run->bad + run->lost;
     struct source *source;
     int code;
 
@@ -631,10 +738,11 @@ static int store_named(struct store_run *run, const char *name)
         run->lines.on_bad = on_bad_line;
         run->lines.on_row = on_good_line;
         run->lines.ctx = run;
-        code = store_source(run, source);
+        code = run->is_preview ? preview_source(run, source) : store_source(run, source);
         lines_fini(&run->lines);
     }
-    if (code == CLI_OK && !is_stdin && run->rows + run->bad == records && !is_hopeless(run))
+    if (code == CLI_OK && !is_stdin && !run->is_preview &&
+        run->rows + run->bad + run->lost == records && !is_hopeless(run))
         cli_error(run->options->command, 0, "%s: note: the input has no rows", name);
     source_free(source);
     if (!is_stdin)
@@ -681,41 +789,99 @@ static int name_refusals(struct store_run *run, int code)
     return code;
 }
 
+static uint64_t subtract(uint64_t from, uint64_t count)
+{
+    return from > count ? from - count : 0;
+}
+
+/* A row that replaces or repeats another is acknowledged, but adds none to the site. */
+static void print_counts(struct store_run *run, const struct millrace_counts *counts)
+{
+    const struct intake_summary *summary = intake_summary(run->intake);
+    const struct cli_store_options *options = run->options;
+    double seconds = (double)(clk_now_ns() - run->started_ns) / 1e9;
+    uint64_t taken = options->dry_run ? run->rows : counts->rows_acknowledged + run->stored_rows;
+    uint64_t rows = subtract(taken, summary->replaced + summary->duplicates);
+    uint64_t points = subtract(counts->points_acknowledged + run->stored_points + run->dry_points,
+                               summary->repeated_values);
+
+    if (options->json) {
+        printf("{\"rows\":%" PRIu64 ",\"stored\":%" PRIu64 ",\"points\":%" PRIu64
+               ",\"failed\":%" PRIu64 ",\"bad_lines\":%" PRIu64 ",\"seconds\":%.3f",
+               run->rows, options->dry_run ? 0 : rows, options->dry_run ? 0 : points,
+               run->rows - taken, run->bad, seconds);
+        if (summary->known->index.used > 0) {
+            printf(",\"bad_values\":%" PRIu64 ",\"replaced\":%" PRIu64 ",\"duplicates\":%" PRIu64
+                   ",\"understood\":",
+                   run->lost, summary->replaced, summary->duplicates);
+            cli_understood_print_json(stdout, summary);
+        }
+        puts("}");
+    } else if (options->dry_run) {
+        cli_understood_print(stdout, summary, COLUMNS_SHOWN_DRY);
+        printf("%" PRIu64 " rows (%" PRIu64 " points) would be stored; nothing was changed\n", rows,
+               points);
+    } else {
+        cli_understood_print(stderr, summary, COLUMNS_SHOWN);
+        fprintf(stderr, "%" PRIu64 " rows (%" PRIu64 " points) stored in %.1f s, %.0f rows/s%s\n",
+                rows, points, seconds, (double)taken / (seconds > 0 ? seconds : 1),
+                taken < run->rows ? "; other rows were NOT stored:" : "");
+    }
+    (void)fflush(stdout);
+}
+
 static int finish(struct store_run *run, int code)
 {
     const struct cli_store_options *options = run->options;
     enum millrace_code flushed = millrace_flush(run->m, options->connect.timeout_ms + 1000);
+    uint64_t replaced = intake_summary(run->intake)->conflicts;
     struct millrace_counts counts;
-    double seconds;
 
-    seconds = (double)(clk_now_ns() - run->started_ns) / 1e9;
     millrace_counts(run->m, &counts);
-    counts.rows_acknowledged += run->stored_rows;
-    counts.points_acknowledged += run->stored_points;
     cli_progress_stop();
     if (run->notes > NOTES_MAX)
         cli_error(options->command, 0, "%" PRIu64 " more notes are not shown",
                   run->notes - NOTES_MAX);
-    if (options->json)
-        printf("{\"rows\":%" PRIu64 ",\"stored\":%" PRIu64 ",\"points\":%" PRIu64
-               ",\"failed\":%" PRIu64 ",\"bad_lines\":%" PRIu64 ",\"seconds\":%.3f}\n",
-               run->rows, counts.rows_acknowledged, counts.points_acknowledged,
-               run->rows - counts.rows_acknowledged, run->bad, seconds);
-    else
-        fprintf(stderr, "%" PRIu64 " rows (%" PRIu64 " points) stored in %.1f s, %.0f rows/s%s\n",
-                counts.rows_acknowledged, counts.points_acknowledged, seconds,
-                (double)counts.rows_acknowledged / (seconds > 0 ? seconds : 1),
-                counts.rows_acknowledged < run->rows ? "; other rows were NOT stored:" : "");
+    print_counts(run, &counts);
     if (run->bad > 0)
         cli_error(options->command, 0, "%" PRIu64 " invalid lines were skipped%s", run->bad,
                   run->bad > BAD_NAMED_MAX ? "; the first ones are listed above" : "");
+    if (run->lost > 0)
+        cli_error(options->command, 0, "%" PRIu64 " invalid values were skipped%s", run->lost,
+                  run->lost > BAD_NAMED_MAX ? "; the first ones are listed above" : "");
+    if (replaced > 0)
+        cli_error(options->command, 0,
+                  "%" PRIu64 " rows replaced earlier ones with the same tags and timestamp; if "
+                  "that is intended, add --tags ''",
+                  replaced);
     if (flushed != MILLRACE_OK && counts.rows_failed == 0 && code == CLI_OK)
         code = cli_failed(options->command, run->m, flushed);
     code = name_refusals(run, code);
-    return code == CLI_OK && run->bad > 0 ? CLI_FAILED : code;
+    return code == CLI_OK && run->bad + run->lost + replaced > 0 ? CLI_FAILED : code;
 }
 
-static int store_all(struct store_run *run, char **names, int count)
+/* Survey the files with an intake of their own. If they fail, that one stays for the summary. */
+static int preview(struct store_run *run, const struct intake_sink *sink, char **names, int count)
+{
+    struct intake *intake = run->intake, *trial = intake_new(&run->read, sink);
+    int code = CLI_OK;
+
+    if (trial == NULL)
+        return cli_error(run->options->command, CLI_FAILED, "out of memory");
+    run->intake = trial;
+    run->is_preview = true;
+    for (int i = 0;
+         i < count && code == CLI_OK && run->previewed < PREVIEW_SIZE &&
+         strcmp(names[i], "-") != 0 && size_of(&names[i], 1) > 0 && access(names[i], R_OK) == 0;
+         i++)
+        code = store_named(run, names[i]);
+    run->is_preview = false;
+    run->intake = code == CLI_OK ? intake : trial;
+    intake_free(code == CLI_OK ? trial : intake);
+    return code;
+}
+
+static int store_all(struct store_run *run, const struct intake_sink *sink, char **names, int count)
 {
     int code = CLI_OK;
 
@@ -725,6 +891,8 @@ static int store_all(struct store_run *run, char **names, int count)
     cli_progress_start(run->options->command, "rows", size_of(names, count));
     if (count == 0)
         code = store_named(run, "-");
+    if (count > 1 && !run->options->dry_run)
+        code = preview(run, sink, names, count);
     for (int i = 0; i < count && code == CLI_OK; i++) {
         enum err err = switch_target(run, "");
 
@@ -737,7 +905,13 @@ static int store_all(struct store_run *run, char **names, int count)
 int cli_store(const struct cli_store_options *options, char **names, int count)
 {
     struct store_run *run = calloc(1, sizeof *run);
-    struct intake_sink sink = {run, fetch_tags, fetch_types, store_row, name_bad, note};
+    struct intake_sink sink = {run,
+                               fetch_tags,
+                               options->dry_run ? look_up_types : fetch_types,
+                               options->dry_run ? count_row : store_row,
+                               name_bad,
+                               note,
+                               name_lost};
     int code;
 
     if (run == NULL)
@@ -753,7 +927,7 @@ int cli_store(const struct cli_store_options *options, char **names, int count)
     code = run->intake == NULL ? cli_error(options->command, CLI_FAILED, "out of memory")
                                : cli_open(options->command, &run->connect, &run->m);
     if (code == CLI_OK) {
-        code = store_all(run, names, count);
+        code = store_all(run, &sink, names, count);
         millrace_close(run->m); /* Every row was acknowledged, or its failure was reported. */
     }
     intake_free(run->intake);

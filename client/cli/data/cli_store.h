@@ -22,6 +22,7 @@ struct cli_store_options {
     bool by_name;      /* `format` is only for files whose names say none. */
     bool reads_dumps;  /* Rows go to the databases that the comments of dump.h name. */
     bool has_encoding; /* Else it is that of the library. */
+    bool dry_run;      /* Read the input, but change nothing in the site. */
     bool json;         /* Print the summary as JSON, to standard output. */
     struct intake_options
         read; /* Line protocol uses the encoding, and the unit: without one, ns. */

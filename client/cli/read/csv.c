@@ -1,10 +1,11 @@
 #include "client/cli/read/csv.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "storage/text/epoch.h"
 
-enum { ABOVE_MAX = 1000, TIME_SIZE_MAX = 80 };
+enum { TIME_SIZE_MAX = 80, CLOCK_SIZE_MAX = 8 };
 
 static void forget_annotations(struct csv_header *header)
 {
@@ -19,6 +20,7 @@ void csv_reset(struct csv *csv)
     csv_cells_fini(&csv->header.titles);
     free(csv->header.columns);
     csv->header.columns = NULL;
+    bytes_fini(&csv->header.names);
     csv_cells_fini(&csv->cells);
     bytes_fini(&csv->buffer);
     csv->state = CSV_ABOVE;
@@ -31,10 +33,16 @@ enum err csv_end(const struct csv *csv, const struct draft *draft)
 {
     if (csv->state != CSV_ABOVE || csv->above == 0)
         return ERR_OK;
+    if (draft->options->time != NULL)
+        return err_set(ERR_CORRUPT,
+                       "--time: found no column \"%s\" separated by commas, semicolons or tabs; "
+                       "the file begins with \"%s\"",
+                       draft->options->time, csv->first.text);
     return err_set(ERR_CORRUPT,
-                   "found no header with a column \"%s\" separated by commas, semicolons or tabs: "
-                   "specify the time column with --time; the file begins with \"%s\"",
-                   draft->options->time ? draft->options->time : "time", csv->first.text);
+                   "found no column of times separated by commas, semicolons or tabs: specify it "
+                   "with --time NAME, or several with --time A,B,C and --time-format; the file "
+                   "begins with \"%s\"",
+                   csv->first.text);
 }
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
@@ -109,11 +117,6 @@ static enum err add_cell(struct csv *csv, struct draft *draft, uint32_t at)
         return draft_field(draft, draft->field, value);
     case CSV_TAG_LIST:
         return add_tag_list(csv, draft, value.text);
-    case CSV_UNNAMED:
-        if (at > 0)
-            return err_set(ERR_INVALID, "column %u has a value, but no name in the header", at + 1);
-        draft_note(draft, DRAFT_UNNAMED, "the first column has no name and is skipped");
-        return ERR_OK;
     default:
         return ERR_OK;
     }
@@ -155,37 +158,87 @@ static enum err begin_row(const struct csv *csv, struct draft *draft)
     if (logger->kind == LOGGER_NONE || draft->options->table != NULL ||
         csv->header.table_at != CSV_NONE)
         return draft_begin(draft, text_at(csv, csv->header.table_at), csv->header.ours);
-    draft_note(draft, DRAFT_TABLE, "rows go to the table \"%s\"; use --table to choose another",
-               quote((struct slice){logger->table, strlen(logger->table)}).text);
     err = draft_begin(draft, (struct slice){logger->table, strlen(logger->table)}, false);
+    for (size_t i = 0; i < draft->options->constant_count; i++)
+        if (slice_is(draft->options->constants[i].name, "station"))
+            return err;
     if (err == ERR_OK)
         err = draft_tag(draft, (struct slice){"station", 7},
                         (struct slice){logger->station, strlen(logger->station)});
     return err;
 }
 
+/* Whether the text is a time of day, as 12:00, or in a form that needs --time-format, as 12.00. */
+static bool is_time_of_day(struct slice text, const struct intake_options *options)
+{
+    if (text.size > 2 && (text.data[1] == ':' || text.data[2] == ':'))
+        return true;
+    return text.size > 0 && text.size <= CLOCK_SIZE_MAX && options->unit_ns == 0 &&
+           *text.data >= '0' && *text.data <= '9';
+}
+
+/* Join the columns of the time with spaces. Returns false if the last one stands alone. */
+static bool join_time(const struct csv *csv, const struct draft *draft, char out[TIME_SIZE_MAX],
+                      struct slice *time)
+{
+    const struct csv_header *header = &csv->header;
+    size_t size = 0;
+
+    if (header->part_count == 0 || !((header->joins && draft->options->time_format != NULL) ||
+                                     is_time_of_day(*time, draft->options)))
+        return false;
+    for (uint32_t i = 0; i <= header->part_count; i++) {
+        struct slice part = i < header->part_count ? text_at(csv, header->parts[i]) : *time;
+
+        if (part.size == 0 || size + part.size >= TIME_SIZE_MAX)
+            return false;
+        memcpy(out + size, part.data, part.size);
+        size += part.size;
+        out[size++] = ' ';
+    }
+    *time = (struct slice){out, size - 1};
+    return true;
+}
+
+static bool is_part(const struct csv_header *header, uint32_t at)
+{
+    for (uint32_t i = 0; i < header->part_count; i++)
+        if (header->parts[i] == at)
+            return true;
+    return false;
+}
+
+static void set_time_title(struct csv *csv, struct draft *draft, bool is_joined)
+{
+    const struct csv_header *header = &csv->header;
+    char parts[INTAKE_TEXT_SIZE];
+    size_t size = 0;
+
+    for (uint32_t i = 0; is_joined && i < header->part_count && size < sizeof parts / 2; i++)
+        size += (size_t)snprintf(parts + size, sizeof parts - size, "%s%s", i > 0 ? "," : "",
+                                 quote(csv_cells_at(&header->titles, header->parts[i])).text);
+    csv->is_joined = is_joined;
+    draft_time_title(draft, (struct slice){parts, size}, header->columns[header->time_at].name);
+}
+
 static enum err read_row(struct csv *csv, struct draft *draft)
 {
     const struct csv_header *header = &csv->header;
-    struct slice time = text_at(csv, header->time_at), date = text_at(csv, header->date_at);
-    char both[TIME_SIZE_MAX];
-    bool apart = date.size > 0 && date.size + time.size < sizeof both && time.size > 2 &&
-                 (time.data[1] == ':' || time.data[2] == ':');
+    struct slice time = text_at(csv, header->time_at);
+    char joined[TIME_SIZE_MAX];
+    bool is_joined = join_time(csv, draft, joined, &time);
     enum err err = check_width(csv, draft);
 
-    if (apart) {
-        memcpy(both, date.data, date.size);
-        both[date.size] = ' ';
-        memcpy(both + date.size + 1, time.data, time.size);
-        time = (struct slice){both, date.size + 1 + time.size};
-    }
+    if (is_joined != csv->is_joined)
+        set_time_title(csv, draft, is_joined);
     if (err == ERR_OK)
         err = begin_row(csv, draft);
     if (err == ERR_OK)
         err = draft_time(draft, time);
     csv->amid_rows |= err == ERR_OK;
+    csv->has_rows = true;
     for (uint32_t i = 0; i < header->count && err == ERR_OK; i++)
-        if (!apart || i != header->date_at)
+        if (!is_joined || !is_part(header, i))
             err = add_cell(csv, draft, i);
     return err == ERR_OK ? draft_end(draft) : err;
 }
@@ -225,7 +278,9 @@ static enum err read_annotation(struct csv *csv, struct slice record)
     return csv_cells_split(cells, record, csv->separator);
 }
 
-static enum err read_header(struct csv *csv, struct draft *draft, struct slice record, bool by_cr)
+/* `layout` is NULL for a header that was recognized by its titles. */
+static enum err read_header(struct csv *csv, struct draft *draft, struct slice record, bool by_cr,
+                            const struct csv_layout *layout)
 {
     struct csv_header *header = &csv->header;
     enum err err = csv_cells_split(&header->titles, record, csv->separator);
@@ -241,12 +296,12 @@ static enum err read_header(struct csv *csv, struct draft *draft, struct slice r
         return err;
     }
     if (err == ERR_OK)
-        err = csv_header_read(header, draft);
+        err = csv_header_read(header, draft, layout);
     if (err == ERR_OK)
-        draft_time_title(draft, header->columns[header->time_at].name);
+        set_time_title(csv, draft, false);
     csv->state = err == ERR_OK ? CSV_ROWS : CSV_LOST;
     csv->cr_is_text = err == ERR_OK && header->ours && !by_cr;
-    csv->amid_rows = false;
+    csv->amid_rows = csv->has_rows = false;
     draft->separator = csv->separator;
     return err;
 }
@@ -254,18 +309,11 @@ static enum err read_header(struct csv *csv, struct draft *draft, struct slice r
 /* Whether the record is a header with any of the separators. If so, that separator is adopted. */
 static bool find_separator(struct csv *csv, const struct draft *draft, struct slice record)
 {
-    /* Names contain commas more often than semicolons or tabs. Those in our own exports may contain
-     * all three. */
-    bool ours = record.size > 5 && memcmp(record.data, "time,", 5) == 0;
+    char separator = csv_header_separator(draft, record, &csv->cells);
 
-    for (const char *separator = ours ? "," : "\t;,"; *separator != '\0'; separator++) {
-        if (csv_cells_split(&csv->cells, record, *separator) == ERR_OK &&
-            csv_header_fits(draft, &csv->cells)) {
-            csv->separator = *separator;
-            return true;
-        }
-    }
-    return false;
+    if (separator != 0)
+        csv->separator = separator;
+    return separator != 0;
 }
 
 static bool is_like_time(struct slice text)
@@ -278,15 +326,22 @@ static bool is_like_time(struct slice text)
 
 static enum err pass_over(struct csv *csv, const struct draft *draft, struct slice record)
 {
+    const struct csv_layout *layout = &csv->layout;
     struct slice first = {record.data, 0};
 
     while (first.size < record.size && strchr(",;\t", record.data[first.size]) == NULL)
         first.size++;
     if (csv->state == CSV_ABOVE && csv->above++ == 0)
         csv->first = quote(record);
-    if (csv->state == CSV_ABOVE && csv->above > ABOVE_MAX)
+    if (csv->state == CSV_ABOVE && csv->above > CSV_ABOVE_MAX)
         return csv_end(csv, draft);
-    if (csv->state == CSV_LOST || (first.size < record.size && is_like_time(first)))
+    if (csv->state == CSV_LOST ||
+        (layout->line == 0
+             ? first.size < record.size && is_like_time(first)
+             : csv_cells_split(&csv->cells, record, layout->separator) == ERR_OK &&
+                   csv->cells.filled == layout->width && csv->cells.filled > 2 &&
+                   draft_time_kind(draft, csv_cells_at(&csv->cells, layout->time_at)) >
+                       DRAFT_TIME_NUMBER))
         return err_set(ERR_INVALID, "no valid header precedes this row");
     return ERR_OK;
 }
@@ -302,6 +357,28 @@ static bool is_toa5_metadata(struct csv *csv, struct slice time)
     return csv->after_units || is_processing;
 }
 
+/* Whether the record has only words, and no time. */
+static bool is_text(const struct csv *csv, struct slice time)
+{
+    if (time.size > 0 && *time.data >= '0' && *time.data <= '9')
+        return false;
+    for (uint32_t i = 0; i < csv->cells.count; i++)
+        if (cell_look(csv_cells_at(&csv->cells, i)) >= CELL_WHOLE)
+            return false;
+    return !is_like_time(time);
+}
+
+/* Whether the record is another header with the layout of the first. */
+static bool repeats_header(const struct csv *csv, struct slice time)
+{
+    const struct csv_header *header = &csv->header;
+
+    if (csv->layout.line == 0 || header->time_at != csv->layout.time_at || !csv->has_rows ||
+        !slice_equal(time, header->columns[header->time_at].name))
+        return false;
+    return time.size > 0 || is_text(csv, time);
+}
+
 static enum err read_under_header(struct csv *csv, struct draft *draft, struct slice record,
                                   bool by_cr)
 {
@@ -315,25 +392,67 @@ static enum err read_under_header(struct csv *csv, struct draft *draft, struct s
     }
     if (is_toa5_metadata(csv, time))
         return ERR_OK;
-    if (csv->amid_rows ? slice_equal(time, header->columns[header->time_at].name)
-                       : !is_like_time(time)) {
+    if (err == ERR_OK && repeats_header(csv, time))
+        return read_header(csv, draft, record, by_cr, &csv->layout);
+    if ((csv->layout.line == 0 || csv->has_rows) &&
+        draft_column_number(draft->options->time) == 0 &&
+        (csv->amid_rows ? slice_equal(time, header->columns[header->time_at].name)
+                        : !is_like_time(time))) {
         if (find_separator(csv, draft, record))
-            return read_header(csv, draft, record, by_cr);
+            return read_header(csv, draft, record, by_cr, NULL);
         err = csv_cells_split(&csv->cells, record, csv->separator);
     }
     if (err != ERR_OK)
         return err;
+    /* Units may precede the rows, and a legend follow them. A line as wide as the rows might be a
+     * header, without which the next rows would be misread. */
+    if (!csv->amid_rows && !header->ours &&
+        (!csv->has_rows || csv->cells.count < header->count || csv->cells.filled == 1) &&
+        is_text(csv, csv_cells_at(&csv->cells, header->time_at))) {
+        draft_note(draft, DRAFT_TEXT, "lines without times and numbers are skipped, such as \"%s\"",
+                   quote(record).text);
+        return ERR_OK;
+    }
     unescape(csv);
     return read_row(csv, draft);
 }
 
-static bool is_empty(struct slice record)
+/* Read the first row of a text without a header, whose columns are named after their numbers. */
+static enum err read_bare(struct csv *csv, struct draft *draft, struct slice record, bool by_cr)
 {
-    /* DOS ends a file with 0x1a. */
-    for (size_t i = 0; i < record.size; i++)
-        if (record.data[i] == '\0' || strchr(" ,;\t\"\x1a", record.data[i]) == NULL)
-            return false;
-    return true;
+    enum err err = csv_cells_split(&csv->cells, record, csv->separator);
+    struct bytes titles = {0};
+    char date[16] = "";
+
+    if (csv->layout.date_at != CSV_NONE)
+        (void)snprintf(date, sizeof date, "%u,", (unsigned)csv->layout.date_at + 1);
+    if (err == ERR_OK && draft->options->time == NULL)
+        err = err_set(ERR_CORRUPT,
+                      "no header precedes the rows: with --time %s%u, the columns are named after "
+                      "their numbers",
+                      date, (unsigned)csv->layout.time_at + 1);
+    for (uint32_t i = 0; i < csv->cells.count && err == ERR_OK; i++) {
+        char title[32];
+
+        bytes_put(
+            &titles, title,
+            (size_t)snprintf(title, sizeof title, "column_%u%c", (unsigned)i + 1, csv->separator));
+    }
+    if (err == ERR_OK)
+        err = titles.failed ? err_set(ERR_NO_MEMORY, "the names of the columns")
+                            : read_header(csv, draft, bytes_text(&titles), by_cr, &csv->layout);
+    bytes_fini(&titles);
+    return err == ERR_OK ? read_row(csv, draft) : err;
+}
+
+static enum err read_by_layout(struct csv *csv, struct draft *draft, struct slice record,
+                               bool by_cr)
+{
+    if (draft->line < csv->layout.line)
+        return pass_over(csv, draft, record);
+    csv->separator = csv->layout.separator;
+    return csv->layout.is_bare ? read_bare(csv, draft, record, by_cr)
+                               : read_header(csv, draft, record, by_cr, &csv->layout);
 }
 
 enum logger_kind csv_logger_of(const struct csv *csv, const struct draft *draft,
@@ -361,7 +480,7 @@ enum err csv_read(struct csv *csv, struct draft *draft, struct slice record)
 
     record.size -= record.data[record.size - 1] == '\n';
     record.size -= record.size > 0 && record.data[record.size - 1] == '\r';
-    if (is_empty(record)) {
+    if (csv_layout_is_empty(record)) {
         csv->amid_rows = csv->after_units = false;
         return ERR_OK;
     }
@@ -377,7 +496,9 @@ enum err csv_read(struct csv *csv, struct draft *draft, struct slice record)
         return err_set(ERR_INVALID, "InfluxDB ended the export with an error: %s",
                        quote((struct slice){record.data + 1, record.size - 1}).text);
     }
+    if (csv->state == CSV_ABOVE && csv->layout.line > 0)
+        return read_by_layout(csv, draft, record, by_cr);
     if (csv->state == CSV_ANNOTATED || find_separator(csv, draft, record))
-        return read_header(csv, draft, record, by_cr);
+        return read_header(csv, draft, record, by_cr, NULL);
     return pass_over(csv, draft, record);
 }

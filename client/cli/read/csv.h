@@ -1,11 +1,11 @@
 /*
  * csv.h - reads the records of a CSV text in sequence: titles, annotations, headers and rows.
  *
- * The header is the first record that names a time column (csv_header.h). It also determines the
- * separator: a comma, a semicolon or a tab. Another header may follow an empty line or annotations,
- * or is recognized by the name of the time in the same column. After an invalid header, rows are
- * rejected until the next valid one. The files of data loggers have further lines around their
- * headers (logger.h).
+ * The header is the record that the layout says (csv_layout.h), or else the first that names a time
+ * column (csv_header.h). It also determines the separator: a comma, a semicolon or a tab. Another
+ * header may follow an empty line or annotations, or is recognized by the name of the time in the
+ * same column. After an invalid header, rows are rejected until the next valid one. The files of
+ * data loggers have further lines around their headers (logger.h).
  *
  * Errors    As in draft.h.
  * Thread    The caller's.
@@ -29,15 +29,19 @@ struct csv {
     char separator;     /* It is 0 until it is known. */
     bool cr_is_text;    /* A carriage return without a line feed does not end a line. */
     bool amid_rows;     /* The previous record was a row. */
+    bool has_rows;      /* A row has followed the last header. */
+    bool is_joined;     /* The last row had its time in several columns. */
     bool after_units;   /* The previous record was the row of units of a TOA5 file. */
     uint32_t above;     /* The number of records before the first header. */
     struct quote first; /* The first of them. */
     struct csv_cells cells;
     struct bytes buffer; /* Owned: the tags of a list, without their escapes. */
     struct csv_header header;
+    struct csv_layout layout; /* Set by the caller. */
 };
 
-/** Free all memory, and return to the start of a text, where a zeroed structure is too. */
+/** Free all memory, and return to the start of a text, where a zeroed structure is too. The layout
+ * is kept. */
 void csv_reset(struct csv *csv);
 /** The kind of logger whose file the record belongs to, or begins. */
 enum logger_kind csv_logger_of(const struct csv *csv, const struct draft *draft,

@@ -1,5 +1,6 @@
 #include "client/cli/read/csv_header.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "storage/text/quote.h"
@@ -15,7 +16,17 @@ static uint32_t find(const struct csv_cells *cells, const char *words)
     return CSV_NONE;
 }
 
-static uint32_t find_time(const struct draft *draft, const struct csv_cells *cells)
+uint32_t csv_header_find(const struct csv_cells *titles, const char *option)
+{
+    uint32_t number = draft_column_number(option);
+
+    for (uint32_t i = 0; i < titles->count; i++)
+        if (draft_is_named(csv_cells_at(titles, i), option))
+            return i;
+    return number > 0 && number <= titles->count ? number - 1 : CSV_NONE;
+}
+
+uint32_t csv_header_find_time(const struct draft *draft, const struct csv_cells *cells)
 {
     uint32_t found = CSV_NONE;
     unsigned best = 0;
@@ -39,17 +50,29 @@ static bool is_clock(struct slice text)
     return memchr(text.data, ':', text.size) != NULL;
 }
 
-bool csv_header_fits(const struct draft *draft, const struct csv_cells *cells)
+static bool fits(const struct draft *draft, const struct csv_cells *cells)
 {
     int64_t ns;
 
-    if (cells->filled < 2 || find_time(draft, cells) == CSV_NONE)
+    if (cells->filled < 2 || csv_header_find_time(draft, cells) == CSV_NONE)
         return false;
     for (uint32_t i = 0; i < cells->count; i++)
         if (calendar_read(csv_cells_at(cells, i), NULL, &ns) == ERR_OK ||
             is_clock(csv_cells_at(cells, i)))
             return false;
     return true;
+}
+
+char csv_header_separator(const struct draft *draft, struct slice record, struct csv_cells *cells)
+{
+    /* Names contain commas more often than semicolons or tabs. Those in our own exports may contain
+     * all three. */
+    bool ours = record.size > 5 && memcmp(record.data, "time,", 5) == 0;
+
+    for (const char *separator = ours ? "," : "\t;,"; *separator != '\0'; separator++)
+        if (csv_cells_split(cells, record, *separator) == ERR_OK && fits(draft, cells))
+            return *separator;
+    return 0;
 }
 
 /* ---- Titles -------------------------------------------------------------------------------- */
@@ -124,9 +147,11 @@ static enum err read_ordinary(struct csv_header *header, const struct draft *dra
             typed = true;
         else if (i != header->time_at && memchr(column->name.data, ':', column->name.size) != NULL)
             odd = column;
-        if (i != header->time_at && column->role == CSV_OPEN &&
-            draft_is_named(column->name, draft->options->date ? draft->options->date : "date"))
-            header->date_at = i;
+        if (i != header->time_at && column->role == CSV_OPEN && !header->joins &&
+            draft_is_named(column->name, "date")) {
+            header->parts[0] = i;
+            header->part_count = 1;
+        }
     }
     if (draft->logger.kind == LOGGER_HOBO && find(titles, "# ") == 0)
         header->columns[0].role = CSV_OTHER; /* Row numbers, which restart with each export. */
@@ -213,21 +238,101 @@ static enum err read_annotated(struct csv_header *header, const struct draft *dr
 
 /* ---- All ----------------------------------------------------------------------------------- */
 
-static enum err check_duplicates(struct csv_header *header)
+/* Take out the columns of --omit, and an unnamed first one, which has the numbers of the rows. */
+static enum err omit_columns(struct csv_header *header, struct draft *draft)
 {
-    for (uint32_t i = 0; i < header->count; i++) {
-        for (uint32_t j = 0; j < header->count; j++) {
-            struct csv_column *one = &header->columns[i], *other = &header->columns[j];
+    const struct intake_options *options = draft->options;
 
-            if (i == j || one->role > CSV_FIELD || other->role > CSV_FIELD ||
-                !slice_equal(one->name, other->name))
+    for (size_t i = 0; i < options->omitted_count; i++) {
+        uint32_t number = draft_column_number(options->omitted[i]);
+        bool found = false;
+
+        for (uint32_t at = 0; at < header->count; at++) {
+            if (!draft_is_named(header->columns[at].name, options->omitted[i]))
                 continue;
-            if ((one->role == CSV_TAG) == (other->role == CSV_TAG))
-                return err_set(ERR_INVALID, "the header has \"%s\" twice: rename one of them",
-                               quote(one->name).text);
-            if (other->role == CSV_OPEN)
-                other->role = CSV_FIELD;
+            found = true;
+            if (header->columns[at].role != CSV_OTHER)
+                draft_omit(draft, header->columns[at].name);
+            header->columns[at].role = CSV_OTHER;
         }
+        if (!found && number > 0 && number <= header->count) {
+            if (header->columns[number - 1].role != CSV_OTHER)
+                draft_omit(draft, header->columns[number - 1].name);
+            header->columns[number - 1].role = CSV_OTHER;
+        } else if (!found && header->table_at == CSV_NONE) {
+            return err_set(ERR_CANCELED, "--omit: the header has no column \"%s\"",
+                           options->omitted[i]);
+        }
+    }
+    if (header->columns[0].role == CSV_UNNAMED) {
+        header->columns[0].role = CSV_OTHER;
+        if (header->datatypes.count + header->groups.count == 0 && header->table_at == CSV_NONE)
+            draft_omit(draft, (struct slice){"", 0});
+    }
+    return ERR_OK;
+}
+
+/* Whether an earlier column has the name and the role. A tag and a field may share a name. */
+static bool is_repeated(struct csv_header *header, uint32_t at)
+{
+    struct csv_column *one = &header->columns[at];
+
+    for (struct csv_column *other = header->columns; other < one; other++) {
+        if (one->role > CSV_FIELD || other->role > CSV_FIELD ||
+            !slice_equal(one->name, other->name))
+            continue;
+        if ((one->role == CSV_TAG) == (other->role == CSV_TAG))
+            return true;
+        if (other->role == CSV_OPEN)
+            other->role = CSV_FIELD;
+        if (one->role == CSV_OPEN)
+            one->role = CSV_FIELD;
+    }
+    return false;
+}
+
+static bool is_unique(const struct csv_header *header, uint32_t at)
+{
+    for (uint32_t i = 0; i < header->count; i++)
+        if (i != at && slice_equal(header->columns[i].name, header->columns[at].name))
+            return false;
+    return true;
+}
+
+/* A column without a title of its own is named after its number, as in column_3 or power_3. */
+static enum err name_columns(struct csv_header *header, struct draft *draft)
+{
+    enum { SUFFIX_MAX = 16 };
+    size_t capacity = header->titles.buffer.size + (size_t)header->count * SUFFIX_MAX;
+    char *out;
+
+    bytes_clear(&header->names);
+    out = (char *)bytes_add(&header->names, capacity);
+    if (out == NULL)
+        return err_set(ERR_NO_MEMORY, "a header of %u columns", (unsigned)header->count);
+    for (uint32_t at = 0; at < header->count; at++) {
+        struct csv_column *column = &header->columns[at];
+        struct slice title = column->name;
+        bool is_unnamed = column->role == CSV_UNNAMED;
+
+        if (!is_unnamed && !is_repeated(header, at))
+            continue;
+        memcpy(out, title.data, title.size);
+        column->name.data = out;
+        column->name.size += (size_t)snprintf(out + title.size, SUFFIX_MAX, "%s_%u",
+                                              is_unnamed ? "column" : "", (unsigned)at + 1);
+        out += column->name.size;
+        if (is_unnamed)
+            column->role = CSV_OPEN;
+        else
+            draft_note(draft, DRAFT_TWICE,
+                       "the header has \"%s\" twice, so column %u is named \"%s\"; --omit %u "
+                       "leaves it out",
+                       quote(title).text, (unsigned)at + 1, quote(column->name).text,
+                       (unsigned)at + 1);
+        if (!is_unique(header, at))
+            return err_set(ERR_CANCELED, "column %u has no title of its own: use --omit %u",
+                           (unsigned)at + 1, (unsigned)at + 1);
     }
     return ERR_OK;
 }
@@ -240,9 +345,6 @@ static enum err check_options(const struct csv_header *header, const struct draf
     if (header->table_at == CSV_NONE && options->table == NULL && draft->logger.table[0] == '\0')
         return err_set(ERR_CANCELED,
                        "the CSV file does not name a table: specify one with --table");
-    if (options->date != NULL && header->date_at == CSV_NONE &&
-        !draft_is_named(header->columns[header->time_at].name, options->time_title))
-        return err_set(ERR_CANCELED, "--time: the header has no column \"%s\"", options->date);
     for (uint32_t at = 0; at < header->count; at++)
         open |= header->columns[at].role == CSV_OPEN;
     /* In a file of several tables, each may have other tags. */
@@ -278,7 +380,35 @@ static enum err read_foreign(struct csv_header *header, const struct draft *draf
     return read_ordinary(header, draft);
 }
 
-enum err csv_header_read(struct csv_header *header, const struct draft *draft)
+/* Find the columns of the time, by --time, the layout or the titles. */
+static enum err place_time(struct csv_header *header, const struct draft *draft,
+                           const struct csv_layout *layout)
+{
+    const struct intake_options *options = draft->options;
+
+    header->time_at =
+        layout != NULL ? layout->time_at : csv_header_find_time(draft, &header->titles);
+    header->part_count = 0;
+    if (layout != NULL && layout->date_at != CSV_NONE)
+        header->parts[header->part_count++] = layout->date_at;
+    if (!draft_is_named(csv_cells_at(&header->titles, header->time_at), options->time_title)) {
+        for (size_t i = 0; i < options->part_count && i < CSV_PARTS_MAX; i++) {
+            header->parts[header->part_count] = csv_header_find(&header->titles, options->parts[i]);
+            if (header->parts[header->part_count++] == CSV_NONE)
+                return err_set(ERR_CANCELED, "--time: the header has no column \"%s\"",
+                               options->parts[i]);
+        }
+    }
+    header->joins = header->part_count > 0;
+    if (layout != NULL && header->time_at >= header->titles.count)
+        return err_set(ERR_INVALID, "the header has no column %u", (unsigned)header->time_at + 1);
+    if (layout != NULL && header->time_at >= header->count)
+        header->count = header->time_at + 1;
+    return ERR_OK;
+}
+
+enum err csv_header_read(struct csv_header *header, struct draft *draft,
+                         const struct csv_layout *layout)
 {
     enum err err;
 
@@ -289,11 +419,13 @@ enum err csv_header_read(struct csv_header *header, const struct draft *draft)
     header->count = header->titles.count;
     while (header->count > 1 && csv_cells_at(&header->titles, header->count - 1).size == 0)
         header->count--;
-    header->time_at = find_time(draft, &header->titles);
+    err = place_time(header, draft, layout);
+    if (err != ERR_OK)
+        return err;
     header->may_escape = header->time_at == 0 && !header->titles.quoted[0];
     if (header->may_escape)
         (void)csv_cells_unescape(&header->titles);
-    header->date_at = header->table_at = header->field_at = CSV_NONE;
+    header->table_at = header->field_at = CSV_NONE;
     header->ours = header->keeps_blanks = header->time_at == 0 && read_ours(header);
     err = header->ours ? ERR_OK : read_foreign(header, draft);
     if (err != ERR_OK)
@@ -305,6 +437,8 @@ enum err csv_header_read(struct csv_header *header, const struct draft *draft)
         (struct csv_column){cell_trim(header->titles.texts[header->time_at]), CSV_OTHER, 0};
     if (header->table_at != CSV_NONE)
         header->columns[header->table_at].role = CSV_OTHER;
-    err = header->ours ? ERR_OK : check_duplicates(header);
+    err = omit_columns(header, draft);
+    if (err == ERR_OK && !header->ours)
+        err = name_columns(header, draft);
     return err == ERR_OK ? check_options(header, draft) : err;
 }

@@ -13,9 +13,10 @@
 #define CLIENT_CLI_READ_CSV_HEADER_H
 
 #include "client/cli/read/csv_cells.h"
+#include "client/cli/read/csv_layout.h"
 #include "client/cli/read/draft.h"
 
-#define CSV_NONE UINT32_MAX
+enum { CSV_PARTS_MAX = 6 };
 
 enum csv_role {
     CSV_OPEN, /* A tag or a field, which is not decided yet. */
@@ -23,8 +24,8 @@ enum csv_role {
     CSV_FIELD,
     CSV_VALUE,    /* A field whose name is in the column `field_at`. */
     CSV_TAG_LIST, /* a=1,b=2 */
-    CSV_UNNAMED,
-    CSV_OTHER, /* The time, the table, or something that is not stored. */
+    CSV_UNNAMED,  /* Only while the header is read. */
+    CSV_OTHER,    /* The time, the table, or something that is not stored. */
 };
 
 struct csv_column {
@@ -38,19 +39,30 @@ struct csv_header {
     struct csv_cells titles, groups, datatypes, defaults;
 
     struct csv_column *columns; /* Owned. */
+    struct bytes names;         /* Owned: those of columns whose titles are empty or repeated. */
     /* The number of columns, up to the last one with a name. */
     uint32_t count;
-    uint32_t time_at, date_at, table_at, field_at; /* CSV_NONE if there is no such column. */
+    uint32_t time_at, table_at, field_at; /* CSV_NONE if there is no such column. */
+    uint32_t parts[CSV_PARTS_MAX];        /* The columns that precede the time, such as a date. */
+    uint32_t part_count;
+    bool joins; /* They always do. Otherwise a date is a field unless the time is a time of day. */
     bool ours;
     bool may_escape;   /* Its rows may have the escapes of formula.h. */
     bool keeps_blanks; /* A program wrote the text, so spaces around a value are part of it. */
 };
 
-/** Whether a record may be a header: it names a time and something else, and has no date. */
-bool csv_header_fits(const struct draft *draft, const struct csv_cells *cells);
+/** The column that an option names, by its title or else by its number, or CSV_NONE. */
+uint32_t csv_header_find(const struct csv_cells *titles, const char *option);
+/** The column whose title has the best draft_time_rank(), or CSV_NONE. */
+uint32_t csv_header_find_time(const struct draft *draft, const struct csv_cells *titles);
 
-/** Determine the columns. Errors: ERR_INVALID for an invalid header, ERR_CANCELED if the options do
- * not fit it, ERR_LIMIT, ERR_NO_MEMORY. */
-MUST_CHECK enum err csv_header_read(struct csv_header *header, const struct draft *draft);
+/** The separator with which a record may be a header: it names a time and something else, and has
+ * no date. The record is left in `cells`. Returns 0 if there is none. */
+char csv_header_separator(const struct draft *draft, struct slice record, struct csv_cells *cells);
+
+/** Determine the columns. `layout` may be NULL. Errors: ERR_INVALID for an invalid header,
+ * ERR_CANCELED if the options do not fit it, ERR_LIMIT, ERR_NO_MEMORY. */
+MUST_CHECK enum err csv_header_read(struct csv_header *header, struct draft *draft,
+                                    const struct csv_layout *layout);
 
 #endif

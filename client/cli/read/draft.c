@@ -7,167 +7,13 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "client/common/payload/payload_type.h"
 #include "storage/text/quote.h"
-
-/* ---- Known columns --------------------------------------------------------------------------- */
-
-/* A cache of what an import has learned about columns, by table and name. It takes up to 16 MiB.
- * When it is full, it is emptied, and the site is queried again. */
-
-/* ROW_MAX is enough for the columns of a row and the tags of its table. */
-enum { COLUMNS_MAX = 1 << 16, ROW_MAX = 4 * FIELD_COUNT_MAX, KEYS_SIZE_MAX = 4 << 20 };
-
-static void known_fini(struct known *known)
-{
-    free(known->columns);
-    bytes_fini(&known->keys);
-    key_index_fini(&known->index);
-    *known = (struct known){0};
-}
-
-/* Make sure that the columns of one more row fit. This invalidates earlier pointers to columns. */
-static MUST_CHECK enum err known_reserve(struct known *known)
-{
-    if (known->index.used > COLUMNS_MAX || known->keys.size > KEYS_SIZE_MAX)
-        known_fini(known);
-    if (known->index.used + ROW_MAX > known->capacity) {
-        uint32_t capacity = known->index.used + ROW_MAX + ROW_MAX / 4;
-        struct known_column *columns = realloc(known->columns, capacity * sizeof *columns);
-
-        if (columns == NULL)
-            return err_set(ERR_NO_MEMORY, "%u columns", (unsigned)capacity);
-        known->columns = columns;
-        known->capacity = capacity;
-    }
-    return ERR_OK;
-}
-
-static struct slice key_of(const void *owner, uint32_t number)
-{
-    const struct known *known = owner;
-
-    return (struct slice){(const char *)known->keys.data + known->columns[number].key_at,
-                          known->columns[number].key_size};
-}
-
-/* Find a column, or add a zeroed one. Errors: ERR_LIMIT if a name is too long, ERR_NO_MEMORY. */
-static MUST_CHECK enum err known_find(struct known *known, struct slice table, struct slice name,
-                                      struct known_column **ret_column)
-{
-    char buffer[2 * NAME_SIZE_MAX + 8];
-    struct slice key = {buffer, 0}, longer = table.size > name.size ? table : name;
-    uint64_t hash;
-    uint32_t number;
-
-    if (longer.size > NAME_SIZE_MAX)
-        return err_set(ERR_LIMIT, "the name \"%s\" has more than %d bytes", quote(longer).text,
-                       NAME_SIZE_MAX);
-    key.size = key_write_table(table, name, buffer, sizeof buffer);
-    hash = key_hash(key.data, key.size);
-    number = key_index_find(&known->index, known, key_of, key, hash);
-    if (number == KEY_INDEX_NONE) {
-        number = known->index.used;
-        bytes_put(&known->keys, key.data, key.size);
-        if (known->keys.failed || number == known->capacity ||
-            key_index_reserve(&known->index, 1) != ERR_OK)
-            return err_set(ERR_NO_MEMORY, "the names of %u columns", (unsigned)number);
-        known->columns[number] = (struct known_column){
-            .key_at = (uint32_t)(known->keys.size - key.size), .key_size = (uint32_t)key.size};
-        key_index_add(&known->index, hash, number);
-    }
-    *ret_column = &known->columns[number];
-    return ERR_OK;
-}
-
-/* ---- Repeated rows --------------------------------------------------------------------------- */
-
-/*
- * Detects that a row would replace an earlier row of the same file.
- *
- * That happens when the tags of a file are mistaken for fields. Rows are remembered by their
- * hashes, in a table of up to 16 MiB. A single repeat that is far from the original may therefore
- * be missed. A second series with the same timestamps is detected, unless the first has more than
- * about ten million rows.
- */
-
-/* The table grows as long as more than one slot in SPARSE may be in use. */
-enum { BITS_MIN = 12, BITS_MAX = 20, SPARSE = 256 };
-
-struct repeats_place {
-    uint64_t key;
-    uint32_t values;
-    uint32_t line; /* The low 32 bits of the line number. */
-};
-
-void draft_repeats_clear(struct repeats *repeats)
-{
-    free(repeats->places);
-    *repeats = (struct repeats){0};
-}
-
-static bool grow(struct repeats *repeats)
-{
-    unsigned bits = repeats->places == NULL ? BITS_MIN : repeats->bits + 4;
-    struct repeats_place *places = calloc((size_t)1 << bits, sizeof *places);
-
-    if (places == NULL)
-        return false;
-    for (size_t i = 0; repeats->places != NULL && i < (size_t)1 << repeats->bits; i++)
-        if (repeats->places[i].key != 0)
-            places[repeats->places[i].key >> (64 - bits)] = repeats->places[i];
-    free(repeats->places);
-    repeats->places = places;
-    repeats->bits = bits;
-    return true;
-}
-
-static uint64_t mix(uint64_t hash, struct slice text)
-{
-    return (hash ^ key_hash(text.data, text.size)) * UINT64_C(0x9e3779b97f4a7c15);
-}
-
-uint64_t draft_repeats_series_hash(const struct line *row, struct slice extra)
-{
-    uint64_t hash = mix(mix(0, extra), row->table);
-
-    /* Hashes are added, here and below, because JSON members may come in any order. */
-    for (uint32_t i = 0; i < row->tag_count; i++)
-        hash += mix(mix(0, row->tags[i].name), row->tags[i].value);
-    return hash;
-}
-
-/* Remember a row, whose values are still text. *ret_earlier is the line of a row with the same
- * table, tags, time and fields but other values, or 0 if none is known. Errors: ERR_NO_MEMORY. */
-static MUST_CHECK enum err repeats_add(struct repeats *repeats, const struct line *row,
-                                       uint64_t line, uint64_t *ret_earlier)
-{
-    uint64_t key = draft_repeats_series_hash(
-        row, (struct slice){(const char *)&row->time_ns, sizeof row->time_ns});
-    uint64_t values = 0;
-    struct repeats_place *place;
-
-    if (repeats->bits < BITS_MAX && ++repeats->rows * SPARSE > 1U << repeats->bits &&
-        !grow(repeats))
-        return err_set(ERR_NO_MEMORY, "the hashes of recent rows");
-    for (uint32_t i = 0; i < row->field_count; i++) {
-        uint64_t name = mix(0, row->fields[i].name);
-
-        key += name;
-        values += mix(name, row->fields[i].text);
-    }
-    place = &repeats->places[key >> (64 - repeats->bits)];
-    *ret_earlier = place->key == key && place->values != values >> 32
-                       ? line - (uint32_t)(line - place->line)
-                       : 0;
-    *place = (struct repeats_place){key, (uint32_t)(values >> 32), (uint32_t)line};
-    return ERR_OK;
-}
-
-/* ---- The draft ------------------------------------------------------------------------------- */
 
 enum {
     FLOAT_DIGITS = 15,         /* A float holds every integer of this many digits. */
     PIECE_SIZE = 4 << 20,      /* Bytes of values after which a row continues in another piece. */
+    SPILLS_MAX = 3,            /* NAME_string may exist with another type, and so on. */
     REST_FIELDS_MAX = 1 << 16, /* A segment holds no more fields of one table. */
 };
 
@@ -179,14 +25,27 @@ struct deferred_field {
 
 void draft_reset(struct draft *draft)
 {
-    known_fini(&draft->known);
-    draft_repeats_clear(&draft->repeats);
+    /* The table has the tags of the earlier files, even if their rows are still on their way. */
+    for (uint32_t i = 0; i < draft->known.index.used; i++)
+        draft->known.columns[i].is_tag |= draft->known.columns[i].was_tag;
+    draft->lines_before += draft->line;
+    draft->line = 0;
     draft_fold_clear(&draft->fold);
-    bytes_fini(&draft->rest);
+    draft->fold.is_paired = false;
     draft->orders = (struct date_order){0};
+    draft->doubts = (struct time_doubts){0};
     draft->saw_point = draft->saw_comma = false;
     draft->dates = draft->options->dates;
     draft->topics = 0;
+}
+
+void draft_fini(struct draft *draft)
+{
+    known_fini(&draft->known);
+    repeats_clear(&draft->repeats);
+    repeats_clear(&draft->surveyed);
+    draft_fold_clear(&draft->fold);
+    bytes_fini(&draft->rest);
 }
 
 void draft_note(struct draft *draft, enum draft_topic topic, const char *format, ...)
@@ -212,11 +71,37 @@ enum err draft_blame(struct draft *draft, enum err err)
     return ERR_OK;
 }
 
+void draft_lose(struct draft *draft)
+{
+    if (!draft->surveying)
+        draft->sink->lost(draft->sink->ctx, draft->line);
+}
+
+void draft_omit(struct draft *draft, struct slice name)
+{
+    struct intake_summary *summary = &draft->summary;
+    struct quote quoted = quote(name);
+
+    for (uint32_t i = 0; i < summary->omitted_count; i++)
+        if (strcmp(summary->omitted[i].text, quoted.text) == 0)
+            return;
+    if (summary->omitted_count < INTAKE_OMITTED_MAX)
+        summary->omitted[summary->omitted_count++] = quoted;
+}
+
 /* ---- Names --------------------------------------------------------------------------------- */
 
 bool draft_is_named(struct slice name, const char *option)
 {
     return option != NULL && slice_is_any_case(name, option);
+}
+
+uint32_t draft_column_number(const char *option)
+{
+    size_t digits = option != NULL ? strspn(option, "0123456789") : 0;
+
+    return digits > 0 && digits < 7 && option[digits] == '\0' ? (uint32_t)strtoul(option, NULL, 10)
+                                                              : 0;
 }
 
 char draft_take_kind(struct slice *name)
@@ -235,9 +120,35 @@ char draft_take_kind(struct slice *name)
 
 /* ---- Collecting ---------------------------------------------------------------------------- */
 
+static enum err add_tag(struct draft *draft, struct slice name, struct slice value)
+{
+    struct known_column *column;
+    enum err err;
+
+    if (draft->row.tag_count == TAG_COUNT_MAX)
+        return err_set(ERR_LIMIT, "more than %d tags", TAG_COUNT_MAX);
+    err = known_find(&draft->known, draft->row.table, name, &column);
+    if (err != ERR_OK)
+        return err;
+    column->was_tag |= name.size > 0;
+    draft->row.tags[draft->row.tag_count++] = (struct tag){name, value};
+    return ERR_OK;
+}
+
+static enum err check_constants(const struct draft *draft, struct slice name)
+{
+    for (size_t i = 0; i < draft->options->constant_count; i++)
+        if (slice_equal(draft->options->constants[i].name, name))
+            return err_set(ERR_CANCELED,
+                           "--tag: the row has its own \"%s\": choose another name, or use --omit",
+                           quote(name).text);
+    return ERR_OK;
+}
+
 enum err draft_begin(struct draft *draft, struct slice table, bool ours)
 {
     const char *given = draft->options->table;
+    enum err err;
 
     if (table.size == 0 && given == NULL)
         return err_set(ERR_INVALID, "the row has no \"table\": specify one with --table");
@@ -250,24 +161,36 @@ enum err draft_begin(struct draft *draft, struct slice table, bool ours)
     draft->row.table = table;
     draft->row.tag_count = draft->row.field_count = 0;
     draft->row.has_time = true;
+    draft->piece++;
     draft->time.is_local = false;
     draft->field = (struct slice){"", 0};
     draft->text_size = 0;
     bytes_clear(&draft->rest);
     draft->ours = ours;
+    draft->may_replace = draft->options->keeps_last;
     draft->any_bytes = draft->options->encoding == ENCODING_BYTES;
-    draft->tags_open = false;
-    return known_reserve(&draft->known);
+    draft->tags_open = draft->has_table_tags = false;
+    err = known_reserve(&draft->known);
+    for (size_t i = 0; i < draft->options->constant_count && err == ERR_OK; i++)
+        err = add_tag(draft, draft->options->constants[i].name, draft->options->constants[i].value);
+    return err;
 }
 
 enum err draft_tag(struct draft *draft, struct slice name, struct slice value)
 {
+    enum err err;
+
     if (value.size == 0)
         return ERR_OK;
-    if (draft->row.tag_count == TAG_COUNT_MAX)
-        return err_set(ERR_LIMIT, "more than %d tags", TAG_COUNT_MAX);
-    draft->row.tags[draft->row.tag_count++] = (struct tag){name, value};
-    return ERR_OK;
+    err = check_constants(draft, name);
+    return err == ERR_OK ? add_tag(draft, name, value) : err;
+}
+
+/* Whether a text stands in for a measurement, so that it must not outvote the numbers. */
+static bool is_placeholder(struct slice text)
+{
+    return payload_type_is_tentative(&(struct line_field){
+        .name = {"", 0}, .type = FIELD_STRING, .is_inferred = true, .text = text});
 }
 
 static void count_value(struct known_column *column, struct draft_value value)
@@ -276,6 +199,8 @@ static void count_value(struct known_column *column, struct draft_value value)
 
     if (value.form == DRAFT_QUOTED && look >= CELL_WHOLE)
         column->quoted++;
+    else if ((value.form == DRAFT_QUOTED || look == CELL_TEXT) && is_placeholder(value.text))
+        column->placeholders++;
     else if (value.form == DRAFT_QUOTED || look == CELL_TEXT)
         column->texts++;
     else if (value.form == DRAFT_INTEGER)
@@ -284,21 +209,6 @@ static void count_value(struct known_column *column, struct draft_value value)
         column->booleans++;
     else if (look != CELL_MISSING)
         column->floats++;
-}
-
-/* The type that the field has, or should get by a majority of its values. It is 0 if no value has
- * shown one. */
-static enum field_type type_of(const struct known_column *column)
-{
-    uint32_t numbers = column->integers + column->floats;
-
-    if (column->type != 0)
-        return column->type;
-    if (numbers > 0 && numbers >= column->texts && numbers >= column->booleans)
-        return column->floats > 0 ? FIELD_FLOAT : FIELD_INT;
-    if (column->booleans > 0 && column->booleans >= column->texts)
-        return FIELD_BOOL;
-    return column->texts + column->quoted > 0 ? FIELD_STRING : 0;
 }
 
 /* Learn the decimal separator from a cell that is not a string. Returns false if the cell stands
@@ -333,10 +243,40 @@ static enum err defer_field(struct draft *draft, struct deferred_field field)
     return draft->rest.failed ? err_set(ERR_NO_MEMORY, "the fields of a wide row") : ERR_OK;
 }
 
-enum err draft_field(struct draft *draft, struct slice name, struct draft_value value)
+static void drop_field(struct draft *draft, uint32_t at)
 {
-    struct known_column *column = NULL;
-    uint32_t at = draft->row.field_count;
+    size_t after = --draft->row.field_count - at;
+
+    memmove(&draft->row.fields[at], &draft->row.fields[at + 1], after * sizeof *draft->row.fields);
+    memmove(&draft->slots[at], &draft->slots[at + 1], after * sizeof *draft->slots);
+}
+
+/* Two members of a JSON object may end up with one name. Take the earlier out of the row. */
+static void drop_namesake(struct draft *draft, const struct known_column *column, struct slice text)
+{
+    struct line *row = &draft->row;
+
+    for (uint32_t i = 0; i < row->field_count; i++) {
+        if (draft->slots[i].column != column)
+            continue;
+        if (!slice_equal(row->fields[i].text, text)) {
+            (void)err_set(ERR_INVALID,
+                          "the row has \"%s\" twice, so its value \"%s\" is not stored",
+                          quote(column->name).text, quote(row->fields[i].text).text);
+            draft_lose(draft);
+        }
+        drop_field(draft, i);
+        return;
+    }
+}
+
+/* `column` may be NULL if it has not been looked up. */
+static enum err add_field(struct draft *draft, struct slice name, struct known_column *column,
+                          struct draft_value value)
+{
+    bool is_stated = value.type != 0;
+    uint32_t at;
+    enum err err = ERR_OK;
 
     if (draft->logger.kind == LOGGER_TOA5 && cell_among(value.text, "NAN INF -INF ")) {
         draft_note(draft, DRAFT_MISSING,
@@ -346,25 +286,45 @@ enum err draft_field(struct draft *draft, struct slice name, struct draft_value 
     }
     if (is_full(draft))
         return defer_field(draft, (struct deferred_field){name, value});
-    if (value.type == 0) {
-        enum err err = known_find(&draft->known, draft->row.table, name, &column);
-
-        if (err != ERR_OK)
-            return err;
-        if (draft->surveying || type_of(column) == 0)
+    if (column == NULL)
+        err = known_find(&draft->known, draft->row.table, name, &column);
+    if (err != ERR_OK)
+        return err;
+    if (!is_stated) {
+        if (draft->surveying || known_type(column) == 0)
             count_value(column, value);
-        value.type = type_of(column);
+        value.type = known_type(column);
     }
     if (value.form == DRAFT_CELL && value.type != FIELD_STRING &&
         !weigh_cell(draft, name, cell_trim(value.text)))
         return ERR_OK;
+    if (draft->surveying)
+        column->shown = value.type;
+    if (column->piece == draft->piece)
+        drop_namesake(draft, column, value.text);
+    column->piece = draft->piece;
+    at = draft->row.field_count++;
     draft->row.fields[at] =
         (struct line_field){.name = name, .type = value.type, .text = value.text};
-    draft->forms[at] = value.form;
-    draft->columns[at] = column;
-    draft->row.field_count++;
+    draft->slots[at] = (struct draft_slot){column, value.form, .is_stated = is_stated};
     draft->text_size += value.text.size;
     return ERR_OK;
+}
+
+/* A name that no field can have costs only its value. */
+static bool check_name(struct draft *draft, struct slice name)
+{
+    if (name.size > 0 && name.size <= NAME_SIZE_MAX)
+        return true;
+    (void)err_set(ERR_LIMIT, "the name \"%s\" must have 1 to %d bytes", quote(name).text,
+                  NAME_SIZE_MAX);
+    draft_lose(draft);
+    return false;
+}
+
+enum err draft_field(struct draft *draft, struct slice name, struct draft_value value)
+{
+    return check_name(draft, name) ? add_field(draft, name, NULL, value) : ERR_OK;
 }
 
 static enum err learn_tags(struct draft *draft)
@@ -400,7 +360,12 @@ enum err draft_column(struct draft *draft, struct slice name, struct draft_value
     for (size_t i = 0; i < options->tag_count; i++)
         if (draft_is_named(name, options->tags[i]))
             return draft_tag(draft, (struct slice){options->tags[i], name.size}, value.text);
-    err = learn_tags(draft);
+    if (!check_name(draft, name))
+        return ERR_OK;
+    err = check_constants(draft, name);
+    if (err == ERR_OK && !draft->has_table_tags)
+        err = learn_tags(draft);
+    draft->has_table_tags = true;
     if (err == ERR_OK)
         err = known_find(&draft->known, draft->row.table, name, &column);
     if (err != ERR_OK)
@@ -408,7 +373,7 @@ enum err draft_column(struct draft *draft, struct slice name, struct draft_value
     if (column->is_tag)
         return draft_tag(draft, name, value.text);
     draft->tags_open = options->tags == NULL && draft->logger.kind == LOGGER_NONE;
-    return draft_field(draft, name, value);
+    return add_field(draft, name, column, value);
 }
 
 /* ---- Values -------------------------------------------------------------------------------- */
@@ -470,140 +435,236 @@ static void note_loss(struct draft *draft, const struct line_field *field, struc
             quote(field->name).text, quote(text).text);
 }
 
-/* Report how a text is stored, where the user may have meant something else. */
-static void note_text(struct draft *draft, const struct line_field *field, enum draft_form form,
-                      struct known_column *column)
+/* The type that a value has by its own syntax. No digit of an integer is lost. */
+static enum field_type own_type(struct slice text, enum draft_form form, char mark)
 {
-    bool string = field->type == FIELD_STRING;
+    enum cell_look look = cell_look(text);
+    uint64_t bits;
 
-    if (column->noted)
-        return;
-    column->noted = string || form == DRAFT_QUOTED;
-    if (form == DRAFT_QUOTED && (!string || column->quoted > column->texts))
-        draft_note(draft, DRAFT_COLUMN, "field \"%s\": \"%s\" is in quotes, and is stored as %s%s",
-                   quote(field->name).text, quote(field->text).text, field_type_name(field->type),
-                   string ? "; a number has no quotes" : "");
-    else if (string && draft->tags_open)
-        draft_note(draft, DRAFT_COLUMN,
-                   "column \"%s\" is stored as a string field; if it is a tag, use --tags",
-                   quote(field->name).text);
-    else if (string && form == DRAFT_CELL &&
-             (column->floats > 0 ||
-              (field->text.size > 0 && strchr("-0123456789", *field->text.data) != NULL)))
-        draft_note(draft, DRAFT_COLUMN, "column \"%s\" (\"%s\") is stored as strings, not numbers",
-                   quote(field->name).text, quote(field->text).text);
+    if (form == DRAFT_QUOTED)
+        return FIELD_STRING;
+    if (look == CELL_BOOLEAN)
+        return FIELD_BOOL;
+    if (form == DRAFT_INTEGER || (look == CELL_WHOLE && text.size > FLOAT_DIGITS))
+        return cell_read(text, FIELD_INT, mark, &bits)    ? FIELD_INT
+               : cell_read(text, FIELD_UINT, mark, &bits) ? FIELD_UINT
+                                                          : FIELD_STRING;
+    return look >= CELL_WHOLE && cell_read(text, FIELD_FLOAT, mark, &bits) ? FIELD_FLOAT
+                                                                           : FIELD_STRING;
 }
 
-/* The type that a JSON value has by its own syntax. */
-static enum field_type own_type(struct slice text, enum draft_form form)
+static bool has_field(const struct line *row, struct slice name)
 {
-    if (form != DRAFT_BARE)
-        return form == DRAFT_QUOTED ? FIELD_STRING : FIELD_INT;
-    return cell_among(text, "true false ") ? FIELD_BOOL : FIELD_FLOAT;
+    for (uint32_t i = 0; i < row->field_count; i++)
+        if (slice_equal(row->fields[i].name, name))
+            return true;
+    return false;
 }
 
-static enum err read_value(struct draft *draft, struct line_field *field, enum draft_form form,
-                           struct known_column *column)
+/* Move a value to the field NAME_TYPE. Returns ERR_INVALID if there is no such name left. */
+static enum err spill(struct draft *draft, uint32_t at, enum field_type type)
 {
-    struct slice text = cell_trim(field->text);
-    bool good = form < DRAFT_BARE;
+    struct line_field *field = &draft->row.fields[at];
+    struct draft_slot *slot = &draft->slots[at];
+    struct known_column *column = slot->column;
+    bool is_first = slot->spills == 0;
+    char name[NAME_SIZE_MAX + 16];
+    size_t size = field->name.size;
+    enum err err;
 
-    if (field->type != FIELD_STRING) {
-        char mark = mark_of(draft, text, form);
-
-        if (mark == 0)
-            return err_set(ERR_INVALID,
-                           "\"%s\" may have a decimal or a thousands separator: use --decimal "
-                           "comma or --decimal point",
-                           quote(text).text);
-        good = cell_read(text, field->type, mark, &field->bits);
-    }
-    if (good && column != NULL) {
-        note_text(draft, field, form, column);
-        if (field->type == FIELD_FLOAT)
-            note_loss(draft, field, text);
-    } else if (column != NULL && form != DRAFT_CELL) {
-        /* Let the sink report the conflict, or find that the table has been recreated. */
-        field->type = own_type(text, form);
-        column->type = 0;
-        good = field->type == FIELD_STRING || cell_read(text, field->type, '.', &field->bits);
-    }
-    if (good)
-        return ERR_OK;
-    return err_set(
-        ERR_INVALID, "\"%s\" is not a valid %s%s", quote(text).text, field_type_name(field->type),
-        form == DRAFT_INTEGER ? " of 64 bits (write an unsigned integer as {\"unsigned\":...})"
-                              : "");
-}
-
-/* ---- Ending -------------------------------------------------------------------------------- */
-
-static enum err check_repeat(struct draft *draft)
-{
-    uint64_t earlier = 0;
-    enum err err = repeats_add(&draft->repeats, &draft->row, draft->line, &earlier);
-
-    if (err != ERR_OK || earlier == 0)
+    memcpy(name, field->name.data, size);
+    do {
+        size += (size_t)snprintf(name + size, sizeof name - size, "_%s", field_type_name(type));
+        if (size > NAME_SIZE_MAX || slot->spills++ == SPILLS_MAX)
+            return err_set(ERR_INVALID, "\"%s\" is not a valid %s", quote(field->text).text,
+                           field_type_name(field->type));
+    } while (has_field(&draft->row, (struct slice){name, size}));
+    err = known_find(&draft->known, draft->row.table, (struct slice){name, size}, &slot->column);
+    if (err != ERR_OK)
         return err;
-    if (draft->tags_open)
-        return err_set(ERR_CANCELED,
-                       "the row has the same timestamp as line %" PRIu64
-                       " and would overwrite it: specify the columns that distinguish rows with "
-                       "--tags, or use --tags '' to keep the later row",
-                       earlier);
-    draft_note(draft, DRAFT_REPEAT,
-               "the row has the same tags and timestamp as line %" PRIu64
-               "; the last such row is kept",
-               earlier);
+    if (is_first && column->spills++ == 0)
+        draft_note(draft, DRAFT_COLUMN,
+                   "column \"%s\": \"%s\" is not a valid %s; such values are kept in \"%s\"",
+                   quote(field->name).text, quote(field->text).text, field_type_name(field->type),
+                   quote(slot->column->name).text);
+    column->shown = field->type;
+    field->name = slot->column->name;
+    field->type = slot->column->type != 0 ? slot->column->type : type;
+    slot->is_stated = false;
+    return ERR_OK;
+}
+
+/* Convert a value, or make it spill, after which it has to be read again. */
+static enum err read_value(struct draft *draft, uint32_t at)
+{
+    struct line_field *field = &draft->row.fields[at];
+    struct draft_slot *slot = &draft->slots[at];
+    struct slice text = cell_trim(field->text);
+    char mark;
+
+    if (field->type == FIELD_STRING && slot->form < DRAFT_BARE && slot->spills == 0) {
+        slot->is_read = true;
+        return ERR_OK;
+    }
+    mark = mark_of(draft, text, slot->form);
+    if (mark == 0)
+        return err_set(ERR_INVALID,
+                       "\"%s\" may have a decimal or a thousands separator: use --decimal comma or "
+                       "--decimal point",
+                       quote(text).text);
+    if (field->type == FIELD_STRING)
+        slot->is_read = slot->spills > 0 && own_type(text, slot->form, mark) == FIELD_STRING;
+    else
+        slot->is_read = cell_read(text, field->type, mark, &field->bits);
+    if (!slot->is_read)
+        return spill(draft, at, own_type(text, slot->form, mark));
+    if (field->type == FIELD_FLOAT && !slot->is_stated)
+        note_loss(draft, field, text);
     return ERR_OK;
 }
 
 /* If a field's type at the site is not known yet, get the types from the sink, and cache them. A
  * type that the file states is kept. */
-static enum err settle_types(struct draft *draft, uint32_t count)
+static enum err settle_types(struct draft *draft)
 {
     enum field_type stated[LINE_FIELDS_MAX];
     struct line_field *fields = draft->row.fields;
+    uint32_t count = draft->row.field_count;
     bool open = false;
     enum err err;
 
     for (uint32_t i = 0; i < count; i++) {
-        open |= draft->columns[i] != NULL && draft->columns[i]->type == 0;
+        open |= !draft->slots[i].is_stated && draft->slots[i].column->type == 0;
         stated[i] = fields[i].type;
     }
     if (!open)
         return ERR_OK;
     err = draft->sink->types(draft->sink->ctx, &draft->row, draft->any_bytes);
     for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
-        if (draft->columns[i] != NULL)
-            draft->columns[i]->type = fields[i].type;
-        else
+        if (draft->slots[i].is_stated || draft->slots[i].is_read)
             fields[i].type = stated[i];
+        else
+            draft->slots[i].column->type = fields[i].type;
     }
     return err;
 }
 
-static enum err store(struct draft *draft)
+/* Convert all values, and take those out of the row that cannot be stored. */
+static enum err read_values(struct draft *draft)
 {
     struct line *row = &draft->row;
-    enum err err = settle_types(draft, row->field_count);
 
-    for (uint32_t i = 0; i < row->field_count && err == ERR_OK; i++) {
-        err = read_value(draft, &row->fields[i], draft->forms[i], draft->columns[i]);
+    for (bool again = true; again;) {
+        enum err err = settle_types(draft);
+
+        again = false;
+        for (uint32_t i = 0; i < row->field_count && err == ERR_OK;) {
+            err = draft->slots[i].is_read ? ERR_OK : read_value(draft, i);
+            if (err != ERR_INVALID) {
+                again |= !draft->slots[i++].is_read;
+                continue;
+            }
+            (void)err_wrap(err, "column \"%s\"", quote(row->fields[i].name).text);
+            draft_lose(draft);
+            drop_field(draft, i);
+            err = ERR_OK;
+        }
         if (err != ERR_OK)
-            err = err_wrap(err, "%s \"%s\"", draft->forms[i] == DRAFT_CELL ? "column" : "field",
-                           quote(row->fields[i].name).text);
+            return err;
     }
-    return err == ERR_OK ? draft->sink->row(draft->sink->ctx, row, draft->any_bytes) : err;
+    return ERR_OK;
+}
+
+/* ---- Ending -------------------------------------------------------------------------------- */
+
+/* Say how the user can keep the row apart from the one in line `earlier` of the import. */
+static enum err explain_repeat(const struct draft *draft, uint64_t earlier)
+{
+    if (earlier <= draft->lines_before)
+        return err_set(ERR_CANCELED,
+                       "the row has the same tags and timestamp as a row of an earlier file, and "
+                       "other values: import each file with its own --tag NAME=VALUE, name tag "
+                       "columns with --tags, or add --tags '' to keep the later row");
+    return err_set(ERR_CANCELED,
+                   "the row has the same timestamp as line %" PRIu64
+                   " and would overwrite it: name the tag columns with --tags%s, or a finer time "
+                   "with --time; --tags '' keeps the later row",
+                   earlier - draft->lines_before,
+                   draft->time.is_local && draft->options->zone == NULL
+                       ? ", the zone of local times with --zone"
+                       : "");
+}
+
+static enum err check_repeat(struct draft *draft, struct repeats_result *ret_result)
+{
+    const struct line *row = &draft->row;
+    enum err err;
+
+    for (uint32_t i = 0; i < row->field_count; i++) {
+        const struct line_field *field = &row->fields[i];
+
+        draft->hashes[i].column = known_number(&draft->known, draft->slots[i].column);
+        draft->hashes[i].hash = draft->slots[i].is_read && field->type != FIELD_STRING
+                                    ? field->bits
+                                    : key_hash(field->text.data, field->text.size);
+    }
+    err = repeats_add(draft->surveying ? &draft->surveyed : &draft->repeats, row, draft->hashes,
+                      draft->lines_before + draft->line, ret_result);
+    if (err != ERR_OK || ret_result->changed == 0 || draft->may_replace)
+        return err;
+    err = explain_repeat(draft, ret_result->line);
+    if (draft->tags_open)
+        return err;
+    draft_note(draft, DRAFT_REPEAT, "%s", err_detail());
+    return ERR_OK;
+}
+
+static void count_row(struct draft *draft, struct repeats_result repeat)
+{
+    struct intake_summary *summary = &draft->summary;
+    const struct line *row = &draft->row;
+
+    if (summary->rows == 0 || row->time_ns < summary->first_ns)
+        summary->first_ns = row->time_ns;
+    if (summary->rows == 0 || row->time_ns > summary->last_ns)
+        summary->last_ns = row->time_ns;
+    summary->rows++;
+    summary->replaced += repeat.changed > 0;
+    summary->conflicts += repeat.changed > 0 && !draft->may_replace;
+    summary->duplicates += repeat.same == row->field_count;
+    summary->repeated_values += repeat.changed + repeat.same;
+    for (uint32_t i = 0; i < row->field_count; i++) {
+        draft->slots[i].column->shown = row->fields[i].type;
+        draft->slots[i].column->values++;
+    }
+}
+
+static enum err store(struct draft *draft)
+{
+    struct repeats_result repeat;
+    enum err err = read_values(draft);
+
+    if (err != ERR_OK || draft->row.field_count == 0)
+        return err;
+    err = check_repeat(draft, &repeat);
+    if (err == ERR_OK)
+        err = draft->sink->row(draft->sink->ctx, &draft->row, draft->any_bytes);
+    if (err == ERR_OK)
+        count_row(draft, repeat);
+    return err;
 }
 
 static enum err end_piece(struct draft *draft)
 {
-    enum err err = draft->ours || draft->row.field_count == 0 ? ERR_OK : check_repeat(draft);
+    struct repeats_result repeat;
+    enum err err = ERR_OK;
 
-    if (err == ERR_OK && !draft->surveying && draft->row.field_count > 0)
+    if (draft->row.field_count > 0 && !draft->surveying)
         err = store(draft);
+    else if (draft->row.field_count > 0 && draft->tags_open)
+        err = check_repeat(draft, &repeat);
     draft->row.field_count = 0;
+    draft->piece++;
     draft->text_size = 0;
     return err == ERR_OK ? known_reserve(&draft->known) : err;
 }

@@ -6,8 +6,9 @@
  * Most files state neither types nor tags. A value has the type that its file states, or else that
  * of the table's field. A new field gets the type of most of the values that the survey saw
  * (intake.h); for numbers, that is float. A column is a tag if its file, --tags or the table says
- * so. A row that exceeds the limits of a write reaches the sink in several pieces with the same
- * tags and time, which the site merges again.
+ * so. A value that does not fit its type *spills* into the field NAME_TYPE, as in payload_type.h.
+ * A row that exceeds the limits of a write reaches the sink in several pieces with the same tags
+ * and time, which the site merges again.
  *
  * Owner     All texts are borrowed until draft_end().
  * Errors    ERR_INVALID, ERR_LIMIT and ERR_TYPE_CONFLICT reject the row. Others end the text.
@@ -21,45 +22,11 @@
 #include "client/cli/read/cell.h"
 #include "client/cli/read/intake.h"
 #include "client/cli/read/logger.h"
+#include "client/cli/read/repeats.h"
 #include "client/common/formats/line_protocol.h"
 #include "storage/base/bytes.h"
-#include "storage/base/key_index.h"
 #include "storage/base/slice.h"
 #include "storage/text/calendar.h"
-
-/** What an import has learned about a column. */
-struct known_column {
-    uint32_t key_at, key_size;
-    /* How many values of each kind were seen while it had no type. `quoted` counts quoted
-     * numbers. */
-    uint32_t integers, floats, booleans, texts, quoted;
-    enum field_type type; /* The type of the table's field, or 0 until the site has been queried. */
-    /* The table has a tag of this name. In the entry with an empty name, it means that the table's
-     * tags have been fetched. */
-    bool is_tag;
-    bool noted; /* The user was told how its text is stored. */
-};
-
-/** The columns, by table and name. A zeroed struct is empty. */
-struct known {
-    struct known_column *columns; /* Owned. */
-    uint32_t capacity;
-    struct bytes keys; /* Owned. */
-    struct key_index index;
-};
-
-/** Hashes of the earlier rows of the file. A zeroed struct is empty. */
-struct repeats {
-    struct repeats_place *places; /* Owned. There are 2^bits. */
-    unsigned bits;
-    unsigned rows; /* The rows so far, counted until the table has its full size. */
-};
-
-/** Forget all rows, and free the memory. */
-void draft_repeats_clear(struct repeats *repeats);
-
-/** A hash of the table, the tags in any order, and `extra`. */
-uint64_t draft_repeats_series_hash(const struct line *row, struct slice extra);
 
 struct time_title {
     struct slice name; /* The title without its zone. Borrowed. */
@@ -80,9 +47,10 @@ struct date_order {
 /** The progress of each series through a repeated hour. A zeroed struct is empty. */
 struct fold {
     struct fold_series *series; /* Owned. */
+    bool is_paired; /* The file is sorted by local time, so both occurrences are neighbors. */
 };
 
-/** Forget all series, and free the memory. */
+/** Forget all series, but not `is_paired`, and free the memory. */
 void draft_fold_clear(struct fold *fold);
 
 /* How a value was written. */
@@ -103,7 +71,6 @@ struct draft_value {
 enum draft_topic {
     DRAFT_ABOVE,
     DRAFT_COMMENT,
-    DRAFT_DATES,
     DRAFT_DECIMAL,
     DRAFT_EMPTY,
     DRAFT_ENCODING,
@@ -114,16 +81,45 @@ enum draft_topic {
     DRAFT_REPEAT,
     DRAFT_ROUNDED,
     DRAFT_TABLE,
-    DRAFT_UNNAMED,
+    DRAFT_TEXT,
+    DRAFT_TWICE,
     DRAFT_WIDER,
     DRAFT_ZEROS,
     DRAFT_ZONE,
     DRAFT_COLUMN, /* This one is reported once for each column. */
 };
 
+/* What a cell may be, from the worst guide to a time column to the best. */
+enum draft_time_kind {
+    DRAFT_TIME_NONE,
+    DRAFT_TIME_NUMBER, /* It would be a time with --precision. */
+    DRAFT_TIME_CLOCK,  /* A time of day. */
+    DRAFT_TIME_UNIX,
+    DRAFT_TIME_ODD, /* It would be a time with --time-format. */
+    DRAFT_TIME_DATE,
+    DRAFT_TIME_WHOLE, /* A date with a time of day. */
+};
+
+/** What the survey has seen of timestamps that it could not decide. Zeroed, it has seen none. */
+struct time_doubts {
+    struct err_note order; /* The first date whose order was open, as an error. */
+    uint32_t compact;      /* Changes of a Unix time that is also a date such as 2026013112. */
+    bool has_plain;        /* A Unix time was no such date. */
+    int64_t previous_ns;
+    struct quote example;
+};
+
 struct draft {
     const struct intake_options *options;
     const struct intake_sink *sink;
+
+    /* The state of the import. */
+    struct known known;
+    struct repeats repeats, surveyed; /* The rows that were stored, and those of the survey. */
+    uint64_t lines_before;            /* The lines of the earlier files. */
+    uint64_t piece;                   /* Counts the pieces of rows. */
+    int64_t guess_max_ns;             /* A Unix time after this needs --precision. */
+    struct intake_summary summary;
 
     /* The state of the file. */
     bool surveying; /* Nothing is stored or reported. */
@@ -135,26 +131,36 @@ struct draft {
     struct logger logger;
     struct date_order orders; /* For a HOBO logger, which does not state the order of its dates. */
     struct time_title title;  /* The zone in the title of the time column, or zeroed. */
+    char time_name[INTAKE_TEXT_SIZE]; /* The time column, for the summary. */
+    int64_t time_reading; /* Stands for the way of the last timestamp; 0 after a new column. */
+    struct time_doubts doubts;
     struct fold fold;
-    struct known known;
-    struct repeats repeats;
 
     /* The state of the row. */
-    bool ours;      /* It has the form of our exports, in which a later row may replace it. */
-    bool any_bytes; /* Its texts need not be UTF-8. */
-    bool tags_open; /* A column was treated as a field only by default. */
+    bool ours;           /* It has the form of our exports. */
+    bool may_replace;    /* It is no mistake if it replaces an earlier row. */
+    bool any_bytes;      /* Its texts need not be UTF-8. */
+    bool tags_open;      /* A column was treated as a field only by default. */
+    bool has_table_tags; /* The tags of its table have been fetched. */
     struct calendar_time time;
     struct slice time_text;
     struct slice field; /* In a file with one value per row: its field. Otherwise empty. */
     size_t text_size;   /* Bytes of the values in `row`. */
     struct bytes rest;  /* Owned: the fields that do not fit into `row`. */
     struct line row;
-    enum draft_form forms[LINE_FIELDS_MAX];
-    struct known_column *columns[LINE_FIELDS_MAX]; /* NULL where the file states the type. */
+    struct draft_slot {
+        struct known_column *column;
+        enum draft_form form;
+        bool is_stated;       /* The type is that of the file, whatever the table has. */
+        bool is_read;         /* The value has been converted. */
+        uint8_t spills;       /* How often its name has been extended. */
+    } slots[LINE_FIELDS_MAX]; /* One for each field of `row`. */
+    struct repeats_value hashes[LINE_FIELDS_MAX];
 };
 
-/** Forget the file, and free all memory. The options and the sink are kept. */
+/** Forget the state of the file. */
 void draft_reset(struct draft *draft);
+void draft_fini(struct draft *draft);
 
 void draft_note(struct draft *draft, enum draft_topic topic, const char *format, ...)
     PRINTF_LIKE(3, 4);
@@ -162,7 +168,16 @@ void draft_note(struct draft *draft, enum draft_topic topic, const char *format,
  * `err`. */
 MUST_CHECK enum err draft_blame(struct draft *draft, enum err err);
 
-/** Rate how likely a name is that of the time column. The highest rank wins, and 0 rules it out. */
+/** Report a value that cannot be stored, by err_detail(). */
+void draft_lose(struct draft *draft);
+/** Record for the summary that a column is left out. */
+void draft_omit(struct draft *draft, struct slice name);
+
+/** The number that an option gives a column, from 1. It is 0 for a name, or if `option` is NULL. */
+uint32_t draft_column_number(const char *option);
+enum draft_time_kind draft_time_kind(const struct draft *draft, struct slice text);
+/** Rate a name as that of the time column, where several columns have times. The highest rank wins,
+ * and 0 means that the name does not tell. */
 unsigned draft_time_rank(const struct draft *draft, struct slice name);
 /** Whether a name equals the value of an option, ignoring case. `option` may be NULL. */
 bool draft_is_named(struct slice name, const char *option);
@@ -171,8 +186,13 @@ char draft_take_kind(struct slice *name);
 
 /** Begin a row of this table, or of --table if `table` is empty. */
 MUST_CHECK enum err draft_begin(struct draft *draft, struct slice table, bool ours);
-/** Set the title of the time column, which may name the zone of the rows that follow. */
-void draft_time_title(struct draft *draft, struct slice title);
+/** Set the title of the time column, which may name the zone of the rows that follow. `first` is
+ * that of a separate date, or empty. */
+void draft_time_title(struct draft *draft, struct slice first, struct slice title);
+/** End the survey. Returns ERR_CANCELED if it has left open how timestamps are read. */
+MUST_CHECK enum err draft_time_check(const struct draft *draft);
+/** Record for the summary how a timestamp was read: in this unit, or as a date if that is 0. */
+void draft_time_report(struct draft *draft, int64_t unit_ns);
 /** Set the row's time, from a date or a number. */
 MUST_CHECK enum err draft_time(struct draft *draft, struct slice text);
 /** For draft_end(): choose the occurrence of a repeated local time, now that the tags are known. */

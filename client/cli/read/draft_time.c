@@ -1,12 +1,14 @@
 /*
  * draft_time.c - the timestamp of a row of draft.h: its column, its zone and its value.
  */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/cli/read/cell.h"
 #include "client/cli/read/draft.h"
+#include "client/cli/read/time_format.h"
 #include "storage/base/clk.h"
 #include "storage/text/epoch.h"
 #include "storage/text/quote.h"
@@ -23,7 +25,7 @@
 
 #define BEFORE_ZONE " ,-_(["
 
-enum { HOUR_S = 3600, OFFSET_SIZE_MAX = 8 };
+enum { HOUR_S = 3600, OFFSET_SIZE_MAX = 8, COMPACT_MIN = 4 };
 
 /* AST, BST, CST and IST are left out: each is in wide use for more than one offset. */
 static const struct {
@@ -161,7 +163,10 @@ static enum calendar_order date_order_see(struct date_order *orders, struct slic
  * the next occurrence after the previous row of its series. It stays unresolved if there is no such
  * occurrence, or if the previous row is so far away that the series may have missed one of them.
  *
- * Memory    1.5 MiB, once a row lies near such a change. That holds about 50,000 series; the
+ * A file that is sorted by local time has 02:00 02:00 02:30 02:30 instead. It is recognized by two
+ * such neighbors with different values, or by two pairs in a series that had no duplicate before.
+ *
+ * Memory    2.5 MiB, once a row lies near such a change. That holds about 50,000 series; the
  *           repeated times of any others stay unresolved.
  */
 
@@ -170,9 +175,12 @@ enum { SERIES_BITS = 16, PROBES_MAX = 256, NEAR_S = 4 * 3600 };
 struct fold_series {
     uint64_t hash; /* It is 0 if the slot is free. */
     int64_t previous_ns;
-    int64_t
-        /* The step that led to `previous_ns`: negative if time runs backward, and 0 if unknown. */
-        step_ns;
+    /* The step that led to `previous_ns`: negative if time runs backward, and 0 if unknown. */
+    int64_t step_ns;
+    uint64_t values;     /* A hash of those of the previous row. */
+    uint32_t pairs;      /* The repeated times that came twice in a row. */
+    bool has_duplicates; /* So did another time. */
+    bool is_doubled;     /* So did `previous_ns`. */
 };
 
 void draft_fold_clear(struct fold *fold)
@@ -222,10 +230,24 @@ static bool choose(const struct fold_series *series, const struct calendar_time 
     return gap_ns < 2 * shift_ns;
 }
 
+/* Take in a row with the time of its predecessor. Returns whether it is the other occurrence. */
+static bool is_pair(struct fold *fold, struct fold_series *series, const struct calendar_time *time,
+                    uint64_t values)
+{
+    series->has_duplicates |= time->first_ns == time->last_ns;
+    if (series->has_duplicates)
+        return false;
+    series->pairs += !series->is_doubled;
+    series->is_doubled = true;
+    fold->is_paired |= values != series->values || series->pairs > 1;
+    return fold->is_paired;
+}
+
 /* Take in the next time of the series with this hash, and choose its occurrence. Returns
  * ERR_INVALID if it stays unresolved, or ERR_NO_MEMORY. */
 static MUST_CHECK enum err fold_resolve(struct fold *fold, uint64_t series_hash,
-                                        const struct calendar_time *time, int64_t *ret_ns)
+                                        const struct calendar_time *time, uint64_t values,
+                                        int64_t *ret_ns)
 {
     int64_t ns = time->first_ns;
     struct fold_series *series;
@@ -240,14 +262,77 @@ static MUST_CHECK enum err fold_resolve(struct fold *fold, uint64_t series_hash,
                 llabs(ns / NS_PER_S - series->previous_ns / NS_PER_S) <= 2 * (int64_t)NEAR_S;
     if (time->last_ns != ns && !(continues && choose(series, time, &ns)))
         return calendar_reject_repeated(time);
-    if (series != NULL && (!continues || ns != series->previous_ns))
-        *series =
-            (struct fold_series){series_hash | 1, ns, continues ? ns - series->previous_ns : 0};
+    if (continues && ns == series->previous_ns) {
+        if (is_pair(fold, series, time, values))
+            ns = series->step_ns < 0 ? time->first_ns : time->last_ns;
+    } else if (series != NULL) {
+        *series = (struct fold_series){.hash = series_hash | 1,
+                                       .previous_ns = ns,
+                                       .step_ns = continues ? ns - series->previous_ns : 0,
+                                       .values = values,
+                                       .pairs = continues ? series->pairs : 0,
+                                       .has_duplicates = continues && series->has_duplicates};
+    }
     *ret_ns = ns;
     return ERR_OK;
 }
 
 /* ---- The column ---------------------------------------------------------------------------- */
+
+static bool is_clock(struct slice text)
+{
+    size_t at = text.size > 1 && text.data[1] >= '0' && text.data[1] <= '9' ? 2 : 1;
+    char both[48];
+    int64_t ns;
+    int size;
+
+    if (text.size < at + 3 || text.size > 24)
+        return false;
+    size = snprintf(both, sizeof both, "2000-01-01 %.*s", (int)text.size, text.data);
+    if (text.data[at] == '.' && text.size == at + 6 && text.data[at + 3] == '.')
+        both[11 + at] = both[14 + at] = ':';
+    return both[11 + at] == ':' &&
+           calendar_read((struct slice){both, (size_t)size}, NULL, &ns) == ERR_OK;
+}
+
+/* Whether the text is a date in some order of its parts. */
+static bool is_date(struct slice text)
+{
+    static const int32_t utc = 0;
+    struct calendar_time time;
+    enum err err = ERR_INVALID;
+
+    for (int i = CALENDAR_DMY; i <= CALENDAR_YMD && err == ERR_INVALID; i++)
+        err = calendar_read_local(text, &(enum calendar_order){i}, &utc, &time);
+    return err == ERR_OK;
+}
+
+enum draft_time_kind draft_time_kind(const struct draft *draft, struct slice text)
+{
+    static const int32_t utc = 0;
+    const char *given = draft->options->time_format;
+    char format[TIME_FORMAT_SIZE];
+    struct calendar_time time;
+    int64_t ns;
+    enum err err;
+
+    text = cell_trim(text);
+    if (given != NULL && time_format_read(given, text, &utc, &time) == ERR_OK)
+        return DRAFT_TIME_WHOLE;
+    if (text.size <= 8 && is_clock(text) && !is_date(text))
+        return DRAFT_TIME_CLOCK;
+    if (is_date(text))
+        return memchr(text.data, ':', text.size) != NULL || text.size > 12 ? DRAFT_TIME_WHOLE
+                                                                           : DRAFT_TIME_DATE;
+    if (is_clock(text))
+        return DRAFT_TIME_CLOCK;
+    err = epoch_read(text, 0, &ns);
+    if (err == ERR_OK && ns <= draft->guess_max_ns)
+        return DRAFT_TIME_UNIX;
+    if (time_format_propose(text, CALENDAR_OPEN, format))
+        return DRAFT_TIME_ODD;
+    return err == ERR_NOT_FOUND ? DRAFT_TIME_NONE : DRAFT_TIME_NUMBER;
+}
 
 unsigned draft_time_rank(const struct draft *draft, struct slice name)
 {
@@ -270,8 +355,11 @@ unsigned draft_time_rank(const struct draft *draft, struct slice name)
            draft_is_named(title.name, "date time");
 }
 
-void draft_time_title(struct draft *draft, struct slice title)
+void draft_time_title(struct draft *draft, struct slice first, struct slice title)
 {
+    (void)snprintf(draft->time_name, sizeof draft->time_name, "%s%s%s", quote(first).text,
+                   first.size > 0 ? "," : "", quote(title).text);
+    draft->time_reading = 0;
     draft->title = (struct time_title){0};
     /* Elsewhere, CET often stands for a zone with summer time. A HOBO file would list both. */
     if (time_title_parse(title, &draft->title) && draft->title.abbreviated &&
@@ -281,15 +369,45 @@ void draft_time_title(struct draft *draft, struct slice title)
 
 /* ---- The value ----------------------------------------------------------------------------- */
 
-static void note_order(struct draft *draft)
+static void describe(const struct draft *draft, int64_t unit_ns, char out[INTAKE_TEXT_SIZE])
 {
-    static const char *const firsts[] = {
-        [CALENDAR_DMY] = "day", [CALENDAR_MDY] = "month", [CALENDAR_YMD] = "year"};
+    static const char *const orders[] = {[CALENDAR_OPEN] = "",
+                                         [CALENDAR_DMY] = ", day first",
+                                         [CALENDAR_MDY] = ", month first",
+                                         [CALENDAR_YMD] = ", year first"};
+    const char *zone = draft->options->zone, *order = orders[draft->dates];
+    int minutes = abs(draft->title.east_s) / 60;
 
-    if (draft->dates != draft->options->dates)
-        draft_note(draft, DRAFT_DATES, "dates are read with the %s first%s", firsts[draft->dates],
-                   draft->logger.kind == LOGGER_HOBO ? "; use --dates if that is wrong"
-                                                     : ", as inferred from some of them");
+    if (unit_ns > NS_PER_S)
+        (void)snprintf(out, INTAKE_TEXT_SIZE, "Unix time in %s",
+                       unit_ns == 60 * NS_PER_S ? "minutes" : "hours");
+    else if (unit_ns != 0)
+        (void)snprintf(out, INTAKE_TEXT_SIZE, "Unix time in %s", epoch_unit_name(unit_ns));
+    else if (draft->time.is_local)
+        (void)snprintf(out, INTAKE_TEXT_SIZE, "zone %.80s%s",
+                       zone != NULL ? zone : "UTC, since there is no --zone", order);
+    else if (draft->title.has_offset && zone == NULL)
+        (void)snprintf(out, INTAKE_TEXT_SIZE, "zone %c%02d:%02d from the title%s",
+                       draft->title.east_s < 0 ? '-' : '+', minutes / 60, minutes % 60, order);
+    else
+        (void)snprintf(out, INTAKE_TEXT_SIZE, "offsets from the file%s", order);
+}
+
+void draft_time_report(struct draft *draft, int64_t unit_ns)
+{
+    int64_t reading = unit_ns != 0 ? unit_ns : -1 - 2 * (int)draft->dates - draft->time.is_local;
+    struct intake_summary *summary = &draft->summary;
+    struct intake_time *time = &summary->times[summary->time_count];
+
+    if (reading == draft->time_reading || summary->time_count == INTAKE_TIMES_MAX)
+        return;
+    draft->time_reading = reading;
+    memcpy(time->column, draft->time_name, sizeof time->column);
+    describe(draft, unit_ns, time->reading);
+    for (const struct intake_time *other = summary->times; other < time; other++)
+        if (strcmp(other->column, time->column) == 0 && strcmp(other->reading, time->reading) == 0)
+            return;
+    summary->time_count++;
 }
 
 /* Check a time that was read in the zone of --zone against what the file says. */
@@ -297,7 +415,7 @@ static enum err check_zone(struct draft *draft)
 {
     const struct time_title *title = &draft->title;
 
-    if (draft->options->has_zone) {
+    if (draft->options->zone != NULL) {
         if (title->has_offset && title->east_s != zone_offset_s(draft->time.first_ns / NS_PER_S))
             draft_note(draft, DRAFT_ZONE,
                        "--zone overrides the different offset in the title of the time column");
@@ -305,58 +423,157 @@ static enum err check_zone(struct draft *draft)
         return err_set(ERR_CANCELED,
                        "the zone in the title of the time column does not determine an offset; "
                        "specify it with --zone, such as America/Chicago or -06:00");
-    } else if (draft->logger.kind != LOGGER_NONE) {
-        draft_note(draft, DRAFT_ZONE,
-                   "the file does not state a time zone, so timestamps are read as UTC; use --zone "
-                   "if the logger's clock has an offset");
     }
     return ERR_OK;
 }
 
+/* A date in an open order would leave a part of the file stored, so it ends the text. The survey
+ * reads on, since a later date may decide it. */
+static enum err check_order(struct draft *draft, struct slice text)
+{
+    struct err_note cause;
+    bool is_open;
+
+    err_save(&cause, ERR_INVALID);
+    is_open = draft->dates == CALENDAR_OPEN && is_date(text) &&
+              calendar_read_local(text, NULL, &(int32_t){0}, &(struct calendar_time){0}) != ERR_OK;
+    if (!is_open)
+        return err_set(ERR_INVALID, "%s", cause.detail);
+    (void)err_set(ERR_CANCELED,
+                  "the order of day, month and year in \"%s\" is ambiguous: use --dates dmy, "
+                  "--dates mdy or --dates ymd",
+                  quote(text).text);
+    if (!draft->surveying)
+        return ERR_CANCELED;
+    if (draft->doubts.order.code == ERR_OK)
+        err_save(&draft->doubts.order, err_wrap(ERR_CANCELED, "line %" PRIu64, draft->line));
+    return ERR_INVALID;
+}
+
 static enum err read_calendar(struct draft *draft, struct slice text)
 {
-    bool by_title = draft->title.has_offset && !draft->options->has_zone;
+    const struct intake_options *options = draft->options;
+    const int32_t *east_s =
+        draft->title.has_offset && options->zone == NULL ? &draft->title.east_s : NULL;
     enum err err;
 
-    if (draft->surveying && draft->logger.kind == LOGGER_HOBO &&
-        draft->options->dates == CALENDAR_OPEN)
+    if (options->time_format != NULL)
+        return time_format_read(options->time_format, text, east_s, &draft->time);
+    if (draft->surveying && draft->logger.kind == LOGGER_HOBO && options->dates == CALENDAR_OPEN)
         draft->dates = date_order_see(&draft->orders, text);
-    err = calendar_read_local(text, &draft->dates, by_title ? &draft->title.east_s : NULL,
-                              &draft->time);
-    if (err == ERR_OK)
-        draft->row.time_ns = draft->time.first_ns;
-    return err;
+    err = calendar_read_local(text, &draft->dates, east_s, &draft->time);
+    return err == ERR_INVALID ? check_order(draft, text) : err;
+}
+
+/* From 2030 on, 2030013112 is a plausible Unix time. But few Unix times are also such dates. */
+static void watch_compact(struct draft *draft, struct slice text)
+{
+    struct time_doubts *doubts = &draft->doubts;
+    char format[TIME_FORMAT_SIZE];
+
+    if (doubts->has_plain || doubts->previous_ns == draft->row.time_ns)
+        return;
+    doubts->has_plain = text.size != 10 || memcmp(text.data, "19", 2) < 0 ||
+                        !time_format_propose(text, CALENDAR_OPEN, format);
+    doubts->previous_ns = draft->row.time_ns;
+    doubts->compact++;
+    doubts->example = quote(text);
+}
+
+enum err draft_time_check(const struct draft *draft)
+{
+    const struct time_doubts *doubts = &draft->doubts;
+
+    if (doubts->order.code != ERR_OK && draft->dates == CALENDAR_OPEN)
+        return err_set(ERR_CANCELED, "%s", doubts->order.detail);
+    if (doubts->compact >= COMPACT_MIN && !doubts->has_plain)
+        return err_set(ERR_CANCELED,
+                       "timestamps such as \"%s\" look like dates: use --time-format "
+                       "'%%Y%%m%%d%%H', or --precision s for Unix time",
+                       doubts->example.text);
+    return ERR_OK;
+}
+
+/* Returns ERR_NOT_FOUND if the text is not a number. */
+static enum err read_epoch(struct draft *draft, struct slice text)
+{
+    int64_t unit_ns = draft->options->unit_ns;
+    enum err err = epoch_read(text, unit_ns, &draft->row.time_ns);
+    char doubt[EPOCH_DOUBT_SIZE];
+
+    if (err != ERR_OK)
+        return err;
+    if (unit_ns != 0 && epoch_doubt(draft->row.time_ns, unit_ns, doubt))
+        draft_note(draft, DRAFT_PRECISION, "%s", doubt);
+    if (unit_ns == 0) {
+        int64_t whole = 0;
+
+        for (size_t i = 0; i < text.size && text.data[i] >= '0' && text.data[i] <= '9'; i++)
+            whole = whole * 10 + (text.data[i] - '0');
+        unit_ns = epoch_likely_unit(whole);
+        if (draft->surveying)
+            watch_compact(draft, text);
+        if (draft->row.time_ns > draft->guess_max_ns)
+            return err_set(ERR_INVALID,
+                           "as Unix time it is %s, in the future; confirm that with --precision %s",
+                           quote_time(draft->row.time_ns).text, epoch_unit_name(unit_ns));
+    }
+    draft_time_report(draft, unit_ns);
+    return ERR_OK;
+}
+
+/* Add to the error the pattern that would read the text, if its form is unknown. */
+static enum err reject(const struct draft *draft, struct slice text)
+{
+    char format[TIME_FORMAT_SIZE];
+    struct err_note cause;
+    bool is_number = cell_look(text) >= CELL_WHOLE;
+
+    err_save(&cause, ERR_INVALID);
+    if (draft->options->time_format != NULL || is_date(text) ||
+        !time_format_propose(text, draft->dates, format))
+        return err_set(ERR_INVALID, "invalid timestamp \"%s\": %s", quote(text).text, cause.detail);
+    return err_set(ERR_INVALID, "invalid timestamp \"%s\": use --time-format '%s'%s",
+                   quote(text).text, format,
+                   is_number          ? ", or --precision for Unix time"
+                   : format[1] != 'Y' ? ", and check the order of day and month"
+                                      : "");
 }
 
 enum err draft_time(struct draft *draft, struct slice text)
 {
-    int64_t unit_ns = draft->options->unit_ns;
-    char doubt[EPOCH_DOUBT_SIZE];
-    enum err err;
+    enum err err = ERR_NOT_FOUND;
 
     text = draft->time_text = cell_trim(text);
-    err = epoch_read(text, unit_ns, &draft->row.time_ns);
-    if (err == ERR_OK && unit_ns != 0 && epoch_doubt(draft->row.time_ns, unit_ns, doubt))
-        draft_note(draft, DRAFT_PRECISION, "%s", doubt);
+    if (draft->options->time_format == NULL)
+        err = read_epoch(draft, text);
+    if (err != ERR_NOT_FOUND)
+        return err == ERR_OK ? ERR_OK : reject(draft, text);
+    err = read_calendar(draft, text);
     if (err == ERR_NOT_FOUND)
-        err = read_calendar(draft, text);
-    if (err == ERR_NOT_FOUND && cell_look(text) >= CELL_WHOLE)
-        err = err_set(ERR_INVALID, "expected plain digits; a spreadsheet rounds long numbers "
-                                   "unless their column is formatted as text");
+        err = err_set(ERR_INVALID, "%s",
+                      cell_look(text) >= CELL_WHOLE
+                          ? "expected plain digits; a spreadsheet rounds long numbers unless their "
+                            "column is formatted as text"
+                          : "expected a time such as 2026-01-31 12:00:00, or use --time-format");
     if (err != ERR_OK)
-        return err_wrap(ERR_INVALID, "invalid timestamp \"%s\"", quote(text).text);
-    note_order(draft);
+        return err == ERR_CANCELED ? err : reject(draft, text);
+    draft->row.time_ns = draft->time.first_ns;
+    draft_time_report(draft, 0);
     return draft->time.is_local ? check_zone(draft) : ERR_OK;
 }
 
 enum err draft_time_resolve(struct draft *draft)
 {
+    uint64_t values = 0;
     enum err err;
 
-    if (!draft->options->has_zone || !fold_is_near(&draft->time))
+    if (draft->options->zone == NULL || !fold_is_near(&draft->time))
         return ERR_OK;
-    err = fold_resolve(&draft->fold, draft_repeats_series_hash(&draft->row, draft->field),
-                       &draft->time, &draft->row.time_ns);
+    for (uint32_t i = 0; i < draft->row.field_count; i++)
+        values += key_hash(draft->row.fields[i].text.data, draft->row.fields[i].text.size);
+    err = fold_resolve(&draft->fold, repeats_series_hash(&draft->row, draft->field), &draft->time,
+                       values, &draft->row.time_ns);
     if (err == ERR_INVALID)
         return err_wrap(err, "\"%s\" is ambiguous, and the order of rows does not resolve it",
                         quote(draft->time_text).text);

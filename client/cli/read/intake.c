@@ -5,6 +5,7 @@
 
 #include "client/cli/read/csv.h"
 #include "client/cli/read/json_row.h"
+#include "storage/base/clk.h"
 #include "storage/base/slice.h"
 
 /* ---- The end of a record --------------------------------------------------------------------- */
@@ -135,21 +136,32 @@ static size_t cutter_json(struct cutter *cutter, struct slice text, bool more)
 
 /* ---- The intake ------------------------------------------------------------------------------ */
 
+/* A forecast may lie this far ahead. The clock of this machine may not have been set. */
+#define AHEAD_NS   (366 * 86400 * NS_PER_S)
+#define NOW_MIN_NS (INT64_C(1767225600) * NS_PER_S)
+
+enum { WAITING_MAX = 64 }; /* The lines that a slow pipe may send before its first row. */
+
 struct intake {
-    bool json, surveyed;
-    bool skipping; /* The rest of a line that was too long is being skipped. */
+    bool json;
+    enum { STAGE_NEW, STAGE_SURVEY, STAGE_STORE } stage;
+    bool skipping;       /* The rest of a line that was too long is being skipped. */
+    uint32_t time_count; /* That of the summary before the survey, whose readings are tentative. */
     struct cutter cutter;
     struct bytes converted; /* Owned: a Latin-1 record, converted to UTF-8. */
     struct draft draft;
     struct csv csv;
     struct json_row rows;
+    struct csv_layout_record records[CSV_LAYOUT_RECORDS];
 };
 
 struct intake *intake_new(const struct intake_options *options, const struct intake_sink *sink)
 {
     struct intake *intake = calloc(1, sizeof *intake);
+    int64_t now_ns = clk_wall_ns();
 
     if (intake != NULL) {
+        intake->draft.guess_max_ns = (now_ns > NOW_MIN_NS ? now_ns : NOW_MIN_NS) + AHEAD_NS;
         intake->draft.options = options;
         intake->draft.sink = sink;
     }
@@ -162,7 +174,7 @@ void intake_free(struct intake *intake)
         return;
     csv_reset(&intake->csv);
     json_row_fini(&intake->rows);
-    draft_reset(&intake->draft);
+    draft_fini(&intake->draft);
     bytes_fini(&intake->converted);
     free(intake);
 }
@@ -171,20 +183,39 @@ static void go_to_start(struct intake *intake, bool surveying)
 {
     intake->cutter = (struct cutter){0};
     intake->skipping = false;
-    intake->rows.arrays = 0;
+    json_row_rewind(&intake->rows, surveying);
     csv_reset(&intake->csv);
     intake->draft.line = 1;
     intake->draft.surveying = surveying;
     intake->draft.logger = (struct logger){0};
-    draft_repeats_clear(&intake->draft.repeats);
     draft_fold_clear(&intake->draft.fold);
 }
 
 void intake_begin(struct intake *intake, bool json)
 {
     intake->json = json;
-    intake->surveyed = false;
+    intake->stage = STAGE_NEW;
+    intake->csv.layout = (struct csv_layout){0};
     draft_reset(&intake->draft);
+}
+
+const struct intake_summary *intake_summary(struct intake *intake)
+{
+    struct draft *draft = &intake->draft;
+
+    draft->summary.known = &draft->known;
+    draft->summary.is_partial = draft->repeats.is_partial || draft->known.forgotten > 0;
+    return &draft->summary;
+}
+
+enum err intake_reject_encoding(struct slice line)
+{
+    size_t valid = encoding_valid(line);
+
+    return err_set(ERR_INVALID,
+                   "the line is not UTF-8 (its byte %zu is 0x%02X): if it is Latin-1 or "
+                   "Windows-1252, use --encoding latin1",
+                   valid + 1, (unsigned)(uint8_t)line.data[valid]);
 }
 
 static enum err read_record(struct intake *intake, struct slice record)
@@ -198,7 +229,7 @@ static enum err read_record(struct intake *intake, struct slice record)
             draft_note(&intake->draft, DRAFT_ENCODING,
                        "text that is not UTF-8 is read as Windows-1252");
         } else if (encoding == ENCODING_UTF8) {
-            enum err err = encoding_check("it", record);
+            enum err err = intake_reject_encoding(record);
 
             /* It may be the header, without which no row can be read. */
             return intake->json || intake->csv.state != CSV_ABOVE ? err : ERR_CORRUPT;
@@ -272,15 +303,71 @@ static enum err read_records(struct intake *intake, struct slice text, bool more
     return ERR_OK;
 }
 
+/* Find the layout of a CSV text. Returns false if it is worth waiting for more of the text. */
+static bool find_layout(struct intake *intake, struct slice text, bool more)
+{
+    bool has_more = more && text.size < INTAKE_SURVEY_SIZE;
+    struct cutter cutter = {0};
+    size_t count = 0, size;
+    uint64_t line = 1;
+
+    for (; text.size > 0 && count < CSV_LAYOUT_RECORDS; text.data += size, text.size -= size) {
+        struct slice record = {text.data, size = cutter_csv(&cutter, text, more, 0, true)};
+
+        if (size == 0 || size >= INTAKE_CSV_MAX)
+            break;
+        while (record.size > 0 && memchr("\r\n", record.data[record.size - 1], 2) != NULL)
+            record.size--;
+        if (!csv_layout_is_empty(record))
+            intake->records[count++] = (struct csv_layout_record){record, line};
+        line += count_lines(intake, text.data, text.data + size);
+    }
+    intake->draft.logger = (struct logger){0};
+    return csv_layout_find(&intake->csv.layout, &intake->draft, intake->records, count,
+                           &intake->csv.cells) ||
+           !has_more || count > WAITING_MAX;
+}
+
+/* Returns ERR_END if the text has no row yet, and will be passed again when it has grown. */
+static enum err survey(struct intake *intake, struct slice text, bool more)
+{
+    size_t used;
+    enum err err;
+
+    if (intake->stage == STAGE_NEW) {
+        if (!intake->json && !find_layout(intake, text, more))
+            return ERR_END;
+        go_to_start(intake, true);
+        intake->time_count = intake->draft.summary.time_count;
+        intake->stage = STAGE_SURVEY;
+    }
+    err = read_records(intake, text, more, &used);
+    if (err == ERR_OK && more && used == 0)
+        return ERR_END;
+    return err == ERR_OK ? draft_time_check(&intake->draft) : err;
+}
+
+enum err intake_survey(struct intake *intake, struct slice text, bool more)
+{
+    enum err err = survey(intake, text, more);
+
+    return err == ERR_END ? ERR_OK : err;
+}
+
 enum err intake_feed(struct intake *intake, struct slice text, bool more, size_t *ret_used)
 {
     enum err err = ERR_OK;
 
-    if (!intake->surveyed) {
-        go_to_start(intake, true);
-        err = read_records(intake, text, more, ret_used);
+    *ret_used = 0;
+    if (intake->stage != STAGE_STORE) {
+        err = survey(intake, text, more);
+        if (err == ERR_END)
+            return ERR_OK;
+        if (err == ERR_OK)
+            intake->draft.summary.time_count = intake->time_count;
+        repeats_clear(&intake->draft.surveyed);
         go_to_start(intake, false);
-        intake->surveyed = true;
+        intake->stage = STAGE_STORE;
     }
     if (err == ERR_OK)
         err = read_records(intake, text, more, ret_used);

@@ -7,22 +7,30 @@
  * The first row alone often does not show how a file must be read, so the first piece is read
  * twice. The first pass, the *survey*, stores nothing. It finds out what the columns hold, the
  * decimal separator, and the order of day and month. Input that is still ambiguous is rejected,
- * with a message that names the option to resolve it. What was inferred or skipped is reported in a
- * note.
+ * with a message that names the option to resolve it.
  *
- * Memory    A few times the longest record, and at most 48 MiB about columns and recent rows.
+ * One intake reads all texts of an import, so it notices rows that replace those of another text.
+ * What it has understood is in its summary; notes are for what it skips or doubts.
+ *
+ * Memory    A few times the longest record, and at most 96 MiB about columns and recent rows.
  * Thread    The caller's.
  */
 #ifndef CLIENT_CLI_READ_INTAKE_H
 #define CLIENT_CLI_READ_INTAKE_H
 
+#include "client/cli/read/known.h"
 #include "client/common/formats/line_protocol.h"
 #include "storage/text/calendar.h"
 #include "storage/text/encoding.h"
+#include "storage/text/quote.h"
 
 enum {
     INTAKE_CSV_MAX = 32 << 20,   /* The maximum size of a record, which fits the longest strings. */
     INTAKE_JSON_MAX = 256 << 20, /* VictoriaMetrics puts a whole series into one record. */
+    INTAKE_SURVEY_SIZE = 4 << 20, /* Bytes that the first piece should have. */
+    INTAKE_TIMES_MAX = 8,
+    INTAKE_OMITTED_MAX = 32,
+    INTAKE_TEXT_SIZE = 160,
 };
 
 /** The user's options. A zero member was not given. All pointers are borrowed. */
@@ -30,10 +38,19 @@ struct intake_options {
     const char *table;       /* For rows that do not name theirs. */
     const char *const *tags; /* Names of columns that are tags; there may be none. */
     size_t tag_count;
-    const char *time, *date; /* The time column, and the date column if that is separate. */
+    bool keeps_last;             /* Rows may replace each other. */
+    const struct tag *constants; /* Tags for every row. */
+    size_t constant_count;
+    /* Columns are given by their names, or in CSV by their numbers from 1. */
+    const char *const *omitted;
+    size_t omitted_count;
+    const char *time;         /* The time column, or the last of several. */
+    const char *const *parts; /* The columns whose texts precede that of `time`, such as a date. */
+    size_t part_count;
     const char *time_title;  /* --time as a whole, since a title may contain commas. */
-    const char *path;        /* The path of the file that is being read, or NULL. */
-    bool has_zone;           /* --zone was given, and overrides the zone in a title. */
+    const char *time_format; /* It has passed time_format_check(). */
+    const char *path;        /* Of the file that is being read, or NULL. */
+    const char *zone;        /* The name that zone_set() was given. It overrides a title's zone. */
     int64_t unit_ns;         /* The unit of numeric timestamps. */
     enum calendar_order dates;
     char decimal; /* '.' or ',' */
@@ -54,6 +71,25 @@ struct intake_sink {
     void (*bad)(void *ctx, uint64_t line);
     /** Show a note to the user. */
     void (*note)(void *ctx, uint64_t line, const char *text);
+    /** A value cannot be stored, although the rest of its row may be; err_detail() says why. */
+    void (*lost)(void *ctx, uint64_t line);
+};
+
+/** What was understood of all texts so far. */
+struct intake_summary {
+    const struct known *known; /* The columns. */
+    struct intake_time {
+        char column[INTAKE_TEXT_SIZE], reading[INTAKE_TEXT_SIZE];
+    } times[INTAKE_TIMES_MAX]; /* The first distinct ways in which timestamps were read. */
+    struct quote omitted[INTAKE_OMITTED_MAX]; /* The first columns that were left out. */
+    uint32_t time_count, omitted_count;
+    uint64_t rows;             /* The rows that the sink has taken. */
+    int64_t first_ns, last_ns; /* The range of their timestamps. */
+    /* Those that changed a value of an earlier row, and those that only repeated earlier values. */
+    uint64_t replaced, duplicates;
+    uint64_t conflicts;       /* Those of the former that were not meant to. */
+    uint64_t repeated_values; /* The values that met an earlier one, equal or not. */
+    bool is_partial;          /* Not all rows were compared, so there may be more (repeats.h). */
 };
 
 struct intake;
@@ -62,7 +98,17 @@ struct intake;
 struct intake *intake_new(const struct intake_options *options, const struct intake_sink *sink);
 void intake_free(struct intake *intake); /* NULL is allowed. */
 
-/** Begin a CSV or JSON text. Of earlier texts, only the name of their database is remembered. */
+/** Survey the first piece of a text, after intake_begin(), so that a mistake in a later text shows
+ * before the first is stored. Such an intake is not fed. Errors as for intake_feed(). */
+MUST_CHECK enum err intake_survey(struct intake *intake, struct slice text, bool more);
+
+/** Set the error for a line that is not UTF-8, in any format. Returns ERR_INVALID. */
+enum err intake_reject_encoding(struct slice line);
+
+/** Valid until the next call on the intake. */
+const struct intake_summary *intake_summary(struct intake *intake);
+
+/** Begin a CSV or JSON text. */
 void intake_begin(struct intake *intake, bool json);
 
 /**

@@ -7,7 +7,12 @@
  *     series   {"metric":{"__name__":"up", ...}, "values":[...], "timestamps":[...]}
  *              of VictoriaMetrics: the name is the table, and the field is "value"
  *
- * Members may be in any order. null is no value.
+ * Members may be in any order. null is no value. Objects and arrays among the values are flattened
+ * by the decoder of MQTT payloads, so {"a":{"b":[1]}} is the field a_b_0. But a list of objects
+ * with times of their own, as in {"device":"a", "data":[{"time":...}, ...]}, has one row for each,
+ * which also gets the members around the list.
+ *
+ * The time of a flat object is the member that is named like one, or else the first that holds one.
  *
  * Errors    As in draft.h.
  * Thread    The caller's.
@@ -16,14 +21,18 @@
 #define CLIENT_CLI_READ_JSON_ROW_H
 
 #include "client/cli/read/draft.h"
+#include "client/common/payload/payload.h"
 #include "storage/text/json_text.h"
 
 enum { JSON_ROW_MEMBERS_MAX = 2 * LINE_FIELDS_MAX };
 
 struct json_row_member {
     struct slice name;
-    const char *value; /* Where its value begins. */
-    bool used;         /* It was read as the time or the table. */
+    const char *value; /* Where its value begins, or NULL if it comes from the decoder. */
+    struct slice text; /* The value as it is written, or as the decoder has read it. */
+    bool is_string;    /* For one from the decoder. */
+    bool is_list;      /* It has rows of its own. */
+    bool used;         /* It was read as the time, the table or a list, or is omitted. */
 };
 
 /** A zeroed struct is valid. */
@@ -35,9 +44,20 @@ struct json_row {
     uint64_t arrays; /* The number of open arrays around the objects. */
     /* Owned: the first database that a row has named. Others are rejected. */
     struct bytes database;
+    struct bytes time_name; /* Owned: the member that had the last row's time. */
+    bool has_time_name;
+    bool has_named_time; /* A row of the text has a member that is named like a time. */
+
+    /* Owned, and made when they are first needed. */
+    struct payload *decoder;
+    struct payload_rules *rules;
+    struct line *decoded;
+    struct bytes nested; /* The decoder's input. */
 };
 
 void json_row_fini(struct json_row *rows);
+/** Return to the start of a text. `is_new` is false after its survey. */
+void json_row_rewind(struct json_row *rows, bool is_new);
 /** Read a record of cutter_json(). */
 MUST_CHECK enum err json_row_read(struct json_row *rows, struct draft *draft, struct slice record);
 

@@ -112,7 +112,7 @@ def test_an_export_has_what_was_asked_for(cluster, tmp_path):
 def test_bad_lines_are_named_and_the_others_stored(cluster, tmp_path):
     good = '{"time":"2026-01-31T00:00:00Z","table":"t","tags":{},"fields":{"v":1}}'
     path = tmp_path / "rows.jsonl"
-    path.write_text("\n".join([good, "{", good.replace("-31T", "-30T"), good.replace("1}", "true}")]))
+    path.write_text("\n".join([good, "{", good.replace("-31T", "-30T"), good.replace("1}", "tru}")]))
     result = cluster.run("import", "--json", str(path))
     assert result.returncode == 1
     assert json.loads(result.stdout)["stored"] == 2 and json.loads(result.stdout)["bad_lines"] == 2

@@ -72,7 +72,7 @@ def test_files_of_windows(site, tmp_path, encoding):
         command += ["--db", encoding, tmp_path / name]
         if encoding == "cp1252":
             refused = site.run(*command)
-            assert refused.returncode == 1 and "latin1" in refused.stderr, refused.stderr
+            assert refused.returncode == 1 and "--encoding latin1" in refused.stderr, refused.stderr
             command += ["--encoding", "latin1"]
         ok(site, *command)
     assert stored(site, encoding) == ["t,ort=Köln a=0.5,b=0.5,c=1 1769860800000000000"]
@@ -110,6 +110,8 @@ def test_an_export_of_victoriametrics(site):
     ("import --table t", "PK\3\4....", 1, "save it as CSV"),
     ("import --format csv", "time,v:float\n", 2, "--table"),
     ("export --db start --table t --where dya=mo", "", 0, '"day"'),
+    ("import --tag a=b", "t v=1 1\n", 2, "do not apply to line protocol"),
+    ("import --table t --time-format %H", "", 2, "a year, a month and a day"),
     ("import --zone Berlin", "", 2, "Europe/Berlin")])
 def test_a_slip_is_named_with_its_way_out(site, command, data, code, said):
     result = site.run(*command.split(), data=data)
@@ -159,6 +161,56 @@ def test_files_of_loggers_need_no_options(site, tmp_path):
     ok(site, "import", "--db", "loggers", "--table", "named", "--time", "Date Time, GMT+01:00", tmp_path / "cellar.csv")
     assert stored(site, "loggers") == [f"{row} 1769860800000000000" for row in (
         "Hourly,station=mast Air=3.5", r"cellar Temp\,\ °C=8.5", r"named Temp\,\ °C=8.5")]
+
+
+def meters(tmp_path):
+    for n in (1, 2):
+        (tmp_path / f"{n}.csv").write_text(f"Zeit;kW\n31.01.2026 12:00;{n}\n31.01.2026 12:15;5\n")
+    return tmp_path / "1.csv", tmp_path / "2.csv"
+
+
+def test_files_that_replace_each_other_store_nothing_until_each_has_a_tag(site, tmp_path):
+    files = meters(tmp_path)
+    result = site.run("import", "--db", "meters", "--table", "t", *files)
+    assert result.returncode == 2 and "--tag NAME=VALUE" in result.stderr, result.stderr
+    for path in files:
+        result = ok(site, "import", "--db", "meters", "--table", "t", "--tag", f"meter={path.stem}", path)
+        assert result.stdout == "" and result.stderr.splitlines()[-1].startswith("2 rows (2 points) stored in")
+        assert 'column "Zeit": zone UTC' in result.stderr
+    assert [row.split()[0] for row in stored(site, "meters")] == ["t,meter=1"] * 2 + ["t,meter=2"] * 2
+
+
+@pytest.mark.parametrize("options, code", [(["--tag", "host"], 1), (["--tags", "host", "--tags", ""], 0)])
+def test_replaced_rows_are_not_counted_as_stored(site, options, code):
+    result = site.run("import", "--db", f"replaced{code}", "--table", "t", "--json", *options,
+                      data="time,host,v\n" + "".join(f"2026-01-31,a,{v}\n" for v in (1, 2, 2)))
+    said = json.loads(result.stdout)
+    assert result.returncode == code and (code or result.stderr == ""), result.stderr
+    assert [said[key] for key in ("rows", "stored", "points", "failed", "replaced", "duplicates")] == [3, 1, 1, 0, 1, 1]
+    assert stored(site, f"replaced{code}") == ["t,host=a v=2 1769817600000000000"]
+
+
+def test_a_dry_run_shows_the_tags_and_types_of_the_table_and_changes_nothing(site, tmp_path):
+    ok(site, "write", "--db", "dry", data="t,host=a n=1i 1\n")
+    text = "time,host,n,new,spare\n2026-01-31,a,1.5,x,0\n"
+    said = json.loads(ok(site, "import", "--db", "dry", "--table", "t", "--omit", "5", "--dry-run", "--json",
+                         data=text).stdout)
+    assert said["stored"] == 0 and said["understood"]["omitted"] == ["spare"]
+    assert {column["name"]: column.get("type") for column in said["understood"]["columns"]} == {
+        "host": None, "n": "integer", "new": "string", "n_float": "float"}
+    assert "1 rows (4 points) would be" in ok(site, "import", "--db", "absent", "--table", "t", "--dry-run",
+                                              data=text).stdout
+    assert "1 rows (1 points) would be" in ok(site, "import", "--dry-run", data=dump(("absent", "year"))).stdout
+    assert "absent" not in ok(site, "db", "list").stdout
+    ok(site, "write", "--db", "dry", data="t,host=a new=2i,n_float=3i 1\n")
+    assert stored(site, "dry") == ["t,host=a n=1i,n_float=3i,new=2i 1"]
+
+
+def test_a_value_that_is_lost_fails_the_import_and_one_that_is_kept_does_not(site):
+    ok(site, "import", "--db", "cells", "--table", "t", data="time,a\n2026-01-31,1\n2026-02-01,Bad Input\n")
+    result = site.run("import", "--db", "cells", "--table", "t", data="time;a;b\n2026-02-02;1,234;5\n")
+    assert result.returncode == 1 and "1 invalid values" in result.stderr, result.stderr
+    assert [row.rsplit(" ", 1)[0] for row in stored(site, "cells")] == ["t a=1", 't a_string="Bad Input"', "t b=5"]
 
 
 def points(site, database):

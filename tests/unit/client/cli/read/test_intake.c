@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/cli/data/cli_understood.h"
 #include "client/cli/output/cli_row.h"
 #include "client/cli/read/intake.h"
 #include "client/common/formats/line_write.h"
@@ -10,11 +11,6 @@
 #include "tests/support/seed.h"
 
 enum { ROWS = 300, FIELDS = 8, TAGS = 4, TEXT_MAX = 24 };
-
-static struct slice text_of(const char *text)
-{
-    return (struct slice){text, strlen(text)};
-}
 
 /* Bytes that formats treat in their own ways, and any others. */
 static struct slice random_text(uint64_t *chance, size_t least, char buffer[TEXT_MAX])
@@ -122,6 +118,7 @@ static void assert_row(const struct line *line, const struct table *table,
 
 struct site {
     struct bytes stored, said;
+    char *understood; /* The summary, as it is printed. */
     const struct table *table;
     const struct written *next; /* The row that has to come; NULL: any. */
 };
@@ -129,7 +126,7 @@ struct site {
 static enum err on_tags(void *ctx, struct slice table, struct bytes *out)
 {
     (void)ctx;
-    if (slice_equal(table, text_of("old")))
+    if (slice_equal(table, slice_from_text("old")))
         bytes_put_string(out, "host", 4);
     return ERR_OK;
 }
@@ -138,9 +135,12 @@ static enum err on_types(void *ctx, struct line *row, bool any_bytes)
 {
     (void)ctx;
     (void)any_bytes;
-    for (uint32_t i = 0; i < row->field_count && slice_equal(row->table, text_of("old")); i++) {
+    for (uint32_t i = 0; i < row->field_count && slice_equal(row->table, slice_from_text("old"));
+         i++) {
         char name = *row->fields[i].name.data;
 
+        if (slice_is(row->fields[i].name, "n_float"))
+            continue;
         row->fields[i].type = name == 'n' ? FIELD_INT : name == 'f' ? FIELD_FLOAT : FIELD_STRING;
     }
     return ERR_OK;
@@ -177,29 +177,61 @@ static void on_bad(void *ctx, uint64_t line)
     say(ctx, "bad", line, err_detail());
 }
 
+static void on_lost(void *ctx, uint64_t line)
+{
+    say(ctx, "lost", line, err_detail());
+}
+
 static void on_note(void *ctx, uint64_t line, const char *text)
 {
     say(ctx, "note", line, text);
 }
 
-/* Read a text that grows by `step` bytes at a time. */
-static void read_text(struct site *site, const struct intake_options *options, bool json,
-                      struct slice text, size_t step)
+static enum err feed(struct intake *intake, struct slice text, size_t step)
 {
-    struct intake_sink sink = {site, on_tags, on_types, on_row, on_bad, on_note};
-    struct intake *intake = intake_new(options, &sink);
     enum err err = ERR_OK;
 
-    intake_begin(intake, json);
     for (size_t at = 0, end = 0, used = 0; end < text.size && err == ERR_OK; at += used) {
         end = text.size - end > step ? end + step : text.size;
         err = intake_feed(intake, (struct slice){text.data + at, end - at}, end < text.size, &used);
+    }
+    return err;
+}
+
+/* Read texts that grow by `step` bytes at a time. */
+static void read_texts(struct site *site, const struct intake_options *options, bool json,
+                       const struct slice *texts, size_t count, size_t step)
+{
+    struct intake_sink sink = {site, on_tags, on_types, on_row, on_bad, on_note, on_lost};
+    struct intake *intake = intake_new(options, &sink);
+    enum err err = ERR_OK;
+    size_t size;
+    FILE *out = open_memstream(&site->understood, &size);
+
+    for (size_t i = 0; i < count && err == ERR_OK; i++) {
+        intake_begin(intake, json);
+        err = feed(intake, texts[i], step);
     }
     if (err != ERR_OK)
         say(site, "end", 0, err_detail());
     bytes_put_u8(&site->stored, 0);
     bytes_put_u8(&site->said, 0);
+    cli_understood_print(out, intake_summary(intake), 10);
+    (void)fclose(out);
     intake_free(intake);
+}
+
+static void read_text(struct site *site, const struct intake_options *options, bool json,
+                      struct slice text, size_t step)
+{
+    read_texts(site, options, json, &text, 1, step);
+}
+
+static void site_fini(struct site *site)
+{
+    bytes_fini(&site->stored);
+    bytes_fini(&site->said);
+    free(site->understood);
 }
 
 /* ---- Our own texts ------------------------------------------------------------------------- */
@@ -209,8 +241,8 @@ static void print_and_read(enum cli_row_format format, uint64_t *chance)
     static struct table table;
     static struct written rows[ROWS];
     bool json = format == CLI_ROW_JSONL;
-    struct intake_options options = {.table = "t",
-                                     .encoding = json ? ENCODING_UTF8 : ENCODING_BYTES};
+    struct intake_options options = {
+        .table = "t", .keeps_last = true, .encoding = json ? ENCODING_UTF8 : ENCODING_BYTES};
     struct site site = {.table = &table, .next = rows};
     struct cli_row_printer printer = {.format = format, .tabs = seed_below(chance, 2) == 0};
     char *text;
@@ -221,8 +253,8 @@ static void print_and_read(enum cli_row_format format, uint64_t *chance)
     cr_assert(cli_row_fields(&printer, table.fields, FIELDS));
     for (uint32_t i = 0; i < ROWS; i++) {
         make_row(&rows[i], &table, chance);
-        cr_assert(cli_row_print(&printer, &(struct cli_row){.database = text_of("d"),
-                                                            .table = text_of("t"),
+        cr_assert(cli_row_print(&printer, &(struct cli_row){.database = slice_from_text("d"),
+                                                            .table = slice_from_text("t"),
                                                             .tags = rows[i].tags,
                                                             .tag_count = rows[i].tag_count,
                                                             .cells = rows[i].cells,
@@ -231,8 +263,7 @@ static void print_and_read(enum cli_row_format format, uint64_t *chance)
     (void)fclose(printer.out);
     read_text(&site, &options, json, (struct slice){text, size}, 1 + seed_below(chance, 50));
     cr_assert_eq(site.next, rows + ROWS, "%.400s", site.said.data);
-    bytes_fini(&site.stored);
-    bytes_fini(&site.said);
+    site_fini(&site);
     cli_row_fini(&printer);
     free(text);
 }
@@ -257,27 +288,34 @@ Test(intake, brings_every_json_back_to_the_bit)
 
 struct example {
     struct intake_options options;
-    const char *text, *stored;
-    const char *said; /* A part of the expected message, or empty if none is expected. */
+    const char *text, *stored; /* A form feed in the text begins a second file. */
+    /* A part of the expected message, or empty if none is expected. After "=", it is a part of the
+     * summary, and no message is expected. */
+    const char *said;
 };
+
+#define ROW(fields) "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":" fields "}\n"
 
 static const char *const host[] = {"host"};
 
 static void check(const struct example *examples, size_t count)
 {
     for (const struct example *at = examples; at < examples + count; at++) {
+        const char *second = strchrnul(at->text, '\f'), *said;
+        struct slice texts[] = {{at->text, (size_t)(second - at->text)},
+                                slice_from_text(second + (*second != '\0'))};
         struct site site = {0};
-        const char *said;
 
-        read_text(&site, &at->options, *at->text == '{' || *at->text == '[', text_of(at->text),
-                  1 << 20);
+        read_texts(&site, &at->options, *at->text == '{' || *at->text == '[', texts,
+                   1 + (*second != '\0'), 1 << 20);
         said = (const char *)site.said.data;
         cr_expect_str_eq((char *)site.stored.data, at->stored, "%.400s=> %s%s", at->text,
                          site.stored.data, said);
-        cr_expect(*at->said ? strstr(said, at->said) != NULL : *said == '\0', "%.400s=> %s",
-                  at->text, said);
-        bytes_fini(&site.stored);
-        bytes_fini(&site.said);
+        cr_expect(*at->said && *at->said != '=' ? strstr(said, at->said) != NULL : *said == '\0',
+                  "%.400s=> %s", at->text, said);
+        cr_expect(*at->said != '=' || strstr(site.understood, at->said + 1) != NULL, "%.400s=> %s",
+                  at->text, site.understood);
+        site_fini(&site);
     }
 }
 
@@ -307,15 +345,15 @@ Test(intake, takes_csv_as_spreadsheets_save_it)
         {{.table = "old"},
          "time,host,n,f,s\n2026-01-31,7,9007199254740993.000000,1,007\n",
          "old,host=7 n=9007199254740993i,f=1,s=\"007\" 0\n",
-         "string field"},
+         "=host   tag"},
         {{.table = "t"},
          "time,ip\n2026-01-31,192.168.100.200\n",
          "t ip=\"192.168.100.200\" 0\n",
-         "string field"},
+         "=ip     string"},
         {{.table = "old"},
          "time,n\n2026-01-31,1.45E+03\n2026-01-31 00:01,1.5\n",
-         "old n=1450i 0\n",
-         "bad 3: column \"n\": \"1.5\" is not a valid integer"},
+         "old n=1450i 0\nold n_float=1.5 60\n",
+         "note 3: column \"n\": \"1.5\" is not a valid integer"},
         {{.table = "t"}, "Date;Time;v\n31.01.2026;0:01;1.234,5\n", "t v=1234.5 60\n", ""},
         {{.table = "t", .time = "Zeit"},
          "Zeit;v\n1769817660;1\n1769817720000;2\n",
@@ -331,9 +369,9 @@ Test(intake, takes_csv_as_spreadsheets_save_it)
          "\"n/a\" and similar values"},
         {{.table = "t"},
          "time,v\n2026-01-31,#DIV/0!\n2026-01-31 00:01,2\n",
-         "t v=2 60\n",
-         "bad 2: column \"v\""},
-        {{.table = "t"}, ",time,v\n0,2026-01-31,1\n", "t v=1 0\n", "first column has no name"},
+         "t v_string=\"#DIV/0!\" 0\nt v=2 60\n",
+         "note 2: column \"v\""},
+        {{.table = "t"}, ",time,v\n0,2026-01-31,1\n", "t v=1 0\n", "=omitted  \"\""},
     };
 
     check(examples, sizeof examples / sizeof *examples);
@@ -345,19 +383,22 @@ Test(intake, guesses_nothing_in_silence)
         {{.table = "t"},
          "time;v\n2026-01-31;1,234\n",
          "",
-         "bad 2: column \"v\": \"1,234\" may have"},
+         "lost 2: column \"v\": \"1,234\" may have"},
         {{.table = "t", .decimal = '.'}, "time;v\n2026-01-31;1,234\n", "t v=1234 0\n", ""},
         {{.table = "t"},
          "time;v\n2026-01-31;1.234\n2026-01-31 00:01;0,5\n",
          "t v=1234 0\nt v=0.5 60\n",
          "with a decimal comma"},
         {{.table = "t"}, "time;v\n2026-01-31;1.125\n", "t v=1.125 0\n", "with a decimal point"},
-        {{.table = "t"}, "time;a;b;c\n2026-01-31;1.234;0,5;0.5\n", "", "--decimal"},
+        {{.table = "t"},
+         "time;a;b;c\n2026-01-31;1.234;0,5;0.5\n",
+         "t b=0.5,c=0.5 0\n",
+         "--decimal"},
         {{.table = "t"}, "time,v\n01/02/2026,1\n", "", "--dates dmy"},
         {{.table = "t"},
          "time,v\n01/02/2026,1\n31/01/2026,2\n",
          "t v=1 86400\nt v=2 0\n",
-         "day first"},
+         "=day first"},
         {{.table = "t"}, "time,v\n1.76982E+18,1\n", "", "rounds long numbers"},
         {{.table = "t"}, "time,s:string\n\"2026-01-31\",\"\"\n", "t s=\"\" 0\n", "empty string"},
         {{.table = "t"}, "time;v\n2026-01-31;1 234,125\n", "t v=1234.125 0\n", ""},
@@ -373,8 +414,8 @@ Test(intake, guesses_nothing_in_silence)
         {{.table = "t", .tags = host, .tag_count = 1},
          "time,host,v\n2026-01-31,a,1\n2026-01-31,a,2\n",
          "t,host=a v=1 0\nt,host=a v=2 0\n",
-         "the last such row is kept"},
-        {{.table = "t"}, "time,host\n2026-01-31,a\n", "t host=\"a\" 0\n", "if it is a tag"},
+         "note 3: the row has the same timestamp as line 2"},
+        {{.table = "t"}, "time,host\n2026-01-31,a\n", "t host=\"a\" 0\n", "=host   string"},
         {{.table = "t"}, "time,id\n2026-01-31,007\n", "t id=7 0\n", "keeps zeros"},
         {{.table = "t"},
          "time,v\n2026-01-31,9007199254740993\n",
@@ -392,11 +433,14 @@ Test(intake, refuses_csv_that_does_not_fit_its_header)
         {{0}, "time,v\n", "", "--table"},
         {{.table = "t", .tags = host, .tag_count = 1}, "time,hots\n", "", "no column \"host\""},
         {{.table = "t"}, "time,a:tag,v:flaot\n2026-01-31,a,1\n", "", "bad 2: no valid header"},
-        {{.table = "t"}, "time,v,v\n", "", "\"v\" twice"},
+        {{.table = "t"}, "time,v,v\n2026-01-31,1,2\n", "t v=1,v_3=2 0\n", "--omit 3"},
         {{.table = "t"}, "time,a,b\n2026-01-31,1\n", "", "fewer columns"},
         {{.table = "t"}, "time,a\n2026-01-31,1,5\n", "", "more columns"},
         {{.table = "t"}, "time,a:float\n2026-01-31,\n", "", "no field values"},
-        {{.table = "t"}, "time,a:boolean\n2026-01-31,2\n", "", "not a valid boolean"},
+        {{.table = "t"},
+         "time,a:boolean\n2026-01-31,2\n",
+         "t a_float=2 0\n",
+         "not a valid boolean"},
         {{.table = "t"}, "time,a\n2026-01-31,\"x\"y\n", "", "after a closing quote"},
         {{.table = "t"},
          "time,v\n2026-01-31,\"1\n2026-01-31 00:01,\"2\"\n",
@@ -459,7 +503,7 @@ Test(intake, removes_only_the_formula_escapes_that_an_export_has_added)
         {{.table = "old"},
          "time,host,s\n\"2026-01-31T00:00:00Z\",\"'@a\",\"\"\n2026-01-31T00:01:00Z,b,c\n",
          "old,host=@a s=\"\" 0\nold,host=b s=\"c\" 60\n",
-         "string field"},
+         ""},
         /* As release 0.4.0 exports the texts '=1 and '=a,b. */
         {{.table = "t"},
          "time,'=a:string,b:string\n2026-01-31T00:00:00Z,'=1,\"'=a,b\"\n",
@@ -488,7 +532,7 @@ Test(intake, takes_files_of_campbell_loggers)
         {{0},
          TOA5_START TOA5_HEADER "\"2026-01-31 00:00:00\",1,3.5,6\r\n",
          "Hourly,station=mast RECORD=1,Air=3.5,Gust(1)=6 0\n",
-         "read as UTC"},
+         "=zone UTC, since there is no --zone"},
         {{.table = "t"},
          TOA5_START TOA5_HEADER
          "\"2026-01-30 24:00:00\",1,\"NAN\",\"-INF\"\r\n" TOA5_START TOA5_HEADER
@@ -519,15 +563,15 @@ Test(intake, takes_files_of_hobo_loggers)
          "GMT-01:00\",\"\xb0\",\"Stopped\"\r\n1,01/30/26 11:00:00 PM,8.5,\r\n2,01/31/26 12:00:00 "
          "AM,9\r\n3,01/31/26 12:00:00 PM,,Logged\r\n",
          "cellar \xc2\xb0=8.5 0\ncellar \xc2\xb0=9 3600\ncellar Stopped=\"Logged\" 46800\n",
-         "month first"},
+         "Windows-1252"},
         {{.path = "in/well.2.csv.gz"},
          "#,Date,\"Time, GMT+05:30\",T\n1,2026-01-31,5:30:00 a.m.,1\n",
          "well.2 T=1 0\n",
-         "table \"well.2\""},
+         "=table    well.2"},
         {{.table = "t"},
          "#;Datum Zeit, GMT+01:00;T\n1;01.02.26 01:00:00;1,5\n",
          "t T=1.5 86400\n",
-         "day first"},
+         "=zone +01:00 from the title, day first"},
         {{.table = "t"},
          "Serial Number:7\nDate Time - GMT +02:00,T\n2026-01-31 02:00:00,1\n",
          "t T=1 0\n",
@@ -536,7 +580,7 @@ Test(intake, takes_files_of_hobo_loggers)
          "#,Date-Time (EST),T\n1,01/30/2026 19:00:00,1\n#,Date-Time (EST),Started\n1,01/30/2026 "
          "19:01:00,Logged\n",
          "t T=1 0\nt Started=\"Logged\" 60\n",
-         "month first"},
+         "=month first"},
         {{.table = "t"}, "#,Date-Time (CST/CDT),T\n1,01/31/2026 00:00:00,1\n", "", "with --zone"},
         {{.table = "t"}, "#,Date-Time (IST),T\n1,01/31/2026 00:00:00,1\n", "", "with --zone"},
         {{0}, HOBO_HEADER "1,01/31/26 01:00:00,1\n", "", "--table"},
@@ -544,15 +588,15 @@ Test(intake, takes_files_of_hobo_loggers)
         {{.table = "t"},
          HOBO_HEADER "1,02/01/26 23:00,1\n2,02/02/26 00:00,2\n",
          "t T=1 165600\nt T=2 169200\n",
-         "month first"},
+         "=month first"},
         {{.table = "t"},
          HOBO_HEADER "1,01/02/26 23:00,1\n2,02/02/26 00:00,2\n",
          "t T=1 165600\nt T=2 169200\n",
-         "day first"},
+         "=day first"},
         {{.table = "t"},
          HOBO_HEADER "1,26/02/01 23:00,1\n2,26/02/02 00:00,2\n",
          "t T=1 165600\nt T=2 169200\n",
-         "year first"},
+         "=year first"},
         {{.table = "t", .dates = CALENDAR_DMY},
          HOBO_HEADER "1,01/02/26 01:00,1\n",
          "t T=1 86400\n",
@@ -570,11 +614,15 @@ Test(intake, takes_the_offset_from_the_title_of_the_time_column)
          "t v=1 0\nt v=2 60\n",
          ""},
         {{.table = "t"}, "{\"time_utc-03:30\":\"2026-01-30 20:30\",\"v\":1}", "t v=1 0\n", ""},
-        {{.table = "t", .date = "At", .time = " GMT+02", .time_title = "At, GMT+02"},
+        {{.table = "t",
+          .parts = host,
+          .part_count = 1,
+          .time = " GMT+02",
+          .time_title = "At, GMT+02"},
          "\"At, GMT+02\",v\n2026-01-31 02:00,1\n",
          "t v=1 0\n",
          ""},
-        {{.table = "t", .has_zone = true},
+        {{.table = "t", .zone = "UTC"},
          "Time (UTC+1),v\n2026-01-31,1\n",
          "t v=1 0\n",
          "--zone overrides"},
@@ -590,21 +638,20 @@ Test(intake, takes_the_offset_from_the_title_of_the_time_column)
  * back. `wanted` has minutes since midnight UTC for the rows that are stored. */
 static void check_autumn(const char *rows, const char *wanted)
 {
-    const struct intake_options options = {.table = "t", .has_zone = true};
+    const struct intake_options options = {.table = "t", .zone = "Europe/Berlin"};
     char text[512] = "time,s:tag,v:float\n", got[128] = "";
     struct site site = {0};
 
     for (size_t at = 0; at < strlen(rows); at += 6)
         snprintf(text + strlen(text), sizeof text - strlen(text), "2025-10-26 %.2s:%.2s,%c,1\n",
                  rows + at + 1, rows + at + 3, rows[at]);
-    read_text(&site, &options, false, text_of(text), 40);
+    read_text(&site, &options, false, slice_from_text(text), 40);
     for (char *at = (char *)site.stored.data; (at = strstr(at, "v=1 ")) != NULL;)
         snprintf(got + strlen(got), sizeof got - strlen(got), "%s%ld", *got ? " " : "",
                  strtol(at + 4, &at, 10) / 60 + 97L * 1440);
     cr_expect_str_eq(got, wanted, "%s => %s\n%s", rows, got, site.said.data);
     cr_expect(strstr((char *)site.said.data, "order of rows") != NULL, "%s", rows);
-    bytes_fini(&site.stored);
-    bytes_fini(&site.said);
+    site_fini(&site);
 }
 
 Test(intake, resolves_the_repeated_hour_by_the_order_of_each_series)
@@ -622,6 +669,31 @@ Test(intake, resolves_the_repeated_hour_by_the_order_of_each_series)
     check_autumn("a0130 a0230 a0220 a0210", "-30 30 80");          /* There is no third pass. */
 }
 
+Test(intake, resolves_the_repeated_hour_of_a_file_that_is_sorted_by_local_time)
+{
+    static const struct example examples[] = {
+        {{.table = "t", .zone = "Europe/Berlin"},
+         "time,v\n2026-10-25 01:30,1\n2026-10-25 02:00,2\n2026-10-25 02:00,3\n2026-10-25 02:30,4\n"
+         "2026-10-25 02:30,4\n2026-10-25 03:00,5\n",
+         "t v=1 23067000\nt v=2 23068800\nt v=3 23072400\nt v=4 23070600\nt v=4 23074200\n"
+         "t v=5 23076000\n",
+         "order of rows"},
+        {{.table = "t"}, "time,v\n2026-10-25 02:00,2\n2026-10-25 02:00,3\n", "", "with --zone"},
+    };
+    const struct intake_options options = {.table = "t", .zone = "Europe/Berlin"};
+    struct site site = {0};
+
+    cr_assert_eq(zone_set("Europe/Berlin"), ERR_OK);
+    check(examples, sizeof examples / sizeof *examples);
+    read_text(&site, &options, false,
+              slice_from_text("time,v\n2026-10-25 01:30,0\n2026-10-25 02:00,0\n2026-10-25 02:00,0\n"
+                              "2026-10-25 02:30,0\n2026-10-25 02:30,0\n"),
+              1 << 20);
+    cr_expect(strstr(site.understood, "5 read, 0 replaced, 0 duplicates") != NULL, "%s",
+              site.understood);
+    site_fini(&site);
+}
+
 Test(intake, takes_json_of_others)
 {
     static const struct example examples[] = {
@@ -637,18 +709,15 @@ Test(intake, takes_json_of_others)
          "old f=1,n=2i 0\n",
          ""},
         {{0},
-         "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"v\":1}}\n"
-         "{\"time\":\"2026-01-31 00:01\",\"table\":\"t\",\"fields\":{\"v\":1.5}}\n",
+         ROW("{\"v\":1}") "{\"time\":\"2026-01-31 "
+                          "00:01\",\"table\":\"t\",\"fields\":{\"v\":1.5}}\n",
          "t v=1 0\nt v=1.5 60\n",
          ""},
         {{0},
          "{\"time\":\"2026-01-31\",\"table\":\"old\",\"fields\":{\"f\":\"1.5\"}}\n",
          "old f=1.5 0\n",
-         "in quotes, and is stored as float"},
-        {{0},
-         "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"v\":\"1.5\"}}\n",
-         "t v=\"1.5\" 0\n",
-         "in quotes, and is stored as string"},
+         "=f      float"},
+        {{0}, ROW("{\"v\":\"1.5\"}"), "t v=\"1.5\" 0\n", "=v      string"},
         {{.table = "t", .tags = host, .tag_count = 1},
          "[{\"Time\":\"2026-01-31\",\"host\":7,\"v\":1},{\"Time\":\"2026-01-31 00:01\",\"v\":2}]",
          "t,host=7 v=1 0\nt v=2 60\n",
@@ -691,27 +760,221 @@ Test(intake, refuses_json_that_is_no_row)
         {{0}, "{}", "", "no \"table\""},
         {{0}, "{\"table\":\"t\",\"fields\":{\"a\":1}}", "", "no \"time\""},
         {{0}, "{\"time\":\"now\",\"table\":\"t\",\"fields\":{\"a\":1}}\n", "", "invalid timestamp"},
-        {{0}, "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{}}\n", "", "bad 1"},
-        {{0}, "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"a\":null}}\n", "", "bad 1"},
-        {{0},
-         "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"a\":{\"int\":1}}}\n",
+        {{0}, ROW("{}"), "", "bad 1"},
+        {{0}, ROW("{\"a\":null}"), "", "bad 1"},
+        {{0}, ROW("{\"a\":\"\\ud800\"}"), "", "bad 1"},
+        {{0}, ROW("{\"a\":\"x}"), "", "bad 1"},
+        {{0}, ROW("{\"a\":x}"), "", "bad 1"},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+static const char *const one[] = {"1"}, *const parts[] = {"Y", "M"}, *const spare[] = {"a", "4"};
+static const struct tag meter[] = {{{"meter", 5}, {"7", 1}}};
+
+Test(intake, finds_the_header_and_the_time_by_the_cells)
+{
+    static const struct example examples[] = {
+        {{.table = "t"},
+         ",v\n2026-01-31 01:00:00+01:00,1\n",
+         "t v=1 0\n",
+         "=offsets from the file"},
+        {{.table = "t"},
+         "Wert;Messzeit\n1;31.01.2026 00:01\n",
+         "t Wert=1 60\n",
+         "=column \"Messzeit\""},
+        {{.table = "t"}, "Tag;Uhr;v\n31.01.2026;00:01;1\n", "t v=1 60\n", "=column \"Tag,Uhr\""},
+        {{.table = "t"},
+         "Von,31.01.2026,\nBis,31.01.2026,\nPunkt,a,b\n,kW,kW\n2026-01-31,1,2\n2026-02-01,3,4\n"
+         "\nb: the second phase\n",
+         "t a=1,b=2 0\nt a=3,b=4 86400\n",
+         "note 3: this line is the header"},
+        {{.table = "t"},
+         "Zeit,a\n2026-01-31,1\n\nZeit,b\n2026-02-01,2\n",
+         "t a=1 0\nt b=2 86400\n",
+         ""},
+        {{.table = "t"},
+         "at,v\n1769817600,1\n1769817660,2\n",
+         "t v=1 0\nt v=2 60\n",
+         "=Unix time in s"},
+        {{.table = "t"}, "serial,v\n1769817600,1\n1769817600,2\n", "", "--time"},
+        {{.table = "t"}, "time,at\n0.5,2026-01-31 00:01\n", "t time=0.5 60\n", ""},
+        /* A title decides between several columns of times, as it always has. */
+        {{.table = "t"}, "sent,time\n2026-02-01,2026-01-31\n", "t sent=\"2026-02-01\" 0\n", ""},
+        {{.table = "t"}, "date,sunrise\n2026-01-31,07:50\n", "t sunrise=\"07:50\" 0\n", ""},
+        {{.table = "t"},
+         "date,hour,v\n2026-01-31,00:00,1\n2026-01-31,00:01,2\n",
+         "t v=1 0\nt v=2 60\n",
+         ""},
+        {{.table = "t", .time = "2"},
+         "sent,,v\n2026-02-01,2026-01-31,1\n",
+         "t sent=\"2026-02-01\",v=1 0\n",
+         ""},
+        {{.table = "t", .time = "2", .parts = one, .part_count = 1},
+         "2026-01-31,00:01,5\n",
+         "t column_3=5 60\n",
+         ""},
+        {{.table = "t"}, "2026-01-31,00:01,5\n", "", "with --time 1,2,"},
+        {{.table = "t"}, "time,,v\n2026-01-31,1,2\n", "t column_2=1,v=2 0\n", ""},
+        {{.table = "t"},
+         "{\"id\":1769817000,\"um\":\"2026-01-31 00:01\"}",
+         "t id=1769817000 60\n",
+         "=column \"um\""},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(intake, waits_for_the_first_row_of_a_slow_pipe)
+{
+    struct site site = {0};
+
+    read_text(&site, &(struct intake_options){.table = "t"}, false,
+              slice_from_text("Bericht\nZeit;v\n31.01.2026;1\n01.02.2026;2\n"), 1);
+    cr_expect_str_eq((char *)site.stored.data, "t v=1 0\nt v=2 86400\n");
+    site_fini(&site);
+}
+
+Test(intake, stores_no_time_that_it_cannot_be_sure_of)
+{
+    static const struct example examples[] = {
+        {{.table = "t"}, "date;v\n2026013100;1\n", "", "use --time-format '%Y%m%d%H'"},
+        {{.table = "t"},
+         "date;v\n2026013100;1\n2026013101;1\n2026013102;1\n2026013103;1\n",
          "",
-         "bad 1"},
+         "end 0: timestamps such as"},
+        {{.table = "t", .time_format = "%Y%m%d%H"}, "Stunde;v\n2026013101;1\n", "t v=1 3600\n", ""},
+        {{.table = "t"}, "time,v\n4099999999,1\n", "", "confirm that with --precision s"},
+        {{.table = "t", .unit_ns = 1000000000}, "time,v\n4099999999,1\n", "t v=1 2330182399\n", ""},
+        {{.table = "t"}, "time,v\n11/11/2026,1\n11/12/2026,2\n", "", "end 0: line 3: the order"},
+        {{.table = "t"}, "Date;Time;v\n31/01/2026;18.00.00;1\n", "", "'%d/%m/%Y %H.%M.%S'"},
+        {{.table = "t", .time_format = "%d/%m/%Y %H.%M.%S"},
+         "Date;Time;v\n31/01/2026;00.01.00;1\n",
+         "t v=1 60\n",
+         ""},
+        {{.table = "t", .time = "D", .parts = parts, .part_count = 2, .time_format = "%Y %m %d"},
+         "Y,M,D,v\n2026,2,1,1\n",
+         "t v=1 86400\n",
+         ""},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(intake, loses_at_most_the_value_of_a_bad_cell)
+{
+    static const struct example examples[] = {
+        {{.table = "t"},
+         "time,a,b\n2026-01-31,1,2\n2026-02-01,I/O Timeout,3\n2026-02-02,TRUE,4\n",
+         "t a=1,b=2 0\nt a_string=\"I/O Timeout\",b=3 86400\nt a_boolean=true,b=4 172800\n",
+         "kept in \"a_string\""},
+        {{.table = "t"},
+         "time,a\n2026-01-31,---\n2026-02-01,---\n2026-02-02,1\n",
+         "t a_string=\"---\" 0\nt a_string=\"---\" 86400\nt a=1 172800\n",
+         "kept in"},
+        {{.table = "t"},
+         "time,a:float,a_string\n2026-01-31,off,x\n",
+         "t a_string_string=\"off\",a_string=\"x\" 0\n",
+         "kept in"},
+        {{.table = "t"}, "time;a;b\n2026-01-31;1,234;5\n", "t b=5 0\n", "lost 2: column \"a\""},
+        {{.table = "t"}, "{\"time\":\"2026-01-31\",\"\":1,\"b\":2}", "t b=2 0\n", "lost 1"},
         {{0},
-         "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"a\":{\"unsigned\":-1}}}\n",
+         "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"a\":9223372036854775808,"
+         "\"b\":{\"unsigned\":-1}}}",
+         "t a_unsigned=9223372036854775808u,b_float=-1 0\n",
+         "kept in"},
+        {{.table = "t"},
+         "{\"time\":\"2026-01-31\",\"a_b\":1,\"a\":{\"b\":2}}",
+         "t a_b=2 0\n",
+         "lost 1: the row has \"a_b\" twice"},
+        /* Here every name with f is a float, and so is not the place for a string. */
+        {{.table = "old"}, "time,f,n\n2026-01-31,off,1\n", "old n=1i 0\n", "lost 2"},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(intake, notices_values_that_replace_each_other)
+{
+    static const struct example examples[] = {
+        {{.table = "t"},
+         "time,v\n2026-01-31,1\n\ftime,v\n2026-01-31,2\n",
+         "t v=1 0\n",
+         "end 0: line 2: the row has the same tags and timestamp as a row of an earlier file"},
+        {{.table = "t"},
+         "time,a,b\n2026-01-31,1,2\n2026-01-31,3,\n",
          "",
-         "bad 1"},
+         "same timestamp as line 2"},
+        {{.table = "t"},
+         "time,v:float\n2026-01-31,1\n\ftime,v:float\n2026-01-31,2\n",
+         "t v=1 0\nt v=2 0\n",
+         "earlier file"},
         {{0},
-         "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"a\":9223372036854775808}}\n",
+         ROW("{\"v\":1}") "\f" ROW("{\"v\":2}"),
+         "t v=1i 0\nt v=2i 0\n",
+         "=2 read, 1 replaced"},
+        {{.table = "t"},
+         "time,h:tag,v\n2026-01-31,a,1\n\ftime,h,v\n2026-01-31,b,2\n",
+         "t,h=a v=1 0\nt,h=b v=2 0\n",
+         ""},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(intake, adds_tags_and_omits_columns)
+{
+    static const struct example examples[] = {
+        {{.table = "t",
+          .constants = meter,
+          .constant_count = 1,
+          .omitted = spare,
+          .omitted_count = 2},
+         "time,A,v,v\n2026-01-31,1,2,3\n",
+         "t,meter=7 v=2 0\n",
+         "=time     column \"time\": zone UTC, since there is no --zone\n"
+         "range    2026-01-31T00:00:00Z to 2026-01-31T00:00:00Z\n"
+         "table    t\n  meter  tag\n  v      float, 1 values\nomitted  \"A\", \"v\"\n"
+         "rows     1 read, 0 replaced, 0 duplicates\n"},
+        {{.table = "t", .omitted = spare, .omitted_count = 1},
+         "{\"time\":\"2026-01-31\",\"a\":{\"b\":1},\"v\":2}",
+         "t v=2 0\n",
+         "=omitted  \"a\""},
+        {{.table = "t", .omitted = spare, .omitted_count = 1}, "time,v\n", "", "no column \"a\""},
+        {{.table = "t", .constants = meter, .constant_count = 1},
+         "time,meter\n2026-01-31,8\n",
          "",
+         "its own \"meter\""},
+    };
+
+    check(examples, sizeof examples / sizeof *examples);
+}
+
+Test(intake, flattens_nested_json)
+{
+    static const char *const nested[] = {"meta_id"};
+    static const struct example examples[] = {
+        {{.table = "t"},
+         "{\"Time\":\"2026-01-31\",\"E\":{\"W\":5,\"V\":[230.5,null,\"x\"],\"on\":true,\"time\":3}"
+         "}",
+         "t E_W=5,E_V_0=230.5,E_V_2=\"x\",E_on=true,E_time=3 0\n",
+         ""},
+        {{.table = "t", .tags = nested, .tag_count = 1},
+         "{\"meta\":{\"id\":7,\"at\":\"2026-01-31\"},\"v\":1}",
+         "t,meta_id=7 v=1 0\n",
+         "=column \"meta_at\""},
+        {{.table = "t"},
+         "{\"ts\":1769817600,\"a\":{\"b\":1}}\n{\"ts\":1769817660,\"a\":{\"b\":\"off\"}}",
+         "t a_b=1 0\nt a_b_string=\"off\" 60\n",
+         "kept in"},
+        {{0}, ROW("{\"a\":{\"int\":1},\"b\":[2]}"), "t a_int=1,b_0=2 0\n", ""},
+        {{.table = "t", .tags = host, .tag_count = 1},
+         "{\"host\":\"a\",\"e\":{\"values\":[{\"at\":\"2026-01-31\",\"v\":1},7,{\"at\":\"2026-02-"
+         "01\","
+         "\"v\":2}],\"unit\":\"Wh\"}}",
+         "t,host=a unit=\"Wh\",v=1 0\nt,host=a unit=\"Wh\",v=2 86400\n",
          "bad 1"},
-        {{0},
-         "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"a\":\"\\ud800\"}}\n",
-         "",
-         "bad 1"},
-        {{0}, "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"a\":\"x}}\n", "", "bad 1"},
-        {{0}, "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"a\":x}}\n", "", "bad 1"},
-        {{0}, "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":{\"a\":[1]}}\n", "", "bad 1"},
     };
 
     check(examples, sizeof examples / sizeof *examples);

@@ -1,0 +1,275 @@
+#include "client/cli/read/csv_layout.h"
+
+#include "client/cli/read/csv_header.h"
+
+/* RUN_ENOUGH rows outweigh any preamble with dates. Times are sought in COLUMNS_MAX columns. */
+enum { RUN_ENOUGH = 8, SAMPLE_MAX = 32, COLUMNS_MAX = 2049, HEADERS_MAX = 16, NAMES_MAX = 64 };
+
+struct search {
+    const struct draft *draft;
+    const struct csv_layout_record *records;
+    size_t count;
+    struct csv_cells *cells;
+    char separator;
+    bool has_titles; /* A record names a time column, but no row has a time in it. */
+};
+
+/* Consecutive records with times in one column. */
+struct run {
+    size_t first, length;
+    uint32_t at, width, cell_count;
+    enum draft_time_kind kind;
+    char separator;
+};
+
+bool csv_layout_is_empty(struct slice record)
+{
+    /* DOS ends a file with 0x1a. */
+    for (size_t i = 0; i < record.size; i++)
+        if (record.data[i] == '\0' || strchr(" ,;\t\"\x1a", record.data[i]) == NULL)
+            return false;
+    return true;
+}
+
+static bool split(const struct search *search, size_t at)
+{
+    return at < search->count &&
+           csv_cells_split(search->cells, search->records[at].text, search->separator) == ERR_OK;
+}
+
+static enum draft_time_kind kind_at(const struct search *search, uint32_t at)
+{
+    return draft_time_kind(search->draft, csv_cells_at(search->cells, at));
+}
+
+static uint32_t width_of(const struct csv_cells *cells)
+{
+    uint32_t width = cells->count;
+
+    while (width > 0 && csv_cells_at(cells, width - 1).size == 0)
+        width--;
+    return width;
+}
+
+static uint64_t hash_at(const struct csv_cells *cells, uint32_t at)
+{
+    struct slice text = csv_cells_at(cells, at);
+
+    return key_hash(text.data, text.size);
+}
+
+/* ---- By titles ----------------------------------------------------------------------------- */
+
+/* Whether the column after that of the dates must be their time of day: it changes within a day,
+ * and no text could tell the rows of that day apart as a tag. */
+static bool needs_clock(const struct search *search, size_t first, uint32_t at)
+{
+    uint64_t date = 0, clock = 0;
+    bool changes = false;
+
+    for (size_t i = first; i < first + SAMPLE_MAX && split(search, i); i++) {
+        if (kind_at(search, at) != DRAFT_TIME_DATE || kind_at(search, at + 1) != DRAFT_TIME_CLOCK)
+            return false;
+        for (uint32_t other = 0; other < search->cells->count; other++)
+            if (other != at && other != at + 1 &&
+                cell_look(csv_cells_at(search->cells, other)) == CELL_TEXT)
+                return false;
+        changes |= date == hash_at(search->cells, at) && clock != hash_at(search->cells, at + 1);
+        date = hash_at(search->cells, at);
+        clock = hash_at(search->cells, at + 1);
+    }
+    return changes;
+}
+
+/* Whether the record in `cells`, which names a time column, has times in that column. */
+static bool check_titles(const struct search *search, size_t header, struct csv_layout *layout)
+{
+    const struct intake_options *options = search->draft->options;
+    uint32_t at = csv_header_find_time(search->draft, search->cells);
+    uint32_t width = width_of(search->cells);
+    bool has_date = csv_header_find(search->cells, "date") != CSV_NONE;
+
+    for (size_t i = header + 1; i <= header + SAMPLE_MAX && i < search->count; i++) {
+        enum draft_time_kind kind = split(search, i) ? kind_at(search, at) : DRAFT_TIME_NONE;
+
+        if (search->cells->count < width || width_of(search->cells) > width)
+            continue;
+        if (kind == DRAFT_TIME_DATE && options->time == NULL && options->tags == NULL &&
+            needs_clock(search, i, at))
+            *layout = (struct csv_layout){.line = search->records[header].line,
+                                          .separator = search->separator,
+                                          .time_at = at + 1,
+                                          .date_at = at};
+        if (kind > DRAFT_TIME_CLOCK || (kind == DRAFT_TIME_CLOCK && has_date) ||
+            (kind != DRAFT_TIME_NONE && (options->time != NULL || options->unit_ns != 0)))
+            return true;
+    }
+    return false;
+}
+
+static bool find_by_titles(struct search *search, struct csv_layout *layout)
+{
+    /* A number in --time may be a title as well, but would also match the values of rows. */
+    size_t count = draft_column_number(search->draft->options->time) > 0 ? 1 : search->count;
+
+    for (size_t i = 0; i < count && i < search->count; i++) {
+        struct slice text = search->records[i].text;
+
+        if (memmem(text.data, text.size < 10 ? text.size : 10, "#datatype", 9) != NULL ||
+            (logger_detect(text) != LOGGER_NONE && count > 1))
+            return true;
+        search->separator = csv_header_separator(search->draft, text, search->cells);
+        search->has_titles = search->separator != 0;
+        if (search->has_titles)
+            return check_titles(search, i, layout);
+    }
+    return false;
+}
+
+/* ---- By cells ------------------------------------------------------------------------------ */
+
+/* Choose the time column of the record in `cells`. A date with a time of day is a whole time. */
+static bool begin_run(const struct search *search, struct run *run)
+{
+    uint32_t number = draft_column_number(search->draft->options->time);
+
+    run->width = width_of(search->cells);
+    run->cell_count = search->cells->count;
+    run->kind = DRAFT_TIME_CLOCK;
+    if (number > 0) {
+        run->at = number - 1;
+        run->kind = kind_at(search, run->at);
+        return run->kind != DRAFT_TIME_NONE && run->width > 1;
+    }
+    for (uint32_t at = 0, best = DRAFT_TIME_CLOCK; at < run->width && at < COLUMNS_MAX; at++) {
+        enum draft_time_kind kind = kind_at(search, at), rank = kind;
+
+        if (kind == DRAFT_TIME_DATE && kind_at(search, at + 1) == DRAFT_TIME_CLOCK)
+            rank = DRAFT_TIME_WHOLE;
+        if (rank > best) {
+            best = rank;
+            run->at = at;
+            run->kind = kind;
+        }
+    }
+    return run->kind > DRAFT_TIME_CLOCK && run->width > 1;
+}
+
+/* A number that never changes is more likely the serial number of a device than a time. */
+static void measure_run(const struct search *search, struct run *run)
+{
+    enum draft_time_kind least = run->kind < DRAFT_TIME_UNIX ? run->kind : DRAFT_TIME_UNIX;
+    uint64_t first = hash_at(search->cells, run->at);
+    bool changes = false;
+
+    for (run->length = 1; run->length < RUN_ENOUGH && split(search, run->first + run->length);
+         run->length++) {
+        if (kind_at(search, run->at) < least || search->cells->count < run->width ||
+            width_of(search->cells) > run->cell_count)
+            break;
+        changes |= hash_at(search->cells, run->at) != first;
+    }
+    for (size_t i = run->length; run->kind == DRAFT_TIME_UNIX && !changes &&
+                                 run->length == RUN_ENOUGH && split(search, run->first + i);
+         i++)
+        changes = hash_at(search->cells, run->at) != first;
+    if (run->kind == DRAFT_TIME_UNIX && !changes && search->draft->options->time == NULL)
+        run->length = 0;
+}
+
+static struct run find_rows(struct search *search)
+{
+    struct run best = {0};
+
+    for (size_t i = 0; i < search->count && i <= CSV_ABOVE_MAX && best.length < RUN_ENOUGH; i++) {
+        for (const char *separator = "\t;,"; *separator != '\0'; separator++) {
+            struct run run = {.first = i, .separator = *separator};
+
+            search->separator = *separator;
+            if (!split(search, i) || !begin_run(search, &run))
+                continue;
+            measure_run(search, &run);
+            if (run.length > best.length ||
+                (run.length == best.length && run.separator == best.separator &&
+                 run.width > best.width))
+                best = run;
+        }
+    }
+    return best;
+}
+
+/* Rate the record in `cells` as the header of the rows: its distinct names count, and words more
+ * than numbers. 0 rules it out. */
+static unsigned rate_header(const struct search *search, const struct run *run)
+{
+    const struct csv_cells *cells = search->cells;
+    uint32_t width = width_of(cells);
+    unsigned rating = 0;
+
+    if (width < run->width || width > run->cell_count + 1 ||
+        kind_at(search, run->at) != DRAFT_TIME_NONE)
+        return 0;
+    for (uint32_t at = 0; at < width && at < NAMES_MAX; at++) {
+        struct slice name = csv_cells_at(cells, at);
+        bool is_new = name.size > 0 && at != run->at;
+
+        for (uint32_t other = 0; other < at && is_new; other++)
+            is_new = !slice_equal(csv_cells_at(cells, other), name);
+        if (is_new)
+            rating += cell_look(name) < CELL_WHOLE ? 2 : 1;
+    }
+    return rating;
+}
+
+/* The column of the other half of a time: the nearest time of day after a date, or the reverse. */
+static uint32_t find_partner(const struct search *search, const struct run *run)
+{
+    enum draft_time_kind wanted = run->kind == DRAFT_TIME_DATE ? DRAFT_TIME_CLOCK : DRAFT_TIME_DATE;
+
+    if (kind_at(search, run->at + 1) == wanted)
+        return run->at + 1;
+    return run->at > 0 && kind_at(search, run->at - 1) == wanted ? run->at - 1 : CSV_NONE;
+}
+
+static bool find_by_cells(struct search *search, struct csv_layout *layout)
+{
+    const struct intake_options *options = search->draft->options;
+    struct run run = find_rows(search);
+    unsigned best = 0;
+
+    search->separator = run.separator;
+    if (run.length == 0 || !split(search, run.first) ||
+        (search->has_titles && options->time == NULL && run.kind < DRAFT_TIME_DATE))
+        return false;
+    *layout = (struct csv_layout){
+        search->records[run.first].line, true, run.separator, run.at, CSV_NONE, run.width};
+    if (options->time == NULL && run.kind == DRAFT_TIME_DATE &&
+        find_partner(search, &run) != CSV_NONE) {
+        layout->date_at = run.at;
+        layout->time_at = find_partner(search, &run);
+    }
+    for (size_t i = run.first; i-- > 0 && run.first - i <= HEADERS_MAX;) {
+        unsigned rating = split(search, i) ? rate_header(search, &run) : 0;
+
+        if (rating > best) {
+            best = rating;
+            layout->line = search->records[i].line;
+            layout->is_bare = false;
+        }
+    }
+    if (layout->is_bare && search->has_titles && options->time == NULL)
+        *layout = (struct csv_layout){0};
+    return true;
+}
+
+bool csv_layout_find(struct csv_layout *layout, const struct draft *draft,
+                     const struct csv_layout_record *records, size_t count, struct csv_cells *cells)
+{
+    struct search search = {draft, records, count, cells, 0, false};
+    const char *time = draft->options->time;
+
+    *layout = (struct csv_layout){0};
+    if (find_by_titles(&search, layout))
+        return true;
+    return (time == NULL || draft_column_number(time) > 0) && find_by_cells(&search, layout);
+}

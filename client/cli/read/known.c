@@ -1,0 +1,111 @@
+#include "client/cli/read/known.h"
+
+#include <stdlib.h>
+
+#include "storage/text/quote.h"
+
+/* ROW_MAX is enough for the columns of a row, the fields that their values spill into, and the tags
+ * of its table. */
+enum { COLUMNS_MAX = 1 << 16, ROW_MAX = 8 * FIELD_COUNT_MAX, KEY_BYTES_MAX = 4 << 20 };
+enum { PREFIX_SIZE = sizeof(uint16_t) }; /* The size of the table's name. */
+
+void known_fini(struct known *known)
+{
+    for (uint32_t i = 0; i < known->index.used; i++)
+        free(known->columns[i].key);
+    free(known->columns);
+    key_index_fini(&known->index);
+    *known = (struct known){0};
+}
+
+enum err known_reserve(struct known *known)
+{
+    if (known->index.used > COLUMNS_MAX || known->key_bytes > KEY_BYTES_MAX) {
+        uint64_t forgotten = known->forgotten + known->index.used;
+
+        known_fini(known);
+        known->forgotten = forgotten;
+    }
+    if (known->index.used + ROW_MAX > known->capacity) {
+        uint32_t capacity = known->index.used + ROW_MAX + ROW_MAX / 4;
+        struct known_column *columns = realloc(known->columns, capacity * sizeof *columns);
+
+        if (columns == NULL)
+            return err_set(ERR_NO_MEMORY, "%u columns", (unsigned)capacity);
+        known->columns = columns;
+        known->capacity = capacity;
+    }
+    return ERR_OK;
+}
+
+static struct slice key_of(const void *owner, uint32_t number)
+{
+    const struct known_column *column = &((const struct known *)owner)->columns[number];
+
+    return (struct slice){column->key, PREFIX_SIZE + column->table.size + column->name.size};
+}
+
+static enum err find_by_hash(struct known *known, struct slice table, struct slice name,
+                             uint32_t *ret_number)
+{
+    char buffer[PREFIX_SIZE + 2 * NAME_SIZE_MAX], *copy;
+    struct slice key = {buffer, PREFIX_SIZE + table.size + name.size};
+    uint16_t prefix = (uint16_t)table.size;
+    uint64_t hash;
+    uint32_t number;
+
+    if (table.size > NAME_SIZE_MAX || name.size > NAME_SIZE_MAX)
+        return err_set(ERR_LIMIT, "the name \"%s\" has more than %d bytes",
+                       quote(table.size > name.size ? table : name).text, NAME_SIZE_MAX);
+    memcpy(buffer, &prefix, PREFIX_SIZE);
+    memcpy(buffer + PREFIX_SIZE, table.data, table.size);
+    memcpy(buffer + PREFIX_SIZE + table.size, name.data, name.size);
+    hash = key_hash(key.data, key.size);
+    number = key_index_find(&known->index, known, key_of, key, hash);
+    if (number == KEY_INDEX_NONE) {
+        number = known->index.used;
+        if (number == known->capacity || key_index_reserve(&known->index, 1) != ERR_OK ||
+            (copy = malloc(key.size)) == NULL)
+            return err_set(ERR_NO_MEMORY, "the names of %u columns", (unsigned)number);
+        memcpy(copy, key.data, key.size);
+        known->key_bytes += key.size;
+        known->columns[number] =
+            (struct known_column){.key = copy,
+                                  .table = {copy + PREFIX_SIZE, table.size},
+                                  .name = {copy + PREFIX_SIZE + table.size, name.size}};
+        key_index_add(&known->index, hash, number);
+    }
+    *ret_number = number;
+    return ERR_OK;
+}
+
+enum err known_find(struct known *known, struct slice table, struct slice name,
+                    struct known_column **ret_column)
+{
+    uint32_t number = known->index.used > 0 ? known->columns[known->last].next : 0;
+
+    if (known->index.used == 0 || !slice_equal_short(known->columns[number].name, name) ||
+        !slice_equal_short(known->columns[number].table, table)) {
+        enum err err = find_by_hash(known, table, name, &number);
+
+        if (err != ERR_OK)
+            return err;
+        known->columns[known->last].next = number;
+    }
+    known->last = number;
+    *ret_column = &known->columns[number];
+    return ERR_OK;
+}
+
+enum field_type known_type(const struct known_column *column)
+{
+    uint32_t numbers = column->integers + column->floats;
+
+    if (column->type != 0)
+        return column->type;
+    if (numbers > 0 && numbers >= column->texts && numbers >= column->booleans)
+        return column->floats > 0 ? FIELD_FLOAT : FIELD_INT;
+    if (column->booleans > 0 && column->booleans >= column->texts)
+        return FIELD_BOOL;
+    return column->texts + column->quoted + column->placeholders > 0 ? FIELD_STRING : 0;
+}

@@ -1,0 +1,210 @@
+#include "client/cli/read/repeats.h"
+
+#include <stdlib.h>
+
+enum { BITS_MIN = 10, BITS_MAX = 20, GROUP = 8, TURN_BITS = 16, SAMPLE_MAX = 1 << 17 };
+/* The low bits of a key. Four groups of a row differ only in these, so they are neighbors. */
+enum { NEIGHBOR_BITS = 2, NEIGHBOR_MASK = (1 << NEIGHBOR_BITS) - 1 };
+
+#define MULTIPLIER UINT64_C(0x9e3779b97f4a7c15)
+
+/* The values of one row in one group of fields. Entries with equal keys share no `live` bit. */
+struct repeats_entry {
+    uint64_t key;           /* It is 0 if the slot is free. */
+    uint16_t prints[GROUP]; /* The hashes in the order of `fields`: two each for up to 4 fields. */
+    uint32_t line;          /* The low 32 bits of the line number. */
+    uint16_t turn;          /* The higher bits of repeats.added when it was written. */
+    uint8_t fields, live;   /* A bit for each field that the row had, and that it still has. */
+};
+
+struct group {
+    uint64_t number;
+    unsigned fields;
+    uint32_t hashes[GROUP];
+};
+
+void repeats_clear(struct repeats *repeats)
+{
+    free(repeats->entries);
+    *repeats = (struct repeats){0};
+}
+
+static uint64_t mix(uint64_t hash, uint64_t more)
+{
+    hash = (hash ^ more) * MULTIPLIER;
+    return (hash ^ hash >> 32) * MULTIPLIER;
+}
+
+static uint64_t mix_text(uint64_t hash, struct slice text)
+{
+    return mix(hash, key_hash(text.data, text.size));
+}
+
+uint64_t repeats_series_hash(const struct line *row, struct slice extra)
+{
+    uint64_t hash = mix_text(extra.size > 0 ? mix_text(0, extra) : 0, row->table);
+
+    /* The hashes are added, because JSON members may come in any order. */
+    for (uint32_t i = 0; i < row->tag_count; i++)
+        hash += mix_text(mix_text(0, row->tags[i].name), row->tags[i].value);
+    return hash;
+}
+
+/* ---- The table ----------------------------------------------------------------------------- */
+
+static void place(struct repeats *repeats, const struct repeats_entry *entry)
+{
+    size_t at = (size_t)(entry->key >> (64 - repeats->bits));
+
+    while (repeats->entries[at].key != 0)
+        at = (at + 1) & (((size_t)1 << repeats->bits) - 1);
+    repeats->entries[at] = *entry;
+    repeats->used++;
+}
+
+static enum err grow(struct repeats *repeats)
+{
+    struct repeats_entry *old = repeats->entries;
+    size_t count = old == NULL ? 0 : (size_t)1 << repeats->bits;
+    unsigned bits = old == NULL ? BITS_MIN : repeats->bits + 2;
+    struct repeats_entry *entries = calloc((size_t)1 << bits, sizeof *entries);
+
+    if (entries == NULL)
+        return err_set(ERR_NO_MEMORY, "the hashes of recent rows");
+    repeats->entries = entries;
+    repeats->bits = bits;
+    repeats->used = 0;
+    for (size_t i = 0; i < count; i++)
+        if (old[i].key != 0)
+            place(repeats, &old[i]);
+    free(old);
+    return ERR_OK;
+}
+
+/* Keep the recent entries and a sample. Each is placed again, starting from a free slot, so that no
+ * gap lies between an entry and its home. */
+static void thin(struct repeats *repeats)
+{
+    uint16_t turn = (uint16_t)(repeats->added >> TURN_BITS);
+    size_t count = (size_t)1 << repeats->bits, start = 0;
+    uint64_t one_in = 1;
+
+    while (repeats->added / one_in > SAMPLE_MAX)
+        one_in *= 2;
+    while (repeats->entries[start].key != 0)
+        start++;
+    repeats->used = 0;
+    for (size_t i = 1; i < count; i++) {
+        struct repeats_entry *slot = &repeats->entries[(start + i) & (count - 1)], entry = *slot;
+
+        slot->key = 0;
+        if (entry.key != 0 && ((uint16_t)(turn - entry.turn) <= 1 ||
+                               (entry.key >> (NEIGHBOR_BITS + 1) & (one_in - 1)) == 0))
+            place(repeats, &entry);
+    }
+    repeats->has_forgotten = true;
+    repeats->gap_min_ns = repeats->min_ns;
+    repeats->gap_max_ns = repeats->max_ns;
+}
+
+/* ---- Rows ---------------------------------------------------------------------------------- */
+
+static bool holds(const struct repeats_entry *entry, unsigned field, uint32_t hash)
+{
+    size_t rank = (size_t)__builtin_popcount(entry->fields & ((1U << field) - 1));
+
+    if (__builtin_popcount(entry->fields) > GROUP / 2)
+        return entry->prints[rank] == (uint16_t)hash;
+    return entry->prints[2 * rank] == (uint16_t)hash && entry->prints[2 * rank + 1] == hash >> 16;
+}
+
+static void write_entry(struct repeats_entry *entry, const struct group *group)
+{
+    bool is_wide = __builtin_popcount(group->fields) <= GROUP / 2;
+    uint16_t *print = entry->prints;
+
+    entry->fields = entry->live = (uint8_t)group->fields;
+    for (unsigned left = group->fields; left != 0; left &= left - 1) {
+        uint32_t hash = group->hashes[__builtin_ctz(left)];
+
+        *print++ = (uint16_t)hash;
+        if (is_wide)
+            *print++ = (uint16_t)(hash >> 16);
+    }
+}
+
+static void add_group(struct repeats *repeats, uint64_t row_hash, const struct group *group,
+                      uint64_t line, struct repeats_result *result)
+{
+    uint64_t key = (mix(row_hash, group->number >> NEIGHBOR_BITS) & ~(uint64_t)NEIGHBOR_MASK) |
+                   (NEIGHBOR_MASK + 1) | (group->number & NEIGHBOR_MASK);
+    size_t mask = ((size_t)1 << repeats->bits) - 1, at = (size_t)(key >> (64 - repeats->bits));
+    struct repeats_entry *target = NULL;
+
+    for (; repeats->entries[at].key != 0; at = (at + 1) & mask) {
+        struct repeats_entry *entry = &repeats->entries[at];
+
+        if (entry->key != key)
+            continue;
+        for (unsigned both = entry->live & group->fields; both != 0; both &= both - 1) {
+            unsigned field = (unsigned)__builtin_ctz(both);
+
+            if (holds(entry, field, group->hashes[field])) {
+                result->same++;
+            } else {
+                result->changed++;
+                result->line = line - (uint32_t)(line - entry->line);
+            }
+        }
+        entry->live &= (uint8_t)~group->fields;
+        if (entry->live == 0)
+            target = entry;
+    }
+    if (target == NULL) {
+        target = &repeats->entries[at];
+        target->key = key;
+        target->turn = (uint16_t)(repeats->added++ >> TURN_BITS);
+        repeats->used++;
+    }
+    target->line = (uint32_t)line;
+    write_entry(target, group);
+}
+
+static enum err reserve(struct repeats *repeats)
+{
+    if (repeats->used < ((uint64_t)REPEATS_EXACT << repeats->bits) >> BITS_MAX)
+        return ERR_OK;
+    if (repeats->bits < BITS_MAX)
+        return grow(repeats);
+    thin(repeats);
+    return ERR_OK;
+}
+
+enum err repeats_add(struct repeats *repeats, const struct line *row,
+                     const struct repeats_value *values, uint64_t line,
+                     struct repeats_result *ret_result)
+{
+    uint64_t row_hash = mix(repeats_series_hash(row, (struct slice){0}), (uint64_t)row->time_ns);
+    struct repeats_result result = {0};
+
+    if (repeats->added == 0 || row->time_ns < repeats->min_ns)
+        repeats->min_ns = row->time_ns;
+    if (repeats->added == 0 || row->time_ns > repeats->max_ns)
+        repeats->max_ns = row->time_ns;
+    repeats->is_partial |= repeats->has_forgotten && row->time_ns >= repeats->gap_min_ns &&
+                           row->time_ns < repeats->gap_max_ns;
+    for (uint32_t i = 0; i < row->field_count;) {
+        struct group group = {.number = values[i].column / GROUP};
+        enum err err = reserve(repeats);
+
+        if (err != ERR_OK)
+            return err;
+        for (; i < row->field_count && values[i].column / GROUP == group.number; i++) {
+            group.fields |= 1U << (values[i].column % GROUP);
+            group.hashes[values[i].column % GROUP] = (uint32_t)(mix(0, values[i].hash) >> 32);
+        }
+        add_group(repeats, row_hash, &group, line, &result);
+    }
+    *ret_result = result;
+    return ERR_OK;
+}
