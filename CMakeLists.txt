@@ -25,7 +25,7 @@ option(COVERAGE "Count the branches that run, for tests/gate/coverage.py (gcc on
 # A newer compiler has new warnings, which must not stop a user's build. Developers' presets set this.
 option(WERROR "Treat warnings as errors" OFF)
 option(LIBRARY_ONLY "Build the client library alone, and need only what it needs" OFF)
-option(GATEWAY "Build the gateway, which needs open62541, libmodbus, libcoap and libcurl" ON)
+option(GATEWAY "Build the gateway, which needs open62541, libmodbus and libcoap" ON)
 
 # With relative paths, all clones share the cache. -D CMAKE_C_COMPILER_LAUNCHER= turns it off.
 find_program(CCACHE ccache)
@@ -94,6 +94,7 @@ if(NOT LIBRARY_ONLY)
     find_library(RE2_LIBRARY NAMES libre2.a re2 REQUIRED)
     pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-0.1)
     pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
+    pkg_check_modules(CURL REQUIRED libcurl>=7.87) # Its headers. It is loaded at run time.
     pkg_check_modules(RAFT IMPORTED_TARGET raft=0.22.1)
     if(NOT RAFT_FOUND)
         message(FATAL_ERROR "Millrace needs exactly libraft 0.22.1 (cowsql/raft). On Debian and "
@@ -107,7 +108,6 @@ if(NOT LIBRARY_ONLY)
 endif()
 if(GATEWAY AND NOT LIBRARY_ONLY)
     pkg_check_modules(MODBUS REQUIRED IMPORTED_TARGET libmodbus>=3.1.6)
-    pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl>=7.85)
     pkg_check_modules(COAP REQUIRED IMPORTED_TARGET libcoap-3-notls>=4.3.1)
     pkg_check_modules(OPEN62541 open62541>=1.4.11)
     if(NOT OPEN62541_VERSION MATCHES "^1\\.4\\.")

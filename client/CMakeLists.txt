@@ -93,6 +93,12 @@ target_link_libraries(uplink_document PUBLIC yaml_files wire base)
 add_folders(monitoring_document common/monitoring)
 target_link_libraries(monitoring_document PUBLIC yaml_files wire base PkgConfig::JANSSON)
 
+# ---- The HTTP client, for the node and the gateway ----------------------------------------------
+
+add_folders(http_transfer common/http)
+target_include_directories(http_transfer SYSTEM PUBLIC ${CURL_INCLUDE_DIRS})
+target_link_libraries(http_transfer PUBLIC wire base PRIVATE ${CMAKE_DL_LIBS})
+
 # ---- The targets of uplinks, for the command line program and the gateway -----------------------
 
 add_folders(remote uplink/target)
@@ -130,11 +136,11 @@ install(DIRECTORY cli/sql DESTINATION share/millrace COMPONENT daemon
 
 if(GATEWAY)
     add_folders(remote_http uplink/target/http)
-    target_link_libraries(remote_http PUBLIC remote PRIVATE PkgConfig::CURL PkgConfig::ZLIB)
+    target_link_libraries(remote_http PUBLIC remote http_transfer PRIVATE PkgConfig::ZLIB)
 
     add_folders(gateway_core gateway gateway/opcua gateway/scrape)
     target_link_libraries(gateway_core PUBLIC millrace_core payload uplink_core remote_http
-        PRIVATE PkgConfig::MODBUS PkgConfig::COAP PkgConfig::CURL PkgConfig::ZLIB open62541)
+        PRIVATE PkgConfig::MODBUS PkgConfig::COAP PkgConfig::ZLIB open62541)
 
     add_executable(millrace-gateway gateway/gateway_main.c)
     target_compile_definitions(millrace-gateway PRIVATE MILLRACE_VERSION_TEXT="${PROJECT_VERSION}")

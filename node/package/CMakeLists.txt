@@ -156,7 +156,9 @@ set(CPACK_DEBIAN_DAEMON_PACKAGE_CONTROL_EXTRA
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/postinst
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/prerm
     ${CMAKE_CURRENT_SOURCE_DIR}/debian/postrm)
-set(CPACK_DEBIAN_DAEMON_PACKAGE_DEPENDS "debconf (>= 0.5) | debconf-2.0, openssl, \
+# It is loaded at run time, so dpkg-shlibdeps does not see it. Debian 13 has the second name.
+set(libcurl "libcurl4 (>= 7.87) | libcurl4t64")
+set(CPACK_DEBIAN_DAEMON_PACKAGE_DEPENDS "${libcurl}, debconf (>= 0.5) | debconf-2.0, openssl, \
 systemd | systemd-standalone-sysusers | systemd-sysusers, \
 systemd | systemd-standalone-tmpfiles | systemd-tmpfiles")
 # Not a dependency: a machine without a link has to be able to upgrade.
@@ -166,7 +168,8 @@ set(CPACK_DEBIAN_GATEWAY_PACKAGE_CONTROL_EXTRA
     ${CMAKE_CURRENT_SOURCE_DIR}/gateway/postinst
     ${CMAKE_CURRENT_SOURCE_DIR}/gateway/prerm
     ${CMAKE_CURRENT_SOURCE_DIR}/gateway/postrm)
-set(CPACK_DEBIAN_GATEWAY_PACKAGE_DEPENDS "systemd | systemd-standalone-sysusers | systemd-sysusers")
+set(CPACK_DEBIAN_GATEWAY_PACKAGE_DEPENDS
+    "${libcurl}, systemd | systemd-standalone-sysusers | systemd-sysusers")
 set(CPACK_DEBIAN_GATEWAY_PACKAGE_RECOMMENDS "ca-certificates, tzdata")
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY >=)

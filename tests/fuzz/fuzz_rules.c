@@ -9,6 +9,7 @@
 #include "node/rules/notify/webhook_queue.h"
 #include "node/rules/template/template.h"
 #include "storage/base/check.h"
+#include "tests/support/http_response.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -75,12 +76,13 @@ static void describe(struct rule_set *set, struct slice text)
     rule_table_fini(&table);
 }
 
-/* With the bytes as an annotation, the head must still end at its first empty line. */
+/* With the bytes as an annotation, the headers must still have no empty line. */
 static void post(const struct rule_set *set, struct slice settings, struct slice text)
 {
     struct webhook_message message = {.receiver = "w", .secrets_dir = "/nonexistent", .set = set};
-    struct bytes annotations = {0}, head = {0}, body = {0};
-    struct notifier_response response;
+    struct http_transfer_response response = http_response_of(text);
+    struct notifier_request request = {.url = {0}};
+    struct bytes annotations = {0};
     struct webhook_target target;
     struct notifier_url url;
 
@@ -89,15 +91,15 @@ static void post(const struct rule_set *set, struct slice settings, struct slice
     webhook_message_make_test(&message, false, 1);
     promql_labels_put(&annotations, slice_from_text("summary"), text);
     message.annotations = bytes_text(&annotations);
-    if (webhook_message_put(&target, &message, &head, &body, &url) == ERR_OK)
-        CHECK(!slice_contains((struct slice){(const char *)head.data, head.size - 1}, "\r\n\r\n"));
-    if (notifier_http_parse(text, true, &response) == ERR_OK)
-        CHECK(webhook_message_check(&target, bytes_text(&head), &response) != ERR_OK ||
-              response.status / 100 == 2);
+    if (webhook_message_put(&target, &message, &request, &url) == ERR_OK)
+        CHECK(!slice_contains(bytes_text(&request.headers), "\r\n\r\n"));
+    CHECK(webhook_message_check(&target, bytes_text(&request.headers), &response) != ERR_OK ||
+          response.status / 100 == 2 || target.keys[WEBHOOK_EXPECT] != NULL);
+    CHECK(notifier_http_check(&response) != ERR_OK || response.status / 100 == 2);
+    (void)http_headers_retry_after_s(response.head);
     yaml_tree_fini(&target.tree);
     bytes_fini(&annotations);
-    bytes_fini(&head);
-    bytes_fini(&body);
+    notifier_http_wipe(&request);
 }
 
 /* Whatever was decoded can be used, and is decoded again after that. */
@@ -133,7 +135,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     expand(text);
     CHECK(notifier_http_url(text, &url) != ERR_OK || (url.port > 0 && url.host[0] != '\0'));
-    CHECK(notifier_http_check(text, true, &(uint32_t){0}) != ERR_END);
+    CHECK(webhook_message_check_proxy(text) != ERR_OK || slice_starts_with(text, "http://"));
     CHECK(rule_set_new(&options, &set) == ERR_OK);
     restore(set, text);
     post(set, text, text);

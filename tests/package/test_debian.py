@@ -53,7 +53,7 @@ def bootstrap(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathF
     output_of("mmdebstrap", "--variant=apt", "--dpkgopt=force-unsafe-io",
               f"--customize-hook=copy-in {folder}/packages /",
               f"""--customize-hook=chroot "$1" sh -ec '{install} /packages/millrace_*.deb
-                  millraced --config /etc/millrace/millraced.yaml --check
+                  millraced --config /etc/millrace/millraced.yaml --check --set alertmanager.urls=http://127.0.0.1:9093
                   {install} /packages/*.deb curl gcc libc6-dev pkgconf'""",
               request.param, folder / "tree", f"deb {server} {request.param} main")
     yield folder / "tree"

@@ -26,7 +26,7 @@ packages=python3
 if $node; then
     packages="$packages cmake ninja-build gcc g++ pkg-config libc6-dev
         libuv1-dev liblz4-dev libjemalloc-dev libxxhash-dev libpcre2-dev libroaring-dev libyaml-dev
-        libjansson-dev libre2-dev libssl-dev zlib1g-dev"
+        libjansson-dev libre2-dev libssl-dev zlib1g-dev libcurl4-openssl-dev"
     # Debian 12 and Ubuntu 24.04 have llhttp only as C sources, in a package for Node.js.
     if grep -qsxE 'VERSION_CODENAME=(bookworm|noble)' /etc/os-release; then
         packages="$packages node-llhttp"
@@ -34,7 +34,7 @@ if $node; then
         packages="$packages libllhttp-dev"
     fi
 fi
-if $gateway; then packages="$packages libmodbus-dev libcoap3-dev libcurl4-openssl-dev"; fi
+if $gateway; then packages="$packages libmodbus-dev libcoap3-dev"; fi
 
 # Debian has no control plane and no Helm. They come from conda-forge, into build/kubernetes.
 install_kubernetes() {

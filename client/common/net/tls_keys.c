@@ -11,10 +11,14 @@
 #include <openssl/x509v3.h>
 
 #include "client/common/net/site_ca.h"
+#include "client/common/net/tls_keys_loan.h"
 #include "client/common/net/tls_peers.h"
 #include "storage/base/bytes.h"
+#include "storage/base/check.h"
 #include "storage/text/number_text.h"
 #include "storage/text/quote.h"
+
+#define CIPHERS "ECDHE+AESGCM:ECDHE+CHACHA20"
 
 /* ---- Errors -------------------------------------------------------------------------------- */
 
@@ -535,9 +539,16 @@ static enum err set_up(SSL_CTX *context, struct tls_keys *keys)
     /* A site's CA is trusted by itself, without the one that signed it. */
     (void)X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
     SSL_CTX_set_cert_verify_callback(context, verify_cb, keys);
-    if (SSL_CTX_set_cipher_list(context, "ECDHE+AESGCM:ECDHE+CHACHA20") != 1)
+    if (SSL_CTX_set_cipher_list(context, CIPHERS) != 1)
         return err_set(ERR_INVALID, "TLS: %s", reason());
     return ERR_OK;
+}
+
+/* OpenSSL would tidy up at exit(), while other threads may still use it. */
+static void prepare_library(void)
+{
+    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
+    ERR_clear_error();
 }
 
 /* NULL: there is no memory. */
@@ -545,9 +556,7 @@ static struct tls_keys *new_keys(void)
 {
     struct tls_keys *keys;
 
-    /* OpenSSL would tidy up at exit(), while other threads may still use it. */
-    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
-    ERR_clear_error();
+    prepare_library();
     keys = calloc(1, sizeof *keys);
     if (keys == NULL || (keys->context = SSL_CTX_new(TLS_method())) == NULL) {
         free(keys);
@@ -772,5 +781,48 @@ enum err tls_keys_session(struct tls_keys *keys, enum tls_side side, SSL **ret_s
     else
         SSL_set_accept_state(session);
     *ret_session = session;
+    return ERR_OK;
+}
+
+/* ---- Loans --------------------------------------------------------------------------------- */
+
+const char *tls_keys_loan_prepare(void)
+{
+    prepare_library();
+    return "OpenSSL/" OPENSSL_MSTR(OPENSSL_VERSION_MAJOR) ".";
+}
+
+static int verify_loan_cb(X509_STORE_CTX *chain, void *arg)
+{
+    struct tls_keys_loan *loan = arg;
+    struct tls_period period = {0};
+    enum err err = check_chain(loan->keys, X509_STORE_CTX_get0_cert(chain),
+                               X509_STORE_CTX_get0_untrusted(chain), "ssl_server", &period);
+
+    if (err == ERR_OK && check_period(loan->keys, TLS_TO_NODE, 0, period) != TLS_VALID)
+        err = ERR_INVALID;
+    if (err != ERR_OK)
+        X509_STORE_CTX_set_error(chain, X509_V_ERR_CERT_REJECTED);
+    err_save(&loan->refusal, err);
+    return err == ERR_OK;
+}
+
+enum err tls_keys_loan_apply(struct tls_keys_loan *loan, SSL_CTX *context)
+{
+    SSL_CTX *own = loan->keys->context;
+    X509 *certificate = SSL_CTX_get0_certificate(own);
+    STACK_OF(X509) *chain = NULL;
+
+    CHECK(loan->keys->host != NULL);
+    SSL_CTX_set_security_level(context, SSL_CTX_get_security_level(own));
+    (void)SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION);
+    SSL_CTX_set_cert_verify_callback(context, verify_loan_cb, loan);
+    (void)SSL_CTX_get0_chain_certs(own, &chain);
+    if (SSL_CTX_set_cipher_list(context, CIPHERS) != 1 ||
+        (certificate != NULL &&
+         (SSL_CTX_set1_chain_cert_store(context, SSL_CTX_get_cert_store(own)) != 1 ||
+          SSL_CTX_use_cert_and_key(context, certificate, SSL_CTX_get0_privatekey(own), chain, 1) !=
+              1)))
+        return err_set(ERR_INVALID, "TLS: %s", reason());
     return ERR_OK;
 }

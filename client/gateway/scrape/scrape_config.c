@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "client/common/http/http_transfer.h"
 #include "client/uplink/local_site.h"
 #include "storage/base/clk.h"
 #include "storage/base/utf8.h"
@@ -330,5 +331,5 @@ enum err scrape_config_check(const struct scrape_jobs *jobs)
         if (err != ERR_OK)
             return err_wrap(err, "scrape job %s", jobs->all[i].name);
     }
-    return ERR_OK;
+    return jobs->count > 0 ? http_transfer_load() : ERR_OK;
 }

@@ -1,22 +1,23 @@
 #include "client/gateway/scrape/scrape_http.h"
 
-#include <curl/curl.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
+#define ZLIB_CONST
 #include <zlib.h>
 
+#include "client/common/http/http_transfer.h"
 #include "storage/base/bytes.h"
 #include "storage/base/clk.h"
 #include "storage/text/quote.h"
 #include "storage/text/secret_text.h"
 
-#define ACCEPT \
-    "Accept: text/plain;version=1.0.0;escaping=allow-utf-8,text/plain;version=0.0.4;q=0.9"
+#define HEADERS                                                                             \
+    "Accept: text/plain;version=1.0.0;escaping=allow-utf-8,text/plain;version=0.0.4;q=0.9," \
+    "*/*;q=0.1\r\nAccept-Encoding: gzip\r\nUser-Agent: millrace-gateway\r\n"                \
+    "X-Prometheus-Scrape-Timeout-Seconds: %.3f\r\n"
 
 enum { REDIRECTS_MAX = 3, BODIES_MAX = 2 * SCRAPE_BODY_MAX, INFLATE_STEP = 16384 };
-enum { TOKEN_SIZE_MAX = 16384, TLS_LIFETIME_S = 300 };
+enum { TOKEN_SIZE_MAX = 16384 };
 
 struct request {
     struct request *next;
@@ -24,132 +25,76 @@ struct request {
     const struct scrape_job *job;
     scrape_http_cb done;
     void *ctx;
-    CURL *easy;                 /* Owned. */
-    struct curl_slist *headers; /* Owned. */
-    struct bytes url, body;     /* Owned. */
-    size_t origin_size;         /* The bytes of `url` before its path. */
+    struct bytes url;   /* Owned. */
+    size_t origin_size; /* The bytes of `url` before its path. */
+    size_t received;    /* Bytes of the body. */
     uint64_t start_ns, end_ns;
     uint32_t redirects;
-    struct err_note refusal; /* Why on_data() has ended the transfer. */
-    char error[CURL_ERROR_SIZE];
 };
 
 struct scrape_http {
-    CURLM *multi;             /* Owned. */
-    struct request *requests; /* Owned: those in flight. */
-    size_t bytes;             /* The size of their bodies. */
+    struct http_transfer_pool *pool; /* Owned. */
+    struct request *requests;        /* Owned: those in flight. */
+    size_t bytes;                    /* The size of their bodies. */
 };
+
+static void transferred(void *ctx, enum err err, const struct http_transfer_response *response);
 
 /* ---- Requests ------------------------------------------------------------------------------ */
 
-static enum err too_large(const struct scrape_job *job)
-{
-    return err_set(ERR_TOO_LARGE, "the response has more than %zu bytes; raise body_max",
-                   job->body_max);
-}
-
-static size_t on_data(char *data, size_t one, size_t size, void *ctx)
+static enum err receive(void *ctx, size_t size, bool is_body)
 {
     struct request *request = ctx;
-    size_t before = request->body.size;
-    enum err err = ERR_OK;
 
-    (void)one;
-    if (size > request->job->body_max - before)
-        err = too_large(request->job);
-    else if (size > BODIES_MAX - request->http->bytes)
-        err = err_set(ERR_BUSY, "the responses in flight exceed %d MiB; lower body_max",
-                      BODIES_MAX >> 20);
-    else
-        bytes_put(&request->body, data, size);
-    if (request->body.failed)
-        err = err_set(ERR_NO_MEMORY, "no memory for the response");
-    request->http->bytes += request->body.size - before;
-    err_save(&request->refusal, err);
-    return err == ERR_OK ? size : 0;
+    if (!is_body)
+        return ERR_OK;
+    if (size > BODIES_MAX - request->http->bytes)
+        return err_set(ERR_BUSY, "the responses in flight exceed %d MiB; lower body_max",
+                       BODIES_MAX >> 20);
+    request->received += size;
+    request->http->bytes += size;
+    return ERR_OK;
 }
 
-#define SET(option, value) (curl_easy_setopt(request->easy, CURLOPT_##option, value) == CURLE_OK)
-
-static bool add_header(struct request *request, const char *line)
+/* Send the request, with the time that is left. While the token's file is missing or empty, as it
+ * may be during a rotation, the token of the last reload is sent. */
+static enum err send_to(struct request *request, const char *url)
 {
-    struct curl_slist *headers = curl_slist_append(request->headers, line);
-
-    if (headers != NULL)
-        request->headers = headers;
-    return headers != NULL;
-}
-
-/* While the file is missing or empty, as it may be during a rotation, the token of the last reload
- * is sent. */
-static bool set_token(struct request *request)
-{
+    static const struct http_transfer_ops ops = {.done = transferred, .receive = receive};
     const struct scrape_job *job = request->job;
-    char token[TOKEN_SIZE_MAX + 1] = "";
+    char token[TOKEN_SIZE_MAX + 1], headers[sizeof HEADERS + 32];
     bool is_read =
         job->token_file != NULL &&
         secret_text_read(job->token_file, SECRET_TEXT_FIRST_WORD, TOKEN_SIZE_MAX, token) == ERR_OK;
-
-    return SET(HTTPAUTH, CURLAUTH_BEARER) && SET(XOAUTH2_BEARER, is_read ? token : job->token);
-}
-
-/* libcurl would cache the CAs for a day, and a resumed session or a connection that never ends
- * would keep the certificates that it began with. */
-static bool set_tls(struct request *request)
-{
-    const struct scrape_job *job = request->job;
-
-    return SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) && SET(SSLCERT, job->tls_cert) &&
-           SET(SSLKEY, job->tls_key) && SET(SSL_SESSIONID_CACHE, 0L) &&
-           SET(MAXLIFETIME_CONN, (long)TLS_LIFETIME_S) &&
-           (job->tls_ca == NULL ||
-            (SET(CAINFO, job->tls_ca) && SET(CAPATH, (char *)NULL) && SET(CA_CACHE_TIMEOUT, 0L)));
-}
-
-static bool set_options(struct request *request, int64_t timeout_ns)
-{
-    const struct scrape_job *job = request->job;
-    char timeout[80];
-
-    (void)snprintf(timeout, sizeof timeout, "X-Prometheus-Scrape-Timeout-Seconds: %.3f",
-                   (double)timeout_ns / (double)NS_PER_S);
-    /* Without QUICK_EXIT, a timeout would wait for a stuck DNS lookup, and delay all targets. */
-    return add_header(request, ACCEPT ",*/*;q=0.1") && add_header(request, timeout) &&
-           SET(HTTPHEADER, request->headers) && SET(USERAGENT, "millrace-gateway") &&
-           SET(ACCEPT_ENCODING, "gzip") && SET(HTTP_CONTENT_DECODING, 0L) &&
-           SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) && SET(PROTOCOLS_STR, "http,https") &&
-           SET(PROXY, "") && SET(NOSIGNAL, 1L) && SET(QUICK_EXIT, 1L) &&
-           SET(ERRORBUFFER, request->error) && SET(WRITEFUNCTION, on_data) &&
-           SET(WRITEDATA, request) && SET(PRIVATE, request) &&
-           (!job->has_tls || set_tls(request)) && (job->token == NULL || set_token(request));
-}
-
-/* Send the request, with the time that is left. */
-static bool send_to(struct request *request, const char *url)
-{
     uint64_t now_ns = clk_now_ns();
-    long left_ms = now_ns < request->end_ns ? (long)((request->end_ns - now_ns) / NS_PER_MS) : 0;
+    uint64_t left_ns = now_ns < request->end_ns ? request->end_ns - now_ns : 0;
+    struct http_transfer *transfer;
 
-    request->http->bytes -= request->body.size;
-    bytes_clear(&request->body);
-    return SET(URL, url) && SET(TIMEOUT_MS, left_ms + 1) &&
-           curl_multi_add_handle(request->http->multi, request->easy) == CURLM_OK;
+    (void)snprintf(headers, sizeof headers, HEADERS,
+                   (double)(request->end_ns - request->start_ns) / (double)NS_PER_S);
+    return http_transfer_start(
+        request->http->pool,
+        &(struct http_transfer_request){.ops = &ops,
+                                        .ctx = request,
+                                        .url = url,
+                                        .headers = slice_from_text(headers),
+                                        .token = is_read ? token : job->token,
+                                        .tls_ca = job->tls_ca,
+                                        .tls_cert = job->tls_cert,
+                                        .tls_key = job->tls_key,
+                                        .timeout_ms = left_ns / NS_PER_MS + 1,
+                                        .body_max = job->body_max},
+        &transfer);
 }
 
 static void free_request(struct request *request)
 {
-    struct scrape_http *http = request->http;
-    struct request **link = &http->requests;
+    struct request **link = &request->http->requests;
 
     while (*link != request)
         link = &(*link)->next;
     *link = request->next;
-    http->bytes -= request->body.size;
-    (void)curl_multi_remove_handle(http->multi, request->easy);
-    curl_easy_cleanup(request->easy);
-    curl_slist_free_all(request->headers);
     bytes_fini(&request->url);
-    bytes_fini(&request->body);
     free(request);
 }
 
@@ -159,6 +104,7 @@ void scrape_http_start(struct scrape_http *http, const struct scrape_job *job,
 {
     struct request *request = malloc(sizeof *request);
     struct scrape_response failure = {0};
+    enum err err = err_set(ERR_NO_MEMORY, "no memory for a request");
 
     if (request != NULL) {
         *request = (struct request){.next = http->requests,
@@ -166,7 +112,6 @@ void scrape_http_start(struct scrape_http *http, const struct scrape_job *job,
                                     .job = job,
                                     .done = done,
                                     .ctx = ctx,
-                                    .easy = curl_easy_init(),
                                     .start_ns = clk_now_ns()};
         request->end_ns = request->start_ns + (uint64_t)timeout_ns;
         http->requests = request;
@@ -174,32 +119,28 @@ void scrape_http_start(struct scrape_http *http, const struct scrape_job *job,
         bytes_put_text(&request->url, target->address);
         request->origin_size = request->url.size;
         bytes_put(&request->url, job->path, strlen(job->path) + 1);
-        if (request->easy != NULL && !request->url.failed && set_options(request, timeout_ns) &&
-            send_to(request, (const char *)request->url.data))
+        if (!request->url.failed)
+            err = send_to(request, (const char *)request->url.data);
+        if (err == ERR_OK)
             return;
         free_request(request);
     }
-    err_save(&failure.result, err_set(ERR_NO_MEMORY, "no memory for a request"));
+    err_save(&failure.result, err);
     done(ctx, &failure);
 }
 
 /* ---- Responses ----------------------------------------------------------------------------- */
 
-/* The value of a header, or "". */
-static const char *header_of(const struct request *request, const char *name)
+static enum err too_large(const struct scrape_job *job)
 {
-    struct curl_header *header;
-
-    return curl_easy_header(request->easy, name, 0, CURLH_HEADER, -1, &header) == CURLHE_OK
-               ? header->value
-               : "";
+    return err_set(ERR_TOO_LARGE, "the response has more than %zu bytes; raise body_max",
+                   job->body_max);
 }
 
 /* Returns ERR_END if the request is in flight again. */
 static enum err follow(struct request *request, const char *location)
 {
-    char *copy;
-    bool is_sent;
+    enum err err;
 
     if (strncasecmp(location, (const char *)request->url.data, request->origin_size + 1) != 0)
         return err_set(ERR_INVALID,
@@ -210,38 +151,31 @@ static enum err follow(struct request *request, const char *location)
                            : quote((struct slice){location, strcspn(location, "?")}).text);
     if (request->redirects++ == REDIRECTS_MAX)
         return err_set(ERR_LIMIT, "more than %d redirects; check path", REDIRECTS_MAX);
-    copy = strdup(location); /* The handle frees the original. */
-    (void)curl_multi_remove_handle(request->http->multi, request->easy);
-    is_sent = copy != NULL && send_to(request, copy);
-    free(copy);
-    return is_sent ? ERR_END : err_set(ERR_NO_MEMORY, "no memory to follow a redirect");
+    err = send_to(request, location);
+    return err == ERR_OK ? ERR_END : err;
 }
 
 /* libcurl would accept a gzip stream that ends early, and refuse one of several members. */
-static enum err decompress(struct request *request)
+static enum err decompress(const struct scrape_job *job, struct slice body, struct bytes *plain)
 {
-    z_stream stream = {.next_in = request->body.data, .avail_in = (uInt)request->body.size};
-    struct bytes plain = {0};
+    z_stream stream = {.next_in = (const Bytef *)body.data, .avail_in = (uInt)body.size};
     int code = inflateInit2(&stream, 16 + MAX_WBITS); /* 16 selects the header of gzip. */
 
-    while (code == Z_OK && !plain.failed && plain.size <= request->job->body_max) {
+    while (code == Z_OK && !plain->failed && plain->size <= job->body_max) {
         Bytef part[INFLATE_STEP];
 
         stream.next_out = part;
         stream.avail_out = sizeof part;
         code = inflate(&stream, Z_NO_FLUSH);
-        bytes_put(&plain, part, sizeof part - stream.avail_out);
+        bytes_put(plain, part, sizeof part - stream.avail_out);
         if (code == Z_STREAM_END && stream.avail_in > 0)
             code = inflateReset(&stream);
     }
     (void)inflateEnd(&stream);
-    request->http->bytes = request->http->bytes - request->body.size + plain.size;
-    bytes_fini(&request->body);
-    request->body = plain;
-    if (plain.failed || code == Z_MEM_ERROR)
+    if (plain->failed || code == Z_MEM_ERROR)
         return err_set(ERR_NO_MEMORY, "no memory for the response");
-    if (plain.size > request->job->body_max)
-        return too_large(request->job);
+    if (plain->size > job->body_max)
+        return too_large(job);
     if (code != Z_STREAM_END)
         return err_set(ERR_IO, "the gzip response is %s; check the target and any proxy",
                        code == Z_BUF_ERROR ? "truncated" : "corrupt");
@@ -250,90 +184,98 @@ static enum err decompress(struct request *request)
 
 /* If only the end of the connection delimits a body, a last line of "x 12" may have been
  * "x 1234". */
-static bool may_be_truncated(const struct request *request)
+static bool may_be_truncated(const struct http_transfer_response *response)
 {
-    return request->body.size > 0 && request->body.data[request->body.size - 1] != '\n' &&
-           header_of(request, "Content-Length")[0] == '\0' &&
-           header_of(request, "Transfer-Encoding")[0] == '\0';
+    return response->body.size > 0 && response->body.data[response->body.size - 1] != '\n' &&
+           !http_headers_has(response->head, "Content-Length") &&
+           !http_headers_has(response->head, "Transfer-Encoding");
 }
 
 /* libcurl's messages say what has failed, but not what to do about it. */
-static const char *remedy_for(const struct scrape_job *job, CURLcode code)
+static const char *remedy_for(const struct scrape_job *job, enum http_transfer_fault fault)
 {
-    if (code == CURLE_COULDNT_RESOLVE_HOST || code == CURLE_COULDNT_CONNECT)
+    if (fault == HTTP_TRANSFER_ADDRESS)
         return "; check the address, and that the target runs";
-    if (code == CURLE_OPERATION_TIMEDOUT)
+    if (fault == HTTP_TRANSFER_TIMEOUT)
         return "; check the target and the network, or raise timeout and every";
-    if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE)
+    if (fault == HTTP_TRANSFER_TRUST)
         return "; check tls_ca, and that the target's certificate is valid for this address";
-    if (code == CURLE_SSL_CERTPROBLEM)
+    if (fault == HTTP_TRANSFER_OWN_CERTIFICATE)
         return "; check tls_cert and tls_key";
-    if (code == CURLE_SSL_CONNECT_ERROR)
+    if (fault == HTTP_TRANSFER_HANDSHAKE)
         return "; if the target has no TLS, use scheme: http, and otherwise check tls_cert";
-    if (code == CURLE_RECV_ERROR || code == CURLE_SEND_ERROR || code == CURLE_GOT_NOTHING ||
-        code == CURLE_UNSUPPORTED_PROTOCOL)
+    if (fault == HTTP_TRANSFER_PROTOCOL)
         return job->has_tls ? "; check the port, and whether the target needs tls_cert"
                             : "; check the port, and whether the target needs scheme: https";
     return "";
 }
 
-static enum err check_response(struct request *request, CURLcode code)
+static bool header_has(const struct http_transfer_response *response, const char *name,
+                       const char *word)
 {
-    char *location = NULL;
-    long status = 0;
+    for (struct slice rest = http_headers_find(response->head, name); rest.size > 0;
+         rest = (struct slice){rest.data + 1, rest.size - 1}) {
+        if (slice_starts_with_any_case(rest, word))
+            return true;
+    }
+    return false;
+}
 
-    if (request->refusal.code != ERR_OK)
-        return err_restore(&request->refusal);
-    if (code != CURLE_OK)
-        return err_set(ERR_IO, "%.170s%s",
-                       request->error[0] ? request->error : curl_easy_strerror(code),
-                       remedy_for(request->job, code));
-    (void)curl_easy_getinfo(request->easy, CURLINFO_RESPONSE_CODE, &status);
-    (void)curl_easy_getinfo(request->easy, CURLINFO_REDIRECT_URL, &location);
-    if (status / 100 == 3 && location != NULL)
-        return follow(request, location);
+static enum err check_response(struct request *request, enum err err,
+                               const struct http_transfer_response *response)
+{
+    int status = response->status;
+
+    if (err == ERR_IO)
+        return err_set(err, "%.170s%s", response->report,
+                       remedy_for(request->job, response->fault));
+    if (err != ERR_OK)
+        return err == ERR_TOO_LARGE ? too_large(request->job) : err;
+    if (status / 100 == 3 && response->redirect != NULL)
+        return follow(request, response->redirect);
     if (status != 200)
-        return err_set(ERR_IO, "HTTP status %ld%s", status,
+        return err_set(ERR_IO, "HTTP status %d%s", status,
                        status == 401 || status == 403 ? "; check the token or certificate"
                        : status == 404                ? "; check path"
                                                       : "");
     /* It looks like the text format, but its timestamps are in seconds. */
-    if (strcasestr(header_of(request, "Content-Type"), "openmetrics") != NULL)
+    if (header_has(response, "Content-Type", "openmetrics"))
         return err_set(ERR_INVALID, "the target sends OpenMetrics; make it offer text/plain");
-    if (strcasestr(header_of(request, "Content-Encoding"), "gzip") != NULL)
-        return decompress(request);
-    if (may_be_truncated(request))
+    if (!header_has(response, "Content-Encoding", "gzip") && may_be_truncated(response))
         return err_set(ERR_IO, "the connection ended within a line");
     return ERR_OK;
 }
 
+static void transferred(void *ctx, enum err err, const struct http_transfer_response *response)
+{
+    struct request *request = ctx;
+    struct scrape_response scraped = {.body = response->body};
+    struct bytes plain = {0};
+
+    request->http->bytes -= request->received;
+    request->received = 0;
+    err = check_response(request, err, response);
+    if (err == ERR_END)
+        return;
+    if (err == ERR_OK && header_has(response, "Content-Encoding", "gzip")) {
+        err = decompress(request->job, response->body, &plain);
+        scraped.body = bytes_text(&plain);
+    }
+    err_save(&scraped.result, err);
+    scraped.duration_ns = clk_now_ns() - request->start_ns;
+    request->done(request->ctx, &scraped);
+    bytes_fini(&plain);
+    free_request(request);
+}
+
 void scrape_http_poll(struct scrape_http *http, int ms)
 {
-    const CURLMsg *message;
-    int count;
-
-    (void)curl_multi_poll(http->multi, NULL, 0, ms, NULL);
-    (void)curl_multi_perform(http->multi, &count);
-    while ((message = curl_multi_info_read(http->multi, &count)) != NULL) {
-        struct scrape_response response = {0};
-        struct request *request;
-        char *own;
-
-        (void)curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &own);
-        request = (void *)own;
-        err_save(&response.result, check_response(request, message->data.result));
-        if (response.result.code == ERR_END)
-            continue;
-        response.duration_ns = clk_now_ns() - request->start_ns;
-        response.body = bytes_text(&request->body);
-        request->done(request->ctx, &response);
-        free_request(request);
-    }
+    http_transfer_run(http->pool, ms);
 }
 
 void scrape_http_wake(struct scrape_http *http)
 {
-    (void)curl_multi_wakeup(http->multi);
+    http_transfer_wake(http->pool);
 }
 
 /* ---- Creating and freeing ------------------------------------------------------------------ */
@@ -342,26 +284,18 @@ struct scrape_http *scrape_http_new(void)
 {
     struct scrape_http *http = calloc(1, sizeof *http);
 
-    if (http == NULL || curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) {
-        free(http);
-        return NULL;
-    }
-    http->multi = curl_multi_init();
-    if (http->multi == NULL || curl_multi_setopt(http->multi, CURLMOPT_MAXCONNECTS,
-                                                 (long)SCRAPE_TARGETS_MAX) != CURLM_OK) {
-        scrape_http_free(http);
-        return NULL;
-    }
-    return http;
+    if (http != NULL && http_transfer_pool_new(SCRAPE_TARGETS_MAX, &http->pool) == ERR_OK)
+        return http;
+    free(http);
+    return NULL;
 }
 
 void scrape_http_free(struct scrape_http *http)
 {
     if (http == NULL)
         return;
+    http_transfer_pool_free(http->pool);
     while (http->requests != NULL)
         free_request(http->requests);
-    (void)curl_multi_cleanup(http->multi);
-    curl_global_cleanup();
     free(http);
 }

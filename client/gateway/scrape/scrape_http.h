@@ -1,10 +1,9 @@
 /*
- * scrape_http.h - requests the metrics of many targets at once, through libcurl.
+ * scrape_http.h - requests the metrics of many targets at once (http_transfer.h).
  *
  * Connections stay open between scrapes, and no proxy is used. A response may be gzipped.
  *
- * ROTATION   The token's file is read for each request, and the TLS files for each connection. A
- *            TLS connection serves new requests for at most five minutes.
+ * ROTATION   The token's file is read for each request.
  * REDIRECTS  Only those to the same scheme, host and port are followed, so that neither the token
  *            nor the request goes anywhere else.
  * Memory     A body has at most the job's `body_max` after decompression. All bodies in flight have
@@ -22,7 +21,7 @@ struct scrape_http;
 /** The end of a request. The response has no `time_ns`, and is borrowed for the call. */
 typedef void (*scrape_http_cb)(void *ctx, struct scrape_response *response);
 
-/** Returns NULL if memory is short. */
+/** Returns NULL if memory or descriptors are short, or if http_transfer_load() fails. */
 struct scrape_http *scrape_http_new(void);
 /** Requests in flight end without a call. NULL is allowed. */
 void scrape_http_free(struct scrape_http *http);

@@ -61,6 +61,13 @@ static enum err check_url(struct webhook_target *config, const struct yaml_node 
     return yaml_tree_locate(&config->tree, node, webhook_message_url(node->text, &url));
 }
 
+static enum err check_proxy(struct webhook_target *config, const struct yaml_node *node)
+{
+    if (node->kind != YAML_SCALAR)
+        return check_secret(config, node);
+    return yaml_tree_locate(&config->tree, node, webhook_message_check_proxy(node->text));
+}
+
 static enum err check_template(struct webhook_target *config, const struct yaml_node *node)
 {
     if (node->kind != YAML_SCALAR)
@@ -181,6 +188,7 @@ static const struct {
     [WEBHOOK_TLS_CA] = {"tls_ca", check_secret},
     [WEBHOOK_TLS_CERT] = {"tls_cert", check_secret},
     [WEBHOOK_TLS_KEY] = {"tls_key", check_secret},
+    [WEBHOOK_PROXY] = {"proxy", check_proxy},
     [WEBHOOK_EXPECT] = {"expect", check_expect},
     [WEBHOOK_TIMEOUT] = {"timeout", read_timeout},
     [WEBHOOK_SEND_RESOLVED] = {"send_resolved", read_send_resolved},
@@ -197,7 +205,7 @@ static enum err read_key(struct webhook_target *config, const struct yaml_node *
     }
     return refuse(config, key,
                   "unknown key; expected url, headers, body, json, token, user, password, tls_ca, "
-                  "tls_cert, tls_key, expect, timeout or send_resolved");
+                  "tls_cert, tls_key, proxy, expect, timeout or send_resolved");
 }
 
 /* A label with a quote would break JSON that is written as a text, or add members to it. */

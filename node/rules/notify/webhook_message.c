@@ -11,7 +11,6 @@
 #include "node/rules/template/template.h"
 #include "node/settings/secret_file.h"
 #include "storage/base/clk.h"
-#include "storage/text/base64.h"
 #include "storage/text/encoding.h"
 #include "storage/text/number_text.h"
 #include "storage/text/quoted_text.h"
@@ -46,6 +45,29 @@ enum err webhook_message_url(struct slice text, struct notifier_url *ret_url)
                                     "without spaces or #; user and password have their own keys");
     ret_url->path = (struct slice){text.data + origin, text.size - origin};
     return ERR_OK;
+}
+
+enum err webhook_message_check_proxy(struct slice text)
+{
+    char origin[NOTIFIER_URL_MAX + 1];
+    size_t start = strlen("http://");
+    struct notifier_url url;
+    bool is_good = slice_starts_with(text, "http://");
+
+    text.size -= is_good && text.data[text.size - 1] == '/';
+    for (size_t i = start; is_good && i < text.size; i++) {
+        is_good = isgraph((unsigned char)text.data[i]) && strchr("/?#", text.data[i]) == NULL;
+        start = text.data[i] == '@' ? i + 1 : start;
+    }
+    if (is_good && start < text.size) {
+        (void)snprintf(origin, sizeof origin, "http://%.*s", (int)(text.size - start),
+                       text.data + start);
+        if (notifier_http_url(slice_from_text(origin), &url) == ERR_OK &&
+            url.authority.size > strlen(url.host) + (url.authority.data[0] == '[' ? 2 : 0))
+            return ERR_OK;
+    }
+    return err_set(ERR_INVALID, "proxy: expected http://[USER:PASSWORD@]HOST:PORT, in which a "
+                                "password is percent-encoded");
 }
 
 bool webhook_message_is_secret(const struct yaml_node *node)
@@ -309,44 +331,17 @@ static void put_header(struct bytes *out, const char *name, struct bytes *value)
     secret_file_wipe(value);
 }
 
-static void put_credentials(struct writer *writer, struct bytes *out)
-{
-    const struct yaml_node *const *keys = writer->target->keys;
-    struct bytes value = {0}, pair = {0};
-
-    if (keys[WEBHOOK_TOKEN] != NULL) {
-        bytes_put_text(&value, "Bearer ");
-        put_literal(writer, keys[WEBHOOK_TOKEN], &value);
-    } else if (keys[WEBHOOK_USER] != NULL) {
-        put_literal(writer, keys[WEBHOOK_USER], &pair);
-        bytes_put_u8(&pair, ':');
-        put_literal(writer, keys[WEBHOOK_PASSWORD], &pair);
-        bytes_put_text(&value, "Basic ");
-        base64_encode(bytes_text(&pair), &value);
-        value.failed |= pair.failed;
-        secret_file_wipe(&pair);
-    }
-    put_header(out, "Authorization", &value);
-}
-
-static void put_head(struct writer *writer, const struct notifier_url *url, size_t body_size,
-                     struct bytes *out)
+static void put_headers(struct writer *writer, struct bytes *out)
 {
     const struct webhook_target *target = writer->target;
     const struct yaml_node *headers = target->keys[WEBHOOK_HEADERS];
 
-    bytes_put_text(out, slice_starts_with(url->path, "/") ? "POST " : "POST /");
-    bytes_put(out, url->path.data, url->path.size);
-    template_value_put(out,
-                       " HTTP/1.1\r\nHost: %.*s\r\nContent-Length: %zu\r\nConnection: close\r\n",
-                       (int)url->authority.size, url->authority.data, body_size);
     if (webhook_message_header(target, "User-Agent") == NULL)
         bytes_put_text(out, "User-Agent: millraced/" MILLRACE_VERSION_TEXT "\r\n");
     if (webhook_message_header(target, "Content-Type") == NULL)
         template_value_put(out, "Content-Type: %s\r\n",
                            target->keys[WEBHOOK_BODY] != NULL ? "text/plain; charset=utf-8"
                                                               : "application/json");
-    put_credentials(writer, out);
     for (uint32_t i = 0; headers != NULL && i < headers->count; i += 2) {
         struct bytes value = {0};
 
@@ -355,18 +350,29 @@ static void put_head(struct writer *writer, const struct notifier_url *url, size
             value.size = encoding_valid((struct slice){(char *)value.data, WEBHOOK_HEADER_MAX});
         put_header(out, headers->items[i]->text.data, &value);
     }
-    bytes_put_text(out, "\r\n");
 }
 
 /* ---- Requests and responses ---------------------------------------------------------------- */
 
+/* Make the value of a key a string, if it is set. Returns it without its NUL. */
+static struct slice put_key(struct writer *writer, enum webhook_key key, struct bytes *out)
+{
+    if (writer->target->keys[key] != NULL) {
+        put_literal(writer, writer->target->keys[key], out);
+        bytes_put_u8(out, 0);
+    }
+    return (struct slice){bytes_text(out).data, out->size - (out->size > 0)};
+}
+
 enum err webhook_message_put(const struct webhook_target *target,
-                             const struct webhook_message *message, struct bytes *head,
-                             struct bytes *body, struct notifier_url *ret_url)
+                             const struct webhook_message *message,
+                             struct notifier_request *request, struct notifier_url *ret_url)
 {
     struct writer writer = {.target = target};
-    struct bytes text = {0};
+    struct bytes *body = &request->body;
     struct notifier_url url = {.tls = false};
+    struct slice address, proxy;
+    enum err err;
 
     writer_init(&writer, message);
     if (target->keys[WEBHOOK_BODY] != NULL)
@@ -375,27 +381,33 @@ enum err webhook_message_put(const struct webhook_target *target,
         put_json(&writer, target->keys[WEBHOOK_JSON], body);
     else
         put_standard_body(&writer, body);
-    put_literal(&writer, target->keys[WEBHOOK_URL], &text);
-    if (writer.error.code == ERR_OK && body->size > WEBHOOK_BODY_MAX)
-        err_save(&writer.error,
-                 err_set(ERR_INVALID, "the body exceeds %d MiB; shorten its templates",
-                         WEBHOOK_BODY_MAX >> 20));
-    if (writer.error.code == ERR_OK)
-        err_save(&writer.error, webhook_message_url(bytes_text(&text), &url));
-    if (writer.error.code == ERR_OK) {
-        put_head(&writer, &url, body->size, head);
-        url.authority = url.path = (struct slice){0};
-        *ret_url = url;
-    }
-    if (text.failed || head->failed || body->failed || writer.labels.failed || writer.link.failed)
-        err_save(&writer.error, err_set(ERR_NO_MEMORY, "no memory for a request"));
-    secret_file_wipe(&text);
+    address = put_key(&writer, WEBHOOK_URL, &request->url);
+    proxy = put_key(&writer, WEBHOOK_PROXY, &request->proxy);
+    (void)put_key(&writer, WEBHOOK_TOKEN, &request->token);
+    (void)put_key(&writer, WEBHOOK_USER, &request->user);
+    (void)put_key(&writer, WEBHOOK_PASSWORD, &request->password);
+    put_headers(&writer, &request->headers);
+    body->failed |= writer.labels.failed || writer.link.failed;
     writer_fini(&writer);
-    return err_restore(&writer.error);
+
+    err = notifier_http_check_memory(request);
+    if (err == ERR_OK)
+        err = err_restore(&writer.error);
+    if (err == ERR_OK && body->size > WEBHOOK_BODY_MAX)
+        err = err_set(ERR_INVALID, "the body exceeds %d MiB; shorten its templates",
+                      WEBHOOK_BODY_MAX >> 20);
+    if (err == ERR_OK && proxy.size > 0)
+        err = webhook_message_check_proxy(proxy);
+    if (err == ERR_OK)
+        err = webhook_message_url(address, &url);
+    url.authority = url.path = (struct slice){0};
+    if (err == ERR_OK)
+        *ret_url = url;
+    return err;
 }
 
 static enum err check_success(const struct webhook_target *target, struct slice request,
-                              const struct notifier_response *response)
+                              const struct http_transfer_response *response)
 {
     const struct yaml_node *expected = target->keys[WEBHOOK_EXPECT];
 
@@ -417,7 +429,7 @@ static enum err check_success(const struct webhook_target *target, struct slice 
 }
 
 enum err webhook_message_check(const struct webhook_target *target, struct slice request,
-                               const struct notifier_response *response)
+                               const struct http_transfer_response *response)
 {
     int status = response->status;
 
@@ -432,6 +444,8 @@ enum err webhook_message_check(const struct webhook_target *target, struct slice
         return err_set(ERR_INVALID, "HTTP status %d: check the body and the headers", status);
     if (status == 429)
         return err_set(ERR_BUSY, "HTTP status 429: the receiver limits the rate of messages");
+    if (status == 407)
+        return err_set(ERR_UNAVAILABLE, "HTTP status 407: check the user and password in proxy");
     if (status / 100 == 4)
         return err_set(ERR_IO, "HTTP status %d: check the URL and the credentials", status);
     return err_set(status == 500 ? ERR_IO : ERR_UNAVAILABLE, "HTTP status %d: check the receiver",

@@ -32,6 +32,7 @@ enum webhook_key {
     WEBHOOK_TLS_CA,
     WEBHOOK_TLS_CERT,
     WEBHOOK_TLS_KEY,
+    WEBHOOK_PROXY,
     WEBHOOK_EXPECT,
     WEBHOOK_TIMEOUT,
     WEBHOOK_SEND_RESOLVED,
@@ -59,6 +60,8 @@ struct webhook_message {
 
 /** Parse http[s]://HOST[:PORT][/PATH][?QUERY]. The result's path has the query. ERR_INVALID. */
 MUST_CHECK enum err webhook_message_url(struct slice text, struct notifier_url *ret_url);
+/** Check http://[USER:PASSWORD@]HOST:PORT. ERR_INVALID. */
+MUST_CHECK enum err webhook_message_check_proxy(struct slice text);
 /** Check a template with the variables of a message. ERR_INVALID. */
 MUST_CHECK enum err webhook_message_check_template(struct slice text);
 /** Whether a value is {secret: NAME}. */
@@ -73,17 +76,18 @@ const struct yaml_node *webhook_message_header(const struct webhook_target *targ
 /** Make a message that of the test alert. */
 void webhook_message_make_test(struct webhook_message *message, bool is_resolved, int64_t now_ms);
 
-/** Append the request, with the secrets as they are now. The caller wipes both buffers. Of
+/** Fill an empty request, with the secrets as they are now. The caller wipes it in any case. Of
  * `ret_url`, only the scheme, host and port are set. A template that fails expands to its error,
  * so that the alert still arrives. ERR_INVALID, ERR_IO, ERR_NO_MEMORY. */
 MUST_CHECK enum err webhook_message_put(const struct webhook_target *target,
-                                        const struct webhook_message *message, struct bytes *head,
-                                        struct bytes *body, struct notifier_url *ret_url);
+                                        const struct webhook_message *message,
+                                        struct notifier_request *request,
+                                        struct notifier_url *ret_url);
 
 /** Check whether a response confirms the delivery of the body `request`. ERR_INVALID: the receiver
  * rejects this message; ERR_BUSY: it wants fewer requests; ERR_UNAVAILABLE: it is down; ERR_IO: any
  * other failure. */
 MUST_CHECK enum err webhook_message_check(const struct webhook_target *target, struct slice request,
-                                          const struct notifier_response *response);
+                                          const struct http_transfer_response *response);
 
 #endif

@@ -5,6 +5,8 @@
 
 #include "storage/text/json_text.h"
 
+enum { JSON_BYTES_MAX = 16384 }; /* No more of a body is searched for an error. */
+
 static struct slice after(struct slice text, size_t size)
 {
     return (struct slice){text.data + size, text.size - size};
@@ -44,18 +46,19 @@ static bool is_among(struct slice text, const char *const *list)
 /* ---- Web pages ----------------------------------------------------------------------------- */
 
 /* The type alone does not tell, since Node-RED calls any text that it responds with HTML. */
-bool webhook_response_is_page(const struct notifier_response *response)
+bool webhook_response_is_page(const struct http_transfer_response *response)
 {
     static const char *const tags[] = {
         "<!doctype html",         "<html", "<head>", "<meta ", "<form", "<script",
         "<WISPAccessGatewayParam"};
     struct slice body = trimmed(response->body);
-    bool is_html = slice_starts_with_any_case(response->type, "text/html");
+    bool is_html =
+        slice_starts_with_any_case(http_headers_find(response->head, "Content-Type"), "text/html");
 
-    if (response->refreshes)
+    if (http_headers_has(response->head, "Refresh"))
         return true;
-    if (body.size == 0) /* The first chunk of a generated page can be blank. */
-        return is_html && response->is_chunked && response->body.size > 0;
+    if (body.size == 0)
+        return false;
     for (size_t i = 0; body.data[0] == '<' && i < sizeof tags / sizeof *tags; i++)
         is_html |= has(body, tags[i]);
     return is_html && body.data[0] == '<';
@@ -96,7 +99,7 @@ static bool read_value(struct json_text *json, struct slice *ret_value)
 
 static bool is_json_error(struct slice body, struct slice request)
 {
-    char scratch[NOTIFIER_RESPONSE_MAX], sign[32];
+    char scratch[JSON_BYTES_MAX], sign[32];
     struct json_text json = {
         .start = body.data, .at = body.data, .end = body.data + body.size, .scratch = scratch};
     struct slice name, value;
@@ -156,11 +159,11 @@ static bool is_text_error(struct slice body, struct slice request)
     return false;
 }
 
-bool webhook_response_is_error(const struct notifier_response *response, struct slice request)
+bool webhook_response_is_error(const struct http_transfer_response *response, struct slice request)
 {
     struct slice body = trimmed(response->body);
 
-    body.size = body.size < NOTIFIER_RESPONSE_MAX ? body.size : NOTIFIER_RESPONSE_MAX;
+    body.size = body.size < JSON_BYTES_MAX ? body.size : JSON_BYTES_MAX;
     if (slice_starts_with(body, "{"))
         return is_json_error(body, request);
     /* In XML and in lists, such a word is often just the name of an empty field. */

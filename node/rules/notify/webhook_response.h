@@ -10,13 +10,13 @@
 #ifndef NODE_RULES_NOTIFY_WEBHOOK_RESPONSE_H
 #define NODE_RULES_NOTIFY_WEBHOOK_RESPONSE_H
 
-#include "node/rules/notify/notifier_http.h"
+#include "client/common/http/http_transfer.h"
 
 /** Whether the response is a web page, or sends a browser to one. */
-bool webhook_response_is_page(const struct notifier_response *response);
+bool webhook_response_is_page(const struct http_transfer_response *response);
 
 /** Whether the body reports an error, or requests a login. Receivers such as Node-RED echo the
  * alert, so a sign that the body of the `request` has too does not count. */
-bool webhook_response_is_error(const struct notifier_response *response, struct slice request);
+bool webhook_response_is_error(const struct http_transfer_response *response, struct slice request);
 
 #endif

@@ -65,11 +65,12 @@ static void note_outcome(struct notifier *notifier, enum err err)
     notifier->next_ms = worker_now_ms() + notifier->pause_ms;
 }
 
-static enum err check(struct notifier_post *post, struct slice response, bool is_complete)
+static enum err check(struct notifier_post *post, const struct http_transfer_response *response)
 {
     struct notifier *notifier = CONTAINER_OF(post, struct notifier, post);
-    enum err err = notifier_http_check(response, is_complete, &notifier->wait_s);
+    enum err err = notifier_http_check(response);
 
+    notifier->wait_s = err != ERR_OK ? http_headers_retry_after_s(response->head) : 0;
     notifier->is_rejected = err == ERR_INVALID;
     return err;
 }
@@ -103,7 +104,7 @@ static void add_rule(struct notifier *notifier, uint32_t at)
 {
     notifier->table->rules[at].sending |= notifier->bit;
     notifier->alerts +=
-        rule_json_notify(notifier->table, at, &notifier->resume, &notifier->post.body);
+        rule_json_notify(notifier->table, at, &notifier->resume, &notifier->post.request.body);
     notifier->resume_id = notifier->table->set->rules[at].id;
 }
 
@@ -111,14 +112,15 @@ static void build_body(struct notifier *notifier)
 {
     uint32_t count = rule_count(notifier), at = 0;
 
-    bytes_put_u8(&notifier->post.body, '[');
+    bytes_put_u8(&notifier->post.request.body, '[');
     while (at < count && notifier->table->set->rules[at].id != notifier->resume_id)
         at++;
     if (at < count && notifier->resume.size > 0)
         add_rule(notifier, at);
     else
         bytes_fini(&notifier->resume);
-    for (uint32_t i = 1; i <= count && notifier->post.body.size < RULE_JSON_BATCH_BYTES; i++) {
+    for (uint32_t i = 1; i <= count && notifier->post.request.body.size < RULE_JSON_BATCH_BYTES;
+         i++) {
         struct rule_run *run = &notifier->table->rules[(at + i) % count];
 
         if (run->unsent & notifier->bit) {
@@ -126,7 +128,7 @@ static void build_body(struct notifier *notifier)
             add_rule(notifier, (at + i) % count);
         }
     }
-    bytes_put_u8(&notifier->post.body, ']');
+    bytes_put_u8(&notifier->post.request.body, ']');
 }
 
 static enum err build(struct notifier_post *post)
@@ -136,12 +138,12 @@ static enum err build(struct notifier_post *post)
     /* Add the unsent rules to the body until it is full. The search starts after the rule that was
      * sent last, so that a rule with many alerts cannot starve the others. */
     build_body(notifier);
-    if (post->body.failed)
+    if (post->request.body.failed)
         return err_set(ERR_NO_MEMORY, "no memory for a request");
     notifier->is_rejected = notifier->alerts == 0; /* A retry would find nothing either. */
     if (notifier->is_rejected)
         return ERR_CANCELED;
-    return notifier_http_head(notifier->options, &notifier->url, post->body.size, &post->head);
+    return notifier_http_prepare(notifier->options, &notifier->url, &post->request);
 }
 
 static bool has_unsent(const struct notifier *notifier)
@@ -182,7 +184,7 @@ void notifier_tick(struct notifier *notifier, bool is_active, uint64_t now_ms)
     notifier->deadline_ms = now_ms + notifier->options->timeout_ms;
     notifier->alerts = notifier->wait_s = 0;
     notifier->is_rejected = false;
-    notifier_post_start(&notifier->post, &notifier->url, notifier->tls.tls);
+    notifier_post_start(&notifier->post, notifier->tls.tls);
 }
 
 const struct ruler_receiver *notifier_status(const struct notifier *notifier)
@@ -214,14 +216,16 @@ static enum err prepare(struct notifier *notifier, struct slice url)
                                               .ca = given(options->tls_ca),
                                               .host = notifier->url.host},
                                     .report = report_keys};
-    struct bytes head = {0};
+    struct notifier_request request = {.url = {0}};
     enum err err = notifier_http_url(url, &notifier->url);
 
     if (err != ERR_OK)
         return err_wrap(err, "alertmanager.urls");
     memcpy(notifier->status.url, url.data, url.size);
-    err = notifier_http_head(options, &notifier->url, 0, &head);
-    bytes_fini(&head);
+    err = notifier_http_prepare(options, &notifier->url, &request);
+    notifier_http_wipe(&request);
+    if (err == ERR_OK)
+        err = http_transfer_load();
     if (err == ERR_OK && (tls.files.cert == NULL) != (tls.files.key == NULL))
         err = err_set(ERR_INVALID, "set both tls_cert and tls_key, or neither");
     if (err == ERR_OK && notifier->url.tls)

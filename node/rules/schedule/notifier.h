@@ -20,7 +20,8 @@ struct worker;
  * Create a notifier for each of alertmanager.urls. All arguments are borrowed; the last two may be
  * NULL for a check. The caller frees the `*count` notifiers, also after an error.
  *
- * Errors   ERR_INVALID and ERR_IO, about a URL, the credentials or the TLS files; ERR_NO_MEMORY.
+ * Errors   ERR_INVALID and ERR_IO, about a URL, the credentials, the TLS files or libcurl;
+ *          ERR_NO_MEMORY.
  */
 MUST_CHECK enum err notifier_open(const struct options_alertmanager *options, struct worker *worker,
                                   struct rule_table *table,

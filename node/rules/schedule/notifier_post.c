@@ -3,8 +3,6 @@
 #include <stdlib.h>
 
 #include "node/cluster/routing/router.h"
-#include "node/settings/secret_file.h"
-#include "node/worker/worker.h"
 #include "storage/base/check.h"
 
 struct confirmation {
@@ -13,7 +11,20 @@ struct confirmation {
     uint64_t began_ns; /* clk_boot_ns() */
 };
 
+static void confirm(struct notifier_post *post);
+
 /* ---- The end of a request ------------------------------------------------------------------ */
+
+static void closed(uv_handle_t *handle)
+{
+    struct notifier_post *post = handle->data;
+
+    http_transfer_pool_free(post->pool);
+    post->pool = NULL;
+    post->worker->closing--;
+    if (post->ops->idle != NULL && notifier_post_is_idle(post))
+        post->ops->idle(post);
+}
 
 void notifier_post_end(struct notifier_post *post, enum err err)
 {
@@ -21,132 +32,159 @@ void notifier_post_end(struct notifier_post *post, enum err err)
         return;
     post->is_open = false;
     post->ops->done(post, err);
-    if (post->is_resolving)
-        resolve_cancel(&post->resolve);
-    if (post->is_connected)
-        conn_close(&post->conn);
-}
-
-static void fail(struct notifier_post *post, enum err err)
-{
-    if (err != ERR_OK)
-        notifier_post_end(post, err);
-}
-
-/* Neither a lookup nor a connection is left. */
-static void release(struct notifier_post *post)
-{
-    secret_file_wipe(&post->head);
-    secret_file_wipe(&post->body);
-    post->worker->closing--;
+    if (post->transfer != NULL)
+        http_transfer_cancel(post->transfer);
+    post->transfer = NULL;
+    notifier_http_wipe(&post->request);
+    if (post->pool != NULL)
+        uv_close((uv_handle_t *)&post->poll, closed);
 }
 
 bool notifier_post_is_idle(const struct notifier_post *post)
 {
-    return !post->is_resolving && !post->is_connected && !post->is_confirming;
+    return !post->is_open && post->pool == NULL && !post->is_confirming;
 }
 
-/* ---- The connection ------------------------------------------------------------------------ */
-
-static struct notifier_post *post_of(struct conn *conn)
+static const char *remedy_for(const struct notifier_post *post, enum http_transfer_fault fault)
 {
-    return CONTAINER_OF(conn, struct notifier_post, conn);
+    if (fault == HTTP_TRANSFER_PROXY ||
+        (fault == HTTP_TRANSFER_ADDRESS && post->request.proxy.size > 0))
+        return "; check the proxy";
+    if (fault == HTTP_TRANSFER_TRUST)
+        return "; check tls_ca and the URL's host";
+    if (fault == HTTP_TRANSFER_HANDSHAKE || fault == HTTP_TRANSFER_PROTOCOL)
+        return post->tls != NULL ? "; check that this port uses TLS, and whether it needs tls_cert"
+                                 : "; check the URL's scheme and port";
+    return "";
 }
 
-static void give_buffer(struct conn *conn, uint8_t **ret_buffer, size_t *ret_size)
+/* A status counts even if the rest of its response is too long, or is cut off. */
+static void transferred(void *ctx, enum err err, const struct http_transfer_response *response)
 {
-    struct notifier_post *post = post_of(conn);
+    struct notifier_post *post = ctx;
 
-    *ret_buffer = (uint8_t *)post->response + post->response_size;
-    *ret_size = sizeof post->response - post->response_size;
-}
-
-static void check_response(struct notifier_post *post, bool is_complete)
-{
-    struct slice response = {post->response, post->response_size};
-    enum err err = post->is_open ? post->ops->check(post, response, is_complete) : ERR_END;
-
-    if (err != ERR_END)
-        notifier_post_end(post, err);
-}
-
-static void take_bytes(struct conn *conn, const uint8_t *bytes, size_t size)
-{
-    struct notifier_post *post = post_of(conn);
-
-    (void)bytes;
-    post->response_size += size;
-    check_response(post, post->response_size == sizeof post->response);
-}
-
-static void ended(struct conn *conn, enum err err)
-{
-    struct notifier_post *post = post_of(conn);
-
-    if (err == ERR_END || post->response_size > 0)
-        check_response(post, true);
-    else
-        fail(post, err);
-}
-
-static void closed(struct conn *conn)
-{
-    struct notifier_post *post = post_of(conn);
-
-    post->is_connected = false;
-    release(post);
-    if (post->ops->idle != NULL && notifier_post_is_idle(post))
-        post->ops->idle(post);
-}
-
-static void written(struct conn_write *write, enum err err)
-{
-    fail(CONTAINER_OF(write, struct notifier_post, write), err);
+    post->transfer = NULL;
+    if (response->status != 0 && err != ERR_NO_MEMORY)
+        err = post->ops->check(post, response);
+    else if (err == ERR_IO)
+        err = err_set(err, "%.180s%s", err_detail(), remedy_for(post, response->fault));
+    notifier_post_end(post, err);
 }
 
 /* ---- The steps of a request ---------------------------------------------------------------- */
 
-static enum err send_request(struct notifier_post *post)
+/* Whether the last confirmation is younger than this fraction of an election timeout. After a
+ * pause, the quorum's responses may be older than the election of a successor. */
+static bool is_confirmed(const struct notifier_post *post, uint32_t divisor)
 {
-    struct bytes *head = &post->head, *body = &post->body;
-    enum err err = post->ops->build != NULL ? post->ops->build(post) : ERR_OK;
+    return (clk_boot_ns() - post->confirmed_ns) / (uint64_t)NS_PER_MS <
+           post->worker->node->options.raft.election_ms / divisor;
+}
 
-    DCHECK(post->is_connected);
+static enum err may_send(void *ctx)
+{
+    struct notifier_post *post = ctx;
+
+    post->is_sending = is_confirmed(post, 1);
+    return post->is_sending ? ERR_OK : ERR_CANCELED;
+}
+
+static void readable(uv_poll_t *poll, int status, int events)
+{
+    struct notifier_post *post = poll->data;
+
+    (void)status, (void)events;
+    if (post->is_sending || is_confirmed(post, 2)) {
+        http_transfer_run(post->pool, 0);
+    } else {
+        (void)uv_poll_stop(poll);
+        confirm(post);
+    }
+}
+
+static enum err open_pool(struct notifier_post *post)
+{
+    struct http_transfer_pool *pool;
+    enum err err = http_transfer_pool_new(1, &pool);
+    int status;
+
     if (err != ERR_OK)
         return err;
-    conn_read(&post->conn, true);
-    return conn_write(&post->conn, &post->write,
-                      (uv_buf_t[]){{.base = (char *)head->data, .len = head->size},
-                                   {.base = (char *)body->data, .len = body->size}},
-                      body->size > 0 ? 2 : 1, written);
+    status = uv_poll_init(&post->worker->loop, &post->poll, http_transfer_pool_fd(pool));
+    if (status != 0) {
+        http_transfer_pool_free(pool);
+        return err_set(ERR_IO, "cannot create an HTTP client: %s", uv_strerror(status));
+    }
+    post->pool = pool;
+    post->poll.data = post;
+    post->worker->closing++; /* The worker must outlast the handle. */
+    return ERR_OK;
+}
+
+static const char *given(const struct bytes *text)
+{
+    return text->size > 0 ? (const char *)text->data : NULL;
+}
+
+static enum err begin(struct notifier_post *post)
+{
+    static const struct http_transfer_ops ops = {.done = transferred, .may_send = may_send};
+    struct notifier_request *request = &post->request;
+    enum err err = post->ops->build != NULL ? post->ops->build(post) : ERR_OK;
+
+    bytes_put_text(&request->headers, "Connection: close\r\n");
+    if (err == ERR_OK)
+        err = notifier_http_check_memory(request);
+    if (err == ERR_OK)
+        err = open_pool(post);
+    if (err != ERR_OK)
+        return err;
+    return http_transfer_start(
+        post->pool,
+        &(struct http_transfer_request){.ops = &ops,
+                                        .ctx = post,
+                                        .url = given(&request->url),
+                                        .headers = bytes_text(&request->headers),
+                                        .is_post = true,
+                                        .body = bytes_text(&request->body),
+                                        .user = given(&request->user),
+                                        .password = given(&request->password),
+                                        .token = given(&request->token),
+                                        .proxy = given(&request->proxy),
+                                        .tls = post->tls,
+                                        .body_max = NOTIFIER_RESPONSE_MAX},
+        &post->transfer);
 }
 
 static void confirmed(struct route *route)
 {
     struct confirmation *confirmation = (struct confirmation *)route;
     struct notifier_post *post = confirmation->post;
-    /* After a pause, the quorum's responses may be older than the election of a successor. */
-    bool leads = route->answer.code == ERR_OK &&
-                 (clk_boot_ns() - confirmation->began_ns) / (uint64_t)NS_PER_MS <
-                     post->worker->node->options.raft.election_ms;
+    enum err err = route->answer.code == ERR_OK ? ERR_OK : ERR_CANCELED;
 
-    router_free_order(&confirmation->request);
+    post->confirmed_ns = confirmation->began_ns;
     post->is_confirming = false;
-    if (post->is_open)
-        fail(post, leads ? send_request(post) : ERR_CANCELED);
-}
-
-static void connected(struct conn *conn, enum err err)
-{
-    struct notifier_post *post = post_of(conn);
-    struct confirmation *confirmation;
-
-    fail(post, err == ERR_VERSION ? err_wrap(err, "this port does not seem to use TLS") : err);
+    router_free_order(&confirmation->request);
     if (!post->is_open)
         return;
-    confirmation = calloc(1, sizeof *confirmation);
+    if (!is_confirmed(post, 1))
+        err = ERR_CANCELED;
+    if (err == ERR_OK && post->pool == NULL)
+        err = begin(post);
+    if (err == ERR_OK && uv_poll_start(&post->poll, UV_READABLE, readable) != 0)
+        err = err_set(ERR_IO, "cannot wait for a connection");
+    if (err == ERR_OK)
+        http_transfer_run(post->pool, 0);
+    else
+        notifier_post_end(post, err);
+}
+
+static void confirm(struct notifier_post *post)
+{
+    struct confirmation *confirmation = calloc(1, sizeof *confirmation);
+
     if (confirmation == NULL) {
-        fail(post, err_set(ERR_NO_MEMORY, "no memory for a request"));
+        notifier_post_end(post, err_set(ERR_NO_MEMORY, "no memory for a request"));
         return;
     }
     confirmation->post = post;
@@ -159,31 +197,11 @@ static void connected(struct conn *conn, enum err err)
     router_order(post->worker, &confirmation->request);
 }
 
-static void resolved(struct resolve *resolve, enum err err, const struct sockaddr *address)
-{
-    static const struct conn_events events = {
-        .room = give_buffer, .read = take_bytes, .end = ended, .closed = closed};
-    struct notifier_post *post = CONTAINER_OF(resolve, struct notifier_post, resolve);
-
-    post->is_resolving = false;
-    fail(post, err);
-    if (!post->is_open) {
-        release(post);
-        return;
-    }
-    post->is_connected = true;
-    conn_init(&post->conn, &post->worker->loop, &events);
-    err = conn_encrypt(&post->conn, post->tls);
-    fail(post, err == ERR_OK ? conn_connect(&post->conn, address, connected) : err);
-}
-
-void notifier_post_start(struct notifier_post *post, const struct notifier_url *url,
-                         struct tls *tls)
+void notifier_post_start(struct notifier_post *post, struct tls *tls)
 {
     DCHECK(notifier_post_is_idle(post));
-    post->is_open = post->is_resolving = true;
+    post->is_open = true;
+    post->is_sending = false;
     post->tls = tls;
-    post->response_size = 0;
-    post->worker->closing++; /* The worker must outlast the lookup and the connection. */
-    resolve_start(&post->resolve, &post->worker->loop, url->host, url->port, resolved);
+    confirm(post);
 }

@@ -1,11 +1,12 @@
 /*
  * notifier_post.h - one HTTP request of the meta leader to an Alertmanager or a webhook.
  *
- *     idle --start--> resolving --> connecting --> confirming --> sending --> done() --> idle
+ *     idle --start--> confirming <--> connecting --> sending --> done() --> idle
  *
- * Each request has its own connection. Before anything is sent, a quorum confirms that this node
- * still leads the meta group. So a node that was deposed while it was paused or cut off sends
- * nothing. The owner limits the time, with notifier_post_end().
+ * Each request has its own connection. Nothing is sent unless a quorum has just confirmed that this
+ * node still leads the meta group. So a node that was deposed while it was paused or cut off sends
+ * nothing. libcurl may begin to send in any step of a connection, so until it has, a step waits for
+ * a new confirmation if the last one is old. The owner limits the time, with notifier_post_end().
  *
  * Owner    The struct is embedded, and stays until it is idle or its worker has exited.
  * Thread   That of worker 0.
@@ -13,18 +14,16 @@
 #ifndef NODE_RULES_SCHEDULE_NOTIFIER_POST_H
 #define NODE_RULES_SCHEDULE_NOTIFIER_POST_H
 
-#include "client/common/net/conn.h"
-#include "client/common/net/resolve.h"
 #include "node/rules/notify/notifier_http.h"
+#include "node/worker/worker.h"
 
 struct notifier_post;
-struct worker;
 
 struct notifier_post_ops {
-    /* Fill `head` and `body`, once the leadership is confirmed. NULL: they are filled already. */
+    /* Fill `request`, once the leadership is confirmed. NULL: it is filled already. */
     enum err (*build)(struct notifier_post *post);
-    /* Return the outcome for what has arrived of the response, or ERR_END if more is needed. */
-    enum err (*check)(struct notifier_post *post, struct slice response, bool is_complete);
+    /* Return the outcome for a response that has a status. */
+    enum err (*check)(struct notifier_post *post, const struct http_transfer_response *response);
     /* The outcome is known. ERR_CANCELED is no failure of the receiver. */
     void (*done)(struct notifier_post *post, enum err err);
     /* The connection is closed, and the next request can start. May be NULL. */
@@ -35,22 +34,20 @@ struct notifier_post_ops {
 struct notifier_post {
     struct worker *worker;
     const struct notifier_post_ops *ops; /* Static. */
-    struct bytes head, body;             /* They are wiped when the request has ended. */
+    struct notifier_request request;     /* It is wiped when the request has ended. */
     bool is_open;                        /* The outcome is not known yet. */
 
-    bool is_resolving, is_connected, is_confirming;
+    bool is_confirming, is_sending;
+    uint64_t confirmed_ns; /* When the last confirmation began (clk_boot_ns()). */
     struct tls *tls;
-    struct resolve resolve;
-    struct conn conn;
-    struct conn_write write;
-    char response[NOTIFIER_RESPONSE_MAX];
-    size_t response_size;
+    struct http_transfer_pool *pool; /* Owned. While it exists, `poll` is open or closing. */
+    struct http_transfer *transfer;  /* NULL once it has ended. */
+    uv_poll_t poll;
 };
 
-/** Start a request on an idle struct. done() may run during the call. `tls` is NULL, or borrowed
- * until the struct is idle again. */
-void notifier_post_start(struct notifier_post *post, const struct notifier_url *url,
-                         struct tls *tls);
+/** Start a request on an idle struct. done() may run during the call. `tls` is NULL for http://, or
+ * borrowed until the struct is idle again. */
+void notifier_post_start(struct notifier_post *post, struct tls *tls);
 /** End the request with this outcome, unless it has ended. */
 void notifier_post_end(struct notifier_post *post, enum err err);
 /** Whether there is no request, and nothing of the last one is left in the loop. */

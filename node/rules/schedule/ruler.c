@@ -90,6 +90,9 @@ enum err ruler_load(const struct options *options, const struct documents *store
         ruler_status_put_load_error(err_detail());
         return err;
     }
+    /* The worker would stall while it loads the library. Each webhook reports a failure. */
+    if (set->webhook_count > 0 && http_transfer_load() != ERR_OK)
+        log_error("rules: %s", err_detail());
     put_warnings(set, NULL);
     for (const char *error = NULL; (error = rule_set_next_error(set, error)) != NULL;)
         log_error("rules: a file was not loaded, and keeps the rules that it had, if any: %s",
@@ -136,6 +139,8 @@ enum err ruler_check(const struct options *options, FILE *out)
         else
             (void)fprintf(out, "error: %s\n", error);
     }
+    if (err == ERR_OK && set->webhook_count > 0)
+        err = http_transfer_load();
     rule_set_unref(set);
     return err == ERR_OK ? try_notifiers(&options->alertmanager) : err;
 }

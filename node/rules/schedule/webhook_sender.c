@@ -6,7 +6,6 @@
 #include "node/cluster/meta/meta.h"
 #include "node/rules/notify/webhook_config.h"
 #include "node/rules/schedule/notifier_post.h"
-#include "node/settings/secret_file.h"
 #include "node/settings/secret_tls.h"
 #include "node/worker/worker.h"
 #include "storage/base/backoff.h"
@@ -19,6 +18,7 @@ enum {
     PAUSE_MS_MAX = 10000,
     RETRY_AFTER_S_MAX = 60, /* Alerts are urgent, whatever a proxy requests. */
     CHECK_MS = 2000,
+    SHOWN_BYTES_MAX = 16384,
     TEST_MS_MAX = 8000, /* A node that has forwarded the test waits for 10 s. */
 };
 
@@ -36,6 +36,7 @@ struct slot {
     bool has_response;
     uint32_t wait_s;            /* The response's Retry-After. */
     struct order_request *test; /* The client that waits for this test. */
+    struct bytes shown;         /* Owned: the start of the test's response. */
 };
 
 struct webhook_sender {
@@ -96,12 +97,6 @@ static enum err open_tls(struct slot *slot)
     return secret_tls_open(&slot->tls, &options);
 }
 
-static void wipe(struct slot *slot)
-{
-    secret_file_wipe(&slot->post.head);
-    secret_file_wipe(&slot->post.body);
-}
-
 static enum err prepare(struct slot *slot, struct webhook_message message)
 {
     struct webhook_sender *sender = slot->sender;
@@ -114,12 +109,13 @@ static enum err prepare(struct slot *slot, struct webhook_message message)
     slot->wait_s = 0;
     slot->began_ms = worker_now_ms();
     slot->timeout_ms = sender->target.timeout_ms;
-    err = webhook_message_put(&sender->target, &message, &slot->post.head, &slot->post.body,
-                              &slot->url);
+    err = webhook_message_put(&sender->target, &message, &slot->post.request, &slot->url);
+    if (err == ERR_OK)
+        err = http_transfer_load();
     if (err == ERR_OK && slot->url.tls)
         err = open_tls(slot);
     if (err != ERR_OK)
-        wipe(slot);
+        notifier_http_wipe(&slot->post.request);
     return err;
 }
 
@@ -134,7 +130,7 @@ static enum err prepare_test(struct slot *slot, bool is_resolved)
 
 static void start(struct slot *slot)
 {
-    notifier_post_start(&slot->post, &slot->url, slot->url.tls ? slot->tls.tls : NULL);
+    notifier_post_start(&slot->post, slot->url.tls ? slot->tls.tls : NULL);
 }
 
 void webhook_sender_check(struct webhook_sender *sender, uint64_t now_ms)
@@ -146,7 +142,7 @@ void webhook_sender_check(struct webhook_sender *sender, uint64_t now_ms)
         return;
     sender->check_ms = now_ms + CHECK_MS;
     error = prepare_test(slot, false) == ERR_OK ? "" : err_detail();
-    wipe(slot);
+    notifier_http_wipe(&slot->post.request);
     if (strcmp(error, sender->setup_error) == 0)
         return;
     (void)snprintf(sender->setup_error, sizeof sender->setup_error, "%s", error);
@@ -156,17 +152,25 @@ void webhook_sender_check(struct webhook_sender *sender, uint64_t now_ms)
 
 /* ---- Outcomes ------------------------------------------------------------------------------ */
 
-static enum err check(struct notifier_post *post, struct slice text, bool is_complete)
+static void show(struct slot *slot, struct slice part)
+{
+    size_t left = SHOWN_BYTES_MAX - slot->shown.size;
+
+    bytes_put(&slot->shown, part.data, part.size < left ? part.size : left);
+}
+
+static enum err check(struct notifier_post *post, const struct http_transfer_response *response)
 {
     struct slot *slot = CONTAINER_OF(post, struct slot, post);
-    struct notifier_response response;
-    enum err err = notifier_http_parse(text, is_complete, &response);
+    uint32_t wait_s = response->status / 100 != 2 ? http_headers_retry_after_s(response->head) : 0;
 
-    if (err != ERR_OK)
-        return err;
     slot->has_response = true;
-    slot->wait_s = response.wait_s < RETRY_AFTER_S_MAX ? response.wait_s : RETRY_AFTER_S_MAX;
-    return webhook_message_check(&slot->sender->target, bytes_text(&post->body), &response);
+    slot->wait_s = wait_s < RETRY_AFTER_S_MAX ? wait_s : RETRY_AFTER_S_MAX;
+    if (slot->test != NULL) {
+        show(slot, response->head);
+        show(slot, response->body);
+    }
+    return webhook_message_check(&slot->sender->target, bytes_text(&post->request.body), response);
 }
 
 /* Errors of TLS name the host, which is the secret part of some URLs. */
@@ -223,9 +227,9 @@ static void end_test(struct slot *slot, enum err err)
     bytes_clear(&request->answer);
     if (err != ERR_CANCELED) {
         bytes_put_slice(&request->answer, slice_from_text(err == ERR_OK ? "" : err_detail()));
-        bytes_put_slice(&request->answer,
-                        (struct slice){slot->post.response, slot->post.response_size});
+        bytes_put_slice(&request->answer, bytes_text(&slot->shown));
     }
+    bytes_fini(&slot->shown);
     if (err == ERR_CANCELED || request->answer.failed) {
         router_fail(worker, &request->route,
                     err_set(ERR_UNAVAILABLE, "the test was interrupted; retry"), PAUSE_MS);

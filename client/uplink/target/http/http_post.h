@@ -1,8 +1,7 @@
 /*
- * http_post.h - sends gzipped POST requests to one URL through libcurl, one at a time.
+ * http_post.h - sends gzipped POST requests to one URL, one at a time (http_transfer.h).
  *
- * The connection is kept open between requests. Redirects are not followed, because they could take
- * the credentials or the rows elsewhere. Bodies are sent no faster than the cap allows (pace.h). A
+ * The connection is kept open between requests, and the proxy variables apply. Bodies are sent no faster than the cap allows (pace.h). A
  * Retry-After header postpones the target's next claim. No message contains the URL's query or a
  * credential.
  *
@@ -27,7 +26,7 @@ struct http_post_response {
 };
 
 /** Create the client. It borrows `target` and `pace`, and counts bytes in the target's state.
- * Errors: ERR_INVALID for a bad URL or option; ERR_NO_MEMORY. */
+ * Errors: ERR_INVALID for a bad URL or option; ERR_IO, ERR_NO_MEMORY. */
 MUST_CHECK enum err http_post_new(struct target *target, struct pace *pace,
                                   struct http_post **ret_post);
 void http_post_free(struct http_post *post); /* NULL is allowed. */

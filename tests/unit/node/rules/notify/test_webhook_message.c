@@ -8,16 +8,16 @@
 
 #include "node/query/promql/series/promql_labels.h"
 #include "node/rules/notify/webhook_config.h"
+#include "tests/support/http_response.h"
 
 static struct webhook_target target;
-static struct bytes head, body;
+static struct notifier_request request;
 
 static void release(void)
 {
     yaml_tree_fini(&target.tree);
     target = (struct webhook_target){.timeout_ms = 0};
-    bytes_fini(&head);
-    bytes_fini(&body);
+    notifier_http_wipe(&request);
 }
 
 TestSuite(webhook_message, .fini = release);
@@ -40,10 +40,10 @@ static enum err put(const char *text, const char *summary)
     webhook_message_make_test(&message, true, 1500);
     promql_labels_put(&annotations, slice_from_text("summary"), slice_from_text(summary));
     message.annotations = bytes_text(&annotations);
-    err = webhook_message_put(&target, &message, &head, &body, &url);
+    err = webhook_message_put(&target, &message, &request, &url);
     bytes_fini(&annotations);
-    bytes_put_u8(&head, 0);
-    bytes_put_u8(&body, 0);
+    bytes_put_u8(&request.headers, 0);
+    bytes_put_u8(&request.body, 0);
     return err;
 }
 
@@ -55,20 +55,22 @@ Test(webhook_message, the_text_of_an_alert_stays_text)
                      "       b: '{{ $status }} {{ $labels.site }} {{ $endsAt }}'}",
                      "\",\r\nX: {{ 1 }}\xff"),
                  ERR_OK);
-    cr_assert_str_eq((char *)body.data,
+    cr_assert_str_eq((char *)request.body.data,
                      "{\"a\":[\"\\\",\\u000d\\nX: {{ 1 }}\xef\xbf\xbd\",5,\"5\",\"007\",true,{}],"
                      "\"b\":\"resolved n 1970-01-01T00:00:01.5Z\"}");
-    cr_assert(text_starts_with((char *)head.data, "POST /?a=b HTTP/1.1\r\nHost: h:1\r\n"));
-    cr_assert(text_has_suffix((char *)head.data, "Authorization: Basic bWU6c2VjcmV0\r\n"
-                                                 "Title: \",  X: {{ 1 }}\xff\r\n\r\n"),
-              "%s", head.data);
+    cr_assert_str_eq((char *)request.url.data, "http://h:1?a=b");
+    cr_assert_str_eq((char *)request.user.data, "me");
+    cr_assert_str_eq((char *)request.password.data, "secret");
+    cr_assert(
+        text_has_suffix((char *)request.headers.data, "json\r\nTitle: \",  X: {{ 1 }}\xff\r\n"),
+        "%s", request.headers.data);
 }
 
 Test(webhook_message, a_template_that_fails_still_sends_the_alert_but_a_missing_secret_does_not)
 {
     cr_assert_eq(put("{url: 'http://h', body: '{{ humanize $annotations.summary }}'}", "x"),
                  ERR_OK);
-    cr_assert(text_starts_with((char *)body.data, "<error expanding template"));
+    cr_assert(text_starts_with((char *)request.body.data, "<error expanding template"));
     cr_assert_eq(put("{url: 'http://h', token: {secret: t}}", "x"), ERR_IO);
 }
 
@@ -95,6 +97,11 @@ Test(webhook_message, faulty_settings_are_refused_without_quoting_them)
         {"url: http://h\nheaders: {'A: SECRET': 1}", "header's name"},
         {"url: http://h\nuser: SECRET", "user and password"},
         {"url: http://h\ntls_ca: /SECRET", "{secret: NAME}"},
+        {"url: http://h\nproxy: http://me:SECRET@p", "HOST:PORT"},
+        {"url: http://h\nproxy: 'http://[::1]'", "HOST:PORT"},
+        {"url: http://h\nproxy: http://me:SECRET/@p:1", "percent-encoded"},
+        {"url: http://h\nproxy: https://SECRET:1", "expected http://"},
+        {"url: http://h\nproxy: http://", "expected http://"},
         {"url: http://h\ntimeout: 5", "duration"},
     };
 
@@ -143,12 +150,9 @@ Test(webhook_message, settings_without_effect_are_refused_when_stored_but_still_
 
 static enum err respond(const char *rest)
 {
-    struct notifier_response response;
-    char text[256];
+    struct http_transfer_response response = http_response_of(slice_from_text(rest));
 
-    (void)snprintf(text, sizeof text, "HTTP/1.1 %s", rest);
-    cr_assert_eq(notifier_http_parse(slice_from_text(text), true, &response), ERR_OK);
-    return webhook_message_check(&target, bytes_text(&body), &response);
+    return webhook_message_check(&target, bytes_text(&request.body), &response);
 }
 
 #define OK "200 OK\r\n\r\n"
@@ -168,7 +172,6 @@ Test(webhook_message, an_error_in_the_body_is_no_delivery)
         OK "<!-- portal --><form>",
         OK "<?xml?><WISPAccessGatewayParam>",
         "200 OK\r\nRefresh: 0; url=/portal\r\n\r\n",
-        "200 OK\r\nContent-Type: text/html\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n\n\r\n",
     };
     static const char *const successes[] = {
         OK "1",
@@ -207,7 +210,10 @@ Test(webhook_message, neither_a_login_page_nor_a_redirect_is_a_delivery)
     cr_assert_eq(respond("200 OK\r\nContent-Type: text/xml\r\n\r\n<ok/>"), ERR_OK);
     cr_assert_eq(respond("200 OK\r\nContent-Type: text/html\r\n\r\n\n<form>"), ERR_IO);
     cr_assert_eq(respond("200 OK\r\n\r\n\xef\xbb\xbf<!DOCTYPE html>"), ERR_IO);
-    cr_assert_eq(respond("200 OK\r\nContent-Length: 900\r\n\r\n"), ERR_IO);
+    cr_assert_eq(webhook_message_check(&target, slice_from_text(""),
+                                       &(struct http_transfer_response){
+                                           .status = 200, .body = {"", 0}, .is_cut = true}),
+                 ERR_IO);
     cr_assert_eq(respond("302 Found\r\nLocation: /SECRET\r\n\r\nSECRET"), ERR_IO);
     cr_assert_null(strstr(err_detail(), "SECRET"));
     cr_assert_eq(respond("400 Bad\r\n\r\n"), ERR_INVALID);
