@@ -1,6 +1,9 @@
 """A receiver of webhooks on loopback, which a test can take down, and views of a site's webhooks."""
+import contextlib
 import http.server
 import json
+import select
+import socket
 import threading
 
 from .ports import release_ports, reserve_ports
@@ -9,10 +12,12 @@ from .programs import must
 
 class Hook:
     """`accepted` has (path, headers, body) of each request that got 200 and no page. `respond` maps a body to a status
-    and a response, or to None for no response at all. While the receiver is not up, its port refuses connections."""
+    and a response, which may be a list of chunks, or to None for no response at all. While the receiver is not up, its
+    port refuses connections."""
 
     def __init__(self, context=None):
         self.accepted, self.respond, self.context, self.server = [], lambda body: (200, b""), context, None
+        self.tunnels = []
         self.port = reserve_ports(1)
         self.url = f"{'https' if context else 'http'}://127.0.0.1:{self.port}"
 
@@ -28,9 +33,27 @@ class Hook:
                 if response == (200, b""):
                     hook.accepted.append((self.path, self.headers, body))
                 self.send_response(response[0])
-                self.send_header("Content-Length", str(len(response[1])))
+                text = response[1]
+                if isinstance(text, list):
+                    self.send_header("Transfer-Encoding", "chunked")
+                    text = b"".join(b"%x\r\n%s\r\n" % (len(chunk), chunk) for chunk in [*text, b""])
+                else:
+                    self.send_header("Content-Length", str(len(text)))
                 self.end_headers()
-                self.wfile.write(response[1])
+                self.wfile.write(text)
+
+            def do_CONNECT(self):
+                """As a proxy, it opens tunnels to ports of the loopback address only."""
+                hook.tunnels.append((self.path, self.headers["Proxy-Authorization"]))
+                if not self.headers["Proxy-Authorization"]:
+                    self.send_error(407)
+                    return
+                with socket.create_connection(("127.0.0.1", int(self.path.rpartition(":")[2]))) as far:
+                    self.wfile.write(b"HTTP/1.1 200 OK\r\n\r\n")
+                    other = {far: self.connection, self.connection: far}
+                    with contextlib.suppress(OSError):
+                        while data := (source := select.select(list(other), [], [])[0][0]).recv(65536):
+                            other[source].sendall(data)
 
             def log_message(self, *_):
                 pass

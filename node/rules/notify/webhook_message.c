@@ -406,35 +406,75 @@ enum err webhook_message_put(const struct webhook_target *target,
     return err;
 }
 
-static enum err check_success(const struct webhook_target *target, struct slice request,
-                              const struct http_transfer_response *response)
+bool webhook_message_can_join(const struct webhook_target *target)
 {
-    const struct yaml_node *expected = target->keys[WEBHOOK_EXPECT];
+    const struct yaml_node *type = webhook_message_header(target, "Content-Type");
 
-    if (expected != NULL && !slice_contains(response->body, expected->text.data))
-        return err_set(ERR_IO, "HTTP status %d, but without the expected text", response->status);
-    if (expected == NULL && webhook_response_is_page(response))
-        return err_set(ERR_IO,
+    return target->keys[WEBHOOK_BODY] != NULL &&
+           (type == NULL || slice_starts_with_any_case(type->text, "text/plain") ||
+            slice_starts_with_any_case(type->text, "text/markdown"));
+}
+
+bool webhook_message_join(struct notifier_request *request, const struct notifier_request *other)
+{
+    struct bytes *body = &request->body;
+
+    if (body->size == 0 || other->body.size == 0 ||
+        body->size + other->body.size >= WEBHOOK_JOINED_BYTES_MAX ||
+        !slice_equal(bytes_text(&request->headers), bytes_text(&other->headers)))
+        return false;
+    if (body->data[body->size - 1] != '\n')
+        bytes_put_u8(body, '\n');
+    bytes_put(body, other->body.data, other->body.size);
+    return true;
+}
+
+static enum err check_expected(const char *expected, const struct http_transfer_response *response)
+{
+    struct slice location = http_headers_find(response->head, "Location");
+
+    /* The query of a login page often repeats the URL that was requested. */
+    for (size_t i = 0; i < location.size; i++)
+        location.size = location.data[i] == '?' ? i : location.size;
+    if (slice_contains(response->status / 100 == 3 ? location : response->body, expected))
+        return ERR_OK;
+    return err_set(ERR_IO, "HTTP status %d, but without the expected text", response->status);
+}
+
+static enum err guess(struct slice request, const struct http_transfer_response *response)
+{
+    int status = response->status;
+
+    if (status / 100 == 3)
+        return err_set(ERR_NOT_FOUND,
+                       "HTTP status %d, as from a proxy that asks for a login; if the receiver "
+                       "confirms with this redirect, set expect to a part of its path",
+                       status);
+    if (webhook_response_is_page(response))
+        return err_set(ERR_NOT_FOUND,
                        "HTTP status %d with a web page, as from a proxy that asks for a login; if "
                        "that is the receiver's response, set expect",
-                       response->status);
-    if (expected == NULL && webhook_response_is_error(response, request))
-        return err_set(ERR_IO,
-                       "HTTP status %d with an error text, which millrace webhook test shows; if "
-                       "that text means success, set expect",
-                       response->status);
-    if (response->is_cut && response->body.size == 0)
-        return err_set(ERR_IO, "HTTP status %d, but the response was cut off", response->status);
+                       status);
+    if (webhook_response_is_error(response, request))
+        return err_set(ERR_NOT_FOUND,
+                       "HTTP status %d with an error in JSON, which millrace webhook test shows; "
+                       "if it means success, set expect",
+                       status);
+    if (response->is_cut && (response->body.size == 0 || slice_starts_with(response->body, "{")))
+        return err_set(ERR_NOT_FOUND, "HTTP status %d, but the response was cut off", status);
     return ERR_OK;
 }
 
 enum err webhook_message_check(const struct webhook_target *target, struct slice request,
                                const struct http_transfer_response *response)
 {
+    const struct yaml_node *expected = target->keys[WEBHOOK_EXPECT];
     int status = response->status;
 
-    if (status / 100 == 2)
-        return check_success(target, request, response);
+    /* 302 and 303 may lead to the result of a request. Other redirects ask to repeat it there. */
+    if (status / 100 == 2 || status == 302 || status == 303)
+        return expected != NULL ? check_expected(expected->text.data, response)
+                                : guess(request, response);
     if (status / 100 == 3)
         return err_set(ERR_IO,
                        "HTTP status %d: redirects are not followed; check the URL, and "

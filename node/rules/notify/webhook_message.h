@@ -19,6 +19,7 @@
 enum {
     WEBHOOK_HEADER_MAX = 2048, /* A longer expansion is cut off. */
     WEBHOOK_BODY_MAX = 1 << 20,
+    WEBHOOK_JOINED_BYTES_MAX = 4000, /* Beyond 4,096, ntfy makes an attachment of a text. */
 };
 
 enum webhook_key {
@@ -84,9 +85,16 @@ MUST_CHECK enum err webhook_message_put(const struct webhook_target *target,
                                         struct notifier_request *request,
                                         struct notifier_url *ret_url);
 
+/** Whether the bodies are plain text, which stays valid if several are joined as lines. */
+bool webhook_message_can_join(const struct webhook_target *target);
+/** Append the body of `other` to that of `request` on a new line. Returns false, and changes
+ * nothing, if their headers differ, if a body is empty, or if the result would be too long. */
+bool webhook_message_join(struct notifier_request *request, const struct notifier_request *other);
+
 /** Check whether a response confirms the delivery of the body `request`. ERR_INVALID: the receiver
- * rejects this message; ERR_BUSY: it wants fewer requests; ERR_UNAVAILABLE: it is down; ERR_IO: any
- * other failure. */
+ * rejects this message; ERR_BUSY: it wants fewer requests; ERR_UNAVAILABLE: it is down;
+ * ERR_NOT_FOUND: the response seems to be no confirmation, but may be one; ERR_IO: any other
+ * failure. */
 MUST_CHECK enum err webhook_message_check(const struct webhook_target *target, struct slice request,
                                           const struct http_transfer_response *response);
 

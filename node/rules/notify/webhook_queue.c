@@ -401,12 +401,30 @@ void webhook_queue_keep_rules(struct webhook_queue *queue, const struct rule_set
 
 /* ---- Sending ------------------------------------------------------------------------------- */
 
-static bool goes_before(const struct webhook_episode *a, const struct webhook_episode *b)
+/* The differences wrap around, so the rules below the turn come last. */
+static bool goes_before(const struct webhook_episode *a, const struct webhook_episode *b,
+                        uint64_t turn)
 {
+    if (a->rule != b->rule)
+        return a->rule - turn < b->rule - turn;
     if (a->retry_ms != b->retry_ms)
         return a->retry_ms < b->retry_ms;
     return (a->stage == WEBHOOK_FIRING ? a->fired_ms : a->resolved_ms) <
            (b->stage == WEBHOOK_FIRING ? b->fired_ms : b->resolved_ms);
+}
+
+static bool is_ready(const struct webhook_queue *queue, uint32_t at)
+{
+    const struct webhook_episode *episode = &queue->episodes[at];
+
+    return count_messages(episode) > 0 && !episode->is_sending &&
+           episode->revision <= queue->stored && !follows(queue, at);
+}
+
+/* Whether a later message of the same alert waits for this one. */
+static bool holds_up(const struct webhook_queue *queue, uint32_t at)
+{
+    return count_messages(&queue->episodes[at]) > 1 || follows(queue, at + 1);
 }
 
 const struct webhook_episode *webhook_queue_choose(struct webhook_queue *queue, bool may_retry,
@@ -416,24 +434,84 @@ const struct webhook_episode *webhook_queue_choose(struct webhook_queue *queue, 
 
     for (uint32_t i = 0; i < queue->count; i++) {
         struct webhook_episode *each = &queue->episodes[i];
+        bool is_due = now_ms >= each->retry_ms || (each->is_resting && holds_up(queue, i));
 
-        if (count_messages(each) == 0 || each->is_sending || each->revision > queue->stored ||
-            (each->failures > 0 && (!may_retry || now_ms < each->retry_ms)) || follows(queue, i))
-            continue;
-        if (best == NULL || goes_before(each, best))
+        if ((each->failures == 0 || (may_retry && is_due)) && is_ready(queue, i) &&
+            (best == NULL || goes_before(each, best, queue->turn)))
             best = each;
     }
-    if (best != NULL)
+    if (best != NULL) {
         best->is_sending = true;
+        queue->turn = best->rule + 1;
+    }
     return best;
+}
+
+const struct webhook_episode *webhook_queue_choose_alike(struct webhook_queue *queue,
+                                                         const struct webhook_episode *chosen,
+                                                         uint32_t *at)
+{
+    while (*at < queue->count && chosen->rejections + chosen->doubts == 0) {
+        struct webhook_episode *each = &queue->episodes[(*at)++];
+
+        if (each->rule == chosen->rule && each->stage == chosen->stage &&
+            each->rejections + each->doubts == 0 && is_ready(queue, *at - 1)) {
+            each->is_sending = true;
+            return each;
+        }
+    }
+    return NULL;
+}
+
+void webhook_queue_wake(struct webhook_queue *queue)
+{
+    for (uint32_t i = 0; i < queue->count; i++) {
+        if (queue->episodes[i].is_resting)
+            queue->episodes[i].retry_ms = 0;
+    }
 }
 
 static void next_stage(struct webhook_queue *queue, struct webhook_episode *episode)
 {
     episode->stage++;
     episode->revision = ++queue->revision;
-    episode->failures = episode->rejections = 0;
+    episode->failures = episode->rejections = episode->doubts = 0;
     episode->retry_ms = 0;
+    episode->is_resting = false;
+}
+
+/* Returns true, with the reason in err_detail(), if a message that has failed is to be given up. */
+static bool is_hopeless(const struct webhook_queue *queue, uint32_t at,
+                        enum webhook_outcome outcome)
+{
+    const struct webhook_episode *episode = &queue->episodes[at];
+
+    if (outcome == WEBHOOK_REJECTED && episode->rejections >= WEBHOOK_REJECTIONS_MAX &&
+        holds_up(queue, at)) {
+        (void)err_set(ERR_INVALID,
+                      "the receiver kept rejecting a message about %s: check the webhook's body "
+                      "and headers",
+                      quote(name_of(episode)).text);
+        return true;
+    }
+    if (outcome != WEBHOOK_DOUBTED ||
+        episode->doubts < (holds_up(queue, at) ? WEBHOOK_REJECTIONS_MAX : WEBHOOK_DOUBTS_MAX))
+        return false;
+    (void)err_set(ERR_IO,
+                  "no response confirmed a message about %s: see one with millrace webhook test, "
+                  "and set expect if it means success",
+                  quote(name_of(episode)).text);
+    return true;
+}
+
+static void put_off(struct webhook_episode *episode, enum webhook_outcome outcome, uint64_t now_ms)
+{
+    uint64_t pause_ms = backoff_after(++episode->failures, RETRY_MS, RETRY_MS_MAX);
+
+    episode->is_resting = outcome == WEBHOOK_DOUBTED && episode->doubts >= WEBHOOK_REJECTIONS_MAX;
+    for (uint32_t i = WEBHOOK_REJECTIONS_MAX; episode->is_resting && i <= episode->doubts; i++)
+        pause_ms = i == WEBHOOK_REJECTIONS_MAX ? RETRY_MS_MAX : 3 * pause_ms;
+    episode->retry_ms = now_ms + (outcome == WEBHOOK_LIMITED ? 0 : pause_ms);
 }
 
 void webhook_queue_end(struct webhook_queue *queue, uint64_t id, enum webhook_outcome outcome,
@@ -450,18 +528,14 @@ void webhook_queue_end(struct webhook_queue *queue, uint64_t id, enum webhook_ou
     DCHECK(episode->is_sending);
     episode->is_sending = false;
     episode->rejections += outcome == WEBHOOK_REJECTED;
+    episode->doubts += outcome == WEBHOOK_DOUBTED;
     if (outcome == WEBHOOK_DELIVERED) {
         next_stage(queue, episode);
-    } else if (outcome == WEBHOOK_REJECTED && episode->rejections >= WEBHOOK_REJECTIONS_MAX &&
-               (count_messages(episode) > 1 || follows(queue, at + 1))) {
-        (void)err_set(ERR_INVALID,
-                      "the receiver kept rejecting a message about %s: check the webhook's body "
-                      "and headers",
-                      quote(name_of(episode)).text);
+    } else if (is_hopeless(queue, at, outcome)) {
         webhook_queue_lose(queue, 1);
         next_stage(queue, episode);
     } else if (outcome != WEBHOOK_CANCELED) {
-        episode->retry_ms = now_ms + backoff_after(++episode->failures, RETRY_MS, RETRY_MS_MAX);
+        put_off(episode, outcome, now_ms);
     }
 }
 

@@ -15,6 +15,8 @@
  * INVARIANTS  A message is chosen only once it is stored, and only once the end of the previous
  *             message of its alert is stored. So a successor may repeat the last message of an
  *             alert, but never an earlier one. Each message is delivered or counted in `lost`.
+ * GUESSES     A message whose response was only doubted may have arrived. It is therefore sent at
+ *             most WEBHOOK_DOUBTS_MAX times by one leader, and then counted as lost.
  * STORMS      Only WEBHOOK_QUEUE_BYTES_MAX of the episodes are stored. The others are sent from
  *             memory, and the stored queue counts them as lost, in case that node fails. A
  *             successor finds most of them in the rules' states, and repeats them from their start.
@@ -33,8 +35,9 @@ enum {
     WEBHOOK_QUEUE_BYTES_MAX = 192 * 1024,
     WEBHOOK_QUEUE_MEMORY_MAX = 1024 * 1024,
     WEBHOOK_ANNOTATION_MAX = 4000, /* A longer one is cut off, and ends with "...". */
-    /* After so many rejections, a message no longer holds up the next one of its alert. */
+    /* After so many rejections or doubts, a message no longer holds up the next of its alert. */
     WEBHOOK_REJECTIONS_MAX = 5,
+    WEBHOOK_DOUBTS_MAX = 10, /* The last five attempts are spread over an hour. */
 };
 
 /** The next message of an episode. The numbers are stored. */
@@ -49,10 +52,11 @@ struct webhook_episode {
     enum webhook_stage stage;
 
     /* These are not stored. */
-    uint64_t id;                   /* Unique within the queue. */
-    uint64_t revision;             /* The queue's revision that has its next message. */
-    uint32_t failures, rejections; /* Of that message. */
-    uint64_t retry_ms;             /* It is not repeated before this time. */
+    uint64_t id;                           /* Unique within the queue. */
+    uint64_t revision;                     /* The queue's revision that has its next message. */
+    uint32_t failures, rejections, doubts; /* Of that message. */
+    uint64_t retry_ms;                     /* It is not repeated before this time. */
+    bool is_resting;                       /* That is one of the long pauses after a doubt. */
     bool is_sending;
 };
 
@@ -75,12 +79,15 @@ struct webhook_queue {
     size_t bytes;              /* Of the episodes. */
     uint64_t revision, stored; /* Each change raises the first. The second is on a quorum. */
     uint64_t last_id;
+    uint64_t turn; /* The next message is of the first rule from this ID on that has one. */
 };
 
 enum webhook_outcome {
     WEBHOOK_DELIVERED,
     WEBHOOK_FAILED,
     WEBHOOK_REJECTED, /* The receiver objects to this very message. */
+    WEBHOOK_DOUBTED,  /* The response seems to be no confirmation, but may be one. */
+    WEBHOOK_LIMITED,  /* The receiver wants fewer requests, so the sender pauses all messages. */
     WEBHOOK_CANCELED,
 };
 
@@ -97,11 +104,18 @@ void webhook_queue_recover(struct webhook_queue *queue, uint64_t rule, struct sl
 void webhook_queue_keep_rules(struct webhook_queue *queue, const struct rule_set *set,
                               int64_t now_ms);
 
-/** Get the episode whose message is next, and mark it as being sent; NULL: there is none. New
- * messages come first, and failed ones take turns. `now_ms` is monotonic. The result is borrowed
- * until the next change. */
+/** Get the episode whose message is next, and mark it as being sent; NULL: there is none. Rules
+ * take turns. Within a rule, new messages come first, and failed ones take turns. `now_ms` is
+ * monotonic. The result is borrowed until a message is delivered or the queue changes otherwise. */
 const struct webhook_episode *webhook_queue_choose(struct webhook_queue *queue, bool may_retry,
                                                    uint64_t now_ms);
+/** Choose another message with the rule and the status of a chosen one, to be sent with it. One that
+ * was rejected or doubted is always sent alone. `*at` is 0 for the first call. NULL: there is none. */
+const struct webhook_episode *webhook_queue_choose_alike(struct webhook_queue *queue,
+                                                         const struct webhook_episode *chosen,
+                                                         uint32_t *at);
+/** End the long pauses of doubted messages, because they may succeed now. */
+void webhook_queue_wake(struct webhook_queue *queue);
 /** Record the outcome of a chosen message, whose episode may be gone. */
 void webhook_queue_end(struct webhook_queue *queue, uint64_t id, enum webhook_outcome outcome,
                        uint64_t now_ms);

@@ -117,56 +117,10 @@ static bool is_json_error(struct slice body, struct slice request)
     return false;
 }
 
-/* ---- Errors in plain text ------------------------------------------------------------------ */
-
-/* Whether the text from `at` to `end` is a whole word that is not negated, as in "no error",
- * "0 failed" or "error=0". */
-static bool is_affirmed(struct slice text, size_t at, size_t end)
-{
-    size_t next = end, last = at;
-
-    if ((at > 0 && isalpha((unsigned char)text.data[at - 1])) ||
-        (end < text.size && isalpha((unsigned char)text.data[end])))
-        return false;
-    while (next < text.size && memchr(":= ", text.data[next], 3) != NULL)
-        next++;
-    if (next < text.size && text.data[next] == '0' &&
-        (next + 1 == text.size || !isalnum((unsigned char)text.data[next + 1])))
-        return false;
-    last -= at > 0; /* The space before it. */
-    for (at = last; at > 0 && isalnum((unsigned char)text.data[at - 1]);)
-        at--;
-    return !is_among((struct slice){text.data + at, last - at},
-                     (const char *const[]){"no", "0", "without", NULL});
-}
-
-static bool is_text_error(struct slice body, struct slice request)
-{
-    /* The first two are of Teams, and count even if the alert is about a failure or an error. */
-    static const char *const signs[] = {
-        "delivery failed", "HTTP error",  "error",       "failed", "failure",      "exception",
-        "invalid",         "is required", "bad payload", "denied", "unauthorized", "forbidden",
-        "blocked",         "not found",   "login",       "log in", "sign in"};
-
-    for (size_t i = 0; i < sizeof signs / sizeof *signs; i++) {
-        size_t at = find(body, 0, signs[i]);
-
-        while (at < body.size && !is_affirmed(body, at, at + strlen(signs[i])))
-            at = find(body, at + 1, signs[i]);
-        if (at < body.size && !has(request, signs[i]))
-            return true;
-    }
-    return false;
-}
-
 bool webhook_response_is_error(const struct http_transfer_response *response, struct slice request)
 {
     struct slice body = trimmed(response->body);
 
     body.size = body.size < JSON_BYTES_MAX ? body.size : JSON_BYTES_MAX;
-    if (slice_starts_with(body, "{"))
-        return is_json_error(body, request);
-    /* In XML and in lists, such a word is often just the name of an empty field. */
-    return !slice_starts_with(body, "<") && !slice_starts_with(body, "[{") &&
-           is_text_error(body, request);
+    return slice_starts_with(body, "{") && is_json_error(body, request);
 }

@@ -1,9 +1,10 @@
 /*
  * webhook_response.h - recognizes responses that deny a delivery although their status is 2xx.
  *
- * A captive portal responds to any request with its login page, and chat services such as Teams
- * report errors in the body. No standard says what success looks like, and a receiver may respond
- * with any text. So this looks for known signs of failure. A webhook's `expect` replaces it.
+ * A captive portal responds to any request with its login page, and some chat services report
+ * errors in JSON. No standard says what success looks like, so both functions only guess, and may
+ * cause only a few repeats (WEBHOOK_DOUBTED in webhook_queue.h). Plain text is never interpreted.
+ * A webhook's `expect` replaces the guess.
  *
  * Thread   Any.
  */
@@ -15,7 +16,7 @@
 /** Whether the response is a web page, or sends a browser to one. */
 bool webhook_response_is_page(const struct http_transfer_response *response);
 
-/** Whether the body reports an error, or requests a login. Receivers such as Node-RED echo the
+/** Whether the body is JSON that reports an error. Receivers such as Node-RED echo the
  * alert, so a sign that the body of the `request` has too does not count. */
 bool webhook_response_is_error(const struct http_transfer_response *response, struct slice request);
 

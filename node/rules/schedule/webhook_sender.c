@@ -18,6 +18,9 @@ enum {
     PAUSE_MS_MAX = 10000,
     RETRY_AFTER_S_MAX = 60, /* Alerts are urgent, whatever a proxy requests. */
     CHECK_MS = 2000,
+    JOINED_MAX = 256, /* Messages in one request. */
+    /* After so many requests with status 429, a rule loses its turn, in case only it is limited. */
+    TURN_REQUESTS_MAX = 8,
     SHOWN_BYTES_MAX = 16384,
     TEST_MS_MAX = 8000, /* A node that has forwarded the test waits for 10 s. */
 };
@@ -31,7 +34,9 @@ struct slot {
     uint64_t tls_digest; /* Of what `tls` was opened for. */
     uint64_t began_ms;
     uint32_t timeout_ms;
-    uint64_t episode;
+    uint64_t rule;
+    uint64_t episodes[JOINED_MAX];
+    uint32_t episode_count;
     bool is_retry;
     bool has_response;
     uint32_t wait_s;            /* The response's Retry-After. */
@@ -51,6 +56,8 @@ struct webhook_sender {
     uint64_t retry_ms; /* No failed message is repeated before this time. */
     uint64_t hold_ms;  /* No message at all is sent before this time. */
     uint64_t check_ms; /* When the secrets are checked again. */
+    uint32_t limited;  /* Requests in a row that got status 429. */
+    bool joins;        /* That has happened since the queue was last empty. */
     uint64_t delivered, failures;
     uint64_t progress_ms;             /* When a message was last delivered, or none waited. */
     char error[ERR_DETAIL_MAX];       /* Of the last request that failed. */
@@ -97,19 +104,25 @@ static enum err open_tls(struct slot *slot)
     return secret_tls_open(&slot->tls, &options);
 }
 
+static enum err put_message(const struct webhook_sender *sender, struct webhook_message message,
+                            struct notifier_request *request, struct notifier_url *ret_url)
+{
+    message.receiver = sender->name;
+    message.secrets_dir = sender->worker->node->options.node.secrets_dir;
+    message.set = sender->set;
+    return webhook_message_put(&sender->target, &message, request, ret_url);
+}
+
 static enum err prepare(struct slot *slot, struct webhook_message message)
 {
     struct webhook_sender *sender = slot->sender;
     enum err err;
 
-    message.receiver = sender->name;
-    message.secrets_dir = sender->worker->node->options.node.secrets_dir;
-    message.set = sender->set;
     slot->has_response = false;
     slot->wait_s = 0;
     slot->began_ms = worker_now_ms();
     slot->timeout_ms = sender->target.timeout_ms;
-    err = webhook_message_put(&sender->target, &message, &slot->post.request, &slot->url);
+    err = put_message(sender, message, &slot->post.request, &slot->url);
     if (err == ERR_OK)
         err = http_transfer_load();
     if (err == ERR_OK && slot->url.tls)
@@ -190,20 +203,30 @@ static void note_error(struct slot *slot)
     memcpy(sender->error, error, sizeof error);
 }
 
+static enum webhook_outcome outcome_of(const struct slot *slot, enum err err)
+{
+    if (err == ERR_OK || err == ERR_CANCELED)
+        return err == ERR_OK ? WEBHOOK_DELIVERED : WEBHOOK_CANCELED;
+    if (!slot->has_response)
+        return WEBHOOK_FAILED;
+    return err == ERR_INVALID     ? WEBHOOK_REJECTED
+           : err == ERR_NOT_FOUND ? WEBHOOK_DOUBTED
+           : err == ERR_BUSY      ? WEBHOOK_LIMITED
+                                  : WEBHOOK_FAILED;
+}
+
 static void end_message(struct slot *slot, enum err err)
 {
     struct webhook_sender *sender = slot->sender;
     uint64_t now_ms = worker_now_ms(), wait_ms = UINT64_C(1000) * slot->wait_s;
     bool is_down = !slot->has_response || err == ERR_UNAVAILABLE || err == ERR_BUSY;
-    enum webhook_outcome outcome = err == ERR_OK                    ? WEBHOOK_DELIVERED
-                                   : err == ERR_CANCELED            ? WEBHOOK_CANCELED
-                                   : err == ERR_INVALID && !is_down ? WEBHOOK_REJECTED
-                                                                    : WEBHOOK_FAILED;
+    enum webhook_outcome outcome = outcome_of(slot, err);
 
     if (outcome == WEBHOOK_DELIVERED) {
-        sender->delivered++;
+        sender->delivered += slot->episode_count;
         sender->progress_ms = now_ms;
-        sender->pause_ms = sender->retry_ms = 0;
+        sender->pause_ms = sender->retry_ms = sender->limited = 0;
+        webhook_queue_wake(sender->queue);
     } else if (outcome == WEBHOOK_CANCELED) {
         sender->hold_ms = now_ms + PAUSE_MS;
     } else {
@@ -212,10 +235,15 @@ static void end_message(struct slot *slot, enum err err)
         sender->pause_ms =
             is_down ? backoff_next(sender->pause_ms, PAUSE_MS, PAUSE_MS_MAX) : PAUSE_MS;
         sender->retry_ms = now_ms + (wait_ms > sender->pause_ms ? wait_ms : sender->pause_ms);
-        if (err == ERR_BUSY)
-            sender->hold_ms = sender->retry_ms;
     }
-    webhook_queue_end(sender->queue, slot->episode, outcome, now_ms);
+    if (outcome == WEBHOOK_LIMITED) {
+        sender->hold_ms = sender->retry_ms;
+        sender->joins = true;
+        if (++sender->limited % TURN_REQUESTS_MAX != 0)
+            sender->queue->turn = slot->rule;
+    }
+    for (uint32_t i = 0; i < slot->episode_count; i++)
+        webhook_queue_end(sender->queue, slot->episodes[i], outcome, now_ms);
 }
 
 static void end_test(struct slot *slot, enum err err)
@@ -248,23 +276,54 @@ static void done(struct notifier_post *post, enum err err)
 
 /* ---- Sending ------------------------------------------------------------------------------- */
 
+static struct webhook_message message_of(const struct webhook_episode *episode)
+{
+    return (struct webhook_message){
+        .rule = episode->rule,
+        .labels = episode->labels,
+        .annotations = episode->annotations,
+        .value = episode->value,
+        .fired_ms = episode->fired_ms,
+        .resolved_ms = episode->stage == WEBHOOK_RESOLVED ? episode->resolved_ms : 0};
+}
+
+/* Add the other messages of a rule that fit into the request for its first one. */
+static void join_others(struct slot *slot, const struct webhook_episode *first)
+{
+    struct webhook_sender *sender = slot->sender;
+    const struct webhook_episode *each;
+
+    for (uint32_t tried = 1, at = 0;
+         tried < JOINED_MAX &&
+         (each = webhook_queue_choose_alike(sender->queue, first, &at)) != NULL;
+         tried++) {
+        struct notifier_request other = {.url = {0}};
+        struct notifier_url url;
+
+        if (put_message(sender, message_of(each), &other, &url) == ERR_OK &&
+            webhook_message_join(&slot->post.request, &other))
+            slot->episodes[slot->episode_count++] = each->id;
+        else
+            webhook_queue_end(sender->queue, each->id, WEBHOOK_CANCELED, 0);
+        notifier_http_wipe(&other);
+    }
+}
+
 static void send_episode(struct slot *slot, const struct webhook_episode *episode)
 {
-    enum err err = prepare(
-        slot, (struct webhook_message){
-                  .rule = episode->rule,
-                  .labels = episode->labels,
-                  .annotations = episode->annotations,
-                  .value = episode->value,
-                  .fired_ms = episode->fired_ms,
-                  .resolved_ms = episode->stage == WEBHOOK_RESOLVED ? episode->resolved_ms : 0});
+    enum err err = prepare(slot, message_of(episode));
 
-    slot->episode = episode->id;
+    slot->rule = episode->rule;
+    slot->episodes[0] = episode->id;
+    slot->episode_count = 1;
     slot->is_retry = episode->failures > 0;
-    if (err == ERR_OK)
-        start(slot);
-    else
+    if (err != ERR_OK) {
         end_message(slot, err);
+        return;
+    }
+    if (slot->sender->joins && webhook_message_can_join(&slot->sender->target))
+        join_others(slot, episode);
+    start(slot);
 }
 
 static void send_next(struct webhook_sender *sender)
@@ -297,7 +356,10 @@ static void became_idle(struct notifier_post *post)
 
 void webhook_sender_tick(struct webhook_sender *sender, uint64_t now_ms)
 {
+    uint32_t failed;
+
     sender->is_running = true;
+    sender->joins = sender->joins && webhook_queue_waiting(sender->queue, &failed) > 0;
     for (struct slot *slot = sender->slots; slot <= sender->slots + SLOTS; slot++) {
         if (slot->post.is_open && now_ms > slot->began_ms + slot->timeout_ms)
             notifier_post_end(&slot->post, err_set(ERR_TIMEOUT, "no response within %" PRIu32 " ms",
@@ -374,6 +436,7 @@ void webhook_sender_use(struct webhook_sender *sender, struct rule_set *set)
     sender->target = (struct webhook_target){.timeout_ms = 0};
     sender->pause_ms = sender->retry_ms = sender->check_ms = 0;
     sender->setup_error[0] = '\0';
+    webhook_queue_wake(sender->queue);
     /* The text was valid when it was loaded, so only memory can be short. */
     if (webhook != NULL &&
         webhook_config_read(sender->name, webhook->text, &sender->target) != ERR_OK)

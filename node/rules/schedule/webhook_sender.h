@@ -6,6 +6,9 @@
  * message, and only repeats pause while the receiver is down. A new message therefore waits for no
  * other, unless the receiver limits their rate.
  *
+ * After status 429, and until nothing waits, a request has as many messages of its rule as can be
+ * joined (webhook_message_join()). Such a status does not use up the rule's turn.
+ *
  * Thread   That of worker 0.
  */
 #ifndef NODE_RULES_SCHEDULE_WEBHOOK_SENDER_H

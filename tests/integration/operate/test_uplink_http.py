@@ -273,6 +273,21 @@ def test_tls_checks_the_server_and_basic_authentication_is_sent(tmp_path):
     assert [request[1] for request in mock.requests] == ["Basic " + base64.b64encode(b"me:pass word").decode()]
 
 
+def test_a_corrected_ca_file_is_used_without_a_reload(tmp_path):
+    pki, ca = Pki(tmp_path), tmp_path / "trusted.crt"
+    pki.node(1)
+    pki.ca("other")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(pki.path("node1.crt"), pki.path("node1.key"))
+    ca.write_bytes(pki.path("other.crt").read_bytes())
+    with serve(context) as mock, Target(mock.url, tls_ca=ca) as target:
+        target.must("claim")
+        assert "certificate" in target.send(page("a", 1)).detail
+        ca.write_bytes(pki.path("ca.crt").read_bytes())
+        target.must("claim")
+        assert target.send(page("a", 1)).code == "ok"
+
+
 def test_options_that_would_lose_or_expose_rows_are_refused(mock, tmp_path):
     for url, options, word in ((mock.url + "&precision=s", {}, "nanoseconds"), (mock.url, {"tls_ca": "x"}, "https"),
                                ("http://127.0.0.1:8086?db=a", {}, "path"), ("http://127.0.0.1/ping", {}, "path"),

@@ -1,5 +1,7 @@
 """Webhooks on running sites. tests/unit/node/rules/notify has their requests, and a model of their queue."""
+import base64
 import json
+import pathlib
 import signal
 import ssl
 import time
@@ -206,6 +208,75 @@ def test_neither_a_receiver_nor_a_message_nor_a_flood_holds_up_another(make_clus
         assert f'millrace_webhook_lost{{webhook="stalled"}} {lost}\n' in node.get("/metrics")[1]
         assert must(node.run("webhook", "dismiss", "stalled")) == f"dismissed {lost} notifications\n"
         wait_until(lambda: not problem(node, "stalled", "webhook_lost"), node.tail)
+
+
+def test_libcurl_is_loaded_for_a_webhook_which_reads_chunks_and_can_use_a_proxy(make_cluster, tmp_path):
+    def check(**webhook):
+        (tmp_path / "hooks/w.yml").write_text(json.dumps(webhook))
+        loads = node.log.read_text().count("rules: loaded")
+        node.process.send_signal(signal.SIGHUP)
+        wait_until(lambda: node.log.read_text().count("rules: loaded") > loads and counts(node, "w"), node.tail)
+        return node.run("webhook", "test", "w")
+
+    pki = Pki(tmp_path / "pki")
+    pki.node(1)
+    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    context.load_cert_chain(pki.path("node1.crt"), pki.path("node1.key"))
+    cluster = make_cluster(nodes=1, shards=1, workers=1, settings=files(tmp_path))
+    node = cluster.nodes[0]
+    node.start(environment={"MILLRACE_NODE_SECRETS_DIR": str(pki.dir)})
+    node.wait_ready()
+    assert "libcurl" not in pathlib.Path(f"/proc/{node.process.pid}/maps").read_text()
+    with Hook() as plain, Hook(context) as secure, Hook() as proxy:
+        plain.respond = lambda body: (200, [b"{", b'"ok": false, "result": "que', b'ued"}'])
+        assert "an error in JSON" in check(url=plain.url).stderr
+        assert must(check(url=plain.url, expect="queued")).endswith('"queued"}\ndelivered\n')
+
+        must(check(url=f"{plain.url}/a", proxy=proxy.url))
+        assert proxy.accepted[0][0] == f"{plain.url}/a"
+        tls = {"url": secure.url, "tls_ca": {"secret": "ca.crt"}}
+        assert "the proxy responded with status 407" in check(**tls, proxy=proxy.url).stderr
+        must(check(**tls, proxy=proxy.url.replace("//", "//me:a%40b@")))
+        assert proxy.tunnels[-1] == (f"127.0.0.1:{secure.port}", "Basic " + base64.b64encode(b"me:a@b").decode())
+        assert "Proxy-Authorization" not in secure.accepted[0][1]
+        assert "certificate" in check(url=secure.url).stderr and len(secure.accepted) == 1
+
+
+def test_a_response_that_is_only_doubted_holds_back_no_resolution(make_cluster, tmp_path):
+    with Hook() as hook:
+        told = []
+        hook.respond = lambda body: told.append(json.loads(body)["status"]) or (303, b"")
+        node = make_cluster(nodes=1, shards=1, workers=1,
+                            settings=files(tmp_path, phone={"url": hook.url})).start().nodes[0]
+        heat(node, a=300)
+        wait_until(lambda: "set expect" in problem(node, "phone"), node.tail)
+        heat(node, a=20)
+        wait_until(lambda: "resolved" in told and "confirmed" in problem(node, "phone", "webhook_lost"), node.tail)
+        assert told.count("firing") <= 10
+
+
+def test_after_status_429_rules_take_turns_and_texts_are_joined(make_cluster, tmp_path):
+    def respond(body):
+        if not tokens:
+            return 429, b""
+        tokens.pop()
+        return 200, b""
+
+    with Hook() as hook:
+        tokens, hook.respond = [1], respond
+        settings = files(tmp_path, phone={"url": hook.url, "body": "{{ $labels.alertname }} {{ $labels.id }}"})
+        (tmp_path / "rules.yml").write_text(RULES + "      - {alert: Cold, expr: oven_temp < 0}\n")
+        node = make_cluster(nodes=1, shards=1, workers=1, settings=settings).start().nodes[0]
+        ovens = [f"o{number}" for number in range(100)]
+        heat(node, **dict.fromkeys(ovens, 300))
+        wait_until(lambda: "429" in problem(node, "phone"), node.tail)
+        heat(node, last=-5)
+        wait_until(lambda: counts(node, "phone")["waiting"] == len(ovens), node.tail)
+        tokens += [1, 1]
+        wait_until(lambda: counts(node, "phone")["waiting"] == 0, lambda: hook.accepted)
+        lines = [line for *_, body in hook.accepted for line in body.decode().split("\n")]
+        assert sorted(lines) == sorted(["Cold last", *(f"Hot {oven}" for oven in ovens)])
+        assert len(hook.accepted) == 3 and counts(node, "phone")["delivered"] == len(lines)
 
 
 @pytest.mark.extra

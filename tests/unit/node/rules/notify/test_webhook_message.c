@@ -157,14 +157,9 @@ static enum err respond(const char *rest)
 
 #define OK "200 OK\r\n\r\n"
 
-Test(webhook_message, an_error_in_the_body_is_no_delivery)
+Test(webhook_message, a_page_or_an_error_in_json_is_doubted_but_no_plain_text)
 {
     static const char *const failures[] = {
-        OK "Webhook message delivery failed with HTTP error 429",
-        OK "Summary or Text is required.",
-        OK "ERROR: 0x12",
-        OK "10 failed",
-        OK "Please log in",
         OK "{\"errcode\":40058}",
         OK " {\"a\": [1, {}], \"b\": \"\\n\", \"ok\": false}",
         OK "{\"error\": {\"code\": 4",
@@ -175,9 +170,8 @@ Test(webhook_message, an_error_in_the_body_is_no_delivery)
     };
     static const char *const successes[] = {
         OK "1",
-        OK "Thanks, no error",
-        OK "sent 1, 0 failed, error=0",
-        OK "HighErrorRate is noted",
+        OK "The event pump_failure was triggered",
+        OK "error: failed, log in",
         OK "{\"errcode\":0,\"ok\":true,\"error\":null,\"errors\":[ ],\"message\":\"failed\"}",
         OK "{\"data\":{\"error\":\"an echo\"}}",
         OK "<r><error/></r>",
@@ -186,7 +180,7 @@ Test(webhook_message, an_error_in_the_body_is_no_delivery)
 
     cr_assert_eq(put("url: http://h", "hot"), ERR_OK);
     for (size_t i = 0; i < sizeof failures / sizeof *failures; i++)
-        cr_assert_eq(respond(failures[i]), ERR_IO, "%s", failures[i]);
+        cr_assert_eq(respond(failures[i]), ERR_NOT_FOUND, "%s", failures[i]);
     for (size_t i = 0; i < sizeof successes / sizeof *successes; i++)
         cr_assert_eq(respond(successes[i]), ERR_OK, "%s", successes[i]);
     cr_assert_eq(configure("{url: 'http://h', expect: error}"), ERR_OK);
@@ -198,8 +192,7 @@ Test(webhook_message, the_echo_of_an_alert_about_an_error_is_a_delivery)
     cr_assert_eq(put("{url: 'http://h', json: {error: '{{ $annotations.summary }}'}}", "P7 failed"),
                  ERR_OK);
     cr_assert_eq(respond(OK "{\"error\": \"P7 failed\"}"), ERR_OK);
-    cr_assert_eq(respond(OK "Got it: P7 failed"), ERR_OK);
-    cr_assert_eq(respond(OK "Webhook message delivery failed with HTTP error 429"), ERR_IO);
+    cr_assert_eq(respond(OK "{\"ok\": false}"), ERR_NOT_FOUND);
 }
 
 Test(webhook_message, neither_a_login_page_nor_a_redirect_is_a_delivery)
@@ -208,20 +201,51 @@ Test(webhook_message, neither_a_login_page_nor_a_redirect_is_a_delivery)
     cr_assert_eq(respond("202 OK\r\n\r\n"), ERR_OK);
     cr_assert_eq(respond("200 OK\r\nContent-Type: text/html\r\n\r\nok"), ERR_OK);
     cr_assert_eq(respond("200 OK\r\nContent-Type: text/xml\r\n\r\n<ok/>"), ERR_OK);
-    cr_assert_eq(respond("200 OK\r\nContent-Type: text/html\r\n\r\n\n<form>"), ERR_IO);
-    cr_assert_eq(respond("200 OK\r\n\r\n\xef\xbb\xbf<!DOCTYPE html>"), ERR_IO);
+    cr_assert_eq(respond("200 OK\r\nContent-Type: text/html\r\n\r\n\n<form>"), ERR_NOT_FOUND);
+    cr_assert_eq(respond("200 OK\r\n\r\n\xef\xbb\xbf<!DOCTYPE html>"), ERR_NOT_FOUND);
     cr_assert_eq(webhook_message_check(&target, slice_from_text(""),
                                        &(struct http_transfer_response){
                                            .status = 200, .body = {"", 0}, .is_cut = true}),
-                 ERR_IO);
-    cr_assert_eq(respond("302 Found\r\nLocation: /SECRET\r\n\r\nSECRET"), ERR_IO);
+                 ERR_NOT_FOUND);
+    cr_assert_eq(respond("302 Found\r\nLocation: /SECRET\r\n\r\nSECRET"), ERR_NOT_FOUND);
     cr_assert_null(strstr(err_detail(), "SECRET"));
+    cr_assert_eq(respond("303 See\r\nLocation: /thanks\r\n\r\n"), ERR_NOT_FOUND);
+    cr_assert_eq(respond("307 Again\r\nLocation: /thanks\r\n\r\n"), ERR_IO);
     cr_assert_eq(respond("400 Bad\r\n\r\n"), ERR_INVALID);
     cr_assert_eq(respond("429 Slow\r\n\r\n"), ERR_BUSY);
     cr_assert_eq(respond("503 Down\r\n\r\n"), ERR_UNAVAILABLE);
     cr_assert_eq(configure("{url: 'http://h', expect: thanks}"), ERR_OK);
     cr_assert_eq(respond("200 OK\r\n\r\n<html>thanks"), ERR_OK);
     cr_assert_eq(respond("200 OK\r\n\r\nlog in"), ERR_IO);
+    cr_assert_eq(respond("303 See\r\nLocation: /thanks?id=1\r\n\r\n"), ERR_OK);
+    cr_assert_eq(respond("303 See\r\nLocation: /login?next=thanks\r\n\r\nthanks"), ERR_IO);
+    cr_assert_eq(respond("307 Again\r\nLocation: /thanks\r\n\r\n"), ERR_IO);
+}
+
+Test(webhook_message, only_plain_texts_with_the_same_headers_are_joined)
+{
+    struct notifier_request other = {.url = {0}};
+
+    cr_assert(configure("url: http://h") == ERR_OK && !webhook_message_can_join(&target));
+    cr_assert(configure("{url: 'http://h', json: [a]}") == ERR_OK &&
+              !webhook_message_can_join(&target));
+    cr_assert(configure("{url: 'http://h', body: a=1, headers: {content-type: x/form}}") ==
+                  ERR_OK &&
+              !webhook_message_can_join(&target));
+    cr_assert(configure("{url: 'http://h', body: a}") == ERR_OK &&
+              webhook_message_can_join(&target));
+
+    bytes_put_text(&request.body, "a");
+    cr_assert_not(webhook_message_join(&request, &other));
+    bytes_put_text(&other.body, "b\n");
+    cr_assert(webhook_message_join(&request, &other) && webhook_message_join(&request, &other));
+    bytes_put_text(&other.headers, "Title: b\r\n");
+    cr_assert_not(webhook_message_join(&request, &other));
+    cr_assert(slice_is(bytes_text(&request.body), "a\nb\nb\n"));
+    bytes_clear(&other.headers);
+    while (webhook_message_join(&request, &other))
+        cr_assert_leq(request.body.size, WEBHOOK_JOINED_BYTES_MAX);
+    notifier_http_wipe(&other);
 }
 
 Test(webhook_message, send_resolved_is_true_or_false)

@@ -156,6 +156,76 @@ Test(webhook_queue, a_rejected_message_is_abandoned_only_for_the_next_of_its_ale
     cr_assert(queue.lost == 1 && strstr(queue.loss, "A00000") != NULL);
 }
 
+/* Doubt every message that is due within so many seconds. Returns their number. */
+static unsigned doubt_for(unsigned seconds)
+{
+    const struct webhook_episode *next;
+    unsigned count = 0;
+
+    for (; seconds > 0; seconds--, clock_ms += 1000) {
+        store();
+        if ((next = webhook_queue_choose(&queue, true, clock_ms)) == NULL)
+            continue;
+        webhook_queue_end(&queue, next->id, WEBHOOK_DOUBTED, clock_ms);
+        count++;
+    }
+    return count;
+}
+
+Test(webhook_queue, a_doubted_message_is_repeated_for_an_hour_and_then_reported_as_lost)
+{
+    observe(1, 1, 10, 0, 10);
+    cr_assert(doubt_for(3600) == WEBHOOK_DOUBTS_MAX - 1 && queue.lost == 0);
+    cr_assert(doubt_for(20000) == 1 && queue.lost == 1 && strstr(queue.loss, "expect") != NULL);
+    observe(1, 1, 10, 20, 20);
+    cr_assert(drain() == 1 && strcmp(told, "R20 ") == 0, "%s", told);
+}
+
+Test(webhook_queue, a_doubted_message_does_not_hold_back_its_resolution)
+{
+    observe(1, 1, 10, 0, 10);
+    cr_assert_eq(doubt_for(60), WEBHOOK_REJECTIONS_MAX + 1);
+    webhook_queue_wake(&queue);
+    cr_assert_eq(doubt_for(60), 1);
+    observe(1, 1, 10, 20, 20);
+    cr_assert(doubt_for(1) == 1 && queue.lost == 1);
+    store();
+    cr_assert_eq(webhook_queue_choose(&queue, false, clock_ms)->stage, WEBHOOK_RESOLVED);
+}
+
+Test(webhook_queue, rules_take_turns)
+{
+    observe(UINT64_MAX, 4, 10, 0, 10);
+    observe(7, 1, 30, 0, 30);
+    observe(3, 2, 20, 0, 30);
+    cr_assert(drain() == 7 && strcmp(told, "F20 F30 F10 F20 F10 F10 F10 ") == 0, "%s", told);
+}
+
+Test(webhook_queue, messages_that_go_together_have_one_rule_and_status_and_were_not_rejected)
+{
+    const struct webhook_episode *first, *each;
+    uint32_t at = 0, count = 0;
+
+    observe(1, 2, 10, 0, 10);
+    cr_assert_eq(drain(), 2);
+    observe(1, 6, 20, 0, 20); /* The first two must be resolved before they fire again. */
+    observe(2, 3, 20, 0, 20);
+    store();
+    queue.turn = 1;
+    first = webhook_queue_choose(&queue, true, 0);
+    cr_assert(first->rule == 1 && first->stage == WEBHOOK_RESOLVED);
+    cr_assert_eq(webhook_queue_choose_alike(&queue, first, &at)->stage, WEBHOOK_RESOLVED);
+    cr_assert_null(webhook_queue_choose_alike(&queue, first, &at));
+
+    queue.turn = 1;
+    webhook_queue_end(&queue, webhook_queue_choose(&queue, true, 0)->id, WEBHOOK_REJECTED, 0);
+    queue.turn = 1;
+    first = webhook_queue_choose(&queue, true, 0);
+    for (at = 0; (each = webhook_queue_choose_alike(&queue, first, &at)) != NULL; count++)
+        cr_assert(each->rule == 1 && each->stage == WEBHOOK_FIRING);
+    cr_assert_eq(count, 2);
+}
+
 Test(webhook_queue, a_storm_that_cannot_be_stored_whole_is_delivered_from_memory)
 {
     enum { STORM = 200 };
