@@ -161,7 +161,7 @@ static bool add_header(struct http_transfer *transfer, struct slice line)
     return all != NULL;
 }
 
-/* An empty header keeps libcurl from adding its own. With Expect, it would wait for a round trip. */
+/* An empty header keeps libcurl from adding its own. Expect would cost a round trip. */
 static bool set_headers(struct http_transfer *transfer, struct slice headers)
 {
     struct slice rest = headers, line;

@@ -8,8 +8,8 @@
  * http_transfer_run(). A thread either waits in that function, or calls it whenever the pool's
  * descriptor is readable.
  *
- * HTTP      Only HTTP/1.1, over TLS 1.2 or later for https. Redirects are not followed, because they
- *           could take the credentials or the body elsewhere. A body is not decompressed.
+ * HTTP      Only HTTP/1.1, over TLS 1.2 or later for https. Redirects are not followed, because
+ *           they could take the credentials or the body elsewhere. A body is not decompressed.
  * PROXIES   None is used unless the request says so.
  * ROTATION  TLS files are read for each connection, which serves new requests for at most five
  *           minutes. Their sessions are not resumed.
@@ -115,8 +115,8 @@ struct http_transfer_url {
     char *password, *query, *decoded_query;
 };
 
-/** Fill a zeroed struct, which needs http_transfer_url_fini() in any case. ERR_INVALID, whose detail
- * does not quote the URL; ERR_IO. */
+/** Fill a zeroed struct, which needs http_transfer_url_fini() in any case. ERR_INVALID, whose
+ * detail does not quote the URL; ERR_IO. */
 MUST_CHECK enum err http_transfer_url_init(struct http_transfer_url *url, const char *text);
 void http_transfer_url_fini(struct http_transfer_url *url);
 

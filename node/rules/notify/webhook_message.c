@@ -471,7 +471,7 @@ enum err webhook_message_check(const struct webhook_target *target, struct slice
     const struct yaml_node *expected = target->keys[WEBHOOK_EXPECT];
     int status = response->status;
 
-    /* 302 and 303 may lead to the result of a request. Other redirects ask to repeat it there. */
+    /* 302 and 303 may lead to the result of a request. Other redirects mean it was not taken. */
     if (status / 100 == 2 || status == 302 || status == 303)
         return expected != NULL ? check_expected(expected->text.data, response)
                                 : guess(request, response);

@@ -480,7 +480,7 @@ static void next_stage(struct webhook_queue *queue, struct webhook_episode *epis
     episode->is_resting = false;
 }
 
-/* Returns true, with the reason in err_detail(), if a message that has failed is to be given up. */
+/* Returns true, with the reason in err_detail(), if a failed message is to be abandoned. */
 static bool is_hopeless(const struct webhook_queue *queue, uint32_t at,
                         enum webhook_outcome outcome)
 {

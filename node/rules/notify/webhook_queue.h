@@ -109,8 +109,8 @@ void webhook_queue_keep_rules(struct webhook_queue *queue, const struct rule_set
  * monotonic. The result is borrowed until a message is delivered or the queue changes otherwise. */
 const struct webhook_episode *webhook_queue_choose(struct webhook_queue *queue, bool may_retry,
                                                    uint64_t now_ms);
-/** Choose another message with the rule and the status of a chosen one, to be sent with it. One that
- * was rejected or doubted is always sent alone. `*at` is 0 for the first call. NULL: there is none. */
+/** Choose another message with the rule and the status of a chosen one, to be sent with it. One
+ * that was rejected or doubted always goes alone. `*at` starts at 0. NULL: there is none. */
 const struct webhook_episode *webhook_queue_choose_alike(struct webhook_queue *queue,
                                                          const struct webhook_episode *chosen,
                                                          uint32_t *at);

@@ -12,6 +12,7 @@ from harness import BIN, must, releases, run, wait_until
 from harness.clocks import DAY, Clocks
 from harness.disks import Disks
 from harness.managed import ManagedSite
+from harness.problems import wait_problem
 from harness.rules import api, evaluator
 from harness.tls import Pki
 from harness.webhooks import Hook, counts, problem, put
@@ -114,7 +115,8 @@ def test_the_queue_survives_a_restart_and_a_node_that_lacks_the_file(make_cluste
         hook.respond = lambda body: (200, b"")
         node.start()
         node.wait_ready()
-        wait_until(lambda: "webhook phone, 2 waiting: this node does not have" in node.run("status").stdout, node.tail)
+        wait_problem(node, "flow_stopped", "this node does not have")
+        wait_until(lambda: counts(node, "phone")["waiting"] == 2, node.tail)
         assert node.run("status").returncode == 1
         (tmp_path / "hooks/phone.yml").write_text(f"url: {hook.url}")
         node.process.send_signal(signal.SIGHUP)
@@ -162,7 +164,7 @@ def test_a_queue_that_was_only_in_memory_is_not_lost_in_silence(make_cluster, tm
         node.wait_ready()
         wait_until(lambda: hook.told("brief") == BOTH and listed.name in problem(node, "phone", "webhook_lost"),
                    node.tail)
-        assert "webhook phone, 2 lost" in node.run("status").stdout
+        assert wait_problem(node, "flow_loss", listed.name)["count"] == 2
         listed.unlink()
         wait_until(lambda: not problem(node, "phone", "webhook_lost") and not list(node.dir.glob("unsent-*")),
                    node.tail)
@@ -253,6 +255,7 @@ def test_a_response_that_is_only_doubted_holds_back_no_resolution(make_cluster, 
         heat(node, a=20)
         wait_until(lambda: "resolved" in told and "confirmed" in problem(node, "phone", "webhook_lost"), node.tail)
         assert told.count("firing") <= 10
+        assert wait_problem(node, "flow_loss", "no response confirmed")["subject"] == "webhook phone"
 
 
 def test_after_status_429_rules_take_turns_and_texts_are_joined(make_cluster, tmp_path):

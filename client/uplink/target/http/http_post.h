@@ -1,9 +1,9 @@
 /*
  * http_post.h - sends gzipped POST requests to one URL, one at a time (http_transfer.h).
  *
- * The connection is kept open between requests, and the proxy variables apply. Bodies are sent no faster than the cap allows (pace.h). A
- * Retry-After header postpones the target's next claim. No message contains the URL's query or a
- * credential.
+ * The connection is kept open between requests, and the proxy variables apply. Bodies are sent no
+ * faster than the cap allows (pace.h). A Retry-After header postpones the target's next claim. No
+ * message contains the URL's query or a credential.
  *
  * Thread   The target's, except for http_post_interrupt().
  */

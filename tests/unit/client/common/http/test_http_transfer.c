@@ -107,7 +107,8 @@ Test(http_transfer, a_response_is_read_whole_however_it_is_framed)
 Test(http_transfer, an_incomplete_or_oversized_response_is_an_error)
 {
     static const char *const headless[] = {"", "HTTP/1.1 20", "SSH-2.0-OpenSSH\r\n",
-                                           "HTTP/1.1 100 \r\n\r\n", OK "Content-Length: 0\r\n"};
+                                           "HTTP/1.1 100 \r\n\r\n",
+                                           "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n"};
 
     for (size_t i = 0; i < sizeof headless / sizeof *headless; i++)
         cr_assert(exchange(headless[i]) == ERR_IO && seen.status == 0, "%s", headless[i]);
