@@ -1,7 +1,7 @@
 /*
  * libcurl.h - loads libcurl when it is first needed.
  *
- * With the thirty libraries that it links, libcurl adds 4 MB to the resident memory of a process.
+ * With the thirty libraries that it links, libcurl adds 7 MB to the resident memory of a process.
  * A node without webhooks and Alertmanagers should not pay that (ADR 155). It is never unloaded.
  *
  * Thread   Any.
