@@ -58,7 +58,7 @@ enum err secret_text_parse(const char *name, struct slice content, unsigned flag
     else if (!find_secret(text, flags, &secret) || secret.size > size_max)
         err = err_set(ERR_INVALID, "%s: expected one line of 1 to %zu bytes", name, size_max);
     else if (secret.size == 0 && !(flags & SECRET_TEXT_MAY_BE_EMPTY))
-        err = err_set(ERR_INVALID, "%s has no token or password", name);
+        err = err_set(ERR_INVALID, "%s has no token or password; expected one line", name);
     if (err == ERR_OK) {
         memcpy(ret_text, secret.data, secret.size);
         ret_text[secret.size] = '\0';

@@ -160,7 +160,7 @@ def _token(parts: dict[str, str]) -> str:
     token = parts.get("token", "")
     if (path := parts.get("token-file")) is not None:
         try:
-            token = _read_text(path).partition("\n")[0].strip()
+            token = next(iter(_read_text(path).split()), "")
         except OSError as error:
             raise make("i/o", f"token-file: {path}: {error.strerror}") from None
         if not token:
