@@ -244,6 +244,7 @@ def test_row_that_leaves_the_flash_is_stored_or_kept(make_cluster, tmp_path):
     letters = values("brief", "SELECT topic, payload FROM _rejected._messages")
     assert [topic for topic, _ in letters] == ["outbox"] * kept
     assert "outbox" in node.run("mqtt", "status").stdout
+    wait_until(lambda: "stay in the flash of a device" in node.run("status").stdout, "the status does not warn")
     must(node.run("db", "create", "spare"))
     assert must(device("spare", [])).startswith(f"{400 - kept} stored, 0 rejected")
     must(node.run("db", "alter", "brief", "--retention", 0))

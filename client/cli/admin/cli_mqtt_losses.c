@@ -5,6 +5,7 @@
 
 #include "client/cli/admin/cli_json.h"
 #include "client/cli/admin/cli_mqtt_letters.h"
+#include "client/common/payload/payload_sparkplug.h"
 
 void cli_mqtt_losses_add(json_t *sum, const json_t *nodes)
 {
@@ -65,7 +66,7 @@ static void print_remedies(const json_t *summary)
 
     json_array_foreach(json_object_get(summary, "groups"), at, group)
     {
-        if (strstr(cli_json_string(group, "reason"), "no birth has given its ") != NULL)
+        if (strstr(cli_json_string(group, "reason"), PAYLOAD_SPARKPLUG_NO_BIRTH) != NULL)
             unnamed += cli_json_integer(group, "messages");
     }
     if (unnamed < cli_json_integer(summary, "messages"))

@@ -204,7 +204,7 @@ static int wait_until(const struct cli_machine *machine, bool (*is_done)(const j
             progress = progress_of(status);
             advanced_ns = now_ns;
         }
-        if (strstr(reason_of(status), "--site-key") != NULL) /* It is wrong, and stays so. */
+        if (strcmp(cli_json_string(status, "ready_reason"), "founding failed") == 0)
             code = CLI_MACHINE_FAIL(machine, "%s", reason_of(status));
         else if (is_ready(status) && cli_json_flag(json_object_get(status, "site"), "lacks_space"))
             code = CLI_MACHINE_FAIL(machine,

@@ -336,11 +336,11 @@ static bool complete(const struct walk *walk, const struct parent *parent, struc
             return true;
     }
     if (metric->is.name.size > 0) {
-        payload_build_leave_out(walk->payload, metric->is.name, "no birth has given its type");
+        payload_build_leave_out(walk->payload, metric->is.name, PAYLOAD_SPARKPLUG_NO_BIRTH "type");
     } else {
         (void)snprintf(alias, sizeof alias, "alias %" PRIu64, metric->is.alias);
         payload_build_leave_out(walk->payload, slice_from_text(metric->is.has_alias ? alias : ""),
-                                "no birth has given its name");
+                                PAYLOAD_SPARKPLUG_NO_BIRTH "name");
     }
     return false;
 }

@@ -17,6 +17,9 @@
 
 #include "client/common/payload/payload_build.h"
 
+/* Kept messages store this in their reason, and readers know them by it, so it never changes. */
+#define PAYLOAD_SPARKPLUG_NO_BIRTH "no birth has given its "
+
 enum { PAYLOAD_SPARKPLUG_DEPTH_MAX = 16 }; /* Of templates. The members of deeper ones are lost. */
 
 /** Whether the rule of a topic has the sequence numbers of an edge node checked. */

@@ -19,6 +19,7 @@
 #include "node/cluster/repair/scrub.h"
 #include "node/cluster/repair/state/rejoin.h"
 #include "node/cluster/repair/state/scrub_list.h"
+#include "node/site/authority/authority.h"
 #include "node/worker/gate.h"
 #include "node/worker/memory.h"
 #include "node/worker/names_budget.h"
@@ -398,6 +399,8 @@ static json_t *node_json(struct worker *worker, const struct site_view *view)
         json_number(status_points(node)), "workers", (int)node->worker_count, "connections",
         (int)atomic_load_explicit(&node->connections, memory_order_relaxed));
     (void)json_object_set_new(root, "state", json_string(state_of(node, ready == ERR_OK)));
+    if (ready != ERR_OK && authority_founding_failed(node))
+        (void)json_object_set_new(root, "ready_reason", json_string("founding failed"));
     (void)json_object_set_new(root, "caught_up", json_boolean(is_caught_up(node)));
     (void)json_object_set_new(root, "memory_anon_bytes", json_number(memory.all - memory.files));
     (void)json_object_set_new(root, "memory_file_bytes", json_number(memory.files));

@@ -393,6 +393,18 @@ enum err authority_check(const struct node *node)
     return restore_note(node->authority, &node->authority->client_ca_problem);
 }
 
+bool authority_founding_failed(const struct node *node)
+{
+    bool has_failed;
+
+    if (node->authority == NULL)
+        return false;
+    (void)pthread_mutex_lock(&node->authority->lock);
+    has_failed = node->authority->founding_failed;
+    (void)pthread_mutex_unlock(&node->authority->lock);
+    return has_failed;
+}
+
 bool authority_has_lost_key(const struct node *node)
 {
     bool has_lost;

@@ -178,6 +178,7 @@ static void publish(struct authority *authority, const struct inputs *inputs)
     buf_unref(authority->ca);
     authority->ca = ca == NULL ? NULL : buf_ref(ca->body);
     authority->not_ready = inputs->not_ready;
+    authority->founding_failed = authority->cannot_found.code != ERR_OK;
     authority->client_ca_problem = inputs->client_ca_problem;
     (void)pthread_mutex_unlock(&authority->lock);
 }

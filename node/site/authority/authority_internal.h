@@ -44,6 +44,7 @@ struct authority {
     struct document *secrets; /* Owned, with a reference to each body. */
     uint32_t secret_count;
     struct err_note not_ready, client_ca_problem;
+    bool founding_failed; /* `not_ready` is `cannot_found`. */
 };
 
 /** The site's record of its CA, borrowed until the documents change. Empty: it has none. */

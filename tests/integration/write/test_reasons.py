@@ -16,6 +16,8 @@ SOURCES = [
     ("their quota", "node/worker/names_quota.c", "HTTP uplinks before 0.9.0"),
     ("belongs to client", "storage/snapshot/marks.c", "the export to Parquet before 0.9.0"),
     ("port requires TLS", "client/common/net/conn_tls.c", "the PostgreSQL extension before 0.9.0"),
+    ("no birth has given its ", "client/common/payload/payload_sparkplug.h", "the readers of kept messages"),
+    ("unable to find time zone ", "node/query/influxql/plan/influxql_plan.c", "browsers with the web UI"),
 ]
 
 # The database, the lines, the reason of the response, that of its first line, and what released clients match.
