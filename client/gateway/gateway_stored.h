@@ -2,8 +2,8 @@
  * gateway_stored.h - runs the uplinks of gateway.yaml, and those that the site stores.
  *
  * In a gateway that has joined, a thread polls the site. When an uplink or a token has changed, it
- * stops the stored uplinks, and starts the new set. They continue from their saved positions, as all
- * uplinks do after a reload.
+ * stops the stored uplinks, and starts the new set. They continue from their saved positions, as
+ * all uplinks do after a reload.
  *
  * FAILURES  While the site does not respond, the last set keeps running. A document that cannot be
  *           used is a problem, but does not keep the others from running.

@@ -8,8 +8,8 @@
  *          config_roster.h.
  * TRUST    A client reports only on the databases that it may write to. Its problems in any other
  *          become a single one, in the leader's own words.
- * ORPHANS  A flow that gateways leave to another machine is a problem if no gateway reports it. That
- *          cannot be known while one of release 0.8.1 runs.
+ * ORPHANS  A flow that gateways leave to another machine is a problem if no gateway reports it.
+ *          That cannot be known while one of release 0.8.1 runs.
  * LIMITS   The leader keeps 256 reports. In a full table, the client that has the most loses one,
  *          and that is a problem itself.
  * Thread   Worker 0.
