@@ -1,8 +1,6 @@
 #include "client/gateway/gateway_coap.h"
 
 #include <arpa/inet.h>
-#include <coap3/coap.h>
-#include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
@@ -11,9 +9,8 @@
 #include <sys/queue.h>
 #include <unistd.h>
 
-/* libcoap defines the levels of syslog, two of which have the names of ours. */
-#undef LOG_INFO
-#undef LOG_DEBUG
+/* It comes first, since it removes macros of libcoap that would break our headers. */
+#include "client/gateway/gateway_coap_port.h"
 
 #include "client/common/payload/payload.h"
 #include "client/common/payload/payload_build.h"
@@ -37,7 +34,6 @@ enum {
     URI_QUERY_MAX = 255, /* The maximum size of one Uri-Query option. */
     REASON_SIZE = 160,
     PENDING_MAX = 1024,
-    IDLE_PEERS_MAX = 256, /* libcoap visits all peers for each datagram. */
     /* libcoap keeps a confirmable response until its ACK arrives, or for 93 s, and does not report
      * which happened. To bound its memory, each period has at most this many of them, and further
      * responses are sent only once. */
@@ -790,63 +786,6 @@ static void run(void *arg)
     }
 }
 
-/* Any datagram can cause one of these. */
-static void log_library(coap_log_t level, const char *text)
-{
-    (void)level;
-    log_every(LOG_EVERY_MS, LOG_DEBUG, "libcoap: %.*s", (int)strcspn(text, "\n"), text);
-}
-
-/* libcoap sets SO_REUSEADDR, so it would share a port that is in use, and it keeps no errno. */
-static enum err check_port(const struct gateway_coap_config *config, const coap_address_t *address)
-{
-    int fd = socket(address->addr.sa.sa_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    enum err err = ERR_OK;
-
-    if (fd < 0 || bind(fd, &address->addr.sa, address->size) != 0)
-        err = err_set(ERR_IO, "cannot bind UDP port %u of %s: %s; check coap.host and coap.port",
-                      config->port, config->host, strerror(errno));
-    if (fd >= 0)
-        (void)close(fd);
-    return err;
-}
-
-static enum err open_port(struct gateway_coap *coap)
-{
-    const struct gateway_coap_config *config = coap->config;
-    coap_resource_t *resource;
-    coap_address_t address;
-    enum err err;
-
-    coap_address_init(&address);
-    if (inet_pton(AF_INET, config->host, &address.addr.sin.sin_addr) == 1) {
-        address.addr.sa.sa_family = AF_INET;
-        address.size = sizeof address.addr.sin;
-    } else if (inet_pton(AF_INET6, config->host, &address.addr.sin6.sin6_addr) == 1) {
-        address.addr.sa.sa_family = AF_INET6;
-        address.size = sizeof address.addr.sin6;
-    }
-    coap_address_set_port(&address, config->port);
-    if ((err = check_port(config, &address)) != ERR_OK)
-        return err;
-    coap->context = coap_new_context(NULL);
-    if (coap->context == NULL || coap_new_endpoint(coap->context, &address, COAP_PROTO_UDP) == NULL)
-        return err_set(ERR_IO, "libcoap cannot open UDP port %u of %s", config->port, config->host);
-    if (coap_context_get_coap_fd(coap->context) < 0)
-        return err_set(ERR_UNAVAILABLE, "libcoap was built without epoll");
-    coap_context_set_max_idle_sessions(coap->context, IDLE_PEERS_MAX);
-    resource = coap_resource_unknown_init(handle);
-    if (resource == NULL)
-        return err_set(ERR_NO_MEMORY, "no memory to start CoAP");
-    coap_register_request_handler(resource, COAP_REQUEST_POST, handle);
-    /* Without a handler, libcoap would respond 2.02 to DELETE, and 4.04 to the others. */
-    for (coap_request_t method = COAP_REQUEST_DELETE; method <= COAP_REQUEST_IPATCH; method++)
-        coap_register_request_handler(resource, method, handle);
-    coap_resource_set_userdata(resource, coap);
-    coap_add_resource(coap->context, resource);
-    return ERR_OK;
-}
-
 /* Only one process of a machine can bind an address and port. */
 static void set_origin(struct gateway_coap *coap)
 {
@@ -917,10 +856,9 @@ static enum err start(const struct gateway_coap_config *config, const struct loc
     coap->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     pthread_mutex_init(&coap->mutex, NULL);
     coap_startup();
-    coap_set_log_handler(log_library);
     err = coap->payload == NULL || coap->wake < 0
               ? err_set(ERR_NO_MEMORY, "no memory or file descriptor to start CoAP")
-              : open_port(coap);
+              : gateway_coap_port_open(config, handle, coap, &coap->context);
     if (err == ERR_OK)
         err = gateway_ties_change(&coap->ties, site);
     if (err == ERR_OK)

@@ -30,7 +30,8 @@ struct gateway_coap;
 
 extern const struct gateway_source_ops gateway_coap_ops;
 
-/** Return the name and the value of counter `at`, or NULL if there are no more. Any thread may call it. */
+/** Return the name and the value of counter `at`, or NULL if there are no more. Any thread may call
+ * it. */
 const char *gateway_coap_count(struct gateway_coap *coap, uint32_t at, uint64_t *ret_count);
 
 enum gateway_coap_loss {

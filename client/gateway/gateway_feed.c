@@ -80,6 +80,9 @@ static void describe(struct gateway_feed *feed, struct flow *flow, uint64_t now_
         flow_set_text(flow->cause, "rows are not stored: %s", feed->trouble);
         flow_set_text(flow->remedy, "check the site, the database and the gateway's role for it");
     }
+    /* The usual remedy of a flow is about its device, which may not be at fault. */
+    if (feed->lost > 0 && flow->remedy[0] == '\0' && !flow_has_stopped(flow))
+        flow_set_text(flow->remedy, "remove the cause; the gateway's log has the details");
 }
 
 void gateway_feed_complete(struct gateway_feed *list, struct flow *flow, uint64_t now_ms)

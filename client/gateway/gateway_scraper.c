@@ -31,7 +31,9 @@ struct job_target {
     int64_t delay_ns; /* From a slot to its turn. */
     /* When it was last scraped, and last had no problem; or else added. Guarded by the mutex. */
     uint64_t ended_ms, whole_ms;
-    int64_t slot_ns, done_ns;      /* The last slot whose scrape has begun, and has ended. */
+    bool has_begun;           /* It was scraped since the job was changed or taken over. */
+    _Atomic bool has_skipped; /* A stall has cost a scrape, and no two have followed in a row. */
+    int64_t slot_ns, done_ns; /* The last slot whose scrape has begun, and has ended. */
     struct scrape_outcome outcome; /* That of the last scrape. Guarded by the mutex. */
 };
 
@@ -156,6 +158,8 @@ static int64_t start_if_due(struct job_target *target, int64_t now_ns)
     int64_t late_ns = now_ns % job->every_ns, left_ns = job->every_ns - late_ns;
     int64_t back_ns = target->slot_ns - (now_ns - late_ns);
 
+    if (target->has_begun && back_ns < 0 && late_ns > LATE_MAX_NS)
+        target->has_skipped = true;
     /* After the clock was set back, a scrape would overwrite the samples of its slot. But waiting
      * for a clock that was far ahead would leave the target unwatched. */
     if (target->slot_ns != target->done_ns || (back_ns >= 0 && back_ns <= PAUSE_MAX_NS) ||
@@ -167,6 +171,9 @@ static int64_t start_if_due(struct job_target *target, int64_t now_ns)
                   "have the same timestamps; check the clocks of the nodes",
                   job->name, (long long)(back_ns / NS_PER_S));
     target->slot_ns = now_ns - late_ns;
+    target->has_begun = true;
+    if (back_ns == -job->every_ns)
+        target->has_skipped = false;
     if (target->config->source == SCRAPE_HTTP)
         scrape_http_start(target->scraper->http, job, target->config,
                           job->timeout_ns < left_ns ? job->timeout_ns : left_ns, on_response,
@@ -188,8 +195,12 @@ static void follow_leases(struct gateway_scraper *scraper)
         pthread_mutex_lock(&scraper->mutex);
         /* The successor may see the end of a problem, which must not return with the lease. */
         for (uint32_t k = 0; is_active != counts->is_active && k < scraper->set.target_count; k++) {
-            if (scraper->set.targets[k].job == &scraper->set.jobs[i])
-                scraper->set.targets[k].outcome = (struct scrape_outcome){0};
+            struct job_target *target = &scraper->set.targets[k];
+
+            if (target->job != &scraper->set.jobs[i])
+                continue;
+            target->outcome = (struct scrape_outcome){0};
+            target->has_begun = target->has_skipped = false;
         }
         counts->is_active = is_active;
         pthread_mutex_unlock(&scraper->mutex);
@@ -423,11 +434,15 @@ static void give_job(const struct gateway_scraper *scraper, uint32_t at, flow_fn
          target++) {
         if (target->job == job && now_ms - target->ended_ms > flow.quiet_ms)
             flow.quiet_ms = now_ms - target->ended_ms;
+        if (target->job == job && target->has_skipped)
+            flow_set_text(flow.warning, "the gateway is too slow, and skips scrapes; raise every, "
+                                        "or divide the targets among more gateways");
     }
     if (gateway_lease_describe(scraper->leases, at, &flow) != GATEWAY_LEASE_IDLE)
         flow_set_text(flow.cause, "the gateway does not get to all scrapes");
     take(ctx, &flow);
     flow.state = FLOW_FAILING;
+    flow.warning[0] = '\0';
     for (uint32_t i = 0; job->counts.is_active && i < set->target_count; i++) {
         const struct job_target *target = &set->targets[i];
 

@@ -81,7 +81,7 @@ def test_rejected_and_dropped_rows_are_losses_of_their_own_source(make_cluster, 
             wait_until(lambda: "good" in site.run("export", "--db", "plant", "--table", "meter").stdout, gateway.said)
             job = {"job": "j", "database": "plant", "every": "1s", "targets": [f"127.0.0.1:{closed}"]}
             reload(gateway, config | {"scrape": [job]})
-            wait_problem(node, "flow_loss", "scrape j: : a row was rejected")
+            assert wait_problem(node, "flow_loss", "a row was rejected")["subject"] == "scrape j"
             assert ("flow_loss", "bus", "") not in flows(node)
             reload(gateway, config)
             must(site.run("db", "drop", "plant", "--yes"))

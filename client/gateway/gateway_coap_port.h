@@ -1,0 +1,23 @@
+/*
+ * gateway_coap_port.h - opens the UDP port of CoAP, and gives all its requests to one handler.
+ *
+ * Thread   The main one, between coap_startup() and coap_cleanup().
+ */
+#ifndef CLIENT_GATEWAY_GATEWAY_COAP_PORT_H
+#define CLIENT_GATEWAY_GATEWAY_COAP_PORT_H
+
+#include <coap3/coap.h>
+
+/* libcoap defines the levels of syslog, two of which have the names of ours. */
+#undef LOG_INFO
+#undef LOG_DEBUG
+
+#include "client/gateway/gateway_coap_config.h"
+
+/** `ctx` becomes the user data of the handler's resource. The caller frees *ret_context unless it
+ * is NULL, also after an error. ERR_IO, ERR_UNAVAILABLE, ERR_NO_MEMORY. */
+MUST_CHECK enum err gateway_coap_port_open(const struct gateway_coap_config *config,
+                                           coap_method_handler_t handle, void *ctx,
+                                           coap_context_t **ret_context);
+
+#endif
