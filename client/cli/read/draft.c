@@ -659,6 +659,9 @@ static enum err end_piece(struct draft *draft)
     struct repeats_result repeat;
     enum err err = ERR_OK;
 
+    if (draft->row.field_count > 0)
+        repeats_begin(draft->surveying ? &draft->surveyed : &draft->repeats, &draft->row,
+                      known_number(&draft->known, draft->slots[0].column));
     if (draft->row.field_count > 0 && !draft->surveying)
         err = store(draft);
     else if (draft->row.field_count > 0 && draft->tags_open)

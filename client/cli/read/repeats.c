@@ -133,11 +133,27 @@ static void write_entry(struct repeats_entry *entry, const struct group *group)
     }
 }
 
-static void add_group(struct repeats *repeats, uint64_t row_hash, const struct group *group,
-                      uint64_t line, struct repeats_result *result)
+static uint64_t key_of(const struct repeats *repeats, uint64_t group)
 {
-    uint64_t key = (mix(row_hash, group->number >> NEIGHBOR_BITS) & ~(uint64_t)NEIGHBOR_MASK) |
-                   (NEIGHBOR_MASK + 1) | (group->number & NEIGHBOR_MASK);
+    return (mix(repeats->row_hash, group >> NEIGHBOR_BITS) & ~(uint64_t)NEIGHBOR_MASK) |
+           (NEIGHBOR_MASK + 1) | (group & NEIGHBOR_MASK);
+}
+
+void repeats_begin(struct repeats *repeats, const struct line *row, uint64_t column)
+{
+    repeats->row_hash = mix(repeats_series_hash(row, (struct slice){0}), (uint64_t)row->time_ns);
+    if (repeats->entries != NULL) {
+        size_t at = (size_t)(key_of(repeats, column / GROUP) >> (64 - repeats->bits));
+
+        __builtin_prefetch(&repeats->entries[at], 1);
+        __builtin_prefetch(&repeats->entries[(at + 2) & (((size_t)1 << repeats->bits) - 1)], 1);
+    }
+}
+
+static void add_group(struct repeats *repeats, const struct group *group, uint64_t line,
+                      struct repeats_result *result)
+{
+    uint64_t key = key_of(repeats, group->number);
     size_t mask = ((size_t)1 << repeats->bits) - 1, at = (size_t)(key >> (64 - repeats->bits));
     struct repeats_entry *target = NULL;
 
@@ -184,7 +200,6 @@ enum err repeats_add(struct repeats *repeats, const struct line *row,
                      const struct repeats_value *values, uint64_t line,
                      struct repeats_result *ret_result)
 {
-    uint64_t row_hash = mix(repeats_series_hash(row, (struct slice){0}), (uint64_t)row->time_ns);
     struct repeats_result result = {0};
 
     if (repeats->added == 0 || row->time_ns < repeats->min_ns)
@@ -203,7 +218,7 @@ enum err repeats_add(struct repeats *repeats, const struct line *row,
             group.fields |= 1U << (values[i].column % GROUP);
             group.hashes[values[i].column % GROUP] = (uint32_t)(mix(0, values[i].hash) >> 32);
         }
-        add_group(repeats, row_hash, &group, line, &result);
+        add_group(repeats, &group, line, &result);
     }
     *ret_result = result;
     return ERR_OK;

@@ -27,6 +27,7 @@ struct repeats {
     uint64_t added;                 /* Entries so far, including the forgotten ones. */
     int64_t min_ns, max_ns;         /* The range of all timestamps. */
     int64_t gap_min_ns, gap_max_ns; /* That range when entries were last forgotten. */
+    uint64_t row_hash;              /* Of the series and the timestamp of the row that has begun. */
     bool has_forgotten;
     bool is_partial; /* A row has come whose predecessor may have been forgotten. */
 };
@@ -48,8 +49,12 @@ void repeats_clear(struct repeats *repeats);
 /** A hash of the table, the tags in any order, and `extra`. */
 uint64_t repeats_series_hash(const struct line *row, struct slice extra);
 
-/** Remember a row, with one of `values` for each of its fields. `line` never decreases. Errors:
- * ERR_NO_MEMORY. */
+/** Begin a row, whose first field has this column. The table is too large for the cache, so the
+ * caller should convert the values before it adds them. */
+void repeats_begin(struct repeats *repeats, const struct line *row, uint64_t column);
+
+/** Remember that row, with one of `values` for each of its fields. `line` never decreases.
+ * Errors: ERR_NO_MEMORY. */
 MUST_CHECK enum err repeats_add(struct repeats *repeats, const struct line *row,
                                 const struct repeats_value *values, uint64_t line,
                                 struct repeats_result *ret_result);

@@ -32,6 +32,7 @@ Test(repeats, agrees_with_a_model_for_any_sets_of_fields)
             *held = value;
             values[row.field_count++] = (struct repeats_value){column, value};
         }
+        repeats_begin(&repeats, &row, first);
         cr_assert_eq(repeats_add(&repeats, &row, values, line, &result), ERR_OK);
         cr_assert(result.same == wanted.same && result.changed == wanted.changed);
     }
@@ -45,6 +46,7 @@ static struct repeats_result add(struct repeats *repeats, int64_t time_ns, uint6
 
     row.time_ns = time_ns;
     row.field_count = 1;
+    repeats_begin(repeats, &row, 0);
     if (repeats_add(repeats, &row, &(struct repeats_value){0, value}, 1, &result) != ERR_OK)
         cr_assert_fail("%s", err_detail());
     return result;
