@@ -303,7 +303,8 @@ static bool is_date(struct slice text)
     enum err err = ERR_INVALID;
 
     for (int i = CALENDAR_DMY; i <= CALENDAR_YMD && err == ERR_INVALID; i++)
-        err = calendar_read_local(text, &(enum calendar_order){i}, &utc, &time);
+        err =
+            calendar_read_local(text, &(enum calendar_order){(enum calendar_order)i}, &utc, &time);
     return err == ERR_OK;
 }
 

@@ -143,7 +143,8 @@ static size_t write_parts(const struct parts *parts, char *out, size_t capacity)
 enum err time_format_read(const char *format, struct slice text, const int32_t *east_s,
                           struct calendar_time *ret_time)
 {
-    struct parts parts = {.month = {""}, .fraction = {""}, .half = {""}, .offset = {""}};
+    struct parts parts = {
+        .month = {"", 0}, .fraction = {"", 0}, .half = {"", 0}, .offset = {"", 0}};
     char copy[TEXT_MAX] = "", plain[3 * TEXT_MAX];
     enum err err = ERR_NOT_FOUND;
 
