@@ -90,7 +90,8 @@ struct payload {
     bool has_shapes;        /* payload_json.h offers each object and array to payload_shape.h. */
     bool has_hints;         /* Then: some member has a name that marks an envelope or a quality. */
     bool has_members;       /* The rows are from the free members of payload->json. */
-    const char *local_time; /* The text of a timestamp that is a field for lack of a zone. */
+    const char *local_time; /* The text of a timestamp that is a field for lack of a zone, */
+    int64_t local_ns;       /* and its value, read as UTC. */
     struct payload_result result;
     struct json_tree json, inner; /* The payload, and JSON inside one of its strings. */
     struct payload_memory memory;

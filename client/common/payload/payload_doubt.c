@@ -1,6 +1,5 @@
 #include "client/common/payload/payload_doubt.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -8,6 +7,7 @@
 #include "client/common/payload/payload_time.h"
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
+#include "storage/base/utf8.h"
 #include "storage/text/quote.h"
 
 #define OFF_NS   (120 * NS_PER_S) /* A time that is this close is as good as the arrival. */
@@ -255,14 +255,14 @@ static bool is_identifier(struct slice text)
     if (text.size < 5 || text.size > 64)
         return false;
     for (size_t i = 0; i < text.size; i++) {
-        unsigned char c = (unsigned char)text.data[i];
-        bool is_digit = c >= '0' && c <= '9';
+        char c = text.data[i];
+        bool is_digit = ascii_is_digit(c), is_word = ascii_is_word(c);
 
-        if (!is_digit && c != '_' && c != ':' && (c != '-' || i == 0) && !isalpha(c))
+        if (!is_word && c != ':' && (c != '-' || i == 0))
             return false;
         leading += is_digit && leading == i;
         digits += is_digit;
-        letters += isalpha(c) != 0;
+        letters += is_word && !is_digit;
     }
     return leading >= 8 || (digits > leading && letters > 0);
 }
@@ -379,12 +379,12 @@ static enum payload_doubt follow_clock(struct payload_trail *trail, int64_t time
 static bool check_clock(struct payload *payload, uint32_t row, const struct line_field *field)
 {
     struct json_node node = {.field = *field, .kind = JSON_KIND_SCALAR};
-    bool is_named = field->text.data == payload->local_time, is_local, is_seen;
+    bool is_named = field->text.data == payload->local_time, is_local = true, is_seen;
     struct payload_trail *trail;
     struct json_node *member;
-    int64_t time_ns;
+    int64_t time_ns = payload->local_ns;
 
-    if (!read_recent(payload, &node, &time_ns, &is_local))
+    if (!is_named && !read_recent(payload, &node, &time_ns, &is_local))
         return false;
     if (payload->rows[row].time.is_own || payload->rule->time.size > 0)
         return true;

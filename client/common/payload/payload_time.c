@@ -168,13 +168,15 @@ static void explain_unused(struct payload *payload, const struct json_node *node
     if (kind == PAYLOAD_TIME_LOCAL) {
         /* It may be the time of sending, which only further messages can show (payload_doubt.h). */
         if (is_alone && payload->rule->time.size == 0 &&
-            payload_time_is_in_range(time.ns, payload->message->arrival_ns))
+            payload_time_is_in_range(time.ns, payload->message->arrival_ns)) {
             payload->local_time = node->field.text.data;
-        else
+            payload->local_ns = time.ns;
+        } else {
             payload_build_doubt(payload,
                                 is_alone && payload->rule->time.size == 0 ? PAYLOAD_DOUBT_NONE
                                                                           : PAYLOAD_DOUBT_LIKELY,
                                 node->field.name, PAYLOAD_TIME_NO_OFFSET);
+        }
         return;
     }
     payload->result.implausible_times++;
