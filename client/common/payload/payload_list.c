@@ -76,6 +76,16 @@ static enum err field_name(struct payload *payload, struct slice prefix,
     return err == ERR_OK ? payload_reading_name(payload, prefix, name, ret_name) : err;
 }
 
+static bool has_unused_value(struct json_node *record)
+{
+    JSON_TREE_EACH (member, record) {
+        if (!member->is_used && member->kind != JSON_KIND_NULL &&
+            (member->kind == JSON_KIND_SCALAR ? member->field.text.size > 0 : member->span > 1))
+            return true;
+    }
+    return false;
+}
+
 /* Values of one name may still differ in their device or their kind, so those become tags. */
 static enum err add_reading(struct payload *payload, struct payload_time time, struct slice prefix,
                             const struct payload_members *members)
@@ -98,21 +108,13 @@ static enum err add_reading(struct payload *payload, struct payload_time time, s
     if (err == ERR_OK && kind != NULL && kind != label)
         err = payload_reading_tag(payload, kind->field.name, kind);
     payload_reading_time(payload, members->of[PAYLOAD_ROLE_TIME], &time);
+    if (members->of[PAYLOAD_ROLE_VALUE] == NULL && !has_unused_value(members->record))
+        label->is_used = false; /* It has no value to name, so it is one itself. */
     if (err == ERR_OK)
         err = payload_reading_row(payload, time, &row);
     if (err != ERR_OK)
         return err;
     return payload_reading_add(payload, row, name, members, fate);
-}
-
-static bool has_unused_value(struct json_node *record)
-{
-    JSON_TREE_EACH (member, record) {
-        if (!member->is_used && member->kind != JSON_KIND_NULL &&
-            (member->kind == JSON_KIND_SCALAR ? member->field.text.size > 0 : member->span > 1))
-            return true;
-    }
-    return false;
 }
 
 /* Add a record as a row of its own, with the tag `tag` unless that is empty. */

@@ -6,6 +6,8 @@
  */
 #include "client/common/payload/payload_account.h"
 
+#include <glob.h>
+
 #include "tests/support/payload_rig.h"
 #include "tests/support/seed.h"
 
@@ -148,6 +150,61 @@ Test(payload_account, each_scalar_of_any_message_is_in_a_row_or_the_message_is_k
     }
     cr_expect_gt(stored, ROUNDS / 2, "keeping every message is no solution");
     bytes_fini(&made.text);
+}
+
+/* Returns how many scalars of a message change its rows, or have it kept, when they change. */
+static unsigned expect_each_to_matter(const char *topic, char *text, size_t size)
+{
+    static char before[8192];
+    char *ends[SCALARS_MAX];
+    unsigned count = 0;
+
+    (void)snprintf(before, sizeof before, "%s", rows_text());
+    for (uint32_t i = 0; i < rig.payload->json.count && count < SCALARS_MAX; i++) {
+        const struct json_node *node = &rig.payload->json.nodes[i];
+        size_t at = (uintptr_t)node->field.text.data - (uintptr_t)text;
+
+        if (node->kind == JSON_KIND_SCALAR && node->field.type != FIELD_BOOL &&
+            node->field.text.size > 0 && at < size)
+            ends[count++] = text + at + node->field.text.size - 1;
+    }
+    for (unsigned i = 0; i < count; i++) {
+        *ends[i] ^= 1;
+        (void)decode_bytes(topic, (struct slice){text, size});
+        cr_expect(rig.result.left_out > 0 || strcmp(rows_text(), before) != 0, "%.*s is not in %s",
+                  (int)(ends[i] + 1 - text), text, before);
+        *ends[i] ^= 1;
+    }
+    return count;
+}
+
+Test(payload_account, each_scalar_of_the_samples_matters_unless_their_format_ignores_some)
+{
+    unsigned scalars = 0;
+    glob_t files;
+
+    cr_assert_eq(glob(TESTS_DIR "/fuzz/corpus/payload/*", 0, NULL, &files), 0);
+    for (size_t i = 0; i < files.gl_pathc; i++) {
+        FILE *file = fopen(files.gl_pathv[i], "r");
+        char text[4096] = "", *bytes;
+        size_t size;
+
+        cr_assert_not_null(file);
+        size = fread(text, 1, sizeof text - 1, file);
+        cr_assert_eq(fclose(file), 0);
+        if (memchr(text, 1, size) != NULL || (bytes = strchr(text, ' ')) == NULL ||
+            strstr(strrchr(files.gl_pathv[i], '/'), "opcua") != NULL)
+            continue;
+        *bytes++ = '\0';
+        size -= (size_t)(bytes - text);
+        if (decode_bytes(text, (struct slice){bytes, size}) == PAYLOAD_ROWS &&
+            rig.payload->has_members &&
+            rig.payload->rule->fields.count + rig.result.left_out == 0 &&
+            (rig.result.bad_quality == 0 || strstr(rows_text(), "_doubtful") != NULL))
+            scalars += expect_each_to_matter(text, bytes, size);
+    }
+    globfree(&files);
+    cr_expect_gt(scalars, 80, "only %u scalars were checked", scalars);
 }
 
 Test(payload_account, a_scalar_that_a_decoder_has_no_place_for_is_left_out)

@@ -101,6 +101,8 @@ Test(payload_list, a_record_that_is_only_a_name_has_a_row)
 {
     expect_json("a", "{'alarms':[{'name':'hot'},null]}", "a,alarms=hot,topic=a alarms_name='hot'",
                 0, 0);
+    expect_json("a", "{'data':[{'name':'x','value':1},{'type':'reset'}]}",
+                "a,topic=a x=1,reset_type='reset'", 0, 0);
     expect_json("a", "{'tags':[{'id':'E2','ts':1799999990}]}",
                 "a,item=E2,topic=a id='E2' 1799999990000000000", 0, 0);
 }
