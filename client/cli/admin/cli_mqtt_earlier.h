@@ -7,8 +7,8 @@
  * PROOF    A stored row is deleted only if each of its values is one that an old row has in that
  *          series and at that time, or where a tie has moved it. A row that also has a correction,
  *          or a value of another message, stays and is counted.
- * DELETES  Each delete seals all shards, so neighboring rows of a series share one. It names a value
- *          of each, which spares other rows that are written into its range meanwhile.
+ * DELETES  Each delete seals all shards, so neighboring rows of a series share one. It names a
+ *          value of each, which spares other rows that are written into its range meanwhile.
  * ORDER    The caller deletes first, since the new rows may lie between the old ones. The messages
  *          are still kept at that point, so an interrupted replay loses nothing.
  * Memory   About 100 bytes for each value, and the tags of each row, until the next removal.

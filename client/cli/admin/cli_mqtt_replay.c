@@ -2,7 +2,7 @@
  * cli_mqtt_replay.c - `millrace mqtt replay`: decodes dead letters again, and stores their rows.
  *
  *     a batch of letters --> delete their earlier rows (cli_mqtt_earlier.h) --> write their rows
- *                                                  --committed--> their new states --committed--> ...
+ *                                            --committed--> their new states --committed--> ...
  *
  * REPEATS    A letter is marked only after its rows are committed. Their timestamps follow from its
  *            arrival time, so the rows of an interrupted replay replace themselves in the next.

@@ -172,8 +172,8 @@ void payload_build_record(struct payload *payload, uint32_t row, uint32_t first)
  * why  UTF-8. Messages are grouped by it, so it should not contain the value.
  */
 void payload_build_leave_out(struct payload *payload, struct slice name, const char *why);
-/** Say that a member, although it is stored, may be misread. With PAYLOAD_DOUBT_NONE, that is only a
- * remark. `why` is as above, and names the rule to write. */
+/** Say that a member, although it is stored, may be misread. With PAYLOAD_DOUBT_NONE, that is only
+ * a remark. `why` is as above, and names the rule to write. */
 void payload_build_doubt(struct payload *payload, enum payload_doubt doubt, struct slice name,
                          const char *why);
 /** Count a value that is not stored because its format or its rule marks it as bad or stale. */

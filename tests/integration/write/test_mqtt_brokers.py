@@ -118,7 +118,8 @@ def test_tls_checks_the_name_and_the_password_stays_secret(make_cluster, tmp_pat
             {key: value for key, value in good.items() if key != "tls_ca"} | {"name": "system"},
             good | {"name": "plain", "url": f"mqtts://127.0.0.1:{broker.port}"}))
         node = cluster.nodes[0]
-        for content, why in ((None, "No such file"), ("\n", "one line"), (f"{PASSWORD}\nmore\n", "one line")):
+        for content, why in ((None, "No such file"), ("\n", "no token or password"),
+                             (f"{PASSWORD}\nmore\n", "one line")):
             if content:
                 secret.write_text(content)
             result = run(BIN / "millraced", "--config", node.config, "--check")
