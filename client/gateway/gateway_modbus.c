@@ -186,7 +186,8 @@ static void report(struct poller *poller, uint32_t at, int64_t begin_ns,
     device->polls++;
     device->failed += failed;
     pthread_mutex_lock(&poller->mutex);
-    device->polled_ms = poller->polled_ms = clk_coarse_ms();
+    device->polled_ms = clk_coarse_ms();
+    poller->polled_ms = device->polled_ms;
     if (outcome == GATEWAY_OK || device->failing_ms == 0)
         device->failing_ms = outcome == GATEWAY_OK ? 0 : device->polled_ms;
     device->state = outcome;

@@ -200,7 +200,8 @@ static void follow_leases(struct gateway_scraper *scraper)
             if (target->job != &scraper->set.jobs[i])
                 continue;
             target->outcome = (struct scrape_outcome){0};
-            target->has_begun = target->has_skipped = false;
+            target->has_begun = false;
+            target->has_skipped = false;
         }
         counts->is_active = is_active;
         pthread_mutex_unlock(&scraper->mutex);

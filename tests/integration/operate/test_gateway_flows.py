@@ -130,3 +130,19 @@ def test_healthy_gateways_have_no_problem_through_a_reload_a_failover_and_an_ele
                 polls_on()
                 leader.kill()
                 polls_on(24)  # A new leader misses gateways after 10 s.
+
+
+@pytest.mark.long
+def test_a_serial_port_is_missed_only_if_no_gateway_has_it(make_cluster, tmp_path):
+    site = make_cluster(nodes=1, shards=1, workers=1).start()
+    with Devices(tmp_path / "devices", {1: {"holding": {0: 7}}}, serial=True) as devices:
+        config = {"site": {"nodes": site.natives()}, "profiles": PROFILES,
+                  "modbus": [bus(devices.urls()[0], ("good", 1), parity="none")]}
+        with Gateway(tmp_path / "first.yaml", config) as first:
+            first.wait_said("state=ok")  # The port is locked now.
+            config["modbus"].append(bus("rtu:/dev/none", ("wired", 1)))
+            with Gateway(tmp_path / "second.yaml", config) as second:
+                second.wait_said("device=good state=unreachable")
+                wait_problem(site.nodes[0], "flow_stopped", "bus rtu:/dev/none")
+                assert [each["subject"] for each in listed(site.nodes[0])[1] if each["kind"] == "flow_stopped"] == [
+                    "bus rtu:/dev/none"]
