@@ -114,20 +114,23 @@ def test_the_status_fails_when_the_server_has_lost_its_plc(make_cluster, tmp_pat
 @pytest.mark.parametrize("blow", [signal.SIGKILL, signal.SIGSTOP])
 @pytest.mark.parametrize("remedy", ["standby", "history"])
 def test_a_failover_loses_nothing(site, collect, remedy, blow):
-    line = collect(site, {"history": remedy == "history"}, standby=remedy == "standby")
+    line = collect(site, {"history": remedy == "history"}, standby=remedy == "standby", paths=["Plant/Line/Tick"])
     with line.gateway("holder") as holder:
         first = line.wait_next_tick()
         with line.gateway("heir") as heir:
+            ready = 0
             if remedy == "standby":
                 heir.wait_said("is ready as the standby")
-                line.wait_next_tick()
-            wait_until(lambda: line.status().get("collected"), line.status, pause_max=1)
+                ready = time.time_ns()
+            # A standby only knows that it has all samples from the time when it subscribed.
+            wait_until(lambda: (line.status().get("collected") or 0) > ready, line.status, pause_max=1)
             holder.process.send_signal(blow)
             heir.wait_said("is collected by this gateway")
             line.wait_exact(first)
             holder.process.send_signal(signal.SIGCONT)
             time.sleep(3)  # Whatever it still had in its hands must do no harm.
             print(f"{line.wait_exact(first)} samples are exact")
+            assert "may lack" not in heir.said()
 
 
 def test_a_failover_without_a_remedy_counts_its_gap(site, collect):
