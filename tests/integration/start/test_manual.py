@@ -131,11 +131,15 @@ def test_example_program_of_the_manual_prints_twelve_means(make_cluster):
     assert len(done.stdout.splitlines()) == 13 - (1700000000 % 300 == 0)
 
 
-def test_excerpts_of_the_example_program_are_in_it():
+def test_excerpts_of_the_example_program_are_in_it(tmp_path):
     program = (ROOT / "docs/example.c").read_text()
     excerpts = re.findall(r"^```c\n(.*?)^```$", (ROOT / "docs/write/c-library.md").read_text(),
                           re.DOTALL | re.MULTILINE)
-    assert excerpts and [text for text in excerpts if text not in program] == []
+    message, = [text for text in excerpts if text not in program]  # The single-row message stands alone.
+    (tmp_path / "message.c").write_text(
+        f"#include <stdio.h>\n#include <millrace.h>\nvoid f(int64_t time_ns) {{{message}}}")
+    done = run("cc", "-fsyntax-only", "-Wall", "-Werror", f"-I{ROOT}/client", tmp_path / "message.c")
+    assert len(excerpts) > 1 and done.returncode == 0, done.stderr
 
 
 def test_excerpts_of_the_embedded_examples_are_in_them():
