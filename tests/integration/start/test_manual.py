@@ -137,7 +137,7 @@ def test_excerpts_of_the_example_program_are_in_it(tmp_path):
                           re.DOTALL | re.MULTILINE)
     message, = [text for text in excerpts if text not in program]  # The single-row message stands alone.
     (tmp_path / "message.c").write_text(
-        f"#include <stdio.h>\n#include <millrace.h>\nvoid f(int64_t time_ns) {{{message}}}")
+        f"#include <stdio.h>\n#include <millrace_messages.h>\nvoid f(int64_t time_ns) {{{message}}}")
     done = run("cc", "-fsyntax-only", "-Wall", "-Werror", f"-I{ROOT}/client", tmp_path / "message.c")
     assert len(excerpts) > 1 and done.returncode == 0, done.stderr
 
