@@ -14,7 +14,7 @@
 #define SPREAD_NS    (50 * NS_PER_MS)
 #define PAUSE_MAX_NS (60 * NS_PER_S)
 
-enum { LEASE_CHECK_MS = 200, LOG_EVERY_MS = 10000 };
+enum { BURST_MAX = 16, LEASE_CHECK_MS = 200, LOG_EVERY_MS = 10000 };
 
 struct job {
     const struct scrape_job *config;
@@ -28,6 +28,7 @@ struct job_target {
     const struct scrape_target *config;
     uint64_t identity; /* A hash of its database and labels. */
     struct scrape_series series;
+    int64_t step_ns;  /* From the turn before it to its own. */
     int64_t delay_ns; /* From a slot to its turn. */
     /* When it was last scraped, and last had no problem; or else added. Guarded by the mutex. */
     uint64_t ended_ms, whole_ms;
@@ -52,8 +53,9 @@ struct gateway_scraper {
     struct thread thread;
     _Atomic bool stopping;
     pthread_mutex_t mutex;
-    struct set set;  /* It is replaced under the mutex, while the thread does not run. */
-    struct line row; /* Scratch. */
+    struct set set;   /* It is replaced under the mutex, while the thread does not run. */
+    int64_t paced_ns; /* No scrape begins before this time of the steady clock. */
+    struct line row;  /* Scratch. */
 };
 
 /* ---- Scrapes ------------------------------------------------------------------------------- */
@@ -150,6 +152,21 @@ static void scrape_gateway(struct job_target *target)
     bytes_fini(&body);
 }
 
+/* After a takeover or a stall, all turns of the last seconds are due. They are made up at twice the
+ * usual pace. */
+static bool keeps_pace(const struct job_target *target)
+{
+    struct gateway_scraper *scraper = target->scraper;
+    int64_t now_ns = (int64_t)clk_now_ns(), gap_ns = target->step_ns / 2;
+
+    if (scraper->paced_ns > now_ns)
+        return false;
+    if (scraper->paced_ns < now_ns - BURST_MAX * SPREAD_NS / 2)
+        scraper->paced_ns = now_ns - BURST_MAX * SPREAD_NS / 2;
+    scraper->paced_ns += gap_ns;
+    return true;
+}
+
 /* Begin a scrape if one is due. `now_ns` is the site's time less the target's delay. Returns the
  * time until its next turn. */
 static int64_t start_if_due(struct job_target *target, int64_t now_ns)
@@ -165,6 +182,8 @@ static int64_t start_if_due(struct job_target *target, int64_t now_ns)
     if (target->slot_ns != target->done_ns || (back_ns >= 0 && back_ns <= PAUSE_MAX_NS) ||
         late_ns > left_ns || late_ns > LATE_MAX_NS)
         return left_ns;
+    if (!keeps_pace(target))
+        return target->step_ns / 2;
     if (back_ns > 0)
         log_every(LOG_EVERY_MS, LOG_WARN,
                   "job=%s: the site's time went back by %lld s, so new samples replace any that "
@@ -297,7 +316,8 @@ static void spread(const struct set *set)
     for (uint32_t i = 0; i < set->target_count; i++) {
         int64_t step_ns = set->targets[i].job->config->every_ns / set->target_count;
 
-        set->targets[i].delay_ns = i * (step_ns < SPREAD_NS ? step_ns : SPREAD_NS);
+        set->targets[i].step_ns = step_ns < SPREAD_NS ? step_ns : SPREAD_NS;
+        set->targets[i].delay_ns = i * set->targets[i].step_ns;
     }
 }
 

@@ -92,7 +92,7 @@ def main():
           "load average {load_average:.1f}".format(**result))
     if arguments.json:
         pathlib.Path(arguments.json).write_text(json.dumps(result) + "\n")
-    # The measurement begins and ends in the middle of a round.
+    # The measurement begins and ends in the middle of a round, and the first scrapes make up for 5 s.
     sys.exit(result["failed"] > 0 or result["rows_lost"] > 0 or result["scrapes"] < 0.98 * result["due"])
 
 
