@@ -137,7 +137,7 @@ static enum err start_set(struct gateway_stored *stored, const struct documents 
             note_unusable(stored, name);
     }
     gateway_uplinks_set_clashes(stored->own, clashes);
-    err = gateway_uplinks_start(&stored->configs, stored->site, stored->host->writer, &running);
+    err = gateway_uplinks_start(&stored->configs, stored->site, &running);
     (void)swap_running(stored, running);
     return err;
 }
@@ -242,8 +242,7 @@ static enum err change(void *arg, const struct gateway_config *config)
 
     stop(stored);
     stored->site = &config->site;
-    err =
-        gateway_uplinks_start(&config->uplinks, &config->site, stored->host->writer, &stored->own);
+    err = gateway_uplinks_start(&config->uplinks, &config->site, &stored->own);
     if (err != ERR_OK || !config->site.has_joined)
         return err;
     stored->responded_ms = clk_coarse_ms();

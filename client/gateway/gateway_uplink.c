@@ -48,7 +48,6 @@ struct gateway_uplink {
     const struct local_site *nodes;
     struct gateway_leases *leases;
     uint32_t lease;
-    struct gateway_feed *feed;
     struct target *target; /* Owned. The thread's, except for target_interrupt(). */
     struct thread thread;
     atomic_bool stopping;
@@ -170,9 +169,6 @@ static void on_refusal(void *ctx, const struct target_refusal *refusal)
                   "`millrace uplink status` shows their range, and `millrace uplink resend` sends "
                   "it again",
                   uplink->name, refusal->values, refusal->text);
-    if (refusal->reason != TARGET_DIFFERENT)
-        gateway_writer_lose(uplink->feed, refusal->values,
-                            "it skipped values that the target can never store: %s", refusal->text);
     if (uplink->sender != NULL)
         uplink_sender_refused(uplink->sender, refusal);
 }
@@ -532,7 +528,7 @@ static void free_uplink(struct gateway_uplink *uplink)
 
 enum err gateway_uplink_start(const struct uplink_configs *configs, uint32_t at,
                               const struct local_site *site, struct gateway_leases *leases,
-                              struct gateway_feed *feed, struct gateway_uplink **ret_uplink)
+                              struct gateway_uplink **ret_uplink)
 {
     struct gateway_uplink *uplink = calloc(1, sizeof *uplink);
     enum err err;
@@ -545,7 +541,6 @@ enum err gateway_uplink_start(const struct uplink_configs *configs, uint32_t at,
     uplink->nodes = site;
     uplink->leases = leases;
     uplink->lease = at;
-    uplink->feed = feed;
     uplink->shown.worked_ms = clk_coarse_ms();
     pthread_mutex_init(&uplink->mutex, NULL);
     thread_cond_init(&uplink->changed);

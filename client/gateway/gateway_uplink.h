@@ -17,7 +17,6 @@
 
 #include "client/common/protocol/policy.h"
 #include "client/gateway/gateway_lease.h"
-#include "client/gateway/gateway_writer.h"
 #include "client/uplink/uplink_config.h"
 #include "storage/block/mark.h"
 
@@ -37,12 +36,11 @@ struct gateway_uplink_state {
 /** Check the target's options and files, without connecting. ERR_INVALID, ERR_NO_MEMORY. */
 MUST_CHECK enum err gateway_uplink_check(const struct uplink_config *config);
 
-/** Start uplink number `at`, which has the lease of that number. `feed` counts the values that
- * it skips. All pointers are borrowed until the stop.
- * Errors: those above, and ERR_UNAVAILABLE. */
+/** Start uplink number `at`, which has the lease of that number. All pointers are borrowed until
+ * the stop. Errors: those above, and ERR_UNAVAILABLE. */
 MUST_CHECK enum err gateway_uplink_start(const struct uplink_configs *configs, uint32_t at,
                                          const struct local_site *site,
-                                         struct gateway_leases *leases, struct gateway_feed *feed,
+                                         struct gateway_leases *leases,
                                          struct gateway_uplink **ret_uplink);
 
 /** Stop reading pages. The uplink waits briefly for those in flight, and saves its position. */

@@ -190,28 +190,22 @@ enum err gateway_uplinks_check(const struct uplink_configs *configs)
     return err;
 }
 
-static enum err start_threads(struct gateway_uplinks *uplinks, struct gateway_writer *writer)
+static enum err start_threads(struct gateway_uplinks *uplinks)
 {
     const struct uplink_configs *configs = uplinks->configs;
     enum err err =
         gateway_leases_start(uplinks->site, uplinks->wanted, configs->count, &uplinks->leases);
 
-    for (uint32_t i = 0; i < configs->count && err == ERR_OK; i++) {
-        const struct target_options *target = &configs->all[i].target;
-        struct gateway_feed *feed = gateway_writer_feed(
-            writer, FLOW_UPLINK, slice_from_text(target->database), target->name);
-
-        err = feed == NULL ? err_set(ERR_NO_MEMORY, "no memory for uplinks")
-                           : gateway_uplink_start(configs, i, uplinks->site, uplinks->leases, feed,
-                                                  &uplinks->entries[i].uplink);
-    }
+    for (uint32_t i = 0; i < configs->count && err == ERR_OK; i++)
+        err = gateway_uplink_start(configs, i, uplinks->site, uplinks->leases,
+                                   &uplinks->entries[i].uplink);
     return err != ERR_OK
                ? err
                : gateway_thread_start(&uplinks->reporter, "uplink-report", run_reports, uplinks);
 }
 
 enum err gateway_uplinks_start(const struct uplink_configs *configs, const struct local_site *site,
-                               struct gateway_writer *writer, struct gateway_uplinks **ret_uplinks)
+                               struct gateway_uplinks **ret_uplinks)
 {
     struct gateway_uplinks *uplinks;
     enum err err;
@@ -236,7 +230,7 @@ enum err gateway_uplinks_start(const struct uplink_configs *configs, const struc
                                                     configs->all[i].target.database};
         describe_target(&configs->all[i], entry->target, sizeof entry->target);
     }
-    err = start_threads(uplinks, writer);
+    err = start_threads(uplinks);
     if (err != ERR_OK) {
         struct err_note why;
 

@@ -9,7 +9,8 @@
 #ifndef CLIENT_GATEWAY_GATEWAY_UPLINKS_H
 #define CLIENT_GATEWAY_GATEWAY_UPLINKS_H
 
-#include "client/gateway/gateway_writer.h"
+#include "client/common/protocol/flow.h"
+#include "client/uplink/local_site.h"
 #include "client/uplink/uplink_config.h"
 
 #define GATEWAY_UPLINKS_CLASH                                                              \
@@ -25,7 +26,6 @@ MUST_CHECK enum err gateway_uplinks_check(const struct uplink_configs *configs);
  * error. Without uplinks, *ret_uplinks is unchanged. */
 MUST_CHECK enum err gateway_uplinks_start(const struct uplink_configs *configs,
                                           const struct local_site *site,
-                                          struct gateway_writer *writer,
                                           struct gateway_uplinks **ret_uplinks);
 /** Save their positions, release their leases, and free. NULL is allowed, as below. */
 void gateway_uplinks_stop(struct gateway_uplinks *uplinks);

@@ -25,7 +25,7 @@ static const char *remedy_of(const struct flow *flow)
         [FLOW_SCRAPE] = "check the exporter, and test it with millrace-gateway try",
         [FLOW_COAP] = "correct the device or its rule; the gateway's log has the requests",
         [FLOW_UPLINK] = "check the link and the center; millrace uplink status has the backlog",
-        [FLOW_PORT] = "correct the client that sends this",
+        [FLOW_PORT] = "correct the client, or the rule or setting that its input needs",
         [FLOW_BROKER] = "check the broker; millrace mqtt status has its address and its state",
         [FLOW_ROLLUP] = "remove the cause, or drop the continuous query",
         [FLOW_RULE] = "correct the rule, or the data that it reads",
