@@ -52,7 +52,6 @@ void histogram_record_many(struct histogram *histogram, uint64_t value, uint64_t
     if (times == 0)
         return;
     set(bucket, get(bucket) + times);
-    set(&histogram->sum, get(&histogram->sum) + value * times);
     set(&histogram->count, get(&histogram->count) + times);
     if (value > get(&histogram->max))
         set(&histogram->max, value);
@@ -71,7 +70,6 @@ void histogram_merge(struct histogram *into, const struct histogram *from)
         if (count > 0)
             set(&into->buckets[i], get(&into->buckets[i]) + count);
     }
-    set(&into->sum, get(&into->sum) + get(&from->sum));
     set(&into->count, get(&into->count) + get(&from->count));
     if (get(&from->max) > get(&into->max))
         set(&into->max, get(&from->max));
@@ -82,7 +80,6 @@ void histogram_clear(struct histogram *histogram)
     for (uint32_t i = 0; i < HISTOGRAM_BUCKETS; i++)
         set(&histogram->buckets[i], 0);
     set(&histogram->count, 0);
-    set(&histogram->sum, 0);
     set(&histogram->max, 0);
 }
 
@@ -91,13 +88,6 @@ void histogram_clear(struct histogram *histogram)
 uint64_t histogram_count(const struct histogram *histogram)
 {
     return get(&histogram->count);
-}
-
-double histogram_mean(const struct histogram *histogram)
-{
-    uint64_t count = get(&histogram->count);
-
-    return count == 0 ? 0 : (double)get(&histogram->sum) / (double)count;
 }
 
 uint64_t histogram_percentile(const struct histogram *histogram, double percent)

@@ -24,7 +24,6 @@ enum {
 
 struct histogram { /* Zeroed is valid and empty. */
     _Atomic uint64_t count;
-    _Atomic uint64_t sum;
     _Atomic uint64_t max;
     _Atomic uint64_t buckets[HISTOGRAM_BUCKETS];
 };
@@ -42,7 +41,6 @@ void histogram_merge(struct histogram *into, const struct histogram *from);
 void histogram_clear(struct histogram *histogram);
 
 uint64_t histogram_count(const struct histogram *histogram);
-double histogram_mean(const struct histogram *histogram); /* Exact; 0 if empty. */
 
 /**
  * The value that `percent` (0 to 100) of the values do not exceed; 0 if empty.

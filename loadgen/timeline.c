@@ -66,7 +66,6 @@ void timeline_subtract(struct tally *tally, const struct tally *before)
         count += latency->buckets[i];
     }
     latency->count = count;
-    latency->sum -= before->latency.sum;
     /* The maximum may have been subtracted, so take it from the highest bucket that is left. */
     latency->max = count == 0 ? 0 : histogram_percentile(latency, 100 - 50 / (double)count);
 }

@@ -83,11 +83,6 @@ void producers_free(struct producers *producers)
     free(producers);
 }
 
-uint32_t producers_count(const struct producers *producers)
-{
-    return producers->count;
-}
-
 const struct producer_state *producers_find(const struct producers *producers, uint64_t producer)
 {
     uint32_t at = find(producers, producer);

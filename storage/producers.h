@@ -42,8 +42,6 @@ enum producers_verdict producers_judge(const struct producer_state *last, uint32
 MUST_CHECK enum err producers_new(uint32_t max, struct producers **ret_producers);
 void producers_free(struct producers *producers); /* NULL is allowed. */
 
-uint32_t producers_count(const struct producers *producers);
-
 /** The last entry of a producer, or NULL. Borrowed until producers_note(). */
 const struct producer_state *producers_find(const struct producers *producers, uint64_t producer);
 

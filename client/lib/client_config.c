@@ -26,7 +26,7 @@ static enum err send_request(struct millrace *m, const struct config_request *re
     config_wire_put_request(request, &payload);
     err = io_call_with(m->io, &call, &payload, "a request about the site's documents");
     /* Before level 8, a node rejects the frame itself, and has no other way to say so. */
-    if (err == ERR_INVALID && strstr(err_detail(), "are not for this port") != NULL)
+    if (call_is_unknown_frame(err))
         return err_set(ERR_VERSION, "a node runs a release before 0.8.0; upgrade all nodes, then "
                                     "run millrace cluster finalize");
     return err;

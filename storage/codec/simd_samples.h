@@ -10,18 +10,11 @@
 
 #include <math.h>
 
+#include "storage/base/types.h"
 #include "storage/codec/simd.h"
 #include "storage/codec/simd_registers.h"
 
 enum { SAMPLES_BLOCK = 32 };
-
-INLINE uint64_t sample_bits(double value)
-{
-    uint64_t bits;
-
-    memcpy(&bits, &value, sizeof bits);
-    return bits;
-}
 
 /* The start of the block that contains position `at`. The last block overlaps the previous one. */
 INLINE size_t block_start(uint32_t at, uint32_t count)
@@ -68,7 +61,7 @@ static uint32_t count_rising(const double *values, uint32_t count)
         uint64_t signs = 0;
 
         for (size_t i = 0; i < SAMPLES_BLOCK; i++)
-            signs |= sample_bits(block[i + 1] - block[i]);
+            signs |= float_to_bits(block[i + 1] - block[i]);
         if (signs >> 63 != 0)
             break;
     }
@@ -86,7 +79,7 @@ static uint32_t count_finite(const double *values, uint32_t count)
         uint64_t carries = 0;
 
         for (size_t i = 0; i < SAMPLES_BLOCK; i++) /* Only an exponent of all ones carries. */
-            carries |= (sample_bits(block[i]) & INT64_MAX) + (UINT64_C(1) << 52);
+            carries |= (float_to_bits(block[i]) & INT64_MAX) + (UINT64_C(1) << 52);
         if (carries >> 63 != 0)
             break;
     }
@@ -103,7 +96,7 @@ INLINE bool scale_each(struct simd_changes changes, size_t shift, double *restri
         double first = changes.firsts[i * shift], change = changes.lasts[i * shift] - first;
 
         ret_changes[i] = change * changes.factor;
-        signs |= sample_bits(changes.first_weight * first - changes.change_weight * change);
+        signs |= float_to_bits(changes.first_weight * first - changes.change_weight * change);
     }
     return signs >> 63 != 0;
 }

@@ -415,15 +415,6 @@ static enum err end_page(struct scan_batch *batch, int64_t time_ns)
     return ERR_END;
 }
 
-static bool has_value(const struct scan_chunk *chunk, uint32_t row)
-{
-    for (uint32_t f = 0; f < chunk->field_count; f++) {
-        if (chunk->fields[f].present[row])
-            return true;
-    }
-    return false;
-}
-
 /* ---- Wide tables --------------------------------------------------------------------------- */
 
 /* Readers of changes cannot list the fields in advance, and must not get stuck at a table with more
@@ -534,7 +525,7 @@ enum err scan_batch_add(void *arg, uint32_t id, const struct scan_chunk *chunk, 
     for (uint32_t at = start, end = start + rows; at < end && err == ERR_OK;) {
         uint32_t after = at;
 
-        while (after < end && has_value(chunk, after))
+        while (after < end && scan_collect_has_value(chunk, after))
             after++;
         while (at < after && err == ERR_OK) {
             uint32_t some = after - at;

@@ -67,8 +67,8 @@ typedef enum err (*scan_expression_cb)(void *arg, uint32_t field, struct scan_ve
 
 /**
  * Compute the values of 1 to SCAN_VECTOR_ROWS rows. The result is borrowed until the next call for
- * this expression. It may have any form: scan_vector_expand() makes it a column with presence, and
- * scan_vector_truth() a mask.
+ * this expression. It may have any form: scan_vector_at() reads one value, and
+ * scan_vector_truth() makes it a mask.
  *
  * Errors   those of `load` and pattern_test()
  */

@@ -333,15 +333,6 @@ static uint32_t rows_that_fit(const struct scan_top_n *top, const struct scan_ch
     return rows;
 }
 
-static bool has_value(const struct scan_chunk *chunk, uint32_t row)
-{
-    for (uint32_t f = 0; f < chunk->field_count; f++) {
-        if (chunk->fields[f].present[row])
-            return true;
-    }
-    return false;
-}
-
 /* Set the ticks and ranks of the rows that were just stored. Returns how many have a value. */
 static uint32_t number_rows(struct scan_top_n *top, uint32_t rank, const struct scan_chunk *chunk,
                             uint32_t start, uint32_t rows)
@@ -357,7 +348,7 @@ static uint32_t number_rows(struct scan_top_n *top, uint32_t rank, const struct 
     if (chunk->field_count > 0 && memchr(chunk->fields[0].present + start, 0, rows) == NULL)
         return rows;
     for (uint32_t i = 0; i < rows; i++) {
-        if (!has_value(chunk, start + i)) {
+        if (!scan_collect_has_value(chunk, start + i)) {
             ranks[i] = NO_VALUES;
             count--;
         }

@@ -52,26 +52,6 @@ const uint8_t *scan_vector_truth(const struct scan_vector *vector, uint32_t rows
     return buffer;
 }
 
-struct scan_vector scan_vector_expand(const struct scan_vector *vector, uint32_t rows,
-                                      struct scan_vector_buffer *buffer)
-{
-    struct scan_vector result = values_in(buffer, vector->type);
-
-    if (vector->form == SCAN_VECTOR_VALUES || vector->form == SCAN_VECTOR_MIXED)
-        return *vector;
-    memset(buffer->present, vector->type != 0, rows);
-    if (vector->form == SCAN_VECTOR_MASK) {
-        for (uint32_t row = 0; row < rows; row++)
-            buffer->bits[row] = vector->present[row];
-    } else if (vector->type == FIELD_STRING) {
-        scan_simd()->fill(column_string_make(0, vector->constant.size), rows, buffer->bits);
-        result.text = vector->constant.text;
-    } else {
-        scan_simd()->fill(vector->constant.bits, rows, buffer->bits);
-    }
-    return result;
-}
-
 /* Describe a buffer whose `present` has the type of each row. `types` has a bit for each type. */
 static struct scan_vector settle_types(struct scan_vector_buffer *buffer, uint32_t rows,
                                        uint32_t types)

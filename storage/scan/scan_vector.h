@@ -79,8 +79,4 @@ struct scan_vector scan_vector_join(enum row_filter_op op, const struct scan_vec
 /** A mask of the rows whose value is true. It is borrowed from the vector, or is `buffer`. */
 const uint8_t *scan_vector_truth(const struct scan_vector *vector, uint32_t rows, uint8_t *buffer);
 
-/** The same values as SCAN_VECTOR_VALUES or SCAN_VECTOR_MIXED. They may borrow from the vector. */
-struct scan_vector scan_vector_expand(const struct scan_vector *vector, uint32_t rows,
-                                      struct scan_vector_buffer *buffer);
-
 #endif

@@ -114,11 +114,11 @@ static void measure_sync(struct log *log, uint32_t size, const char *how)
     struct log_record *list[] = {&record};
     char set[64];
     uint64_t start_ns = clk_now_ns();
-    double seconds;
+    double seconds = 0;
 
     histogram_clear(&times);
     for (int i = 0; i < SYNCS / 10 || (i < SYNCS && clk_now_ns() - start_ns < 1500000000); i++) {
-        uint64_t from_ns;
+        uint64_t from_ns, took_ns;
 
         if (log_lacks_next(log)) /* Measured apart. */
             must(log_prepare(log));
@@ -126,11 +126,12 @@ static void measure_sync(struct log *log, uint32_t size, const char *how)
         record.index++;
         must(log_write(log, list, 1));
         must(log_sync(log));
-        histogram_record(&times, clk_now_ns() - from_ns);
+        took_ns = clk_now_ns() - from_ns;
+        histogram_record(&times, took_ns);
+        seconds += (double)took_ns / 1e9;
         log_keep_after(log, 0, record.index);
     }
     buf_unref(record.payload);
-    seconds = histogram_mean(&times) * (double)histogram_count(&times) / 1e9;
     (void)snprintf(set, sizeof set, "sync %s %" PRIu32, how, size);
     (void)printf("  %-8s %8" PRIu32
                  " B   P50 %6.0f us   P99 %6.0f us   max %7.0f us   %7.1f MB/s\n",

@@ -62,20 +62,6 @@ static inline bool cli_json_has(const json_t *array, int64_t value)
     return false;
 }
 
-/** The longest of the arrays that the objects of `array` have as `key`; NULL if all are empty. */
-static inline const json_t *cli_json_longest(const json_t *array, const char *key)
-{
-    const json_t *longest = NULL;
-
-    for (size_t at = 0; at < json_array_size(array); at++) {
-        const json_t *list = json_object_get(json_array_get(array, at), key);
-
-        if (json_array_size(list) > json_array_size(longest))
-            longest = list;
-    }
-    return longest;
-}
-
 /** Print a result to standard output. */
 static inline void cli_json_print(const json_t *result)
 {

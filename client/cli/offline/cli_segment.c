@@ -11,6 +11,7 @@
 #include "client/cli/common/cli_time.h"
 #include "client/cli/offline/cli_damage.h"
 #include "client/cli/offline/cli_offline.h"
+#include "client/cli/output/cli_rows.h"
 #include "storage/base/clk.h"
 #include "storage/disk/dry_disk.h"
 #include "storage/text/zone.h"
@@ -161,13 +162,6 @@ static int discard(const struct cli_segment_options *options, char **paths, int 
 
 /* ---- Options ------------------------------------------------------------------------------- */
 
-static int parse_format(const struct cli_option *option, char *value)
-{
-    if (!cli_row_format(value, option->ctx))
-        return cli_option_refuse(option, value, "expected " CLI_ROW_FORMATS);
-    return CLI_OK;
-}
-
 static int parse_zone(const struct cli_option *option, char *value)
 {
     return zone_set(value) == ERR_OK ? CLI_OK : cli_option_refuse(option, value, err_detail());
@@ -216,7 +210,7 @@ int cli_segment(int argc, char **argv)
     const char *from = NULL, *to = NULL; /* Parsed when the zone is known. */
     const struct cli_option table[] = {
         {"json", .flag = &options.json},
-        {"format", .parse = parse_format, .ctx = &options.format},
+        {"format", .parse = cli_rows_parse_format, .ctx = &options.format},
         {"yes", .flag = &options.yes},
         {"raw", .flag = &options.raw},
         {"db", .text = &options.database},

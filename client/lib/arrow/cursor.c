@@ -114,7 +114,7 @@ static enum err send_statement(struct millrace_cursor *cursor, const struct stat
     buf_unref(cursor->statement);
     cursor->statement = request;
     err = send_frame(cursor, FRAME_INFLUXQL, request);
-    if (err == ERR_INVALID && strstr(err_detail(), "are not for this port") != NULL)
+    if (call_is_unknown_frame(err))
         return err_set(err, "the node is older than 0.4.0 and does not support statements: upgrade "
                             "it, or query with --table");
     return err;

@@ -20,6 +20,7 @@
 #include "node/cluster/health/peer_probe.h"
 #include "node/cluster/membership/site_edit.h"
 #include "node/cluster/meta/meta_internal.h"
+#include "node/cluster/meta/meta_service.h"
 #include "storage/base/log_line.h"
 
 /* A client retries after META_RETRY_MS and a round trip, which may take this long. */
@@ -187,13 +188,6 @@ static enum err change_map(struct meta *meta, const struct site_change *change,
     return ERR_OK;
 }
 
-static void read_done(void *meta, void *request, bool confirmed)
-{
-    meta_order_end(meta, request,
-                   confirmed ? ERR_OK
-                             : err_set(ERR_UNAVAILABLE, "the meta group's leader changed; retry"));
-}
-
 void meta_change_site(struct meta *meta, struct order_request *request)
 {
     struct site_change change;
@@ -212,7 +206,7 @@ void meta_change_site(struct meta *meta, struct order_request *request)
     if (err == ERR_OK && request->wait_index != 0)
         meta_order_wait(meta, request);
     else if (err == ERR_OK)
-        err = replica_read(meta->replica, read_done, request);
+        err = meta_service_confirm(meta, request);
     if (err != ERR_OK)
         meta_order_end(meta, request, err);
 }

@@ -31,7 +31,6 @@ Test(histogram, is_zero_when_it_is_empty)
     cr_assert_eq(histogram_percentile(&histogram, 50), 0);
     cr_assert_eq(histogram_percentile(&histogram, 100), 0);
     cr_assert_eq(histogram_percentile(&histogram, 100), 0);
-    cr_assert_eq(histogram_mean(&histogram), 0);
 }
 
 Test(histogram, every_value_of_every_scale_comes_back_within_one_percent)
@@ -90,7 +89,6 @@ Test(histogram, merging_is_the_same_as_having_recorded_all_in_one)
     histogram_merge(&histogram, &other);
     cr_assert_eq(histogram_count(&histogram), 10000);
     cr_assert_eq(histogram_percentile(&histogram, 100), histogram_percentile(&whole, 100));
-    cr_assert_float_eq(histogram_mean(&histogram), histogram_mean(&whole), 1e-6);
     for (double percent = 0; percent <= 100; percent += 0.5)
         cr_assert_eq(histogram_percentile(&histogram, percent),
                      histogram_percentile(&whole, percent));

@@ -40,7 +40,6 @@ Test(producers, forgets_the_one_that_wrote_longest_ago)
     note(producers, 12, 1, 1, 3);
     note(producers, 10, 1, 2, 4);
     note(producers, 13, 1, 1, 5); /* 11 wrote longest ago. */
-    cr_assert_eq(producers_count(producers), 3);
     cr_assert_null(producers_find(producers, 11));
     cr_assert_eq(producers_find(producers, 10)->sequence, 2);
     cr_assert_not_null(producers_find(producers, 12));

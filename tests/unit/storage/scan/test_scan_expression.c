@@ -225,7 +225,6 @@ static struct scan_expression *compile(const struct bytes *program)
 /* Returns whether the bounds decide all rows. */
 static bool check_rows(struct scan_expression *expression, const struct bytes *program)
 {
-    static struct scan_vector_buffer buffer;
     enum scan_filter_rows decided;
     struct scan_vector result;
     uint32_t loads = 0;
@@ -233,12 +232,11 @@ static bool check_rows(struct scan_expression *expression, const struct bytes *p
     if (scan_expression_bound(expression, find_bounds, NULL, &decided) != ERR_OK ||
         scan_expression_run(expression, rows, load, &loads, &result) != ERR_OK)
         cr_assert_fail("%s", err_detail());
-    result = scan_vector_expand(&result, rows, &buffer);
     for (uint32_t row = 0; row < rows; row++) {
         struct scan_value expected = interpret(program, row);
 
         if (!is_same(scan_vector_at(&result, row), expected) ||
-            (expected.type == 0 && result.bits[row] != 0))
+            (expected.type == 0 && result.form != SCAN_VECTOR_CONSTANT && result.bits[row] != 0))
             cr_assert_fail("the value of row %u of %u differs", row, rows);
         if (decided == (scan_value_is_true(expected) ? SCAN_FILTER_NONE : SCAN_FILTER_ALL))
             cr_assert_fail("the bounds are wrong about row %u of %u", row, rows);
