@@ -251,7 +251,7 @@ const struct setting settings[] = {
      "share rejects writes until it has sealed."},
     {"storage.series_max", SETTING_COUNT, AT(storage.series_max), 1, 4000000000, "10000000", NULL,
      "Maximum number of series per shard, not counting retired ones. New series beyond this limit "
-     "are rejected."},
+     "are rejected, but for a sixteenth more that is reserved for small databases."},
     {"storage.producers_max", SETTING_COUNT, AT(storage.producers_max), 64, 1000000, "4096", NULL,
      "Number of writers whose last batch each shard remembers, so that retries do not create "
      "duplicates. It must be the same on all nodes."},
@@ -304,7 +304,7 @@ const struct setting settings[] = {
      "as fields that differ only in an ID. 100 disables the quotas for names."},
     {"quotas.series_percent", SETTING_COUNT, AT(quotas.series_percent), 1, 100, "50", NULL,
      "Share of storage.series_max that the series of one table and pattern may use, such as series "
-     "that differ only in an ID. 100 disables the quotas for series."},
+     "that differ only in an ID. 100 disables the quotas for series, and the reserve."},
 
     {"log_level", SETTING_LEVEL, AT(log_level), 0, 0, "info", NULL,
      "Minimum severity of the messages logged to standard error: error, warn, info or debug."},

@@ -2,8 +2,8 @@
  * http_status.c - response statuses: their names, and which one a failed write gets.
  *
  * Agents drop a batch after most 4xx statuses and retry it after any 5xx. So an error that can go
- * away by itself must be a 5xx, and one that cannot must be a 4xx. docs/write/line-protocol.md lists
- * what each agent does with each status.
+ * away by itself must be a 5xx, and one that cannot must be a 4xx. docs/write/line-protocol.md
+ * lists what each agent does with each status.
  */
 #include "node/api/http/http_internal.h"
 
