@@ -3,7 +3,7 @@
  *
  * A torn program or erase changes a random subset of the bits that it should. With a unit of 8
  * bytes or more the flash has ECC, so a torn unit may also become unreadable. One fault in four
- * leaves the power on, and half of those report success. Include it after millrace_outbox.h.
+ * leaves the power on, and half of those report success.
  */
 #ifndef TESTS_SUPPORT_FLASH_RIG_H
 #define TESTS_SUPPORT_FLASH_RIG_H
@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/embedded/millrace_outbox.h"
 #include "tests/support/seed.h"
 
 #define RIG_TIME_MS          UINT64_C(1700000000000)
