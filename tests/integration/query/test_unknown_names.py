@@ -54,6 +54,7 @@ EXPRESSIONS = {
     "max(oven_temp) > 250": 'no metric is named "oven_temp"; did you mean "ovens_temp"?',
     "silo_level + rate(level[1m])": 'no metric is named "level"; did you mean "silo_level"?',
     "ovens_temp and max_over_time(sugar[5m:1m])": 'no metric is named "sugar"',
+    "count(ALERTS{alertname='Never'}) > 5": None,
     "esp_temp > 10": '"esp_temp" is the string field "temp" of table "esp", but PromQL reads only numbers; '
                      'did you mean "esp_temp_float"?'}
 

@@ -1,8 +1,19 @@
 #include "node/query/promql/eval/promql_absence.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "storage/text/quote.h"
+
+/* The site writes the state of alerts itself, and has none to write while all is well. */
+struct promql_absence promql_absence_of(const struct promql_node *selector, bool is_unknown)
+{
+    const char *name = selector_name(selector->selector);
+
+    if (strcmp(name, "ALERTS") == 0 || strcmp(name, "ALERTS_FOR_STATE") == 0)
+        return (struct promql_absence){PROMQL_HAS_DATA, NULL};
+    return (struct promql_absence){is_unknown ? PROMQL_UNKNOWN_NAME : PROMQL_NO_SAMPLES, selector};
+}
 
 void promql_absence_add(struct promql_absence *absence, const struct promql_node *node,
                         uint32_t arg, struct promql_absence operand)

@@ -29,6 +29,8 @@ struct promql_absence {
     const struct promql_node *selector; /* The one to blame. Borrowed from the tree. */
 };
 
+/** The absence of a selector that has read no series. */
+struct promql_absence promql_absence_of(const struct promql_node *selector, bool is_unknown);
 /** Merge the absence of operand number `arg` into that of its operator. */
 void promql_absence_add(struct promql_absence *absence, const struct promql_node *node,
                         uint32_t arg, struct promql_absence operand);

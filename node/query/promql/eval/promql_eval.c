@@ -359,8 +359,7 @@ static enum err step_load(struct promql_eval *eval, struct job_env *env, enum jo
     if (loaded.set.count == 0)
         promql_absence_add(
             &frame->absence, frame->op.node, 0,
-            (struct promql_absence){loaded.is_unknown ? PROMQL_UNKNOWN_NAME : PROMQL_NO_SAMPLES,
-                                    promql_fetch_selector(frame->op.node)});
+            promql_absence_of(promql_fetch_selector(frame->op.node), loaded.is_unknown));
     frame->op.set = loaded.set;
     frame->op.set.grid = frame->op.grid; /* The load's grid was shifted by the offset. */
     if (loaded.aggregated)
