@@ -1,25 +1,15 @@
 #include "client/cli/admin/cli_mqtt_earlier.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
+#include "client/cli/admin/cli_mqtt_erase.h"
 #include "client/cli/admin/cli_mqtt_letters.h"
-#include "client/cli/data/cli_influxql.h"
-#include "client/cli/output/cli_impact.h"
-#include "client/common/payload/payload_ties.h"
 #include "client/lib/client.h"
-#include "storage/text/number_text.h"
 
-enum {
-    RUN_ROWS_MAX = 1024, /* With the next, this keeps a statement within InfluxQL's limits. */
-    RUN_BYTES_MAX = 48 * 1024,
-    TIMEOUT_MS = 120000, /* A delete may wait a minute for earlier ones. */
-};
-
-struct old_value {
-    struct payload_ties_cell cell;
-    bool is_current; /* The new rows have it in the same place. */
+/* A set of hashes. */
+struct set {
+    struct bytes hashes;
+    size_t sorted; /* Its size when it was last sorted. */
 };
 
 struct old_row {
@@ -28,7 +18,9 @@ struct old_row {
     size_t texts_at; /* Its table, and the name and value of each tag, all with a NUL. */
     size_t first;    /* The index of its first value. */
     uint32_t value_count, tag_count;
+    uint32_t owner;
     bool has_time; /* It has a timestamp of its own, which other messages may have too. */
+    bool is_moved; /* The new rows have all its values, in whatever place. */
     bool is_found;
 };
 
@@ -36,7 +28,9 @@ struct cli_mqtt_earlier {
     struct payload *payload;
     struct payload_rules *rules; /* Owned: the old rule of the last letter; NULL: it had none. */
     struct bytes rows, values, texts;
-    struct bytes current; /* The sorted place_of() of the new values of one letter. */
+    struct cli_mqtt_erase *erase;
+    struct set given, kept;      /* The place_of() of the old and of the new values. */
+    struct set current, sources; /* For one letter: its new place_of() and source_of(). */
     struct line row;
 };
 
@@ -44,8 +38,9 @@ struct cli_mqtt_earlier *cli_mqtt_earlier_new(void)
 {
     struct cli_mqtt_earlier *earlier = calloc(1, sizeof *earlier);
 
-    if (earlier != NULL && (earlier->payload = payload_new()) == NULL) {
-        free(earlier);
+    if (earlier != NULL && ((earlier->payload = payload_new()) == NULL ||
+                            (earlier->erase = cli_mqtt_erase_new()) == NULL)) {
+        cli_mqtt_earlier_free(earlier);
         return NULL;
     }
     return earlier;
@@ -60,7 +55,11 @@ void cli_mqtt_earlier_free(struct cli_mqtt_earlier *earlier)
     bytes_fini(&earlier->rows);
     bytes_fini(&earlier->values);
     bytes_fini(&earlier->texts);
-    bytes_fini(&earlier->current);
+    bytes_fini(&earlier->given.hashes);
+    bytes_fini(&earlier->kept.hashes);
+    bytes_fini(&earlier->current.hashes);
+    bytes_fini(&earlier->sources.hashes);
+    cli_mqtt_erase_free(earlier->erase);
     free(earlier);
 }
 
@@ -90,33 +89,76 @@ static uint64_t place_of(uint64_t series, struct payload_ties_cell cell)
     return series + key_hash(&cell, sizeof cell);
 }
 
-static int compare_places(const void *left, const void *right)
+static int compare_hashes(const void *left, const void *right)
 {
     uint64_t a = *(const uint64_t *)left, b = *(const uint64_t *)right;
 
     return (a > b) - (a < b);
 }
 
-static void note_current(struct cli_mqtt_earlier *earlier, const struct payload *current,
-                         uint32_t count, int64_t arrival_ns)
+static void set_add(struct set *set, uint64_t hash)
+{
+    bytes_put(&set->hashes, &hash, sizeof hash);
+}
+
+static void set_cut(struct set *set, size_t size)
+{
+    set->hashes.size = size;
+    set->sorted = 0;
+}
+
+static bool set_has(struct set *set, uint64_t hash)
+{
+    size_t count = set->hashes.size / sizeof hash;
+
+    if (count == 0)
+        return false;
+    if (set->sorted != set->hashes.size)
+        qsort(set->hashes.data, count, sizeof hash, compare_hashes);
+    set->sorted = set->hashes.size;
+    return bsearch(&hash, set->hashes.data, count, sizeof hash, compare_hashes) != NULL;
+}
+
+static void add_places(struct set *set, const struct line *row)
+{
+    uint64_t series = series_of(row);
+
+    for (uint32_t i = 0; i < row->field_count; i++)
+        set_add(set, place_of(series, payload_ties_cell(&row->fields[i], row->time_ns)));
+}
+
+/* What identifies a value under any rule: where the message has its text, or else its content. */
+static uint64_t source_of(struct slice message, const struct line_field *field)
+{
+    uintptr_t at = (uintptr_t)field->text.data - (uintptr_t)message.data;
+
+    return at < message.size ? key_hash(&at, sizeof at) : payload_ties_cell(field, 0).value;
+}
+
+static void note_current(struct cli_mqtt_earlier *earlier, const struct dead_letter *letter,
+                         const struct payload *current, uint32_t count, bool is_moved)
 {
     struct line *row = &earlier->row;
+    struct line_field name = {.name = {"", 0}, .type = FIELD_STRING};
 
-    bytes_clear(&earlier->current);
+    set_cut(&earlier->current, 0);
+    set_cut(&earlier->sources, 0);
     for (uint32_t at = 0; at < count; at++) {
-        uint64_t series;
-
-        payload_row(current, at, arrival_ns, row);
-        series = series_of(row);
+        if (letter->is_retained && !payload_row_has_time(current, at))
+            continue;
+        payload_row(current, at, letter->arrival_ns, row);
+        if (!is_moved)
+            add_places(&earlier->current, row);
+        for (uint32_t i = 0; i < row->tag_count; i++) {
+            name.text = row->tags[i].value;
+            set_add(&earlier->sources, source_of(letter->payload, &name));
+        }
         for (uint32_t i = 0; i < row->field_count; i++) {
-            uint64_t place = place_of(series, payload_ties_cell(&row->fields[i], row->time_ns));
-
-            bytes_put(&earlier->current, &place, sizeof place);
+            name.text = row->fields[i].name;
+            set_add(&earlier->sources, source_of(letter->payload, &name));
+            set_add(&earlier->sources, source_of(letter->payload, &row->fields[i]));
         }
     }
-    if (earlier->current.size > 0)
-        qsort(earlier->current.data, earlier->current.size / sizeof(uint64_t), sizeof(uint64_t),
-              compare_places);
 }
 
 static void put_string(struct bytes *texts, struct slice text)
@@ -126,35 +168,35 @@ static void put_string(struct bytes *texts, struct slice text)
 }
 
 /* Note `earlier->row`. Returns whether the new rows have all its values. */
-static bool note_row(struct cli_mqtt_earlier *earlier, bool has_time)
+static bool note_row(struct cli_mqtt_earlier *earlier, uint32_t owner, struct slice message,
+                     bool has_time)
 {
     const struct line *row = &earlier->row;
     struct old_row old = {.series = series_of(row),
                           .time_ns = row->time_ns,
                           .texts_at = earlier->texts.size,
-                          .first = earlier->values.size / sizeof(struct old_value),
+                          .first = earlier->values.size / sizeof(struct payload_ties_cell),
                           .value_count = row->field_count,
                           .tag_count = row->tag_count,
-                          .has_time = has_time};
+                          .owner = owner,
+                          .has_time = has_time,
+                          .is_moved = true};
     bool is_current = true;
 
-    bytes_put(&earlier->rows, &old, sizeof old);
     put_string(&earlier->texts, row->table);
     for (uint32_t i = 0; i < row->tag_count; i++) {
         put_string(&earlier->texts, row->tags[i].name);
         put_string(&earlier->texts, row->tags[i].value);
     }
     for (uint32_t i = 0; i < row->field_count; i++) {
-        struct old_value value = {.cell = payload_ties_cell(&row->fields[i], row->time_ns)};
-        uint64_t place = place_of(old.series, value.cell);
+        struct payload_ties_cell cell = payload_ties_cell(&row->fields[i], row->time_ns);
 
-        value.is_current =
-            earlier->current.size > 0 &&
-            bsearch(&place, earlier->current.data, earlier->current.size / sizeof place,
-                    sizeof place, compare_places) != NULL;
-        is_current &= value.is_current;
-        bytes_put(&earlier->values, &value, sizeof value);
+        is_current &= set_has(&earlier->current, place_of(old.series, cell));
+        old.is_moved &= set_has(&earlier->sources, source_of(message, &row->fields[i]));
+        bytes_put(&earlier->values, &cell, sizeof cell);
     }
+    add_places(&earlier->given, row);
+    bytes_put(&earlier->rows, &old, sizeof old);
     return is_current;
 }
 
@@ -170,11 +212,13 @@ static enum err use_rule(struct cli_mqtt_earlier *earlier, struct slice text)
                          : ERR_OK;
 }
 
-enum err cli_mqtt_earlier_add(struct cli_mqtt_earlier *earlier, const struct dead_letter *letter,
+enum err cli_mqtt_earlier_add(struct cli_mqtt_earlier *earlier, uint32_t owner,
+                              const struct dead_letter *letter,
                               const struct payload_message *message, const struct payload *current,
-                              uint32_t count)
+                              uint32_t count, bool is_moved)
 {
     size_t rows = earlier->rows.size, values = earlier->values.size, texts = earlier->texts.size;
+    size_t given = earlier->given.hashes.size;
     struct payload_result old;
     bool is_current = true;
     enum err err = use_rule(earlier, letter->rule);
@@ -182,33 +226,40 @@ enum err cli_mqtt_earlier_add(struct cli_mqtt_earlier *earlier, const struct dea
     if (err != ERR_OK ||
         (err = payload_decode(earlier->payload, earlier->rules, message, &old)) != ERR_OK)
         return err;
-    note_current(earlier, current, old.row_count > 0 ? count : 0, letter->arrival_ns);
+    note_current(earlier, letter, current, old.row_count > 0 ? count : 0, is_moved);
     for (uint32_t at = 0; at < old.row_count; at++) {
         bool has_time = payload_row_has_time(earlier->payload, at);
 
         payload_row(earlier->payload, at, letter->arrival_ns, &earlier->row);
         if (has_time || !letter->is_retained)
-            is_current &= note_row(earlier, has_time);
+            is_current &= note_row(earlier, owner, letter->payload, has_time);
     }
     if (earlier->rows.failed || earlier->values.failed || earlier->texts.failed ||
-        earlier->current.failed)
+        earlier->given.hashes.failed || earlier->current.hashes.failed ||
+        earlier->sources.hashes.failed)
         return err_set(ERR_NO_MEMORY, "no memory for the earlier rows of a message");
     if (is_current) {
         earlier->rows.size = rows;
         earlier->values.size = values;
         earlier->texts.size = texts;
+        set_cut(&earlier->given, given);
     }
     return ERR_OK;
 }
 
-/* ---- Stored rows --------------------------------------------------------------------------- */
+bool cli_mqtt_earlier_has(struct cli_mqtt_earlier *earlier, const struct line *row,
+                          const struct payload_ties_cell *stored)
+{
+    return set_has(&earlier->given, place_of(series_of(row), *stored));
+}
 
-/* Neighboring stored rows that are all to be deleted. */
-struct run {
-    int64_t first_ns, last_ns;
-    size_t terms_at, terms_end; /* Its condition on fields. */
-    uint32_t count;
-};
+void cli_mqtt_earlier_keep(struct cli_mqtt_earlier *earlier, const struct line *row)
+{
+    if (!cli_mqtt_earlier_is_empty(earlier))
+        add_places(&earlier->kept, row);
+}
+
+/* ---- Stored rows --------------------------------------------------------------------------- */
 
 /* The pass over the stored rows of one series. */
 struct pass {
@@ -218,15 +269,11 @@ struct pass {
     uint64_t series;
     const char *table;
     struct millrace_condition where[TAG_COUNT_MAX];
-    uint32_t tag_count;
-    struct run open;
-    struct bytes runs, terms;
-    struct bytes others; /* Conditions that exclude the series which have further tags. */
 
     /* For the current stored row: */
     struct payload_ties_cell cells[LINE_FIELDS_MAX];
     bool is_claimed[LINE_FIELDS_MAX];
-    uint32_t obsolete; /* A field that the new rows lack; UINT32_MAX: there is none. */
+    bool is_needed[LINE_FIELDS_MAX]; /* Another message may have given it too. */
 };
 
 static uint32_t find_cell(const struct pass *pass, uint64_t name)
@@ -243,7 +290,7 @@ static uint32_t find_cell(const struct pass *pass, uint64_t name)
 static void claim(struct pass *pass, struct old_row *old)
 {
     const struct line *row = &pass->earlier->row;
-    const struct old_value *values = (const void *)pass->earlier->values.data;
+    const struct payload_ties_cell *values = (const void *)pass->earlier->values.data;
     bool is_tie = old->has_time && old->time_ns % PAYLOAD_TIE_UNIT_NS == 0 &&
                   row->time_ns % PAYLOAD_TIE_UNIT_NS != 0;
 
@@ -251,166 +298,66 @@ static void claim(struct pass *pass, struct old_row *old)
         return;
     values += old->first;
     for (uint32_t i = 0; i < old->value_count && old->has_time; i++) {
-        uint32_t at = find_cell(pass, values[i].cell.name);
+        uint32_t at = find_cell(pass, values[i].name);
 
-        if (at == row->field_count || pass->cells[at].value != values[i].cell.value)
+        if (at == row->field_count || pass->cells[at].value != values[i].value)
             return;
     }
     for (uint32_t i = 0; i < old->value_count; i++) {
-        uint32_t at = find_cell(pass, values[i].cell.name);
+        uint32_t at = find_cell(pass, values[i].name);
 
-        if (at == row->field_count || pass->cells[at].value != values[i].cell.value)
+        if (at == row->field_count || pass->cells[at].value != values[i].value)
             continue;
         pass->is_claimed[at] = true;
-        /* A text, such as an unused time, is the least likely to be in another row. */
-        if (!values[i].is_current &&
-            (pass->obsolete == UINT32_MAX || row->fields[at].type == FIELD_STRING))
-            pass->obsolete = at;
+        pass->is_needed[at] |= old->has_time && !old->is_moved;
     }
     old->is_found = true;
 }
 
-static bool is_to_be_deleted(struct pass *pass)
+/* Decide which values of the stored row to delete. */
+static void choose(struct pass *pass, bool *goes)
 {
     const struct line *row = &pass->earlier->row;
-    bool is_whole = true;
+    bool has_obsolete = false, is_proven = row->field_count < LINE_FIELDS_MAX;
 
     while (pass->at < pass->end && pass->at->time_ns <= row->time_ns - PAYLOAD_TIES_SPAN_NS)
         pass->at++;
-    pass->obsolete = UINT32_MAX;
     for (uint32_t i = 0; i < row->field_count; i++) {
-        pass->cells[i] = payload_ties_cell(&row->fields[i], 0);
-        pass->is_claimed[i] = false;
+        pass->cells[i] = payload_ties_cell(&row->fields[i], row->time_ns);
+        pass->is_claimed[i] = pass->is_needed[i] = false;
     }
     for (struct old_row *old = pass->at; old < pass->end && old->time_ns <= row->time_ns; old++)
         claim(pass, old);
-    for (uint32_t i = 0; i < row->field_count; i++)
-        is_whole &= pass->is_claimed[i];
-    if (pass->obsolete == UINT32_MAX)
-        return false;
-    pass->counts->spared += !is_whole;
-    return is_whole;
-}
-
-static void put_term(struct bytes *out, const struct line_field *field)
-{
-    char text[NUMBER_TEXT_CAPACITY + 2], *end;
-
-    cli_impact_quote(out, '"', field->name);
-    bytes_put_text(out, "::field = ");
-    if (field->type == FIELD_STRING) {
-        cli_impact_quote(out, '\'', field->text);
-        return;
+    for (uint32_t i = 0; i < row->field_count; i++) {
+        goes[i] = !set_has(&pass->earlier->kept, place_of(pass->series, pass->cells[i]));
+        has_obsolete |= goes[i] && pass->is_claimed[i];
+        is_proven &= !goes[i] || (pass->is_claimed[i] && !pass->is_needed[i]);
     }
-    if (field->type == FIELD_BOOL)
-        end = stpcpy(text, field->bits != 0 ? "true" : "false");
-    else if (field->type == FIELD_INT)
-        end = number_text_int(text, (int64_t)field->bits);
-    else if (field->type == FIELD_UINT)
-        end = number_text_uint(text, field->bits);
-    else
-        end = number_text_float(text, field->bits, false);
-    if (field->type == FIELD_FLOAT && memchr(text, '.', (size_t)(end - text)) == NULL)
-        end = mempcpy(end, ".0", 2);
-    bytes_put(out, text, (size_t)(end - text));
-}
-
-static void end_run(struct pass *pass)
-{
-    pass->open.terms_end = pass->terms.size;
-    if (pass->open.count > 0)
-        bytes_put(&pass->runs, &pass->open, sizeof pass->open);
-    pass->open = (struct run){.terms_at = pass->terms.size};
-}
-
-static void extend_run(struct pass *pass)
-{
-    const struct line *row = &pass->earlier->row;
-
-    if (pass->open.count == RUN_ROWS_MAX || pass->terms.size - pass->open.terms_at > RUN_BYTES_MAX)
-        end_run(pass);
-    if (pass->open.count++ == 0)
-        pass->open.first_ns = row->time_ns;
-    else
-        bytes_put_text(&pass->terms, " OR ");
-    pass->open.last_ns = row->time_ns;
-    put_term(&pass->terms, &row->fields[pass->obsolete]);
-}
-
-static void put_tag(struct bytes *out, struct slice name, struct slice value)
-{
-    bytes_put_text(out, " AND ");
-    cli_impact_quote(out, '"', name);
-    bytes_put_text(out, "::tag = ");
-    cli_impact_quote(out, '\'', value);
-}
-
-static void exclude_series(struct pass *pass, const struct line *row)
-{
-    for (const struct tag *tag = row->tags; tag < row->tags + row->tag_count; tag++) {
-        size_t start = pass->others.size;
-        bool is_own = false;
-
-        for (uint32_t i = 0; i < pass->tag_count; i++)
-            is_own |= slice_is(tag->name, pass->where[i].tag);
-        if (is_own)
-            continue;
-        put_tag(&pass->others, tag->name, slice_from_text(""));
-        if (!pass->others.failed && memmem(pass->others.data, start, pass->others.data + start,
-                                           pass->others.size - start) != NULL)
-            pass->others.size = start;
-    }
+    pass->counts->spared += has_obsolete && !is_proven;
+    if (!is_proven)
+        memset(goes, 0, row->field_count * sizeof *goes);
 }
 
 static int take_part(void *ctx, const struct millrace_result *part)
 {
     struct pass *pass = ctx;
     struct line *row = &pass->earlier->row;
+    bool goes[LINE_FIELDS_MAX];
 
     for (size_t at = 0; at < millrace_result_rows(part); at++) {
         cli_mqtt_letters_get_row(part, at, row);
         row->table = slice_from_text(pass->table);
-        if (series_of(row) != pass->series)
-            exclude_series(pass, row);
-        else if (row->field_count < LINE_FIELDS_MAX && is_to_be_deleted(pass))
-            extend_run(pass);
-        else
-            end_run(pass);
+        if (series_of(row) != pass->series) {
+            cli_mqtt_erase_other(pass->earlier->erase, row);
+        } else {
+            choose(pass, goes);
+            cli_mqtt_erase_row(pass->earlier->erase, row, goes);
+        }
     }
     return 0;
 }
 
 /* ---- Deleting ------------------------------------------------------------------------------ */
-
-static enum err delete_run(const struct pass *pass, struct millrace *m, const struct run *run)
-{
-    struct bytes text = {0}, items = {0};
-    char times[96];
-    enum err err;
-
-    bytes_put_text(&text, "DELETE FROM ");
-    cli_impact_quote(&text, '"', slice_from_text(m->database));
-    bytes_put_text(&text, "..");
-    cli_impact_quote(&text, '"', slice_from_text(pass->table));
-    (void)snprintf(times, sizeof times, " WHERE time >= %" PRId64 " AND time <= %" PRId64,
-                   run->first_ns, run->last_ns);
-    bytes_put_text(&text, times);
-    for (uint32_t i = 0; i < pass->tag_count; i++)
-        put_tag(&text, slice_from_text(pass->where[i].tag), slice_from_text(pass->where[i].value));
-    if (pass->others.size > 0)
-        bytes_put(&text, pass->others.data, pass->others.size);
-    bytes_put_text(&text, " AND (");
-    bytes_put(&text, pass->terms.data + run->terms_at, run->terms_end - run->terms_at);
-    bytes_put(&text, ")", 2);
-    err = text.failed
-              ? err_set(ERR_NO_MEMORY, "no memory for a statement")
-              : cli_influxql_fetch(m, (const char *)text.data,
-                                   &(struct millrace_query){.timeout_ms = TIMEOUT_MS}, &items);
-    bytes_fini(&text);
-    bytes_fini(&items);
-    pass->counts->replaced += err == ERR_OK ? run->count : 0;
-    return err;
-}
 
 static enum err remove_series(struct pass *pass, struct millrace *m)
 {
@@ -420,29 +367,23 @@ static enum err remove_series(struct pass *pass, struct millrace *m)
                                    .where_count = pass->at->tag_count,
                                    .from_ns = pass->at->time_ns,
                                    .consistency = "linearizable"};
-    const struct run *runs;
     enum err err;
 
     if (__builtin_add_overflow(pass->end[-1].time_ns, PAYLOAD_TIES_SPAN_NS, &query.to_ns))
         query.to_ns = INT64_MAX;
     pass->table = text;
-    pass->tag_count = pass->at->tag_count;
-    for (uint32_t i = 0; i < pass->tag_count; i++) {
+    for (uint32_t i = 0; i < pass->at->tag_count; i++) {
         pass->where[i].tag = text += strlen(text) + 1;
         pass->where[i].value = text += strlen(text) + 1;
     }
+    cli_mqtt_erase_begin(pass->earlier->erase, pass->table, pass->where, pass->at->tag_count);
     if (query.where_count > QUERY_TAGS_MAX) /* The hash tells the series apart in any case. */
         query.where_count = QUERY_TAGS_MAX;
     err = (enum err)millrace_scan(m, &query, take_part, pass);
     if (err != ERR_OK)
         return err == ERR_NOT_FOUND ? ERR_OK : err;
-    end_run(pass);
-    if (pass->runs.failed || pass->terms.failed || pass->others.failed)
-        return err_set(ERR_NO_MEMORY, "no memory for the rows of a series");
-    runs = (const void *)pass->runs.data;
-    for (size_t i = 0; i < pass->runs.size / sizeof *runs && err == ERR_OK; i++)
-        err = delete_run(pass, m, &runs[i]);
-    return err;
+    return cli_mqtt_erase_end(pass->earlier->erase, m, &pass->counts->replaced,
+                              &pass->counts->spared);
 }
 
 static int compare_rows(const void *left, const void *right)
@@ -454,12 +395,30 @@ static int compare_rows(const void *left, const void *right)
     return (a->time_ns > b->time_ns) - (a->time_ns < b->time_ns);
 }
 
+/* Forget the rows of messages that are not stored. Returns how many are left. */
+static size_t select_rows(struct cli_mqtt_earlier *earlier,
+                          const struct cli_mqtt_earlier_owners *owners)
+{
+    struct old_row *rows = (void *)earlier->rows.data;
+    size_t count = 0;
+
+    for (size_t at = 0; at < earlier->rows.size / sizeof *rows; at++) {
+        if (owners->is_stored(owners->ctx, rows[at].owner))
+            rows[count++] = rows[at];
+        else
+            owners->on_stay(owners->ctx, rows[at].owner, ERR_OK);
+    }
+    return count;
+}
+
 enum err cli_mqtt_earlier_remove(struct cli_mqtt_earlier *earlier, struct millrace *m,
+                                 const struct cli_mqtt_earlier_owners *owners,
                                  struct cli_mqtt_earlier_counts *counts)
 {
     struct old_row *rows = (void *)earlier->rows.data;
-    size_t count = earlier->rows.size / sizeof *rows;
-    enum err err = ERR_OK;
+    size_t count = select_rows(earlier, owners);
+    enum err err =
+        earlier->kept.hashes.failed ? err_set(ERR_NO_MEMORY, "no memory for the new rows") : ERR_OK;
 
     if (count > 0)
         qsort(rows, count, sizeof *rows, compare_rows);
@@ -470,17 +429,20 @@ enum err cli_mqtt_earlier_remove(struct cli_mqtt_earlier *earlier, struct millra
             end++;
         pass.at = rows + at;
         pass.end = rows + end;
-        err = remove_series(&pass, m);
-        bytes_fini(&pass.runs);
-        bytes_fini(&pass.terms);
-        bytes_fini(&pass.others);
+        if ((err = remove_series(&pass, m)) == ERR_OK)
+            continue;
+        err = err_wrap(err, "the new rows are stored, but the earlier ones cannot be deleted%s",
+                       err == ERR_DENIED ? " without the role admin" : "");
+        if (err != ERR_DENIED && err != ERR_INVALID && err != ERR_LIMIT)
+            break;
+        for (size_t i = at; i < end; i++)
+            owners->on_stay(owners->ctx, rows[i].owner, err);
+        err = ERR_OK;
     }
     bytes_clear(&earlier->rows);
     bytes_clear(&earlier->values);
     bytes_clear(&earlier->texts);
-    if (err == ERR_DENIED)
-        return err_wrap(err,
-                        "replacing the rows that messages gave before requires the role admin");
-    return err == ERR_OK ? ERR_OK
-                         : err_wrap(err, "cannot delete the rows that messages gave before");
+    set_cut(&earlier->given, 0);
+    set_cut(&earlier->kept, 0);
+    return err;
 }

@@ -1,8 +1,8 @@
 /*
  * cli_mqtt_replay.c - `millrace mqtt replay`: decodes dead letters again, and stores their rows.
  *
- *     a batch of letters --> delete their earlier rows (cli_mqtt_earlier.h) --> write their rows
- *                                            --committed--> their new states --committed--> ...
+ *     a batch of letters --> write their rows --committed--> delete their earlier rows
+ *                            (cli_mqtt_earlier.h) --> their new states --committed--> ...
  *
  * REPEATS    A letter is marked only after its rows are committed. Their timestamps follow from its
  *            arrival time, so the rows of an interrupted replay replace themselves in the next.
@@ -43,7 +43,7 @@ enum {
 /* A letter of the batch. */
 struct entry {
     struct dead_letter letter; /* Its new state, without its payload. */
-    bool is_unchanged;         /* Nothing was written for it. */
+    bool is_unchanged;         /* Its stored state, with its rule, stays as it is. */
     bool is_doubted;           /* Its new rows may still lack an identity or a time. */
     bool was_rejected;
     /* Unless it is unchanged, its topic, client and payload are there in `texts`. */
@@ -83,6 +83,7 @@ struct replay {
     struct cli_mqtt_earlier_counts earlier_rows;
     json_t *failing; /* A summary. */
 
+    struct policy_storage database; /* That of the batch. */
     uint32_t entry_count;
     struct entry entries[CLI_MQTT_LETTERS_BATCH];
     struct bytes texts, scratch;
@@ -253,8 +254,10 @@ static enum err spare_corrections(struct replay *replay, const struct payload_hi
     else
         err = err_wrap(ERR_UNAVAILABLE, "cannot read a series");
     cells = (const void *)history->cells.data;
-    for (size_t i = 0; i < history->cells.size / sizeof *cells; i++)
-        spare_value(row->line, &cells[i]);
+    for (size_t i = 0; i < history->cells.size / sizeof *cells; i++) {
+        if (!cli_mqtt_earlier_has(replay->earlier, row->line, &cells[i]))
+            spare_value(row->line, &cells[i]);
+    }
     replay->corrected += before - row->line->field_count;
     if (history->cells.failed)
         err = err_set(ERR_NO_MEMORY, "no memory to read a series");
@@ -293,6 +296,8 @@ static enum err write_rows(struct replay *replay, struct entry *entry, struct sl
             err = place_row(replay, &row);
         if (writes && err == ERR_OK && replay->row.field_count > 0)
             err = write_row(replay, m, entry, true);
+        if (slice_equal(database, policy_storage_name(&replay->database)))
+            cli_mqtt_earlier_keep(replay->earlier, &replay->row);
         entry->rows += err == ERR_OK;
         if (err_is_rejection(err) && entry->failure.code == ERR_OK)
             err_save(&entry->failure, err);
@@ -405,8 +410,8 @@ static enum err replay_letter(void *ctx, const char *database, const struct dead
     }
     /* A rule that ignores a message only dismisses it. */
     if (result.row_count > 0 && !options->is_dry)
-        err = cli_mqtt_earlier_add(replay->earlier, letter, &message, replay->payload,
-                                   slice_equal(target, own) ? result.row_count : 0);
+        err = cli_mqtt_earlier_add(replay->earlier, replay->entry_count - 1, letter, &message,
+                                   replay->payload, result.row_count, !slice_equal(target, own));
     if (err != ERR_INVALID)
         return err == ERR_OK ? accept_letter(replay, entry, letter, &result) : err;
     set_reason(entry, slice_from_text(err_detail()));
@@ -481,27 +486,45 @@ static enum err write_states(struct replay *replay, const char *policy, uint32_t
     return err == ERR_OK ? ERR_OK : err_wrap(err, "cannot mark messages as replayed");
 }
 
+static bool is_stored(void *ctx, uint32_t owner)
+{
+    const struct entry *entry = &((const struct replay *)ctx)->entries[owner];
+
+    return entry->failed_rows == 0 && entry->failure.code == ERR_OK;
+}
+
+/* The letter keeps its old rule, by which the next replay finds its earlier rows. */
+static void on_stay(void *ctx, uint32_t owner, enum err err)
+{
+    struct entry *entry = &((struct replay *)ctx)->entries[owner];
+
+    entry->is_unchanged = true;
+    if (err != ERR_OK)
+        set_reason(entry, slice_from_text(err_detail()));
+}
+
 static enum err finish_batch(void *ctx, const char *policy)
 {
     struct replay *replay = ctx;
     uint32_t count = replay->entry_count;
-    struct policy_storage database;
+    struct policy_storage *database = &replay->database;
+    struct cli_mqtt_earlier_owners owners = {is_stored, on_stay, replay};
     struct millrace *m = NULL;
     enum err err = ERR_OK;
 
     replay->entry_count = 0;
-    (void)policy_join(policy_owner(slice_from_text(policy)), slice_from_text(""), &database);
-    if (!cli_mqtt_earlier_is_empty(replay->earlier) &&
-        (err = find_target(replay, policy_storage_name(&database), &m)) == ERR_OK)
-        err = cli_mqtt_earlier_remove(replay->earlier, m, &replay->earlier_rows);
+    (void)policy_join(policy_owner(slice_from_text(policy)), slice_from_text(""), database);
     for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
         if (!replay->entries[i].is_unchanged)
-            err = write_entry(replay, &replay->entries[i], policy_storage_name(&database));
+            err = write_entry(replay, &replay->entries[i], policy_storage_name(database));
     }
     bytes_clear(&replay->texts);
     await_responses(replay);
+    if (err == ERR_OK && !cli_mqtt_earlier_is_empty(replay->earlier) &&
+        (err = find_target(replay, policy_storage_name(database), &m)) == ERR_OK)
+        err = cli_mqtt_earlier_remove(replay->earlier, m, &owners, &replay->earlier_rows);
     for (uint32_t i = 0; i < count && err == ERR_OK; i++)
-        err = settle(replay, &replay->entries[i], database.text);
+        err = settle(replay, &replay->entries[i], database->text);
     return err != ERR_OK || replay->options->is_dry ? err : write_states(replay, policy, count);
 }
 
@@ -587,7 +610,8 @@ static void report(const struct replay *replay)
         printf("Earlier rows of these messages that were replaced: %" PRIu64 "\n",
                replay->earlier_rows.replaced);
     if (replay->earlier_rows.spared > 0)
-        printf("Earlier rows that stay because they also have other values: %" PRIu64 "\n",
+        printf("Earlier rows that stay because they may not be these messages' alone: %" PRIu64
+               "\n",
                replay->earlier_rows.spared);
     if (replay->bad_quality > 0)
         printf("Values that their source marked as bad or stale: %" PRIu64 "\n",

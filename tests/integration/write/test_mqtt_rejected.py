@@ -226,8 +226,7 @@ def test_a_replay_moves_colliding_sensors_to_their_series_and_spares_other_readi
     assert 'set tags: ["mac"] in a rule' in must(site.run("mqtt", "status", "--db", "ble"))
     reload(site, {"topic": "ble", "database": "ble", "tags": ["mac"]})
     assert replay(site, "--db", "ble") == (1, 0, 0)
-    lines = must(site.run("export", "--db", "ble", "--table", "ble")).splitlines()
-    assert sorted(line.rsplit(" ", 1)[0] for line in lines if line[0] != "#") == [
+    assert lines_of(site, "ble") == [
         "ble,mac=A temp=-18", "ble,mac=B temp=2.5", 'ble,topic=ble mac="A",temp=2.5', 'ble,topic=ble mac="B",temp=-18']
 
 
@@ -243,6 +242,66 @@ def test_a_replay_replaces_fields_of_every_type_and_a_dismissal_deletes_nothing(
     rows = query(site, "kinds", "SELECT * FROM kinds")
     assert [(row["topic"], row["x"], len(row)) for row in rows] == [
         (topic, n, size) for topic, size in (("kinds/a", 3), ("kinds/b", 4)) for n in range(len(values))]
+
+
+def lines_of(site, database):
+    lines = must(site.run("export", "--db", database)).splitlines()
+    return sorted(line.rsplit(" ", 1)[0] for line in lines if line[0] != "#")
+
+
+def test_a_replay_replaces_rows_whose_names_and_texts_a_condition_would_misread(site):
+    local = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(time.time() - 3600))
+    messages = {"a": {"Time": local, "Power": 412}, "b": {"TIME": local, "_name": 1, "s": "a\r\nb", "e": ""},
+                "c": {"Time": local, "long": "x" * 70000}, "tag": {"Time": local, "v": 1}}
+    rules = [{"topic": "odd/tag", "database": "odd", "client_tag": "TIME"}, {"topic": "odd/+", "database": "odd"}]
+    reload(site, *rules)
+    with Client(port(site.nodes[0]), client_id="c") as client:
+        assert not any(client.publish_all([(f"odd/{name}", json.dumps(one)) for name, one in messages.items()]))
+    reload(site, *({**rule, "zone": "UTC"} for rule in rules))
+    found = json.loads(must(site.run("mqtt", "replay", "--db", "odd", "--json")))
+    assert (found["stored"], found["replaced"], found["spared"]) == (4, 3, 1)
+    rows = query(site, "odd", "SELECT * FROM odd")
+    assert sorted((row["topic"], row["time"] % 10**9 == 0) for row in rows) == [
+        ("odd/a", True), ("odd/b", True), ("odd/c", True), ("odd/tag", False), ("odd/tag", True)]
+
+
+def test_a_replay_deletes_nothing_of_a_message_whose_new_rows_are_refused(site):
+    must(site.run("db", "create", "safe", "--retention", "1d"))
+    reload(site, {"topic": "safe", "database": "safe"})
+    with Client(port(site.nodes[0])) as client:
+        for days in 0, 9:
+            at = int(time.time()) - days * 86400 - 5
+            assert client.publish("safe", json.dumps({"at": at, "v": days, "": 0})) == 0
+    old, = (line for line in lines_of(site, "safe") if line.endswith("v=9"))
+    reload(site, {"topic": "safe", "database": "safe", "table": "new", "time": "at", "fields": ["v"]})
+    assert replay(site, "--db", "safe") == (1, 0, 1)
+    assert lines_of(site, "safe") == ["new,topic=safe v=0", old]
+    must(site.run("db", "alter", "safe", "--retention", "30d"))
+    wait_success(lambda: site.run("mqtt", "replay", "--db", "safe"))
+    assert lines_of(site, "safe") == ["new,topic=safe v=0", "new,topic=safe v=9"]
+
+
+def test_a_replay_overwrites_a_row_in_place_and_spares_the_rows_between(site):
+    reload(site, {"topic": "place", "database": "place"})
+    with Client(port(site.nodes[0])) as client:
+        kept_one, other = '{"v":1,"Time":"x","n":{"v":2},"":0}', '{"v":1,"Time":"x","n":{"v":2}}'
+        assert not any(client.publish_all([("place", text) for text in (kept_one, other, kept_one, kept_one)]))
+    reload(site, {"topic": "place", "database": "place", "fields": ["n"]})
+    found = json.loads(must(site.run("mqtt", "replay", "--db", "place", "--json")))
+    assert (found["replaced"], found["spared"], found["corrected"]) == (3, 0, 0)
+    assert lines_of(site, "place") == ['place,topic=place Time="x",n_v=2,v=1'] + ["place,topic=place v=2"] * 3
+
+
+def test_a_replay_spares_a_value_that_another_message_may_have_given_too(site):
+    reload(site, {"topic": "equal", "database": "equal"})
+    with Client(port(site.nodes[0])) as client:
+        first = {"ts": int(time.time()), "t": 1}
+        for message in first, {**first, "a": {"b": 1}, "a_b": 2}:
+            assert client.publish("equal", json.dumps(message)) == 0
+    reload(site, {"topic": "equal", "database": "equal", "table": "new", "fields": ["a"]})
+    found = json.loads(must(site.run("mqtt", "replay", "--db", "equal", "--json")))
+    assert (found["replaced"], found["spared"]) == (0, 1)
+    assert lines_of(site, "equal") == ["equal,topic=equal a_b=2,t=1", "new,topic=equal b=1"]
 
 
 def test_the_kept_messages_of_a_policy_are_dropped_with_it(site):
