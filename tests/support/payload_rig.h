@@ -108,7 +108,7 @@ static inline void expect(const char *topic, const char *payload, const char *ro
 }
 
 /** As expect(), with ' for " in both texts, and with the counts of lost and of bad values. A likely
- * doubt counts as one that is lost, since it has the message kept too. */
+ * doubt, or any about positions, counts as one that is lost, since it has the message kept too. */
 static inline void expect_json(const char *topic, const char *payload, const char *rows,
                                uint32_t left_out, uint32_t bad_quality)
 {
@@ -121,7 +121,9 @@ static inline void expect_json(const char *topic, const char *payload, const cha
             *at = '"';
     }
     expect(topic, texts[0], texts[1]);
-    cr_expect(rig.result.left_out + (rig.result.doubt == PAYLOAD_DOUBT_LIKELY) == left_out &&
+    cr_expect(rig.result.left_out + (rig.result.doubt == PAYLOAD_DOUBT_LIKELY ||
+                                     strstr(rig.result.doubt_reason, "by position") != NULL) ==
+                      left_out &&
                   rig.result.bad_quality == bad_quality,
               "%.300s\n  has %u lost and %u bad values: %s%s", payload, rig.result.left_out,
               rig.result.bad_quality, rig.result.left_out_reason, rig.result.doubt_reason);

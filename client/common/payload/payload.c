@@ -203,11 +203,24 @@ static bool is_other(const struct payload *payload, struct slice text)
     return payload->rule->format == PAYLOAD_AUTO && text.data[0] != '{' && text.data[0] != '[';
 }
 
+/* A line of a log, such as "[D][sensor:094]: ready", goes on after a word in brackets. */
+static bool is_log_line(const struct payload *payload, struct slice text)
+{
+    size_t end = 1;
+
+    if (text.data[0] != '[' || payload->rule->format != PAYLOAD_AUTO ||
+        payload->message->content != PAYLOAD_CONTENT_UNKNOWN)
+        return false;
+    while (end < text.size && ascii_is_word(text.data[end]) && !ascii_is_digit(text.data[end]))
+        end++;
+    return end > 1 && end + 1 < text.size && text.data[end] == ']';
+}
+
 static enum err decode_utf8(struct payload *payload, struct slice text)
 {
     if (payload->rule->format == PAYLOAD_LINE)
         return payload_lines_rows(payload, text);
-    if (payload->rule->format == PAYLOAD_TEXT_ONLY)
+    if (payload->rule->format == PAYLOAD_TEXT_ONLY || is_log_line(payload, text))
         return decode_text(payload, text);
     return is_other(payload, text) ? decode_other(payload, text) : decode_json(payload, text);
 }

@@ -21,7 +21,7 @@
 #include "client/common/payload/payload_tables.h"
 
 enum { PAYLOAD_SCRATCH_SIZE = 32 * 1024, PAYLOAD_BUCKET_BITS = 14, PAYLOAD_UPTIMES = 4096 };
-enum { PAYLOAD_TRAILS = 4096, PAYLOAD_TEXTS = 16384 };
+enum { PAYLOAD_TRAILS = 4096, PAYLOAD_TEXTS = 16384, PAYLOAD_COLUMNS = 3 };
 
 #define PAYLOAD_IMPLAUSIBLE \
     "it is not plausible at the arrival time; to use it, set trust_time in a rule"
@@ -48,10 +48,19 @@ struct payload_trail {
     uint8_t score; /* For a text, how often it returns. For a time, how lately it has repeated. */
     uint8_t doubt; /* The `enum payload_doubt` of its last time. */
     bool was_off;  /* That time was far from the arrival. */
-    bool has_pace; /* As a local time, it has kept pace with the site at `offset_ns`. */
-    int64_t value; /* The last time, or the hash of the last text. */
+    bool has_pace; /* It has kept pace with the site; as a local time, at `offset_ns`. */
+    /* For a text, and each of the first numbers of its row: */
+    uint8_t splits[PAYLOAD_COLUMNS]; /* How regularly the number returns with the text. */
+    uint8_t drifts;                  /* A bit: it has differed between two rows with one text. */
+    int64_t value;                   /* The last time, or the hash of the last text. */
     int64_t offset_ns;
     int64_t probed_ns, probe_ns; /* An earlier arrival, and the offset at that time. */
+};
+
+/* A text that a field has had, and the first numbers of its last row. */
+struct payload_text {
+    uint32_t hash;
+    float numbers[PAYLOAD_COLUMNS];
 };
 
 struct payload_series {
@@ -101,7 +110,7 @@ struct payload {
     struct payload_uptime uptimes[PAYLOAD_UPTIMES];
     struct payload_tables tables;
     struct payload_trail trails[PAYLOAD_TRAILS];
-    uint32_t texts[PAYLOAD_TEXTS]; /* Parts of the hashes of texts that those fields have had. */
+    struct payload_text texts[PAYLOAD_TEXTS];
 
     /* The rest belongs to the builder: */
     void (*note)(void *ctx, const char *text);

@@ -1,5 +1,6 @@
 #include "client/common/payload/payload_doubt.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -12,6 +13,7 @@
 
 #define OFF_NS   (120 * NS_PER_S) /* A time that is this close is as good as the arrival. */
 #define PACE_NS  (2 * NS_PER_S)   /* The shortest span that shows the pace of a clock. */
+#define GAIN_NS  (600 * NS_PER_S) /* A time that catches up this much is that of a backlog. */
 #define RETRY_NS (60 * NS_PER_S)  /* A message this far behind the last one is decoded again. */
 
 enum {
@@ -21,6 +23,11 @@ enum {
     RETURN_SCORE = 3, /* A text that stays the same takes 1 off. */
     DOUBT_SCORE = 4 * RETURN_SCORE,
     SCORE_MAX = 6 * RETURN_SCORE,
+    SPLIT_RATIO =
+        4, /* A number is this much nearer to the last of its text than to that of the last row. */
+    SPLITS_POSSIBLE = 4, /* A return without that takes 2 off. */
+    SPLITS_LIKELY = 8,
+    SPLITS_MAX = 16,
     CALM_ROWS = 8, /* A time that has repeated is that of an event, for so many changes. */
 };
 
@@ -110,10 +117,11 @@ static void put_rows(const struct location *at, char *text, size_t capacity)
         (void)snprintf(text, capacity, "rows: \"%s\", ", at->rows);
 }
 
-static void doubt_identity(struct payload *payload, const struct line_field *field)
+static void doubt_identity(struct payload *payload, enum payload_doubt doubt,
+                           const struct line_field *field)
 {
     char rows[200], why[512];
-    struct json_node *member = member_of(payload, field);
+    struct json_node *member = doubt > payload->result.doubt ? member_of(payload, field) : NULL;
     struct location at;
 
     if (member == NULL)
@@ -122,9 +130,9 @@ static void doubt_identity(struct payload *payload, const struct line_field *fie
     put_rows(&at, rows, sizeof rows);
     (void)snprintf(why, sizeof why,
                    "it seems to tell apart devices that share a series; set %stags: [\"%s\"] in a "
-                   "rule, or else types: {\"%s\": string}",
-                   rows, at.path, quote(field->name).text);
-    payload_build_doubt(payload, PAYLOAD_DOUBT_LIKELY, field->name, why);
+                   "rule, or else types: {\"%s\": %s}",
+                   rows, at.path, quote(field->name).text, field_type_name(field->type));
+    payload_build_doubt(payload, doubt, field->name, why);
 }
 
 static void doubt_time(struct payload *payload, enum payload_doubt doubt, struct json_node *member,
@@ -144,10 +152,9 @@ static void doubt_time(struct payload *payload, enum payload_doubt doubt, struct
 /* ---- Memory -------------------------------------------------------------------------------- */
 
 /* Find the history of a field, or else begin it. `ret_is_seen`: it has had this row already. */
-static struct payload_trail *follow(struct payload *payload, uint32_t row, struct slice name,
-                                    bool *ret_is_seen)
+static struct payload_trail *follow(struct payload *payload, struct slice head, uint32_t row,
+                                    struct slice name, bool *ret_is_seen)
 {
-    struct slice head = payload->rows[row].series->head;
     uint64_t key = key_hash(head.data, head.size) * 31 + key_hash(name.data, name.size);
     int64_t order = payload->message->arrival_ns + payload->message->sequence;
     struct payload_trail *trail = NULL;
@@ -214,6 +221,82 @@ static bool may_identify(const struct payload *payload, const struct line_field 
            payload_time_classify(payload->rule, &node, &time) == PAYLOAD_TIME_OTHER;
 }
 
+static bool is_whole_number(struct slice text)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        if (!ascii_is_digit(text.data[i]))
+            return false;
+    }
+    return text.size > 0;
+}
+
+static enum payload_role role_of(const struct payload *payload, const struct line_field *field)
+{
+    const struct json_node *member = member_of(payload, field);
+
+    return member != NULL ? payload_member_role(member) : PAYLOAD_ROLE_VALUE;
+}
+
+/* Whether a field has another whole number in each record, beside another number. */
+static bool numbers_records(const struct payload *payload, const struct payload_draft **rights,
+                            uint32_t count, const struct line_field *field, bool must_rise)
+{
+    bool has_number = false;
+
+    for (uint32_t i = 0; i < count; i++) {
+        const struct line_field *left = find_field(payload, rights[i] - 1, field->name);
+        const struct line_field *right = find_field(payload, rights[i], field->name);
+
+        if (left == NULL || right == NULL || !is_whole_number(left->text) ||
+            !is_whole_number(right->text) || slice_equal(left->text, right->text) ||
+            (must_rise && (left->text.size != right->text.size
+                               ? left->text.size > right->text.size
+                               : memcmp(left->text.data, right->text.data, left->text.size) > 0)))
+            return false;
+    }
+    EACH_FIELD (other, payload, rights[0])
+        has_number |= other != field && is_number(other);
+    return has_number;
+}
+
+/* The numbers of devices are the same in the next message, while those of samples count on. */
+static void check_numbering(struct payload *payload, const struct payload_draft **rights,
+                            uint32_t count)
+{
+    const struct payload_draft *row = rights[0];
+    const struct line_field *key = NULL;
+    struct payload_trail *trail;
+    bool is_owner = false, is_seen;
+
+    EACH_FIELD (field, payload, row) {
+        if (is_owner || !field->is_inferred)
+            continue;
+        is_owner =
+            payload_member_role(&(struct json_node){.field = *field, .kind = JSON_KIND_SCALAR}) ==
+                PAYLOAD_ROLE_OWNER &&
+            numbers_records(payload, rights, count, field, false);
+        if (is_owner || (field == &payload->values[row->first].field &&
+                         numbers_records(payload, rights, count, field, true) &&
+                         role_of(payload, field) == PAYLOAD_ROLES))
+            key = field;
+    }
+    if (key == NULL)
+        return;
+    trail = follow(payload, row->series->head, 0, PAYLOAD_TEXT(""), &is_seen);
+    if (!is_seen) {
+        uint64_t text = key_hash(key->text.data, key->text.size) ^ trail->key;
+        struct payload_text *known = &payload->texts[text % PAYLOAD_TEXTS];
+
+        if (known->hash == (uint32_t)(text >> 32))
+            trail->doubt = is_owner ? PAYLOAD_DOUBT_LIKELY : PAYLOAD_DOUBT_POSSIBLE;
+        else
+            trail->doubt = trail->value == 0 ? PAYLOAD_DOUBT_POSSIBLE : PAYLOAD_DOUBT_NONE;
+        trail->value = (int64_t)text;
+        known->hash = (uint32_t)(text >> 32);
+    }
+    doubt_identity(payload, trail->doubt, key);
+}
+
 static void check_collisions(struct payload *payload)
 {
     const struct payload_draft *rights[PAIRS_MAX];
@@ -243,7 +326,9 @@ static void check_collisions(struct payload *payload)
         }
     }
     if (best != NULL && best_votes > count / 2)
-        doubt_identity(payload, best);
+        doubt_identity(payload, PAYLOAD_DOUBT_LIKELY, best);
+    else
+        check_numbering(payload, rights, count);
 }
 
 /* Such as an address or "sensor-7". States are words, quantities are digits before a unit, and
@@ -267,27 +352,136 @@ static bool is_identifier(struct slice text)
     return leading >= 8 || (digits > leading && letters > 0);
 }
 
-static void check_alternation(struct payload *payload, uint32_t row, const struct line_field *field)
+/* Such as "Pump 1", "101" or an IP address, but no quantity or time. */
+static inline bool is_label(struct slice text)
+{
+    size_t dots = 0;
+
+    if (text.size < 2 || text.size > 64 || !ascii_is_digit(text.data[text.size - 1]))
+        return false;
+    if (!ascii_is_digit(text.data[0]))
+        return (unsigned char)text.data[0] >= 'A';
+    for (size_t i = 1; i < text.size; i++) {
+        if (text.data[i] != '.' && !ascii_is_digit(text.data[i]))
+            return false;
+        dots += text.data[i] == '.';
+    }
+    return dots != 1;
+}
+
+/* Get the first numbers of a row that are not in quotes. Returns how many there are. */
+static uint32_t read_numbers(const struct payload *payload, uint32_t row,
+                             float numbers[PAYLOAD_COLUMNS])
+{
+    uint32_t count = 0;
+
+    EACH_FIELD (field, payload, &payload->rows[row]) {
+        double number = float_from_bits(field->bits);
+
+        if (field->type != FIELD_FLOAT)
+            continue;
+        numbers[count++] = fabs(number) < 1e30 ? (float)number : 0;
+        if (count == PAYLOAD_COLUMNS)
+            break;
+    }
+    return count;
+}
+
+/* A text has returned. Note which numbers have returned with it. */
+static void score_splits(struct payload_trail *trail, const struct payload_text *now,
+                         const struct payload_text *own, const struct payload_text *last)
+{
+    for (unsigned i = 0; i < PAYLOAD_COLUMNS; i++) {
+        float drift = fabsf(now->numbers[i] - own->numbers[i]);
+
+        if (SPLIT_RATIO * drift < fabsf(now->numbers[i] - last->numbers[i])) {
+            trail->splits[i] = (uint8_t)(trail->splits[i] + (trail->splits[i] < SPLITS_MAX));
+            trail->drifts |= (uint8_t)((drift > 0) << i);
+        } else {
+            trail->splits[i] = (uint8_t)(trail->splits[i] > 2 ? trail->splits[i] - 2 : 0);
+        }
+    }
+}
+
+static void follow_text(struct payload *payload, struct payload_trail *trail, uint32_t row,
+                        struct slice value)
+{
+    uint64_t text = key_hash(value.data, value.size) ^ trail->key;
+    struct payload_text now = {.hash = (uint32_t)(text >> 32)};
+    struct payload_text *known = &payload->texts[text % PAYLOAD_TEXTS];
+
+    if ((int64_t)text == trail->value && trail->score == 0)
+        return;
+    (void)read_numbers(payload, row, now.numbers);
+    if ((int64_t)text == trail->value) {
+        trail->score--;
+    } else if (known->hash == now.hash) {
+        trail->score = (uint8_t)(trail->score + (trail->score < SCORE_MAX ? RETURN_SCORE : 0));
+        score_splits(trail, &now, known, &payload->texts[(uint64_t)trail->value % PAYLOAD_TEXTS]);
+    }
+    trail->value = (int64_t)text;
+    *known = now;
+}
+
+/* A number that always has one value for a text may only be its code, like that of a color. */
+static enum payload_doubt doubt_of_splits(const struct payload_trail *trail)
+{
+    enum payload_doubt doubt = PAYLOAD_DOUBT_NONE;
+
+    for (unsigned i = 0; i < PAYLOAD_COLUMNS; i++) {
+        if (trail->splits[i] >= SPLITS_LIKELY && (trail->drifts >> i & 1) != 0)
+            return PAYLOAD_DOUBT_LIKELY;
+        if (trail->splits[i] >= SPLITS_POSSIBLE)
+            doubt = PAYLOAD_DOUBT_POSSIBLE;
+    }
+    return doubt;
+}
+
+static void check_alternation(struct payload *payload, uint32_t row, const struct line_field *field,
+                              bool stands_out)
 {
     bool is_seen, has_number = false;
-    struct payload_trail *trail = follow(payload, row, field->name, &is_seen);
-    uint64_t text = key_hash(field->text.data, field->text.size) ^ trail->key;
-    uint32_t *known = &payload->texts[text % PAYLOAD_TEXTS];
+    float numbers[PAYLOAD_COLUMNS];
+    struct payload_trail *trail;
+    enum payload_doubt doubt;
 
-    if (!is_seen) {
-        if ((int64_t)text == trail->value)
-            trail->score = (uint8_t)(trail->score - (trail->score > 0));
-        else if (*known == (uint32_t)(text >> 32) && trail->score < SCORE_MAX)
-            trail->score += RETURN_SCORE;
-        trail->value = (int64_t)text;
-        *known = (uint32_t)(text >> 32);
-    }
+    /* A device that quotes all its numbers has no label that could stand out. */
+    if (!stands_out && read_numbers(payload, row, numbers) == 0)
+        return;
+    trail = follow(payload, payload->rows[row].series->head, row, field->name, &is_seen);
+    if (!is_seen)
+        follow_text(payload, trail, row, field->text);
     if (trail->score < DOUBT_SCORE || payload->result.doubt == PAYLOAD_DOUBT_LIKELY)
         return;
+    doubt = doubt_of_splits(trail);
     EACH_FIELD (other, payload, &payload->rows[row])
-        has_number |= is_number(other);
-    if (has_number)
-        doubt_identity(payload, field);
+        has_number |= other != field && is_number(other);
+    if (doubt == PAYLOAD_DOUBT_NONE && has_number && payload->result.doubt == PAYLOAD_DOUBT_NONE &&
+        (stands_out || role_of(payload, field) == PAYLOAD_ROLE_OWNER))
+        doubt = PAYLOAD_DOUBT_POSSIBLE;
+    doubt_identity(payload, doubt, field);
+}
+
+/* Names that keep their positions mix up no values, as in a schedule. */
+enum payload_doubt payload_doubt_positions(struct payload *payload, struct slice name,
+                                           struct json_node *list)
+{
+    bool is_seen;
+    struct payload_trail *trail = follow(payload, payload->message->topic, 0, name, &is_seen);
+    uint64_t names = 1;
+
+    JSON_TREE_EACH (record, list) {
+        if (record->span > 1 && payload_member_is_word(record + 1))
+            names = names * 31 + key_hash(record[1].field.text.data, record[1].field.text.size);
+    }
+    if (!is_seen) {
+        if (trail->value == 0 || trail->value == (int64_t)names)
+            trail->score = (uint8_t)(trail->score - (trail->score > 0));
+        else if (trail->score < SCORE_MAX)
+            trail->score += RETURN_SCORE;
+        trail->value = (int64_t)names;
+    }
+    return trail->score >= DOUBT_SCORE ? PAYLOAD_DOUBT_LIKELY : PAYLOAD_DOUBT_POSSIBLE;
 }
 
 /* ---- Times --------------------------------------------------------------------------------- */
@@ -364,14 +558,20 @@ static enum payload_doubt follow_clock(struct payload_trail *trail, int64_t time
     bool is_off = is_local ? !keeps_offset(trail, time_ns - arrival_ns, arrival_ns)
                            : time_ns < arrival_ns - OFF_NS;
     bool is_changing = trail->value != 0 && trail->value != time_ns && trail->score == 0;
-    bool was_off = trail->was_off;
+    bool was_off = trail->was_off, is_likely = was_off;
 
     trail->score =
         (uint8_t)(trail->value == time_ns ? CALM_ROWS : trail->score - (trail->score > 0));
     trail->value = time_ns;
     trail->was_off = is_off;
+    if (!is_local) { /* One that always lags may be that of an event, or of a wrong clock. */
+        trail->has_pace |= !is_off;
+        if (!was_off || !is_changing)
+            trail->offset_ns = time_ns - arrival_ns;
+        is_likely = trail->has_pace || time_ns - arrival_ns - trail->offset_ns > GAIN_NS;
+    }
     if (is_off && (is_named || is_changing))
-        return was_off || !is_local ? PAYLOAD_DOUBT_LIKELY : PAYLOAD_DOUBT_POSSIBLE;
+        return is_likely ? PAYLOAD_DOUBT_LIKELY : PAYLOAD_DOUBT_POSSIBLE;
     return is_named && !trail->has_pace ? PAYLOAD_DOUBT_POSSIBLE : PAYLOAD_DOUBT_NONE;
 }
 
@@ -388,7 +588,7 @@ static bool check_clock(struct payload *payload, uint32_t row, const struct line
         return false;
     if (payload->rows[row].time.is_own || payload->rule->time.size > 0)
         return true;
-    trail = follow(payload, row, field->name, &is_seen);
+    trail = follow(payload, payload->rows[row].series->head, row, field->name, &is_seen);
     if (!is_seen)
         trail->doubt =
             (uint8_t)follow_clock(trail, time_ns, payload->message->arrival_ns, is_local, is_named);
@@ -410,15 +610,18 @@ void payload_doubt_rows(struct payload *payload)
     if (payload->rule->flattens || payload->rule->raw.size > 0 || message->is_will ||
         message->arrival_ns <= 0)
         return;
-    if (payload->result.row_count > 1 && payload->result.doubt == PAYLOAD_DOUBT_NONE)
+    if (payload->result.row_count > 1 && payload->result.doubt != PAYLOAD_DOUBT_LIKELY)
         check_collisions(payload);
     for (uint32_t row = 0; row < payload->result.row_count; row++) {
         EACH_FIELD (field, payload, &payload->rows[row]) {
-            if (field->text.size < 5 || !field->is_inferred ||
-                (may_be_time(field) && check_clock(payload, row, field)))
+            if (field->text.size < (field->type == FIELD_STRING ? 2 : 10) || !field->is_inferred ||
+                (may_be_time(field) && check_clock(payload, row, field)) ||
+                field->type != FIELD_STRING)
                 continue;
-            if (field->type == FIELD_STRING && is_identifier(field->text))
-                check_alternation(payload, row, field);
+            if (is_identifier(field->text))
+                check_alternation(payload, row, field, true);
+            else if (is_label(field->text))
+                check_alternation(payload, row, field, false);
         }
     }
 }

@@ -147,7 +147,7 @@ static bool seems_named(struct json_node *record, const struct payload_members *
                         uint32_t position)
 {
     const struct json_node *owner = members->of[PAYLOAD_ROLE_OWNER];
-    uint32_t words = 0, numbers = 0;
+    uint32_t words = 0, numbers = 0, switches = 0;
     bool has_text = false, begins_with_word = false;
 
     if (owner != NULL && owner->field.type == FIELD_FLOAT) { /* Channels count from 0 or 1. */
@@ -168,9 +168,11 @@ static bool seems_named(struct json_node *record, const struct payload_members *
         begins_with_word |= is_word && words + numbers == 0;
         words += is_word;
         numbers += !is_word;
+        switches += member->field.type == FIELD_BOOL;
     }
     return owner != NULL || members->of[PAYLOAD_ROLE_NAME] != NULL ||
-           (begins_with_word && words + numbers > 1) || (words > 0 && numbers == 1);
+           (begins_with_word && words + numbers > 1) ||
+           (words > 0 && numbers == 1 && switches == 0);
 }
 
 /* Pairs such as ["temp",21.5] and [1769860800,21.5]. */
@@ -292,6 +294,7 @@ enum err payload_list_add(struct payload *payload, uint32_t parent, struct slice
     bool is_plain = payload_member_among(list->field.name, plain_names) >= 0;
     struct slice prefix = is_plain && slice_equal(name, list->field.name) ? PAYLOAD_TEXT("") : name;
     struct survey survey;
+    bool is_series;
 
     if (list->span == 1 || is_claimed(list))
         return ERR_END;
@@ -311,11 +314,14 @@ enum err payload_list_add(struct payload *payload, uint32_t parent, struct slice
                                 "it is too long for a field at each position; set rows in a rule");
         return ERR_OK;
     }
-    if (!payload_doubt_list(payload, list) && (survey.is_doubtful || survey.timed > 1 ||
-                                               (is_plain && (survey.timed > 0 || survey.has_date))))
-        payload_build_doubt(payload, PAYLOAD_DOUBT_LIKELY, name,
-                            "its records seem to have names or times, but are stored by "
-                            "position; set rows and name in a rule, or flatten: true");
+    is_series = survey.timed > 1 ||
+                (is_plain && (survey.is_doubtful || survey.timed > 0 || survey.has_date));
+    if (!payload_doubt_list(payload, list) && (is_series || survey.is_doubtful))
+        payload_build_doubt(
+            payload,
+            is_series ? PAYLOAD_DOUBT_LIKELY : payload_doubt_positions(payload, name, list), name,
+            "its records seem to have names or times, but are stored by "
+            "position; set rows and name in a rule, or flatten: true");
     return ERR_END;
 }
 

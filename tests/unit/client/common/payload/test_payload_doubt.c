@@ -78,9 +78,84 @@ Test(payload_doubt, identities_that_alternate_are_noticed_in_their_second_round)
     for (unsigned i = 0; i < 44; i++) {
         enum payload_doubt doubt = send(1000, "{'devEUI':'24e124f0d%07u','temp':%u}", i % 40, i);
 
-        cr_assert_eq(doubt, i < 43 ? PAYLOAD_DOUBT_NONE : PAYLOAD_DOUBT_LIKELY, "%u", i);
+        cr_assert_eq(doubt, i < 43 ? PAYLOAD_DOUBT_NONE : PAYLOAD_DOUBT_POSSIBLE, "%u", i);
     }
-    expect_advice("set tags: [\"devEUI\"]");
+    cr_expect_not_null(strstr(rig.result.doubt_reason, "set tags: [\"devEUI\"]"));
+}
+
+Test(payload_doubt, a_text_of_any_form_that_partitions_a_measurement_is_a_warning)
+{
+    static const char *const forms[] = {"192.168.1.1", "10", "Pump ", "P", "насос", "24e124f0d00"};
+
+    for (unsigned form = 0; form < 6; form++) {
+        for (unsigned i = 0; i < 12; i++) {
+            enum payload_doubt doubt = send(1000, "{'n':%u,'k%u':'%s%u','x':%d.%u}", i, form,
+                                            forms[form], i % 2, i % 2 == 0 ? 20 : -18, i % 7);
+
+            cr_assert_eq(doubt, (enum payload_doubt)((i >= 5) + (i >= 9)), "%s %u", forms[form], i);
+        }
+        expect_advice("set tags: [\"k");
+    }
+}
+
+Test(payload_doubt, actions_steps_and_access_points_are_no_warning)
+{
+    uint32_t noise = 1;
+
+    for (unsigned i = 0; i < 2000; i++) {
+        noise = noise * 1664525 + 1013904223;
+        cr_assert_lt(send(1000,
+                          "{'action':'button_%u_single','state':'STEP_%u0','color':'%s',"
+                          "'wifi':{'BSSId':'7C:FF:4D:18:FB:5%u','RSSI':%u},'n':%u,'red':%u}",
+                          i % 2, i % 3, i % 2 == 0 ? "FF0000" : "FFFF00", i % 2, noise >> 28, i,
+                          i % 2 * 255),
+                     PAYLOAD_DOUBT_LIKELY, "%u: %s", i, rig.result.doubt_reason);
+    }
+}
+
+Test(payload_doubt, numbered_records_are_devices_unless_their_numbers_count_on)
+{
+    static const char ids[] = "[{'id':1,'t':20},{'id':2,'t':-18}]";
+
+    cr_expect_eq(send(1, ids), PAYLOAD_DOUBT_POSSIBLE);
+    (void)send(1, ids);
+    expect_advice("set tags: [\"id\"] in a rule, or else types: {\"id\": float}");
+    for (unsigned i = 10; i < 30; i += 2)
+        cr_assert(!send(1, "[{'id':%u,'t':20},{'id':%u,'t':21}]", i, i + 1));
+    cr_expect_eq(send(1, "[{'slave':1,'t':20},{'slave':2,'t':-18}]"), PAYLOAD_DOUBT_POSSIBLE);
+    use_rules("[{topic: a, types: {id: float}}]");
+    cr_expect(!send(1, ids));
+}
+
+Test(payload_doubt, a_list_by_position_is_a_warning_only_if_its_names_move)
+{
+    static const char format[] = "{'schedule':[{'days':'%s','hour':7},{'days':'%s','hour':19}]}";
+
+    cr_expect(
+        !send(1, "{'relays':[{'ison':true,'source':'input'},{'ison':false,'source':'http'}]}"));
+    for (unsigned i = 0; i < 9; i++)
+        cr_assert_eq(send(1, format, "everyday", "workdays"), PAYLOAD_DOUBT_POSSIBLE);
+    for (unsigned i = 0; i < 4; i++)
+        (void)send(1, format, i % 2 == 0 ? "a" : "b", i % 2 == 0 ? "b" : "a");
+    expect_advice("set rows and name");
+}
+
+Test(payload_doubt, a_time_that_lags_is_a_warning_only_if_it_catches_up)
+{
+    for (unsigned i = 0; i < 20; i++)
+        cr_assert_lt(send(10000, "{'last_seen':'%s','x':1}", clock_at(-3600).text),
+                     PAYLOAD_DOUBT_LIKELY);
+    cr_expect_eq(rig.result.doubt, PAYLOAD_DOUBT_POSSIBLE);
+    for (int64_t i = 1; i < 5; i++)
+        (void)send(1, "{'last_seen':'%s','x':1}", clock_at(300 * i - 3600).text);
+    expect_advice("set time: \"last_seen\"");
+}
+
+Test(payload_doubt, a_line_of_a_log_is_text_and_no_broken_json)
+{
+    expect("a", "[D][sensor:094]: x=1", "a,topic=a value_string=\"[D][sensor:094]: x=1\"");
+    expect_rejected("a", "[1,2]x", "JSON");
+    expect_rejected("a", "[oops]", "JSON");
 }
 
 Test(payload_doubt, states_quantities_and_batches_are_no_identities)
