@@ -873,8 +873,10 @@ static int preview(struct store_run *run, const struct intake_sink *sink, char *
     for (int i = 0;
          i < count && code == CLI_OK && run->previewed < PREVIEW_SIZE &&
          strcmp(names[i], "-") != 0 && size_of(&names[i], 1) > 0 && access(names[i], R_OK) == 0;
-         i++)
+         i++) {
+        run->read.has_more_texts = i + 1 < count;
         code = store_named(run, names[i]);
+    }
     run->is_preview = false;
     run->intake = code == CLI_OK ? intake : trial;
     intake_free(code == CLI_OK ? trial : intake);
@@ -891,11 +893,12 @@ static int store_all(struct store_run *run, const struct intake_sink *sink, char
     cli_progress_start(run->options->command, "rows", size_of(names, count));
     if (count == 0)
         code = store_named(run, "-");
-    if (count > 1 && !run->options->dry_run)
+    if (count > 1)
         code = preview(run, sink, names, count);
     for (int i = 0; i < count && code == CLI_OK; i++) {
         enum err err = switch_target(run, "");
 
+        run->read.has_more_texts = i + 1 < count;
         code = err == ERR_OK ? store_named(run, names[i])
                              : cli_failed(run->options->command, run->m, client_fail(run->m, err));
     }

@@ -75,6 +75,9 @@ void cli_understood_print(FILE *out, const struct intake_summary *summary, uint3
     for (uint32_t i = 0; i < summary->time_count; i++)
         fprintf(out, "time     column \"%s\": %s\n", summary->times[i].column,
                 summary->times[i].reading);
+    for (uint32_t i = 0; i < summary->rival_count; i++)
+        fprintf(out, "         column \"%s\" also has times, but is only a field; see --time\n",
+                summary->rivals[i].text);
     if (summary->rows > 0)
         fprintf(out, "range    %s to %s\n", quote_time(summary->first_ns).text,
                 quote_time(summary->last_ns).text);
@@ -82,6 +85,8 @@ void cli_understood_print(FILE *out, const struct intake_summary *summary, uint3
     for (uint32_t i = 0; i < summary->omitted_count; i++)
         fprintf(out, "%s\"%s\"%s", i == 0 ? "omitted  " : "", summary->omitted[i].text,
                 i + 1 < summary->omitted_count ? ", " : "\n");
+    if (summary->skipped > 0)
+        fprintf(out, "skipped  %" PRIu64 " lines of comments or text\n", summary->skipped);
     if (summary->rows == 0)
         return;
     fprintf(out, "rows     %" PRIu64 " read, %" PRIu64 " replaced, %" PRIu64 " duplicates%s\n",
@@ -121,6 +126,14 @@ static void print_json_columns(FILE *out, const struct known *known)
     }
 }
 
+static void print_names(FILE *out, const struct quote *names, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        fputs(i > 0 ? "," : "", out);
+        cli_print_json_string(out, names[i].text, strlen(names[i].text));
+    }
+}
+
 void cli_understood_print_json(FILE *out, const struct intake_summary *summary)
 {
     fputs("{\"times\":[", out);
@@ -129,6 +142,8 @@ void cli_understood_print_json(FILE *out, const struct intake_summary *summary)
         print_member(out, ",", "reading", slice_from_text(summary->times[i].reading));
         fputc('}', out);
     }
+    fputs("],\"other_times\":[", out);
+    print_names(out, summary->rivals, summary->rival_count);
     fputc(']', out);
     if (summary->rows > 0)
         fprintf(out, ",\"first\":\"%s\",\"last\":\"%s\"", quote_time(summary->first_ns).text,
@@ -136,9 +151,7 @@ void cli_understood_print_json(FILE *out, const struct intake_summary *summary)
     fputs(",\"columns\":[", out);
     print_json_columns(out, summary->known);
     fputs("],\"omitted\":[", out);
-    for (uint32_t i = 0; i < summary->omitted_count; i++) {
-        fputs(i > 0 ? "," : "", out);
-        cli_print_json_string(out, summary->omitted[i].text, strlen(summary->omitted[i].text));
-    }
-    fprintf(out, "],\"all_rows_compared\":%s}", summary->is_partial ? "false" : "true");
+    print_names(out, summary->omitted, summary->omitted_count);
+    fprintf(out, "],\"skipped_lines\":%" PRIu64 ",\"all_rows_compared\":%s}", summary->skipped,
+            summary->is_partial ? "false" : "true");
 }

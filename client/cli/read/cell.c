@@ -158,6 +158,21 @@ enum cell_look cell_look(struct slice text)
                                                                           : CELL_TEXT;
 }
 
+bool cell_is_error(struct slice text)
+{
+    size_t marks = 0;
+
+    while (marks < text.size && text.data[marks] == '#')
+        marks++;
+    if (marks != 1 || text.size < 3)
+        return marks > 1 && marks == text.size;
+    for (size_t i = 1; i < text.size; i++)
+        if (text.data[i] == ' ' || (text.data[i] >= 'a' && text.data[i] <= 'z'))
+            return false;
+    return text.data[text.size - 1] == '!' || text.data[text.size - 1] == '?' ||
+           cell_look(text) == CELL_MISSING;
+}
+
 bool cell_read(struct slice text, enum field_type type, char mark, uint64_t *ret_bits)
 {
     struct number number;

@@ -34,6 +34,8 @@ bool cell_among(struct slice text, const char *words);
 struct slice cell_trim(struct slice text);
 
 enum cell_look cell_look(struct slice text);
+/** Whether a spreadsheet shows the text in place of a value: ####, #N/A, #DIV/0! or #NAME?. */
+bool cell_is_error(struct slice text);
 
 /** Read a number or a boolean into the bits that block_builder_value() takes. `mark` is the decimal
  * separator, '.' or ','. Returns false if the text is not a value of this type. */

@@ -26,13 +26,19 @@ void csv_reset(struct csv *csv)
     csv->state = CSV_ABOVE;
     csv->separator = 0;
     csv->cr_is_text = csv->amid_rows = csv->after_units = false;
-    csv->above = 0;
+    csv->above = csv->undivided = 0;
 }
 
 enum err csv_end(const struct csv *csv, const struct draft *draft)
 {
     if (csv->state != CSV_ABOVE || csv->above == 0)
         return ERR_OK;
+    if (csv->undivided == csv->above ||
+        (strchr(csv->first.text, '|') != NULL && strpbrk(csv->first.text, ",;") == NULL))
+        return err_set(ERR_CORRUPT,
+                       "the columns are not separated by commas, semicolons or tabs: replace the "
+                       "delimiter, as with tr '|' ';'; the file begins with \"%s\"",
+                       csv->first.text);
     if (draft->options->time != NULL)
         return err_set(ERR_CORRUPT,
                        "--time: found no column \"%s\" separated by commas, semicolons or tabs; "
@@ -331,6 +337,7 @@ static enum err pass_over(struct csv *csv, const struct draft *draft, struct sli
 
     while (first.size < record.size && strchr(",;\t", record.data[first.size]) == NULL)
         first.size++;
+    csv->undivided += csv->state == CSV_ABOVE && first.size == record.size;
     if (csv->state == CSV_ABOVE && csv->above++ == 0)
         csv->first = quote(record);
     if (csv->state == CSV_ABOVE && csv->above > CSV_ABOVE_MAX)
@@ -368,6 +375,43 @@ static bool is_text(const struct csv *csv, struct slice time)
     return !is_like_time(time);
 }
 
+/* Whether a record that begins with # is a comment, and not a row whose first cell is invalid. */
+static bool is_comment(const struct csv *csv)
+{
+    if (csv->cells.count < csv->header.count)
+        return true;
+    return csv->header.time_at == 0 &&
+           !(csv->cells.filled > 1 && cell_is_error(csv_cells_at(&csv->cells, 0)));
+}
+
+/* Whether a record of words is a row with a bad time, and not the units: it is as wide as the rows,
+ * and has words only in columns in which the survey found words. */
+static bool is_row_of_words(const struct csv *csv, struct draft *draft)
+{
+    const struct csv_header *header = &csv->header;
+    const char *table = draft->options->table;
+
+    if (csv->cells.count < header->count || csv->cells.filled < 2)
+        return false;
+    if (cell_is_error(csv_cells_at(&csv->cells, header->time_at)))
+        return true;
+    if (table == NULL || draft->surveying)
+        return false;
+    for (uint32_t i = 0; i < header->count; i++) {
+        struct slice name = header->columns[i].name;
+        struct known_column *column;
+
+        if (header->columns[i].role == CSV_OTHER || is_part(header, i) ||
+            csv_cells_at(&csv->cells, i).size == 0)
+            continue;
+        if (known_reserve(&draft->known) != ERR_OK ||
+            known_find(&draft->known, slice_from_text(table), name, &column) != ERR_OK ||
+            !(column->was_tag || column->shown == FIELD_STRING))
+            return false;
+    }
+    return true;
+}
+
 /* Whether the record is another header with the layout of the first. */
 static bool repeats_header(const struct csv *csv, struct slice time)
 {
@@ -386,7 +430,8 @@ static enum err read_under_header(struct csv *csv, struct draft *draft, struct s
     enum err err = csv_cells_split(&csv->cells, record, csv->separator);
     struct slice time = csv_cells_at(&csv->cells, header->time_at);
 
-    if (record.data[0] == '#' && (header->time_at == 0 || csv->cells.count < header->count)) {
+    if (record.data[0] == '#' && is_comment(csv)) {
+        draft->summary.skipped += !draft->surveying;
         draft_note(draft, DRAFT_COMMENT, "\"%s\" is treated as a comment", quote(record).text);
         return ERR_OK;
     }
@@ -408,7 +453,8 @@ static enum err read_under_header(struct csv *csv, struct draft *draft, struct s
      * header, without which the next rows would be misread. */
     if (!csv->amid_rows && !header->ours &&
         (!csv->has_rows || csv->cells.count < header->count || csv->cells.filled == 1) &&
-        is_text(csv, csv_cells_at(&csv->cells, header->time_at))) {
+        is_text(csv, csv_cells_at(&csv->cells, header->time_at)) && !is_row_of_words(csv, draft)) {
+        draft->summary.skipped += !draft->surveying;
         draft_note(draft, DRAFT_TEXT, "lines without times and numbers are skipped, such as \"%s\"",
                    quote(record).text);
         return ERR_OK;

@@ -33,6 +33,7 @@ struct csv {
     bool is_joined;     /* The last row had its time in several columns. */
     bool after_units;   /* The previous record was the row of units of a TOA5 file. */
     uint32_t above;     /* The number of records before the first header. */
+    uint32_t undivided; /* Those of them that have no separator. */
     struct quote first; /* The first of them. */
     struct csv_cells cells;
     struct bytes buffer; /* Owned: the tags of a list, without their escapes. */

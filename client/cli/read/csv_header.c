@@ -256,6 +256,7 @@ static enum err omit_columns(struct csv_header *header, struct draft *draft)
             header->columns[at].role = CSV_OTHER;
         }
         if (!found && number > 0 && number <= header->count) {
+            found = true;
             if (header->columns[number - 1].role != CSV_OTHER)
                 draft_omit(draft, header->columns[number - 1].name);
             header->columns[number - 1].role = CSV_OTHER;
@@ -263,6 +264,8 @@ static enum err omit_columns(struct csv_header *header, struct draft *draft)
             return err_set(ERR_CANCELED, "--omit: the header has no column \"%s\"",
                            options->omitted[i]);
         }
+        if (found && i < INTAKE_NAMES_MAX)
+            draft->names.omitted[i] = true;
     }
     if (header->columns[0].role == CSV_UNNAMED) {
         header->columns[0].role = CSV_OTHER;
@@ -337,7 +340,7 @@ static enum err name_columns(struct csv_header *header, struct draft *draft)
     return ERR_OK;
 }
 
-static enum err check_options(const struct csv_header *header, const struct draft *draft)
+static enum err check_options(const struct csv_header *header, struct draft *draft)
 {
     const struct intake_options *options = draft->options;
     bool open = false;
@@ -345,8 +348,12 @@ static enum err check_options(const struct csv_header *header, const struct draf
     if (header->table_at == CSV_NONE && options->table == NULL && draft->logger.table[0] == '\0')
         return err_set(ERR_CANCELED,
                        "the CSV file does not name a table: specify one with --table");
-    for (uint32_t at = 0; at < header->count; at++)
+    for (uint32_t at = 0; at < header->count; at++) {
+        struct slice name = header->columns[at].name;
+
         open |= header->columns[at].role == CSV_OPEN;
+        (void)draft_is_listed(draft, &name, false); /* It counts even if its cells are empty. */
+    }
     /* In a file of several tables, each may have other tags. */
     for (size_t i = 0; i < options->tag_count && open && header->table_at == CSV_NONE; i++) {
         bool found = false;
@@ -422,6 +429,7 @@ enum err csv_header_read(struct csv_header *header, struct draft *draft,
     err = place_time(header, draft, layout);
     if (err != ERR_OK)
         return err;
+    draft->is_time_guessed = layout != NULL && layout->is_guess;
     header->may_escape = header->time_at == 0 && !header->titles.quoted[0];
     if (header->may_escape)
         (void)csv_cells_unescape(&header->titles);

@@ -20,6 +20,7 @@ struct run {
     uint32_t at, width, cell_count;
     enum draft_time_kind kind;
     char separator;
+    bool is_constant; /* It has one number in all rows. */
 };
 
 bool csv_layout_is_empty(struct slice record)
@@ -60,25 +61,95 @@ static uint64_t hash_at(const struct csv_cells *cells, uint32_t at)
 
 /* ---- By titles ----------------------------------------------------------------------------- */
 
-/* Whether the column after that of the dates must be their time of day: it changes within a day,
- * and no text could tell the rows of that day apart as a tag. */
-static bool needs_clock(const struct search *search, size_t first, uint32_t at)
+/* Whether the title, --tags or the table makes a column a tag. `tags` is as the sink gives it. */
+static bool is_tag(const struct intake_options *options, struct slice title, struct slice tags)
 {
-    uint64_t date = 0, clock = 0;
-    bool changes = false;
+    struct reader reader = reader_on(tags.data, tags.size);
+    bool found =
+        title.size > 4 && slice_is_any_case((struct slice){title.data + title.size - 4, 4}, ":tag");
 
-    for (size_t i = first; i < first + SAMPLE_MAX && split(search, i); i++) {
-        if (kind_at(search, at) != DRAFT_TIME_DATE || kind_at(search, at + 1) != DRAFT_TIME_CLOCK)
+    for (size_t i = 0; i < options->tag_count; i++)
+        found |= draft_is_named(title, options->tags[i]);
+    while (!found && reader_left(&reader) > 0) {
+        struct slice name;
+
+        name.data = reader_string(&reader, tags.size, &name.size);
+        found = slice_equal(name, title);
+    }
+    return found;
+}
+
+/* List the tags of the header in `cells`. If the table cannot be read, the survey reports that. */
+static size_t list_tags(const struct search *search, uint32_t listed[TAG_COUNT_MAX])
+{
+    const struct intake_options *options = search->draft->options;
+    const struct intake_sink *sink = search->draft->sink;
+    struct bytes tags = {0};
+    size_t count = 0;
+
+    if (options->table != NULL &&
+        sink->tags(sink->ctx, slice_from_text(options->table), &tags) != ERR_OK)
+        bytes_clear(&tags);
+    for (uint32_t at = 0; at < search->cells->count && count < TAG_COUNT_MAX; at++)
+        if (is_tag(options, csv_cells_at(search->cells, at), bytes_text(&tags)))
+            listed[count++] = at;
+    bytes_fini(&tags);
+    return count;
+}
+
+/* A hash of what could be the tags of the row in `cells`: its texts, and the listed columns. */
+static uint64_t hash_tags(const struct search *search, const uint32_t *listed, size_t count,
+                          uint32_t clock_at)
+{
+    uint64_t hash = 0;
+
+    for (size_t i = 0; i < count; i++)
+        hash = 31 * hash + hash_at(search->cells, listed[i]);
+    for (uint32_t at = 0; at < search->cells->count; at++)
+        if (at != clock_at && cell_look(csv_cells_at(search->cells, at)) == CELL_TEXT)
+            hash = 31 * hash + hash_at(search->cells, at);
+    return hash;
+}
+
+/* Whether a column must be the time of day of the dates: nothing else could tell two rows of one
+ * day apart. */
+static bool needs_clock(const struct search *search, size_t header, size_t first, uint32_t date_at,
+                        uint32_t clock_at)
+{
+    uint64_t days[SAMPLE_MAX], clocks[SAMPLE_MAX];
+    uint32_t listed[TAG_COUNT_MAX];
+    bool changes = false;
+    size_t count;
+
+    if (!split(search, first) || kind_at(search, clock_at) != DRAFT_TIME_CLOCK ||
+        !split(search, header))
+        return false;
+    count = list_tags(search, listed);
+    for (size_t i = 0; i < SAMPLE_MAX && split(search, first + i); i++) {
+        if (kind_at(search, date_at) != DRAFT_TIME_DATE)
+            break;
+        if (kind_at(search, clock_at) != DRAFT_TIME_CLOCK)
             return false;
-        for (uint32_t other = 0; other < search->cells->count; other++)
-            if (other != at && other != at + 1 &&
-                cell_look(csv_cells_at(search->cells, other)) == CELL_TEXT)
-                return false;
-        changes |= date == hash_at(search->cells, at) && clock != hash_at(search->cells, at + 1);
-        date = hash_at(search->cells, at);
-        clock = hash_at(search->cells, at + 1);
+        days[i] = 31 * hash_tags(search, listed, count, clock_at) + hash_at(search->cells, date_at);
+        clocks[i] = hash_at(search->cells, clock_at);
+        for (size_t other = 0; other < i; other++)
+            changes |= days[other] == days[i] && clocks[other] != clocks[i];
     }
     return changes;
+}
+
+/* Join a column of dates with a neighbor that must be their time of day. */
+static void find_clock(const struct search *search, size_t header, size_t first, uint32_t at,
+                       struct csv_layout *layout)
+{
+    const uint32_t neighbors[] = {at + 1, at > 0 ? at - 1 : CSV_NONE};
+
+    for (size_t i = 0; i < 2 && layout->line == 0; i++)
+        if (needs_clock(search, header, first, at, neighbors[i]))
+            *layout = (struct csv_layout){.line = search->records[header].line,
+                                          .separator = search->separator,
+                                          .time_at = neighbors[i],
+                                          .date_at = at};
 }
 
 /* Whether the record in `cells`, which names a time column, has times in that column. */
@@ -94,12 +165,8 @@ static bool check_titles(const struct search *search, size_t header, struct csv_
 
         if (search->cells->count < width || width_of(search->cells) > width)
             continue;
-        if (kind == DRAFT_TIME_DATE && options->time == NULL && options->tags == NULL &&
-            needs_clock(search, i, at))
-            *layout = (struct csv_layout){.line = search->records[header].line,
-                                          .separator = search->separator,
-                                          .time_at = at + 1,
-                                          .date_at = at};
+        if (kind == DRAFT_TIME_DATE && options->time == NULL && !options->keeps_last)
+            find_clock(search, header, i, at, layout);
         if (kind > DRAFT_TIME_CLOCK || (kind == DRAFT_TIME_CLOCK && has_date) ||
             (kind != DRAFT_TIME_NONE && (options->time != NULL || options->unit_ns != 0)))
             return true;
@@ -173,13 +240,14 @@ static void measure_run(const struct search *search, struct run *run)
                                  run->length == RUN_ENOUGH && split(search, run->first + i);
          i++)
         changes = hash_at(search->cells, run->at) != first;
-    if (run->kind == DRAFT_TIME_UNIX && !changes && search->draft->options->time == NULL)
-        run->length = 0;
+    run->is_constant =
+        run->kind == DRAFT_TIME_UNIX && !changes && search->draft->options->time == NULL;
 }
 
+/* Constant numbers are the last resort. The survey refuses them, and can then name their column. */
 static struct run find_rows(struct search *search)
 {
-    struct run best = {0};
+    struct run best = {0}, constant = {0};
 
     for (size_t i = 0; i < search->count && i <= CSV_ABOVE_MAX && best.length < RUN_ENOUGH; i++) {
         for (const char *separator = "\t;,"; *separator != '\0'; separator++) {
@@ -189,13 +257,17 @@ static struct run find_rows(struct search *search)
             if (!split(search, i) || !begin_run(search, &run))
                 continue;
             measure_run(search, &run);
-            if (run.length > best.length ||
-                (run.length == best.length && run.separator == best.separator &&
-                 run.width > best.width))
+            if (run.is_constant) {
+                if (run.length > 1 && run.length > constant.length)
+                    constant = run;
+            } else if (run.length > best.length ||
+                       (run.length == best.length && run.separator == best.separator &&
+                        run.width > best.width)) {
                 best = run;
+            }
         }
     }
-    return best;
+    return best.length > 0 ? best : constant;
 }
 
 /* Rate the record in `cells` as the header of the rows: its distinct names count, and words more
@@ -207,7 +279,7 @@ static unsigned rate_header(const struct search *search, const struct run *run)
     unsigned rating = 0;
 
     if (width < run->width || width > run->cell_count + 1 ||
-        kind_at(search, run->at) != DRAFT_TIME_NONE)
+        kind_at(search, run->at) != DRAFT_TIME_NONE || cell_is_error(csv_cells_at(cells, run->at)))
         return 0;
     for (uint32_t at = 0; at < width && at < NAMES_MAX; at++) {
         struct slice name = csv_cells_at(cells, at);
@@ -242,7 +314,8 @@ static bool find_by_cells(struct search *search, struct csv_layout *layout)
         (search->has_titles && options->time == NULL && run.kind < DRAFT_TIME_DATE))
         return false;
     *layout = (struct csv_layout){
-        search->records[run.first].line, true, run.separator, run.at, CSV_NONE, run.width};
+        search->records[run.first].line,  true, run.separator, run.at, CSV_NONE, run.width,
+        .is_guess = options->time == NULL};
     if (options->time == NULL && run.kind == DRAFT_TIME_DATE &&
         find_partner(search, &run) != CSV_NONE) {
         layout->date_at = run.at;

@@ -8,7 +8,8 @@
  *
  * A header that names its time column (draft_time_rank()) and has times in it needs no layout, and
  * neither do annotations and the files of loggers. So titles decide only between several columns
- * of times. Otherwise the best kind of time wins (enum draft_time_kind), and then the first column.
+ * of times. Otherwise the best kind of time wins (enum draft_time_kind), and then the first column;
+ * the survey checks that guess (draft_rivals.c).
  *
  * Thread    The caller's.
  */
@@ -34,6 +35,7 @@ struct csv_layout {
     char separator; /* The rest is valid if `line` is not 0. */
     uint32_t time_at, date_at;
     uint32_t width; /* The cells of the first row, up to the last one with a value. */
+    bool is_guess;  /* Neither a title nor --time names the time column. */
 };
 
 /** Whether a line has only separators, quotes and white space. */

@@ -34,6 +34,8 @@ void draft_reset(struct draft *draft)
     draft->fold.is_paired = false;
     draft->orders = (struct date_order){0};
     draft->doubts = (struct time_doubts){0};
+    draft->rivals = (struct time_rivals){0};
+    draft->is_time_guessed = false;
     draft->saw_point = draft->saw_comma = false;
     draft->dates = draft->options->dates;
     draft->topics = 0;
@@ -77,16 +79,20 @@ void draft_lose(struct draft *draft)
         draft->sink->lost(draft->sink->ctx, draft->line);
 }
 
+void draft_remember(struct quote *names, uint32_t *count, uint32_t capacity, struct quote name)
+{
+    for (uint32_t i = 0; i < *count; i++)
+        if (strcmp(names[i].text, name.text) == 0)
+            return;
+    if (*count < capacity)
+        names[(*count)++] = name;
+}
+
 void draft_omit(struct draft *draft, struct slice name)
 {
     struct intake_summary *summary = &draft->summary;
-    struct quote quoted = quote(name);
 
-    for (uint32_t i = 0; i < summary->omitted_count; i++)
-        if (strcmp(summary->omitted[i].text, quoted.text) == 0)
-            return;
-    if (summary->omitted_count < INTAKE_OMITTED_MAX)
-        summary->omitted[summary->omitted_count++] = quoted;
+    draft_remember(summary->omitted, &summary->omitted_count, INTAKE_OMITTED_MAX, quote(name));
 }
 
 /* ---- Names --------------------------------------------------------------------------------- */
@@ -94,6 +100,66 @@ void draft_omit(struct draft *draft, struct slice name)
 bool draft_is_named(struct slice name, const char *option)
 {
     return option != NULL && slice_is_any_case(name, option);
+}
+
+static bool is_path_of(struct slice name, const char *option)
+{
+    for (size_t i = 0; i < name.size; i++)
+        if (option[i] == '\0' || !(strncasecmp(&name.data[i], &option[i], 1) == 0 ||
+                                   (name.data[i] == '_' && option[i] == '.')))
+            return false;
+    return option[name.size] == '\0';
+}
+
+/* Return the first of the options that names a column, or NULL. Mark all that do in `seen`. */
+static const char *find_name(const char *const *options, size_t count, bool seen[INTAKE_NAMES_MAX],
+                             struct slice name, bool is_path)
+{
+    const char *found = NULL;
+
+    for (size_t i = count; i-- > 0;) {
+        if (is_path ? !is_path_of(name, options[i]) : !draft_is_named(name, options[i]))
+            continue;
+        found = options[i];
+        if (i < INTAKE_NAMES_MAX)
+            seen[i] = true;
+    }
+    return found;
+}
+
+bool draft_is_omitted(struct draft *draft, struct slice name, bool is_path)
+{
+    const struct intake_options *options = draft->options;
+
+    if (!find_name(options->omitted, options->omitted_count, draft->names.omitted, name, is_path))
+        return false;
+    draft_omit(draft, name);
+    return true;
+}
+
+bool draft_is_listed(struct draft *draft, struct slice *name, bool is_path)
+{
+    const struct intake_options *options = draft->options;
+    const char *tag =
+        find_name(options->tags, options->tag_count, draft->names.tags, *name, is_path);
+
+    if (draft_is_named(*name, tag))
+        name->data = tag;
+    return tag != NULL;
+}
+
+enum err draft_check_names(const struct draft *draft)
+{
+    const struct intake_options *options = draft->options;
+    const struct draft_names *names = &draft->names;
+
+    for (size_t i = 0; names->needs_tags && i < options->tag_count && i < INTAKE_NAMES_MAX; i++)
+        if (!names->tags[i])
+            return err_set(ERR_CANCELED, "--tags: found no value named \"%s\"", options->tags[i]);
+    for (size_t i = 0; names->has_rows && i < options->omitted_count && i < INTAKE_NAMES_MAX; i++)
+        if (!names->omitted[i])
+            return err_set(ERR_CANCELED, "--omit: found nothing named \"%s\"", options->omitted[i]);
+    return ERR_OK;
 }
 
 uint32_t draft_column_number(const char *option)
@@ -176,10 +242,20 @@ enum err draft_begin(struct draft *draft, struct slice table, bool ours)
     return err;
 }
 
+bool draft_has_tag(const struct draft *draft, struct slice name)
+{
+    for (uint32_t i = 0; i < draft->row.tag_count; i++)
+        if (slice_equal(draft->row.tags[i].name, name))
+            return true;
+    return false;
+}
+
 enum err draft_tag(struct draft *draft, struct slice name, struct slice value)
 {
+    struct slice listed = name;
     enum err err;
 
+    (void)draft_is_listed(draft, &listed, false); /* --tags may name what is a tag anyway. */
     if (value.size == 0)
         return ERR_OK;
     err = check_constants(draft, name);
@@ -293,6 +369,8 @@ static enum err add_field(struct draft *draft, struct slice name, struct known_c
     if (!is_stated) {
         if (draft->surveying || known_type(column) == 0)
             count_value(column, value);
+        if (draft->surveying && !draft->ours)
+            draft_rivals_value(draft, column, cell_trim(value.text));
         value.type = known_type(column);
     }
     if (value.form == DRAFT_CELL && value.type != FIELD_STRING &&
@@ -351,15 +429,17 @@ static enum err learn_tags(struct draft *draft)
     return err;
 }
 
-enum err draft_column(struct draft *draft, struct slice name, struct draft_value value)
+/* Add a column if it is a tag. *ret_field is NULL unless it is a field, which is not added. */
+static enum err sort_column(struct draft *draft, struct slice name, struct slice value,
+                            struct known_column **ret_field)
 {
-    const struct intake_options *options = draft->options;
     struct known_column *column = NULL;
     enum err err;
 
-    for (size_t i = 0; i < options->tag_count; i++)
-        if (draft_is_named(name, options->tags[i]))
-            return draft_tag(draft, (struct slice){options->tags[i], name.size}, value.text);
+    *ret_field = NULL;
+    draft->names.needs_tags = true;
+    if (draft_is_listed(draft, &name, false))
+        return draft_tag(draft, name, value);
     if (!check_name(draft, name))
         return ERR_OK;
     err = check_constants(draft, name);
@@ -371,9 +451,25 @@ enum err draft_column(struct draft *draft, struct slice name, struct draft_value
     if (err != ERR_OK)
         return err;
     if (column->is_tag)
-        return draft_tag(draft, name, value.text);
-    draft->tags_open = options->tags == NULL && draft->logger.kind == LOGGER_NONE;
-    return add_field(draft, name, column, value);
+        return draft_tag(draft, name, value);
+    draft->tags_open = draft->options->tags == NULL && draft->logger.kind == LOGGER_NONE;
+    *ret_field = column;
+    return ERR_OK;
+}
+
+enum err draft_column(struct draft *draft, struct slice name, struct draft_value value)
+{
+    struct known_column *field;
+    enum err err = sort_column(draft, name, value.text, &field);
+
+    return field != NULL ? add_field(draft, name, field, value) : err;
+}
+
+enum err draft_column_if_tag(struct draft *draft, struct slice name, struct slice value)
+{
+    struct known_column *field;
+
+    return sort_column(draft, name, value, &field);
 }
 
 /* ---- Values -------------------------------------------------------------------------------- */
@@ -585,6 +681,12 @@ static enum err explain_repeat(const struct draft *draft, uint64_t earlier)
                        "the row has the same tags and timestamp as a row of an earlier file, and "
                        "other values: import each file with its own --tag NAME=VALUE, name tag "
                        "columns with --tags, or add --tags '' to keep the later row");
+    if (draft->rivals.clock.text[0] != '\0')
+        return err_set(ERR_CANCELED,
+                       "the row has the same date as line %" PRIu64
+                       " and would overwrite it: add the time of day with --time '%.44s,%s', or "
+                       "name the tag columns with --tags",
+                       earlier - draft->lines_before, draft->time_name, draft->rivals.clock.text);
     return err_set(ERR_CANCELED,
                    "the row has the same timestamp as line %" PRIu64
                    " and would overwrite it: name the tag columns with --tags%s, or a finer time "
@@ -677,6 +779,7 @@ enum err draft_end(struct draft *draft)
     struct deferred_field field;
     enum err err;
 
+    draft->names.has_rows = true;
     if (draft->row.field_count == 0 && draft->ours)
         return err_set(ERR_INVALID, "the row has no field values");
     err = draft_time_resolve(draft);

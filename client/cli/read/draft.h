@@ -70,12 +70,15 @@ struct draft_value {
 /* The topics of notes to the user. Each is reported only once for a file. */
 enum draft_topic {
     DRAFT_ABOVE,
+    DRAFT_BESIDE,
+    DRAFT_CLOCK,
     DRAFT_COMMENT,
     DRAFT_DECIMAL,
     DRAFT_EMPTY,
     DRAFT_ENCODING,
     DRAFT_FOLD,
     DRAFT_MISSING,
+    DRAFT_NAMES,
     DRAFT_PRECISION,
     DRAFT_QUOTES,
     DRAFT_REPEAT,
@@ -109,6 +112,35 @@ struct time_doubts {
     struct quote example;
 };
 
+/** What the survey has seen of other columns with times. Zeroed, it has seen no row. */
+struct time_rivals {
+    struct time_rival {
+        uint64_t column; /* Its known_number(). */
+        struct quote name;
+        uint64_t hash;  /* Of its first cell. */
+        uint64_t links; /* The steps at which it was the time of the neighboring, later row. */
+        int64_t previous_ns;
+        bool is_equal; /* It is as good a guess as the time column. Only then it is followed. */
+        bool changes;
+        bool differs; /* In some row, it is not the time of that row. */
+    } columns[INTAKE_TIMES_MAX];
+    uint32_t count;
+    struct quote clock; /* A column with times of day, if the rows have only dates. */
+
+    /* The time column itself. */
+    enum draft_time_kind kind;
+    uint64_t rows, steps; /* A step is a row with another time than the one before. */
+    int64_t previous_ns, present_ns;
+    bool has_leap; /* A step was not one second. */
+};
+
+/** Which names of --tags and --omit have occurred in an import. */
+struct draft_names {
+    bool tags[INTAKE_NAMES_MAX], omitted[INTAKE_NAMES_MAX];
+    bool has_rows;
+    bool needs_tags; /* A file has left the role of a column to --tags. */
+};
+
 struct draft {
     const struct intake_options *options;
     const struct intake_sink *sink;
@@ -120,6 +152,7 @@ struct draft {
     uint64_t piece;                   /* Counts the pieces of rows. */
     int64_t guess_max_ns;             /* A Unix time after this needs --precision. */
     struct intake_summary summary;
+    struct draft_names names;
 
     /* The state of the file. */
     bool surveying; /* Nothing is stored or reported. */
@@ -133,7 +166,9 @@ struct draft {
     struct time_title title;  /* The zone in the title of the time column, or zeroed. */
     char time_name[INTAKE_TEXT_SIZE]; /* The time column, for the summary. */
     int64_t time_reading; /* Stands for the way of the last timestamp; 0 after a new column. */
+    bool is_time_guessed; /* Only its cells make it the time column. Set by the caller. */
     struct time_doubts doubts;
+    struct time_rivals rivals;
     struct fold fold;
 
     /* The state of the row. */
@@ -170,8 +205,16 @@ MUST_CHECK enum err draft_blame(struct draft *draft, enum err err);
 
 /** Report a value that cannot be stored, by err_detail(). */
 void draft_lose(struct draft *draft);
+/** Add a name to a list of the summary, unless that has it or is full. */
+void draft_remember(struct quote *names, uint32_t *count, uint32_t capacity, struct quote name);
 /** Record for the summary that a column is left out. */
 void draft_omit(struct draft *draft, struct slice name);
+/** Whether --omit names a column. With `is_path`, a dot in the option stands for an underscore. */
+bool draft_is_omitted(struct draft *draft, struct slice name, bool is_path);
+/** The same for --tags. It sets *name to the spelling of the tag. */
+bool draft_is_listed(struct draft *draft, struct slice *name, bool is_path);
+/** Returns ERR_CANCELED if those two functions have not been given a name of the options. */
+MUST_CHECK enum err draft_check_names(const struct draft *draft);
 
 /** The number that an option gives a column, from 1. It is 0 for a name, or if `option` is NULL. */
 uint32_t draft_column_number(const char *option);
@@ -197,11 +240,23 @@ void draft_time_report(struct draft *draft, int64_t unit_ns);
 MUST_CHECK enum err draft_time(struct draft *draft, struct slice text);
 /** For draft_end(): choose the occurrence of a repeated local time, now that the tags are known. */
 MUST_CHECK enum err draft_time_resolve(struct draft *draft);
+
+/** In the survey, take in the time of a row, and then each of its values. */
+void draft_rivals_row(struct draft *draft);
+void draft_rivals_value(struct draft *draft, const struct known_column *column, struct slice text);
+/** End the survey. Returns ERR_CANCELED if it has left open which column is the time. */
+MUST_CHECK enum err draft_rivals_check(const struct draft *draft);
+/** After the survey, tell the user of the times that are stored as fields. */
+void draft_rivals_report(struct draft *draft);
+
+bool draft_has_tag(const struct draft *draft, struct slice name);
 /** Add a tag, unless the value is empty. */
 MUST_CHECK enum err draft_tag(struct draft *draft, struct slice name, struct slice value);
 MUST_CHECK enum err draft_field(struct draft *draft, struct slice name, struct draft_value value);
 /** Add a column that may be a tag or a field. */
 MUST_CHECK enum err draft_column(struct draft *draft, struct slice name, struct draft_value value);
+/** Add a column only if it is a tag. */
+MUST_CHECK enum err draft_column_if_tag(struct draft *draft, struct slice name, struct slice value);
 /** Convert the values to their types, and pass the row to the sink. The table and the tags are kept
  * for another row. */
 MUST_CHECK enum err draft_end(struct draft *draft);

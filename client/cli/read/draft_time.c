@@ -383,7 +383,8 @@ static void describe(const struct draft *draft, int64_t unit_ns, char out[INTAKE
         (void)snprintf(out, INTAKE_TEXT_SIZE, "Unix time in %s",
                        unit_ns == 60 * NS_PER_S ? "minutes" : "hours");
     else if (unit_ns != 0)
-        (void)snprintf(out, INTAKE_TEXT_SIZE, "Unix time in %s", epoch_unit_name(unit_ns));
+        (void)snprintf(out, INTAKE_TEXT_SIZE, "Unix time in %s%s", epoch_unit_name(unit_ns),
+                       draft->is_time_guessed ? "; if it is no time, use --time" : "");
     else if (draft->time.is_local)
         (void)snprintf(out, INTAKE_TEXT_SIZE, "zone %.80s%s",
                        zone != NULL ? zone : "UTC, since there is no --zone", order);
@@ -492,7 +493,7 @@ enum err draft_time_check(const struct draft *draft)
                        "timestamps such as \"%s\" look like dates: use --time-format "
                        "'%%Y%%m%%d%%H', or --precision s for Unix time",
                        doubts->example.text);
-    return ERR_OK;
+    return draft_rivals_check(draft);
 }
 
 /* Returns ERR_NOT_FOUND if the text is not a number. */
@@ -523,7 +524,7 @@ static enum err read_epoch(struct draft *draft, struct slice text)
     return ERR_OK;
 }
 
-/* Add to the error the pattern that would read the text, if its form is unknown. */
+/* Add to the error what would help: for a text of an unknown form, the pattern that reads it. */
 static enum err reject(const struct draft *draft, struct slice text)
 {
     char format[TIME_FORMAT_SIZE];
@@ -531,9 +532,26 @@ static enum err reject(const struct draft *draft, struct slice text)
     bool is_number = cell_look(text) >= CELL_WHOLE;
 
     err_save(&cause, ERR_INVALID);
-    if (draft->options->time_format != NULL || is_date(text) ||
-        !time_format_propose(text, draft->dates, format))
+    if (cell_is_error(text))
+        return err_set(ERR_INVALID,
+                       "invalid timestamp \"%s\": a spreadsheet shows this for a narrow column or "
+                       "a failed formula; correct it there, and save the file again",
+                       quote(text).text);
+    if (is_number && draft->time_reading < 0)
+        return err_set(
+            ERR_INVALID,
+            "invalid timestamp \"%s\": the rows before it have dates; remove the line if "
+            "it is a count or a total",
+            quote(text).text);
+    if (draft->options->time_format != NULL || is_date(text))
         return err_set(ERR_INVALID, "invalid timestamp \"%s\": %s", quote(text).text, cause.detail);
+    if (!time_format_propose(text, draft->dates, format))
+        return err_set(ERR_INVALID, "invalid timestamp \"%s\": %s%s", quote(text).text,
+                       cause.detail,
+                       is_number || strncmp(cause.detail, "expected", 8) != 0 ||
+                               strstr(cause.detail, "--") != NULL
+                           ? ""
+                           : "; --time-format reads other forms");
     return err_set(ERR_INVALID, "invalid timestamp \"%s\": use --time-format '%s'%s",
                    quote(text).text, format,
                    is_number          ? ", or --precision for Unix time"
@@ -541,11 +559,10 @@ static enum err reject(const struct draft *draft, struct slice text)
                                       : "");
 }
 
-enum err draft_time(struct draft *draft, struct slice text)
+static enum err read_time(struct draft *draft, struct slice text)
 {
     enum err err = ERR_NOT_FOUND;
 
-    text = draft->time_text = cell_trim(text);
     if (draft->options->time_format == NULL)
         err = read_epoch(draft, text);
     if (err != ERR_NOT_FOUND)
@@ -562,6 +579,15 @@ enum err draft_time(struct draft *draft, struct slice text)
     draft->row.time_ns = draft->time.first_ns;
     draft_time_report(draft, 0);
     return draft->time.is_local ? check_zone(draft) : ERR_OK;
+}
+
+enum err draft_time(struct draft *draft, struct slice text)
+{
+    enum err err = read_time(draft, draft->time_text = cell_trim(text));
+
+    if (err == ERR_OK && draft->surveying)
+        draft_rivals_row(draft);
+    return err;
 }
 
 enum err draft_time_resolve(struct draft *draft)

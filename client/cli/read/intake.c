@@ -146,6 +146,7 @@ struct intake {
     bool json;
     enum { STAGE_NEW, STAGE_SURVEY, STAGE_STORE } stage;
     bool skipping;       /* The rest of a line that was too long is being skipped. */
+    bool has_unread;     /* An earlier text was surveyed only in part, and not fed. */
     uint32_t time_count; /* That of the summary before the survey, whose readings are tentative. */
     struct cutter cutter;
     struct bytes converted; /* Owned: a Latin-1 record, converted to UTF-8. */
@@ -344,13 +345,26 @@ static enum err survey(struct intake *intake, struct slice text, bool more)
     err = read_records(intake, text, more, &used);
     if (err == ERR_OK && more && used == 0)
         return ERR_END;
-    return err == ERR_OK ? draft_time_check(&intake->draft) : err;
+    if (err == ERR_OK)
+        err = draft_time_check(&intake->draft);
+    if (err != ERR_OK || more || intake->has_unread || intake->draft.options->has_more_texts)
+        return err;
+    return draft_check_names(&intake->draft);
+}
+
+/* Say what the survey has left in doubt. */
+static void report_survey(struct draft *draft)
+{
+    draft_rivals_report(draft);
+    if (!draft->options->has_more_texts && draft_check_names(draft) != ERR_OK)
+        draft_note(draft, DRAFT_NAMES, "%s so far", err_detail());
 }
 
 enum err intake_survey(struct intake *intake, struct slice text, bool more)
 {
     enum err err = survey(intake, text, more);
 
+    intake->has_unread |= more;
     return err == ERR_END ? ERR_OK : err;
 }
 
@@ -368,6 +382,8 @@ enum err intake_feed(struct intake *intake, struct slice text, bool more, size_t
         repeats_clear(&intake->draft.surveyed);
         go_to_start(intake, false);
         intake->stage = STAGE_STORE;
+        if (err == ERR_OK)
+            report_survey(&intake->draft);
     }
     if (err == ERR_OK)
         err = read_records(intake, text, more, ret_used);
@@ -375,5 +391,8 @@ enum err intake_feed(struct intake *intake, struct slice text, bool more, size_t
         return err;
     if (intake->rows.arrays > 0)
         return err_set(ERR_CORRUPT, "unterminated array: the file is truncated");
-    return csv_end(&intake->csv, &intake->draft);
+    err = csv_end(&intake->csv, &intake->draft);
+    return err != ERR_OK || intake->draft.options->has_more_texts
+               ? err
+               : draft_check_names(&intake->draft);
 }

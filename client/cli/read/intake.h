@@ -30,6 +30,7 @@ enum {
     INTAKE_SURVEY_SIZE = 4 << 20, /* Bytes that the first piece should have. */
     INTAKE_TIMES_MAX = 8,
     INTAKE_OMITTED_MAX = 32,
+    INTAKE_NAMES_MAX = 1024, /* Further names of --tags and --omit need not occur. */
     INTAKE_TEXT_SIZE = 160,
 };
 
@@ -50,6 +51,7 @@ struct intake_options {
     const char *time_title;  /* --time as a whole, since a title may contain commas. */
     const char *time_format; /* It has passed time_format_check(). */
     const char *path;        /* Of the file that is being read, or NULL. */
+    bool has_more_texts;     /* Another file follows that one. */
     const char *zone;        /* The name that zone_set() was given. It overrides a title's zone. */
     int64_t unit_ns;         /* The unit of numeric timestamps. */
     enum calendar_order dates;
@@ -82,7 +84,9 @@ struct intake_summary {
         char column[INTAKE_TEXT_SIZE], reading[INTAKE_TEXT_SIZE];
     } times[INTAKE_TIMES_MAX]; /* The first distinct ways in which timestamps were read. */
     struct quote omitted[INTAKE_OMITTED_MAX]; /* The first columns that were left out. */
-    uint32_t time_count, omitted_count;
+    struct quote rivals[INTAKE_TIMES_MAX];    /* The first other columns with times. */
+    uint32_t time_count, omitted_count, rival_count;
+    uint64_t skipped;          /* The comments and other lines of text below a header. */
     uint64_t rows;             /* The rows that the sink has taken. */
     int64_t first_ns, last_ns; /* The range of their timestamps. */
     /* Those that changed a value of an earlier row, and those that only repeated earlier values. */

@@ -8,18 +8,22 @@
 
 #define WORD(text) ((struct slice){text, sizeof(text) - 1})
 
-/* Lists are sought this deep. What surrounds them is read again for each row, so it is limited. */
-enum { LIST_DEPTH_MAX = 4, AROUND_SIZE_MAX = 64 << 10 };
+/* What surrounds a list is read again for each row, so it is limited. */
+enum { AROUND_SIZE_MAX = 64 << 10 };
 
 /* The rule detects no shapes and no times, so every scalar becomes a field. */
 #define DECODER_RULE "- {topic: t, table: t, format: json, flatten: true, time: arrival}"
 #define DECODER_ROOT "v"
+#define DATED_ROOT   "d" /* For the members with is_dated. It is as long as the other. */
 
 void json_row_fini(struct json_row *rows)
 {
     bytes_fini(&rows->buffer);
     bytes_fini(&rows->database);
     bytes_fini(&rows->time_name);
+    bytes_fini(&rows->joined);
+    for (size_t i = 0; i <= JSON_ROW_DEPTH_MAX; i++)
+        bytes_fini(&rows->levels[i].guess);
     bytes_fini(&rows->nested);
     if (rows->decoder != NULL)
         payload_free(rows->decoder);
@@ -32,7 +36,10 @@ void json_row_rewind(struct json_row *rows, bool is_new)
 {
     rows->arrays = 0;
     rows->has_time_name = false;
-    rows->has_named_time &= !is_new;
+    for (size_t i = 0; i <= JSON_ROW_DEPTH_MAX; i++) {
+        bytes_clear(&rows->levels[i].guess);
+        rows->levels[i].has_named_time &= !is_new;
+    }
 }
 
 /* ---- Members ------------------------------------------------------------------------------- */
@@ -63,17 +70,6 @@ static bool is_container(const struct json_row_member *member)
     return member->value != NULL && (*member->value == '{' || *member->value == '[');
 }
 
-static bool is_omitted(struct draft *draft, struct slice name)
-{
-    for (size_t i = 0; i < draft->options->omitted_count; i++) {
-        if (draft_is_named(name, draft->options->omitted[i])) {
-            draft_omit(draft, name);
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Go to the last member of this name, if its value begins with `opening`, or with anything if that
  * is 0. */
 static struct json_row_member *go_to(struct json_row *rows, struct slice name, char opening)
@@ -90,15 +86,28 @@ static struct json_row_member *go_to(struct json_row *rows, struct slice name, c
     return NULL;
 }
 
+/* As go_to(), and mark the member as used. */
+static bool take(struct json_row *rows, struct slice name, char opening)
+{
+    struct json_row_member *member = go_to(rows, name, opening);
+
+    if (member != NULL)
+        member->used = true;
+    return member != NULL;
+}
+
+/* The text of a scalar member without its quotes, but with its escapes. */
+static struct slice plain_text(const struct json_row_member *member)
+{
+    if (member->value != NULL && *member->value == '"')
+        return (struct slice){member->text.data + 1, member->text.size - 2};
+    return member->text;
+}
+
 /* Read a member that is a string, if it is there and *text is still empty. */
 static enum err take_string(struct json_row *rows, struct slice name, struct slice *text)
 {
-    struct json_row_member *member = text->size == 0 ? go_to(rows, name, '"') : NULL;
-
-    if (member == NULL)
-        return ERR_OK;
-    member->used = true;
-    return json_text_scalar(&rows->json, text);
+    return text->size == 0 && take(rows, name, '"') ? json_text_scalar(&rows->json, text) : ERR_OK;
 }
 
 /* ---- The time ------------------------------------------------------------------------------ */
@@ -110,12 +119,13 @@ static struct json_row_member *find_named_time(struct json_row *rows, const stru
     unsigned best = 1;
 
     for (uint32_t i = rows->count; draft->options->time == NULL && i-- > first;)
-        if (slice_equal(rows->members[i].name, WORD("time")) && !is_container(&rows->members[i]))
+        if (slice_equal(rows->members[i].name, WORD("time")) && !is_container(&rows->members[i]) &&
+            !rows->members[i].is_dated)
             return &rows->members[i];
     for (uint32_t i = first; i < rows->count; i++) {
         unsigned rank = draft_time_rank(draft, rows->members[i].name);
 
-        if (rank >= best && !is_container(&rows->members[i])) {
+        if (rank >= best && !is_container(&rows->members[i]) && !rows->members[i].is_dated) {
             best = rank;
             found = &rows->members[i];
         }
@@ -131,14 +141,11 @@ static struct json_row_member *guess_time(struct json_row *rows, const struct dr
 
     for (uint32_t i = first; i < rows->count && draft->options->time == NULL; i++) {
         struct json_row_member *member = &rows->members[i];
-        struct slice text = member->text;
         enum draft_time_kind kind;
 
-        if (member->used || is_container(member))
+        if (member->used || member->is_dated || is_container(member))
             continue;
-        if (member->value != NULL && *member->value == '"')
-            text = (struct slice){text.data + 1, text.size - 2};
-        kind = draft_time_kind(draft, text);
+        kind = draft_time_kind(draft, plain_text(member));
         if (kind >= least) {
             least = kind + 1;
             found = member;
@@ -147,33 +154,80 @@ static struct json_row_member *guess_time(struct json_row *rows, const struct dr
     return found;
 }
 
-/* The members from `first` on are the row's own. One guess holds for the whole text. */
-static struct json_row_member *find_time(struct json_row *rows, const struct draft *draft,
-                                         uint32_t first)
+/* The members from `first` on are the row's own. One guess holds for all rows of a depth. */
+static struct json_row_member *find_time(struct json_row *rows, struct draft *draft, uint32_t first,
+                                         unsigned depth)
 {
     struct json_row_member *found = find_named_time(rows, draft, first);
+    struct json_row_level *level = &rows->levels[depth];
 
-    rows->has_named_time |= found != NULL;
-    if (rows->has_named_time)
+    level->has_named_time |= found != NULL;
+    draft->is_time_guessed = !level->has_named_time && draft->options->time == NULL;
+    if (level->has_named_time)
         return found;
-    if (!rows->has_time_name)
-        return guess_time(rows, draft, first, DRAFT_TIME_UNIX);
+    if (level->guess.size == 0) {
+        found = guess_time(rows, draft, first, DRAFT_TIME_UNIX);
+        if (found != NULL)
+            bytes_put(&level->guess, found->name.data, found->name.size);
+        return found;
+    }
     for (uint32_t i = first; i < rows->count; i++)
-        if (slice_equal(rows->members[i].name, bytes_text(&rows->time_name)))
+        if (slice_equal(rows->members[i].name, bytes_text(&level->guess)))
             found = &rows->members[i];
     return found;
 }
 
-static enum err take_time(struct json_row *rows, struct draft *draft, uint32_t first)
+/* Whether the member is the first of a flattened array of times. */
+static bool begins_times(const struct json_row *rows, const struct draft *draft,
+                         const struct json_row_member *member)
 {
-    struct json_row_member *found = find_time(rows, draft, first);
+    const struct json_row_member *next = member + 1;
+    size_t size = member->name.size;
+
+    return member->value == NULL && next < rows->members + rows->count && size > 2 &&
+           next->name.size == size && memcmp(member->name.data, next->name.data, size - 1) == 0 &&
+           memcmp(member->name.data + size - 2, "_0", 2) == 0 &&
+           draft_time_kind(draft, next->text) >= DRAFT_TIME_UNIX;
+}
+
+/* Put the members of the earlier parts of --time before the text, with spaces between them. */
+static enum err join_time(struct json_row *rows, const struct draft *draft, struct slice *text)
+{
+    bytes_clear(&rows->joined);
+    for (size_t i = 0; i < draft->options->part_count; i++) {
+        struct json_row_member *part = NULL;
+
+        for (uint32_t at = 0; at < rows->count; at++)
+            if (draft_is_named(rows->members[at].name, draft->options->parts[i]) &&
+                !is_container(&rows->members[at]))
+                part = &rows->members[at];
+        if (part == NULL)
+            return err_set(ERR_INVALID, "--time: the row has no \"%s\"", draft->options->parts[i]);
+        part->used = true;
+        bytes_put(&rows->joined, plain_text(part).data, plain_text(part).size);
+        bytes_put_u8(&rows->joined, ' ');
+    }
+    bytes_put(&rows->joined, text->data, text->size);
+    *text = bytes_text(&rows->joined);
+    return rows->joined.failed ? err_set(ERR_NO_MEMORY, "the parts of a time") : ERR_OK;
+}
+
+static enum err take_time(struct json_row *rows, struct draft *draft, uint32_t first,
+                          unsigned depth)
+{
+    struct json_row_member *found = find_time(rows, draft, first, depth);
     struct slice text;
-    enum err err;
+    enum err err = ERR_OK;
 
     if (found == NULL)
         return err_set(ERR_INVALID,
                        "the row has no \"%s\": specify the timestamp member with --time",
                        draft->options->time ? draft->options->time : "time");
+    if (draft->is_time_guessed && begins_times(rows, draft, found))
+        return err_set(ERR_CANCELED,
+                       "\"%s\" is the first of an array of times, which cannot be matched with "
+                       "arrays of values: convert the file to one object for each time",
+                       quote(found->name).text);
     found->used = true;
     if (!rows->has_time_name || !slice_equal(found->name, bytes_text(&rows->time_name))) {
         bytes_clear(&rows->time_name);
@@ -181,10 +235,14 @@ static enum err take_time(struct json_row *rows, struct draft *draft, uint32_t f
         rows->has_time_name = true;
         draft_time_title(draft, WORD(""), found->name);
     }
-    if (found->value == NULL)
-        return draft_time(draft, found->text);
-    rows->json.at = found->value;
-    err = json_text_scalar(&rows->json, &text);
+    text = found->text;
+    if (found->value != NULL) {
+        rows->json.at = found->value;
+        err = json_text_scalar(&rows->json, &text);
+    }
+    if (err == ERR_OK && draft->options->part_count > 0 &&
+        !draft_is_named(found->name, draft->options->time_title))
+        err = join_time(rows, draft, &text);
     return err == ERR_OK ? draft_time(draft, text) : err;
 }
 
@@ -235,10 +293,16 @@ static enum err read_value(struct json_text *json, struct slice name, bool integ
 
 /* ---- Flattening ---------------------------------------------------------------------------- */
 
-/* Add a member to those for the decoder. */
-static void put_nested(struct json_row *rows, struct slice name, struct slice text)
+/* Add a member to those for the decoder. The dated ones come first. */
+static void put_nested(struct json_row *rows, struct slice name, struct slice text, bool is_dated)
 {
-    bytes_put_text(&rows->nested, rows->nested.size == 0 ? "{\"" DECODER_ROOT "\":{" : ",");
+    if (rows->nested.size > 0 && is_dated == rows->is_nested_dated) {
+        bytes_put_u8(&rows->nested, ',');
+    } else {
+        bytes_put_text(&rows->nested, rows->nested.size == 0 ? "{" : "},");
+        bytes_put_text(&rows->nested, is_dated ? "\"" DATED_ROOT "\":{" : "\"" DECODER_ROOT "\":{");
+    }
+    rows->is_nested_dated = is_dated;
     quoted_text_json(&rows->nested, name);
     bytes_put_u8(&rows->nested, ':');
     bytes_put(&rows->nested, text.data, text.size);
@@ -267,7 +331,8 @@ static enum err append_decoded(struct json_row *rows)
         rows->members[rows->count++] =
             (struct json_row_member){.name = {field->name.data + root, field->name.size - root},
                                      .text = field->text,
-                                     .is_string = field->type == FIELD_STRING};
+                                     .is_string = field->type == FIELD_STRING,
+                                     .is_dated = root > 0 && *field->name.data == *DATED_ROOT};
     }
     return ERR_OK;
 }
@@ -305,37 +370,129 @@ static struct draft_value decoded_value(const struct json_row_member *member)
     return (struct draft_value){member->text, member->is_string ? DRAFT_QUOTED : DRAFT_BARE, 0};
 }
 
-/* Add the members of an object, as tags or as fields. */
+/* Add a member of "fields". `is_path` is set for one from the decoder. */
+static enum err add_field(struct draft *draft, struct slice name, struct draft_value value,
+                          bool is_path)
+{
+    struct slice tag = name;
+
+    if (!draft->ours && draft_is_listed(draft, &tag, is_path) && !draft_has_tag(draft, name))
+        return draft_tag(draft, tag, value.text);
+    return draft_field(draft, name, value);
+}
+
+/* Add the members of an object, as tags or as fields. Nested fields are left for the decoder. */
 static enum err add_members(struct json_row *rows, struct draft *draft, bool tags)
 {
     struct json_text *json = &rows->json;
-    uint32_t count = rows->count;
     struct slice name;
     bool first = true;
     enum err err;
 
-    bytes_clear(&rows->nested);
     while ((err = json_text_member(json, &first, &name)) == ERR_OK) {
         const char *start = json->at;
         struct draft_value value;
 
-        if (is_omitted(draft, name)) {
+        if (draft_is_omitted(draft, name, false)) {
             err = json_text_skip(json);
         } else if ((err = read_value(json, name, draft->ours, &value)) == ERR_OK) {
-            err = tags ? draft_tag(draft, name, value.text) : draft_field(draft, name, value);
+            err = tags ? draft_tag(draft, name, value.text) : add_field(draft, name, value, false);
         } else if (err == ERR_NOT_FOUND) {
             err = tags ? ERR_INVALID : json_text_skip(json);
-            put_nested(rows, name, (struct slice){start, (size_t)(json->at - start)});
+            put_nested(rows, name, (struct slice){start, (size_t)(json->at - start)}, false);
+        } else if (err == ERR_END) {
+            (void)draft_is_listed(draft, &name, false); /* null counts as an occurrence. */
         }
         if (err != ERR_OK && err != ERR_END)
             return err;
     }
-    if (err == ERR_END)
-        err = flatten(rows, draft);
-    for (uint32_t i = count; i < rows->count && err == ERR_OK; i++)
-        if (!is_omitted(draft, rows->members[i].name))
-            err = draft_field(draft, rows->members[i].name, decoded_value(&rows->members[i]));
-    return err;
+    return err == ERR_END ? ERR_OK : err;
+}
+
+/* ---- Flat ---------------------------------------------------------------------------------- */
+
+/* Whether another member is "NAME::tag", which leaves the field for this one. */
+static bool has_tag_of_name(const struct json_row *rows, struct slice name)
+{
+    for (uint32_t i = 0; i < rows->count; i++) {
+        struct slice other = rows->members[i].name;
+
+        if (other.size > name.size && draft_take_kind(&other) == 't' && slice_equal(other, name))
+            return true;
+    }
+    return false;
+}
+
+/* Flatten the objects and arrays among the members, and what put_nested() has been given. */
+static enum err flatten_members(struct json_row *rows, struct draft *draft)
+{
+    for (int is_dated = 1; is_dated >= 0; is_dated--) {
+        for (uint32_t i = 0; i < rows->count; i++) {
+            struct json_row_member *member = &rows->members[i];
+            struct json_text json = rows->json;
+            struct draft_value value;
+
+            if (member->used || member->is_dated != is_dated || !is_container(member))
+                continue;
+            json.at = member->value;
+            if (!draft_is_omitted(draft, member->name, false) &&
+                read_wrapped(&json, &value) != ERR_OK)
+                put_nested(rows, member->name, member->text, member->is_dated);
+        }
+    }
+    return flatten(rows, draft);
+}
+
+/* `marked` is set once a tag has come with "::tag". Tags are printed before fields. */
+static enum err add_member(struct json_row *rows, struct draft *draft,
+                           const struct json_row_member *member, bool *marked)
+{
+    struct draft_value value = decoded_value(member);
+    struct slice name = member->name;
+    char kind = draft_take_kind(&name);
+    struct slice tag = name;
+    bool is_listed = !is_container(member) && draft_is_listed(draft, &tag, member->value == NULL);
+    enum err err = ERR_OK;
+
+    if (member->used || draft_is_omitted(draft, name, member->value == NULL))
+        return ERR_OK;
+    *marked |= kind == 't';
+    if (member->value != NULL) {
+        rows->json.at = member->value;
+        err = read_value(&rows->json, name, false, &value);
+    }
+    if (err != ERR_OK)
+        return err == ERR_END || err == ERR_NOT_FOUND ? ERR_OK : err;
+    if (kind == 't')
+        return draft_tag(draft, name, value.text);
+    if (kind == 'f' || (*marked && has_tag_of_name(rows, name)))
+        return member->is_dated ? ERR_OK : draft_field(draft, name, value);
+    if (is_listed)
+        return draft_tag(draft, tag, value.text);
+    return member->is_dated ? draft_column_if_tag(draft, name, value.text)
+                            : draft_column(draft, name, value);
+}
+
+/* The members before `first` surround the list that has the row. */
+static enum err read_flat(struct json_row *rows, struct draft *draft, uint32_t first,
+                          unsigned depth)
+{
+    struct slice table = {"", 0};
+    bool marked = false;
+    enum err err = draft->options->table ? ERR_OK : take_string(rows, WORD("measurement"), &table);
+
+    if (err == ERR_OK)
+        err = draft_begin(draft, table, false);
+    if (err == ERR_INVALID && go_to(rows, WORD("table"), '"'))
+        return err_set(ERR_INVALID, "the row has no \"fields\"; flat objects need --table");
+    bytes_clear(&rows->nested);
+    if (err == ERR_OK)
+        err = flatten_members(rows, draft);
+    if (err == ERR_OK)
+        err = take_time(rows, draft, first, depth);
+    for (uint32_t i = 0; i < rows->count && err == ERR_OK; i++)
+        err = add_member(rows, draft, &rows->members[i], &marked);
+    return err == ERR_OK ? draft_end(draft) : err;
 }
 
 /* ---- Nested -------------------------------------------------------------------------------- */
@@ -359,6 +516,27 @@ static enum err check_database(struct json_row *rows)
     return rows->database.failed ? err_set(ERR_NO_MEMORY, "a name") : ERR_OK;
 }
 
+/* Add a member that stands beside "fields", or comes from the decoder. */
+static enum err add_other(struct json_row *rows, struct draft *draft,
+                          const struct json_row_member *member)
+{
+    bool is_decoded = member->value == NULL, marked = false;
+    struct draft_value value = decoded_value(member);
+    enum err err = ERR_OK;
+
+    if (!is_decoded && !draft_has_tag(draft, member->name))
+        return add_member(rows, draft, member, &marked);
+    if (draft_is_omitted(draft, member->name, is_decoded))
+        return ERR_OK;
+    if (!is_decoded) {
+        rows->json.at = member->value;
+        err = read_value(&rows->json, member->name, false, &value);
+    }
+    if (err != ERR_OK)
+        return err == ERR_END || err == ERR_NOT_FOUND ? ERR_OK : err;
+    return add_field(draft, member->name, value, is_decoded);
+}
+
 static enum err read_nested(struct json_row *rows, struct draft *draft)
 {
     struct slice encoding = {"", 0}, table = {"", 0};
@@ -377,90 +555,21 @@ static enum err read_nested(struct json_row *rows, struct draft *draft)
         err = draft_begin(draft, table, ours);
     draft->any_bytes |= rows->json.as_bytes;
     draft->may_replace |= ours; /* Overlapping exports are how overwrites travel as files. */
+    bytes_clear(&rows->nested);
     if (err == ERR_OK)
-        err = take_time(rows, draft, 0);
-    if (err == ERR_OK && go_to(rows, WORD("tags"), 0) && *rows->json.at != 'n')
+        err = take_time(rows, draft, 0, 0);
+    if (err == ERR_OK && take(rows, WORD("tags"), 0) && *rows->json.at != 'n')
         err = add_members(rows, draft, true);
-    if (err == ERR_OK && go_to(rows, WORD("fields"), '{'))
+    if (err == ERR_OK && take(rows, WORD("fields"), '{'))
         err = add_members(rows, draft, false);
     if (err == ERR_OK)
         err = check_database(rows);
-    return err == ERR_OK ? draft_end(draft) : err;
-}
-
-/* ---- Flat ---------------------------------------------------------------------------------- */
-
-/* Whether another member is "NAME::tag", which leaves the field for this one. */
-static bool has_tag_of_name(const struct json_row *rows, struct slice name)
-{
-    for (uint32_t i = 0; i < rows->count; i++) {
-        struct slice other = rows->members[i].name;
-
-        if (other.size > name.size && draft_take_kind(&other) == 't' && slice_equal(other, name))
-            return true;
-    }
-    return false;
-}
-
-static enum err flatten_members(struct json_row *rows, struct draft *draft)
-{
-    bytes_clear(&rows->nested);
-    for (uint32_t i = 0; i < rows->count; i++) {
-        struct json_row_member *member = &rows->members[i];
-        struct json_text json = rows->json;
-        struct draft_value value;
-
-        if (member->used || !is_container(member))
-            continue;
-        json.at = member->value;
-        if (!is_omitted(draft, member->name) && read_wrapped(&json, &value) != ERR_OK)
-            put_nested(rows, member->name, member->text);
-    }
-    return flatten(rows, draft);
-}
-
-/* `marked` is set once a tag has come with "::tag". Tags are printed before fields. */
-static enum err add_member(struct json_row *rows, struct draft *draft,
-                           const struct json_row_member *member, bool *marked)
-{
-    struct draft_value value = decoded_value(member);
-    struct slice name = member->name;
-    char kind = draft_take_kind(&name);
-    enum err err = ERR_OK;
-
-    if (member->used || is_omitted(draft, name))
-        return ERR_OK;
-    *marked |= kind == 't';
-    if (member->value != NULL) {
-        rows->json.at = member->value;
-        err = read_value(&rows->json, name, false, &value);
-    }
-    if (err != ERR_OK)
-        return err == ERR_END || err == ERR_NOT_FOUND ? ERR_OK : err;
-    if (kind == 't')
-        return draft_tag(draft, name, value.text);
-    if (kind == 'f' || (*marked && has_tag_of_name(rows, name)))
-        return draft_field(draft, name, value);
-    return draft_column(draft, name, value);
-}
-
-/* The members before `first` surround the list that has the row. */
-static enum err read_flat(struct json_row *rows, struct draft *draft, uint32_t first)
-{
-    struct slice table = {"", 0};
-    bool marked = false;
-    enum err err = draft->options->table ? ERR_OK : take_string(rows, WORD("measurement"), &table);
-
-    if (err == ERR_OK)
-        err = draft_begin(draft, table, false);
-    if (err == ERR_INVALID && go_to(rows, WORD("table"), '"'))
-        return err_set(ERR_INVALID, "the row has no \"fields\"; flat objects need --table");
     if (err == ERR_OK)
         err = flatten_members(rows, draft);
-    if (err == ERR_OK)
-        err = take_time(rows, draft, first);
     for (uint32_t i = 0; i < rows->count && err == ERR_OK; i++)
-        err = add_member(rows, draft, &rows->members[i], &marked);
+        if (!rows->members[i].used)
+            err = add_other(rows, draft, &rows->members[i]);
+    draft->names.needs_tags |= err == ERR_OK && !ours;
     return err == ERR_OK ? draft_end(draft) : err;
 }
 
@@ -474,7 +583,7 @@ static bool has_list(struct json_row *rows, const struct draft *draft, uint32_t 
     uint32_t count = rows->count;
     bool is_array = *member->value == '[', first = true, found = false;
 
-    if (!is_container(member) || depth == LIST_DEPTH_MAX ||
+    if (!is_container(member) || depth == JSON_ROW_DEPTH_MAX ||
         memchr(member->text.data, '[', member->text.size) == NULL)
         return false;
     rows->json.at = member->value;
@@ -528,6 +637,37 @@ static enum err read_list(struct json_row *rows, struct draft *draft, const char
     return err == ERR_END ? ERR_OK : err;
 }
 
+/* Whether an object with lists is a row itself. A date without the name of a time makes it one only
+ * beside a number; otherwise it describes the list, as the start of a period does. */
+static bool has_own_time(struct json_row *rows, const struct draft *draft, uint32_t first)
+{
+    const struct json_row_member *named = find_named_time(rows, draft, first);
+    bool has_number = false;
+
+    if (named != NULL)
+        return draft_time_kind(draft, plain_text(named)) >= DRAFT_TIME_UNIX ||
+               draft->options->unit_ns != 0;
+    for (uint32_t i = first; i < rows->count; i++)
+        has_number |=
+            !is_container(&rows->members[i]) && cell_look(rows->members[i].text) >= CELL_WHOLE;
+    return has_number && guess_time(rows, draft, first, DRAFT_TIME_DATE) != NULL;
+}
+
+/* Read the row of an object with lists, and leave only the tags of its members to them. */
+static enum err read_own_row(struct json_row *rows, struct draft *draft, uint32_t first,
+                             unsigned depth)
+{
+    char *scratch = rows->json.scratch;
+    uint32_t count = rows->count;
+    enum err err = draft_blame(draft, read_flat(rows, draft, first, depth));
+
+    rows->count = count;
+    rows->json.scratch = scratch;
+    for (uint32_t i = first; i < count; i++)
+        rows->members[i].is_dated = true;
+    return err;
+}
+
 /* Read an object whose own members begin at `first`: its lists, or else its one row. */
 static enum err read_object(struct json_row *rows, struct draft *draft, uint32_t first,
                             unsigned depth)
@@ -539,18 +679,20 @@ static enum err read_object(struct json_row *rows, struct draft *draft, uint32_t
     for (uint32_t i = 0; i < rows->count; i++) {
         struct json_row_member *member = &rows->members[i];
 
-        if (i >= first && is_container(member) && !is_omitted(draft, member->name))
+        if (i >= first && is_container(member) && !draft_is_omitted(draft, member->name, false))
             has_lists |= member->used = member->is_list = has_list(rows, draft, i, depth);
-        if (!member->used && !is_omitted(draft, member->name))
+        if (!member->used && !draft_is_omitted(draft, member->name, false))
             around += member->name.size + member->text.size;
     }
     if (!has_lists)
-        return read_flat(rows, draft, first);
+        return read_flat(rows, draft, first, depth);
     if (around > AROUND_SIZE_MAX)
         return err_set(ERR_LIMIT,
                        "each row of a list gets the members around it, which have more than %d "
                        "KiB: leave some out with --omit",
                        AROUND_SIZE_MAX >> 10);
+    if (has_own_time(rows, draft, first))
+        err = read_own_row(rows, draft, first, depth);
     for (uint32_t i = first; i < rows->count && err == ERR_OK; i++)
         if (rows->members[i].is_list)
             err = read_list(rows, draft, rows->members[i].value, depth);
@@ -574,7 +716,7 @@ static enum err begin_series(struct json_text *json, struct draft *draft)
             continue;
         if (slice_equal(label.name, WORD("__name__")))
             table = label.value;
-        else if (is_omitted(draft, label.name))
+        else if (draft_is_omitted(draft, label.name, false))
             continue;
         else if (count == TAG_COUNT_MAX)
             return err_set(ERR_LIMIT, "more than %d tags", TAG_COUNT_MAX);
@@ -618,6 +760,20 @@ static enum err add_sample(struct draft *draft, struct slice time, struct slice 
     return err == ERR_OK ? draft_end(draft) : err;
 }
 
+/* The members beside a series belong to none of its times. */
+static void omit_others(const struct json_row *rows, struct draft *draft)
+{
+    for (uint32_t i = 0; i < rows->count; i++) {
+        struct slice name = rows->members[i].name;
+
+        if (rows->members[i].used || draft_is_omitted(draft, name, false))
+            continue;
+        draft_omit(draft, name);
+        draft_note(draft, DRAFT_BESIDE, "members beside a series, such as \"%s\", are not stored",
+                   quote(name).text);
+    }
+}
+
 static enum err read_series(struct json_row *rows, struct draft *draft)
 {
     enum err err = begin_series(&rows->json, draft);
@@ -625,12 +781,14 @@ static enum err read_series(struct json_row *rows, struct draft *draft)
     size_t time_count = 0, value_count = 0;
     bool first_time = true, first_value = true;
 
+    times.at = take(rows, WORD("timestamps"), '[') ? rows->json.at : NULL;
+    values.at = take(rows, WORD("values"), '[') ? rows->json.at : NULL;
+    if (err == ERR_OK && times.at != NULL && values.at != NULL)
+        omit_others(rows, draft);
     if (err != ERR_OK || draft->surveying)
         return err;
-    rows->has_time_name = false;
+    rows->has_time_name = draft->is_time_guessed = false;
     draft_time_title(draft, WORD(""), WORD("timestamps"));
-    times.at = go_to(rows, WORD("timestamps"), '[') ? rows->json.at : NULL;
-    values.at = go_to(rows, WORD("values"), '[') ? rows->json.at : NULL;
     if (times.at == NULL || values.at == NULL)
         return err_set(ERR_INVALID, "a \"metric\" needs the arrays \"values\" and \"timestamps\"");
     err = count_items(times, &time_count);
@@ -681,6 +839,6 @@ enum err json_row_read(struct json_row *rows, struct draft *draft, struct slice 
         return err;
     if (go_to(rows, WORD("fields"), '{'))
         return read_nested(rows, draft);
-    return go_to(rows, WORD("metric"), '{') ? read_series(rows, draft)
-                                            : read_object(rows, draft, 0, 0);
+    return take(rows, WORD("metric"), '{') ? read_series(rows, draft)
+                                           : read_object(rows, draft, 0, 0);
 }

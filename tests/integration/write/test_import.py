@@ -206,6 +206,24 @@ def test_a_dry_run_shows_the_tags_and_types_of_the_table_and_changes_nothing(sit
     assert stored(site, "dry") == ["t,host=a n=1i,n_float=3i,new=2i 1"]
 
 
+def test_a_tag_has_to_occur_in_one_of_the_files(site, tmp_path):
+    files = [tmp_path / "1.jsonl", tmp_path / "2.jsonl"]
+    files[0].write_text('{"time":"2026-01-31","v":1}\n')
+    files[1].write_text('{"time":"2026-01-31","v":2,"dev":{"id":"a"}}\n')
+    for dry in ([], ["--dry-run"]):
+        result = site.run("import", "--db", "paths", "--table", "t", "--tags", "dev.di", *dry, *files)
+        assert result.returncode == 2 and '"dev.di"' in result.stderr, result.stderr
+        assert "0 rows (0 points)" in result.stdout + result.stderr
+    ok(site, "import", "--db", "paths", "--table", "t", "--tags", "dev.id", *files)
+    assert sorted(row.rsplit(" ", 1)[0] for row in stored(site, "paths")) == ["t v=1", "t,dev_id=a v=2"]
+
+
+def test_the_summary_has_other_times_and_skipped_lines(site):
+    said = json.loads(ok(site, "import", "--table", "t", "--dry-run", "--json",
+                         data="time,sent\n2026-01-31,2026-02-01\n# one\n# two\n").stdout)["understood"]
+    assert said["other_times"] == ["sent"] and said["skipped_lines"] == 2
+
+
 def test_a_value_that_is_lost_fails_the_import_and_one_that_is_kept_does_not(site):
     ok(site, "import", "--db", "cells", "--table", "t", data="time,a\n2026-01-31,1\n2026-02-01,Bad Input\n")
     result = site.run("import", "--db", "cells", "--table", "t", data="time;a;b\n2026-02-02;1,234;5\n")

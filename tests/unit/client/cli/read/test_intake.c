@@ -3,12 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/cli/data/cli_understood.h"
 #include "client/cli/output/cli_row.h"
 #include "client/cli/read/intake.h"
-#include "client/common/formats/line_write.h"
 #include "storage/text/zone.h"
 #include "tests/support/seed.h"
+#include "tests/unit/client/cli/read/site_fake.h"
 
 enum { ROWS = 300, FIELDS = 8, TAGS = 4, TEXT_MAX = 24 };
 
@@ -114,127 +113,25 @@ static void assert_row(const struct line *line, const struct table *table,
     cr_assert_eq(found, line->field_count);
 }
 
-/* ---- A site whose table "old" has the tag host, the integer n, the float f and the string s -- */
-
-struct site {
-    struct bytes stored, said;
-    char *understood; /* The summary, as it is printed. */
-    const struct table *table;
-    const struct written *next; /* The row that has to come; NULL: any. */
-};
-
-static enum err on_tags(void *ctx, struct slice table, struct bytes *out)
-{
-    (void)ctx;
-    if (slice_equal(table, slice_from_text("old")))
-        bytes_put_string(out, "host", 4);
-    return ERR_OK;
-}
-
-static enum err on_types(void *ctx, struct line *row, bool any_bytes)
-{
-    (void)ctx;
-    (void)any_bytes;
-    for (uint32_t i = 0; i < row->field_count && slice_equal(row->table, slice_from_text("old"));
-         i++) {
-        char name = *row->fields[i].name.data;
-
-        if (slice_is(row->fields[i].name, "n_float"))
-            continue;
-        row->fields[i].type = name == 'n' ? FIELD_INT : name == 'f' ? FIELD_FLOAT : FIELD_STRING;
-    }
-    return ERR_OK;
-}
-
-/* Keeps it as line protocol, with the time in seconds since 2026-01-31. */
-static enum err on_row(void *ctx, const struct line *row, bool any_bytes)
-{
-    struct site *site = ctx;
-
-    (void)any_bytes;
-    if (site->next != NULL) {
-        assert_row(row, site->table, site->next++);
-        return ERR_OK;
-    }
-    cr_assert(line_write_head(row->table, row->tags, row->tag_count, &site->stored));
-    for (const struct line_field *at = row->fields; at < row->fields + row->field_count; at++)
-        cr_assert(line_write_field(at == row->fields, at->name, at->type, at->bits, at->text,
-                                   &site->stored));
-    line_write_time(row->time_ns / 1000000000 - 1769817600, &site->stored);
-    return ERR_OK;
-}
-
-static void say(struct site *site, const char *kind, uint64_t line, const char *text)
-{
-    char all[1024];
-
-    bytes_put(&site->said, all,
-              (size_t)snprintf(all, sizeof all, "%s %d: %s\n", kind, (int)line, text));
-}
-
-static void on_bad(void *ctx, uint64_t line)
-{
-    say(ctx, "bad", line, err_detail());
-}
-
-static void on_lost(void *ctx, uint64_t line)
-{
-    say(ctx, "lost", line, err_detail());
-}
-
-static void on_note(void *ctx, uint64_t line, const char *text)
-{
-    say(ctx, "note", line, text);
-}
-
-static enum err feed(struct intake *intake, struct slice text, size_t step)
-{
-    enum err err = ERR_OK;
-
-    for (size_t at = 0, end = 0, used = 0; end < text.size && err == ERR_OK; at += used) {
-        end = text.size - end > step ? end + step : text.size;
-        err = intake_feed(intake, (struct slice){text.data + at, end - at}, end < text.size, &used);
-    }
-    return err;
-}
-
-/* Read texts that grow by `step` bytes at a time. */
-static void read_texts(struct site *site, const struct intake_options *options, bool json,
-                       const struct slice *texts, size_t count, size_t step)
-{
-    struct intake_sink sink = {site, on_tags, on_types, on_row, on_bad, on_note, on_lost};
-    struct intake *intake = intake_new(options, &sink);
-    enum err err = ERR_OK;
-    size_t size;
-    FILE *out = open_memstream(&site->understood, &size);
-
-    for (size_t i = 0; i < count && err == ERR_OK; i++) {
-        intake_begin(intake, json);
-        err = feed(intake, texts[i], step);
-    }
-    if (err != ERR_OK)
-        say(site, "end", 0, err_detail());
-    bytes_put_u8(&site->stored, 0);
-    bytes_put_u8(&site->said, 0);
-    cli_understood_print(out, intake_summary(intake), 10);
-    (void)fclose(out);
-    intake_free(intake);
-}
-
 static void read_text(struct site *site, const struct intake_options *options, bool json,
                       struct slice text, size_t step)
 {
     read_texts(site, options, json, &text, 1, step);
 }
 
-static void site_fini(struct site *site)
-{
-    bytes_fini(&site->stored);
-    bytes_fini(&site->said);
-    free(site->understood);
-}
-
 /* ---- Our own texts ------------------------------------------------------------------------- */
+
+struct expected {
+    const struct table *table;
+    const struct written *next; /* The row that has to come. */
+};
+
+static void take_expected(void *ctx, const struct line *row)
+{
+    struct expected *expected = ctx;
+
+    assert_row(row, expected->table, expected->next++);
+}
 
 static void print_and_read(enum cli_row_format format, uint64_t *chance)
 {
@@ -243,7 +140,8 @@ static void print_and_read(enum cli_row_format format, uint64_t *chance)
     bool json = format == CLI_ROW_JSONL;
     struct intake_options options = {
         .table = "t", .keeps_last = true, .encoding = json ? ENCODING_UTF8 : ENCODING_BYTES};
-    struct site site = {.table = &table, .next = rows};
+    struct expected expected = {&table, rows};
+    struct site site = {.take = take_expected, .ctx = &expected};
     struct cli_row_printer printer = {.format = format, .tabs = seed_below(chance, 2) == 0};
     char *text;
     size_t size;
@@ -262,7 +160,7 @@ static void print_and_read(enum cli_row_format format, uint64_t *chance)
     }
     (void)fclose(printer.out);
     read_text(&site, &options, json, (struct slice){text, size}, 1 + seed_below(chance, 50));
-    cr_assert_eq(site.next, rows + ROWS, "%.400s", site.said.data);
+    cr_assert_eq(expected.next, rows + ROWS, "%.400s", site.said.data);
     site_fini(&site);
     cli_row_fini(&printer);
     free(text);
@@ -286,38 +184,9 @@ Test(intake, brings_every_json_back_to_the_bit)
 
 /* ---- Others' texts ------------------------------------------------------------------------- */
 
-struct example {
-    struct intake_options options;
-    const char *text, *stored; /* A form feed in the text begins a second file. */
-    /* A part of the expected message, or empty if none is expected. After "=", it is a part of the
-     * summary, and no message is expected. */
-    const char *said;
-};
-
 #define ROW(fields) "{\"time\":\"2026-01-31\",\"table\":\"t\",\"fields\":" fields "}\n"
 
 static const char *const host[] = {"host"};
-
-static void check(const struct example *examples, size_t count)
-{
-    for (const struct example *at = examples; at < examples + count; at++) {
-        const char *second = strchrnul(at->text, '\f'), *said;
-        struct slice texts[] = {{at->text, (size_t)(second - at->text)},
-                                slice_from_text(second + (*second != '\0'))};
-        struct site site = {0};
-
-        read_texts(&site, &at->options, *at->text == '{' || *at->text == '[', texts,
-                   1 + (*second != '\0'), 1 << 20);
-        said = (const char *)site.said.data;
-        cr_expect_str_eq((char *)site.stored.data, at->stored, "%.400s=> %s%s", at->text,
-                         site.stored.data, said);
-        cr_expect(*at->said && *at->said != '=' ? strstr(said, at->said) != NULL : *said == '\0',
-                  "%.400s=> %s", at->text, said);
-        cr_expect(*at->said != '=' || strstr(site.understood, at->said + 1) != NULL, "%.400s=> %s",
-                  at->text, site.understood);
-        site_fini(&site);
-    }
-}
 
 Test(intake, takes_csv_as_spreadsheets_save_it)
 {
@@ -702,7 +571,7 @@ Test(intake, takes_json_of_others)
          " {\"fields\" : {\"a\": 1e3, \"b\":-7, \"c\":\"\\ud83d\\ude00\\/}\", \"d\":null},\n"
          "  \"more\":[1,{\"x\":null},\"]\"], \"time\":1769817600, \"table\":\"t\"}\n"
          "]",
-         "t a=1000,b=-7i,c=\"😀/}\" 0\n",
+         "t a=1000,b=-7i,c=\"😀/}\",more_0=1,more_2=\"]\" 0\n",
          ""},
         {{0},
          "{\"time\":\"2026-01-31\",\"table\":\"old\",\"fields\":{\"f\":1,\"n\":2.0}}\n",
@@ -802,7 +671,7 @@ Test(intake, finds_the_header_and_the_time_by_the_cells)
         {{.table = "t"}, "time,at\n0.5,2026-01-31 00:01\n", "t time=0.5 60\n", ""},
         /* A title decides between several columns of times, as it always has. */
         {{.table = "t"}, "sent,time\n2026-02-01,2026-01-31\n", "t sent=\"2026-02-01\" 0\n", ""},
-        {{.table = "t"}, "date,sunrise\n2026-01-31,07:50\n", "t sunrise=\"07:50\" 0\n", ""},
+        {{.table = "t"}, "date,sunrise\n2026-01-31,07:50\n", "t sunrise=\"07:50\" 0\n", "midnight"},
         {{.table = "t"},
          "date,hour,v\n2026-01-31,00:00,1\n2026-01-31,00:01,2\n",
          "t v=1 0\nt v=2 60\n",
