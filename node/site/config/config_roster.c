@@ -16,10 +16,12 @@ void config_roster_note(struct config_roster *roster, uint64_t process,
     struct config_roster_entry *entry;
     uint64_t first_ms = now_ms;
     uint32_t oldest = 0;
+    bool has_predecessor = false;
 
     for (uint32_t i = roster->count; i-- > 0;) {
         if (roster->all[i].process == process) {
             first_ms = roster->all[i].first_ms;
+            has_predecessor = roster->all[i].has_predecessor;
             forget(roster, i);
         }
     }
@@ -28,7 +30,8 @@ void config_roster_note(struct config_roster *roster, uint64_t process,
     for (uint32_t i = 1; i < roster->count; i++)
         oldest = roster->all[i].last_ms < roster->all[oldest].last_ms ? i : oldest;
     entry = &roster->all[roster->count < CONFIG_ROSTER_MAX ? roster->count++ : oldest];
-    *entry = (struct config_roster_entry){process, first_ms, now_ms, .sources = running->count};
+    *entry = (struct config_roster_entry){process, first_ms, now_ms, .sources = running->count,
+                                          .has_predecessor = has_predecessor};
     (void)snprintf(entry->host, sizeof entry->host, "%.*s", (int)running->name.size,
                    running->name.data);
     (void)snprintf(entry->database, sizeof entry->database, "%.*s", (int)running->database.size,
@@ -37,30 +40,69 @@ void config_roster_note(struct config_roster *roster, uint64_t process,
                    running->error.data);
 }
 
-static bool succeeds(const struct config_roster_entry *next, const struct config_roster_entry *old)
+static bool may_follow(const struct config_roster_entry *next,
+                       const struct config_roster_entry *old)
 {
-    return next->sources == old->sources ||
-           (next->first_ms >= old->last_ms && strcmp(next->host, old->host) == 0) ||
-           (next->first_ms + OVERLAP_MS >= old->last_ms && next->first_ms > old->first_ms &&
-            strcmp(next->example, old->example) == 0 && strcmp(next->database, old->database) == 0);
+    return next->first_ms + OVERLAP_MS >= old->last_ms && next->first_ms > old->first_ms;
 }
 
-static bool is_obsolete(const struct config_roster *roster, const struct config_roster_entry *old,
-                        uint64_t now_ms)
+/* Whether a gateway is the restart of one with the same sources, which may not be silent yet. */
+static bool is_restart(const struct config_roster *roster, const struct config_roster_entry *next)
 {
     for (const struct config_roster_entry *at = roster->all; at < roster->all + roster->count;
          at++) {
-        if (at != old && at->last_ms >= old->last_ms && succeeds(at, old))
+        if (at != next && at->sources == next->sources && at->last_ms <= next->first_ms)
             return true;
     }
-    return now_ms >= old->last_ms + CONFIG_ROSTER_FORGET_MS;
+    return false;
+}
+
+static bool seems_to_succeed(const struct config_roster *roster,
+                             const struct config_roster_entry *next,
+                             const struct config_roster_entry *old, bool needs_example)
+{
+    bool has_example =
+        strcmp(next->example, old->example) == 0 && strcmp(next->database, old->database) == 0;
+
+    return !next->has_predecessor &&
+           (needs_example ? has_example && may_follow(next, old)
+                          : next->first_ms >= old->last_ms && strcmp(next->host, old->host) == 0) &&
+           !is_restart(roster, next);
+}
+
+/* The reasons to take a gateway for a successor, from the strongest. */
+enum evidence { SAME_SOURCES, SAME_EXAMPLE, SAME_HOST, EVIDENCES };
+
+static bool find_successor(struct config_roster *roster, const struct config_roster_entry *old,
+                           enum evidence evidence)
+{
+    bool is_found = false;
+
+    for (struct config_roster_entry *at = roster->all; at < roster->all + roster->count; at++) {
+        if (at == old || at->last_ms < old->last_ms)
+            continue;
+        if (evidence == SAME_SOURCES && at->sources == old->sources) {
+            at->has_predecessor |= may_follow(at, old);
+            is_found = true;
+        } else if (evidence != SAME_SOURCES &&
+                   seems_to_succeed(roster, at, old, evidence == SAME_EXAMPLE)) {
+            at->has_predecessor = true;
+            return true;
+        }
+    }
+    return is_found;
 }
 
 void config_roster_sweep(struct config_roster *roster, uint64_t now_ms)
 {
-    for (uint32_t i = roster->count; i-- > 0;) {
-        if (config_roster_is_silent(&roster->all[i], now_ms) &&
-            is_obsolete(roster, &roster->all[i], now_ms))
-            forget(roster, i);
+    for (enum evidence evidence = SAME_SOURCES; evidence < EVIDENCES; evidence++) {
+        for (uint32_t i = roster->count; i-- > 0;) {
+            const struct config_roster_entry *old = &roster->all[i];
+
+            if (config_roster_is_silent(old, now_ms) &&
+                (now_ms >= old->last_ms + CONFIG_ROSTER_FORGET_MS ||
+                 find_successor(roster, old, evidence)))
+                forget(roster, i);
+        }
     }
 }

@@ -8,6 +8,9 @@
  *    has started on the same host since                        a restart with an edited file
  *    is new, and names the same source as its example          likewise, in a new container
  *
+ * The last two are guesses. So a gateway replaces only one in that way, and none if it has started
+ * after one with the same sources fell silent.
+ *
  * A machine may be gone for good, so a gateway is forgotten after CONFIG_ROSTER_FORGET_MS.
  *
  * LIMITS   In a full roster, a new gateway replaces the one that has been silent the longest.
@@ -28,6 +31,7 @@ struct config_roster {
         uint64_t process;
         uint64_t first_ms, last_ms; /* The times of its first and its latest report. */
         uint32_t sources;           /* A hash of them all. */
+        bool has_predecessor;       /* It has replaced a gateway that is forgotten. */
         char host[GATEWAY_REPORT_NAME_MAX + 1];
         char database[NAME_SIZE_MAX + 1], example[GATEWAY_REPORT_ERROR_MAX + 1]; /* One source. */
     } all[CONFIG_ROSTER_MAX];

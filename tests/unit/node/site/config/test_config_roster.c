@@ -84,6 +84,27 @@ Test(config_roster, neighbors_with_other_sources_do_not_hide_it)
     cr_assert_eq(stopped(1010), 1);
 }
 
+Test(config_roster, the_restart_of_a_neighbor_does_not_hide_it)
+{
+    report(2, "a", 8, "bus y", 500);
+    report(2, "a", 8, "bus y", 1004);
+    report(4, "a", 8, "bus y", 1005);
+    for (uint64_t now_s = 1010; now_s < 1030; now_s++) {
+        report(4, "a", 8, "bus y", now_s);
+        cr_assert_eq(stopped(now_s), 1);
+    }
+}
+
+Test(config_roster, a_new_gateway_replaces_only_the_likeliest_one)
+{
+    report(2, "a", 8, "bus y", 1000);
+    report(4, "a", 9, "bus x", 1005);
+    for (uint64_t now_s = 1010; now_s < 1013; now_s++) {
+        report(4, "a", 9, "bus x", now_s);
+        cr_assert_eq(stopped(now_s), 2);
+    }
+}
+
 Test(config_roster, a_full_roster_drops_the_longest_silent)
 {
     for (uint32_t i = 0; i < CONFIG_ROSTER_MAX; i++)
