@@ -435,11 +435,30 @@ static void change_role(struct source *source, enum role role)
     source->collector->is_active = role == ROLE_HOLDER;
 }
 
+/* It is tried only before the first step, since this gateway's own rows would be the last later. */
+static void recall_rows(struct source *source, bool is_readable)
+{
+    struct opcua_collector *collector = source->collector;
+    struct opcua_stored stored = {0};
+
+    if (is_readable &&
+        gateway_opcua_status_recall(source->opcua->site, server_of(source), &stored) != ERR_OK) {
+        log_warn("server=%s cannot read its last rows, so a source with a wrong clock may replace "
+                 "some: %s",
+                 server_of(source)->name, err_detail());
+        is_readable = false;
+    }
+    if (!is_readable)
+        collector->series.unknown_ns = site_ns(source);
+    opcua_series_recall(&collector->series, &stored, collector->publish.count > 0);
+}
+
 /* Until this has worked, the status rows do not overwrite what the last holder has left. */
 static void read_predecessor(struct source *source)
 {
     struct gateway_opcua_status last = {.server = server_of(source)};
     enum err err = gateway_opcua_status_read(source->opcua->site, &last);
+    bool is_first = source->read_ms == 0;
 
     if (err == ERR_OK || err == ERR_DENIED) {
         source->has_read = true;
@@ -452,6 +471,8 @@ static void read_predecessor(struct source *source)
         log_every(60000, LOG_WARN,
                   "server=%s cannot read opcua_servers, and so cannot fill or count a gap: %s",
                   last.server->name, err_detail());
+    if (is_first)
+        recall_rows(source, err == ERR_OK);
 }
 
 /* ---- The thread of a server ---------------------------------------------------------------- */

@@ -1,6 +1,7 @@
 #include "client/gateway/gateway_opcua_status.h"
 
 #include <limits.h>
+#include <math.h>
 #include <unistd.h>
 
 #include "storage/base/clk.h"
@@ -10,7 +11,7 @@
 /* No server's clock is further off, and more would overflow. */
 #define OFFSET_MAX_S (INT64_C(10000) * 366 * 86400)
 
-enum { TIMEOUT_MS = 2000 };
+enum { TIMEOUT_MS = 2000, RECALL_TIMEOUT_MS = 5000 };
 
 static void add_text(struct line *row, const char *name, const char *text)
 {
@@ -55,6 +56,27 @@ void gateway_opcua_status_write(struct gateway_feed *feed,
                   err_detail());
 }
 
+/* Query the rows of one server. `ret_result` is NULL if there are none. */
+static enum err query_rows(const struct local_site *site, const struct opcua_server *server,
+                           struct millrace_query query, struct millrace_result **ret_result)
+{
+    struct millrace_options options = {
+        .nodes = site->nodes, .database = server->database, .timeout_ms = TIMEOUT_MS};
+    struct millrace_condition where = {.tag = "server", .value = server->name};
+    struct millrace *client = NULL;
+    struct err_note outcome;
+    enum err err = (enum err)millrace_open_as(&options, &site->login, &client);
+
+    *ret_result = NULL;
+    query.where = &where;
+    query.where_count = 1;
+    if (err == ERR_OK)
+        err = (enum err)millrace_query(client, &query, ret_result);
+    err_save(&outcome, err == ERR_NOT_FOUND ? ERR_OK : err);
+    (void)millrace_close(client);
+    return err_restore(&outcome);
+}
+
 static void take_result(const struct millrace_result *result, struct gateway_opcua_status *status)
 {
     for (size_t row = 0; row < millrace_result_rows(result); row++) {
@@ -77,28 +99,62 @@ enum err gateway_opcua_status_read(const struct local_site *site,
                                    struct gateway_opcua_status *status)
 {
     static const char *const fields[] = {"collected", "clock_offset"};
-    struct millrace_options options = {
-        .nodes = site->nodes, .database = status->server->database, .timeout_ms = TIMEOUT_MS};
-    struct millrace_condition where = {.tag = "server", .value = status->server->name};
     struct millrace_query query = {.table = TABLE,
                                    .fields = fields,
                                    .field_count = sizeof fields / sizeof *fields,
-                                   .where = &where,
-                                   .where_count = 1,
                                    .agg = "last",
                                    .timeout_ms = TIMEOUT_MS};
-    struct millrace_result *result = NULL;
-    struct millrace *client = NULL;
-    struct err_note outcome;
-    enum err err = (enum err)millrace_open_as(&options, &site->login, &client);
+    struct millrace_result *result;
+    enum err err = query_rows(site, status->server, query, &result);
 
     status->collected_ns = status->offset_s = 0;
-    if (err == ERR_OK)
-        err = (enum err)millrace_query(client, &query, &result);
-    if (err == ERR_OK)
+    if (result != NULL)
         take_result(result, status);
-    err_save(&outcome, err == ERR_NOT_FOUND ? ERR_OK : err);
     millrace_result_free(result);
-    (void)millrace_close(client);
-    return err_restore(&outcome);
+    return err;
+}
+
+static void take_column(struct opcua_stored_row *row, enum millrace_kind kind,
+                        const struct millrace_value *value)
+{
+    if (kind == MILLRACE_TIME) {
+        row->time_ns = value->as.i;
+    } else if (kind == MILLRACE_TAG) {
+        if (strcmp(value->name, "path") == 0)
+            row->path = key_hash(value->as.s.data, value->as.s.size);
+    } else if (value->type == MILLRACE_STRING_TYPE) {
+        if (strcmp(value->name, "value_string") == 0)
+            row->text = key_hash(value->as.s.data, value->as.s.size);
+    } else if (strcmp(value->name, "quality") == 0) {
+        row->quality = (uint32_t)value->as.u;
+    } else if (strcmp(value->name, "value") == 0) {
+        row->number = value->as.f;
+    } else if (strcmp(value->name, "value_integer") == 0 ||
+               strcmp(value->name, "value_unsigned") == 0) {
+        row->exact = value->as.u;
+    }
+}
+
+enum err gateway_opcua_status_recall(const struct local_site *site,
+                                     const struct opcua_server *server, struct opcua_stored *stored)
+{
+    struct millrace_query query = {
+        .table = server->table, .last = 1, .timeout_ms = RECALL_TIMEOUT_MS};
+    struct millrace_result *result;
+    enum err err = query_rows(site, server, query, &result);
+
+    for (size_t at = 0; err == ERR_OK && result != NULL && at < millrace_result_rows(result);
+         at++) {
+        struct opcua_stored_row row = {.number = NAN};
+        struct millrace_value value;
+
+        for (size_t column = 0; column < millrace_result_columns(result); column++) {
+            if (millrace_result_get(result, at, column, &value))
+                take_column(&row, millrace_result_kind(result, column), &value);
+        }
+        if (row.time_ns > 0)
+            err = opcua_stored_add(stored, row);
+    }
+    millrace_result_free(result);
+    return err;
 }

@@ -2,6 +2,7 @@
  * gateway_opcua_status.h - the table opcua_servers, which has the state of each OPC UA server.
  *
  * Besides informing people, its last row tells the next holder of the lease where to continue.
+ * So do the last rows of the variables.
  *
  * Thread   Any.
  */
@@ -32,5 +33,10 @@ void gateway_opcua_status_write(struct gateway_feed *feed,
  * blocks for a few seconds at most. ERR_DENIED: the gateway lacks the role reader. */
 MUST_CHECK enum err gateway_opcua_status_read(const struct local_site *site,
                                               struct gateway_opcua_status *status);
+/** Add the last row of each series of a server to `stored`. The errors and the duration are those
+ * of gateway_opcua_status_read(). */
+MUST_CHECK enum err gateway_opcua_status_recall(const struct local_site *site,
+                                                const struct opcua_server *server,
+                                                struct opcua_stored *stored);
 
 #endif

@@ -69,3 +69,12 @@ def test_a_source_that_is_behind_gets_the_clock_of_the_server_and_a_warning(site
             line.wait_exact(line.wait_next_tick())
             wait_until(lambda: "(Plant/Line/Tick: -3600 s)" in site.run("status").stdout,
                        lambda: site.run("status").stdout, pause_max=1)
+
+
+def test_a_source_that_is_behind_keeps_the_clock_of_the_server_through_a_restart(site, tmp_path):
+    with Server(tmp_path / "server", "asyncua", history=10**6, behind=3600) as server:
+        line = Collection(site, server, "still_behind")
+        first = miss_ticks(line, 10)
+        with line.gateway() as gateway:
+            line.wait_exact(first)
+            assert "may lack" not in gateway.said() and "cannot read" not in gateway.said()

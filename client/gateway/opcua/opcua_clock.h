@@ -13,6 +13,9 @@
  *          value. They, and samples without a timestamp, borrow the next clock if they must.
  * ORDER    A sample never gets the time of the last row or of a repeat, which it would replace. If
  *          it would come shortly before one, it follows it by a nanosecond.
+ * RESTART  The first sample of a gateway is compared with the last stored row. If it has the same
+ *          value and is no newer, it is that row. If its value differs, it is a change, which
+ *          follows that row, and proves the source's clock wrong if its timestamp does not.
  * Thread   One at a time. It reads no clock.
  */
 #ifndef CLIENT_GATEWAY_OPCUA_OPCUA_CLOCK_H
@@ -21,6 +24,10 @@
 #include <open62541/types.h>
 
 #include "client/gateway/opcua/opcua_config.h"
+#include "storage/base/clk.h"
+
+/* A sample may take this long from its source to the server, without a doubt about its clock. */
+#define OPCUA_LATE_NS (60 * NS_PER_S)
 
 /** Zeroed, it corrects nothing. */
 struct opcua_clock {
@@ -36,6 +43,8 @@ struct opcua_stamps {
     UA_StatusCode status;
     int64_t time_ns;
     int64_t repeated_ns; /* The time of the last repeat. The caller sets it. */
+    int64_t taken_ns;    /* That of the last row of another gateway. The caller sets it. */
+    int64_t advanced_ns; /* When its source timestamp last changed. */
     int64_t lag_ns;      /* How long after their times its recent changes have become known. */
     int64_t
         error_s; /* The source's time minus the server's, if they disagreed at the last change. */
@@ -62,5 +71,10 @@ UA_DateTime opcua_clock_to_server(const struct opcua_clock *clock, int64_t time_
 /** Choose the time of a sample that differs from the last one, and update `last`. */
 int64_t opcua_clock_stamp(const struct opcua_clock *clock, struct opcua_stamps *last,
                           const UA_DataValue *sample, const struct opcua_arrival *arrival);
+/** Likewise for a gateway's first sample, if the last stored row is at `last->taken_ns`, and has
+ * the status `last->status`. `is_same` says that it has the sample's value too. */
+int64_t opcua_clock_resume(const struct opcua_clock *clock, struct opcua_stamps *last,
+                           const UA_DataValue *sample, const struct opcua_arrival *arrival,
+                           bool is_same);
 
 #endif

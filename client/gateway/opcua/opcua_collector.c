@@ -117,6 +117,18 @@ static void plan_repeats(struct opcua_collector *collector, int64_t through_ns)
     collector->confirmed_ns = slot_ns;
 }
 
+/* There is no gap, so the next one begins after the rows that the variables have now. */
+static void settle(struct opcua_collector *collector)
+{
+    for (uint32_t i = 0; i < collector->series.variable_count; i++) {
+        struct opcua_variable *variable = &collector->series.variables[i];
+
+        if (variable->has_sample &&
+            collector->publish.subscriptions[variable->subscription].resumed_ns == 0)
+            variable->settled_ns = max_i64(variable->last.time_ns, variable->last.repeated_ns);
+    }
+}
+
 static void follow_progress(struct opcua_collector *collector)
 {
     struct opcua_publish *publish = &collector->publish;
@@ -130,6 +142,8 @@ static void follow_progress(struct opcua_collector *collector)
     publish->is_gap_total = false;
     if (collector->collected_ns != 0 && collector->collected_ns < collector->began_ns)
         opcua_history_restart(&collector->history, collector->collected_ns, true);
+    if (collector->history.since_ns == 0 && through_ns > collector->collected_ns)
+        settle(collector);
     collector->collected_ns = max_i64(through_ns, collector->began_ns);
     if (!publish->has_doubts)
         plan_repeats(collector, through_ns);

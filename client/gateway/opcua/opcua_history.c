@@ -5,12 +5,14 @@
 
 /* It covers a clock that is not corrected, and samples that reach the server late. */
 #define OVERLAP_NS (10 * NS_PER_S)
+/* The server's clock may differ this much from the site's without being corrected. */
+#define SKEW_NS (5 * NS_PER_S)
 /* A period begins this much before a sample that it must include. Servers round its limits. */
 #define ROUNDING UA_DATETIME_MSEC
 
 #define USE_STANDBY "run a second gateway with standby: true"
 
-enum { PAGE_SAMPLES = 1000, PAGES_MAX = 100000, ATTEMPTS_MAX = 3 };
+enum { PAGE_SAMPLES = 1000, PAGES_MAX = 100000, ATTEMPTS_MAX = 3, PROBES_MAX = 32 };
 
 static void clear_reading(struct opcua_reading *reading)
 {
@@ -78,13 +80,12 @@ static UA_DateTime position_at(const struct opcua_session *session,
 /* Request a page, or release `point` if `details` requests no samples. `ret_page` is borrowed from
  * the response, which the caller clears in any case. */
 static enum err request_page(struct opcua_session *session, const struct opcua_variable *variable,
-                             UA_ReadRawModifiedDetails details, UA_ByteString point,
+                             UA_ReadRawModifiedDetails details, UA_ByteString point, bool has_both,
                              UA_HistoryReadResponse *response, UA_HistoryData *ret_page)
 {
     UA_HistoryReadValueId node = {.nodeId = variable->id, .continuationPoint = point};
-    UA_HistoryReadRequest request = {.timestampsToReturn = variable->last.clock == OPCUA_TIME_SOURCE
-                                                               ? UA_TIMESTAMPSTORETURN_SOURCE
-                                                               : UA_TIMESTAMPSTORETURN_BOTH,
+    UA_HistoryReadRequest request = {.timestampsToReturn = has_both ? UA_TIMESTAMPSTORETURN_BOTH
+                                                                    : UA_TIMESTAMPSTORETURN_SOURCE,
                                      .releaseContinuationPoints = details.numValuesPerNode == 0,
                                      .nodesToRead = &node,
                                      .nodesToReadSize = 1};
@@ -116,6 +117,17 @@ static bool is_placeholder(const UA_DataValue *sample)
            sample->status >> 16 == UA_STATUSCODE_BADNODATA >> 16;
 }
 
+/* Whether a repeat may have this time. The gap has none before the live value. */
+static bool may_be_repeat(const struct opcua_series *series, const struct opcua_variable *variable,
+                          int64_t time_ns)
+{
+    int64_t repeat_ns = series->session->server->repeat_ns;
+
+    return repeat_ns > 0 && time_ns % repeat_ns == 0 &&
+           time_ns <= max_i64(variable->last.repeated_ns, variable->last.taken_ns) &&
+           (time_ns <= variable->settled_ns || time_ns > variable->live_ns);
+}
+
 static enum err take_sample(struct opcua_history *history, struct opcua_series *series,
                             struct opcua_variable *variable, const UA_DataValue *sample)
 {
@@ -137,8 +149,11 @@ static enum err take_sample(struct opcua_history *history, struct opcua_series *
     reading->ties = time_ns == reading->newest_ns ? reading->ties + 1 : 0;
     reading->newest_ns = time_ns;
     reading->digest = opcua_series_digest(series, variable, sample);
-    reading->has_start |= time_ns <= history->since_ns;
-    opcua_series_put_past(series, variable, sample, time_ns + reading->ties);
+    reading->has_start |= time_ns <= reading->start_ns && !reading->is_cut;
+    /* If the source's clock stands still, any period has its whole history. */
+    if (time_ns >= reading->start_ns - OVERLAP_NS)
+        opcua_series_put_past(series, variable, sample,
+                              time_ns + reading->ties + may_be_repeat(series, variable, time_ns));
     return ERR_OK;
 }
 
@@ -179,7 +194,8 @@ static enum err read_page(struct opcua_history *history, struct opcua_series *se
     enum err err;
 
     details.startTime = reading->from = rejoins ? known - ROUNDING : reading->from;
-    err = request_page(series->session, variable, details, reading->continuation, &response, &page);
+    err = request_page(series->session, variable, details, reading->continuation,
+                       variable->last.clock != OPCUA_TIME_SOURCE, &response, &page);
     UA_ByteString_clear(&reading->continuation);
     if (err == ERR_OK && ++reading->pages > PAGES_MAX)
         err = err_set(ERR_INVALID, "its history does not end");
@@ -203,59 +219,162 @@ static enum err read_page(struct opcua_history *history, struct opcua_series *se
 
 /* ---- Proof --------------------------------------------------------------------------------- */
 
-/* Read backward from the gap. Unlike bounding values, every server with a history supports that. */
-static enum err find_start(struct opcua_history *history, struct opcua_series *series,
-                           const struct opcua_variable *variable)
+/* What a history says of one sample. Zeroed, there is none. */
+struct probe {
+    int64_t time_ns;
+    int64_t seen_ns; /* When the server got it, or 0 if that is unknown. */
+    uint64_t digest;
+};
+
+/* Read the last sample until `start_ns`. Unlike bounding values, every server with a history
+ * supports reading backward. */
+static enum err read_back(const struct opcua_history *history, struct opcua_series *series,
+                          const struct opcua_variable *variable, bool has_both,
+                          struct probe *ret_probe)
 {
     struct opcua_session *session = series->session;
-    struct opcua_reading *reading = &history->reading;
-    UA_ReadRawModifiedDetails details = {.startTime =
-                                             position_at(session, variable, history->since_ns),
-                                         .endTime = UA_DATETIME_UNIX_EPOCH + UA_DATETIME_SEC,
-                                         .numValuesPerNode = 1};
+    UA_ReadRawModifiedDetails details = {
+        .startTime = position_at(session, variable, history->reading.start_ns),
+        .endTime = UA_DATETIME_UNIX_EPOCH + UA_DATETIME_SEC,
+        .numValuesPerNode = 1};
     UA_HistoryReadResponse response, released = {0};
     UA_HistoryData page = {0};
-    enum err err = request_page(session, variable, details, UA_BYTESTRING_NULL, &response, &page);
+    enum err err =
+        request_page(session, variable, details, UA_BYTESTRING_NULL, has_both, &response, &page);
 
+    *ret_probe = (struct probe){0};
     if (err == ERR_OK && page.dataValuesSize > 0 && !is_placeholder(page.dataValues)) {
         int64_t time_ns = time_of(session, variable, page.dataValues);
+        int64_t seen_ns = opcua_clock_to_site(&session->clock, page.dataValues->serverTimestamp,
+                                              opcua_session_now_ns(session));
 
-        reading->has_start = time_ns != 0 && time_ns <= history->since_ns;
-        if (reading->newest_ns == 0)
-            reading->digest = opcua_series_digest(series, variable, page.dataValues);
+        /* Some servers copy the source's timestamp, and some give the time of the request. */
+        if (seen_ns == time_ns || (seen_ns >= history->began_ns - SKEW_NS &&
+                                   page.dataValues->serverTimestamp > variable->last.server))
+            seen_ns = 0;
+        if (time_ns != 0 && time_ns <= history->reading.start_ns)
+            *ret_probe = (struct probe){time_ns, seen_ns,
+                                        opcua_series_digest(series, variable, page.dataValues)};
     }
     details.numValuesPerNode = 0;
-    if (err == ERR_OK && response.results->continuationPoint.length > 0)
+    if (err == ERR_OK && response.results->continuationPoint.length > 0) {
         err = request_page(session, variable, details, response.results->continuationPoint,
-                           &released, &page);
+                           has_both, &released, &page);
+        err = err == ERR_INVALID ? ERR_OK : err;
+    }
     UA_HistoryReadResponse_clear(&released);
     UA_HistoryReadResponse_clear(&response);
-    return err == ERR_INVALID ? ERR_OK : err;
+    return err;
 }
 
-static enum err prove(struct opcua_history *history, struct opcua_series *series,
-                      struct opcua_variable *variable)
+/* The time by the source's clock until which the rows of a variable are known to be stored. */
+static int64_t stored_until(const struct opcua_history *history, const struct opcua_series *series,
+                            const struct opcua_variable *variable)
+{
+    const struct opcua_server *server = series->session->server;
+    int64_t since_ns = history->since_ns, lag_ns = variable->last.lag_ns;
+    /* An older row only means that the value was constant. */
+    int64_t oldest_ns =
+        since_ns - OPCUA_LATE_NS - (server->time == OPCUA_TIME_SOURCE ? server->history_ns : 0);
+
+    if (since_ns <= series->unknown_ns)
+        return oldest_ns;
+    since_ns -= lag_ns > NS_PER_S ? lag_ns : 0;
+    return variable->settled_ns != 0 ? min_i64(since_ns, max_i64(variable->settled_ns, oldest_ns))
+                                     : since_ns;
+}
+
+static int64_t last_row_before(const struct opcua_history *history,
+                               const struct opcua_variable *variable)
+{
+    return variable->settled_ns != 0 ? min_i64(history->since_ns, variable->settled_ns)
+                                     : history->since_ns;
+}
+
+/* Whether the live value was stored before the gap. */
+static bool is_constant(const struct opcua_history *history, const struct opcua_variable *variable)
+{
+    return variable->last.clock == OPCUA_TIME_SOURCE && variable->live_ns != 0 &&
+           variable->live_ns <= last_row_before(history, variable);
+}
+
+/* Whether the live sample and one of the history are too late for a clock that is not proven. */
+static bool is_too_late(const struct opcua_series *series, const struct opcua_variable *variable,
+                        int64_t lag_ns)
+{
+    const struct opcua_stamps *last = &variable->last;
+    int64_t slack_ns = OPCUA_LATE_NS + variable->sampling_ms * NS_PER_MS;
+
+    return series->session->server->time == OPCUA_TIME_CHECKED && !last->is_proven &&
+           lag_ns > slack_ns && last->source != 0 &&
+           (last->server - last->source) / UA_DATETIME_MSEC > slack_ns / NS_PER_MS;
+}
+
+/* Make one request on the way back to a sample from before the gap. Returns ERR_END at the end of
+ * that way, whether there is one or not. */
+static enum err find_start(struct opcua_history *history, struct opcua_series *series,
+                           struct opcua_variable *variable)
+{
+    struct opcua_reading *reading = &history->reading;
+    bool may_lag = variable->last.clock == OPCUA_TIME_SOURCE;
+    int64_t since_ns = history->since_ns;
+    int64_t stored_ns = may_lag ? stored_until(history, series, variable) : since_ns;
+    struct probe probe;
+    enum err err = read_back(history, series, variable, true, &probe);
+
+    if (err == ERR_INVALID && may_lag)
+        err = read_back(history, series, variable, false, &probe);
+    if (err != ERR_OK && err != ERR_INVALID)
+        return err;
+    if (probe.time_ns == 0) {
+        reading->start_ns = min_i64(reading->start_ns, stored_ns);
+        return ERR_END;
+    }
+    if (reading->probes++ == 0)
+        reading->digest = probe.digest;
+    if (probe.seen_ns > since_ns) {
+        int64_t lag_ns = probe.seen_ns - probe.time_ns;
+
+        /* By that clock, the samples of the gap would land among older rows. */
+        if (is_too_late(series, variable, lag_ns)) {
+            if (is_constant(history, variable))
+                return ERR_END;
+            variable->last.clock = OPCUA_TIME_SERVER;
+            variable->last.error_s = -lag_ns / NS_PER_S;
+            clear_reading(reading);
+            return ERR_OK;
+        }
+        /* The steps double in case the lag was longer before. */
+        reading->start_ns = min_i64(min_i64(probe.time_ns - NS_PER_MS, since_ns - lag_ns),
+                                    since_ns - 2 * (since_ns - reading->start_ns) + lag_ns);
+        reading->is_cut = reading->probes >= PROBES_MAX;
+        return reading->is_cut ? ERR_END : ERR_OK;
+    }
+    if (probe.seen_ns == 0 && probe.time_ns > stored_ns) {
+        reading->start_ns = stored_ns;
+        return ERR_OK;
+    }
+    reading->has_start = true;
+    return ERR_END;
+}
+
+static void prove(struct opcua_history *history, struct opcua_series *series,
+                  struct opcua_variable *variable)
 {
     const struct opcua_reading *reading = &history->reading;
     const char *path = opcua_series_path(series, variable);
     bool has_source_clock = variable->last.clock == OPCUA_TIME_SOURCE;
-    bool is_older = variable->live_ns != 0 && variable->live_ns <= history->since_ns;
-    enum err err = reading->has_start || (is_older && has_source_clock)
-                       ? ERR_OK
-                       : find_start(history, series, variable);
 
-    if (err != ERR_OK)
-        return err;
-    if (!reading->has_start && !(is_older && has_source_clock))
+    if (!reading->has_start && !is_constant(history, variable))
         count_gap(history, series, path, "the server's history of it does not reach back that far",
                   "keep more history on the server, or " USE_STANDBY);
-    else if (variable->live_ns > max_i64(history->since_ns, reading->newest_ns + OVERLAP_NS) &&
+    else if (variable->live_ns >
+                 max_i64(last_row_before(history, variable), reading->newest_ns + OVERLAP_NS) &&
              variable->live_digest != reading->digest)
         count_gap(history, series, path, "the server's history of it ends before its last change",
                   "check that the server records each change, or " USE_STANDBY);
     if (has_source_clock && !variable->last.is_proven && !history->is_counted)
         variable->unverified_ns = history->since_ns;
-    return ERR_END;
 }
 
 /* ---- Steps --------------------------------------------------------------------------------- */
@@ -273,13 +392,27 @@ static enum err fill(struct opcua_history *history, struct opcua_series *series,
         return err_set(ERR_INVALID, "the server keeps no history of it");
     if (variable->last.clock == OPCUA_TIME_ARRIVAL)
         return err_set(ERR_INVALID, "its history has no times of arrival");
+    if (variable->last.clock == OPCUA_TIME_SOURCE && session->server->time == OPCUA_TIME_SOURCE &&
+        variable->last.error_s != 0)
+        return err_set(ERR_INVALID, "its source timestamps stand still or go back");
+    if (reading->start_ns == 0)
+        reading->start_ns = history->since_ns;
     if (reading->until == 0) {
+        enum err err = find_start(history, series, variable);
+
+        if (err != ERR_END)
+            return err;
+        /* The setting limits the gap, which a source that lags has earlier in its history. */
         reading->from = position_at(session, variable,
-                                    max_i64(history->since_ns - OVERLAP_NS,
-                                            history->began_ns - session->server->history_ns));
+                                    reading->start_ns +
+                                        max_i64(-OVERLAP_NS, history->began_ns - history->since_ns -
+                                                                 session->server->history_ns));
         reading->until = position_at(session, variable, history->began_ns + OVERLAP_NS);
     }
-    return (reading->is_complete ? prove : read_page)(history, series, variable);
+    if (!reading->is_complete)
+        return read_page(history, series, variable);
+    prove(history, series, variable);
+    return ERR_END;
 }
 
 static void begin(struct opcua_history *history, struct opcua_series *series)
@@ -295,7 +428,7 @@ static void begin(struct opcua_history *history, struct opcua_series *series)
     for (uint32_t i = 0; i < series->variable_count; i++) {
         struct opcua_variable *variable = &series->variables[i];
 
-        variable->live_ns = variable->failed_ns == 0 ? variable->last.time_ns : 0;
+        variable->live_ns = variable->failed_ns == 0 ? variable->changed_ns : 0;
         variable->live_digest = variable->digest;
     }
 }

@@ -12,6 +12,10 @@
  *   - each page continues the one before, by a continuation point or from its last sample;
  *   - the history reaches the live value.
  *
+ * A history is ordered by source timestamps, and a source may lag. So for a variable with that
+ * clock, "before the gap" means that the server got the sample before it, if the history says when.
+ * Otherwise it means that the sample is no newer than the variable's last stored row.
+ *
  * Thread   One at a time.
  */
 #ifndef CLIENT_GATEWAY_OPCUA_OPCUA_HISTORY_H
@@ -21,6 +25,8 @@
 
 /** How far the history of one variable has been read. Zeroed, it has not begun. */
 struct opcua_reading {
+    int64_t start_ns;        /* Where the gap begins by the variable's clock, or 0. */
+    uint32_t probes;         /* The requests that have looked for that. */
     UA_DateTime from, until; /* The period, by the timestamps that order the history. */
     UA_DateTime newest;      /* That timestamp of the newest sample so far, or 0. */
     int64_t newest_ns;       /* Its time, without `ties`. */
@@ -29,6 +35,7 @@ struct opcua_reading {
     uint32_t pages, failures;
     UA_ByteString continuation; /* Owned. */
     bool has_start;             /* A sample is from before the gap. */
+    bool is_cut;                /* The search for one was abandoned. */
     bool is_complete;           /* There are no more pages. */
 };
 

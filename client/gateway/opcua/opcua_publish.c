@@ -228,6 +228,10 @@ static void take_sample(struct opcua_publish *publish, struct opcua_subscription
     variable->has_vanished =
         status == UA_STATUSCODE_BADNODEIDUNKNOWN || status == UA_STATUSCODE_BADNODEIDINVALID;
     publish->has_vanished |= variable->has_vanished && !is_first;
+    /* The queue has it since the server got it, however late that was. */
+    time_ns =
+        max_i64(time_ns, opcua_clock_to_site(&series->session->clock, sample->value.serverTimestamp,
+                                             opcua_session_now_ns(series->session)));
     if (time_ns <= publish->enabled_ns)
         return;
     if (subscription->resumed_ns != 0 && time_ns <= subscription->resumed_ns + SKEW_NS &&

@@ -53,6 +53,13 @@ struct comparison {
     double tolerance;
 };
 
+/* A gateway's first value of a variable, as it compares with the stored rows. */
+struct recall {
+    struct opcua_stored *stored;
+    const struct opcua_stored_row *newest; /* NULL if there is none. */
+    bool differs;
+};
+
 static const struct line_field no_value = {.type = FIELD_FLOAT, .bits = STALE_BITS};
 
 /* ---- The table ----------------------------------------------------------------------------- */
@@ -79,6 +86,17 @@ void opcua_series_fini(struct opcua_series *series)
     free(series->variables);
     key_index_fini(&series->index);
     opcua_types_fini(&series->types);
+    opcua_stored_fini(&series->stored);
+}
+
+void opcua_series_recall(struct opcua_series *series, struct opcua_stored *stored, bool has_backlog)
+{
+    opcua_stored_fini(&series->stored);
+    series->stored = *stored;
+    series->has_backlog = has_backlog;
+    *stored = (struct opcua_stored){0};
+    for (uint32_t i = 0; i < series->variable_count; i++)
+        series->variables[i].is_recalled = false;
 }
 
 static struct slice path_of(const void *owner, uint32_t at)
@@ -413,9 +431,52 @@ static bool is_resent(const struct opcua_series *series, const struct opcua_vari
            opcua_series_digest(series, variable, data) == variable->digest;
 }
 
+static void recall_leaf(void *ctx, const struct line_field *leaf)
+{
+    struct recall *recall = ctx;
+    const struct opcua_stored_row *row = opcua_stored_find(recall->stored, leaf->name);
+    struct line_field number = *leaf;
+
+    if (row == NULL)
+        return;
+    if (recall->newest == NULL || row->time_ns > recall->newest->time_ns)
+        recall->newest = row;
+    if (leaf->type == FIELD_STRING)
+        recall->differs |= row->text != key_hash(leaf->text.data, leaf->text.size);
+    else if (leaf->type != FIELD_FLOAT && !payload_type_fit(&number, FIELD_FLOAT))
+        recall->differs |= row->exact != leaf->bits;
+    else
+        recall->differs |=
+            row->number != number_of(leaf) && !(isnan(row->number) && isnan(number_of(leaf)));
+}
+
+/* Look up the last row of a variable, once after each takeover. */
+static struct recall recall_row(struct opcua_series *series, struct opcua_variable *variable,
+                                const UA_DataValue *data, int64_t now_ns)
+{
+    struct recall recall = {.stored = &series->stored};
+    struct slice path = path_of(series, variable->series);
+
+    if (variable->is_recalled || series->stored.count == 0)
+        return recall;
+    variable->is_recalled = true;
+    if (!UA_StatusCode_isBad(data->status))
+        (void)opcua_value_flatten(&series->types, path, &data->value, recall_leaf, &recall);
+    if (recall.newest == NULL && (recall.newest = opcua_stored_find(recall.stored, path)) != NULL)
+        recall.differs = !isnan(recall.newest->number);
+    /* A row from the future must not pull the new ones there. */
+    if (recall.newest == NULL || recall.newest->time_ns > now_ns + OPCUA_LATE_NS)
+        return (struct recall){0};
+    recall.differs |= recall.newest->quality != quality_of(data->status);
+    variable->last.taken_ns = variable->settled_ns = recall.newest->time_ns;
+    return series->has_backlog || variable->has_sample ? (struct recall){0} : recall;
+}
+
 static int64_t stamp(struct opcua_series *series, struct opcua_variable *variable,
                      const UA_DataValue *data, int64_t now_ns, int64_t after_ns)
 {
+    const struct opcua_clock *clock = &series->session->clock;
+    struct recall recall = recall_row(series, variable, data, now_ns);
     const struct opcua_server *server = series->session->server;
     const struct opcua_stamps *last = &variable->last;
     struct opcua_arrival arrival = {.setting = server->time,
@@ -424,8 +485,16 @@ static int64_t stamp(struct opcua_series *series, struct opcua_variable *variabl
                                     .after_ns = after_ns,
                                     .sampling_ns = variable->sampling_ms * NS_PER_MS,
                                     .repeat_ns = server->repeat_ns};
-    int64_t time_ns = opcua_clock_stamp(&series->session->clock, &variable->last, data, &arrival);
+    int64_t time_ns, source_ns = opcua_clock_to_site(clock, data->sourceTimestamp, now_ns);
 
+    if (recall.newest != NULL) {
+        variable->last.status = recall.newest->quality;
+        time_ns = opcua_clock_resume(clock, &variable->last, data, &arrival, !recall.differs);
+    } else {
+        time_ns = opcua_clock_stamp(clock, &variable->last, data, &arrival);
+    }
+    variable->changed_ns =
+        recall.newest != NULL && time_ns == last->taken_ns && source_ns != 0 ? source_ns : time_ns;
     if (variable->unverified_ns != 0 && last->clock != OPCUA_TIME_SOURCE && last->error_s != 0) {
         series->counters[OPCUA_GAPS]++;
         opcua_series_lose(series, variable->unverified_ns, opcua_series_path(series, variable),

@@ -15,6 +15,7 @@
 #ifndef CLIENT_GATEWAY_OPCUA_OPCUA_SERIES_H
 #define CLIENT_GATEWAY_OPCUA_OPCUA_SERIES_H
 
+#include "client/gateway/opcua/opcua_stored.h"
 #include "client/gateway/opcua/opcua_value.h"
 #include "storage/base/key_index.h"
 #include "storage/base/log_line.h"
@@ -38,8 +39,10 @@ struct opcua_variable {
     bool was_measured;   /* A sample has had a measured value since the start. */
     int64_t failed_ns;   /* Since when it has had none, or since it was monitored; or 0. */
     struct opcua_stamps last;
-    uint64_t digest; /* That of its last value. */
-    uint32_t size;   /* The bytes of its largest value in a message, roughly. */
+    int64_t changed_ns; /* The time of its value. That of its row is later if it is a repeat. */
+    bool is_recalled;   /* It has been looked up in `stored`. */
+    uint64_t digest;    /* That of its last value. */
+    uint32_t size;      /* The bytes of its largest value in a message, roughly. */
     uint32_t *fed, fed_count, fed_capacity; /* Owned: the series of its last value. */
 
     /* These are for opcua_items.h. */
@@ -56,6 +59,7 @@ struct opcua_variable {
 
     /* These are for opcua_history.h. */
     bool has_gap;          /* A gap that does not affect all variables affects this one. */
+    int64_t settled_ns;    /* The time of its last row before the gap, or 0 if it has none. */
     int64_t live_ns;       /* The time of its value when the history began to be read, or 0. */
     uint64_t live_digest;  /* The digest of that value. */
     int64_t unverified_ns; /* The start of a gap that was filled by a clock that is not proven. */
@@ -89,6 +93,9 @@ struct opcua_series {
     uint64_t lost;                 /* Gaps, overflows and samples that were left out. */
     char loss[OPCUA_LOSS_MAX];     /* The last of them, with its cause and remedy. */
     uint32_t size_max;             /* The largest `size` that a variable has had, or may have. */
+    struct opcua_stored stored;
+    bool has_backlog;   /* The first samples were queued on standby, and may precede `stored`. */
+    int64_t unknown_ns; /* What was stored before this time could not be read; or 0. */
 
     struct opcua_series_entry *entries;
     uint32_t count, capacity;
@@ -109,6 +116,10 @@ static inline bool opcua_series_is_measured(UA_StatusCode status)
 }
 
 void opcua_series_fini(struct opcua_series *series);
+
+/** Take over the rows of `stored`, which is left empty. See `has_backlog`. */
+void opcua_series_recall(struct opcua_series *series, struct opcua_stored *stored,
+                         bool has_backlog);
 
 /** Find or add the variable of a path. It moves when another is added. NULL: a limit is reached. */
 struct opcua_variable *opcua_series_variable(struct opcua_series *series, struct slice path);

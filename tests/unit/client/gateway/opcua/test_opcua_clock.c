@@ -129,6 +129,19 @@ Test(opcua_clock, the_setting_names_the_clock)
     }
 }
 
+Test(opcua_clock, a_named_source_clock_is_wrong_only_while_it_stands_still)
+{
+    arrival.setting = OPCUA_TIME_SOURCE;
+    (void)stamp(at(-120), at(0), 0, true);
+    (void)stamp(at(-120), at(0), 0, false);
+    cr_assert_eq(last.error_s, 0);
+    arrival.now_ns += 5 * NS_PER_S;
+    (void)stamp(at(-120), at(5), 0, false);
+    cr_assert_eq(last.error_s, -125);
+    (void)stamp(at(-115), at(5), 0, false);
+    cr_assert_eq(last.error_s, 0);
+}
+
 /* A PLC stamps with this offset and resolution. Its variable changes at each step, with a failure
  * now and then, and repeats every 2 s. */
 static void expect_rising_times(int64_t offset_s, UA_DateTime resolution, UA_DateTime step)

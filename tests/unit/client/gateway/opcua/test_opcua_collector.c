@@ -36,10 +36,12 @@ static struct {
     uint32_t backlog;         /* The next message has this many ticks of each variable, or 1. */
     UA_StatusCode v0_status;  /* It replaces `status` for v0, unless it is 0. */
     int64_t skew_s;           /* The error of the source timestamps. */
+    bool hides_arrival;       /* Its history has no server timestamps. */
 } plc;
 static struct opcua_server server;
 static struct opcua_collector *collector;
 static uint32_t stored[TICKS_MAX]; /* The rows of each value. */
+static uint32_t on_slots;          /* The rows at a multiple of 10 s. */
 static uint32_t markers;           /* The rows without a value. */
 
 static int64_t now_ns(void *ctx)
@@ -52,6 +54,7 @@ static void put(void *ctx, const struct line *row, bool may_be_old)
 {
     (void)ctx;
     (void)may_be_old;
+    on_slots += row->time_ns % (10 * NS_PER_S) == 0;
     if (isnan(float_from_bits(row->fields[0].bits)))
         markers++;
     else
@@ -196,8 +199,11 @@ static void read_history(const UA_HistoryReadRequest *request, UA_HistoryReadRes
         count = tick >= oldest;
     }
     data->dataValues = NEW(data->dataValuesSize = (size_t)max_i64(count, 0), DATAVALUE);
-    for (int64_t i = 0; i < count; i++)
+    for (int64_t i = 0; i < count; i++) {
         set_value(&data->dataValues[i], (uint32_t)(tick + i));
+        if (plc.hides_arrival)
+            data->dataValues[i].serverTimestamp = 0;
+    }
     response->results = NEW(response->resultsSize = 1, HISTORYREADRESULT);
     UA_ExtensionObject_setValue(&response->results->historyData, data, OPCUA_TYPE(HISTORYDATA));
     if (count > 0 && tick < newest && !plc.omits_continuations)
@@ -588,6 +594,122 @@ Test(opcua_collector, a_gap_that_was_filled_by_a_wrong_clock_becomes_a_loss)
     cr_assert_gt(collector->series.lost, 0);
     cr_assert_not_null(strstr(collector->series.loss, "has proven wrong"), "%s",
                        collector->series.loss);
+}
+
+/* Replace the gateway by one that knows where the first has stopped, and its last rows. */
+static void restart_gateway(uint32_t tick)
+{
+    int64_t collected_ns = opcua_collector_collected(collector);
+    struct opcua_stored rows = {0};
+
+    for (uint32_t i = 0; i < VARIABLES; i++) {
+        const struct opcua_variable *variable = &collector->series.variables[i];
+        const char *path = opcua_series_path(&collector->series, variable);
+        struct opcua_stored_row row = {.path = key_hash(path, strlen(path)),
+                                       .time_ns = variable->last.time_ns,
+                                       .number = plc.tick};
+
+        cr_assert_eq(opcua_stored_add(&rows, row), ERR_OK);
+    }
+    opcua_collector_free(collector);
+    collector = opcua_collector_new(&server, (struct opcua_host){.now_ns = now_ns, .put = put});
+    collector->is_active = true;
+    plc.tick = tick;
+    opcua_collector_succeed(collector, collected_ns, 0);
+    opcua_series_recall(&collector->series, &rows, false);
+}
+
+/* The source lags, and the gateway is away from tick 5 to tick 40. Returns the missing ticks. */
+static uint32_t lag_and_refill(int64_t lag_s, bool restarts, bool hides_arrival, uint32_t oldest)
+{
+    uint32_t missing = 0;
+
+    finish();
+    memset(&plc, 0, sizeof plc);
+    memset(stored, 0, sizeof stored);
+    start();
+    server.time = lag_s > 60 ? OPCUA_TIME_SOURCE : OPCUA_TIME_CHECKED;
+    plc.skew_s = -lag_s;
+    plc.has_history = true;
+    plc.hides_arrival = hides_arrival;
+    plc.oldest = oldest;
+    run_until(5);
+    if (restarts)
+        restart_gateway(40);
+    opcua_collector_close(collector);
+    plc.tick = 40;
+    run_until(45);
+    for (int tick = 1; tick <= 45; tick++)
+        missing += stored[tick] < VARIABLES;
+    cr_assert_eq(collector->series.variables[0].last.clock, OPCUA_TIME_SOURCE);
+    return missing;
+}
+
+Test(opcua_collector, the_gap_of_a_source_that_lags_is_filled_or_is_a_loss)
+{
+    const int64_t lags_s[] = {0, 5, 15, 45, 120, 7200};
+
+    for (size_t i = 0; i < 4 * sizeof lags_s / sizeof *lags_s; i++) {
+        cr_assert_eq(lag_and_refill(lags_s[i / 4], i & 1, i & 2, 1), 0, "case %zu", i);
+        cr_assert_eq(collector->series.lost, 0, "case %zu: %s", i, collector->series.loss);
+        cr_assert_eq(lag_and_refill(lags_s[i / 4], i & 1, i & 2, 8), 2, "case %zu", i);
+        expect_loss("does not reach back");
+    }
+}
+
+Test(opcua_collector, a_lag_is_found_in_the_history_if_no_row_tells_it)
+{
+    plc.skew_s = -45;
+    plc.has_history = true;
+    plc.tick = 40;
+    opcua_collector_succeed(collector, (START_S + 5) * NS_PER_S, 0);
+    run_until(45);
+    for (int tick = 6; tick <= 45; tick++)
+        cr_assert_geq(stored[tick], VARIABLES, "tick %d", tick);
+    cr_assert_eq(collector->series.lost, 0, "%s", collector->series.loss);
+}
+
+Test(opcua_collector, a_wrong_clock_is_not_used_for_the_history_after_a_restart)
+{
+    plc.skew_s = -3600;
+    plc.has_history = true;
+    run_until(5);
+    restart_gateway(40);
+    run_until(41);
+    cr_assert_eq(collector->series.variables[0].last.time_ns, (START_S + 41) * NS_PER_S);
+    run_until(45);
+    cr_assert_eq(stored[20], VARIABLES);
+    cr_assert_eq(collector->series.lost, 0, "%s", collector->series.loss);
+}
+
+Test(opcua_collector, the_history_replaces_no_repeat)
+{
+    server.repeat_ns = 10 * NS_PER_S;
+    plc.has_history = true;
+    plc.last_change = 3;
+    run_until(15);
+    cr_assert_eq(on_slots, VARIABLES);
+    opcua_collector_close(collector);
+    plc.last_change = 0;
+    run_until(19);
+    cr_assert_eq(stored[10], VARIABLES);
+    cr_assert_eq(on_slots, VARIABLES);
+}
+
+Test(opcua_collector, a_constant_needs_no_sample_in_the_history)
+{
+    struct opcua_series *series = &collector->series;
+    struct opcua_history history = {0};
+
+    plc.has_history = true;
+    plc.oldest = 60;
+    plc.skew_s = -15;
+    (void)repeat_until(30);
+    opcua_history_restart(&history, (START_S + 25) * NS_PER_S, true);
+    while (opcua_history_step(&history, series) == ERR_OK)
+        continue;
+    cr_assert_eq(history.since_ns, 0);
+    cr_assert_eq(series->lost, 0, "%s", series->loss);
 }
 
 static void interrupt(uint32_t backlog)

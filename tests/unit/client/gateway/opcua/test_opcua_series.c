@@ -158,6 +158,61 @@ Test(opcua_series, a_new_session_replaces_a_row_only_with_its_own_value)
     expect("a=1:0@1 a=1:0@1 a=2:0@1000 ");
 }
 
+static void recall(const char *path, double number, int64_t time_ns)
+{
+    struct opcua_stored stored = {0};
+    struct opcua_stored_row row = {.path = key_hash(path, strlen(path)), .number = number};
+
+    /* The path has an older series too, with other tags. */
+    for (row.time_ns = time_ns - 1; row.time_ns <= time_ns; row.time_ns++)
+        cr_assert_eq(opcua_stored_add(&stored, row), ERR_OK);
+    opcua_series_recall(&series, &stored, false);
+}
+
+static int64_t feed_late(const char *path, int64_t second, double value, size_t count)
+{
+    UA_DataValue data = sample(second, 0, value, count);
+
+    data.serverTimestamp = UA_DateTime_fromUnixTime(START_S + 999);
+    return opcua_series_put(&series, monitor(path), &data, 0, 0);
+}
+
+Test(opcua_series, a_wrong_clock_stays_out_of_use_after_a_restart)
+{
+    recall("stuck", 1, at(995));
+    cr_assert_eq(feed_late("stuck", 1, 2, 0), at(999));
+    recall("back/1", 1, at(995));
+    cr_assert_eq(feed_late("back", 989, 2, 2), at(999));
+    cr_assert_eq(monitor("back")->last.clock, OPCUA_TIME_SERVER);
+    cr_assert_eq(monitor("back")->last.error_s, -10);
+}
+
+Test(opcua_series, a_right_clock_stays_in_use_after_a_restart)
+{
+    recall("constant", 1, at(960));
+    cr_assert_eq(feed_late("constant", 1, 1, 0), at(960));
+    recall("late", 1, at(960));
+    cr_assert_eq(feed_late("late", 950, 2, 0), at(960) + 1);
+    recall("changed", 1, at(500));
+    cr_assert_eq(feed_late("changed", 600, 2, 0), at(600));
+    for (uint32_t i = 0; i < series.variable_count; i++) {
+        cr_assert_eq(series.variables[i].last.clock, OPCUA_TIME_SOURCE);
+        cr_assert_eq(series.variables[i].last.error_s, 0);
+    }
+}
+
+Test(opcua_series, a_source_clock_that_stands_still_continues_after_the_last_row)
+{
+    server.time = OPCUA_TIME_SOURCE;
+    recall("a", 1, at(1) + 31);
+    cr_assert_eq(feed_late("a", 1, 2, 0), at(1) + 32);
+    cr_assert_eq(feed_late("a", 1, 3, 0), at(1) + 33);
+    cr_assert_eq(monitor("a")->last.error_s, -998);
+    recall("b", 1, at(1) + 31);
+    cr_assert_eq(feed_late("b", 1, 1, 0), at(1) + 31);
+    cr_assert_eq(feed_late("b", 1, 2, 0), at(1) + 32);
+}
+
 Test(opcua_series, known_and_past_samples_leave_the_current_value_right)
 {
     UA_DataValue data = sample(1, 0, 1, 0);
