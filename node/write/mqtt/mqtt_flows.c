@@ -1,7 +1,10 @@
 #include "node/write/mqtt/mqtt_flows.h"
 
+#include "node/write/mqtt/mqtt_retry.h"
 #include "node/write/mqtt/mqtt_stall.h"
 #include "node/write/mqtt/mqtt_trouble.h"
+
+enum { BLOCKED_MS = 45000 };
 
 /* ---- Brokers ------------------------------------------------------------------------------- */
 
@@ -10,17 +13,28 @@ static uint64_t age_of(uint64_t then_ms, uint64_t now_ms)
     return now_ms > then_ms ? now_ms - then_ms : 0;
 }
 
+/* The status remembers its last problem for good. One from before the last success is no cause. */
+static bool has_failed(const struct mqtt_subscriber_status *status)
+{
+    return status->problem_ms > status->proven_ms;
+}
+
+/* Whether this node has just handed over a broker that it saw failing until then. */
+static bool has_left_unreached(const struct mqtt_subscriber_status *status, uint64_t now_ms)
+{
+    return status->left_ms != 0 && has_failed(status) &&
+           age_of(status->problem_ms, status->left_ms) <= MQTT_RETRY_ABSENT_MS &&
+           age_of(status->proven_ms, status->left_ms) > MQTT_FLOWS_PATIENCE_MS &&
+           age_of(status->left_ms, now_ms) <= MQTT_FLOWS_PATIENCE_MS + 2000;
+}
+
 void mqtt_flows_broker(const struct mqtt_subscriber_status *status, bool has_other_leader,
                        uint64_t now_ms, struct flow *flow)
 {
-    bool has_left_unreached = status->left_ms != 0 &&
-                              age_of(status->proven_ms, status->left_ms) > MQTT_FLOWS_PATIENCE_MS &&
-                              age_of(status->left_ms, now_ms) <= MQTT_FLOWS_PATIENCE_MS + 2000;
-
     flow->patience_ms = MQTT_FLOWS_PATIENCE_MS;
     flow->has_succeeded = status->has_subscribed;
     flow->quiet_ms = age_of(status->proven_ms, now_ms);
-    if (!status->is_active && !has_left_unreached) {
+    if (!status->is_active && !has_left_unreached(status, now_ms)) {
         flow->state = has_other_leader ? FLOW_STANDBY : FLOW_WORKING;
         flow->quiet_ms = age_of(status->led_ms, now_ms);
         if (!has_other_leader) {
@@ -34,7 +48,7 @@ void mqtt_flows_broker(const struct mqtt_subscriber_status *status, bool has_oth
     if (status->is_subscribed)
         return;
     flow_set_text(flow->cause, "%s",
-                  status->problem[0] != '\0' ? status->problem : "the site is not subscribed");
+                  has_failed(status) ? status->problem : "the site is not subscribed");
     flow_set_text(flow->remedy, "Check that the broker runs and permits the site's login and "
                                 "topics, and its entry in mqtt.brokers.");
 }
@@ -69,24 +83,38 @@ static void begin_part(struct flow *flow, const char *part, uint32_t failing)
     flow->failing = failing;
 }
 
+static const char *remedy_for_blocked(enum err code)
+{
+    return code == ERR_DENIED ? "Give the client the role writer for that database."
+           : mqtt_trouble_is_lasting(code)
+               ? "Create the database, or name another in mqtt.database or the rule."
+               : "Correct what keeps the site from taking writes.";
+}
+
+/* This node cannot tell a device that has found another node from one that tries only rarely. So
+ * after BLOCKED_MS without a refusal, there is a warning instead. */
 static void take_blocked(flow_fn take, void *ctx)
 {
     struct mqtt_trouble blocked[MQTT_TROUBLE_BLOCKED_MAX];
-    uint32_t count = mqtt_trouble_blocked(worker_now_ms(), blocked);
+    uint64_t now_ms = worker_now_ms();
+    uint32_t count = mqtt_trouble_blocked(now_ms, blocked), recent = 0;
     struct flow flow;
 
-    begin_part(&flow, "blocked clients", count);
+    for (uint32_t i = 0; i < count; i++)
+        recent += age_of(blocked[i].at_ms, now_ms) < BLOCKED_MS;
+    begin_part(&flow, "blocked clients", recent);
     if (count > 0) {
         const struct mqtt_trouble *last = &blocked[count - 1];
 
-        flow_set_text(flow.cause, "the messages of \"%s\" cannot be stored: %s", last->source,
-                      last->cause);
-        flow_set_text(flow.remedy, "%s",
-                      last->code == ERR_DENIED
-                          ? "Give the client the role writer for that database."
-                      : mqtt_trouble_is_lasting(last->code)
-                          ? "Create the database, or name another in mqtt.database or the rule."
-                          : "Correct what keeps the site from taking writes.");
+        if (recent > 0)
+            flow_set_text(flow.cause, "the messages of \"%s\" cannot be stored: %s", last->source,
+                          last->cause);
+        else
+            flow_set_text(flow.warning,
+                          "the messages of \"%s\" could not be stored when it last tried this "
+                          "node: %s",
+                          last->source, last->cause);
+        flow_set_text(flow.remedy, "%s", remedy_for_blocked(last->code));
     }
     take(ctx, &flow);
 }

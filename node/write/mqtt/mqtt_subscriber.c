@@ -22,6 +22,7 @@ enum {
     SUBSCRIBE_AGAIN_MS = 30000,
     FOLLOW_AGAIN_MS = 1000,
     LOG_AGAIN_MS = 60000, /* For a problem that has not changed. */
+    PAUSE_MS = 2000,      /* A longer time between two ticks means that this node did not run. */
 };
 
 static_assert(OPTIONS_TOPICS_MAX <= 32, "a set of topics is a uint32_t");
@@ -58,6 +59,7 @@ struct broker {
     uint64_t ping_ms, subscribe_ms; /* When those packets are due next. */
     uint32_t granted;               /* A bit for each topic. */
     uint64_t logged_ms;             /* When status.problem was last logged. */
+    uint64_t published_ms;          /* When `status` was last published; 0: never. */
     struct mqtt_retry_rebirth rebirth;
     struct mqtt_subscriber_status status;
 };
@@ -73,6 +75,7 @@ struct subscriber {
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct mqtt_subscriber_status published[OPTIONS_BROKERS_MAX]; /* Under the lock. */
+static uint64_t published_ms[OPTIONS_BROKERS_MAX];                   /* Likewise; 0: never. */
 
 static const struct access_key subscriber_key = {.kind = ACCESS_CERTIFICATE, .name = "mqtt"};
 
@@ -469,11 +472,23 @@ static void leave(struct broker *broker, uint64_t now_ms)
     }
 }
 
+/* A node that did not run has seen nothing, so that time counts against no broker or leader. */
+static void skip_pause(struct mqtt_subscriber_status *status, uint64_t ran_ms, uint64_t now_ms)
+{
+    if (ran_ms == 0 || now_ms <= ran_ms + PAUSE_MS)
+        return;
+    status->led_ms += now_ms - ran_ms;
+    if (status->is_active)
+        status->proven_ms += now_ms - ran_ms;
+}
+
 static void publish(struct broker *broker, uint32_t at, bool is_active)
 {
     struct mqtt_subscriber_status *status = &broker->status;
     uint64_t now_ms = worker_now_ms();
 
+    skip_pause(status, broker->published_ms, now_ms);
+    broker->published_ms = now_ms;
     if (is_active && !status->is_active)
         status->proven_ms = now_ms;
     if (is_active != status->is_active)
@@ -490,6 +505,7 @@ static void publish(struct broker *broker, uint32_t at, bool is_active)
     status->version = status->is_connected ? broker->session.version : 0;
     pthread_mutex_lock(&lock);
     published[at] = *status;
+    published_ms[at] = now_ms;
     pthread_mutex_unlock(&lock);
 }
 
@@ -499,6 +515,8 @@ struct mqtt_subscriber_status mqtt_subscriber_status(uint32_t at)
 
     pthread_mutex_lock(&lock);
     status = published[at];
+    /* After a pause, the worker may look for problems before it gets to the next tick. */
+    skip_pause(&status, published_ms[at], worker_now_ms());
     pthread_mutex_unlock(&lock);
     return status;
 }
@@ -662,6 +680,7 @@ static void free_subscriber(struct part *part)
     free(subscriber);
     pthread_mutex_lock(&lock);
     memset(published, 0, sizeof published);
+    memset(published_ms, 0, sizeof published_ms);
     pthread_mutex_unlock(&lock);
 }
 

@@ -13,6 +13,7 @@ import pytest
 
 from harness import BIN, TIMEOUT, cannot_run, mosquitto, mqtt, must, run, wait_success, wait_until
 from harness.mosquitto import Mosquitto, brokers_of, section, wait_subscriber
+from harness.problems import listed
 from harness.tls import Pki, settings
 
 PASSWORD = "correct horse"
@@ -326,3 +327,20 @@ def test_leadership_moves_to_the_node_that_reaches_the_broker_and_stays(make_clu
         assert "group=0 transferring" not in cluster.node(3).log.read_text()
         assert "node 3 because this node cannot reach MQTT broker hall" in cluster.node(2).log.read_text() or (
             "cannot reach" not in cluster.node(1).log.read_text())  # Node 3 was the first leader.
+
+
+@pytest.mark.long
+def test_a_leader_that_resumes_reports_no_healthy_broker(make_cluster, tmp_path):
+    with Mosquitto(tmp_path / "broker") as broker:
+        cluster = make_cluster(shards=1, settings=section(
+            {"name": "hall", "url": f"mqtt://127.0.0.1:{broker.port}", "topics": ["#"]})).start()
+        paused = wait_subscriber(cluster, "hall")
+        paused.process.send_signal(signal.SIGSTOP)
+        try:
+            time.sleep(27)  # Longer than a broker may go unheard.
+        finally:
+            paused.process.send_signal(signal.SIGCONT)
+        for _ in range(10):
+            time.sleep(0.5)
+            assert not [each for each in listed(paused)[1] or [] if each["subject"] == "broker hall"]
+        wait_subscriber(cluster, "hall")
