@@ -941,6 +941,8 @@ static void give_flows(void *arg, flow_fn take, void *ctx)
         flow.quiet_ms = now_ms - progress_ms;
         flow.patience_ms = GATEWAY_SOURCE_PATIENCE_MS;
         flow.state = flow.quiet_ms <= 2 * POLL_MS ? FLOW_IDLE : FLOW_WORKING;
+        if (flow.state == FLOW_WORKING)
+            flow_set_text(flow.cause, "the gateway does not get to its requests");
         if (at->warned_ms != 0 && now_ms - at->warned_ms < WARNING_MS)
             memcpy(flow.warning, at->warning, sizeof flow.warning);
         take(ctx, &flow);

@@ -62,7 +62,9 @@ static bool has_trouble(const struct gateway_feed *feed, uint64_t now_ms)
 
 static void describe(struct gateway_feed *feed, struct flow *flow, uint64_t now_ms)
 {
-    flow->has_succeeded |= feed->has_stored;
+    /* What was stored under an earlier lease says nothing about this one. */
+    feed->has_stored &= flow->has_succeeded;
+    flow->has_succeeded &= feed->has_stored || feed->owed_ms == 0;
     if (feed->lost > 0) {
         flow->lost = feed->lost;
         flow->loss_age_ms = now_ms - feed->loss_ms;
@@ -94,6 +96,16 @@ void gateway_feed_complete(struct gateway_feed *list, struct flow *flow, uint64_
         return;
     feed->is_reported = true;
     describe(feed, flow, now_ms);
+    feed->has_proof = flow->state == FLOW_IDLE || (flow->has_succeeded && !flow_has_stopped(flow));
+}
+
+/* A part that is reported only for its losses must not prove more than its whole flow does. */
+static enum flow_state state_of_orphan(struct gateway_feed *list, const struct gateway_feed *feed)
+{
+    const struct gateway_feed *whole =
+        find(list, feed->kind, slice_from_text(feed->database), feed->name, "");
+
+    return whole != NULL && whole->is_reported && !whole->has_proof ? FLOW_STANDBY : FLOW_IDLE;
 }
 
 void gateway_feed_orphans(struct gateway_feed *list, uint64_t now_ms, flow_fn take, void *ctx)
@@ -106,10 +118,11 @@ void gateway_feed_orphans(struct gateway_feed *list, uint64_t now_ms, flow_fn ta
         if (!feed->is_reported && (feed->lost > 0 || feed->waiting > 0)) {
             flow_init(&flow, feed->kind, feed->database, feed->name);
             memcpy(flow.part, feed->part, sizeof flow.part);
-            flow.state = FLOW_IDLE;
+            flow.state = state_of_orphan(list, feed);
             describe(feed, &flow, now_ms);
             take(ctx, &flow);
         }
-        feed->is_reported = false;
     }
+    for (struct gateway_feed *feed = list; feed != NULL; feed = feed->next)
+        feed->is_reported = false;
 }

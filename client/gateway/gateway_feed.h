@@ -32,13 +32,14 @@ struct gateway_feed {
     uint64_t passed_mark; /* No row with a lower number waits. */
 
     /* The writer keeps these up to date. */
-    bool has_stored;
+    bool has_stored;  /* A value was stored since its source last had no success to report. */
     uint64_t waiting; /* Its kept rows in the queue and in flight. */
     uint64_t owed_ms; /* Since when it has had values, of which none was stored; or 0. */
     uint64_t trouble_ms, last_trouble_ms; /* Its first and last failed round in a row, or 0. */
     char trouble[ERR_DETAIL_MAX];
 
     bool is_reported; /* It is in the report that is being made. */
+    bool has_proof;   /* Its record there proves progress. */
     uint64_t lost, loss_ms;
     char loss[FLOW_TEXT_MAX + 1];
 };

@@ -525,6 +525,8 @@ enum gateway_lease_state gateway_lease_describe(struct gateway_leases *leases, u
     pthread_mutex_lock(&leases->mutex);
     ours_ms = (clk_boot_ns() - leases->entries[at].taken_ns) / MS(1);
     pthread_mutex_unlock(&leases->mutex);
+    if (ours_ms < flow->quiet_ms || state == GATEWAY_LEASE_TAKEN || state == GATEWAY_LEASE_IDLE)
+        flow->has_succeeded = false;
     flow->quiet_ms = ours_ms < flow->quiet_ms ? ours_ms : flow->quiet_ms;
     flow->state = state == GATEWAY_LEASE_TAKEN ? FLOW_STANDBY : FLOW_WORKING;
     if (state == GATEWAY_LEASE_IDLE && flow->cause[0] == '\0')

@@ -53,7 +53,8 @@ void gateway_leases_stop(struct gateway_leases *leases);
 void gateway_lease_flows(const char *host, flow_fn take, void *ctx);
 
 /** Complete the record of the work that a lease covers, whose `quiet_ms` is this gateway's own. It
- * is on standby only while another gateway is known to hold the lease. Returns its state. */
+ * is on standby only while another gateway is known to hold the lease, and a success from
+ * before that does not count. Returns its state. */
 enum gateway_lease_state gateway_lease_describe(struct gateway_leases *leases, uint32_t at,
                                                 struct flow *flow);
 

@@ -16,6 +16,7 @@
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
+#include "storage/text/quote.h"
 
 /* The time between checks of a lease that another machine holds. */
 #define STANDBY_NS (100 * NS_PER_MS)
@@ -49,6 +50,9 @@ struct device {
     uint64_t failing_ms, polled_ms; /* Since when its polls have failed, or 0; and the last one. */
     enum gateway_outcome state;     /* The outcome of its last poll. */
     char cause[ERR_DETAIL_MAX];     /* The cause of `state`; "" if that is GATEWAY_OK. */
+    bool has_worked;                /* A poll has been GATEWAY_OK since the takeover. */
+    uint32_t blank_count;           /* Its fields that have lost their values. */
+    struct slice blank;             /* The name of the first of them. */
 
     /* The time of its last status row, or 0 if it has had none since the takeover. */
     int64_t status_ns;
@@ -73,7 +77,8 @@ struct poller {
     uint64_t created_ns;
     uint64_t taken_ns; /* When another gateway was last known to poll it. */
     char label[GATEWAY_BUS_NAME_MAX + 4];
-    _Atomic bool active; /* This machine polls the bus. */
+    _Atomic bool has_values; /* A poll has read some since the takeover. */
+    _Atomic bool active;     /* This machine polls the bus. */
     _Atomic uint64_t polls, failed, partial, missed, backed_off;
     _Atomic uint64_t polled_ms; /* When a poll last ended, or else when it was created. */
     struct line row;
@@ -180,6 +185,10 @@ static void report(struct poller *poller, uint32_t at, int64_t begin_ns,
     struct device *device = &poller->devices[at];
     bool failed = gateway_poll_has_failed(outcome), is_first = device->polls == 0;
     bool changed = outcome != device->state || strcmp(cause, device->cause) != 0;
+    int64_t every_ns = device->poll.device->every_ns;
+    uint32_t patience =
+        (uint32_t)((int64_t)gateway_source_patience(every_ns) * NS_PER_MS / every_ns);
+    const struct gateway_field *blank = NULL;
 
     CHECK(state_names[outcome] != NULL);
     device->is_known = true;
@@ -191,6 +200,9 @@ static void report(struct poller *poller, uint32_t at, int64_t begin_ns,
     if (outcome == GATEWAY_OK || device->failing_ms == 0)
         device->failing_ms = outcome == GATEWAY_OK ? 0 : device->polled_ms;
     device->state = outcome;
+    device->has_worked |= outcome == GATEWAY_OK;
+    device->blank_count = gateway_poll_blanks(&device->poll, patience, &blank);
+    device->blank = blank != NULL ? blank->name : (struct slice){0};
     memcpy(device->cause, cause, strlen(cause) + 1);
     pthread_mutex_unlock(&poller->mutex);
     poller->polls++;
@@ -235,6 +247,7 @@ static enum gateway_outcome read_device(struct poller *poller, uint32_t at,
     if (outcome == GATEWAY_CANCELED || !may_poll(poller))
         return GATEWAY_CANCELED;
     poller->was_connected |= outcome != GATEWAY_UNREACHABLE;
+    poller->has_values |= outcome == GATEWAY_OK || poller->row.field_count > 0;
     return outcome;
 }
 
@@ -341,12 +354,13 @@ static void take_over(struct poller *poller, int64_t now_ns)
         struct device *device = &poller->devices[i];
 
         device->status_ns = 0;
-        device->is_known = false;
+        device->is_known = device->has_worked = false;
         if (poller->taken_ns > poller->created_ns &&
             clk_coarse_ms() - device->polled_ms > FORGET_MS)
             device->failing_ms = 0;
     }
     pthread_mutex_unlock(&poller->mutex);
+    poller->has_values = false;
     poller->active = true;
 }
 
@@ -471,6 +485,7 @@ static void inherit_device(struct poller *poller, uint32_t at, const struct poll
 
     poller->devices[at] = old->devices[old_at];
     poller->devices[at].poll = poll;
+    poller->devices[at].blank_count = 0; /* The name belongs to the old profile. */
     if (turn->every_ns == old_turn->every_ns)
         *turn = *old_turn;
     turn->missed = old_turn->missed;
@@ -635,7 +650,35 @@ static bool is_failing(const struct device *device, bool is_holder, uint64_t now
            now_ms - device->polled_ms < REMEMBER_MS;
 }
 
-/* The caller holds the poller's mutex. */
+/* The caller of these three holds the poller's mutex. */
+static bool has_proof(const struct poller *poller, uint64_t now_ms)
+{
+    for (uint32_t i = 0; i < poller->bus->device_count; i++) {
+        if (!poller->devices[i].has_worked && !is_failing(&poller->devices[i], true, now_ms))
+            return false;
+    }
+    return poller->active && poller->has_values;
+}
+
+static void give_blanks(const struct poller *poller, const struct flow *whole, flow_fn take,
+                        void *ctx)
+{
+    char text[FLOW_TEXT_MAX + 1];
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; poller->active && i < poller->bus->device_count; i++) {
+        const struct device *device = &poller->devices[i];
+
+        if (device->blank_count == 0 || !device->has_worked || device->state != GATEWAY_OK)
+            continue;
+        flow_set_text(text,
+                      "%" PRIu32
+                      " of its fields had values, but now only NaN or missing ones (field %s)",
+                      device->blank_count, quote(device->blank).text);
+        gateway_source_warn(whole, poller->bus->devices[i].name, text, &count, take, ctx);
+    }
+}
+
 static void give_bus(const struct poller *poller, flow_fn take, void *ctx)
 {
     const struct gateway_bus *bus = poller->bus;
@@ -650,6 +693,7 @@ static void give_bus(const struct poller *poller, flow_fn take, void *ctx)
         latest = poller->devices[i].polled_ms > latest->polled_ms ? &poller->devices[i] : latest;
     }
     flow_init(&flow, FLOW_BUS, bus->database, poller->name);
+    flow.has_succeeded = has_proof(poller, now_ms);
     flow.quiet_ms = now_ms - polled_ms;
     flow.patience_ms = gateway_source_patience(every_ns) + BACKOFF_MS;
     if (!bus->serial)
@@ -666,6 +710,7 @@ static void give_bus(const struct poller *poller, flow_fn take, void *ctx)
         return;
     }
     take(ctx, &flow);
+    give_blanks(poller, &flow, take, ctx);
     flow.state = FLOW_FAILING;
     for (uint32_t i = 0; i < bus->device_count; i++) {
         if (!is_failing(&poller->devices[i], is_holder, now_ms))

@@ -29,6 +29,7 @@ enum {
     /* A gateway that has lost its lease keeps its session this long, since it may become the
      * standby. */
     LINGER_MS = 10000,
+    FORGET_MS = 120000, /* After this long without a role, its last state says nothing. */
 };
 
 #define CHECK_DEVICES \
@@ -44,9 +45,13 @@ enum role { ROLE_NONE, ROLE_STANDBY, ROLE_HOLDER };
 struct proof {
     uint64_t success_ms; /* When the server last responded, or another gateway had its lease. */
     uint64_t patience_ms;
-    uint32_t stopped;              /* The variables that have stopped. */
-    bool is_part;                  /* They are the only failure, and others still have values. */
+    int64_t since_ns;   /* The site's time when it got its role, or last failed. */
+    bool has_succeeded; /* As the holder, it has received all samples until after that. */
+    uint32_t stopped;   /* The variables that have stopped. */
+    bool is_part;       /* They are the only failure, and others still have values. */
     char cause[FLOW_TEXT_MAX + 1]; /* Why they have. */
+    char part[FLOW_NAME_MAX + 1];  /* It differs for each set of them. */
+    char removed_part[FLOW_NAME_MAX + 1], removed[FLOW_TEXT_MAX + 1]; /* A warning, or empty. */
     char warning[FLOW_TEXT_MAX + 1];
 };
 
@@ -178,6 +183,19 @@ static uint64_t patience_of(const struct opcua_collector *collector)
                    collector->publish.silence_ms);
 }
 
+static void show(struct source *source)
+{
+    source->status.is_holder = source->role == ROLE_HOLDER;
+    if (!source->status.is_holder &&
+        gateway_lease_state(source->opcua->leases, source->lease) == GATEWAY_LEASE_TAKEN)
+        source->proof.success_ms = clk_coarse_ms();
+    source->proof.patience_ms = patience_of(source->collector);
+    pthread_mutex_lock(&source->opcua->mutex);
+    source->shown = source->status;
+    source->shown_proof = source->proof;
+    pthread_mutex_unlock(&source->opcua->mutex);
+}
+
 /* Show the status to other threads, and write it if that is due. */
 static void report(struct source *source)
 {
@@ -195,31 +213,31 @@ static void report(struct source *source)
     status->offset_s = collector->session.clock.offset_s;
     if (status->counters[OPCUA_GAPS] != collector->series.counters[OPCUA_GAPS])
         source->status_ms = 0;
-    if (!status->is_holder &&
-        gateway_lease_state(source->opcua->leases, source->lease) == GATEWAY_LEASE_TAKEN)
-        source->proof.success_ms = clk_coarse_ms();
-    source->proof.patience_ms = patience_of(collector);
     follow_writer(source);
     follow_losses(source);
     for (int i = 0; i < OPCUA_COUNTERS; i++)
         status->counters[i] = collector->series.counters[i];
-    pthread_mutex_lock(&source->opcua->mutex);
-    source->shown = *status;
-    source->shown_proof = source->proof;
-    pthread_mutex_unlock(&source->opcua->mutex);
+    show(source);
     if (status->is_holder && status->state != NULL && clk_coarse_ms() >= source->status_ms) {
         source->status_ms = clk_coarse_ms() + STATUS_MS;
         gateway_opcua_status_write(source->feed, status, site_ns(source));
     }
 }
 
-/* Write "PATH: REASON", with only the end of a long path. */
-static void describe_path(char *text, size_t size, const char *path, const char *reason)
+static const char *end_of_path(const char *path)
 {
     const char *cut = path + strlen(path) - min_size(strlen(path), PATH_SHOWN_MAX);
 
     while (((uint8_t)*cut & 0xc0) == 0x80) /* It begins with a whole character. */
         cut++;
+    return cut;
+}
+
+/* Write "PATH: REASON", with only the end of a long path. */
+static void describe_path(char *text, size_t size, const char *path, const char *reason)
+{
+    const char *cut = end_of_path(path);
+
     if (snprintf(text, size, "%s%s: %s", cut != path ? "..." : "", cut, reason) < 0)
         text[0] = '\0';
 }
@@ -247,6 +265,34 @@ static void describe_tally(char text[FLOW_TEXT_MAX + 1], const struct source *so
                   source->status.variables, what, example, rest);
 }
 
+/* An acknowledgment belongs to a part, and must not pass to other variables. */
+static void name_tally(char part[FLOW_NAME_MAX + 1], const struct source *source,
+                       struct opcua_tally tally)
+{
+    const char *path = opcua_series_path(&source->collector->series, tally.first);
+    const char *cut = end_of_path(path);
+    char digest[sizeof " #12345678"] = "";
+
+    if (tally.count > 1 || cut != path)
+        (void)snprintf(digest, sizeof digest, " #%08" PRIx32, (uint32_t)tally.digest);
+    (void)snprintf(part, FLOW_NAME_MAX + 1, "%.*s%s%s", PATH_SHOWN_MAX, cut,
+                   tally.count > 1 ? " and others" : "", digest);
+}
+
+static void check_removed(struct source *source, struct opcua_tally removed)
+{
+    struct proof *proof = &source->proof;
+
+    proof->removed[0] = '\0';
+    if (removed.count == 0)
+        return;
+    name_tally(proof->removed_part, source, removed);
+    flow_set_text(proof->removed,
+                  "the server no longer lists %" PRIu32
+                  " of the variables that have had values; restore them, or exclude them",
+                  removed.count);
+}
+
 static void check_values(struct source *source)
 {
     struct opcua_health health = opcua_collector_health(source->collector);
@@ -254,8 +300,11 @@ static void check_values(struct source *source)
     char text[FLOW_TEXT_MAX + 1] = "", unused[FLOW_TEXT_MAX + 1] = "", offset[64];
 
     proof->stopped = health.stopped.count;
-    if (health.stopped.count > 0)
+    if (health.stopped.count > 0) {
         describe_tally(proof->cause, source, health.stopped, "have no value", NULL, "");
+        name_tally(proof->part, source, health.stopped);
+    }
+    check_removed(source, health.removed);
     if (health.mistimed.count > 0) {
         (void)snprintf(offset, sizeof offset, "%+" PRId64 " s",
                        health.mistimed.first->last.error_s);
@@ -264,7 +313,8 @@ static void check_values(struct source *source)
                        "; set the device's clock, or choose a clock with the setting time");
     }
     if (health.unused.count > 0)
-        describe_tally(unused, source, health.unused, "have never had a value", NULL,
+        describe_tally(unused, source, health.unused,
+                       "have had no value since this gateway began to collect them", NULL,
                        "; " CHECK_DEVICES);
     flow_set_text(proof->warning, "%s%s%s", text, text[0] != '\0' && unused[0] != '\0' ? "; " : "",
                   unused);
@@ -287,6 +337,9 @@ static void note_success(struct source *source)
         source->failing_ms = 0;
         source->has_lost_session = false;
     }
+    source->proof.has_succeeded |=
+        source->role == ROLE_HOLDER && source->status.variables > 0 &&
+        opcua_publish_through(&collector->publish) > source->proof.since_ns;
     if (survey.refused > 1) {
         (void)err_set(ERR_INVALID, "%s (millrace-gateway try %s lists the others)", survey.error,
                       server_of(source)->name);
@@ -318,7 +371,8 @@ static void note_failure(struct source *source, enum err err)
 
     source->has_lost_session |= err == ERR_NOT_FOUND;
     source->collector->series.counters[OPCUA_FAILURES]++;
-    source->is_ready = false;
+    source->is_ready = source->proof.has_succeeded = false;
+    source->proof.since_ns = site_ns(source);
     if (source->failing_ms == 0)
         source->failing_ms = clk_coarse_ms();
     if (is_first) {
@@ -427,12 +481,19 @@ static void change_role(struct source *source, enum role role)
     /* The lease of a dead server rotates among the machines. */
     LOG_LINE(source->failing_ms != 0 || source->pause_ms > 0 ? LOG_DEBUG : LOG_INFO, "server=%s %s",
              server_of(source)->name, names[role]);
+    if (source->role == ROLE_NONE && clk_coarse_ms() - source->role_ms > FORGET_MS) {
+        source->status.state = NULL;
+        source->status.error[0] = '\0';
+    }
     source->role = role;
     source->role_ms = clk_coarse_ms();
     source->failing_ms = source->read_ms = source->status_ms = 0;
     source->has_read = source->lacks_reader = false;
-    source->proof = (struct proof){.success_ms = source->proof.success_ms};
+    source->proof =
+        (struct proof){.success_ms = source->proof.success_ms, .since_ns = site_ns(source)};
     source->collector->is_active = role == ROLE_HOLDER;
+    /* The next step may wait for a frozen server. Meanwhile no gateway would seem to hold it. */
+    show(source);
 }
 
 /* It is tried only before the first step, since this gateway's own rows would be the last later. */
@@ -695,9 +756,11 @@ static void give_flow(const struct gateway_opcua_status *status, const struct pr
 {
     bool is_partial = status->state != NULL && strcmp(status->state, "partial") == 0;
     bool has_stopped = status->is_holder && is_partial && proof->stopped > 0;
+    uint32_t warnings = 0;
     struct flow flow;
 
     flow_init(&flow, FLOW_OPCUA, status->server->database, status->server->name);
+    flow.has_succeeded = proof->has_succeeded;
     flow.quiet_ms = clk_coarse_ms() - proof->success_ms;
     flow.patience_ms = proof->patience_ms;
     flow_set_text(flow.warning, "%s", proof->warning);
@@ -713,10 +776,12 @@ static void give_flow(const struct gateway_opcua_status *status, const struct pr
         flow_set_text(flow.cause, "%s", status->error);
     }
     take(ctx, &flow);
+    if (proof->removed[0] != '\0' && proof->has_succeeded)
+        gateway_source_warn(&flow, proof->removed_part, proof->removed, &warnings, take, ctx);
     if (!has_stopped || proof->stopped == status->variables)
         return;
     flow_init(&flow, FLOW_OPCUA, status->server->database, status->server->name);
-    (void)snprintf(flow.part, sizeof flow.part, "variables");
+    memcpy(flow.part, proof->part, sizeof flow.part);
     blame_variables(&flow, proof);
     take(ctx, &flow);
 }

@@ -32,6 +32,7 @@ struct run {
     bool works;                         /* A request has succeeded. */
     uint32_t failures;                  /* Requests that took long to fail. */
     uint32_t read_count, refused_count; /* Fields that were read, and that have an exception. */
+    uint32_t blank_count;               /* Those of the first kind that are blank. */
     uint16_t words[GATEWAY_BITS_MAX];
 };
 
@@ -134,8 +135,9 @@ enum err gateway_poll_init(struct gateway_poll *poll, const struct gateway_devic
     *poll = (struct gateway_poll){.device = device,
                                   .cause_at = NO_FIELD,
                                   .requests = calloc(profile->field_count, sizeof *poll->requests),
+                                  .blanks = calloc(profile->field_count, sizeof *poll->blanks),
                                   .text = malloc(text_size)};
-    if (poll->requests == NULL || poll->text == NULL) {
+    if (poll->requests == NULL || poll->blanks == NULL || poll->text == NULL) {
         gateway_poll_fini(poll);
         return err_set(ERR_NO_MEMORY, "no memory for device %s", device->name);
     }
@@ -146,6 +148,7 @@ enum err gateway_poll_init(struct gateway_poll *poll, const struct gateway_devic
 void gateway_poll_fini(struct gateway_poll *poll)
 {
     free(poll->requests);
+    free(poll->blanks);
     free(poll->text);
     *poll = (struct gateway_poll){0};
 }
@@ -191,6 +194,10 @@ static void add_values(struct run *run, const struct gateway_request *request)
         if (gateway_field_decode(field, words, run->text, value)) {
             run->text += value->text.size;
             run->row->field_count++;
+            poll->blanks[at] = 1;
+        } else if (field->type != GATEWAY_TEXT) {
+            run->blank_count++;
+            poll->blanks[at] += poll->blanks[at] > 0 && poll->blanks[at] < UINT32_MAX;
         }
     }
 }
@@ -330,9 +337,12 @@ static enum gateway_outcome conclude(const struct run *run)
     if (run->refused_count == count || (poll->refused && lacking == 0) ||
         (poll->replan_in > 0 && !has_suspended(poll) && --poll->replan_in == 0))
         plan(poll);
-    if (lacking == 0)
+    poll->is_blank = lacking == 0 && run->row->field_count == 0 && run->blank_count > 0;
+    if (lacking == 0 && !poll->is_blank)
         return GATEWAY_OK;
-    if (poll->cause_at == NO_FIELD)
+    if (poll->is_blank)
+        (void)err_set(ERR_INVALID, "it responds, but all of its values are NaN or missing");
+    else if (poll->cause_at == NO_FIELD)
         (void)err_set(ERR_INVALID, "some requests have failed, and are retried");
     else if (lacking == 1)
         (void)err_restore(&poll->cause);
@@ -360,6 +370,7 @@ enum gateway_outcome gateway_poll_run(struct gateway_poll *poll, gateway_read_fn
 
     CHECK(poll->request_count > 0);
     begin_row(poll->device, ret_row);
+    poll->is_blank = false;
     for (uint32_t i = 0; i < poll->request_count; i++)
         poll->requests[i].is_done = false;
     if (poll->failures > 0 && poll->failures % 2 == 0)
@@ -376,4 +387,17 @@ enum gateway_outcome gateway_poll_run(struct gateway_poll *poll, gateway_read_fn
         outcome = conclude(&run);
     poll->failures = gateway_poll_has_failed(outcome) ? poll->failures + 1 : 0;
     return outcome;
+}
+
+uint32_t gateway_poll_blanks(const struct gateway_poll *poll, uint32_t polls,
+                             const struct gateway_field **ret_first)
+{
+    const struct gateway_profile *profile = poll->device->profile;
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < profile->field_count; i++) {
+        if (poll->blanks[i] > 0 && poll->blanks[i] - 1 > polls && count++ == 0)
+            *ret_first = &profile->fields[i];
+    }
+    return count;
 }

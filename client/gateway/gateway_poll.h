@@ -16,6 +16,8 @@
  * DEAD     A timeout or an error before any request has worked ends the poll, to spare the bus.
  *          There is no row: no zero and no old value. The fault may be that request's, so every
  *          second poll then begins with a probe for a single field, a different one each time.
+ * BLANK    A field is blank if the device responds with NaN or a `missing` value. A poll in which
+ *          all are blank has GATEWAY_REFUSED. An empty text is not blank, since it is often normal.
  * Thread   One at a time. All I/O is the callback's.
  */
 #ifndef CLIENT_GATEWAY_GATEWAY_POLL_H
@@ -64,9 +66,12 @@ struct gateway_poll {
     const struct gateway_device *device; /* Borrowed. */
     struct gateway_request *requests;    /* Owned, with a capacity of one request for each field. */
     uint32_t request_count;
+    /* Owned, for each field: 0 until it has had a value, and then 1 plus its blanks in a row. */
+    uint32_t *blanks;
     char *text;        /* Owned: the buffer for the strings of a row. */
     uint32_t failures; /* The consecutive polls that have read nothing. */
     bool refused;      /* A request of this plan has failed that cannot be halved. */
+    bool is_blank;     /* The last poll has read all fields, and has GATEWAY_REFUSED; see BLANK. */
 
     uint32_t rest;     /* Polls until the suspended requests are retried. */
     uint32_t backoff;  /* Polls between those retries. */
@@ -87,8 +92,13 @@ MUST_CHECK enum err gateway_poll_init(struct gateway_poll *poll,
 void gateway_poll_fini(struct gateway_poll *poll);
 
 /** Poll once. The row has no timestamp, and borrows from `poll`. It has fields only after
- * GATEWAY_OK and GATEWAY_REFUSED, and even then all values may be missing. */
+ * GATEWAY_OK and GATEWAY_REFUSED, and even then it may have none. */
 enum gateway_outcome gateway_poll_run(struct gateway_poll *poll, gateway_read_fn read, void *ctx,
                                       struct line *ret_row);
+
+/** Count the fields that have had a value, and then were blank in over `polls` polls in a row.
+ * `*ret_first` is set if there is one. */
+uint32_t gateway_poll_blanks(const struct gateway_poll *poll, uint32_t polls,
+                             const struct gateway_field **ret_first);
 
 #endif

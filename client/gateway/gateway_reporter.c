@@ -87,8 +87,10 @@ static void add_flow(void *list, const struct flow *flow)
 
     /* The site ages the record, too. */
     if (clk_coarse_ms() - outage_ms < RECOVERY_MS && flow->patience_ms > 0 &&
-        flow->quiet_ms + GATEWAY_REPORT_VALID_MS > flow->patience_ms)
+        flow->quiet_ms + GATEWAY_REPORT_VALID_MS > flow->patience_ms) {
         lenient.patience_ms = flow->quiet_ms + GATEWAY_REPORT_VALID_MS;
+        lenient.has_succeeded &= !flow_has_stopped(flow);
+    }
     gateway_flows_add(list, &lenient);
 }
 

@@ -32,7 +32,8 @@ struct job_target {
     int64_t delay_ns; /* From a slot to its turn. */
     /* When it was last scraped, and last had no problem; or else added. Guarded by the mutex. */
     uint64_t ended_ms, whole_ms;
-    bool has_begun;           /* It was scraped since the job was changed or taken over. */
+    bool has_ended; /* A scrape has ended since this gateway got the job. Guarded by the mutex. */
+    bool has_begun; /* It was scraped since the job was changed or taken over. */
     _Atomic bool has_skipped; /* A stall has cost a scrape, and no two have followed in a row. */
     int64_t slot_ns, done_ns; /* The last slot whose scrape has begun, and has ended. */
     struct scrape_outcome outcome; /* That of the last scrape. Guarded by the mutex. */
@@ -88,6 +89,7 @@ static void note_outcome(struct job_target *target, const struct scrape_outcome 
     pthread_mutex_lock(&target->scraper->mutex);
     target->outcome = *outcome;
     target->ended_ms = clk_coarse_ms();
+    target->has_ended = true;
     if (!had_problem)
         target->whole_ms = target->ended_ms;
     counts->scrapes++;
@@ -221,6 +223,13 @@ static void follow_leases(struct gateway_scraper *scraper)
             target->outcome = (struct scrape_outcome){0};
             target->has_begun = false;
             target->has_skipped = false;
+            /* A process that was frozen has to wait for the next slot. But a lease that comes and
+             * goes without any scrape must not renew the patience. */
+            if (!is_active)
+                continue;
+            if (target->has_ended)
+                target->ended_ms = clk_coarse_ms();
+            target->has_ended = false;
         }
         counts->is_active = is_active;
         pthread_mutex_unlock(&scraper->mutex);
@@ -441,6 +450,23 @@ bool gateway_scraper_counts(struct gateway_scraper *scraper, uint32_t at,
     return exists;
 }
 
+static void give_stalled(const struct set *set, const struct job *job, const struct flow *whole,
+                         flow_fn take, void *ctx)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; job->counts.is_active && i < set->target_count; i++) {
+        const struct job_target *target = &set->targets[i];
+
+        if (target->job == job && target->outcome.has_stalled && target->outcome.problem[0] == '\0')
+            gateway_source_warn(whole, target->config->address,
+                                target->outcome.stored == 0
+                                    ? "it has had samples, but now responds without any"
+                                    : "it has no new sample, because its timestamps stand still",
+                                &count, take, ctx);
+    }
+}
+
 static void give_job(const struct gateway_scraper *scraper, uint32_t at, flow_fn take, void *ctx)
 {
     const struct set *set = &scraper->set;
@@ -451,8 +477,10 @@ static void give_job(const struct gateway_scraper *scraper, uint32_t at, flow_fn
     /* The job is as quiet as its quietest target. */
     flow_init(&flow, FLOW_SCRAPE, job->counts.database, job->counts.job);
     flow.patience_ms = gateway_source_patience(job->config->every_ns);
+    flow.has_succeeded = job->counts.is_active;
     for (const struct job_target *target = set->targets; target < set->targets + set->target_count;
          target++) {
+        flow.has_succeeded &= target->job != job || target->has_ended;
         if (target->job == job && now_ms - target->ended_ms > flow.quiet_ms)
             flow.quiet_ms = now_ms - target->ended_ms;
         if (target->job == job && target->has_skipped)
@@ -461,9 +489,12 @@ static void give_job(const struct gateway_scraper *scraper, uint32_t at, flow_fn
     }
     if (gateway_lease_describe(scraper->leases, at, &flow) != GATEWAY_LEASE_IDLE)
         flow_set_text(flow.cause, "the gateway does not get to all scrapes");
+    if (flow_has_stopped(&flow))
+        flow_set_text(flow.remedy, "check the load of the gateway's machine, and read its log");
     take(ctx, &flow);
+    give_stalled(set, job, &flow, take, ctx);
     flow.state = FLOW_FAILING;
-    flow.warning[0] = '\0';
+    flow.warning[0] = flow.remedy[0] = '\0';
     for (uint32_t i = 0; job->counts.is_active && i < set->target_count; i++) {
         const struct job_target *target = &set->targets[i];
 

@@ -11,6 +11,11 @@
  *          It says only what it knows itself. gateway_writer_complete() then adds the losses of its
  *          feed, and whether the site stores its values. A thread that hangs must not look healthy,
  *          so compute `quiet_ms` in `flows`, from a time that the thread keeps.
+ * PROOF    A new holder of a lease has a fresh patience, so the site ends a problem only on proof:
+ *          FLOW_IDLE, or FLOW_WORKING with `has_succeeded`. That member is false from a start or a
+ *          takeover until the first success after it. Healthy parts have no records, so it also
+ *          stays false until each device or target has either worked or been reported. Work that
+ *          has not been tried is never FLOW_IDLE.
  * ORDER    Each operation runs for the sources in the order of gateway_run.c's list. Only `free`
  *          runs in reverse order. The writer outlives all sources.
  * Thread   `create`, `change`, `log` and `free` run on the main one. The others run on any, but
@@ -19,6 +24,9 @@
 #ifndef CLIENT_GATEWAY_GATEWAY_SOURCE_H
 #define CLIENT_GATEWAY_GATEWAY_SOURCE_H
 
+#include <stdio.h>
+
+#include "client/common/protocol/gateway_flows.h"
 #include "client/gateway/gateway_config.h"
 #include "client/gateway/gateway_writer.h"
 
@@ -32,6 +40,25 @@ enum {
 static inline uint64_t gateway_source_patience(int64_t every_ns)
 {
     return GATEWAY_SOURCE_PATIENCE_MS + 2 * (uint64_t)(every_ns / 1000000);
+}
+
+/** Pass on the warning of a part that works. `whole` is the record of its flow. `count` begins at 0
+ * for each flow, and limits the records. */
+static inline void gateway_source_warn(const struct flow *whole, const char *part,
+                                       const char *warning, uint32_t *count, flow_fn take,
+                                       void *ctx)
+{
+    bool is_rest = *count == GATEWAY_FLOWS_PARTS_MAX;
+    struct flow flow;
+
+    if ((*count)++ > GATEWAY_FLOWS_PARTS_MAX)
+        return;
+    flow_init(&flow, whole->kind, whole->database, whole->name);
+    (void)snprintf(flow.part, sizeof flow.part, "%.*s", FLOW_NAME_MAX, is_rest ? "(others)" : part);
+    flow.has_succeeded = true;
+    flow.patience_ms = whole->patience_ms;
+    flow_set_text(flow.warning, "%s", is_rest ? "more of its parts have warnings" : warning);
+    take(ctx, &flow);
 }
 
 /** What a source gets from its gateway. It is borrowed until the source is freed. */

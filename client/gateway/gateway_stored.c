@@ -25,6 +25,7 @@ struct gateway_stored {
     struct gateway_uplinks *own; /* Owned: those of the file, or NULL. */
     struct gateway_thread thread;
     _Atomic uint64_t responded_ms; /* When a poll last succeeded, or the thread started. */
+    _Atomic bool has_responded;    /* One has succeeded since the thread started. */
 
     pthread_mutex_t mutex;           /* Guards the members of this paragraph. */
     struct bytes unusable;           /* Owned: a record for each document that cannot run. */
@@ -199,6 +200,7 @@ static void run(void *arg)
     do {
         if (poll_site(stored) == ERR_OK) {
             stored->responded_ms = clk_coarse_ms();
+            stored->has_responded = true;
             continue;
         }
         if (clk_coarse_ms() - stored->responded_ms > QUIET_MS)
@@ -246,6 +248,7 @@ static enum err change(void *arg, const struct gateway_config *config)
     if (err != ERR_OK || !config->site.has_joined)
         return err;
     stored->responded_ms = clk_coarse_ms();
+    stored->has_responded = false;
     return gateway_thread_start(&stored->thread, "uplink-stored", run, stored);
 }
 
@@ -267,6 +270,7 @@ static void give_flows(void *arg, flow_fn take, void *ctx)
     if (stored->thread.is_started) {
         flow_init(&flow, FLOW_GATEWAY, "", stored->host->name);
         (void)snprintf(flow.part, sizeof flow.part, "stored uplinks");
+        flow.has_succeeded = stored->has_responded;
         flow.quiet_ms = clk_coarse_ms() - responded_ms;
         flow.patience_ms = GATEWAY_SOURCE_PATIENCE_MS;
         flow_set_text(flow.cause, "it cannot follow the site's stored uplinks");

@@ -141,6 +141,8 @@ static enum err run(struct trial *trial, const struct gateway_device *device)
     if (err != ERR_OK)
         return err;
     outcome = gateway_poll_run(&poll, read_and_print, trial, &trial->row);
+    if (poll.is_blank)
+        outcome = GATEWAY_OK; /* The profile may still be right. */
     if (trial->row.field_count > 0)
         err = print_row(&trial->row);
     else if (outcome == GATEWAY_OK)

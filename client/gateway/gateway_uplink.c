@@ -67,6 +67,7 @@ struct gateway_uplink {
     uint64_t tick_ns, policy_ns;
     uint64_t failing_ns;            /* Since when the target has failed under this lease, or 0. */
     uint64_t claimed_page;          /* The last page before this claim. */
+    bool has_succeeded;             /* The target has worked under this lease. */
     bool reopen;                    /* The site must be opened again. */
     bool offered;                   /* The lease was released because either end fails. */
     uint64_t rows, deletes, errors; /* `rows` and `deletes` count only earlier senders. */
@@ -139,6 +140,7 @@ static void publish(struct gateway_uplink *uplink, const struct uplink_status *s
     pthread_mutex_lock(&uplink->mutex);
     *shown = (struct gateway_uplink_state){
         .sending = status != NULL,
+        .has_succeeded = status != NULL && uplink->has_succeeded && error[0] == '\0',
         .storage = uplink->site.storage,
         .lag_ms = status != NULL ? status->lag_ns / MS(1) : 0,
         .rows = uplink->rows + (status != NULL ? status->rows : 0),
@@ -344,6 +346,7 @@ static void watch_target(struct gateway_uplink *uplink, const struct uplink_stat
     if (!target->claimed || (target->settled == uplink->claimed_page && !status->is_idle))
         return;
     end_trouble(uplink, &uplink->target_trouble, "sends again");
+    uplink->has_succeeded = true;
     uplink->failing_ns = 0;
     uplink->offered = false;
 }
@@ -405,6 +408,7 @@ static void back_off(struct gateway_uplink *uplink)
 static void send_while_leased(struct gateway_uplink *uplink)
 {
     uplink->failing_ns = 0;
+    uplink->has_succeeded = false;
     for (back_off(uplink); may_send(uplink); back_off(uplink)) {
         enum err err = send_while_claimed(uplink);
 

@@ -24,6 +24,8 @@ struct gateway_uplink;
 
 struct gateway_uplink_state {
     bool sending; /* This machine has the lease, and `storage` is valid. */
+    /* Under this lease, the target has taken a page or there was none to send; nothing fails. */
+    bool has_succeeded;
     struct policy_storage storage;
     char error[MARK_TEXT_MAX + 1], notice[MARK_TEXT_MAX + 1];
     uint64_t lag_ms;

@@ -144,7 +144,7 @@ void gateway_uplinks_flows(struct gateway_uplinks *uplinks, flow_fn take, void *
         gateway_uplink_state(uplinks->entries[i].uplink, &state);
         flow_init(&flow, FLOW_UPLINK, target->database, target->name);
         now_ms = clk_coarse_ms();
-        flow.has_succeeded = state.rows > 0;
+        flow.has_succeeded = state.has_succeeded;
         flow.quiet_ms = now_ms - state.worked_ms;
         flow.patience_ms = GATEWAY_SOURCE_PATIENCE_MS + FAILING_MS;
         is_failing = state.failing_ms != 0 && now_ms - state.failed_ms < FAILING_MS;

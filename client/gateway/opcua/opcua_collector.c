@@ -370,8 +370,12 @@ uint32_t opcua_collector_survey(const struct opcua_collector *collector, opcua_p
     return count;
 }
 
-static void add_to_tally(struct opcua_tally *tally, const struct opcua_variable *variable)
+static void add_to_tally(const struct opcua_series *series, struct opcua_tally *tally,
+                         const struct opcua_variable *variable)
 {
+    const char *path = opcua_series_path(series, variable);
+
+    tally->digest += key_hash(path, strlen(path));
     if (tally->count++ == 0)
         tally->first = variable;
 }
@@ -396,12 +400,15 @@ struct opcua_health opcua_collector_health(const struct opcua_collector *collect
     for (uint32_t i = 0; i < series->variable_count && publish->is_enabled; i++) {
         const struct opcua_variable *variable = &series->variables[i];
 
+        if (collector->has_tree && !variable->is_listed && variable->was_measured)
+            add_to_tally(series, &health.removed, variable);
         if (variable->state != OPCUA_MONITORED)
             continue;
         if (variable->last.error_s != 0)
-            add_to_tally(&health.mistimed, variable);
+            add_to_tally(series, &health.mistimed, variable);
         if (variable->failed_ns != 0 && max_i64(variable->failed_ns, publish->enabled_ns) < due_ns)
-            add_to_tally(!has_value || variable->was_measured || is_cut_off(variable->last.status)
+            add_to_tally(series,
+                         !has_value || variable->was_measured || is_cut_off(variable->last.status)
                              ? &health.stopped
                              : &health.unused,
                          variable);

@@ -76,9 +76,10 @@ typedef void (*opcua_problem_fn)(void *ctx, const char *path, const char *reason
 uint32_t opcua_collector_survey(const struct opcua_collector *collector, opcua_problem_fn take,
                                 void *ctx);
 
-/** Some of the monitored variables, and the first of them. */
+/** Some of the variables, and the first of them. */
 struct opcua_tally {
     uint32_t count;
+    uint64_t digest;                    /* That of their paths, in any order. */
     const struct opcua_variable *first; /* Borrowed until the next step. */
 };
 
@@ -90,6 +91,7 @@ struct opcua_health {
     struct opcua_tally stopped;
     struct opcua_tally unused; /* The others that have failed, such as the spare inputs of a PLC. */
     struct opcua_tally mistimed; /* Those whose two timestamps disagree. */
+    struct opcua_tally removed;  /* Those that have had a value, and that the last tree lacks. */
 };
 
 struct opcua_health opcua_collector_health(const struct opcua_collector *collector);

@@ -8,10 +8,13 @@
 #include "storage/base/bytes.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 #include "storage/text/quote.h"
 
-#define EXPORTED  "exported_"
-#define FORGET_NS (86400 * NS_PER_S)
+#define EXPORTED     "exported_"
+#define FORGET_NS    (86400 * NS_PER_S)
+#define STALL_NS     (30 * NS_PER_S)
+#define PAUSE_MAX_NS (600 * NS_PER_S)
 
 enum {
     /* Prometheus drops samples outside these bounds too. They catch timestamps in seconds. */
@@ -41,6 +44,7 @@ struct scrape {
     struct scrape_sink sink;
     struct scrape_outcome *outcome;
     regex_t drop;
+    bool is_fresh; /* It has a sample that the previous scrapes had not. */
     double report[REPORTS];
     struct scrape_text text;
     struct scrape_sample sample;
@@ -85,7 +89,10 @@ static struct scrape_entry *add_entry(struct scrape_series *series, struct slice
 
 static void forget_missing(struct scrape_series *series, int64_t now_ns)
 {
-    struct scrape_series next = {.successes = series->successes, .since_ns = now_ns};
+    struct scrape_series next = {.successes = series->successes,
+                                 .since_ns = now_ns,
+                                 .fresh_ns = series->fresh_ns,
+                                 .pause_ns = series->pause_ns};
 
     for (uint32_t i = 0; i < series->keys.count; i++) {
         const struct scrape_entry *old = &series->entries[i];
@@ -243,6 +250,7 @@ static enum err store_sample(struct scrape *scrape)
         (entry->time_ns == time_ns || entry - scrape->series->entries < REPORTS))
         return err_set(ERR_INVALID, "the scrape already has a sample of this series");
     scrape->report[ADDED] += entry->success == 0 || entry->success + 1 < success;
+    scrape->is_fresh |= entry->time_ns != time_ns;
     *entry = (struct scrape_entry){success, scrape_ns, time_ns, !sample->has_time};
     scrape->sink.put(scrape->sink.ctx, &scrape->parts, time_ns, sample->bits);
     return ERR_OK;
@@ -316,6 +324,20 @@ static void store_body(struct scrape *scrape)
     }
 }
 
+static void check_freshness(const struct scrape *scrape)
+{
+    struct scrape_series *series = scrape->series;
+    int64_t quiet_ns = series->fresh_ns != 0 ? scrape->response->time_ns - series->fresh_ns : 0;
+
+    if (scrape->is_fresh) {
+        series->fresh_ns = scrape->response->time_ns;
+        series->pause_ns = min_i64(quiet_ns, PAUSE_MAX_NS);
+    } else {
+        scrape->outcome->has_stalled =
+            quiet_ns > STALL_NS + 2 * max_i64(scrape->job->every_ns, series->pause_ns);
+    }
+}
+
 static enum err store_response(struct scrape *scrape)
 {
     const char *drop = scrape->job->drop;
@@ -324,8 +346,10 @@ static enum err store_response(struct scrape *scrape)
     if (err != ERR_OK || (drop != NULL && (err = scrape_config_compile(drop, &scrape->drop))))
         return err;
     err = check_body(scrape);
-    if (err == ERR_OK)
+    if (err == ERR_OK) {
         store_body(scrape);
+        check_freshness(scrape);
+    }
     if (drop != NULL)
         regfree(&scrape->drop);
     return err;

@@ -10,6 +10,9 @@
  *            had its own timestamp.
  * LEFT OUT   Other faults cost only their sample, which is counted: a duplicate, an implausible
  *            timestamp, labels that no series can have, and a new series or name beyond the limits.
+ * STALLED    A target has stalled if it responds, and has had samples, but no new one for 30 s plus
+ *            two intervals. Some exporters refresh their timestamps less often than they are
+ *            scraped, so the interval is the last one between new samples, up to ten minutes.
  * Memory     The keys of up to `series_max` series, at most 512 bytes for each on average. Those
  *            that are missing are forgotten once a day.
  * Thread     One at a time.
@@ -31,6 +34,8 @@ struct scrape_series {
     uint32_t capacity;
     uint64_t successes; /* The number of scrapes that have succeeded. */
     int64_t since_ns;   /* When missing series were last forgotten. */
+    int64_t fresh_ns;   /* The last scrape that had a new sample, or 0. */
+    int64_t pause_ns;   /* From the one before it to that one, or 0. */
 };
 
 /** Where samples go. */
@@ -47,7 +52,7 @@ struct scrape_response {
 };
 
 struct scrape_outcome {
-    bool is_up;
+    bool is_up, has_stalled;
     uint32_t stored, left_out;    /* Samples of the response. */
     char problem[ERR_DETAIL_MAX]; /* Why it failed, or left out the first sample; or "". */
 };

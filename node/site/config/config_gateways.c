@@ -333,8 +333,9 @@ static void give_stopped(const struct meta_state *state, uint64_t now_ms, flow_f
         const char *client = silent.members[i].name.data; /* It ends the name of its mark. */
 
         flow_set_text(text,
-                      "start millrace-gateway on its machine and read its log, or if it is gone "
-                      "for good, run millrace role drop %s",
+                      "start millrace-gateway on its machine and read its log. If it runs, "
+                      "give its client the role writer with millrace role set. If it is gone for "
+                      "good, run millrace role drop %s",
                       client);
         give(take, ctx, "", client, "", "the site does not hear from it", text);
     }
@@ -347,8 +348,8 @@ static void give_stopped(const struct meta_state *state, uint64_t now_ms, flow_f
                       "sources, such as %s",
                       at->example);
         give(take, ctx, at->database, at->host, "", text,
-             "start millrace-gateway there and read its log. If it is gone for good, this ends "
-             "after a day");
+             "start millrace-gateway there and read its log. If it runs, give its client the role "
+             "writer. If it is gone for good, this ends after a day");
     }
 }
 
@@ -372,7 +373,8 @@ static void give_own(const struct meta_state *state, uint64_t now_ms, flow_fn ta
     if (now_ms >= monitored_until_ms)
         give(take, ctx, monitoring.database, MONITORING, "",
              "no gateway runs that can monitor the site",
-             "on the nodes, install millrace-gateway, and run sudo millrace join");
+             "on the nodes, install millrace-gateway, and run sudo millrace join. If one runs, "
+             "give its client the role writer");
 }
 
 /* Free the reports that have expired. Returns whether this node is the meta leader. */

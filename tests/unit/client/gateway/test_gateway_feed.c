@@ -70,3 +70,45 @@ Test(gateway_feed, a_loss_outlasts_its_source_and_is_reported_once)
     cr_assert_not(has_stopped(FLOW_WORKING, 2000));
     cr_assert_eq(orphaned_losses(), 3);
 }
+
+static bool proves(bool has_succeeded)
+{
+    struct flow flow;
+
+    flow_init(&flow, FLOW_BUS, "plant", "line");
+    flow.patience_ms = 30000;
+    flow.has_succeeded = has_succeeded;
+    gateway_feed_complete(list, &flow, 2000);
+    return flow.has_succeeded;
+}
+
+Test(gateway_feed, values_of_an_earlier_lease_prove_nothing)
+{
+    feed->has_stored = true;
+    cr_assert_not(proves(false));
+    (void)orphaned_losses();
+    feed->owed_ms = 1000;
+    cr_assert_not(proves(true));
+    (void)orphaned_losses();
+    feed->has_stored = true;
+    cr_assert(proves(true));
+}
+
+static void note_state(void *state, const struct flow *flow)
+{
+    *(enum flow_state *)state = flow->state;
+}
+
+Test(gateway_feed, the_loss_of_a_part_proves_no_more_than_its_flow)
+{
+    enum flow_state state = FLOW_FAILING;
+
+    gateway_feed_lose(gateway_feed_get(&list, FLOW_BUS, (struct slice){"plant", 5}, "line", "a"), 1,
+                      "dropped", "", 1000);
+    cr_assert_not(proves(false));
+    gateway_feed_orphans(list, 2000, note_state, &state);
+    cr_assert_eq(state, FLOW_STANDBY);
+    cr_assert(proves(true));
+    gateway_feed_orphans(list, 2000, note_state, &state);
+    cr_assert_eq(state, FLOW_IDLE);
+}

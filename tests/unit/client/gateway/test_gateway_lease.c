@@ -256,6 +256,23 @@ Test(gateway_lease, only_another_holder_excuses_a_source_from_progress, .init = 
     stop();
 }
 
+static bool counts_success(uint64_t quiet_ms)
+{
+    struct flow flow = {.has_succeeded = true, .quiet_ms = quiet_ms};
+
+    (void)gateway_lease_describe(leases, 0, &flow);
+    return flow.has_succeeded;
+}
+
+Test(gateway_lease, a_success_counts_only_under_the_present_lease, .init = start)
+{
+    verdict = LEASE_TAKEN;
+    cr_assert(!play(20) && !counts_success(0));
+    verdict = LEASE_GRANTED;
+    cr_assert(play(2) && counts_success(0) && !counts_success(UINT32_MAX));
+    stop();
+}
+
 Test(gateway_lease, a_denial_is_reported_while_it_lasts, .init = start)
 {
     verdict = LEASE_DENIED;

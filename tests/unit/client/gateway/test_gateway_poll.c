@@ -15,7 +15,7 @@ static struct line row;
 static char requested[1024];
 static int illegal_from = -1, illegal_to = -1, lost_at = -1;
 static enum gateway_outcome refusal = GATEWAY_REFUSED; /* What the illegal addresses cause. */
-static int refusals;
+static int refusals, offset;                           /* The second is added to each word. */
 
 static enum gateway_outcome respond(void *ctx, uint8_t unit, const struct gateway_request *request,
                                     uint16_t *words)
@@ -36,7 +36,7 @@ static enum gateway_outcome respond(void *ctx, uint8_t unit, const struct gatewa
         return refusal;
     }
     for (int i = 0; i < request->count; i++)
-        words[i] = (uint16_t)(request->address + i);
+        words[i] = (uint16_t)(request->address + i + offset);
     return GATEWAY_OK;
 }
 
@@ -246,4 +246,32 @@ Test(gateway_poll, texts_do_not_overwrite_each_other)
     expect(GATEWAY_OK, 2, "i16706+3");
     cr_assert(slice_equal(row.fields[0].text, slice_from_text("AB")));
     cr_assert(slice_equal(row.fields[1].text, slice_from_text("ACAD")));
+}
+
+Test(gateway_poll, a_poll_without_any_value_is_not_ok)
+{
+    use("fields: {a: {holding: 0, missing: 0}, b: {holding: 1, missing: 1}}");
+    expect(GATEWAY_REFUSED, 0, "h0+2");
+    cr_assert_not_null(strstr(err_detail(), "NaN or missing"));
+    offset = 5;
+    expect(GATEWAY_OK, 2, "h0+2");
+}
+
+Test(gateway_poll, a_blank_field_counts_only_if_it_has_had_a_value)
+{
+    const struct gateway_field *first = NULL;
+
+    use("fields: {spare: {holding: 0, missing: [0, 5]}, b: {holding: 1, missing: 6}, "
+        "c: {holding: 2}}");
+    expect(GATEWAY_OK, 2, "h0+3");
+    offset = 5;
+    for (int i = 0; i < 3; i++) {
+        cr_assert_eq(gateway_poll_blanks(&poll, 2, &first), 0);
+        expect(GATEWAY_OK, 1, "h0+3");
+    }
+    cr_assert_eq(gateway_poll_blanks(&poll, 2, &first), 1);
+    cr_assert(slice_is(first->name, "b"));
+    offset = 0;
+    expect(GATEWAY_OK, 2, "h0+3");
+    cr_assert_eq(gateway_poll_blanks(&poll, 0, &first), 0);
 }

@@ -18,6 +18,7 @@ static struct {
     uint32_t first_id, subscriptions, items_max, operations_max, unknown_id;
     uint32_t item_counts[8], next[8], handles[8][VARIABLES], created, deleted;
     uint32_t tick, turn, acked, lose; /* It loses the next `lose` messages on the way. */
+    uint32_t first_name;              /* The number in the name of the first variable. */
     uint32_t last_change;             /* The tick after which the values stay, or 0. */
     uint32_t untold;                  /* A Read returns this value of v0 instead, or 0. */
     UA_StatusCode untold_status;      /* Likewise its status. */
@@ -81,7 +82,7 @@ static void list(UA_BrowseResult *result, const UA_ByteString *point)
         result->references[i].nodeId.nodeId = UA_NODEID_NUMERIC(1, plc.first_id + from + i);
         result->references[i].nodeClass = UA_NODECLASS_VARIABLE;
         result->references[i].browseName.name =
-            UA_String_fromChars((char[]){'v', (char)('0' + from + i), '\0'});
+            UA_String_fromChars((char[]){'v', (char)('0' + plc.first_name + from + i), '\0'});
     }
     if (from + PAGE < VARIABLES)
         result->continuationPoint = UA_String_fromChars((char[]){(char)(from + PAGE), '\0'});
@@ -769,6 +770,28 @@ Test(opcua_collector, a_variable_has_stopped_if_it_has_had_a_value)
     plc.v0_status = UA_STATUSCODE_UNCERTAINLASTUSABLEVALUE;
     expect_health(40, 0, 0);
     expect_health(50, 1, 0);
+}
+
+static struct opcua_tally removed_after_renaming(uint32_t first_name, uint32_t tick)
+{
+    plc.first_name = first_name;
+    collector->browse_ms = 0;
+    run_until(tick);
+    return opcua_collector_health(collector).removed;
+}
+
+Test(opcua_collector, a_removed_variable_is_missed_until_it_returns)
+{
+    struct opcua_tally first, second;
+
+    cr_assert_eq(removed_after_renaming(0, 2).count, 0);
+    first = removed_after_renaming(1, 5);
+    cr_assert_eq(first.count, 1);
+    cr_assert_str_eq(opcua_series_path(&collector->series, first.first), "v0");
+    second = removed_after_renaming(0, 8);
+    cr_assert_eq(second.count, 1);
+    cr_assert_str_eq(opcua_series_path(&collector->series, second.first), "v5");
+    cr_assert_neq(first.digest, second.digest);
 }
 
 Test(opcua_collector, a_variable_has_stopped_if_its_source_cannot_be_reached)

@@ -132,3 +132,31 @@ Test(scrape_series, ever_new_series_and_names_are_limited_for_a_day)
     now_s += 86400;
     cr_assert_str_eq(scrape("b{id=\"4\"} 1\n"), "b,id:4=1 up=1 a=stale ");
 }
+
+static bool stalls_after(int64_t seconds, const char *body)
+{
+    job.every_ns = NS_PER_S;
+    now_s += seconds - 1;
+    (void)scrape(body);
+    return outcome.has_stalled;
+}
+
+Test(scrape_series, a_target_stalls_if_its_samples_end)
+{
+    cr_assert_not(stalls_after(1, ""));
+    cr_assert_not(stalls_after(100, ""));
+    cr_assert_not(stalls_after(1, "a 1\n"));
+    cr_assert_not(stalls_after(32, ""));
+    cr_assert(stalls_after(1, ""));
+    cr_assert(stalls_after(86400, ""));
+    cr_assert_not(stalls_after(1, "a 1\n"));
+}
+
+Test(scrape_series, a_target_stalls_if_its_timestamps_stand_for_longer_than_usual)
+{
+    cr_assert_not(stalls_after(1, "a 1 1700000000000\n"));
+    cr_assert(stalls_after(40, "a 1 1700000000000\n"));
+    cr_assert_not(stalls_after(20, "a 1 1700000060000\n"));
+    cr_assert_not(stalls_after(150, "a 1 1700000060000\n"));
+    cr_assert(stalls_after(1, "a 1 1700000060000\n"));
+}
