@@ -3,6 +3,7 @@ import contextlib
 import json
 import signal
 import socket
+import time
 
 import pytest
 
@@ -143,6 +144,24 @@ def test_a_server_that_never_responds_does_not_hold_up_a_stop(site, tmp_path):
         silent.accept()[0].close()
         with contextlib.ExitStack() as stack, line.gateway(timeout="5m"):
             stack.enter_context(silent.accept()[0])
+
+
+@pytest.mark.long
+def test_a_frozen_server_stays_a_problem_while_its_lease_rotates(make_cluster, tmp_path):
+    site = make_cluster(nodes=1, shards=1, workers=1).start()
+    with Server(tmp_path / "server") as server, Link(server.port) as link:
+        line = Collection(site, server, "frozen", url=f"opc.tcp://{link.address}", timeout="8s")
+        link.black_hole()
+        with line.gateway("first") as first, line.gateway("second") as second:
+            wait_until(lambda: all("state=unreachable" in each.said() for each in (first, second)), second.said)
+            wait_status(site, 1, "opcua frozen")
+            end, missed = time.monotonic() + 30, 0
+            while time.monotonic() < end:
+                missed = 0 if "opcua frozen" in site.run("status").stdout else missed + 1
+                assert missed < 5  # The gateways report a handover up to 2 s apart. A connection takes longer to fail.
+                time.sleep(1)
+            link.restore()
+            wait_status(site, 0)
 
 
 def test_the_timeout_also_applies_to_a_slow_login(site, tmp_path):
