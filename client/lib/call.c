@@ -180,11 +180,6 @@ static enum err take_error(struct io *io, struct call *call, const struct sessio
     return ERR_OK;
 }
 
-bool call_is_unknown_frame(enum err err)
-{
-    return err == ERR_INVALID && strstr(err_detail(), "are not for this port") != NULL;
-}
-
 enum err call_take(struct io *io, struct session *session, const struct frame_header *header,
                    const uint8_t *payload)
 {
