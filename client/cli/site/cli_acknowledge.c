@@ -44,6 +44,7 @@ static int read_problems(struct millrace *m, json_t **ret_list)
 static int acknowledge(struct millrace *m, const json_t *problem, bool undo)
 {
     const char *id = problem_string(problem, "id"), *subject = problem_string(problem, "subject");
+    const char *part = problem_string(problem, "part");
     enum err err = client_config_acknowledge(m, id, undo);
 
     for (int attempt = 1; err == ERR_NOT_FOUND && attempt < ATTEMPTS; attempt++) {
@@ -58,7 +59,8 @@ static int acknowledge(struct millrace *m, const json_t *problem, bool undo)
                          err == ERR_TIMEOUT || err == ERR_UNAVAILABLE ? CLI_UNREACHABLE
                                                                       : CLI_FAILED,
                          "%s: %s", id, err_detail());
-    printf("%s %s, %s\n", undo ? "no longer acknowledged:" : "acknowledged", id, subject);
+    printf("%s %s, %s%s%s\n", undo ? "no longer acknowledged:" : "acknowledged", id, subject,
+           part[0] != '\0' ? ": " : "", part);
     return CLI_OK;
 }
 

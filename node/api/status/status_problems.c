@@ -11,6 +11,7 @@
 #include "client/common/monitoring/problem_flow.h"
 #include "client/common/monitoring/problem_status.h"
 #include "client/common/uplink/uplink_document.h"
+#include "node/api/status/status_hold.h"
 #include "node/api/status/status_internal.h"
 #include "node/api/status/status_private.h"
 #include "node/api/status/status_tasks.h"
@@ -36,6 +37,8 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static json_t *of_flows; /* The findings of this node's flows, as of the last second. */
 static json_t *starts;   /* For each ID of that second: when it was first found, on both clocks. */
 
+static struct status_hold hold; /* Only worker 0 uses this. */
+
 static int64_t time_of(const json_t *facts)
 {
     return problem_integer(json_object_get(facts, "clock"), "unix_ms") / 1000;
@@ -58,6 +61,7 @@ static void add_counted_flow(void *site, uint64_t process, const struct flow *fl
     struct problem_origin origin = *(const struct problem_origin *)site;
 
     origin.process = process;
+    status_hold_note(&hold, flow);
     problem_flow_add(&origin, flow);
 }
 
@@ -67,6 +71,7 @@ static void add_own_flow(void *node, const struct flow *flow)
     struct problem_origin origin = *(const struct problem_origin *)node;
 
     origin.server = flow->kind == FLOW_PORT ? origin.server : 0;
+    status_hold_note(&hold, flow);
     problem_flow_add(&origin, flow);
 }
 
@@ -125,6 +130,11 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
         rand_entropy(&process, sizeof process);
     own.server = (int64_t)worker->node->server;
     own.process = process;
+    status_hold_begin(&hold,
+                      problem_integer(facts, "meta_leader") != 0
+                          ? (uint64_t)problem_integer(facts, "meta_term")
+                          : 0,
+                      worker_now_ms());
     port_flows_each(add_own_flow, &own);
     mqtt_flows(worker, add_own_flow, &own);
     ruler_flows(add_own_flow, &own);
@@ -134,8 +144,10 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
     status_rollups_flows(worker->node, process + (uint64_t)problem_integer(facts, "meta_term"),
                          add_counted_flow, &site);
     config_gateways_flows(worker, add_counted_flow, &site);
-    if (replica_leads(replica_of(worker->node, META_GROUP)))
+    if (replica_leads(replica_of(worker->node, META_GROUP))) {
         add_unmarked_uplinks(worker->node, facts, site);
+        status_hold_add(&hold, site.list, worker_now_ms());
+    }
     future_rows_each(worker_now_ms(), add_future_rows, site.list);
     return site.list;
 }
@@ -242,6 +254,7 @@ json_t *status_problems_tick(struct worker *worker)
     all = json_copy(own);
     add_others(all, facts, next_starts);
     publish(&starts, next_starts);
+    status_hold_end(&hold, all, worker_now_ms());
     config_problems_update(worker->node, all, guarded_time_of(facts));
     json_decref(facts);
     return own;

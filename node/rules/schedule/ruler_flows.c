@@ -83,6 +83,20 @@ static void describe_rule(const struct rule_table *table, uint32_t at, struct fl
         flow_set_text(flow->warning, "%s", run->warnings);
 }
 
+/* A dropped database fails all rules of a group alike, which is one problem. Returns whether an
+ * earlier record from `first` on now counts this one too. */
+static bool fold(struct flow *first, const struct flow *flow)
+{
+    for (; flow->state == FLOW_FAILING && first < flow; first++) {
+        if (strcmp(first->name, flow->name) == 0 && strcmp(first->database, flow->database) == 0 &&
+            strcmp(first->cause, flow->cause) == 0) {
+            first->failing = first->failing > 0 ? first->failing + 1 : 2;
+            return true;
+        }
+    }
+    return false;
+}
+
 static struct records *make_records(const struct rule_table *table, const struct ruler_duty *duty)
 {
     const struct rule_set *set = table->set;
@@ -106,8 +120,10 @@ static struct records *make_records(const struct rule_table *table, const struct
     }
     for (enum severity wanted = STOPPED; wanted < HEALTHY; wanted++) {
         for (uint32_t i = 0; i < set->rule_count && records->count < groups + rules; i++) {
-            if (severity_of_rule(&table->rules[i]) == wanted)
-                describe_rule(table, i, &records->each[records->count++]);
+            if (severity_of_rule(&table->rules[i]) != wanted)
+                continue;
+            describe_rule(table, i, &records->each[records->count]);
+            records->count += !fold(&records->each[groups], &records->each[records->count]);
         }
     }
     return records;

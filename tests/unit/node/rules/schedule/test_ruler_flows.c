@@ -92,6 +92,24 @@ Test(ruler_flows, a_failure_stops_a_rule_and_no_data_only_warns)
     cr_assert_eq(publish(), 1);
 }
 
+Test(ruler_flows, rules_of_a_group_that_fail_alike_are_one_problem)
+{
+    static const struct options_rules options = {.database = "plant", .interval_ms = 1000};
+    struct rule_set *set;
+
+    cr_assert_eq(rule_set_new(&options, &set), ERR_OK);
+    cr_assert_eq(rule_file_read(set, "r.yml",
+                                slice_from_text("groups: [{name: g, rules: [{alert: A, expr: up}, "
+                                                "{alert: B, expr: up}, {alert: C, expr: up}]}]")),
+                 ERR_OK);
+    cr_assert(rule_table_use(&table, set));
+    rule_set_unref(set);
+    evaluate((struct rule_outcome){.error = {ERR_NOT_FOUND, "why"}});
+    cr_assert(publish() == 2 && flows[1].failing == 3);
+    table.rules[1].error[0] = '!';
+    cr_assert(publish() == 3 && flows[1].failing == 2 && strcmp(flows[2].part, "B") == 0);
+}
+
 Test(ruler_flows, the_worst_records_are_within_the_limits)
 {
     use(100);
