@@ -124,9 +124,10 @@ def test_dashboard_and_alerts_ask_for_what_nodes_tell(fleet):
     # These have samples only with a gateway, an uplink, a problem, a broker, a webhook or an Alertmanager.
     asked = [name for name in asked if not name.startswith(("millrace_uplink_", "millrace_gateway"))]
     asked = set(asked) - {"millrace_rollup_overdue_seconds", "millrace_rollup_lost_windows"}  # Or a continuous query.
+    asked -= {"millrace_problem"}  # The refused writes of an earlier test are a warning, which a scrape may have seen.
     assert queries and set(asked) - set(told) == {
         "millrace_tls_problem", "millrace_setting_differs", "millrace_mqtt_broker_up", "millrace_alertmanager_failing",
-        "millrace_webhook_failing", "millrace_webhook_lost", "millrace_problem"}
+        "millrace_webhook_failing", "millrace_webhook_lost"}
     query = " or ".join(f"({query})" for query in queries).replace("$__rate_interval", "1m").replace("$site", "s1")
     assert "=>" in fleet.lab.ssh("s1n1", f"promtool query instant http://localhost:9090 '{query}'")
 

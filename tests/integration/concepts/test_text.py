@@ -64,7 +64,8 @@ def test_refusals_name_line_and_cause_over_http_and_in_the_library(site):
     said = refusals(site.nodes[0], "/write?db=bad", body)
     printed = run(site, "write", "--db", "bad2", data=body, code=1).decode()
     for number, cause in enumerate(bad.values(), 1):
-        assert cause in said[number] and f"line {number}: {said[number]}" in printed
+        text = said[number].replace("set encoding=latin1", "use --encoding latin1")
+        assert cause in text and f"line {number}: {text}" in printed
     assert lines(site, "bad") == lines(site, "bad2") == [b"m v=1 1"]
     assert "database name is not UTF-8" in refusals(site.nodes[0], "/write?db=K%F6ln", b"m v=1")[1]
 

@@ -608,7 +608,8 @@ def test_query_shows_and_changes_what_a_client_may_and_policies_have_the_rights_
     assert '[["own"],["pump"],["r"]]' in query("guest", "SHOW MEASUREMENTS ON mill").text
     assert "[[3]]" in query("guest", "SHOW SERIES CARDINALITY ON mill").text
     for q in "SHOW FIELD KEYS FROM mill.own././", "SELECT v FROM mill.own.secret":
-        assert "secret" in query("admin", q).text and "secret" not in query("guest", q).text
+        assert '"name":"secret"' in query("admin", q).text and '"name":"secret"' not in query("guest", q).text
+    assert "secret" not in query("guest", "SELECT v FROM mill.own.secrets").text.replace("secrets", "")
     for q in ("SHOW MEASUREMENTS ON plant", "SHOW FIELD KEYS FROM own, plant..pump", 'SHOW SERIES ON "mill/own"',
               "SELECT v FROM own; SELECT v FROM (SELECT v FROM plant..none)"):
         assert query("guest", f"{q}&db=mill").status == 403

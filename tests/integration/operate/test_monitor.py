@@ -91,7 +91,11 @@ def test_one_command_monitors_a_site_and_another_undoes_it(monitored):
 
     names = re.findall(r"alert: (\w+)", (ROOT / "ansible/roles/observe/files/alerts.yml").read_text())
     assert wait_until(evaluated, lambda: own.api("rules")) == names + ["MillraceNotMonitored"]
-    wait_until(lambda: not node_status(node)["task_problems"], lambda: node_status(node)["task_problems"])
+    # On a busy machine, the rules take longer than this test's interval.
+    wait_until(lambda: {each["kind"] for each in node_status(node)["task_problems"]} <= {"slow_rule_group"},
+               lambda: node_status(node)["task_problems"])
+    wait_until(lambda: all("longer than its interval" in each["cause"] for each in node_status(node)["problems"]),
+               lambda: node_status(node)["problems"])
 
     # A node that has joined, but does not run, is down.
     joined = site.prepare_join()

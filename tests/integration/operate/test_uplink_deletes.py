@@ -115,7 +115,8 @@ def test_rows_that_were_deleted_unread_are_no_backlog(ends, uplink):
     site.delete("--table", "pump", "--to", "-30d")  # This seals the rows, so they outlast the next delete on disk.
     site.delete("--table", "pump", "--all", "--local")
     with site.gateway():
-        assert site.wait_sent()["lag_s"] == 0
+        site.wait_sent()
+        site.wait_status(lambda status: status["lag_s"] == 0)  # The sender's last report may be older.
 
 
 def test_a_large_table_with_irregular_times_is_dropped_at_the_center_too(ends):

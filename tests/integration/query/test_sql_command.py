@@ -1,4 +1,5 @@
 """`millrace sql` and its private server. tests/bi has `serve`, and tests/package the installed command."""
+import contextlib
 import os
 import pathlib
 import re
@@ -126,7 +127,8 @@ def test_own_tables_survive_kill_9_and_a_reused_process_number(site):
         children = pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
         os.killpg(session.pid, signal.SIGKILL)
         for process in (pid, *children):
-            os.kill(int(process), signal.SIGKILL)
+            with contextlib.suppress(ProcessLookupError):  # The session's backend exits by itself.
+                os.kill(int(process), signal.SIGKILL)
     wait_until(lambda: not any(run("grep", "-q", "postgres", f"/proc/{child}/cmdline").returncode == 0
                                for child in (pid, *children)), "the server survives")
     with spawn("sleep", "600", **({"user": "postgres"} if os.geteuid() == 0 else {})) as other:

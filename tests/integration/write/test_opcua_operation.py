@@ -155,10 +155,9 @@ def test_a_frozen_server_stays_a_problem_while_its_lease_rotates(make_cluster, t
         with line.gateway("first") as first, line.gateway("second") as second:
             wait_until(lambda: all("state=unreachable" in each.said() for each in (first, second)), second.said)
             wait_status(site, 1, "opcua frozen")
-            end, missed = time.monotonic() + 30, 0
+            end = time.monotonic() + 30
             while time.monotonic() < end:
-                missed = 0 if "opcua frozen" in site.run("status").stdout else missed + 1
-                assert missed < 5  # The gateways report a handover up to 2 s apart. A connection takes longer to fail.
+                assert "opcua frozen" in site.run("status").stdout
                 time.sleep(1)
             link.restore()
             wait_status(site, 0)

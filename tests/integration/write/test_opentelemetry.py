@@ -211,7 +211,10 @@ def test_a_bad_point_is_reported_and_loses_nothing_else(site, encoding):
         assert rejected == 1 and word in why and f'"{each["name"]}"' in why and "relabel" not in why, (word, why)
     assert collections.Counter(dict(pairs)["__name__"] for pairs in read(site, db)) == {"good": 999, "target_info": 1}
     assert node.metric("millrace_otlp_rejected_points_total") == before + len(bad)
-    wait_until(lambda: "otlp: rejected data points: " in site.run("status").stdout, "the status is silent")
+    wait_until(lambda: any(each["subject"].endswith("port otlp") and each["database"] == db
+                           for each in node.status()["problems"]), lambda: node.status()["problems"])
+    wait_until(lambda: any("rejected data points: " in each["error"] for each in node.status()["task_problems"]),
+               "the task problems lack it")
     assert "otlp: rejected 1 of " in node.log.read_text()
 
 
