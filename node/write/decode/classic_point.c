@@ -198,15 +198,15 @@ void classic_ladder_add_zero(struct classic_ladder *ladder, double count)
 }
 
 /* The magnitude at which a bucket of the histogram ends, within what a setting can say. */
-static double magnitude_of(const struct classic_ladder *ladder, int64_t end)
+static double magnitude_of(const struct classic_ladder *ladder, double end)
 {
-    return exp2(fmax(-300, fmin(300, ldexp((double)end, -ladder->scale))));
+    return exp2(fmax(-300, fmin(300, ldexp(end, -ladder->scale))));
 }
 
 void classic_ladder_add_negative(struct classic_ladder *ladder, int64_t end, double count)
 {
     const struct histogram_side *side = &ladder->range.negative;
-    double step = floor((double)(end - 1) * ladder->steps_per_index) - side->first;
+    double step = floor(((double)end - 1) * ladder->steps_per_index) - side->first;
 
     if (count == 0)
         return;
@@ -219,8 +219,8 @@ void classic_ladder_add_negative(struct classic_ladder *ladder, int64_t end, dou
     }
     ladder->counts[side->count - 1 - (int)step] += count;
     ladder->added += count;
-    ladder->lowest = fmin(ladder->lowest, -magnitude_of(ladder, end));
-    ladder->highest = fmax(ladder->highest, -magnitude_of(ladder, end - 1));
+    ladder->lowest = fmin(ladder->lowest, -magnitude_of(ladder, (double)end));
+    ladder->highest = fmax(ladder->highest, -magnitude_of(ladder, (double)end - 1));
 }
 
 void classic_ladder_add(struct classic_ladder *ladder, int64_t end, double count)
@@ -245,8 +245,8 @@ void classic_ladder_add(struct classic_ladder *ladder, int64_t end, double count
     if (before < 0.9 * ladder->count && ladder->added >= 0.9 * ladder->count)
         ladder->ninetieth = end;
     if (ladder->lowest == INFINITY)
-        ladder->lowest = magnitude_of(ladder, end - 1);
-    ladder->highest = magnitude_of(ladder, end);
+        ladder->lowest = magnitude_of(ladder, (double)end - 1);
+    ladder->highest = magnitude_of(ladder, (double)end);
 }
 
 /* Whoever sets a range has chosen its resolution, and finer bounds cannot improve on the sender's.
@@ -258,7 +258,7 @@ static enum classic_fit fit_of(const struct classic_ladder *ladder)
     if (ladder->range.is_default && ladder->count >= NARROW_COUNT_MIN &&
         ladder->steps_per_index < 1 && ladder->tenth != INT64_MIN &&
         ladder->ninetieth != INT64_MIN &&
-        (double)(ladder->ninetieth + 1 - ladder->tenth) * ladder->steps_per_index <= 1)
+        ((double)ladder->ninetieth + 1 - (double)ladder->tenth) * ladder->steps_per_index <= 1)
         return CLASSIC_NARROW;
     return CLASSIC_FITS;
 }
