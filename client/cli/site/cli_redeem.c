@@ -90,6 +90,7 @@ struct redemption {
     bool has_sent;         /* The present attempt got as far as JOIN. */
     struct err_note error; /* The most telling one so far. */
     int error_rank;
+    uint32_t hopeful; /* A bit for each address whose last response was an error that may pass. */
 };
 
 /* How much an error tells about why the join has failed. */
@@ -196,7 +197,13 @@ static enum err try_all(struct redemption *redemption)
         if (err == ERR_IO && !redemption->has_sent)
             rank = RANK_UNREACHABLE;
         (void)format_address(&site->addresses[i], name, sizeof name);
-        if (rank >= redemption->error_rank) {
+        /* A node that was busy may since have rotated its CA, and will then never accept. */
+        if (rank == RANK_PASSING)
+            redemption->hopeful |= 1U << i;
+        else if (rank == RANK_WRONG_NODE)
+            redemption->hopeful &= ~(1U << i);
+        if (rank >= redemption->error_rank ||
+            (rank == RANK_WRONG_NODE && redemption->hopeful == 0)) {
             err_save(&redemption->error, err_wrap(err, "%s", name));
             redemption->error_rank = rank;
         }

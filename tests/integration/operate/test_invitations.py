@@ -16,6 +16,7 @@ import pytest
 from harness import BIN, TIMEOUT, millrace, must, run, wait_until
 from harness.clocks import DAY, Clocks
 from harness.frames import ERROR, crc32c, exchange, frame, hello, read_frame
+from harness.link import Link
 from harness.managed import ManagedSite, node_status
 from harness.programs import wait_success
 from harness.tls import Pki, configure, settings, uri
@@ -267,6 +268,17 @@ def test_a_flood_delays_only_its_own_address(center):
     must(node.run("role", "set", "monitor", "reader"))
     node.context = center.pki.context("monitor")
     assert node.metric("millrace_join_limited_total") >= 1 and node.metric("millrace_join_refused_total") >= 1
+
+
+def test_a_node_that_was_busy_and_then_has_another_ca_ends_the_retries(tmp_path):
+    with ManagedSite(tmp_path / "before") as before, ManagedSite(tmp_path / "after") as after:
+        first, second = before.found(), before.join()
+        before.admin("cluster", "wait")
+        token = invite(first, "--client", "late", "--role", "reader")
+        second.kill()
+        with Link([first.native, after.found().native]) as address:  # It leads to each in turn.
+            result = millrace("join", at_port(token, address.port), "--config", tmp_path / "client.conf")
+            assert result.returncode == 1 and "a different CA" in result.stderr and address.connections == 2, result
 
 
 def test_options_that_would_invite_the_wrong_thing_are_refused(center):
