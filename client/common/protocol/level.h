@@ -86,14 +86,17 @@ enum {
     LEVEL_DOCUMENTS = 8, /* The meta group stores settings, documents, a CA and invitations. */
     LEVEL_SQL = 8,       /* Shards count rows, and keep those whose selected fields are null. */
 
-    LEVEL = 8, /* The highest level that this program supports. */
+    /* Release 0.10.0. */
+    LEVEL_MANY_CLIENTS = 9, /* Over 1,024 clients, and many changes of them in one entry. */
+
+    LEVEL = 9, /* The highest level that this program supports. */
 };
 
 /* The words of an agent string. The recovery generation and the site's level precede the end. */
 #define AGENT_ERA  " era="
 #define AGENT_SITE " site="
 #define AGENT_ID   " id="
-#define LEVEL_SAID " level 8"
+#define LEVEL_SAID " level 9"
 
 /** The level that an agent string reports; LEVEL_FIRST if it reports none. */
 uint32_t level_of(struct slice agent);
