@@ -57,6 +57,7 @@ static void take_brokers(const struct worker *worker, flow_fn take, void *ctx)
 {
     const struct options_mqtt *options = &worker_options(worker)->mqtt;
     bool has_other_leader = mqtt_subscriber_is_elsewhere(worker->node);
+    uint64_t now_ms = worker_now_ms(); /* First, since a status discounts only earlier pauses. */
 
     for (uint32_t i = 0; i < options->broker_count; i++) {
         const struct options_broker *broker = &options->brokers[i];
@@ -66,8 +67,8 @@ static void take_brokers(const struct worker *worker, flow_fn take, void *ctx)
         flow_init(&flow, FLOW_BROKER,
                   broker->database[0] != '\0' ? broker->database : options->database, broker->name);
         if (status.led_ms == 0) /* The subscriber learns of a new broker at its next tick. */
-            status.led_ms = worker_now_ms();
-        mqtt_flows_broker(&status, has_other_leader, worker_now_ms(), &flow);
+            status.led_ms = now_ms;
+        mqtt_flows_broker(&status, has_other_leader, now_ms, &flow);
         take(ctx, &flow);
     }
 }

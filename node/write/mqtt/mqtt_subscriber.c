@@ -500,7 +500,8 @@ static void publish(struct broker *broker, uint32_t at, bool is_active)
                            broker->session.state.now == MQTT_SESSION_OPEN;
     status->is_subscribed = status->is_connected && has_all_topics(broker);
     status->has_subscribed |= status->is_subscribed;
-    if (status->is_subscribed)
+    /* If a pause began during this tick, the session is still open, and was last heard before. */
+    if (status->is_subscribed && broker->session.heard_ms > status->proven_ms)
         status->proven_ms = broker->session.heard_ms;
     status->version = status->is_connected ? broker->session.version : 0;
     pthread_mutex_lock(&lock);
