@@ -111,6 +111,11 @@ uint32_t block_builder_points(const struct block_builder *builder)
     return builder->points;
 }
 
+uint32_t block_builder_series_count(const struct block_builder *builder)
+{
+    return builder->series_count;
+}
+
 size_t block_builder_bytes(const struct block_builder *builder)
 {
     return builder->arena.used;
@@ -685,4 +690,111 @@ enum err block_builder_column(struct block_builder *builder, struct slice name,
             err = add_value_to(builder, field, builder->table->rows - count + i, value);
     }
     return err;
+}
+
+/* ---- Rows of another builder --------------------------------------------------------------- */
+
+static uint32_t find_key(const struct key_map *map, struct slice key)
+{
+    return key_map_find(map, key_hash(key.data, key.size), key.data, key.size);
+}
+
+static bool takes_fields(const struct builder_table *table, const struct builder_table *other)
+{
+    uint32_t count = table->names.count;
+
+    for (uint32_t i = 0; i < other->names.count; i++) {
+        uint32_t at = find_key(&table->names, other->fields[i].name);
+
+        if (at != KEY_MAP_NONE && table->fields[at].type != other->fields[i].type)
+            return false;
+        count += at == KEY_MAP_NONE;
+    }
+    return count <= FIELD_COUNT_MAX;
+}
+
+static bool takes_builder(const struct block_builder *builder, const struct block_builder *other)
+{
+    if (builder->rows + other->rows > BLOCK_ROWS_MAX ||
+        builder->series_count + other->series_count > BLOCK_SERIES_MAX ||
+        builder->table_keys.count + other->table_keys.count > BLOCK_TABLES_MAX ||
+        builder->encoded_max + other->encoded_max > ENCODED_ROW_MAX)
+        return false;
+    for (uint32_t i = 0; i < other->table_keys.count; i++) {
+        uint32_t at = find_key(&builder->table_keys, other->tables[i]->key);
+
+        if (at != KEY_MAP_NONE && !takes_fields(builder->tables[at], other->tables[i]))
+            return false;
+    }
+    return true;
+}
+
+/* Copy values to the current table, in which their rows begin at `first_row`. */
+static enum err append_field(struct block_builder *builder, const struct builder_field *other,
+                             uint32_t first_row)
+{
+    uint32_t at = 0;
+    enum err err = find_field(builder, other->name.data, other->name.size, other->type, &at);
+
+    for (uint32_t i = 0; i < other->count && err == ERR_OK; i++) {
+        struct builder_field *field = &builder->table->fields[at];
+        uint64_t value = other->values[i];
+        uint32_t size = column_string_size(value);
+
+        if (other->type == FIELD_STRING)
+            err = add_text(builder, field,
+                           size > 0 ? other->text + column_string_offset(value) : "", size, &value);
+        if (err == ERR_OK)
+            err = add_value_to(builder, field, first_row + other->rows[i], value);
+    }
+    return err;
+}
+
+static enum err append_table(struct block_builder *builder, struct builder_table *table,
+                             const struct builder_table *other, uint32_t first_series)
+{
+    uint32_t first_row = table->rows;
+    enum err err = ERR_OK;
+
+    while (table->row_capacity < first_row + other->rows) {
+        if (!grow_rows(builder, table))
+            return no_memory(builder);
+    }
+    for (uint32_t row = 0; row < other->rows; row++)
+        put_row(builder, table, first_series + other->series[row], other->times_ns[row]);
+    builder->table = table;
+    builder->last = KEY_MAP_NONE;
+    for (uint32_t i = 0; i < other->names.count && err == ERR_OK; i++)
+        err = append_field(builder, &other->fields[i], first_row);
+    builder->table = NULL;
+    return err;
+}
+
+enum err block_builder_append(struct block_builder *builder, const struct block_builder *other)
+{
+    uint32_t tables[BLOCK_TABLES_MAX], first_series = builder->series_count;
+
+    CHECK(builder->slots == NULL);
+    if (!takes_builder(builder, other))
+        return err_set(ERR_LIMIT, "block: %u further rows do not fit", other->rows);
+    while (builder->series_capacity < first_series + other->series_count) {
+        if (!grow_series(builder, false))
+            return no_memory(builder);
+    }
+    for (uint32_t i = 0; i < other->table_keys.count; i++) {
+        const struct builder_table *table = other->tables[i];
+        enum err err = search_table(builder, table->key.data, table->key.size, &tables[i]);
+
+        if (err == ERR_OK)
+            err = append_table(builder, builder->tables[tables[i]], table, first_series);
+        CHECK(err == ERR_OK || err == ERR_NO_MEMORY);
+        if (err != ERR_OK)
+            return err;
+    }
+    for (uint32_t i = 0; i < other->series_count; i++) {
+        CHECK(other->series[i].id != BLOCK_ID_NONE);
+        CHECK(other->series[i].table < other->table_keys.count);
+        put_series(builder, other->series[i].id, tables[other->series[i].table]);
+    }
+    return ERR_OK;
 }

@@ -31,6 +31,7 @@ void block_builder_reset(struct block_builder *builder);
 
 uint32_t block_builder_rows(const struct block_builder *builder);
 uint32_t block_builder_points(const struct block_builder *builder);
+uint32_t block_builder_series_count(const struct block_builder *builder);
 /** Bytes of memory that rows and keys take, for callers with a limit on them. */
 size_t block_builder_bytes(const struct block_builder *builder);
 
@@ -105,6 +106,17 @@ MUST_CHECK enum err block_builder_numbers(struct block_builder *builder,
 MUST_CHECK bool block_builder_similar_row(struct block_builder *builder, uint32_t series,
                                           uint32_t id, int64_t time_ns,
                                           const struct block_number *numbers, uint32_t count);
+
+/**
+ * Copy the rows of `other`, whose series all have ids, after those of the builder. Its series get
+ * the next numbers, as from block_builder_add_series(). An id may be in both: the block lists it
+ * once.
+ *
+ * Errors  ERR_LIMIT: the rows do not fit, or a field has another type; nothing was added.
+ *         ERR_NO_MEMORY: the builder must be reset.
+ */
+MUST_CHECK enum err block_builder_append(struct block_builder *builder,
+                                         const struct block_builder *other);
 
 /** Remove the row just begun, because another field of its line is bad. Its series stays. */
 void block_builder_undo_row(struct block_builder *builder);

@@ -94,28 +94,29 @@ static bool take_work(struct block_builder *builder, struct work *ret_work)
 static void give_places(struct work *work)
 {
     const struct builder_series *series = work->builder->series;
-    uint32_t count = work->builder->series_count, known = 0;
+    uint32_t count = work->builder->series_count, with_id = 0, known = 0;
     uint32_t *directory = work->directory, *ids = work->ids, *places = work->places;
     uint64_t *pairs = work->keys;
 
     for (uint32_t at = 0; at < count; at++)
         if (series[at].id != BLOCK_ID_NONE)
-            pairs[known++] = radix_pair(series[at].id, at);
-    pairs = radix_sort_pairs(pairs, known, work->counts);
-    for (uint32_t place = 0; place < known; place++) {
-        uint32_t at = (uint32_t)pairs[place];
+            pairs[with_id++] = radix_pair(series[at].id, at);
+    pairs = radix_sort_pairs(pairs, with_id, work->counts);
+    for (uint32_t i = 0, last = BLOCK_ID_NONE; i < with_id; i++) {
+        uint32_t at = (uint32_t)pairs[i], id = (uint32_t)(pairs[i] >> 32);
 
-        ids[place] = (uint32_t)(pairs[place] >> 32);
-        directory[place] = at;
-        places[at] = place;
+        known += id != last; /* block_builder_append() may have added it again. */
+        ids[known - 1] = last = id;
+        directory[known - 1] = at;
+        places[at] = known - 1;
     }
-    for (uint32_t at = 0, place = known; place < count; at++)
+    for (uint32_t at = 0, place = known; place < known + count - with_id; at++)
         if (series[at].id == BLOCK_ID_NONE) {
             directory[place] = at;
             places[at] = place++;
         }
     work->known = known;
-    work->fresh = count - known;
+    work->fresh = count - with_id;
 }
 
 /* Put the distance of each known id from the first of its group into work->keys. Returns the bits

@@ -503,3 +503,84 @@ Test(block_builder, ids_of_any_width_read_the_same_together_and_alone)
     }
     block_builder_free(builder);
 }
+
+/* ---- Rows of another builder --------------------------------------------------------------- */
+
+/* A row of one of three tables, with some of its fields. Series and timestamps repeat. */
+static void add_random_row(struct block_builder *builder, bool searches, uint64_t chance)
+{
+    uint32_t id = (uint32_t)seed_below(&chance, 30), series = 0;
+    char key[] = {1, 'd', 1, (char)('a' + id % 3)};
+    uint64_t fields = 1 + seed_below(&chance, 7);
+    enum err err = searches ? block_builder_series(builder, key, 4, 4, id, id, &series)
+                            : block_builder_add_series(builder, key, 4, 4, id, &series);
+
+    if (err == ERR_OK)
+        err = block_builder_row(builder, series, (int64_t)seed_below(&chance, 5));
+    if (err == ERR_OK && (fields & 1))
+        err = block_builder_value(builder, "i", 1, FIELD_INT, seed_next(&chance));
+    if (err == ERR_OK && (fields & 2))
+        err = block_builder_string(builder, "s", 1, &"abcdef"[id % 3], seed_below(&chance, 4));
+    if (err == ERR_OK && (fields & 4))
+        err = block_builder_value(builder, "b", 1, FIELD_BOOL, seed_below(&chance, 2));
+    cr_assert_eq(err, ERR_OK);
+    if (seed_below(&chance, 10) == 0)
+        block_builder_undo_row(builder);
+}
+
+Test(block_builder, appended_rows_give_the_same_bytes_as_rows_that_were_added_directly)
+{
+    uint64_t chance = seed_of_run("block_builder_append");
+    struct block_builder *direct, *gathered, *part;
+
+    cr_assert_eq(block_builder_new(&direct), ERR_OK);
+    cr_assert_eq(block_builder_new(&gathered), ERR_OK);
+    cr_assert_eq(block_builder_new(&part), ERR_OK);
+    for (unsigned round = 0; round < 40; round++) {
+        struct buf *expected, *got;
+
+        for (uint64_t parts = 1 + seed_below(&chance, 6); parts > 0; parts--) {
+            struct block_builder *target = seed_below(&chance, 3) == 0 ? gathered : part;
+
+            for (uint64_t rows = seed_below(&chance, 3 * round); rows > 0; rows--) {
+                uint64_t row = seed_next(&chance);
+
+                add_random_row(direct, true, row);
+                add_random_row(target, false, row);
+            }
+            cr_assert_eq(block_builder_append(gathered, part), ERR_OK);
+            block_builder_reset(part);
+        }
+        cr_assert_eq(block_builder_finish(direct, 0, &expected, NULL), ERR_OK);
+        cr_assert_eq(block_builder_finish(gathered, 0, &got, NULL), ERR_OK);
+        cr_assert_eq(got->size, expected->size);
+        cr_assert_eq(memcmp(got->bytes, expected->bytes, got->size), 0);
+        buf_unref(expected);
+        buf_unref(got);
+    }
+    block_builder_free(direct);
+    block_builder_free(gathered);
+    block_builder_free(part);
+}
+
+Test(block_builder, nothing_is_appended_if_a_type_differs_or_the_block_is_full)
+{
+    static const enum field_type types[] = {FIELD_INT, FIELD_INT, FIELD_FLOAT};
+    struct block_builder *builders[3];
+    uint32_t series;
+
+    for (unsigned i = 0; i < 3; i++) {
+        cr_assert_eq(block_builder_new(&builders[i]), ERR_OK);
+        cr_assert_eq(block_builder_add_series(builders[i], "\1d\1t", 4, 4, i, &series), ERR_OK);
+        cr_assert_eq(block_builder_row(builders[i], series, 0), ERR_OK);
+        cr_assert_eq(block_builder_value(builders[i], "v", 1, types[i], 0), ERR_OK);
+    }
+    cr_assert_eq(block_builder_append(builders[0], builders[2]), ERR_LIMIT);
+    cr_assert_eq(block_builder_rows(builders[0]), 1);
+    while (block_builder_append(builders[0], builders[1]) == ERR_OK)
+        continue;
+    cr_assert_eq(block_builder_rows(builders[0]), BLOCK_ROWS_MAX);
+    cr_assert_eq(block_builder_points(builders[0]), BLOCK_ROWS_MAX);
+    for (unsigned i = 0; i < 3; i++)
+        block_builder_free(builders[i]);
+}
