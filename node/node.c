@@ -128,7 +128,7 @@ static void open_some(void *arg)
     const struct node *node = worker->node;
     enum err err = ERR_OK;
 
-    for (uint32_t g = worker->number; g < node->groups && err == ERR_OK; g += node->worker_count)
+    for (uint32_t g = worker->number; g < node->groups && err == ERR_OK; g += node_owners(node))
         if (g != META_GROUP)
             err = replica_new(worker, g, &shard_replica_ops, &worker->replicas[g]);
     err_save(&opening->how, err);
@@ -142,7 +142,7 @@ static enum err open_groups(struct node *node)
     if (err == ERR_OK) /* First, since it has the site map. */
         err = replica_new(&node->workers[0], META_GROUP, &meta_replica_ops,
                           &node->workers[0].replicas[META_GROUP]);
-    for (uint32_t i = 0; i < node->worker_count && err == ERR_OK; i++) {
+    for (uint32_t i = 0; i < node_owners(node) && err == ERR_OK; i++) {
         openings[i].worker = &node->workers[i];
         openings[i].running = uv_thread_create(&openings[i].thread, open_some, &openings[i]) == 0;
         if (!openings[i].running)
@@ -360,7 +360,7 @@ enum err node_start(const struct options *options, bool rejoin, struct node **re
     members_init(&node->members, options);
     node->shards = options->cluster.shards;
     node->groups = node->shards + 1;
-    node->worker_count = options->workers < node->groups ? options->workers : node->groups;
+    node->worker_count = options->workers;
     (void)uv_mutex_init(&node->board_lock);
 
     err = node->disk->make_dir(node->disk->ctx, options->node.data_dir);

@@ -176,7 +176,8 @@ enum err worker_open_links(struct worker *worker)
         .worker = worker->number,
         /* A shard's answer is queued whole. */
         .queue_bytes_max = options->limits.inflight_bytes + options->limits.query_bytes / 2,
-        .listen_port = options->listen.peer_port,
+        /* Most frames are for a group, so they should arrive at a worker that has groups. */
+        .listen_port = worker->number < node_owners(worker->node) ? options->listen.peer_port : 0,
         .founding = &worker->node->founding.active,
         .tls = worker->node->tls,
         .by_key = options->tls.managed,

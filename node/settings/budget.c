@@ -133,8 +133,6 @@ void budget_apply(struct options *options)
     lower(&options->memory.connections, options->memory.limit - BUDGET_LIMIT_MIN);
     limit = budget_divided(options);
     lower_heads(options);
-    if (options->workers > options->cluster.shards + 1) /* A worker needs a Raft group. */
-        options->workers = options->cluster.shards + 1;
     options->storage.series_max = budget_series(limit, options->storage.series_max);
     lower(&options->storage.last_bytes, budget_bytes(limit, BUDGET_LAST_VALUES));
     lower(&options->storage.compact_memory, budget_bytes(limit, BUDGET_COMPACTION));

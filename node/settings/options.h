@@ -203,6 +203,7 @@ struct options {
         uint64_t bytes_max;
         uint64_t writes_per_day; /* The write budget in bytes; 0: there is none. */
         uint64_t writes_burst;   /* The depth of its bucket in bytes. */
+        uint32_t commit_delay_ms;
     } log;
     struct {
         uint64_t seal_bytes;

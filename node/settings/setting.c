@@ -149,8 +149,8 @@ const struct setting settings[] = {
 
     {"workers", SETTING_COUNT, AT(workers), 1, 64, "",
      "the number of cores that the affinity mask and the cgroup's CPU quota allow",
-     "Number of worker threads, which serve connections and shards. It is lowered to "
-     "cluster.shards plus one."},
+     "Number of worker threads, which serve connections. One for every four shards also runs "
+     "Raft groups."},
     {"pool_threads", SETTING_COUNT, AT(pool_threads), 1, 64, "1", NULL,
      "Number of threads for seals and other long jobs. The same number run scans, and the same "
      "number build responses."},
@@ -239,6 +239,10 @@ const struct setting settings[] = {
     {"log.writes_burst", SETTING_SIZE, AT(log.writes_burst), 0, TIB, "1GiB", NULL,
      "Amount of unused write budget that a node saves up for bursts of commits, which are not "
      "delayed until it is spent."},
+    {"log.commit_delay", SETTING_TIME, AT(log.commit_delay_ms), 0, 100, "100ms", NULL,
+     "Longest time for which the write of a quiet connection waits for others to share its "
+     "commit, which saves flash. It applies only while the node gets over ten such writes a "
+     "second. 0 turns it off."},
 
     {"storage.seal_bytes", SETTING_SIZE, AT(storage.seal_bytes), 64 * KIB, GIB, "",
      "as much as storage.head_bytes_max allows, at most 64MiB",

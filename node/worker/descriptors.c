@@ -93,7 +93,7 @@ static uint64_t peers_of(const struct options *options, uint64_t workers, uint64
 
 static uint64_t reserve_of(const struct options *options, uint64_t limit)
 {
-    uint64_t workers = min_u64(options->workers, options->cluster.shards + 1);
+    uint64_t workers = options->workers;
     uint64_t log_files = options->log.bytes_max / options->log.file_bytes + 2 + LOG_SMALL_FILES_MAX;
 
     /* The log is that long only while a node is down, so its reserve is capped at half of the

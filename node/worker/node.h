@@ -228,10 +228,21 @@ static inline bool node_is_arbiter_of(const struct node *node, uint32_t group)
     return group != META_GROUP && atomic_load(&node->members.arbiter);
 }
 
+enum { NODE_SHARDS_PER_OWNER = 4 };
+
+/** The number of workers that own groups, which are the first ones. The groups of one worker share
+ * their writes to the log and to each peer, so they are not spread over all workers. */
+static inline uint32_t node_owners(const struct node *node)
+{
+    uint32_t wanted = node->shards > 0 ? (node->shards - 1) / NODE_SHARDS_PER_OWNER + 1 : 1;
+
+    return wanted < node->worker_count ? wanted : node->worker_count;
+}
+
 /** The worker that owns a group. */
 static inline uint32_t node_owner(const struct node *node, uint32_t group)
 {
-    return group % node->worker_count;
+    return group % node_owners(node);
 }
 
 #endif

@@ -298,5 +298,5 @@ void query_pool_tick(struct worker *worker)
         span.idle_ns = (int64_t)((worker_state->seen.idle_s - then.idle_s) * 1e9);
     if (query_pool_pauses(worker))
         metric_add(METRIC_QUERY_PAUSED, (uint64_t)span.wall_ns / 1000000);
-    query_pace_pass(&worker_state->pace, &span, node->worker_count);
+    query_pace_pass(&worker_state->pace, &span, node_owners(node)); /* Only they start scans. */
 }

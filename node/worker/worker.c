@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/worker/mail_queue.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
-#include "storage/base/log_line.h"
 #include "storage/base/turnstile.h"
 
 enum {
@@ -20,12 +20,6 @@ uint64_t worker_now_ms(void)
 }
 
 /* ---- Mail ---------------------------------------------------------------------------------- */
-
-struct mail_spill {
-    struct mail *items; /* Owned. */
-    uint32_t count;
-    uint32_t capacity;
-};
 
 static void bell_wake(void *arg)
 {
@@ -60,15 +54,6 @@ void worker_mail_fini(struct worker *worker)
     free(worker->spill);
 }
 
-static void spill_add(struct mail_spill *spill, struct mail mail)
-{
-    if (!ARRAY_GROW(spill->items, spill->capacity, spill->count, 64)) {
-        log_error("no memory for a message between workers");
-        abort();
-    }
-    spill->items[spill->count++] = mail;
-}
-
 void worker_call(struct worker *from, struct worker *to, mail_run run, void *arg)
 {
     struct mail mail = {run, arg};
@@ -82,7 +67,7 @@ void worker_call(struct worker *from, struct worker *to, mail_run run, void *arg
     spill = &from->spill[to->number];
     if (spill->count > 0 || !mailbox_put(&to->in[from->number], &mail))
         /* Other mail waits already. This one has to stay after it, to keep the order. */
-        spill_add(spill, mail);
+        mail_queue_add(from, to, run, arg);
 }
 
 void worker_send_mail(struct worker *worker)
@@ -90,11 +75,16 @@ void worker_send_mail(struct worker *worker)
     THREAD_OWNED(&worker->owner);
     for (uint32_t i = 0; i < worker->node->worker_count; i++) {
         struct mail_spill *spill = &worker->spill[i];
-        uint32_t sent = 0;
+        struct mailbox *mailbox = &worker->node->workers[i].in[worker->number];
+        uint32_t sent = 0, count;
+        void *slots;
 
         while (sent < spill->count &&
-               mailbox_put(&worker->node->workers[i].in[worker->number], &spill->items[sent]))
-            sent++;
+               (count = ring_reserve(&mailbox->ring, spill->count - sent, &slots)) > 0) {
+            memcpy(slots, spill->items + sent, count * sizeof *spill->items);
+            mailbox_post(mailbox, count);
+            sent += count;
+        }
         if (sent == 0)
             continue;
         spill->count -= sent;

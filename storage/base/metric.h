@@ -75,6 +75,10 @@
       "Wills dropped for lack of a permission, a database or memory, or at shutdown")              \
     X(METRIC_INGEST_REFUSED, counter, "millrace_ingest_refused_requests_total",                    \
       "Write requests that were told to retry later")                                              \
+    X(METRIC_INGEST_DELAYED, counter, "millrace_ingest_delayed_requests_total",                    \
+      "Write requests of quiet connections to which log.commit_delay applied")                     \
+    X(METRIC_INGEST_GATHERED, counter, "millrace_ingest_gathered_rows_total",                      \
+      "Rows that one worker passed to another, to share its block")                                \
     X(METRIC_MEMORY_REFUSED, counter, "millrace_memory_refused_total",                             \
       "Times that a write or a part of a query had to wait for memory")                            \
     X(METRIC_MEMORY_SPILLED, gauge, "millrace_memory_spilled_bytes",                               \

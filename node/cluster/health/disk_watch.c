@@ -195,7 +195,7 @@ void disk_watch_fit(const struct worker *worker, uint32_t group, struct group_me
     if (file_bytes > node->options.log.file_bytes)
         file_bytes = node->options.log.file_bytes;
     space = log_room_bytes(node->log);
-    queued = log_port_pending(worker->log) * node->worker_count; /* The others may have as much. */
+    queued = log_port_pending(worker->log) * node_owners(node); /* The others may have as much. */
     group_message_fit(message,
                       disk_health_row_bytes(atomic_load(&node->disk_state.group_full[group]),
                                             space > queued ? space - queued : 0, file_bytes));

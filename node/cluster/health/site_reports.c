@@ -237,8 +237,8 @@ void site_reports_tick(struct worker *worker, uint64_t now_ms)
 
     if (members_version(&node->members) == 0)
         return;
-    for (uint32_t group = worker->number; group < node->groups; group += node->worker_count) {
-        if (leads(node, group)) {
+    for (uint32_t group = 0; group < node->groups; group++) {
+        if (node_owner(node, group) == worker->number && leads(node, group)) {
             struct board_group status = read_status(node, group);
 
             if (status.group.leading)

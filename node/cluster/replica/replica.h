@@ -196,19 +196,24 @@ static inline bool replica_runs(const struct replica *replica)
     return replica->phase == REPLICA_RUNNING;
 }
 
+/** The worker's first replica; NULL if it owns no group. */
+static inline struct replica *replica_first(const struct worker *worker)
+{
+    return worker->number < worker->node->groups ? worker->replicas[worker->number] : NULL;
+}
+
 /** The worker's next replica; NULL after the last one. */
 static inline struct replica *replica_next(const struct replica *replica)
 {
     const struct worker *worker = replica->worker;
-    uint32_t next = replica->number + worker->node->worker_count;
+    uint32_t next = replica->number + node_owners(worker->node);
 
     return next < worker->node->groups ? worker->replicas[next] : NULL;
 }
 
-/** Loop over the replicas of a worker, which has at least one. */
-#define REPLICA_EACH(name, of)                                                \
-    for (struct replica *name = (of)->replicas[(of)->number]; (name) != NULL; \
-         (name) = replica_next(name))
+/** Loop over the replicas of a worker. */
+#define REPLICA_EACH(name, of) \
+    for (struct replica *name = replica_first(of); (name) != NULL; (name) = replica_next(name))
 
 static inline struct replica_progress replica_progress(const struct replica *replica)
 {

@@ -4,13 +4,18 @@
  *
  *    rows -> builder --cut--> block --exactly-once sender--> router_write() -> leader of the shard
  *               ^                       (client/common/protocol/sender.h)
- *               '-- natural batching: what is there when nothing is in flight; 128 rows when
- *                   something is; at most 64 Ki rows or BLOCK_SENDER_CUT_BYTES
+ *               '-- natural batching: what is there when nothing is in flight; a large block
+ *                   when something is; at most 64 Ki rows or BLOCK_SENDER_CUT_BYTES
  *
  * WAVES          While a worker has prompt writers (prompt_writers.h), the small blocks of all its
  *                shards leave together, and the next ones wait until all of these are answered, or
  *                for BLOCK_SENDER_WAVE_MS at most. A wave shares its writes to each link and its
  *                syncs on each node.
+ * GATHERING      Small blocks of each worker would multiply the commits. So a worker passes such
+ *                rows as a *batch* to the worker that owns the shard, which copies them into its own
+ *                builder. Large blocks, and rows of series without an id, are sent directly. A sender
+ *                never has a batch and blocks in flight together, so its rows stay in order.
+ * QUIET WRITERS  A small block waits while all its requests allow that (quiet_writers.h).
  * BODIES         Rows wait for the rest of their request's body, for BLOCK_SENDER_BODY_MS at most,
  *                unless a complete request has rows in the same builder.
  * SHARES         Rows of several requests share a block. Each request is told once what became of
@@ -26,7 +31,7 @@
  *                got through.
  * FENCE          A fenced sender never opens an epoch. Where it would have to, because the shard
  *                has seen a later one, its rows end with ERR_SEQUENCE.
- * Thread         The worker's.
+ * Thread         The worker's. A batch belongs to the gathering worker until that returns it.
  */
 #ifndef NODE_WRITE_INGEST_BLOCK_SENDER_H
 #define NODE_WRITE_INGEST_BLOCK_SENDER_H
@@ -39,10 +44,13 @@ struct ingest_request;
 struct block_sender;
 
 enum {
-    /* While other blocks are in flight, a block is cut only when it has this many rows. */
-    BLOCK_SENDER_ROWS_SMALL = 128,
+    /* A block below both is small, and is not cut while other blocks are in flight. */
+    BLOCK_SENDER_POINTS_SMALL = 2048,
+    BLOCK_SENDER_BYTES_SMALL = 512 * 1024,
+    /* The rows of quiet writers go to the gathering worker so long before their release. */
+    BLOCK_SENDER_LEAD_MS = 4,
     /* How long a slow shard can delay the small blocks of the others. */
-    BLOCK_SENDER_WAVE_MS = 10,
+    BLOCK_SENDER_WAVE_MS = 20,
     BLOCK_SENDER_BODY_MS = 100,
     BLOCK_SENDER_WINDOW = 4, /* Limit for the blocks in flight. */
     BLOCK_SENDER_CUT_BYTES = 4 * 1024 * 1024,
@@ -74,6 +82,24 @@ struct block_series {
     bool fresh; /* It has no id, so it may be new. */
 };
 
+/** Rows that another worker sends. Their origin owns the memory. */
+struct block_batch {
+    struct block_sender *origin;
+    struct block_builder *builder;
+    uint64_t since_ms, release_ms, wave_end_ms; /* As in the origin, when the batch left. */
+    bool is_prompt;                             /* The origin had prompt writers. */
+
+    /* Written by the gathering worker: */
+    struct block_batch *next;
+    bool is_settled; /* `answer` is final. */
+    struct answer answer;
+
+    /* Only the origin uses these: */
+    bool is_in_flight;
+    struct block_share *shares;
+    uint32_t share_count, share_capacity;
+};
+
 struct block_sender {
     struct worker *worker;
     uint32_t shard;
@@ -92,10 +118,20 @@ struct block_sender {
     struct block_share *shares; /* Owned. */
     uint32_t share_count, share_capacity;
     uint64_t since_ms;           /* When the builder's first row came. */
+    uint64_t release_ms;         /* Until when its rows may wait; UINT64_MAX: nobody has said. */
+    uint32_t shares_timed;       /* The shares that have had block_sender_release_by(). */
     bool awaits_bodies;          /* Set before each flush: no request of these rows is complete. */
     struct block_series *series; /* Owned: by handle. */
     uint32_t series_count, series_capacity;
     struct bytes fresh_rows; /* Where each row of a fresh series came from. */
+
+    /* Gathering. */
+    /* Runs on the shard's worker, and calls block_sender_gather(). NULL: this is that worker. */
+    void (*gather)(struct worker *worker, void *batch);
+    bool has_prompt_writers;      /* Set before each flush. */
+    struct block_batch batch;     /* This sender's own. */
+    struct block_batch *gathered; /* Those of other workers whose rows are in the builder. */
+    struct block_batch *finished; /* Those that wait for block_sender_return(). */
 
     /* What the shard refused. */
     struct answer last_refusal; /* Code ERR_OK: a block was stored since. */
@@ -135,10 +171,16 @@ MUST_CHECK enum err block_sender_cut(struct block_sender *sender);
  * ERR_NO_MEMORY. */
 MUST_CHECK enum err block_sender_row(struct block_sender *sender, struct ingest_request *request,
                                      uint32_t handle, uint32_t line);
+/** Some rows in the builder must leave by this time. */
+static inline void block_sender_release_by(struct block_sender *sender, uint64_t release_ms)
+{
+    if (release_ms < sender->release_ms)
+        sender->release_ms = release_ms;
+}
 /** Until when the next wave waits for this sender; 0 or a past time: it does not. */
 static inline uint64_t block_sender_wave_end(const struct block_sender *sender)
 {
-    return sender->sender.sent > 0 ? sender->wave_end_ms : 0;
+    return sender->sender.sent > 0 || sender->batch.is_in_flight ? sender->wave_end_ms : 0;
 }
 /** To be called at the end of a turn: cut and send the blocks that are due. `wave_end_ms` is the
  * latest block_sender_wave_end() of the worker's senders, before any of them was flushed. Returns
@@ -146,5 +188,13 @@ static inline uint64_t block_sender_wave_end(const struct block_sender *sender)
 uint64_t block_sender_flush(struct block_sender *sender, uint64_t now_ms, uint64_t wave_end_ms);
 /** Bytes in the builder and in all blocks. */
 uint64_t block_sender_bytes(const struct block_sender *sender);
+
+/** Add the rows of another worker. The batch enters `finished` once they are stored, or will not be
+ * sent again. */
+void block_sender_gather(struct block_sender *sender, struct block_batch *batch);
+/** Return a batch that the caller has taken from `finished`. */
+void block_sender_return(struct block_sender *sender, struct block_batch *batch);
+/** The worker sends no more: return all batches of others, if necessary with ERR_CANCELED. */
+void block_sender_close(struct block_sender *sender);
 
 #endif

@@ -92,6 +92,7 @@ struct ingest_request {
     uint32_t uncharged_rows;
     uint64_t began_ns;            /* By clk_now_ns(). */
     struct prompt_writer *writer; /* As in struct ingest_options. */
+    uint64_t release_ms;          /* Until when its rows may wait for others; 0: they may not. */
     int64_t time_unit_ns;
     bool is_stream;
     int64_t now_ns;    /* The timestamp for rows without one: site_time_now(). */

@@ -7,8 +7,9 @@
  * all.
  *
  * A connection is *prompt* if each of its last PROMPT_WRITERS_STREAK writes followed the previous
- * response within the time that the previous write had taken, and within PROMPT_WRITERS_WAIT_MS.
- * Nobody waits for any other connection, such as a device that writes on a schedule.
+ * response within the time that the previous write had taken, and within
+ * PROMPT_WRITERS_WAIT_MS_MAX. Nobody waits for any other connection, such as a device that writes
+ * on a schedule.
  *
  * Owner    The connection embeds its prompt_writer, and may free it at any time.
  * Thread   The worker's. Zeroed structs are valid.
@@ -18,9 +19,13 @@
 
 #include <stdint.h>
 
+#include "node/write/ingest/quiet_writers.h"
+
 enum {
     PROMPT_WRITERS_STREAK = 4,
-    PROMPT_WRITERS_WAIT_MS = 2, /* How long to wait after the last response to a prompt writer. */
+    /* A wave waits for a prompt writer as long as its last write took, within these limits. */
+    PROMPT_WRITERS_WAIT_MS = 2,
+    PROMPT_WRITERS_WAIT_MS_MAX = 10,
 };
 
 /** One connection. */
@@ -28,6 +33,7 @@ struct prompt_writer {
     uint64_t due_ns; /* A write is prompt until this time; 0: the last write has no response yet. */
     uint32_t streak; /* Prompt writes in a row, up to PROMPT_WRITERS_STREAK. */
     uint32_t period; /* The period in which it was counted as expected; 0: it is not. */
+    struct quiet_writer quiet;
 };
 
 /** The connections of one worker. */
@@ -44,6 +50,11 @@ void prompt_writers_begin(struct prompt_writers *writers, struct prompt_writer *
  * `until_ms`. */
 void prompt_writers_respond(struct prompt_writers *writers, struct prompt_writer *writer,
                             uint64_t began_ns, uint64_t now_ns, uint64_t now_ms);
+
+/** The same pair for a writer that is known to be prompt, such as another worker. */
+void prompt_writers_arrive(struct prompt_writers *writers, struct prompt_writer *writer);
+void prompt_writers_expect(struct prompt_writers *writers, struct prompt_writer *writer,
+                           uint64_t took_ms, uint64_t now_ms);
 
 /** Until when to wait for more writes; 0 or a past time: none is expected. */
 static inline uint64_t prompt_writers_until(const struct prompt_writers *writers)

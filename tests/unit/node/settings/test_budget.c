@@ -55,10 +55,10 @@ Test(budget, the_seal_size_is_the_one_at_which_shards_seal)
     cr_assert_eq(options.storage.seal_bytes, budget_bytes(48 * MIB, BUDGET_HEADS) / 4 / 2);
 }
 
-Test(budget, there_are_no_more_workers_than_raft_groups)
+Test(budget, workers_do_not_depend_on_the_shards)
 {
     parse(256, 4, "workers: 64\n");
-    cr_assert_eq(options.workers, 5);
+    cr_assert_eq(options.workers, 64);
 }
 
 Test(budget, what_is_set_aside_for_connections_is_taken_from_the_others)

@@ -5,6 +5,7 @@
 #include <criterion/criterion.h>
 #include <stdint.h>
 
+#include "node/worker/mail_queue.h"
 #include "node/worker/worker.h"
 
 enum { MAILS = 5000 }; /* Several times what a mailbox has space for. */
@@ -77,4 +78,16 @@ Test(worker, mail_that_is_on_its_way_at_the_end_is_run)
     post(0, MAILS);
     worker_empty_mail(&workers[1]);
     cr_assert_eq(next, MAILS);
+}
+
+Test(worker, queued_mail_leaves_at_the_end_of_the_turn_and_is_not_overtaken)
+{
+    mail_queue_add(&workers[0], &workers[1], take, NULL);
+    post(1, 2);
+    worker_take_mail(&workers[1]);
+    cr_assert_eq(next + rings, 0);
+    worker_send_mail(&workers[0]);
+    worker_take_mail(&workers[1]);
+    cr_assert_eq(next, 3);
+    cr_assert_eq(rings, 1);
 }

@@ -15,7 +15,7 @@
 #include "storage/producers.h"
 #include "tests/support/seed.h"
 
-enum { REQUESTS_MAX = 4096, SENT_MAX = 64, PRODUCER = 77 };
+enum { REQUESTS_MAX = 8 * BLOCK_SENDER_POINTS_SMALL, SENT_MAX = 64, PRODUCER = 77 };
 
 /* ---- What the sender calls ------------------------------------------------------------------ */
 
@@ -227,13 +227,13 @@ Test(block_sender, batches_what_comes_while_a_block_is_under_way)
     flush_later(0);
     expect_sent(0, 1, 2);
     cr_assert_eq(view_of(sent[0]->entry).header.rows, 3);
-    add_rows(BLOCK_SENDER_ROWS_SMALL);
+    add_rows(BLOCK_SENDER_POINTS_SMALL);
     flush_later(0);
     expect_sent(1, 1, 3);
     answer(1, ERR_OK);
     answer(0, ERR_OK);
     expect_told(3, ERR_OK);
-    expect_told(3 + BLOCK_SENDER_ROWS_SMALL, ERR_OK);
+    expect_told(3 + BLOCK_SENDER_POINTS_SMALL, ERR_OK);
     block_sender_fini(&sender);
 }
 
@@ -305,7 +305,7 @@ Test(block_sender, paced_rows_leave_at_their_release_even_beside_a_block_in_flig
 Test(block_sender, a_large_block_neither_waits_for_a_wave_nor_begins_one)
 {
     open_sender();
-    add_rows(BLOCK_SENDER_ROWS_SMALL - 1);
+    add_rows(BLOCK_SENDER_POINTS_SMALL - 1);
     cr_assert_eq(block_sender_flush(&sender, now_ms, now_ms + 5), now_ms + 5);
     cr_assert_eq(sent_count, 0);
     add_rows(1);
@@ -338,7 +338,7 @@ Test(block_sender, asks_for_a_turn_when_a_retry_is_due)
 static void fill_window(void)
 {
     for (unsigned i = 0; i < BLOCK_SENDER_WINDOW; i++) {
-        add_rows(BLOCK_SENDER_ROWS_SMALL);
+        add_rows(BLOCK_SENDER_POINTS_SMALL);
         flush_later(0);
     }
     cr_assert_eq(sent_count, BLOCK_SENDER_WINDOW);
@@ -348,7 +348,7 @@ Test(block_sender, sends_no_more_than_its_window)
 {
     open_sender();
     fill_window();
-    add_rows(BLOCK_SENDER_ROWS_SMALL);
+    add_rows(BLOCK_SENDER_POINTS_SMALL);
     flush_later(0);
     cr_assert_eq(sent_count, BLOCK_SENDER_WINDOW);
     while (sent_count > 0)
@@ -470,20 +470,20 @@ Test(block_sender, an_empty_block_takes_the_number_of_one_refused_for_good)
     open_sender();
     fill_window();
     answer(1, ERR_INVALID);
-    expect_told(BLOCK_SENDER_ROWS_SMALL, ERR_INVALID);
+    expect_told(BLOCK_SENDER_POINTS_SMALL, ERR_INVALID);
     answer(0, ERR_TIMEOUT);
     while (sent_count > 0)
         answer(0, ERR_SEQUENCE);
     flush_after_refusal();
     for (unsigned i = 0; i < BLOCK_SENDER_WINDOW - 1; i++) {
         expect_sent(i, 1, i + 2);
-        cr_assert_eq(view_of(sent[i]->entry).header.rows, i == 0 ? 0 : BLOCK_SENDER_ROWS_SMALL);
+        cr_assert_eq(view_of(sent[i]->entry).header.rows, i == 0 ? 0 : BLOCK_SENDER_POINTS_SMALL);
     }
     while (sent_count > 0)
         answer(0, ERR_OK);
     expect_told(0, ERR_OK);
-    expect_told(BLOCK_SENDER_ROWS_SMALL, ERR_INVALID);
-    expect_told(2 * BLOCK_SENDER_ROWS_SMALL, ERR_OK);
+    expect_told(BLOCK_SENDER_POINTS_SMALL, ERR_INVALID);
+    expect_told(2 * BLOCK_SENDER_POINTS_SMALL, ERR_OK);
     block_sender_fini(&sender);
 }
 
@@ -497,7 +497,7 @@ Test(block_sender, what_comes_before_a_block_that_is_done_is_done)
     answer(0, ERR_CANCELED);
     flush_later(100);
     expect_told(0, ERR_OK);
-    expect_told(BLOCK_SENDER_ROWS_SMALL, ERR_OK);
+    expect_told(BLOCK_SENDER_POINTS_SMALL, ERR_OK);
     cr_assert_eq(sent_count, 1);
     expect_sent(0, 1, 4);
     answer(0, ERR_OK);
@@ -508,7 +508,7 @@ Test(block_sender, tells_requests_after_a_time_and_goes_on_with_what_it_sent)
 {
     open_sender();
     fill_window();
-    add_rows(2 * BLOCK_SENDER_ROWS_SMALL); /* Never sent. */
+    add_rows(2 * BLOCK_SENDER_POINTS_SMALL); /* Never sent. */
     answer(0, ERR_UNAVAILABLE);
     while (sent_count > 0)
         answer(0, ERR_TIMEOUT);
@@ -855,11 +855,13 @@ Test(block_sender, nothing_is_lost_or_stored_twice_whatever_happens_on_the_way)
 
     holds_openings = true;
     open_sender();
-    while (request_count < REQUESTS_MAX - 64) {
+    while (request_count < 4000) {
         unsigned rows = (unsigned)seed_below(&chance, 3) * 20;
 
         for (unsigned i = 0; i < rows && try_row(i % 8, 5) == ERR_OK; i++)
             continue;
+        if (seed_below(&chance, 6) == 0) /* As a large block is, beside those in flight. */
+            cr_assert_eq(block_sender_cut(&sender), ERR_OK);
         flush_later(seed_below(&chance, 30) == 0 ? 4000 : seed_below(&chance, 50));
         if (sent_count > 0)
             one_event(&chance);

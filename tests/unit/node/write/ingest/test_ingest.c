@@ -171,14 +171,14 @@ Test(ingest, a_wave_waits_for_a_prompt_writer_but_not_for_long)
         (void)turn_now();
         give(begin(false), "t v=1i 2", true);
         answer_block();
-        cr_assert_eq(turn_now(), now_ms + PROMPT_WRITERS_WAIT_MS);
+        cr_assert_leq(turn_now(), now_ms + PROMPT_WRITERS_WAIT_MS_MAX);
         cr_assert_eq(sent_count, 0);
 
         if (returns) {
             cr_assert_eq(decode_lines_begin(ingest, &options, done_cb, NULL, &request), ERR_OK);
             give(request, "t v=2i 3", true);
         } else {
-            now_ms += PROMPT_WRITERS_WAIT_MS;
+            now_ms += PROMPT_WRITERS_WAIT_MS_MAX;
         }
         (void)turn_now();
         cr_assert_eq(sent_count, 1);

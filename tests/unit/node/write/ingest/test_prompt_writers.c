@@ -58,7 +58,7 @@ Test(prompt_writers, nobody_waits_for_a_writer_that_pauses_longer_than_a_commit_
         cr_assert_not(is_waiting());
     }
     for (int i = 0; i < 3 * PROMPT_WRITERS_STREAK; i++) {
-        write_all(&writer, 1, WAIT_US + 1, 10 * WAIT_US);
+        write_all(&writer, 1, PROMPT_WRITERS_WAIT_MS_MAX * 1000 + 1, 10 * WAIT_US);
         cr_assert_not(is_waiting());
     }
 }
@@ -85,4 +85,16 @@ Test(prompt_writers, a_connection_with_several_writes_in_flight_is_not_prompt)
     prompt_writers_begin(&writers, &writer, now_us * 1000);
     write_all(&writer, 1, 1, COMMIT_US);
     cr_assert_not(is_waiting());
+}
+
+Test(prompt_writers, the_wait_grows_with_the_time_of_a_write_up_to_a_limit)
+{
+    struct prompt_writer writer = {0};
+
+    become_prompt(&writer, 1);
+    cr_assert_eq(prompt_writers_until(&writers), now_us / 1000 + PROMPT_WRITERS_WAIT_MS);
+    write_all(&writer, 1, 50, 5000);
+    cr_assert_eq(prompt_writers_until(&writers), now_us / 1000 + 5);
+    write_all(&writer, 1, 4000, 1000000);
+    cr_assert_eq(prompt_writers_until(&writers), now_us / 1000 + PROMPT_WRITERS_WAIT_MS_MAX);
 }

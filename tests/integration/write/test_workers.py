@@ -1,0 +1,81 @@
+"""Many workers: their rows share blocks, and the writes of quiet connections share commits."""
+import concurrent.futures
+import contextlib
+import threading
+import time
+
+import pytest
+
+from harness import wait_until
+from harness.messages import Device, aggregate
+
+GATHERED = "millrace_ingest_gathered_rows_total"
+DELAYED = "millrace_ingest_delayed_requests_total"
+
+
+def connect(stack, node):
+    device = stack.enter_context(Device(node))
+    wait_until(lambda: device.use("plant").code == 0, "the database is not selected")
+    return device
+
+
+def store(device, *lines):
+    wait_until(lambda: all(response.code == 0 for response in device.write(*lines)), "the rows are not stored")
+
+
+@pytest.mark.parametrize("shards", [2, 6])  # One worker has the groups, or two have.
+def test_sixteen_workers_keep_every_row_and_its_order_while_a_leader_is_killed(make_cluster, shards):
+    cluster = make_cluster(shards=shards, workers=16).start()
+    leader = cluster.wait_leader()
+    others = [node for node in cluster.nodes if node is not leader]
+    assert leader.status()["workers"] == 16
+    rounds, stop = [0] * 12, threading.Event()
+
+    def write(number, device):
+        while not stop.is_set():  # All write the same series, and each row replaces the one before it.
+            stamp = rounds[number] * len(rounds) + number
+            store(device, *(f"load_rows,id={series} f0={value}i {stamp}"
+                            for series in (*range(4), f"new{rounds[number] // 4}") for value in (7, 1)))
+            rounds[number] += 1
+
+    def wait_rounds():
+        target = [each + 8 for each in rounds]
+        wait_until(lambda: all(now >= then for now, then in zip(rounds, target)), "the writers are stuck")
+
+    with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(len(rounds)) as pool:
+        try:
+            writers = [pool.submit(write, n, connect(stack, others[n % 2])) for n in range(len(rounds))]
+            wait_rounds()
+            leader.kill()
+            wait_rounds()
+        finally:
+            stop.set()
+    for writer in writers:
+        writer.result()
+    assert sum(node.metric(GATHERED) for node in others) > 0
+    leader.start()
+    cluster.wait_ready()
+    cluster.wait_equal()
+    assert aggregate(cluster, "plant", "count") == aggregate(cluster, "plant", "sum") == 5 * sum(rounds)
+
+
+def test_quiet_devices_are_delayed_by_default_and_not_with_the_setting_off(make_cluster):
+    default, off = clusters = [make_cluster(nodes=1, shards=1, settings=settings).start()
+                               for settings in ("", "log: {commit_delay: 0}\n")]
+    rows = []
+
+    def report():
+        time.sleep(0.2)
+        for device in devices:
+            rows.append(f"load_rows f0=1i {len(rows)}")
+            device.send({0: rows[-1]})
+        assert all(device.responses([0])[0].code == 0 for device in devices)
+        return default.nodes[0].metric(DELAYED) > 2 * len(devices)
+
+    with contextlib.ExitStack() as stack:
+        devices = [connect(stack, cluster.nodes[0]) for cluster in clusters for _ in range(40)]
+        for device in devices[0], devices[-1]:
+            store(device, "load_rows f0=1i -1")
+        wait_until(report, "no write is delayed")
+    assert off.nodes[0].metric(DELAYED) == 0
+    assert [aggregate(cluster, "plant", "count") for cluster in clusters] == [len(rows) // 2 + 1] * 2
