@@ -31,8 +31,9 @@ static void put_budgets(struct bytes *out, const char *name, const char *help,
                         uint64_t (*value)(enum budget budget))
 {
     /* The use of the other budgets is not counted (node/worker/memory.h). */
-    static const enum budget counted[] = {BUDGET_FRAMES,  BUDGET_INGEST,  BUDGET_HEADS,
-                                          BUDGET_CATALOG, BUDGET_RESULTS, BUDGET_AGGREGATES};
+    static const enum budget counted[] = {BUDGET_FRAMES,    BUDGET_INGEST,       BUDGET_HEADS,
+                                          BUDGET_CATALOG,   BUDGET_SERIES_CACHE, BUDGET_RESULTS,
+                                          BUDGET_AGGREGATES};
 
     metric_put_header(out, name, "gauge", help);
     for (size_t i = 0; i < sizeof counted / sizeof *counted; i++)

@@ -6,197 +6,38 @@
 
 #include "client/common/formats/line_text.h"
 #include "storage/base/bytes.h"
+#include "storage/base/check.h"
+#include "storage/base/integers.h"
 #include "storage/block/block.h"
 
-enum { FETCH_AHEAD = 4 }; /* Series. */
+enum {
+    FETCH_AHEAD = 4, /* Series. */
+    CHUNK_BYTES = 32 * 1024,
+    RECENT_PARTS = 16,  /* This fraction of the chunks is newer than the usual victim. */
+    OLDEST_EVERY = 16,  /* One of so many victims is the oldest chunk. */
+    EVICTIONS_MAX = 32, /* Chunks that one call evicts. */
+};
 
-void series_cache_init(struct series_cache *cache, uint64_t bytes_max)
+static struct cached_series *entry_at(const struct series_cache *cache, uint32_t at)
 {
-    *cache = (struct series_cache){.bytes_max = bytes_max};
+    return &cache->chunks[at / CACHE_CHUNK].entries[at % CACHE_CHUNK];
 }
 
-static struct cached_series *series_at(const struct series_cache *cache, uint32_t at)
+static struct slice head_of(const struct cached_series *entry)
 {
-    return &cache->chunks[at / CACHE_CHUNK][at % CACHE_CHUNK];
+    return (struct slice){entry->head, entry->head_size};
 }
 
-static void free_tables(struct series_cache *cache)
+static uint64_t head_hash(struct slice database, struct slice head)
 {
-    for (uint32_t i = 0; i < CACHE_TABLE_LISTS; i++) {
-        while (cache->tables[i] != NULL) {
-            struct cached_table *table = cache->tables[i];
-
-            cache->tables[i] = table->next;
-            for (uint32_t f = 0; f < table->field_count; f++)
-                free(table->fields[f].name);
-            free(table->fields);
-            free(table->key);
-            free(table);
-        }
-    }
+    return key_hash(head.data, head.size) ^ (key_hash(database.data, database.size) << 1);
 }
 
-static void forget_all(struct series_cache *cache)
+/* ---- Tables -------------------------------------------------------------------------------- */
+
+static struct cached_table **list_of(struct series_cache *cache, const char *key, size_t key_size)
 {
-    for (uint32_t i = 0; i < cache->count; i++)
-        free(series_at(cache, i)->head);
-    for (uint32_t i = 0; i < CACHE_CHUNKS_MAX; i++) {
-        free(cache->chunks[i]);
-        cache->chunks[i] = NULL;
-    }
-    free_tables(cache);
-    free(cache->slots);
-    free(cache->key_slots);
-    cache->slots = cache->key_slots = NULL;
-    cache->capacity = 0;
-    cache->count = 0;
-    cache->bytes = 0;
-    cache->generation++;
-}
-
-void series_cache_fini(struct series_cache *cache)
-{
-    forget_all(cache);
-}
-
-void series_cache_limit(struct series_cache *cache, uint64_t bytes_max)
-{
-    if (bytes_max < cache->bytes_max && bytes_max < cache->bytes)
-        forget_all(cache);
-    cache->bytes_max = bytes_max;
-}
-
-void series_cache_follow(struct series_cache *cache, uint64_t forgets)
-{
-    if (cache->forgets != forgets)
-        forget_all(cache);
-    cache->forgets = forgets;
-}
-
-/* ---- Series -------------------------------------------------------------------------------- */
-
-static uint32_t head_hash(struct slice database, struct slice head)
-{
-    return (uint32_t)(key_hash(head.data, head.size) ^
-                      (key_hash(database.data, database.size) << 1));
-}
-
-static inline bool is_series(const struct cached_series *series, struct slice database,
-                             struct slice head)
-{
-    return slice_equal_short((struct slice){series->head, series->head_size}, head) &&
-           slice_equal_short(series->table->database, database);
-}
-
-static struct cached_slot *find_slot(const struct series_cache *cache, uint32_t hash,
-                                     struct slice database, struct slice head)
-{
-    uint32_t at = hash & (cache->capacity - 1);
-
-    for (; cache->slots[at].number != 0; at = (at + 1) & (cache->capacity - 1)) {
-        if (cache->slots[at].hash == hash &&
-            is_series(series_at(cache, cache->slots[at].number - 1), database, head))
-            break;
-    }
-    return &cache->slots[at];
-}
-
-static struct cached_slot *find_key_slot(const struct series_cache *cache, uint32_t hash,
-                                         struct slice key)
-{
-    uint32_t at = hash & (cache->capacity - 1);
-
-    for (; cache->key_slots[at].number != 0; at = (at + 1) & (cache->capacity - 1)) {
-        const struct cached_series *series = series_at(cache, cache->key_slots[at].number - 1);
-
-        if (cache->key_slots[at].hash == hash &&
-            slice_equal((struct slice){cached_series_key(series), series->key_size}, key))
-            break;
-    }
-    return &cache->key_slots[at];
-}
-
-struct cached_series *series_cache_find(struct series_cache *cache, struct slice database,
-                                        struct slice head)
-{
-    uint32_t at = cache->next_at;
-    struct cached_series *series;
-
-    if (cache->count == 0)
-        return NULL;
-    if (!cache->in_turn || at >= cache->count || !is_series(series_at(cache, at), database, head)) {
-        const struct cached_slot *slot =
-            find_slot(cache, head_hash(database, head), database, head);
-
-        if (slot->number == 0)
-            return NULL;
-        at = slot->number - 1;
-        cache->in_turn = at == cache->next_at;
-    } else if (at + 2 * FETCH_AHEAD < cache->count) {
-        __builtin_prefetch(series_at(cache, at + 2 * FETCH_AHEAD));
-        __builtin_prefetch(series_at(cache, at + FETCH_AHEAD)->head);
-    }
-    cache->next_at = at + 1;
-    series = series_at(cache, at);
-    return __builtin_expect(series->first_at == at, 1) ? series
-                                                       : series_at(cache, series->first_at);
-}
-
-struct cached_series *series_cache_by_tag(const struct series_cache *cache, uint64_t tag)
-{
-    if (tag >> 32 != cache->generation || (uint32_t)tag >= cache->count)
-        return NULL;
-    return series_at(cache, (uint32_t)tag);
-}
-
-/* Move the slots of `old` into the empty `slots`, and free it. Returns `slots`. */
-static struct cached_slot *move_slots(struct cached_slot *old, uint32_t old_capacity,
-                                      struct cached_slot *slots, uint32_t capacity)
-{
-    for (uint32_t i = 0; i < old_capacity; i++) {
-        uint32_t at = old[i].hash & (capacity - 1);
-
-        if (old[i].number == 0)
-            continue;
-        while (slots[at].number != 0)
-            at = (at + 1) & (capacity - 1);
-        slots[at] = old[i];
-    }
-    free(old);
-    return slots;
-}
-
-static enum err grow(struct series_cache *cache)
-{
-    uint32_t capacity = cache->capacity == 0 ? 1024 : cache->capacity * 2;
-    struct cached_slot *slots = calloc(capacity, sizeof *slots);
-    struct cached_slot *key_slots = calloc(capacity, sizeof *slots);
-
-    if (slots == NULL || key_slots == NULL) {
-        free(slots);
-        free(key_slots);
-        return err_set(ERR_NO_MEMORY, "a cache of %u series", capacity);
-    }
-    cache->slots = move_slots(cache->slots, cache->capacity, slots, capacity);
-    cache->key_slots = move_slots(cache->key_slots, cache->capacity, key_slots, capacity);
-    cache->bytes += 2 * sizeof *slots * (capacity - cache->capacity);
-    cache->capacity = capacity;
-    return ERR_OK;
-}
-
-/* Find memory for another series. */
-static enum err take_place(struct series_cache *cache, struct cached_series **ret_series)
-{
-    struct cached_series **chunk = &cache->chunks[cache->count / CACHE_CHUNK];
-
-    if (*chunk == NULL) {
-        *chunk = calloc(CACHE_CHUNK, sizeof **chunk);
-        if (*chunk == NULL)
-            return err_set(ERR_NO_MEMORY, "a cache of %u series", cache->count);
-        cache->bytes += CACHE_CHUNK * sizeof **chunk;
-    }
-    *ret_series = series_at(cache, cache->count);
-    return ERR_OK;
+    return &cache->tables[key_hash(key, key_size) % CACHE_TABLE_LISTS];
 }
 
 static void name_table(struct cached_table *table)
@@ -210,7 +51,7 @@ static void name_table(struct cached_table *table)
 static enum err find_table(struct series_cache *cache, const char *key, size_t key_size,
                            struct cached_table **ret_table)
 {
-    struct cached_table **list = &cache->tables[key_hash(key, key_size) % CACHE_TABLE_LISTS];
+    struct cached_table **list = list_of(cache, key, key_size);
     struct cached_table *table = *list;
 
     while (table != NULL && (table->key_size != key_size || memcmp(table->key, key, key_size) != 0))
@@ -232,6 +73,280 @@ static enum err find_table(struct series_cache *cache, const char *key, size_t k
     return ERR_OK;
 }
 
+/* Free the table that `link` points to, and take it out of its list. */
+static void free_table(struct series_cache *cache, struct cached_table **link)
+{
+    struct cached_table *table = *link;
+
+    *link = table->next;
+    for (uint32_t i = 0; i < table->field_count; i++) {
+        cache->bytes -= table->fields[i].name_size;
+        free(table->fields[i].name);
+    }
+    cache->bytes -= sizeof *table + table->key_size + table->field_capacity * sizeof *table->fields;
+    free(table->fields);
+    free(table->key);
+    free(table);
+}
+
+static void release_table(struct series_cache *cache, struct cached_table *table)
+{
+    struct cached_table **link;
+
+    if (--table->entry_count > 0)
+        return;
+    link = list_of(cache, table->key, table->key_size);
+    while (*link != table)
+        link = &(*link)->next;
+    free_table(cache, link);
+}
+
+/* ---- Indexes ------------------------------------------------------------------------------- */
+
+/* All parts fill at the same rate. Each keeps a different reserve, so they grow one at a time. */
+static enum err reserve_slot(struct series_cache *cache, struct key_index *parts, uint64_t hash)
+{
+    uint32_t number = (uint32_t)(hash % CACHE_INDEX_PARTS);
+    struct key_index *part = &parts[number];
+    size_t before = key_index_bytes(part);
+    enum err err = key_index_reserve(part, 1 + part->used / 2 * number / CACHE_INDEX_PARTS);
+
+    cache->bytes += key_index_bytes(part) - before;
+    return err;
+}
+
+static void free_part(struct series_cache *cache, struct key_index *part)
+{
+    cache->bytes -= key_index_bytes(part);
+    key_index_fini(part);
+}
+
+/* A part that is mostly empty is rebuilt, so that it leaves a lowered limit to the entries. */
+static void remove_slot(struct series_cache *cache, struct key_index *parts, uint64_t hash,
+                        uint32_t at)
+{
+    struct key_index *part = &parts[hash % CACHE_INDEX_PARTS], smaller = {0};
+
+    key_index_remove(part, hash, at);
+    if (part->used >= part->capacity / 8 || key_index_reserve(&smaller, 2 * part->used) != ERR_OK)
+        return;
+    for (uint32_t i = 0; i < part->capacity; i++) {
+        if (part->slots[i].number != KEY_INDEX_NONE)
+            key_index_add(&smaller, (uint64_t)part->slots[i].hash_bits << 8, part->slots[i].number);
+    }
+    free_part(cache, part);
+    *part = smaller;
+    cache->bytes += key_index_bytes(part);
+}
+
+/* ---- Eviction ------------------------------------------------------------------------------ */
+
+/* A chunk's rank is its index in `by_age`. */
+static struct cached_chunk *chunk_of_rank(const struct series_cache *cache, uint32_t rank)
+{
+    CHECK(rank < cache->live_count);
+    return &cache->chunks[cache->by_age[rank]];
+}
+
+static bool is_in_use(const struct series_cache *cache, const struct cached_chunk *chunk)
+{
+    for (uint32_t i = 0; i < chunk->count; i++) {
+        if (cache->in_use(cache->ctx, &chunk->entries[i]))
+            return true;
+    }
+    return false;
+}
+
+static void free_chunk(struct series_cache *cache, struct cached_chunk *chunk)
+{
+    cache->bytes -= chunk->size;
+    cache->count -= chunk->count;
+    free(chunk->entries);
+    *chunk = (struct cached_chunk){0};
+}
+
+static void evict(struct series_cache *cache, uint32_t rank)
+{
+    struct cached_chunk *chunk = chunk_of_rank(cache, rank);
+    uint32_t number = cache->by_age[rank];
+
+    cache->generation += is_in_use(cache, chunk);
+    for (uint32_t i = 0; i < chunk->count; i++) {
+        const struct cached_series *entry = &chunk->entries[i];
+        uint32_t at = number * CACHE_CHUNK + i;
+
+        remove_slot(cache, cache->by_head, head_hash(entry->table->database, head_of(entry)), at);
+        if (series_cache_by_tag(cache, entry->tag) == entry)
+            remove_slot(cache, cache->by_key, key_hash(cached_series_key(entry), entry->key_size),
+                        at);
+        release_table(cache, entry->table);
+    }
+    free_chunk(cache, chunk);
+    cache->live_count--;
+    memmove(&cache->by_age[rank], &cache->by_age[rank + 1],
+            (cache->live_count - rank) * sizeof *cache->by_age);
+    cache->by_age[cache->live_count] = number;
+}
+
+/* Return the rank of the chunk to evict for a new one. */
+static uint32_t choose_victim(const struct series_cache *cache)
+{
+    uint32_t count = cache->live_count;
+
+    if (cache->overflows % OLDEST_EVERY == 0)
+        return 0;
+    for (uint32_t age = count / RECENT_PARTS + 1; age < count; age *= 2) {
+        if (!is_in_use(cache, chunk_of_rank(cache, count - age)))
+            return count - age;
+    }
+    return 0;
+}
+
+/* Evict chunks until a new one of `size` bytes fits. Losing a series that is in use is expensive
+ * for the owner, so in that case evict enough for the next few chunks too. */
+static void make_space(struct series_cache *cache, size_t size)
+{
+    uint32_t generation = cache->generation;
+
+    for (uint32_t i = 0; i < EVICTIONS_MAX && cache->live_count > 0; i++) {
+        uint64_t spare = cache->generation == generation ? 0 : cache->bytes_max / RECENT_PARTS;
+
+        if (cache->bytes + size + spare <= cache->bytes_max && cache->live_count < CACHE_CHUNKS_MAX)
+            return;
+        cache->overflows++;
+        evict(cache, choose_victim(cache));
+    }
+}
+
+static void forget_all(struct series_cache *cache)
+{
+    for (uint32_t i = 0; i < cache->chunk_count; i++)
+        free_chunk(cache, &cache->chunks[i]);
+    for (uint32_t i = 0; i < CACHE_TABLE_LISTS; i++) {
+        while (cache->tables[i] != NULL)
+            free_table(cache, &cache->tables[i]);
+    }
+    for (uint32_t i = 0; i < CACHE_INDEX_PARTS; i++) {
+        free_part(cache, &cache->by_head[i]);
+        free_part(cache, &cache->by_key[i]);
+    }
+    CHECK(cache->count == 0);
+    CHECK(cache->bytes == 0);
+    cache->chunk_count = cache->live_count = 0;
+    cache->in_turn = false;
+    cache->generation++;
+}
+
+/* ---- Life cycle ---------------------------------------------------------------------------- */
+
+void series_cache_init(struct series_cache *cache, uint64_t bytes_max,
+                       series_cache_in_use_cb in_use, const void *ctx)
+{
+    *cache = (struct series_cache){.bytes_max = bytes_max, .in_use = in_use, .ctx = ctx};
+}
+
+void series_cache_fini(struct series_cache *cache)
+{
+    forget_all(cache);
+    free(cache->chunks);
+    free(cache->by_age);
+}
+
+/* Indexes and tables grow while a chunk fills. That small excess is left to make_space(), because
+ * evicting the oldest chunk for it each time would defeat the choice of victims. */
+static bool is_too_large(const struct series_cache *cache)
+{
+    return cache->live_count > 1 && cache->bytes - cache->bytes / 32 > cache->bytes_max;
+}
+
+bool series_cache_limit(struct series_cache *cache, uint64_t bytes_max)
+{
+    cache->bytes_max = bytes_max;
+    for (uint32_t i = 0; i < EVICTIONS_MAX && is_too_large(cache); i++)
+        evict(cache, 0);
+    return !is_too_large(cache);
+}
+
+void series_cache_follow(struct series_cache *cache, uint64_t forgets)
+{
+    if (cache->forgets != forgets)
+        forget_all(cache);
+    cache->forgets = forgets;
+}
+
+/* ---- Finding series ------------------------------------------------------------------------ */
+
+/* Return the first entry of the series that the entry at this place names. NULL: that series is in
+ * another database, or its first entry was evicted. */
+static inline __attribute__((always_inline)) struct cached_series *
+series_at(const struct series_cache *cache, uint32_t at, struct slice database)
+{
+    struct cached_series *entry = entry_at(cache, at);
+
+    if (!slice_equal_short(entry->table->database, database))
+        return NULL;
+    return __builtin_expect(entry->tag % CACHE_PLACES == at, 1)
+               ? entry
+               : series_cache_by_tag(cache, entry->tag);
+}
+
+static inline struct cached_series *find_in_turn(const struct series_cache *cache,
+                                                 struct slice database, struct slice head)
+{
+    uint32_t at = cache->next_at, index = at % CACHE_CHUNK;
+    const struct cached_chunk *chunk = &cache->chunks[at / CACHE_CHUNK];
+
+    if (index >= chunk->count || !slice_equal_short(head_of(&chunk->entries[index]), head))
+        return NULL;
+    if (index + 2 * FETCH_AHEAD < chunk->count) {
+        __builtin_prefetch(&chunk->entries[index + 2 * FETCH_AHEAD]);
+        __builtin_prefetch(chunk->entries[index + FETCH_AHEAD].head);
+    }
+    return series_at(cache, at, database);
+}
+
+struct lookup {
+    const struct series_cache *cache;
+    struct slice database;
+};
+
+static struct slice head_at(const void *owner, uint32_t at)
+{
+    static const struct slice no_match = {"", SIZE_MAX};
+    const struct lookup *lookup = owner;
+
+    if (series_at(lookup->cache, at, lookup->database) == NULL)
+        return no_match;
+    return head_of(entry_at(lookup->cache, at));
+}
+
+static struct cached_series *find_by_hash(struct series_cache *cache, struct slice database,
+                                          struct slice head)
+{
+    uint64_t hash = head_hash(database, head);
+    uint32_t at = key_index_find(&cache->by_head[hash % CACHE_INDEX_PARTS],
+                                 &(struct lookup){cache, database}, head_at, head, hash);
+
+    if (at == KEY_INDEX_NONE)
+        return NULL;
+    cache->in_turn = at == cache->next_at || at % CACHE_CHUNK == 0;
+    cache->next_at = at + 1;
+    return series_cache_by_tag(cache, entry_at(cache, at)->tag);
+}
+
+struct cached_series *series_cache_find(struct series_cache *cache, struct slice database,
+                                        struct slice head)
+{
+    struct cached_series *series = cache->in_turn ? find_in_turn(cache, database, head) : NULL;
+
+    if (series == NULL)
+        return find_by_hash(cache, database, head);
+    cache->next_at++;
+    return series;
+}
+
+/* ---- Adding series ------------------------------------------------------------------------- */
+
 static enum err check_names(struct slice table, const struct tag *tags, size_t tag_count)
 {
     if (table.size == 0 || table.size > NAME_SIZE_MAX)
@@ -249,24 +364,89 @@ static enum err check_names(struct slice table, const struct tag *tags, size_t t
     return ERR_OK;
 }
 
-/* Enter a new entry into both hash tables. Returns the first entry of its series. */
-static struct cached_series *index_entry(struct series_cache *cache, struct cached_series *entry,
-                                         uint32_t shards)
+static enum err add_chunk(struct series_cache *cache, uint32_t size)
 {
-    struct slice database = entry->table->database, head = {entry->head, entry->head_size};
-    struct slice key = {cached_series_key(entry), entry->key_size};
-    uint64_t hash = key_hash(key.data, key.size);
-    uint32_t by_head = head_hash(database, head);
-    struct cached_slot *key_slot = find_key_slot(cache, (uint32_t)hash, key);
+    struct cached_series *entries = malloc(size);
 
+    if (entries == NULL ||
+        !ARRAY_GROW(cache->chunks, cache->chunk_capacity, cache->live_count, 16) ||
+        !ARRAY_GROW(cache->by_age, cache->by_age_capacity, cache->live_count, 16)) {
+        free(entries);
+        return err_set(ERR_NO_MEMORY, "a cache of %u series", cache->count);
+    }
+    if (cache->live_count == cache->chunk_count)
+        cache->by_age[cache->chunk_count++] = cache->live_count;
+    cache->chunks[cache->by_age[cache->live_count++]] = (struct cached_chunk){
+        .entries = entries, .serial = ++cache->serial, .size = size, .text_at = size};
+    cache->bytes += size;
+    return ERR_OK;
+}
+
+/* Ensure that the newest chunk can take an entry whose head and key have `text_size` bytes. Its
+ * last place stays unused, so that `next_at` never leaves the chunk. */
+static enum err reserve_entry(struct series_cache *cache, size_t text_size)
+{
+    size_t needed = sizeof(struct cached_series) + text_size;
+    uint32_t size = (uint32_t)max_u64(needed, CHUNK_BYTES);
+
+    if (cache->live_count > 0) {
+        const struct cached_chunk *chunk = chunk_of_rank(cache, cache->live_count - 1);
+
+        if (chunk->count < CACHE_CHUNK - 1 &&
+            chunk->count * sizeof *chunk->entries + needed <= chunk->text_at)
+            return ERR_OK;
+    }
+    make_space(cache, size);
+    return add_chunk(cache, size);
+}
+
+/* Append the entry that reserve_entry() has prepared for. */
+static struct cached_series *append_entry(struct series_cache *cache, struct slice head,
+                                          struct slice key, struct cached_table *table)
+{
+    uint32_t number = cache->by_age[cache->live_count - 1];
+    struct cached_chunk *chunk = &cache->chunks[number];
+    struct cached_series *entry = &chunk->entries[chunk->count];
+
+    chunk->text_at -= (uint32_t)(head.size + key.size);
+    *entry = (struct cached_series){
+        .tag = chunk->serial * CACHE_PLACES + (uint64_t)number * CACHE_CHUNK + chunk->count,
+        .head = (char *)chunk->entries + chunk->text_at,
+        .head_size = (uint32_t)head.size,
+        .key_size = (uint32_t)key.size,
+        .table = table,
+        .id = BLOCK_ID_NONE,
+    };
+    memcpy(entry->head, head.data, head.size);
+    memcpy(entry->head + head.size, key.data, key.size);
+    table->entry_count++;
+    chunk->count++;
     cache->count++;
-    cache->bytes += head.size + key.size;
-    *find_slot(cache, by_head, database, head) = (struct cached_slot){by_head, cache->count};
-    if (key_slot->number == 0)
-        *key_slot = (struct cached_slot){(uint32_t)hash, cache->count};
-    entry->shard = key_shard(hash, shards);
-    entry->first_at = key_slot->number - 1;
-    return series_at(cache, entry->first_at);
+    return entry;
+}
+
+static struct slice key_at(const void *owner, uint32_t at)
+{
+    const struct cached_series *entry = entry_at(owner, at);
+
+    return (struct slice){cached_series_key(entry), entry->key_size};
+}
+
+/* Enter a new entry into the indexes. Returns the first entry of its series. */
+static struct cached_series *index_entry(struct series_cache *cache, struct cached_series *entry,
+                                         uint64_t by_head, uint64_t by_key)
+{
+    struct key_index *keys = &cache->by_key[by_key % CACHE_INDEX_PARTS];
+    uint32_t at = (uint32_t)(entry->tag % CACHE_PLACES);
+    uint32_t first_at = key_index_find(keys, cache, key_at, key_at(cache, at), by_key);
+
+    key_index_add(&cache->by_head[by_head % CACHE_INDEX_PARTS], by_head, at);
+    if (first_at == KEY_INDEX_NONE) {
+        key_index_add(keys, by_key, at);
+        return entry;
+    }
+    entry->tag = entry_at(cache, first_at)->tag;
+    return entry_at(cache, first_at);
 }
 
 enum err series_cache_add(struct series_cache *cache, struct slice database, struct slice head,
@@ -274,10 +454,10 @@ enum err series_cache_add(struct series_cache *cache, struct slice database, str
                           uint32_t shards, struct cached_series **ret_series)
 {
     char key[KEY_SIZE_MAX];
-    struct cached_series *series = NULL;
+    struct cached_series *entry;
     struct cached_table *found = NULL;
     size_t key_size, table_key_size;
-    char *names;
+    uint64_t by_head = head_hash(database, head), by_key;
     enum err err = check_names(table, tags, tag_count);
 
     if (err != ERR_OK)
@@ -288,30 +468,19 @@ enum err series_cache_add(struct series_cache *cache, struct slice database, str
     table_key_size =
         /* A series key begins with its table key, so this changes no byte and returns its size. */
         key_write_table(database, table, key, sizeof key);
-    if (cache->bytes > cache->bytes_max || cache->count == CACHE_CHUNK * CACHE_CHUNKS_MAX)
-        forget_all(cache);
-    if (cache->count >= cache->capacity / 4 * 3)
-        err = grow(cache);
+    by_key = key_hash(key, key_size);
+    err = reserve_entry(cache, head.size + key_size);
+    if (err == ERR_OK)
+        err = reserve_slot(cache, cache->by_head, by_head);
+    if (err == ERR_OK)
+        err = reserve_slot(cache, cache->by_key, by_key);
     if (err == ERR_OK)
         err = find_table(cache, key, table_key_size, &found);
-    if (err == ERR_OK)
-        err = take_place(cache, &series);
-    names = err == ERR_OK ? malloc(head.size + key_size) : NULL;
-    if (err == ERR_OK && names == NULL)
-        err = err_set(ERR_NO_MEMORY, "a series' cache");
     if (err != ERR_OK)
         return err;
-    memcpy(names, head.data, head.size);
-    memcpy(names + head.size, key, key_size);
-    *series = (struct cached_series){
-        .tag = (uint64_t)cache->generation << 32 | cache->count,
-        .head = names,
-        .head_size = (uint32_t)head.size,
-        .key_size = (uint32_t)key_size,
-        .table = found,
-        .id = BLOCK_ID_NONE,
-    };
-    *ret_series = index_entry(cache, series, shards);
+    entry = append_entry(cache, head, (struct slice){key, key_size}, found);
+    entry->shard = key_shard(by_key, shards);
+    *ret_series = index_entry(cache, entry, by_head, by_key);
     return ERR_OK;
 }
 
@@ -341,6 +510,7 @@ enum err series_cache_add_field(struct series_cache *cache, struct cached_table 
 
         fields = realloc(table->fields, capacity * sizeof *fields);
         if (fields != NULL) {
+            cache->bytes += (capacity - table->field_capacity) * sizeof *fields;
             table->fields = fields;
             table->field_capacity = capacity;
         }
@@ -355,6 +525,6 @@ enum err series_cache_add_field(struct series_cache *cache, struct cached_table 
     memmove(fields + guess + 1, fields + guess, (table->field_count - guess) * sizeof *fields);
     fields[guess] = (struct cached_field){name, (uint32_t)field.size, (uint8_t)type};
     table->field_count++;
-    cache->bytes += sizeof *fields + field.size;
+    cache->bytes += field.size;
     return ERR_OK;
 }

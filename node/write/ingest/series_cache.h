@@ -12,19 +12,28 @@
  * Collectors send their series in the same order each time. While they do, the next series is tried
  * first, which needs no hash and reads memory in order.
  *
+ * EVICTION  Entries fill chunks in the order of their arrival, and a full cache evicts one chunk at
+ *           a time. Evicting the oldest would remove just the series that a collector sends next.
+ *           So the victim is usually a recent chunk, and only every 16th is the oldest, which
+ *           clears out series that have ended (ADR 157). A table leaves with its last series.
+ * IN USE    The owner says which series are in use, such as those in an unfinished block. Eviction
+ *           avoids them. If one is removed nevertheless, `generation` changes.
+ * Memory    About bytes_max, which is checked for each new chunk. A pointer from the cache is valid until the
+ *           next series_cache_add(), series_cache_limit() or series_cache_follow(). To refer to a
+ *           series for longer, keep its tag. While the tag is found, the series, its table and the
+ *           names of its fields have not moved.
  * Thread    The worker's.
- * Memory    At most bytes_max. When that is used up, the whole cache is emptied and fills again.
- *           Pointers from it are good until the next call that may add something.
  */
 #ifndef NODE_WRITE_INGEST_SERIES_CACHE_H
 #define NODE_WRITE_INGEST_SERIES_CACHE_H
 
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
+#include "storage/base/key_index.h"
 #include "storage/base/types.h"
 
 struct cached_field {
-    char *name; /* Owned. It keeps its address until the cache is emptied. */
+    char *name; /* Owned. It keeps its address as long as its table is cached. */
     uint32_t name_size;
     uint8_t type; /* enum field_type */
 };
@@ -34,16 +43,17 @@ struct cached_table {
     char *key;                   /* Owned: the table key. */
     struct slice database, name; /* Borrowed from `key`. */
     uint32_t key_size;
+    uint32_t entry_count; /* The entries that point to this table. */
     uint32_t field_count;
     uint32_t field_capacity;
     struct cached_field *fields; /* Owned. */
 };
 
 struct cached_series {
-    /* Identifies the series. It is never used again, even after the series was dropped from the
-     * cache. */
+    /* Identifies the series: the serial number of a chunk, and the place of the series' first entry.
+     * It is never 0, and is not used again after an eviction. */
     uint64_t tag;
-    char *head; /* Owned; the key follows it in the same memory. */
+    char *head; /* In the entry's chunk, where the key follows it. */
     uint32_t head_size;
     uint32_t key_size;
     struct cached_table *table;
@@ -54,44 +64,62 @@ struct cached_series {
     /* While there is no id: 1 + the slot of the client that wrote it last; 0: none. That client is
      * charged for a new series if the id turns out to be `new_from` or higher. */
     uint32_t payer, new_from;
-    uint32_t first_at; /* The place of the first entry with this key, which is usually its own. */
-    uint64_t round;    /* The sender's round in which `handle` was given. */
+    uint64_t round; /* The sender's round in which `handle` was given. */
 };
 
-struct cached_slot {
-    uint32_t hash;   /* Hash of the database and the head, or of the key. */
-    uint32_t number; /* The place of the series in the chunks, plus 1; 0: the slot is free. */
+/** One allocation, which entries fill from the front, and their heads and keys from the back. */
+struct cached_chunk {
+    struct cached_series
+        *entries; /* Owned. NULL: the chunk is free, and the other members are 0. */
+    uint64_t serial;
+    uint32_t count;
+    uint32_t size;    /* Of the allocation, in bytes. */
+    uint32_t text_at; /* The offset at which the heads and keys begin. */
 };
 
 enum {
-    CACHE_CHUNK = 4096,
-    CACHE_CHUNKS_MAX = 1024,
+    /* An entry's place is the number of its chunk times this, plus its index in the chunk. */
+    CACHE_CHUNK = 512,
+    CACHE_CHUNKS_MAX = 65536,
+    CACHE_PLACES = CACHE_CHUNK * CACHE_CHUNKS_MAX,
+    CACHE_INDEX_PARTS = 64, /* An index grows in parts, so that no step delays the worker. */
     CACHE_TABLE_LISTS = 4096,
     /* Limit for the fields of a table. Others are looked up in the schema each time. */
     CACHE_FIELDS_MAX = 256,
 };
 
+/** Whether the owner needs a series to stay in the cache. It must not change the cache. */
+typedef bool (*series_cache_in_use_cb)(const void *ctx, const struct cached_series *series);
+
 struct series_cache {
-    struct cached_slot *slots;     /* Owned: all entries, by their heads. */
-    struct cached_slot *key_slots; /* Owned: the first entry of each series, by its key. */
-    uint32_t capacity;             /* Of each of the two. */
-    uint32_t count;
+    struct cached_chunk *chunks; /* Owned. */
+    /* Owned: the numbers of all chunks. The first `live_count` have entries, the oldest first. */
+    uint32_t *by_age;
+    uint32_t chunk_count, live_count, chunk_capacity, by_age_capacity;
+    uint32_t count;   /* Of entries. */
     uint32_t next_at; /* The place after the series that was found last. */
     bool in_turn;     /* That series was at `next_at` itself. */
-    struct cached_series
-        *chunks[CACHE_CHUNKS_MAX]; /* Owned: chunks of CACHE_CHUNK series each. They never move. */
-    /* Owned. Lists of tables, by the hash of their keys. */
-    struct cached_table *tables[CACHE_TABLE_LISTS];
     uint64_t bytes;
     uint64_t bytes_max;
-    uint32_t generation; /* Counts how often the cache was emptied. */
+    uint64_t serial;     /* That of the newest chunk. */
+    uint32_t overflows;  /* Counts the chunks that were evicted for new entries. */
+    uint32_t generation; /* Changes when the cache is emptied, or loses a series that is in use. */
     uint64_t forgets;    /* That of the schema from which the types are. */
+    series_cache_in_use_cb in_use;
+    const void *ctx;
+    struct key_index by_head[CACHE_INDEX_PARTS]; /* The places of all entries. */
+    struct key_index by_key[CACHE_INDEX_PARTS];  /* The place of each series' first entry. */
+    /* Owned. Lists of tables, by the hash of their keys. */
+    struct cached_table *tables[CACHE_TABLE_LISTS];
 };
 
-void series_cache_init(struct series_cache *cache, uint64_t bytes_max);
+/** `ctx` is passed to `in_use`, and is borrowed until series_cache_fini(). */
+void series_cache_init(struct series_cache *cache, uint64_t bytes_max,
+                       series_cache_in_use_cb in_use, const void *ctx);
 void series_cache_fini(struct series_cache *cache);
-/** Change bytes_max. If that is lowered below what the cache has, it is emptied. */
-void series_cache_limit(struct series_cache *cache, uint64_t bytes_max);
+/** Change bytes_max. If that is lowered, evict the oldest entries that no longer fit, for a few
+ * milliseconds at most. Returns false if another call has to evict more. */
+bool series_cache_limit(struct series_cache *cache, uint64_t bytes_max);
 /** Empty the cache if the schema has forgotten types since the last call. */
 void series_cache_follow(struct series_cache *cache, uint64_t forgets);
 
@@ -105,7 +133,16 @@ struct cached_series *series_cache_find(struct series_cache *cache, struct slice
                                         struct slice head);
 
 /** Find a series by its tag. NULL: it is no longer in the cache. */
-struct cached_series *series_cache_by_tag(const struct series_cache *cache, uint64_t tag);
+static inline struct cached_series *series_cache_by_tag(const struct series_cache *cache,
+                                                        uint64_t tag)
+{
+    uint32_t number = (uint32_t)(tag % CACHE_PLACES / CACHE_CHUNK);
+
+    if (number >= cache->chunk_count || cache->chunks[number].serial != tag / CACHE_PLACES ||
+        tag % CACHE_CHUNK >= cache->chunks[number].count)
+        return NULL;
+    return &cache->chunks[number].entries[tag % CACHE_CHUNK];
+}
 
 /** Add a head, and its series unless another head names it. Checks the limits of names and tags.
  * ERR_INVALID, ERR_LIMIT, ERR_NO_MEMORY. */

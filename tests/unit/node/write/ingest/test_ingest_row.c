@@ -203,7 +203,7 @@ Test(ingest_row, similar_rows_of_known_series_keep_their_series_and_table)
     give(request, "", true);
     settle();
     for (uint32_t at = 0; at < ingest->cache.count; at++)
-        ingest->cache.chunks[0][at].id = at / 10 % 2 * 1000 + at;
+        ingest->cache.chunks[0].entries[at].id = at / 10 % 2 * 1000 + at;
     request = begin(false);
     give_round(request, 1);
     give_round(request, 2);

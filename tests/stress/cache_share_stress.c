@@ -1,0 +1,46 @@
+/*
+ * Caches of several workers come, overflow and go. None may get more than the budget, and afterward
+ * a single cache must find all of it free again.
+ */
+#include <pthread.h>
+
+#include "node/worker/memory.h"
+#include "node/write/ingest/cache_share.h"
+#include "storage/base/check.h"
+
+enum { THREADS = 4, CACHES = 500, TURNS = 100 };
+
+static void *run(void *arg)
+{
+    for (int i = 0; i < CACHES; i++) {
+        struct cache_share share;
+        uint64_t bytes = cache_share_init(&share);
+
+        for (uint32_t turn = 0; turn < TURNS; turn++) {
+            bytes =
+                cache_share_update(&share, bytes, turn / 3, (uint64_t)turn * CACHE_SHARE_FULL_MS);
+            CHECK(bytes <= memory_budget(BUDGET_SERIES_CACHE));
+        }
+        cache_share_fini(&share);
+    }
+    return arg;
+}
+
+int main(void)
+{
+    pthread_t threads[THREADS];
+    struct cache_share share;
+    uint64_t first_limit;
+
+    memory_open(UINT64_C(1) << 30);
+    memory_set_pressure(MEMORY_TIGHT);
+    first_limit = cache_share_init(&share);
+    cache_share_fini(&share);
+    for (int i = 0; i < THREADS; i++)
+        CHECK(pthread_create(&threads[i], NULL, run, NULL) == 0);
+    for (int i = 0; i < THREADS; i++)
+        (void)pthread_join(threads[i], NULL);
+    CHECK(cache_share_init(&share) == first_limit);
+    cache_share_fini(&share);
+    return 0;
+}
