@@ -31,7 +31,6 @@
 #include "storage/segment/segment_cache.h"
 
 enum { EXIT_USAGE = 2, EXIT_RESTART = 3, EXIT_NEVER = 4, SETS_MAX = 64 };
-enum { DIRECTORIES_MAX = 32 << 20 }; /* Bytes for the directories of open segments. */
 
 /* Read by jemalloc. A thread of its own returns unused memory to the system, even while the program
  * allocates nothing. */
@@ -254,8 +253,7 @@ static int run(struct service *service, struct options *options, const struct ar
     turnstile_open(options->pool_threads);
     (void)setenv("UV_THREADPOOL_SIZE", threads, 1);
     memory_open(budget_divided(options));
-    segment_cache_limit(SEGMENT_CACHE_DIRECTORIES,
-                        budget_part(memory_limit(), BUDGET_SEGMENTS, 1, DIRECTORIES_MAX));
+    segment_cache_limit(SEGMENT_CACHE_DIRECTORIES, memory_budget(BUDGET_SEGMENTS));
     log_info("memory.limit is %llu MiB", (unsigned long long)(options->memory.limit >> 20));
     if (memory_watch_start(budget_resident(options)) != ERR_OK) {
         log_error("%s", err_detail());

@@ -1,6 +1,7 @@
 #include "node/settings/budget.h"
 
 #include "node/settings/options.h"
+#include "storage/base/integers.h"
 
 #define KIB UINT64_C(1024)
 #define MIB (KIB * 1024)
@@ -9,7 +10,7 @@ enum {
     PROGRAM_MIB = 12,  /* Code, stacks, and the buffers of log, links and scrub. */
     KERNEL_PARTS = 16, /* A control group counts sockets, page tables and unwritten pages too. */
     CONNECTION_BYTES = 8 * 1024,
-    TLS_CONNECTION_BYTES = 32 * 1024,
+    TLS_CONNECTION_BYTES = 20 * 1024,
     SOCKET_BYTES = 4 * 1024, /* The kernel's part of either size. */
     SERIES_BYTES = 8,        /* The memory that a catalog merge needs for each series. */
     /* Retired series take memory only while catalog files are merged, which is rare and short. So
@@ -30,7 +31,7 @@ static const struct {
     [BUDGET_UNAPPLIED] = {"unapplied", 4, "entries that a follower has not yet applied"},
     [BUDGET_HEADS] = {"heads", 22, "unsealed rows and new series"},
     [BUDGET_CATALOG] = {"catalog", 8, "per-shard indexes of all series"},
-    [BUDGET_SERIES_CACHE] = {"series_cache", 9, "series recently seen in line protocol"},
+    [BUDGET_SERIES_CACHE] = {"series_cache", 9, "series recently seen in writes"},
     [BUDGET_LAST_VALUES] = {"last_values", 3, "cached last values"},
     [BUDGET_SEGMENTS] = {"segments", 2, "indexes of open segments"},
     [BUDGET_RESULTS] = {"answers", 10, "results that clients have not yet read"},
@@ -46,7 +47,9 @@ static uint32_t connection_bytes(const struct options *options)
 
 uint64_t budget_divided(const struct options *options)
 {
-    return options->memory.limit - options->memory.connections;
+    uint64_t limit = options->memory.limit;
+
+    return limit - min_u64(options->memory.connections, limit - BUDGET_LIMIT_MIN);
 }
 
 uint64_t budget_resident(const struct options *options)

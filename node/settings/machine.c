@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "node/settings/budget.h"
@@ -191,4 +192,12 @@ uint32_t machine_cores(const char *root)
 
     read_groups(&(struct controller){"cpu", read_cores}, root, &cores);
     return (uint32_t)cores;
+}
+
+uint64_t machine_open_files(void)
+{
+    struct rlimit limit = {0};
+
+    (void)getrlimit(RLIMIT_NOFILE, &limit);
+    return limit.rlim_max;
 }

@@ -1,5 +1,5 @@
 /*
- * machine.h - the memory and the cores that the machine and the control groups allow this process.
+ * machine.h - the memory, cores and open files that this process may use.
  *
  *     /proc/self/cgroup: the group's path --> /proc/self/mountinfo: where that is mounted
  *         --> the lowest limit of the group and of all above it that can be seen
@@ -23,5 +23,8 @@ uint64_t machine_memory_limit(const char *root);
 /** Return the number of cores in the affinity mask, or the CPU quota of the control group, rounded
  * up, if that is less. The result is at least 1. */
 uint32_t machine_cores(const char *root);
+
+/** Return the hard limit on open files, to which a node raises its soft limit. */
+uint64_t machine_open_files(void);
 
 #endif

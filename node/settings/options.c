@@ -10,6 +10,7 @@
 #include "client/common/formats/line_protocol.h"
 #include "client/common/net/networks.h"
 #include "client/common/net/site_ca.h"
+#include "node/settings/defaults.h"
 #include "node/settings/histogram_range.h"
 #include "node/settings/machine.h"
 #include "node/settings/options_mqtt.h"
@@ -191,12 +192,35 @@ static enum err require(const struct options_source *source)
     return ERR_OK;
 }
 
+static void derive_from_machine(const struct options_source *source)
+{
+    struct options *options = source->options;
+    bool has_given_heads = is_given(source, &options->storage.head_bytes_max);
+    uint64_t files = machine_open_files();
+
+    if (!is_given(source, &options->workers))
+        options->workers = defaults_workers(options, machine_cores(""), files);
+    if (!is_given(source, &options->pool_threads))
+        options->pool_threads = defaults_pool_threads(options);
+    if (!is_given(source, &options->limits.queries))
+        options->limits.queries = defaults_queries(options);
+    if (!is_given(source, &options->limits.inflight_bytes))
+        options->limits.inflight_bytes = defaults_inflight_bytes(options);
+    if (!is_given(source, &options->limits.connections))
+        options->limits.connections = defaults_connections(options, files);
+    if (!is_given(source, &options->storage.last_bytes))
+        options->storage.last_bytes = DEFAULTS_LAST_BYTES;
+    if (!has_given_heads)
+        options->storage.head_bytes_max = defaults_head_bytes(options);
+    options->storage.seal_bytes_derived = !is_given(source, &options->storage.seal_bytes);
+    if (options->storage.seal_bytes_derived)
+        options->storage.seal_bytes = defaults_seal_bytes(options, has_given_heads);
+}
+
 /* Derive the settings that were not given from those that were. */
 static void derive(const struct options_source *source, const struct options_node *own)
 {
     struct options *options = source->options;
-    uint64_t part = options->storage.head_bytes_max / options->cluster.shards;
-    uint32_t cores = machine_cores("");
     /* At 100 ms, idle heartbeats share their wake-ups with the workers' periodic work. */
     uint32_t idle_ms = options->raft.election_ms / 3 < 100 ? options->raft.election_ms / 3 : 100;
 
@@ -220,8 +244,6 @@ static void derive(const struct options_source *source, const struct options_nod
         (void)snprintf(options->node.membership_file, sizeof options->node.membership_file,
                        "%.*s.membership", (int)size, options->node.data_dir);
     }
-    if (!is_given(source, &options->workers))
-        options->workers = cores > 64 ? 64 : cores;
     if (!is_given(source, &options->raft.idle_heartbeat_ms))
         options->raft.idle_heartbeat_ms =
             is_given(source, &options->raft.heartbeat_ms) ? options->raft.heartbeat_ms : idle_ms;
@@ -238,10 +260,7 @@ static void derive(const struct options_source *source, const struct options_nod
     options->access.required_locally = options->access.required;
     options->tls.demand |= options->tls.managed;
     options->access.required |= options->tls.managed;
-    options->storage.seal_bytes_derived = !is_given(source, &options->storage.seal_bytes);
-    if (options->storage.seal_bytes_derived)
-        options->storage.seal_bytes =
-            part / 2 < OPTIONS_SEAL_BYTES_DERIVED_MAX ? part / 2 : OPTIONS_SEAL_BYTES_DERIVED_MAX;
+    derive_from_machine(source);
 }
 
 /* ---- Checks over several settings ---------------------------------------------------------- */

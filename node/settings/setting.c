@@ -148,10 +148,12 @@ const struct setting settings[] = {
      "set with millrace role. Tokens are protected in transit only with tls.mode: demand."},
 
     {"workers", SETTING_COUNT, AT(workers), 1, 64, "",
-     "the number of cores that the affinity mask and the cgroup's CPU quota allow",
+     "the cores that the affinity mask and the cgroup's CPU quota allow, with 256MiB and 256 open "
+     "files for each if they exceed cluster.shards plus one",
      "Number of worker threads, which serve connections. One for every four shards also runs "
      "Raft groups."},
-    {"pool_threads", SETTING_COUNT, AT(pool_threads), 1, 64, "1", NULL,
+    {"pool_threads", SETTING_COUNT, AT(pool_threads), 1, 64, "",
+     "half of workers as far as memory.limit allows, at least 1",
      "Number of threads for seals and other long jobs. The same number run scans, and the same "
      "number build responses."},
 
@@ -245,12 +247,12 @@ const struct setting settings[] = {
      "second. 0 turns it off."},
 
     {"storage.seal_bytes", SETTING_SIZE, AT(storage.seal_bytes), 64 * KIB, GIB, "",
-     "as much as storage.head_bytes_max allows, at most 64MiB",
+     "64MiB, divided among up to four shards unless storage.head_bytes_max is set",
      "Size at which a shard's in-memory blocks are sealed into a segment. When many shards are "
      "equally full, seals start at half this size so that they are staggered. It is lowered to a "
      "quarter of a shard's share of storage.head_bytes_max, or to half if memory is scarce."},
-    {"storage.head_bytes_max", SETTING_SIZE, AT(storage.head_bytes_max), 8 * MIB, TIB, "256MiB",
-     NULL,
+    {"storage.head_bytes_max", SETTING_SIZE, AT(storage.head_bytes_max), 8 * MIB, TIB, "",
+     "half of log.bytes_max or 256MiB, whichever is more, as far as memory.limit allows",
      "Maximum size of the in-memory blocks of all shards together. A shard that has used up its "
      "share rejects writes until it has sealed."},
     {"storage.series_max", SETTING_COUNT, AT(storage.series_max), 1, 4000000000, "10000000", NULL,
@@ -269,7 +271,8 @@ const struct setting settings[] = {
     {"storage.erase_after", SETTING_TIME, AT(storage.erase_after_ms), SECOND, 30 * DAY, "10m", NULL,
      "Delay before deleted rows are erased from the files; it can take up to twice as long. The "
      "rows are hidden from queries immediately."},
-    {"storage.last_bytes", SETTING_SIZE, AT(storage.last_bytes), 0, TIB, "64MiB", NULL,
+    {"storage.last_bytes", SETTING_SIZE, AT(storage.last_bytes), 0, TIB, "",
+     "as much as memory.limit allows, at most 1GiB",
      "Memory, across all shards, for caching the last values of queried series, at 100 bytes or "
      "more per series. It is allocated on demand. 0 disables the cache."},
 
@@ -279,21 +282,24 @@ const struct setting settings[] = {
      "of it are lowered."},
     {"memory.connections", SETTING_SIZE, AT(memory.connections), 0, TIB, "0", NULL,
      "Memory reserved from memory.limit for more connections than their share allows, at 8KiB "
-     "each, or 32KiB with TLS. The rest, at least 48MiB, is divided as usual."},
+     "each, or 20KiB with TLS. The rest, at least 48MiB, is divided as usual."},
 
-    {"limits.connections", SETTING_COUNT, AT(limits.connections), 1, 1000000, "1024", NULL,
+    {"limits.connections", SETTING_COUNT, AT(limits.connections), 1, 1000000, "",
+     "as many as memory.limit and the hard limit on open files allow",
      "Maximum number of open client connections on the native, HTTP, MQTT and TCP line protocol "
      "ports together. MQTT sessions leave one eighth of them, at most 256, to the other ports."},
     {"limits.body_bytes", SETTING_SIZE, AT(limits.body_bytes), 64 * KIB, GIB, "32MiB", NULL,
      "Maximum size of an HTTP request body, both before and after decompression."},
     {"limits.line_bytes", SETTING_SIZE32, AT(limits.line_bytes), KIB, MIB, "",
      "1MiB, at most limits.body_bytes", "Maximum length of one line of line protocol."},
-    {"limits.inflight_bytes", SETTING_SIZE, AT(limits.inflight_bytes), MIB, 64 * GIB, "64MiB", NULL,
+    {"limits.inflight_bytes", SETTING_SIZE, AT(limits.inflight_bytes), MIB, 64 * GIB, "",
+     "32MiB for each worker and at least 64MiB, as far as memory.limit allows",
      "Maximum size of the writes in flight (received but not yet acknowledged). Beyond it, clients "
      "are told to retry later."},
     {"limits.idle", SETTING_TIME, AT(limits.idle_ms), SECOND, HOUR, "60s", NULL,
      "Time after which an idle connection is closed."},
-    {"limits.queries", SETTING_COUNT, AT(limits.queries), 1, 64, "4", NULL,
+    {"limits.queries", SETTING_COUNT, AT(limits.queries), 1, 64, "",
+     "twice workers as far as memory.limit allows, at least 4",
      "Maximum number of InfluxQL and Prometheus queries that run concurrently. Further queries "
      "wait."},
     {"limits.query_time", SETTING_TIME, AT(limits.query_time_ms), 100, HOUR, "30s", NULL,

@@ -4,7 +4,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "replication/log/log.h"
+#include "node/settings/open_files.h"
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
 #include "storage/base/log_line.h"
@@ -12,14 +12,6 @@
 #include "storage/segment/segment_cache.h"
 
 enum {
-    FOR_PROCESS = 64, /* Standard streams, admin port and socket, and the single threads. */
-    FOR_WORKER = 12,  /* Its event loop, its ports, and one connection that it rejects. */
-    FOR_PEER = 4,     /* For each worker: a link in each direction, and a replacement for each. */
-    FOR_POOL_THREAD = 3, /* This includes the matching scan thread. */
-    GROWTH_SHARE = 16,   /* Links to future nodes get up to this fraction of the limit. */
-    SHARED_MIN = 16,
-    SEGMENTS_MAX = 4096, /* Each open file takes kernel memory. */
-
     WAIT_MS = 20,
     START_MS_MAX = 30000,
     STOP_MS_MAX = 5000,
@@ -82,41 +74,20 @@ static uint64_t raise_limit(void)
     return limit.rlim_cur;
 }
 
-/* Nodes can be added while the site runs, so reserve links for its largest size if that is
- * cheap. */
-static uint64_t peers_of(const struct options *options, uint64_t workers, uint64_t limit)
-{
-    uint64_t cheap = min_u64(OPTIONS_NODES_MAX - 1, limit / GROWTH_SHARE / (workers * FOR_PEER));
-
-    return cheap > options->cluster.node_count - 1 ? cheap : options->cluster.node_count - 1;
-}
-
-static uint64_t reserve_of(const struct options *options, uint64_t limit)
-{
-    uint64_t workers = options->workers;
-    uint64_t log_files = options->log.bytes_max / options->log.file_bytes + 2 + LOG_SMALL_FILES_MAX;
-
-    /* The log is that long only while a node is down, so its reserve is capped at half of the
-     * limit. Otherwise it could lock out clients permanently. */
-    if (log_files > limit / 2)
-        log_warn("the log may need %" PRIu64 " open files, but the process is limited to %" PRIu64
-                 ": raise LimitNOFILE or log.file_bytes",
-                 log_files, limit);
-    return FOR_PROCESS + min_u64(log_files, limit / 2) +
-           workers * (FOR_WORKER + FOR_PEER * peers_of(options, workers, limit)) +
-           (uint64_t)FOR_POOL_THREAD * options->pool_threads;
-}
-
 void descriptors_init(struct descriptors *descriptors, const struct options *options,
                       const struct disk *below)
 {
-    uint64_t limit = raise_limit(), reserve = reserve_of(options, limit);
-    uint64_t shared = limit > reserve + SHARED_MIN ? limit - reserve : SHARED_MIN;
-    uint64_t connections =
-        min_u64(options->limits.connections, shared - min_u64(shared / 4, SEGMENTS_MAX));
+    uint64_t limit = raise_limit();
+    struct open_files files = open_files_divide(options, options->cluster.node_count, limit);
+    uint64_t connections = min_u64(options->limits.connections, files.connections);
 
     descriptors->connections_cut = options->limits.connections - (uint32_t)connections;
-    segment_cache_limit(SEGMENT_CACHE_FILES, min_u64(shared - connections, SEGMENTS_MAX));
+    segment_cache_limit(SEGMENT_CACHE_FILES,
+                        min_u64(files.shared - connections, OPEN_FILES_SEGMENTS_MAX));
+    if (files.log_needed > files.log)
+        log_warn("the log may need %" PRIu64 " open files, but the process is limited to %" PRIu64
+                 ": raise LimitNOFILE or log.file_bytes",
+                 files.log_needed, limit);
     if (descriptors->connections_cut > 0)
         log_warn("the limit of %" PRIu64 " open files allows %" PRIu64
                  " client connections, fewer than limits.connections (%" PRIu32

@@ -227,8 +227,6 @@ static bool begin(struct last_cache *cache)
 
     if (cache->lines != NULL || cache->line_count == 0)
         return cache->lines != NULL;
-    if (key_index_reserve(&cache->ids, cache->line_count) != ERR_OK)
-        return false;
     cache->lines = huge_alloc(size); /* Only the pages that are used take memory. */
     return cache->lines != NULL;
 }
@@ -278,7 +276,7 @@ uint32_t last_cache_add(struct last_cache *cache, uint32_t id)
     line = take_line(cache);
     if (line == LAST_NO_LINE)
         return line;
-    if (!mark(cache, id)) {
+    if (key_index_reserve(&cache->ids, 1) != ERR_OK || !mark(cache, id)) {
         free_line(cache, line);
         return LAST_NO_LINE;
     }

@@ -8,7 +8,7 @@ import socket
 import subprocess
 import time
 
-from harness import BIN, ENVIRONMENT, TIMEOUT, wait_until
+from harness import BIN, ENVIRONMENT, TIMEOUT, must, run, wait_until
 
 DAY_NS = 86400 * 10**9
 NOW = time.time_ns()
@@ -96,6 +96,16 @@ def test_more_segments_and_more_idle_clients_than_descriptors(make_cluster):
     wait_until(lambda: node.status()["connections"] < 5, "they stay")
     expect_rows(cluster, 300)
     assert "millrace_descriptors_lacked_total 0\n" in node.get("/metrics")[1]
+
+
+def test_by_default_a_node_takes_as_many_clients_as_its_descriptors_allow(make_cluster):
+    cluster = make_cluster(nodes=1, shards=1, workers=1, settings="memory: {limit: 1GiB}\n")
+    node = start(cluster, 1024, 4096)
+    most = node.status()["connections_max"]
+    assert 2500 < most < 3072
+    assert "LimitNOFILE" not in node.log.read_text()
+    printed = must(run("prlimit", "--nofile=1024:4096", BIN / "millraced", "--config", node.config, "--print-config"))
+    assert f"  connections: {most}\n" in printed
 
 
 def test_a_node_without_any_descriptor_waits_and_goes_on(make_cluster):

@@ -45,7 +45,7 @@ Test(budget, the_limit_wins_over_settings_and_lower_ones_stay)
 
 Test(budget, the_seal_size_is_the_one_at_which_shards_seal)
 {
-    parse(1536, 4, "storage: {seal_bytes: 32MiB}\n");
+    parse(1536, 4, "storage: {seal_bytes: 32MiB, head_bytes_max: 256MiB}\n");
     cr_assert_eq(options.storage.seal_bytes, 16 * MIB);
     parse(1536, 4, "storage: {head_bytes_max: 8MiB}\n");
     cr_assert_eq(options.storage.seal_bytes, MIB / 2);
@@ -77,17 +77,6 @@ Test(budget, what_is_set_aside_for_connections_is_taken_from_the_others)
     budget_apply(&options);
     cr_assert_eq(budget_divided(&options), BUDGET_LIMIT_MIN);
 }
-
-#if SIZE_MAX > UINT32_MAX /* The limit of a 32-bit node is lower. */
-Test(budget, three_gib_lower_no_default)
-{
-    parse(1 << 20, 4, "");
-    again = options;
-    parse(3072, 4, "");
-    cr_assert_arr_eq(&options.storage, &again.storage, sizeof options.storage);
-    cr_assert_arr_eq(&options.limits, &again.limits, sizeof options.limits);
-}
-#endif
 
 Test(budget, mqtt_packets_grow_with_memory)
 {

@@ -32,7 +32,7 @@ Test(change, names_each_setting_that_differs_and_how_it_is_taken_over)
 {
     struct options from = parse(NODE "workers: 2\ncluster: {id: s, nodes: " NODES "}\n");
     struct options to = parse(
-        NODE "workers: 2\ncluster: {id: t, shards: 8, nodes: [{id: 1, host: a}, {id: 2, host: x}, "
+        NODE "workers: 2\ncluster: {id: t, shards: 2, nodes: [{id: 1, host: a}, {id: 2, host: x}, "
              "{id: 3, host: c}]}\nlog_level: debug\nlimits: {idle: 30s}\n");
 
     cr_assert_eq(change_each(&from, &from, note, NULL), 0);

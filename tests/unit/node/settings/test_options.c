@@ -62,14 +62,14 @@ Test(options, needs_little_more_than_the_nodes)
     cr_assert_str_eq(options.listen.admin_host, "127.0.0.1");
     cr_assert_eq(options.listen.admin_port, 7403);
     cr_assert_geq(options.workers, 1);
-    cr_assert_eq(options.pool_threads, 1);
+    cr_assert_geq(options.pool_threads, 1);
     cr_assert(options.databases.auto_create);
     cr_assert_eq(options.raft.election_ms, 300);
     cr_assert_eq(options.raft.heartbeat_ms, 40);
     cr_assert_eq(options.raft.idle_heartbeat_ms, 100);
     cr_assert_eq(options.log.file_bytes, 64u << 20);
     cr_assert_eq(options.log.bytes_max, UINT64_C(4) << 30);
-    cr_assert_eq(options.storage.head_bytes_max, 256u << 20);
+    cr_assert_geq(options.storage.head_bytes_max, 256u << 20);
     cr_assert_eq(options.storage.seal_bytes, 16u << 20);
     cr_assert_eq(options.storage.series_max, 10000000);
     cr_assert_eq(options.limits.body_bytes, 32u << 20);
@@ -120,7 +120,7 @@ Test(options, seals_small_where_shards_are_many)
     struct options options;
     char text[1024];
 
-    (void)snprintf(text, sizeof text, "%s  shards: 64\n", minimal);
+    (void)snprintf(text, sizeof text, "%s  shards: 64\nlog: {bytes_max: 512MiB}\n", minimal);
     options = parse_good(text);
     cr_assert_eq(options.storage.seal_bytes, 1u << 20);
 }
@@ -199,8 +199,9 @@ static const struct {
     {"log: {file_bytes: 67108865}\n", "log.file_bytes (67108865) is not a multiple of 4KiB"},
     {"log: {file_bytes: 64MiB, bytes_max: 128MiB}\n", "log.bytes_max (134217728) is less than 4"},
     {"log: {writes_per_day: 5MB}\n", "log.writes_per_day (5000000) must be at least 1GB, or 0"},
-    {"storage: {seal_bytes: 64MiB}\n", "storage.seal_bytes (67108864) is more than half"},
-    {"limits: {body_bytes: 128MiB}\n", "limits.body_bytes (134217728) is more than limits.infl"},
+    {"storage: {seal_bytes: 1GiB}\n", "storage.seal_bytes (1073741824) is more than half"},
+    {"workers: 2\nlimits: {body_bytes: 128MiB}\n",
+     "limits.body_bytes (134217728) is more than limits.infl"},
     {"listen: {native_port: 7402}\n", "listen.native_port and listen.peer_port are both 7402"},
     {"listen: {http_port: 7403}\n", "listen.http_port and listen.admin_port are both 7403"},
 };
