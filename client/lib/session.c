@@ -587,11 +587,8 @@ static void resolved(struct resolve *resolve, enum err err, const struct sockadd
 
 void session_open(struct session *session, uint64_t now_ns)
 {
-    static const struct conn_events events = {.room = room,
-                                              .read = read_bytes,
-                                              .end = end,
-                                              .closed = conn_closed,
-                                              .times_handshake = true};
+    static const struct conn_events events = {
+        .room = room, .read = read_bytes, .end = end, .closed = conn_closed};
 
     if (session->sm.now != SESSION_CLOSED || now_ns < session->retry_ns)
         return;

@@ -76,6 +76,17 @@ bool conn_is_encrypted(const struct conn *conn)
     return fake_peer_of(conn)->identity != NULL;
 }
 
+uint64_t conn_delay_ms(const struct conn *conn)
+{
+    (void)conn;
+    return 0;
+}
+
+uint32_t conn_handshakes(void)
+{
+    return 0;
+}
+
 struct sockaddr_storage conn_remote(const struct conn *conn)
 {
     (void)conn;

@@ -49,7 +49,7 @@ static enum err set_options(struct conn *conn)
 
 void conn_init(struct conn *conn, uv_loop_t *loop, const struct conn_events *events)
 {
-    *conn = (struct conn){.events = events, .handles = 1};
+    *conn = (struct conn){.events = events};
     /* Cannot fail: it takes neither memory nor a descriptor. */
     CHECK(uv_tcp_init(loop, &conn->tcp) == 0);
     conn->handle.data = conn;
@@ -57,7 +57,7 @@ void conn_init(struct conn *conn, uv_loop_t *loop, const struct conn_events *eve
 
 void conn_init_local(struct conn *conn, uv_loop_t *loop, const struct conn_events *events)
 {
-    *conn = (struct conn){.events = events, .local = true, .handles = 1};
+    *conn = (struct conn){.events = events, .local = true};
     CHECK(uv_pipe_init(loop, &conn->pipe, 0) == 0); /* As above. */
     conn->handle.data = conn;
 }
@@ -67,10 +67,7 @@ static enum err encrypt(struct conn *conn, struct tls *tls, enum tls_side side, 
     if (tls == NULL || conn->local) /* Who may open a Unix socket, the file system decides. */
         return ERR_OK;
     conn->tls = conn_tls_new(conn, conn->stream.loop, tls, side, demand);
-    if (conn->tls == NULL)
-        return err_set(ERR_NO_MEMORY, "TLS");
-    conn->handles++;
-    return ERR_OK;
+    return conn->tls != NULL ? ERR_OK : err_set(ERR_NO_MEMORY, "TLS");
 }
 
 enum err conn_encrypt(struct conn *conn, struct tls *tls)
@@ -136,6 +133,21 @@ enum err conn_connect_path(struct conn *conn, const char *path,
     return ERR_OK;
 }
 
+bool conn_is_in_handshake(const struct conn *conn)
+{
+    return conn->tls != NULL && conn_tls_is_in_handshake(conn->tls);
+}
+
+uint64_t conn_delay_ms(const struct conn *conn)
+{
+    return conn->tls == NULL ? 0 : conn_tls_delay_ms(conn->tls);
+}
+
+uint32_t conn_handshakes(void)
+{
+    return conn_tls_handshakes();
+}
+
 const struct identity *conn_identity(const struct conn *conn)
 {
     return conn->tls == NULL ? NULL : conn_tls_identity(conn->tls);
@@ -156,7 +168,7 @@ static void alloc_cb(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_room)
 
     (void)suggested;
     if (conn_is_encrypted(conn)) {
-        *ret_room = conn_tls_room();
+        *ret_room = conn_tls_room(conn->tls);
         return;
     }
     conn->events->room(conn, &room, &size);
@@ -298,8 +310,6 @@ static void close_cb(uv_handle_t *handle)
 {
     struct conn *conn = conn_of(handle);
 
-    if (--conn->handles > 0)
-        return;
     CHECK(conn->queued_bytes == 0);
     conn_tls_free(conn->tls);
     conn->tls = NULL;
@@ -313,7 +323,7 @@ void conn_close(struct conn *conn)
         return;
     conn->closing = true;
     if (conn->tls != NULL)
-        conn_tls_close(conn->tls, close_cb);
+        conn_tls_close(conn->tls);
     uv_close(&conn->handle, close_cb);
 }
 
@@ -355,10 +365,10 @@ size_t conn_now_write(struct conn *conn, uv_buf_t *parts, unsigned count)
     uv_os_fd_t fd;
 
     THREAD_OWNED(&conn->owner);
-    if (count == 0 || conn->closing || conn->tls != NULL || conn->queued_bytes > 0 ||
-        uv_fileno(&conn->handle, &fd) != 0)
+    if (count == 0 || conn->closing || conn->queued_bytes > 0 || uv_fileno(&conn->handle, &fd) != 0)
         return 0;
-    sent = send_parts(fd, parts, count);
+    sent = conn_is_encrypted(conn) ? (ssize_t)conn_tls_write_now(conn->tls, parts, count)
+                                   : send_parts(fd, parts, count);
     if (sent <= 0)
         return 0;
     cut_off(parts, (size_t)sent);

@@ -10,7 +10,7 @@
  * holds that.
  * TLS        Has its place between the socket and room(), read(), conn_write(). conn_encrypt() and
  *            the listener say where. No byte reaches the user before the other side has shown who
- *            it is.
+ *            it is. The user limits the time for the handshake.
  * OWNER      A conn is embedded by its user, and owns no buffers. The user says where the next
  *            bytes go, such as straight into a large payload, and keeps what it writes until
  *            done(). So no byte is copied here, unless it is encrypted.
@@ -58,8 +58,6 @@ struct conn_events {
     /* Milliseconds after which the kernel gives up on a side that confirms neither data nor probes;
      * 0: the kernel's default, about 15 minutes. */
     unsigned silence_ms_max;
-    /* The user limits the time for the TLS handshake, so the usual limit does not apply. */
-    bool times_handshake;
 };
 
 struct conn {
@@ -84,7 +82,6 @@ struct conn {
     bool reading; /* The user wants bytes. */
     bool polling; /* The socket is being read. */
     bool closing;
-    uint8_t handles; /* How many are not closed yet. */
 };
 
 /** One write under way. Its user embeds it. */
@@ -119,6 +116,15 @@ MUST_CHECK enum err conn_encrypt(struct conn *conn, struct tls *tls);
 
 /** Whether the bytes that come are for TLS. Valid once the first of them has arrived. */
 bool conn_is_encrypted(const struct conn *conn);
+
+/** Whether TLS has begun or is demanded, and its handshake is not complete. */
+bool conn_is_in_handshake(const struct conn *conn);
+
+/** For how long its handshake has waited for the loop to begin it (tls_loop.h). */
+uint64_t conn_delay_ms(const struct conn *conn);
+
+/** How many handshakes of this process have begun and are not complete. Any thread. */
+uint32_t conn_handshakes(void);
 
 /** Who the other side is, borrowed; NULL: it does without TLS, or has no certificate. */
 const struct identity *conn_identity(const struct conn *conn);
@@ -171,7 +177,8 @@ void conn_read_again(struct conn *conn);
  * Write as much as the socket takes at once, and cut that off the parts. What is left of them has
  * to go to conn_write() next, which also finds any error.
  *
- * Returns  How many bytes are written. None with TLS, and none while an earlier write is not done.
+ * Returns  How many bytes are written: none while an earlier write is not done, and with TLS all
+ *          or none.
  */
 size_t conn_now_write(struct conn *conn, uv_buf_t *parts, unsigned count);
 

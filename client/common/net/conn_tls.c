@@ -2,9 +2,11 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 
 #include "client/common/net/conn.h"
+#include "client/common/net/tls_loop.h"
 #include "client/common/net/tls_stream.h"
 #include "storage/base/check.h"
 #include "storage/base/metric.h"
@@ -36,6 +38,15 @@ static_assert(2 * TLS_LOOK_MS < 10000, "open connections are cut within 10 s");
 /* The first bytes of TLS: the kinds of records that a greeting may begin with. */
 enum { RECORD_ALERT = 21, RECORD_GREETING = 22 };
 
+/* The other side, if it has a certificate. */
+struct certified {
+    struct conn_tls *of;
+    struct tls_job check;
+    struct tls_keys *checked; /* Owned: the keys that it was last checked with. */
+    int64_t ends_s;           /* When its certificate expires. */
+    struct identity identity;
+};
+
 struct conn_tls {
     struct conn *conn;
     struct tls *tls; /* Borrowed. */
@@ -43,14 +54,29 @@ struct conn_tls {
     bool demand;
     bool understood;
     bool handing_out; /* The user is being given bytes. */
+    bool is_sealed;   /* `stream.out` has the rest of what conn_tls_write_now() was given. */
+    bool is_counted;  /* It counts in `handshakes`. */
     struct sm sm;
-    struct tls_stream stream;
-    char *held;               /* Owned: the memory that the stream reads from; NULL: none. */
-    struct tls_keys *checked; /* Owned: the keys that the other side was last checked with. */
-    struct identity identity;
-    uv_timer_t timer; /* For the end of the greeting, then for looking at the keys. */
-    size_t unasked;   /* Bytes of ours that the user did not write, and the socket has not taken. */
+    struct tls_stream stream; /* It has no session until the handshake begins. */
+    struct tls_loop *shared;  /* Borrowed until conn_tls_close(). */
+    struct tls_job job;       /* Continues with the input that waits. */
+    uint8_t *held;            /* Owned: a copy of the input that waits; NULL: none. */
+    struct certified *peer;   /* Owned; NULL: the other side has shown no certificate. */
+    uint64_t arrived_ms;      /* When the first byte of a handshake came (uv_now()). */
+    uint64_t delay_ms;        /* How much later that handshake began. */
+    size_t unasked; /* Bytes of ours that the user did not write, and the socket has not taken. */
 };
+
+static atomic_uint handshakes; /* Those in flight, of all loops. */
+
+static void count_handshake(struct conn_tls *of, bool is_in_flight)
+{
+    if (is_in_flight && !of->is_counted)
+        (void)atomic_fetch_add_explicit(&handshakes, 1, memory_order_relaxed);
+    else if (!is_in_flight && of->is_counted)
+        (void)atomic_fetch_sub_explicit(&handshakes, 1, memory_order_relaxed);
+    of->is_counted = is_in_flight;
+}
 
 /* ---- Writing ------------------------------------------------------------------------------- */
 
@@ -69,6 +95,27 @@ static uv_buf_t take_out(struct conn_tls *of)
     return sealed;
 }
 
+/* Send what the socket takes of `stream.out`. False: some is left, and uv_write() finds out why. */
+static bool send_now(struct conn_tls *of)
+{
+    struct bytes *out = &of->stream.out;
+    ssize_t sent;
+    uv_os_fd_t fd;
+
+    if (uv_stream_get_write_queue_size(&of->conn->stream) > 0 ||
+        uv_fileno(&of->conn->handle, &fd) != 0)
+        return false;
+    sent = send(fd, out->data, out->size, MSG_NOSIGNAL | MSG_DONTWAIT);
+    if (sent < 0)
+        return false;
+    out->size -= (size_t)sent;
+    if (out->size > 0)
+        memmove(out->data, out->data + sent, out->size);
+    else
+        bytes_fini(out);
+    return out->size == 0;
+}
+
 static void unasked_cb(uv_write_t *request, int status)
 {
     struct unasked *write = CONTAINER_OF(request, struct unasked, request);
@@ -83,7 +130,7 @@ static enum err send_unasked(struct conn_tls *of)
 {
     struct unasked *write;
 
-    if (of->stream.out.size == 0 || of->conn->closing)
+    if (of->stream.out.size == 0 || of->conn->closing || send_now(of))
         return ERR_OK;
     write = malloc(sizeof *write);
     if (write == NULL)
@@ -103,13 +150,30 @@ static enum err send_unasked(struct conn_tls *of)
 enum err conn_tls_seal(struct conn_tls *of, const uv_buf_t *parts, unsigned count,
                        uv_buf_t *ret_sealed)
 {
-    enum err err = of->sm.now == OPEN
-                       ? tls_stream_write(&of->stream, parts, count)
-                       : err_set(ERR_IO, "TLS: a write while it is %s", sm_name(&of->sm));
+    enum err err = ERR_OK;
 
+    if (of->sm.now != OPEN)
+        return err_set(ERR_IO, "TLS: a write while it is %s", sm_name(&of->sm));
+    if (!of->is_sealed)
+        err = tls_stream_write(&of->stream, parts, count);
+    of->is_sealed = false;
     if (err == ERR_OK)
         *ret_sealed = take_out(of);
     return err;
+}
+
+size_t conn_tls_write_now(struct conn_tls *of, const uv_buf_t *parts, unsigned count)
+{
+    size_t size = 0;
+
+    CHECK(!of->is_sealed);
+    for (unsigned i = 0; i < count; i++)
+        size += parts[i].len;
+    /* An error of the stream is permanent, so conn_tls_seal() reports it. */
+    if (size == 0 || of->sm.now != OPEN || tls_stream_write(&of->stream, parts, count) != ERR_OK)
+        return 0;
+    of->is_sealed = !send_now(of);
+    return of->is_sealed ? 0 : size;
 }
 
 void conn_tls_finish(struct conn_tls *of)
@@ -127,6 +191,13 @@ bool conn_tls_takes_plain(const struct conn_tls *of)
 
 /* ---- Ending -------------------------------------------------------------------------------- */
 
+static void cancel_jobs(struct conn_tls *of)
+{
+    list_remove(&of->job.link);
+    if (of->peer != NULL)
+        list_remove(&of->peer->check.link);
+}
+
 /* Tell the user that the connection is of no use any more. */
 static void end(struct conn_tls *of, enum err err)
 {
@@ -140,7 +211,7 @@ static void end(struct conn_tls *of, enum err err)
         metric_add(METRIC_TLS_REFUSED, 1);
     if (of->sm.now == GREETING || of->sm.now == OPEN)
         sm_move(&of->sm, OVER);
-    (void)uv_timer_stop(&of->timer);
+    cancel_jobs(of);
     if (conn->closing)
         return;
     conn_read(conn, false);
@@ -150,6 +221,58 @@ static void end(struct conn_tls *of, enum err err)
         conn->events->end(conn, err);
 }
 
+/* ---- Certificates -------------------------------------------------------------------------- */
+
+/* If our files have changed, check the other side with what they say now. Time passes in any
+ * case. */
+static enum err check_again(struct certified *peer)
+{
+    struct conn_tls *of = peer->of;
+    struct tls_trust trust = tls_loop_trust(of->shared, of->tls);
+
+    if (trust.keys != peer->checked) {
+        tls_keys_unref(peer->checked);
+        peer->checked = tls_keys_ref(trust.keys);
+        return tls_keys_check(trust.keys, of->stream.session);
+    }
+    /* Nodes have their own rules for the time (tls_time.h). */
+    if (!tls_keys_is_with_node(of->side) && trust.now_s <= peer->ends_s)
+        return ERR_OK;
+    return tls_keys_check_end(trust.keys, of->stream.session, peer->identity.node);
+}
+
+static void run_check(struct tls_job *job)
+{
+    struct certified *peer = CONTAINER_OF(job, struct certified, check);
+    struct conn *conn = peer->of->conn;
+    enum err err = check_again(peer);
+
+    tls_loop_check_later(peer->of->shared, job);
+    if (err == ERR_OK)
+        return;
+    metric_add(METRIC_TLS_REFUSED, 1);
+    conn_read(conn, false); /* Answers may still be written. */
+    conn->events->end(conn, err);
+}
+
+static enum err watch_certificate(struct conn_tls *of)
+{
+    int64_t ends_s = tls_keys_peer_ends_s(of->stream.session);
+
+    if (ends_s == INT64_MAX)
+        return ERR_OK;
+    of->peer = malloc(sizeof *of->peer);
+    if (of->peer == NULL)
+        return err_set(ERR_NO_MEMORY, "a TLS session");
+    *of->peer = (struct certified){.of = of,
+                                   .check.run = run_check,
+                                   .checked = tls_keys_ref(of->stream.keys),
+                                   .ends_s = ends_s};
+    tls_keys_peer(of->stream.session, &of->peer->identity);
+    tls_loop_check_later(of->shared, &of->peer->check);
+    return ERR_OK;
+}
+
 /* ---- Reading ------------------------------------------------------------------------------- */
 
 /* Give the user what has come, as long as it reads. */
@@ -157,7 +280,7 @@ static enum err hand_out(struct conn_tls *of)
 {
     struct conn *conn = of->conn;
 
-    while (conn->reading && !conn->closing) {
+    while (conn->reading && !conn->closing && tls_stream_waits(&of->stream)) {
         uint8_t *room = NULL;
         size_t size = 0, got = 0;
         enum err err;
@@ -174,16 +297,38 @@ static enum err hand_out(struct conn_tls *of)
 }
 
 /* The other side is who it should be. Only from now on do its bytes reach the user. */
-static void open_up(struct conn_tls *of)
+static enum err open_up(struct conn_tls *of)
 {
+    enum err err = watch_certificate(of);
+
+    if (err != ERR_OK)
+        return err;
     sm_move(&of->sm, OPEN);
-    of->checked = tls_keys_ref(of->stream.keys);
-    tls_keys_peer(of->stream.session, &of->identity);
+    count_handshake(of, false);
     if (of->side == TLS_TO_NODE)
         of->conn->connected(of->conn, ERR_OK);
+    return ERR_OK;
 }
 
-static void tick_cb(uv_timer_t *timer);
+/* Whether a handshake is due, and has not begun. */
+static bool is_new(const struct conn_tls *of)
+{
+    return of->sm.now == GREETING && of->stream.session == NULL;
+}
+
+/* Open the session, and keep the input that has come for it. */
+static enum err begin(struct conn_tls *of)
+{
+    const uint8_t *in = of->stream.in;
+    size_t size = of->stream.in_size;
+    enum err err;
+
+    count_handshake(of, true);
+    tls_look(of->tls);
+    err = tls_stream_open(&of->stream, tls_take(of->tls), of->side);
+    tls_stream_give(&of->stream, in, size);
+    return err;
+}
 
 static enum err greet(struct conn_tls *of)
 {
@@ -201,38 +346,80 @@ static enum err greet(struct conn_tls *of)
     sent = send_unasked(of);
     if (sent != ERR_OK || !done)
         return sent;
-    (void)uv_timer_start(&of->timer, tick_cb, TLS_LOOK_MS, TLS_LOOK_MS);
-    open_up(of);
-    return ERR_OK;
+    return open_up(of);
 }
 
-/* Do what can be done with the bytes that are here. */
-static void go_on(struct conn_tls *of)
+/* Input that has to wait must leave the loop's buffer. */
+static enum err hold_input(struct conn_tls *of)
 {
-    enum err err;
-
-    of->handing_out = true;
-    err = of->sm.now == GREETING ? greet(of) : ERR_OK;
-    if (err == ERR_OK && of->sm.now == OPEN)
-        err = hand_out(of);
-    of->handing_out = false;
-    if (err == ERR_OK)
-        err = send_unasked(of);
     if (of->stream.in_size == 0) {
         free(of->held);
         of->held = NULL;
+    } else if (of->held == NULL) {
+        of->held = malloc(of->stream.in_size);
+        if (of->held == NULL)
+            return err_set(ERR_IO, "read: out of memory");
+        of->stream.in = memcpy(of->held, of->stream.in, of->stream.in_size);
     }
+    return ERR_OK;
+}
+
+/* Wait for more input, for the user or for a job, unless `err` ends the connection. */
+static void suspend(struct conn_tls *of, enum err err)
+{
+    if (err == ERR_OK)
+        err = hold_input(of);
     if (err != ERR_OK)
         end(of, err);
     else
         conn_read_again(of->conn);
 }
 
-uv_buf_t conn_tls_room(void)
+/* Do what can be done with the bytes that are here. */
+static void go_on(struct conn_tls *of)
 {
-    char *room = malloc(CONN_TLS_READ_BYTES);
+    enum err err = is_new(of) ? begin(of) : ERR_OK;
 
-    return (uv_buf_t){.base = room, .len = room == NULL ? 0 : CONN_TLS_READ_BYTES};
+    of->handing_out = true;
+    if (err == ERR_OK && of->sm.now == GREETING)
+        err = greet(of);
+    if (err == ERR_OK && of->sm.now == OPEN)
+        err = hand_out(of);
+    of->handing_out = false;
+    suspend(of, err == ERR_OK ? send_unasked(of) : err);
+}
+
+static void run_job(struct tls_job *job)
+{
+    struct conn_tls *of = CONTAINER_OF(job, struct conn_tls, job);
+
+    of->delay_ms = conn_tls_delay_ms(of);
+    /* Otherwise an overloaded node would work only for clients that have timed out. */
+    if (is_new(of) && conn_now_side(of->conn) != CONN_NOW_THERE)
+        end(of, err_set(ERR_IO, "TLS: the client left before its handshake began"));
+    else
+        go_on(of);
+}
+
+static bool is_paced(const struct conn_tls *of)
+{
+    return of->sm.now == GREETING && !tls_keys_is_with_node(of->side);
+}
+
+static void queue_handshake(struct conn_tls *of)
+{
+    static const enum tls_queue queues[] = {[TLS_FROM_CLIENT] = TLS_QUEUE_NATIVE,
+                                            [TLS_FROM_WEB] = TLS_QUEUE_MQTT,
+                                            [TLS_FROM_HTTP] = TLS_QUEUE_HTTP};
+
+    tls_loop_queue(of->shared, is_new(of) ? queues[of->side] : TLS_QUEUE_BEGUN, &of->job);
+    suspend(of, ERR_OK);
+}
+
+uv_buf_t conn_tls_room(struct conn_tls *of)
+{
+    return uv_buf_init(tls_loop_buffer(of->shared),
+                       is_paced(of) ? CONN_TLS_HANDSHAKE_READ_BYTES : TLS_LOOP_BUFFER_BYTES);
 }
 
 /* The socket has ended. In TLS the other side would have said so before. */
@@ -245,28 +432,27 @@ static enum err socket_end(const struct conn_tls *of, ssize_t status)
                                   : "closed without a response");
 }
 
-void conn_tls_take(struct conn_tls *of, char *room, ssize_t size)
+void conn_tls_take(struct conn_tls *of, const char *room, ssize_t size)
 {
     bool session = of->sm.now == GREETING || of->sm.now == OPEN;
 
-    if (size <= 0 || of->conn->closing)
-        free(room);
     if (size == 0 || of->conn->closing)
         return;
     if (size < 0) {
         end(of, socket_end(of, size));
     } else if (!session) {
         of->conn->refused = (struct slice){room, (size_t)size};
-        end(of, of->sm.now == OVER ? err_set(ERR_NO_MEMORY, "a TLS session")
+        end(of, of->sm.now == OVER ? err_set(ERR_IO, "TLS: input after the end of the session")
                                    : err_set(ERR_VERSION, "this port requires TLS"));
         of->conn->refused = (struct slice){0};
-        free(room);
     } else {
         CHECK(of->held == NULL); /* The socket is not read while bytes wait here. */
         of->understood = of->understood || *room == RECORD_GREETING || *room == RECORD_ALERT;
-        of->held = room;
         tls_stream_give(&of->stream, (const uint8_t *)room, (size_t)size);
-        go_on(of);
+        if (is_paced(of))
+            queue_handshake(of);
+        else
+            go_on(of);
     }
 }
 
@@ -274,72 +460,22 @@ bool conn_tls_wants_bytes(struct conn_tls *of)
 {
     if (of->sm.now == GREETING && of->side == TLS_TO_NODE)
         return true;
+    if (is_paced(of) && list_is_linked(&of->job.link))
+        return false;
     if (!of->conn->reading || of->sm.now != OPEN || of->handing_out ||
         !tls_stream_waits(&of->stream))
         return of->conn->reading;
     /* First what is here already, but in a turn of its own. */
-    (void)uv_timer_start(&of->timer, tick_cb, 0, TLS_LOOK_MS);
+    tls_loop_queue(of->shared, TLS_QUEUE_INPUT, &of->job);
     return false;
-}
-
-/* ---- Time ---------------------------------------------------------------------------------- */
-
-/* If our files have changed, check the other side with what they say now. Time passes in any
- * case. */
-static enum err check_again(struct conn_tls *of)
-{
-    struct tls_keys *keys;
-    enum err err;
-
-    tls_look(of->tls);
-    keys = tls_take(of->tls);
-    err = keys == of->checked ? tls_keys_check_end(keys, of->stream.session, of->identity.node)
-                              : tls_keys_check(keys, of->stream.session);
-    tls_keys_unref(of->checked);
-    of->checked = keys;
-    return err;
-}
-
-static void tick_cb(uv_timer_t *timer)
-{
-    struct conn_tls *of = CONTAINER_OF(timer, struct conn_tls, timer);
-    enum err err;
-
-    if (of->sm.now != OPEN) {
-        end(of, err_set(ERR_TIMEOUT, "no TLS handshake within %d s", CONN_TLS_GREETING_MS / 1000));
-        return;
-    }
-    if (of->conn->reading && tls_stream_waits(&of->stream))
-        go_on(of);
-    if (of->sm.now != OPEN || of->conn->closing)
-        return;
-    err = check_again(of);
-    if (err == ERR_OK)
-        return;
-    metric_add(METRIC_TLS_REFUSED, 1);
-    conn_read(of->conn, false); /* Answers may still be written. */
-    of->conn->events->end(of->conn, err);
 }
 
 /* ---- Beginning ----------------------------------------------------------------------------- */
 
-static enum err begin(struct conn_tls *of)
-{
-    sm_move(&of->sm, GREETING);
-    if (!of->conn->events->times_handshake)
-        (void)uv_timer_start(&of->timer, tick_cb, CONN_TLS_GREETING_MS, 0);
-    tls_look(of->tls);
-    return tls_stream_open(&of->stream, tls_take(of->tls), of->side);
-}
-
 void conn_tls_greet(struct conn_tls *of)
 {
-    enum err err = begin(of);
-
-    if (err == ERR_OK)
-        err = greet(of);
-    if (err != ERR_OK)
-        end(of, err);
+    sm_move(&of->sm, GREETING);
+    go_on(of);
 }
 
 /* See what the other side begins with. Nothing is taken from the socket. */
@@ -351,12 +487,11 @@ static void look_at_first_byte(struct conn_tls *of)
         uv_fileno(&of->conn->handle, &fd) == 0 ? recv(fd, &first, 1, MSG_PEEK | MSG_DONTWAIT) : -1;
 
     if (got == 1 && first == RECORD_GREETING) {
-        if (begin(of) != ERR_OK)
-            sm_move(&of->sm, OVER);
+        sm_move(&of->sm, GREETING);
+        of->arrived_ms = uv_now(of->conn->handle.loop);
     } else if (of->demand && got != 0) {
         sm_move(&of->sm, REFUSED);
     } else {
-        (void)uv_timer_stop(&of->timer);
         sm_move(&of->sm, PLAIN);
     }
 }
@@ -373,23 +508,20 @@ struct conn_tls *conn_tls_new(struct conn *conn, uv_loop_t *loop, struct tls *tl
 {
     struct conn_tls *of = calloc(1, sizeof *of);
 
-    if (of == NULL)
+    if (of == NULL || (of->shared = tls_loop_join(loop)) == NULL) {
+        free(of);
         return NULL;
+    }
+    of->job.run = run_job;
     of->conn = conn;
     of->tls = tls;
     of->side = side;
     of->demand = demand;
     sm_init(&of->sm, states, STATE_COUNT, LOOKING);
-    CHECK(uv_timer_init(loop, &of->timer) == 0); /* Cannot fail. */
-    of->timer.data = conn;
-    uv_unref((uv_handle_t *)&of->timer);
-    /* Who may speak plainly may also be silent for as long as the user allows. */
-    if (demand && side != TLS_TO_NODE)
-        (void)uv_timer_start(&of->timer, tick_cb, CONN_TLS_GREETING_MS, 0);
     return of;
 }
 
-void conn_tls_close(struct conn_tls *of, uv_close_cb closed_cb)
+void conn_tls_close(struct conn_tls *of)
 {
     if (of->sm.now == OPEN) {
         uv_buf_t goodbye;
@@ -400,7 +532,8 @@ void conn_tls_close(struct conn_tls *of, uv_close_cb closed_cb)
             (void)uv_try_write(&of->conn->stream, &goodbye, 1);
         free(goodbye.base);
     }
-    uv_close((uv_handle_t *)&of->timer, closed_cb);
+    cancel_jobs(of);
+    tls_loop_leave(of->shared);
 }
 
 void conn_tls_free(struct conn_tls *of)
@@ -408,14 +541,32 @@ void conn_tls_free(struct conn_tls *of)
     if (of == NULL)
         return;
     tls_stream_close(&of->stream);
-    tls_keys_unref(of->checked);
+    count_handshake(of, false);
+    if (of->peer != NULL)
+        tls_keys_unref(of->peer->checked);
+    free(of->peer);
     free(of->held);
     free(of);
 }
 
 /* ---- The other side ------------------------------------------------------------------------ */
 
+bool conn_tls_is_in_handshake(const struct conn_tls *of)
+{
+    return of->sm.now == GREETING || (of->sm.now == LOOKING && of->demand);
+}
+
+uint64_t conn_tls_delay_ms(const struct conn_tls *of)
+{
+    return is_new(of) ? uv_now(of->conn->handle.loop) - of->arrived_ms : of->delay_ms;
+}
+
+uint32_t conn_tls_handshakes(void)
+{
+    return atomic_load_explicit(&handshakes, memory_order_relaxed);
+}
+
 const struct identity *conn_tls_identity(const struct conn_tls *of)
 {
-    return of->identity.uri[0] == '\0' ? NULL : &of->identity;
+    return of->peer == NULL || of->peer->identity.uri[0] == '\0' ? NULL : &of->peer->identity;
 }

@@ -6,13 +6,12 @@
  *     conn_write() --> conn_tls_seal()            --> socket
  *
  * STOPPING  While the user does not read, bytes that have come already wait here, at most
- *           CONN_TLS_READ_BYTES and one record. The socket is not read then.
- * MEMORY    A session takes about 20 KiB, and 100 KiB more while bytes are on their way through it.
- *           What is written is held twice until the socket has taken it: by the user, and
- *           encrypted.
- * TIME      A greeting may take CONN_TLS_GREETING_MS, unless conn_events.times_handshake is set.
- * KEYS      Every TLS_LOOK_MS the other side is checked again, against the time and our files. If
- *           it would not be let in today, the user's end() is called.
+ *           TLS_LOOP_BUFFER_BYTES and one record. The socket is not read then.
+ * MEMORY    An idle session takes about 14 KiB, and 32 KiB more during its handshake. What is
+ *           written is held twice until the socket has taken it: by the user, and encrypted.
+ * PACING    The handshakes of clients are jobs of tls_loop.h. Those with nodes never wait.
+ * KEYS      Every TLS_LOOK_MS the other side's certificate is checked again, against the time and
+ *           our files. If it would not be let in today, the user's end() is called.
  * Thread    The loop's.
  */
 #ifndef CLIENT_COMMON_NET_CONN_TLS_H
@@ -25,8 +24,7 @@
 #include "client/common/net/tls.h"
 
 enum {
-    CONN_TLS_READ_BYTES = 64 * 1024,
-    CONN_TLS_GREETING_MS = 5000,
+    CONN_TLS_HANDSHAKE_READ_BYTES = 4096, /* The most input that a queued handshake holds. */
     /* Limit for answers that the other side makes us give and does not take, such as to requests
      * for new keys. */
     CONN_TLS_UNASKED_MAX = 64 * 1024,
@@ -39,9 +37,8 @@ struct conn_tls;
 struct conn_tls *conn_tls_new(struct conn *conn, uv_loop_t *loop, struct tls *tls,
                               enum tls_side side, bool demand);
 
-/** Say goodbye, if the socket takes it at once, and close the timer. closed_cb() gets a handle
- * whose data is the conn. Then conn_tls_free(). */
-void conn_tls_close(struct conn_tls *of, uv_close_cb closed_cb);
+/** Say goodbye, if the socket takes it at once. Call conn_tls_free() once the socket is closed. */
+void conn_tls_close(struct conn_tls *of);
 void conn_tls_free(struct conn_tls *of); /* NULL is allowed. */
 
 /** Whether the other side does without this. Looks at the first byte that has come. */
@@ -51,9 +48,9 @@ bool conn_tls_is_plain(struct conn_tls *of);
 void conn_tls_greet(struct conn_tls *of);
 
 /** Get memory for bytes from the socket, to be given back with conn_tls_take(). */
-uv_buf_t conn_tls_room(void);
+uv_buf_t conn_tls_room(struct conn_tls *of);
 /** `size` is libuv's: what came, or below 0 why nothing more will. */
-void conn_tls_take(struct conn_tls *of, char *room, ssize_t size);
+void conn_tls_take(struct conn_tls *of, const char *room, ssize_t size);
 
 /** Whether the socket is to be read now. To be asked when the user starts or stops reading. */
 bool conn_tls_wants_bytes(struct conn_tls *of);
@@ -62,11 +59,20 @@ bool conn_tls_wants_bytes(struct conn_tls *of);
 MUST_CHECK enum err conn_tls_seal(struct conn_tls *of, const uv_buf_t *parts, unsigned count,
                                   uv_buf_t *ret_sealed);
 
+/** Encrypt and send the parts. Returns their size, or 0 if the socket has not taken everything:
+ * then the same parts must go to conn_tls_seal() next, which returns what is left. */
+size_t conn_tls_write_now(struct conn_tls *of, const uv_buf_t *parts, unsigned count);
+
 /** Announce that nothing more will be written. */
 void conn_tls_finish(struct conn_tls *of);
 
 /** Whether a few bytes may be written as they are. */
 bool conn_tls_takes_plain(const struct conn_tls *of);
+
+/** See the functions of conn.h with these names. */
+bool conn_tls_is_in_handshake(const struct conn_tls *of);
+uint64_t conn_tls_delay_ms(const struct conn_tls *of);
+uint32_t conn_tls_handshakes(void);
 
 /** Who the other side is; NULL: it has no certificate, or has not shown it yet. */
 const struct identity *conn_tls_identity(const struct conn_tls *of);

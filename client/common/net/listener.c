@@ -151,7 +151,9 @@ static enum err open_shared(struct listener *listener, const struct sockaddr_sto
 
     (void)pthread_mutex_lock(&sharing_lock);
     fd = listener_kept_take(address);
-    if (fd < 0)
+    if (fd >= 0) /* An earlier release may have opened it with a shorter backlog. */
+        (void)listen(fd, LISTENER_BACKLOG);
+    else
         err = open_socket(address, sharers[port] > 0 || listener_kept_has(port) ? JOINS : FIRST,
                           listener->name, &fd);
     /* The HTTP connections of release 0.1.0 lack SO_REUSEADDR. For a minute after their end they

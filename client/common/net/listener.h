@@ -31,7 +31,7 @@
 #include "storage/base/err.h"
 
 enum {
-    LISTENER_BACKLOG = 1024, /* Enough for a thousand writers that connect again after a restart. */
+    LISTENER_BACKLOG = 65535, /* All devices of a failed node may arrive at once. */
     LISTENER_NAME_MAX = 64,
 };
 

@@ -3,8 +3,8 @@
  *
  *     files --tls_keys_load()--> keys 1 --> keys 2 --> ...     tls_take(): the newest
  *
- * RELOAD   Connections look at the files, so nobody else has to: each one calls tls_look() every
- *          TLS_LOOK_MS, and the first of them does the work. What changed is checked as a whole
+ * RELOAD   Each handshake calls tls_look(), as does a loop that has certificates to check, every
+ *          TLS_LOOK_MS. The first of them does the work. What changed is checked as a whole
  *          before it counts. If it is wrong, the old keys stay, `report` tells why, and the next
  *          look tries again: a certificate and its key are two files, and change one after the
  *          other. While the time is known, a valid certificate is not replaced by one that has

@@ -13,6 +13,7 @@
 #include "client/common/net/site_ca.h"
 #include "client/common/net/tls_keys_loan.h"
 #include "client/common/net/tls_peers.h"
+#include "client/common/net/tls_tickets.h"
 #include "storage/base/bytes.h"
 #include "storage/base/check.h"
 #include "storage/text/number_text.h"
@@ -39,15 +40,10 @@ static enum tls_side side_of(const SSL *session)
     return (enum tls_side)(uintptr_t)SSL_get_app_data(session);
 }
 
-static bool is_with_node(enum tls_side side)
-{
-    return side == TLS_TO_NODE || side == TLS_FROM_NODE;
-}
-
 /* Whether the other side is trusted for its key alone, whatever the issuer or the dates. */
 static bool is_managed_peer(const struct tls_keys *keys, const SSL *session)
 {
-    return keys->is_managed && is_with_node(side_of(session));
+    return keys->is_managed && tls_keys_is_with_node(side_of(session));
 }
 
 /* 0: the certificate is missing, or is not that of a node. */
@@ -86,7 +82,7 @@ enum err tls_keys_explain(const struct tls_keys *keys, const SSL *session, const
 {
     long verified = SSL_get_verify_result(session);
 
-    if (keys->is_managed && !keys->serves_clients && !is_with_node(side_of(session))) {
+    if (keys->is_managed && !keys->serves_clients && !tls_keys_is_with_node(side_of(session))) {
         ERR_clear_error();
         return err_set(ERR_IO, "%s: this node does not have the site's CA yet", what);
     }
@@ -240,7 +236,7 @@ static bool verify_chain(X509_STORE_CTX *chain, struct tls_period *ret_period)
 static enum tls_verdict check_period(const struct tls_keys *keys, enum tls_side side, uint64_t node,
                                      struct tls_period period)
 {
-    bool is_peer = node != 0 && keys->host == NULL && is_with_node(side);
+    bool is_peer = node != 0 && keys->host == NULL && tls_keys_is_with_node(side);
     enum tls_verdict verdict =
         is_peer ? tls_time_check_peer(keys->period, period) : tls_time_check(period);
 
@@ -295,9 +291,9 @@ static enum err check_peer(const struct tls_keys *keys, enum tls_side side, X509
     write_serial(certificate, serial, sizeof serial);
     if (is_denied(keys, serial) || is_denied(keys, identity.uri))
         return err_set(ERR_INVALID, "certificate %s of %s is denied", serial, identity.uri);
-    if (identity.node == 0 && is_with_node(side))
+    if (identity.node == 0 && tls_keys_is_with_node(side))
         return err_set(ERR_INVALID, "%s does not identify a node", identity.uri);
-    if (identity.node != 0 && keys->is_managed && !is_with_node(side))
+    if (identity.node != 0 && keys->is_managed && !tls_keys_is_with_node(side))
         return err_set(ERR_INVALID, "%s does not identify a client", identity.uri);
     if (keys->own.uri[0] != '\0' && !identity_same_site(&identity, &keys->own))
         return err_set(ERR_INVALID, "%s belongs to a different site than %s", identity.uri,
@@ -332,7 +328,7 @@ static int verify_cb(X509_STORE_CTX *chain, void *arg)
     if (!is_managed_peer(keys, session) && !verify_chain(chain, &period))
         return 0;
     if (check_peer(keys, side_of(session), certificate) != ERR_OK ||
-        (keys->is_managed && !is_with_node(side_of(session)) &&
+        (keys->is_managed && !tls_keys_is_with_node(side_of(session)) &&
          check_client_cas(X509_STORE_CTX_get0_chain(chain)) != ERR_OK)) {
         X509_STORE_CTX_set_error(chain, X509_V_ERR_APPLICATION_VERIFICATION);
         return 0;
@@ -420,6 +416,13 @@ enum err tls_keys_check_end(const struct tls_keys *keys, const SSL *session, uin
     return check_period(keys, side_of(session), node, period) == TLS_EXPIRED ? ERR_INVALID : ERR_OK;
 }
 
+int64_t tls_keys_peer_ends_s(const SSL *session)
+{
+    const X509 *certificate = SSL_get0_peer_certificate(session);
+
+    return certificate == NULL ? INT64_MAX : period_of(certificate).ends_s;
+}
+
 void tls_keys_peer(const SSL *session, struct identity *ret_identity)
 {
     X509 *certificate = SSL_get0_peer_certificate(session);
@@ -462,6 +465,10 @@ static enum err check_own(struct tls_keys *keys, const struct tls_files *files)
         return err_wrap(err, "%s", files->cert);
     write_serial(certificate, keys->serial, sizeof keys->serial);
     keys->expires_s = period_of(certificate).ends_s;
+    /* Without a chain, OpenSSL would build and verify one in every handshake. */
+    if (others == NULL)
+        (void)SSL_CTX_build_cert_chain(keys->context, SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR);
+    ERR_clear_error();
     return ERR_OK;
 }
 
@@ -524,15 +531,11 @@ static enum err load_cas(struct tls_keys *keys, const char *path)
     return SSL_CTX_load_verify_file(keys->context, path) == 1 ? ERR_OK : file_failed(path);
 }
 
-/* Sessions are never resumed: a ticket would outlive the certificate that it was given to. */
 static enum err set_up(SSL_CTX *context, struct tls_keys *keys)
 {
     SSL_CTX_set_security_level(context, 2);
     SSL_CTX_set_default_passwd_cb(context, no_passphrase_cb);
-    (void)SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
-    (void)SSL_CTX_set_num_tickets(context, 0);
-    (void)SSL_CTX_set_options(context,
-                              SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
+    (void)SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
     (void)SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     (void)SSL_CTX_set_max_cert_list(context, TLS_CHAIN_BYTES_MAX);
     SSL_CTX_set_verify_depth(context, TLS_DEPTH_MAX);
@@ -541,7 +544,8 @@ static enum err set_up(SSL_CTX *context, struct tls_keys *keys)
     SSL_CTX_set_cert_verify_callback(context, verify_cb, keys);
     if (SSL_CTX_set_cipher_list(context, CIPHERS) != 1)
         return err_set(ERR_INVALID, "TLS: %s", reason());
-    return ERR_OK;
+    keys->tickets = tls_tickets_new(context);
+    return keys->tickets != NULL ? ERR_OK : err_set(ERR_NO_MEMORY, "TLS");
 }
 
 /* OpenSSL would tidy up at exit(), while other threads may still use it. */
@@ -600,6 +604,7 @@ void tls_keys_unref(struct tls_keys *keys)
     if (keys == NULL || atomic_fetch_sub_explicit(&keys->owners, 1, memory_order_acq_rel) > 1)
         return;
     SSL_CTX_free(keys->context);
+    tls_tickets_free(keys->tickets);
     X509_free(keys->dated);
     free(keys->denied);
     free(keys->host);
@@ -750,6 +755,15 @@ enum err tls_keys_trust(const char *ca, const char *site, struct tls_keys **ret_
 
 /* ---- Sessions ------------------------------------------------------------------------------ */
 
+/* A client that resumes does not see our certificate, so it would not notice its expiry. */
+static bool may_resume(const struct tls_keys *keys, enum tls_side side)
+{
+    bool is_dated = side == TLS_FROM_HTTP && keys->dated != NULL;
+
+    return !tls_keys_is_with_node(side) &&
+           tls_time_check(is_dated ? period_of(keys->dated) : keys->period) == TLS_VALID;
+}
+
 enum err tls_keys_session(struct tls_keys *keys, enum tls_side side, SSL **ret_session)
 {
     SSL *session = SSL_new(keys->context);
@@ -768,7 +782,7 @@ enum err tls_keys_session(struct tls_keys *keys, enum tls_side side, SSL **ret_s
     }
     (void)SSL_set_app_data(session, (void *)(uintptr_t)side);
     (void)SSL_set_min_proto_version(session, allows_old ? TLS1_2_VERSION : TLS1_3_VERSION);
-    if (keys->is_managed && !is_with_node(side)) {
+    if (keys->is_managed && !tls_keys_is_with_node(side)) {
         verify = keys->has_client_cas ? SSL_VERIFY_PEER : SSL_VERIFY_NONE;
         if (!keys->serves_clients)
             SSL_certs_clear(session); /* The handshake fails. */
@@ -776,6 +790,8 @@ enum err tls_keys_session(struct tls_keys *keys, enum tls_side side, SSL **ret_s
     if (side == TLS_FROM_NODE)
         verify |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
     SSL_set_verify(session, verify, NULL);
+    if (may_resume(keys, side))
+        tls_tickets_allow(session, side);
     if (side == TLS_TO_NODE)
         SSL_set_connect_state(session);
     else

@@ -50,6 +50,11 @@ enum tls_side {
     TLS_FROM_HTTP,   /* Likewise, but with the dated certificate, if there is one. */
 };
 
+static inline bool tls_keys_is_with_node(enum tls_side side)
+{
+    return side == TLS_TO_NODE || side == TLS_FROM_NODE;
+}
+
 struct tls_files {
     const char *cert; /* NULL: a client that has none. */
     const char *key;
@@ -70,9 +75,10 @@ struct tls_keys {
     bool host_is_address;
     struct identity expected; /* Unless its URI is "": the other side must be of the same site. */
     bool is_managed;
-    bool serves_clients;   /* Managed keys only: the site's CA has signed them. */
-    bool has_client_cas;   /* Managed keys only. */
-    struct x509_st *dated; /* Owned; may be NULL. */
+    bool serves_clients;         /* Managed keys only: the site's CA has signed them. */
+    bool has_client_cas;         /* Managed keys only. */
+    struct x509_st *dated;       /* Owned; may be NULL. */
+    struct tls_tickets *tickets; /* Owned. */
 };
 
 /** What a managed node's keys are made from. All is borrowed. */
@@ -114,6 +120,9 @@ MUST_CHECK enum err tls_keys_check(const struct tls_keys *keys, const struct ssl
  * its certificate has expired. */
 MUST_CHECK enum err tls_keys_check_end(const struct tls_keys *keys, const struct ssl_st *session,
                                        uint64_t node);
+
+/** When the other side's certificate expires, in seconds since 1970; INT64_MAX: it has none. */
+int64_t tls_keys_peer_ends_s(const struct ssl_st *session);
 
 /** Who the other side is. Its URI is "" if it has no certificate. */
 void tls_keys_peer(const struct ssl_st *session, struct identity *ret_identity);

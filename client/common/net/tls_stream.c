@@ -2,11 +2,13 @@
 
 #include <limits.h>
 #include <pthread.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
+#include "client/common/net/tls_tickets.h"
 #include "storage/base/check.h"
 
 enum {
@@ -104,6 +106,7 @@ void tls_stream_close(struct tls_stream *stream)
     SSL_free(stream->session);
     tls_keys_unref(stream->keys);
     bytes_fini(&stream->out);
+    free(stream->ended_detail);
     *stream = (struct tls_stream){0};
 }
 
@@ -118,18 +121,51 @@ void tls_stream_give(struct tls_stream *stream, const uint8_t *bytes, size_t siz
 
 bool tls_stream_waits(const struct tls_stream *stream)
 {
-    return stream->in_size > 0 || SSL_pending(stream->session) > 0;
+    return stream->in_size > 0 || stream->has_plaintext || stream->ended != ERR_OK;
+}
+
+/* SSL_get_error() also sees what this thread's other sessions have left. Nearly always that is
+ * nothing, and checking is cheaper than clearing. */
+static void clear_errors(void)
+{
+    if (ERR_peek_error() != 0)
+        ERR_clear_error();
+}
+
+/* OpenSSL keeps both keys of the key exchange, which take 4 KiB with a NIST curve, although only a
+ * handshake uses them. Setting the type of a key releases its contents. */
+static void release_exchange_keys(SSL *session)
+{
+    EVP_PKEY *keys[2] = {NULL, NULL};
+
+    (void)SSL_get_tmp_key(session, &keys[0]);
+    (void)SSL_get_peer_tmp_key(session, &keys[1]);
+    for (unsigned i = 0; i < 2; i++) {
+        if (keys[i] != NULL)
+            (void)EVP_PKEY_set_type(keys[i], EVP_PKEY_EC);
+        EVP_PKEY_free(keys[i]);
+    }
+}
+
+static enum err finish_handshake(struct tls_stream *stream)
+{
+    if (tls_keys_admit(stream->keys, stream->session) != ERR_OK)
+        return ERR_IO;
+    if (!tls_tickets_issue(stream->session))
+        return tls_keys_explain(stream->keys, stream->session, "TLS");
+    release_exchange_keys(stream->session);
+    return ERR_OK;
 }
 
 enum err tls_stream_greet(struct tls_stream *stream, bool *ret_done)
 {
     int result;
 
-    ERR_clear_error(); /* SSL_get_error() looks at what this thread's other sessions left, too. */
+    clear_errors();
     result = SSL_do_handshake(stream->session);
     if (result != 1 && SSL_get_error(stream->session, result) != SSL_ERROR_WANT_READ)
         return tls_keys_explain(stream->keys, stream->session, "TLS");
-    if (result == 1 && tls_keys_admit(stream->keys, stream->session) != ERR_OK)
+    if (result == 1 && finish_handshake(stream) != ERR_OK)
         return ERR_IO;
     *ret_done = result == 1;
     return ERR_OK;
@@ -155,17 +191,23 @@ enum err tls_stream_read(struct tls_stream *stream, uint8_t *room, size_t size, 
     size_t have = 0, got;
     enum err err = ERR_OK;
 
-    if (stream->ended.code != ERR_OK)
-        return err_restore(&stream->ended);
-    ERR_clear_error();
-    while (have < size && SSL_read_ex(stream->session, room + have, size - have, &got) == 1) {
+    if (stream->ended != ERR_OK)
+        return err_set(stream->ended, "%s",
+                       stream->ended_detail != NULL ? stream->ended_detail : "TLS has ended");
+    clear_errors();
+    while (have < size && tls_stream_waits(stream)) {
+        if (SSL_read_ex(stream->session, room + have, size - have, &got) != 1) {
+            err = nothing_read(stream);
+            break;
+        }
         have += got;
         stream->updates = 0;
+        /* OpenSSL does not read ahead, so it holds at most what did not fit. */
+        stream->has_plaintext = have == size && SSL_pending(stream->session) > 0;
     }
-    if (have < size)
-        err = nothing_read(stream);
-    if (err != ERR_OK && have > 0) {
-        err_save(&stream->ended, err); /* First what came before it. */
+    if (err != ERR_OK && have > 0) { /* First what came before it. */
+        stream->ended = err;
+        stream->ended_detail = strdup(err_detail());
         err = ERR_OK;
     }
     if (err == ERR_OK)
@@ -215,7 +257,7 @@ enum err tls_stream_write(struct tls_stream *stream, const uv_buf_t *parts, unsi
 
     for (unsigned i = 0; i < count; i++)
         size += parts[i].len;
-    ERR_clear_error();
+    clear_errors();
     renew_key(stream, size);
     stream->updates = 0;
     err = make_room(stream, size);

@@ -34,10 +34,12 @@ struct tls_stream {
     struct tls_keys *keys; /* Owned: a count. */
     const uint8_t *in;     /* Borrowed: bytes from the socket that are not taken yet. */
     size_t in_size;
-    struct bytes out;      /* Owned. */
-    uint64_t keyed_bytes;  /* How many bytes were written with the current key. */
-    uint32_t updates;      /* Key updates of the other side since data last went either way. */
-    struct err_note ended; /* Why nothing more can be read; ERR_OK: more may come. */
+    struct bytes out;     /* Owned. */
+    uint64_t keyed_bytes; /* How many bytes were written with the current key. */
+    uint32_t updates;     /* Key updates of the other side since data last went either way. */
+    bool has_plaintext;   /* OpenSSL holds the rest of a decrypted record. */
+    enum err ended;       /* Why nothing more can be read; ERR_OK: more may come. */
+    char *ended_detail;   /* Owned; may be NULL. */
 };
 
 /** Begin a session. Takes over one count of `keys`, after an error too. ERR_NO_MEMORY. */
@@ -48,7 +50,7 @@ void tls_stream_close(struct tls_stream *stream);
 /** Give it bytes from the socket, borrowed until they are taken. The ones before have been. */
 void tls_stream_give(struct tls_stream *stream, const uint8_t *bytes, size_t size);
 
-/** Whether bytes wait to be read, given or already decrypted. */
+/** Whether tls_stream_read() has work: bytes that were given or are decrypted, or the end. */
 bool tls_stream_waits(const struct tls_stream *stream);
 
 /** Go on with the greeting. *ret_done: both sides know each other; otherwise it wants more bytes.

@@ -89,18 +89,6 @@ struct access_key {
     uint8_t hash[ACCESS_HASH_SIZE];
 };
 
-/* Connections that no client has claimed yet. */
-enum {
-    ACCESS_STRANGER_MS = 5000,  /* How long one may stay. */
-    ACCESS_STRANGERS_MAX = 256, /* How many may stay for so long, at one port of one worker. */
-    ACCESS_CROWDED_MS = 1000,   /* How long the others may: enough for a greeting. */
-};
-/** Whether such a connection has to go, with so many `newer` ones at its port. */
-static inline bool access_stranger_is_late(uint64_t age_ms, uint32_t newer)
-{
-    return age_ms > (newer < ACCESS_STRANGERS_MAX ? ACCESS_STRANGER_MS : ACCESS_CROWDED_MS);
-}
-
 /** Find the client that a key belongs to now. NULL: none. */
 const struct access_client *access_find(const struct access *access, const struct access_key *key);
 /** The tag that the client of a key is bound to, borrowed from the book. False: it has none. */

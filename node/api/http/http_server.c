@@ -4,6 +4,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "client/common/net/admission.h"
 #include "node/api/http/http_internal.h"
 #include "storage/base/check.h"
 
@@ -13,12 +14,13 @@ static void sweep_cb(uv_timer_t *timer)
 {
     struct http_server *server = timer->data;
     uint64_t now_ms = uv_now(server->loop);
-    uint32_t strangers = 0;
+    struct admission sweep =
+        admission_begin(atomic_load(server->options.connections), server->options.connections_max);
 
     for (struct http_conn *conn = server->conns, *next; conn != NULL; conn = next) {
         next = conn->next;
-        if (http_access_is_stranger(conn) &&
-            access_stranger_is_late(now_ms - conn->known_ms, strangers++))
+        if ((http_access_is_stranger(conn) || conn_is_in_handshake(&conn->conn)) &&
+            admission_is_late(&sweep, &conn->conn, now_ms - conn->known_ms))
             http_conn_close(conn);
         else
             http_conn_check_time(conn, now_ms);

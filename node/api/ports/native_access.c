@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "client/common/net/admission.h"
 #include "client/common/net/token.h"
 #include "client/common/protocol/config_wire.h"
 #include "client/common/protocol/level.h"
@@ -62,6 +63,7 @@ static enum err take_seat(struct native_conn *conn)
 {
     enum err err = gate_seat(conn->server->worker, &conn->key, &conn->seat);
 
+    conn->was_known |= !is_stranger(conn);
     conn->frames.reader.payload_max =
         is_stranger(conn) ? NATIVE_STRANGER_PAYLOAD : FRAME_PAYLOAD_MAX;
     return err;
@@ -354,10 +356,19 @@ void native_access_reconfigure(struct native_server *server)
     }
 }
 
+/* A revoked client has only the time to learn why its requests fail. */
+static bool is_late(struct admission *sweep, const struct native_conn *conn, uint64_t age_ms)
+{
+    return (conn->was_known && age_ms > ADMISSION_HURRIED_MS) ||
+           admission_is_late(sweep, &conn->frames.conn, age_ms);
+}
+
 void native_access_tick(struct native_server *server, uint64_t now_ms)
 {
     bool changed = server->access_changes != server->worker->access_changes;
-    uint32_t strangers = 0;
+    const struct node *node = server->worker->node;
+    struct admission sweep =
+        admission_begin(atomic_load(&node->connections), node_connections_max(node));
 
     server->access_changes = server->worker->access_changes;
     for (struct native_conn *conn = server->conns; conn != NULL; conn = conn->next) {
@@ -365,7 +376,7 @@ void native_access_tick(struct native_server *server, uint64_t now_ms)
             frame_conn_close(&conn->frames, err_detail());
         else if (!is_stranger(conn))
             conn->since_ms = now_ms;
-        else if (access_stranger_is_late(now_ms - conn->since_ms, strangers++))
+        else if (is_late(&sweep, conn, now_ms - conn->since_ms))
             frame_conn_close(&conn->frames, conn->greeted ? "timed out waiting for authentication"
                                                           : "timed out waiting for HELLO");
     }

@@ -54,6 +54,7 @@ struct native_conn {
     uint64_t since_ms;              /* When it was accepted, or last seen to be no stranger's. */
     bool admin; /* It came over the admin socket, so whoever uses it may do everything. */
     bool greeted;
+    bool was_known;        /* It has authenticated, even if its client was dropped since. */
     bool is_outbox;        /* Its client is the sender of client/embedded. */
     bool uplink;           /* Its client reaches no other node, so its writes are forwarded. */
     struct access_key key; /* Who uses it. Set with the HELLO. */

@@ -759,7 +759,7 @@ static void open_admin(struct native_server *server)
  * connections are looked at less often, unless rights have changed. */
 static void walk_conns(struct native_server *server, uint64_t now_ms)
 {
-    enum { CONNS_A_MS = 16 };
+    enum { CONNS_A_MS = 16, WALK_MS_MAX = 1000 };
     uint32_t count = 0;
 
     if (now_ms < server->walk_ms && server->access_changes == server->worker->access_changes)
@@ -770,7 +770,7 @@ static void walk_conns(struct native_server *server, uint64_t now_ms)
         frame_conn_tick(&conn->frames, now_ms);
     }
     count /= CONNS_A_MS;
-    server->walk_ms = now_ms + (count < ACCESS_CROWDED_MS ? count : ACCESS_CROWDED_MS);
+    server->walk_ms = now_ms + (count < WALK_MS_MAX ? count : WALK_MS_MAX);
 }
 
 static void tick(struct part *part, uint64_t now_ms)

@@ -11,8 +11,7 @@
  * ACCESS   A client is known by a token as its password or user name, or by its certificate. It
  *          needs the writer role to connect, and is disconnected when it loses that role.
  * LIMITS   Connections count toward limits.connections, of which a part is kept for the other
- *          ports. One without CONNECT has MQTT_PORT_CONNECT_MS. While the port is crowded, it has
- *          only the time of any unauthenticated client (client/common/protocol/access.h).
+ *          ports. client/common/net/admission.h limits the time until CONNECT.
  * CHANGES  The port opens, moves and closes with the settings. An address that cannot be had is
  *          tried again each second. Only the sessions that a change concerns end.
  * Thread   The worker's.
@@ -21,9 +20,6 @@
 #define NODE_WRITE_MQTT_MQTT_PORT_H
 
 #include "node/worker/worker.h"
-
-/* A cellular modem may open the socket, negotiate TLS and send CONNECT in separate commands. */
-enum { MQTT_PORT_CONNECT_MS = 30000 };
 
 /** Open the port as node/api/ports/ports.h describes, after mqtt_session_open_all(). */
 MUST_CHECK enum err mqtt_port_open(struct worker *worker);

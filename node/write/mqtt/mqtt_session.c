@@ -713,8 +713,7 @@ void mqtt_session_init(struct mqtt_session *session, struct worker *worker,
                                                    .read = read_bytes,
                                                    .end = peer_ended,
                                                    .closed = closed,
-                                                   .probe_after_s = PROBE_AFTER_S,
-                                                   .times_handshake = true};
+                                                   .probe_after_s = PROBE_AFTER_S};
     struct mqtt_sessions *all = all_of(part_find(&worker->parts, &ops));
 
     *session = (struct mqtt_session){

@@ -8,4 +8,4 @@ millrace_tuning_sysctl:
   # Nobody is there to press the button.
   kernel.panic: 10
   kernel.panic_on_oops: 1
-  net.core.somaxconn: 4096
+  net.core.somaxconn: 65535

@@ -18,6 +18,7 @@ struct end {
     struct bytes got;
     uint8_t room[50000];
     size_t stop_at; /* Stop reading after so many bytes; 0: never. */
+    size_t piece;   /* The most that one read takes; 0: all of `room`. */
     unsigned writes_done;
     enum err ended;           /* What end() was told; ERR_OK: it was not called. */
     enum err greeted;         /* What connected() was told. */
@@ -30,6 +31,7 @@ static struct listener listener;
 static struct end client, server;
 static struct tls *node1, *node2;
 static bool demand;
+static enum tls_side side = TLS_FROM_NODE;
 
 static struct end *end_of(struct conn *conn)
 {
@@ -39,7 +41,7 @@ static struct end *end_of(struct conn *conn)
 static void room(struct conn *conn, uint8_t **ret_room, size_t *ret_size)
 {
     *ret_room = end_of(conn)->room;
-    *ret_size = sizeof end_of(conn)->room;
+    *ret_size = end_of(conn)->piece > 0 ? end_of(conn)->piece : sizeof end_of(conn)->room;
 }
 
 static void read_bytes(struct conn *conn, const uint8_t *bytes, size_t size)
@@ -86,7 +88,7 @@ static void connected(struct conn *conn, enum err err)
 static void connection_waits(struct listener *from)
 {
     from->tls = node1;
-    from->side = TLS_FROM_NODE;
+    from->side = side;
     from->tls_demand = demand;
     conn_init(&server.conn, &loop, &events);
     cr_assert_eq(conn_accept(&server.conn, from), ERR_OK);
@@ -218,9 +220,95 @@ Test(conn_tls, keeps_what_has_come_until_the_user_reads_on)
         cr_assert_leq(server.got.size, before + sizeof server.room, "it stopped at once");
         if (!server.conn.reading)
             conn_read(&server.conn, true);
-        (void)uv_run(&loop, UV_RUN_ONCE);
+        (void)uv_run(&loop, UV_RUN_NOWAIT);
     }
     cr_assert_arr_eq(server.got.data, text, sizeof text);
+}
+
+Test(conn_tls, writes_at_once_until_the_socket_is_full_and_sends_no_byte_twice)
+{
+    static char text[70001];
+    static struct conn_write write;
+    struct bytes sent = {0};
+    uv_buf_t part;
+
+    connect_as(node2);
+    cr_assert_eq(conn_now_write(&client.conn, &(uv_buf_t){text, 1}, 1), 1);
+    bytes_put(&sent, text, 1);
+    do {
+        memset(text, text[0] + 1, sizeof text);
+        bytes_put(&sent, text, sizeof text);
+        part = uv_buf_init(text, sizeof text);
+    } while (conn_now_write(&client.conn, &part, 1) == sizeof text);
+    cr_assert_eq(conn_write(&client.conn, &write, &part, 1, written), ERR_OK);
+    cr_assert_eq(client.conn.queued_bytes, sizeof text);
+    cr_assert_eq(conn_now_write(&client.conn, &part, 1), 0);
+    cr_assert_eq(conn_finish(&client.conn), ERR_OK);
+    turn_until(&server.closed);
+    cr_assert_eq(server.ended, ERR_END, "%s", server.why);
+    cr_assert(slice_equal(bytes_slice(&server.got), bytes_slice(&sent)));
+    bytes_fini(&sent);
+}
+
+Test(conn_tls, input_that_waits_survives_the_reads_of_another_connection)
+{
+    static char text[60000];
+    static struct conn_write writes[2];
+    uv_buf_t part = uv_buf_init(text, sizeof text);
+
+    server.stop_at = server.piece = 100;
+    connect_as(node2);
+    cr_assert_eq(conn_write(&client.conn, &writes[0], &part, 1, written), ERR_OK);
+    while (server.got.size == 0)
+        (void)uv_run(&loop, UV_RUN_ONCE);
+    cr_assert_eq(conn_write(&server.conn, &writes[1], &part, 1, written), ERR_OK);
+    while (client.got.size < sizeof text)
+        (void)uv_run(&loop, UV_RUN_ONCE);
+    server.stop_at = 0;
+    conn_read(&server.conn, true);
+    cr_assert_eq(conn_finish(&client.conn), ERR_OK);
+    turn_until(&server.closed);
+    cr_assert_eq(server.ended, ERR_END, "%s", server.why);
+    cr_assert_eq(server.got.size, sizeof text);
+}
+
+/* Turn until the server has read the ClientHello. */
+static void deliver_hello(void)
+{
+    begin_to_connect_as(node2);
+    while (!conn_is_in_handshake(&server.conn))
+        (void)uv_run(&loop, UV_RUN_ONCE);
+}
+
+Test(conn_tls, the_handshake_of_a_node_does_not_wait)
+{
+    deliver_hello();
+    cr_assert_eq(conn_handshakes(), 2);
+}
+
+Test(conn_tls, the_handshake_of_a_client_waits_for_its_turn)
+{
+    side = TLS_FROM_WEB;
+    deliver_hello();
+    cr_assert_eq(conn_handshakes(), 1);
+    for (uint64_t since_ms = uv_now(&loop); uv_now(&loop) == since_ms;)
+        uv_update_time(&loop);
+    cr_assert_gt(conn_delay_ms(&server.conn), 0);
+    while (conn_identity(&server.conn) == NULL)
+        (void)uv_run(&loop, UV_RUN_NOWAIT);
+    cr_assert_gt(conn_delay_ms(&server.conn), 0);
+    cr_assert_eq(conn_handshakes(), 0);
+}
+
+Test(conn_tls, a_client_that_has_left_gets_no_handshake)
+{
+    side = TLS_FROM_WEB;
+    deliver_hello();
+    conn_close(&client.conn);
+    while (conn_now_side(&server.conn) == CONN_NOW_THERE)
+        continue;
+    turn_until(&server.closed);
+    cr_assert_str_eq(server.why, "TLS: the client left before its handshake began");
 }
 
 Test(conn_tls, lets_plain_bytes_pass_unless_tls_is_demanded)

@@ -219,14 +219,6 @@ Test(access, judges_by_who_asks)
     access_fini(&book);
 }
 
-Test(access, strangers_have_less_time_in_a_crowd)
-{
-    cr_assert_not(access_stranger_is_late(5000, 255));
-    cr_assert(access_stranger_is_late(5001, 0));
-    cr_assert_not(access_stranger_is_late(1000, 256));
-    cr_assert(access_stranger_is_late(1001, 256));
-}
-
 /* ---- Bound tags ---------------------------------------------------------------------------- */
 
 static enum err bind_ship(uint8_t roles, struct slice tag)

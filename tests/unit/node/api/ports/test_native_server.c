@@ -30,7 +30,8 @@
 #include "tests/support/entries.h"
 #include "tests/support/port.h"
 
-enum { TURNS_MAX = 100000, TURN_US = 50, HELD_MAX = 64, HELLO_LATE_MS = 6000, HELLO_MAX = 4096 };
+enum { TURNS_MAX = 100000, TURN_US = 50, HELD_MAX = 64, HELLO_MAX = 4096 };
+enum { HELLO_LATE_MS = 31000, REVOKED_MS = 6000 };
 
 /* ---- What native_server.c calls ------------------------------------------------------------ */
 
@@ -834,7 +835,7 @@ Test(native, keeps_a_connection_until_its_client_is_dropped)
     (void)producer_of("b");
     worker.access.count = 1;
     worker.access_changes++;
-    parts_tick(&worker.parts, now_ms += HELLO_LATE_MS);
+    parts_tick(&worker.parts, now_ms += REVOKED_MS);
     expect_end();
     cr_assert_eq(atomic_load(&node.allowances[1].connections), 0);
     close_port();

@@ -4,6 +4,7 @@
 #ifndef TESTS_UNIT_NODE_WRITE_MQTT_PORT_RIG_H
 #define TESTS_UNIT_NODE_WRITE_MQTT_PORT_RIG_H
 
+#include "client/common/net/admission.h"
 #include "client/common/net/token.h"
 #include "node/query/executor/database_list.h"
 #include "node/worker/memory.h"

@@ -35,7 +35,7 @@ Test(mqtt_refusal, a_refused_device_is_a_warning_and_a_probe_is_none, .init = st
     fake_peer_connect(&peer);
     hang_up();
     fake_peer_connect(&peer);
-    pass(MQTT_PORT_CONNECT_MS + 1);
+    pass(ADMISSION_MS + 1);
     fake_peer_connect(&peer);
     bytes_put(&out, "GET / HTTP/1.0\r\n\r\n", 18);
     send_out(SIZE_MAX);

@@ -549,7 +549,7 @@ Test(mqtt_session, silence_closes_a_connection_as_its_keep_alive_says, .init = s
 
     new_peer();
     fake_peer_connect(&peer);
-    pass(MQTT_PORT_CONNECT_MS);
+    pass(ADMISSION_MS);
     cr_assert_not_null(peer.conn);
     pass(1);
     cr_assert_null(peer.conn, "there was no CONNECT");
@@ -737,7 +737,7 @@ Test(mqtt_session, a_crowded_port_gives_less_time_for_connect, .init = start)
     struct fake_peer others[8] = {0};
 
     fake_peer_connect(&peer);
-    pass(ACCESS_STRANGER_MS + 1);
+    pass(ADMISSION_HURRIED_MS + 1);
     cr_assert_not_null(peer.conn);
     for (unsigned i = 0; i < 8; i++)
         cr_assert_eq(connect_other(&others[i], ""), MQTT_SUCCESS);
