@@ -41,6 +41,7 @@ void payload_free(struct payload *payload)
     if (payload == NULL)
         return;
     payload_rest(payload);
+    payload_cache_fini(&payload->cache);
     free(payload->rows);
     free(payload->values);
     free(payload->json.nodes);
@@ -115,19 +116,6 @@ static void apply_topic(struct payload *payload)
 
 /* ---- The payload --------------------------------------------------------------------------- */
 
-/* Firmware often sends the NUL of a C string, or all of a zeroed buffer. */
-static struct slice trim(struct slice text)
-{
-    if (text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0)
-        text = (struct slice){text.data + 3, text.size - 3};
-    while (text.size > 0 &&
-           (ascii_is_blank(text.data[text.size - 1]) || text.data[text.size - 1] == 0))
-        text.size--;
-    while (text.size > 0 && ascii_is_blank(text.data[0]))
-        text = (struct slice){text.data + 1, text.size - 1};
-    return text;
-}
-
 static enum err check_text(const char *what, struct slice text)
 {
     size_t valid;
@@ -180,8 +168,10 @@ static enum err decode_other(struct payload *payload, struct slice text)
 {
     struct json_node node = {0};
 
-    if (json_tree_word(text, &node))
+    if (json_tree_word(text, &node)) {
+        payload->form = PAYLOAD_FORM_BARE;
         return payload_json_scalar(payload, &node);
+    }
     if (memchr(text.data, '=', text.size) != NULL) {
         enum err err = payload_lines_rows(payload, text);
 
@@ -192,6 +182,8 @@ static enum err decode_other(struct payload *payload, struct slice text)
                                  err_detail());
         payload_build_reset(payload);
         apply_topic(payload);
+    } else if (payload->message->content == PAYLOAD_CONTENT_UNKNOWN) {
+        payload->form = PAYLOAD_FORM_BARE;
     }
     if (payload->message->content != PAYLOAD_CONTENT_UNKNOWN)
         return decode_json(payload, text);
@@ -246,7 +238,7 @@ static enum err decode_latin1(struct payload *payload, struct slice bytes)
 static enum err decode(struct payload *payload)
 {
     enum payload_format format = payload->rule->format;
-    struct slice text = trim(payload->message->bytes);
+    struct slice text = payload_json_trim(payload->message->bytes);
     enum err err;
 
     if (payload->message->topic.size == 0)
@@ -264,7 +256,10 @@ static enum err decode(struct payload *payload)
     err = check_text("payload", text);
     if (err == ERR_OK)
         return decode_utf8(payload, text);
-    return payload_latin1_is_text(text) ? decode_latin1(payload, text) : err;
+    if (payload_latin1_is_text(text))
+        err = decode_latin1(payload, text);
+    payload->form = PAYLOAD_FORM_OTHER; /* Its scalars are not those in the message. */
+    return err;
 }
 
 static bool is_ignored(const struct payload_mapping *rule, struct slice topic)
@@ -273,13 +268,12 @@ static bool is_ignored(const struct payload_mapping *rule, struct slice topic)
            (rule->format == PAYLOAD_SPARKPLUG && sparkplug_topic(topic).kind == SPARKPLUG_CONTROL);
 }
 
-enum err payload_decode(struct payload *payload, const struct payload_rules *rules,
-                        const struct payload_message *message, struct payload_result *ret_result)
+static __attribute__((noinline)) enum err decode_anew(struct payload *payload,
+                                                      const struct payload_rules *rules)
 {
+    const struct payload_message *message = payload->message;
     enum err err = ERR_OK;
 
-    payload_build_reset(payload);
-    payload->message = message;
     payload->rule = payload_rules_match(rules, message->topic, message->bytes);
     payload->result = (struct payload_result){.verdict = PAYLOAD_IGNORED,
                                               .rule = &payload->rule->rule,
@@ -288,6 +282,23 @@ enum err payload_decode(struct payload *payload, const struct payload_rules *rul
                                               .doubt_reason = ""};
     if (!is_ignored(payload->rule, message->topic) && (err = decode(payload)) == ERR_OK)
         err = payload_finish_rows(payload);
+    if (err == ERR_OK)
+        payload_cache_learn(payload, rules);
+    return err;
+}
+
+/* A known layout takes so little work that calls would add much to it. */
+__attribute__((flatten)) enum err payload_decode(struct payload *payload,
+                                                 const struct payload_rules *rules,
+                                                 const struct payload_message *message,
+                                                 struct payload_result *ret_result)
+{
+    enum err err = ERR_OK;
+
+    payload_build_reset(payload);
+    payload->message = message;
+    if (!payload_cache_apply(payload, rules))
+        err = decode_anew(payload, rules);
     if (err == ERR_OK && payload->has_members)
         payload_doubt_rows(payload);
     if (err == ERR_NO_MEMORY)

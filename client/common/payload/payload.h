@@ -47,6 +47,7 @@ enum payload_doubt {
 };
 
 struct payload;
+struct payload_memo;
 struct sparkplug; /* What a connection or a subscription remembers between its messages. */
 
 /** What the sender declares a payload to be. The `format` of a rule wins. */
@@ -71,11 +72,13 @@ struct payload_result {
     uint32_t left_out;               /* Values that could not be stored, although others may. */
     uint32_t bad_quality;            /* Values that are marked as bad or stale. */
     uint32_t implausible_times;      /* Rows that got the arrival time instead of their own. */
-    bool keeps_ties;    /* Rows that have their own time are to pass through payload_ties.h. */
-    const char *reason; /* Why it is rejected: one line of UTF-8. Otherwise "". */
+    bool keeps_ties;       /* Rows that have their own time are to pass through payload_ties.h. */
+    bool has_known_layout; /* It was decoded by payload_cache.h. */
+    const char *reason;    /* Why it is rejected: one line of UTF-8. Otherwise "". */
     const char *left_out_reason; /* The same for the first value that was left out. */
     enum payload_doubt doubt;
-    const char *doubt_reason; /* The same for the strongest doubt, with the rule to write. */
+    const char *doubt_reason;  /* The same for the strongest doubt, with the rule to write. */
+    struct payload_memo *memo; /* That of the series of its only row (payload_cache.h), or NULL. */
 };
 
 /** NULL: there is no memory. */

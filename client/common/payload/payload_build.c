@@ -55,6 +55,7 @@ void payload_build_reset(struct payload *payload)
     payload->has_buckets = payload->is_verbatim = payload->has_shapes = false;
     payload->has_members = false;
     payload->local_time = NULL;
+    payload->form = PAYLOAD_FORM_OTHER;
 }
 
 static enum err add_chunk(struct payload *payload, size_t size)
@@ -238,6 +239,25 @@ enum err payload_build_series(struct payload *payload)
     else
         payload->series = series;
     return ERR_OK;
+}
+
+/* The text of `size` bytes that follows another one in a head. */
+static struct slice next_sized(struct slice before, size_t size)
+{
+    return (struct slice){before.data + before.size + sizeof(uint16_t), size};
+}
+
+struct payload_series payload_build_copy_series(const struct payload_series *series,
+                                                struct tag *tags, char *head)
+{
+    struct slice table = next_sized((struct slice){head, 2}, series->table.size);
+
+    memcpy(head, series->head.data, series->head.size);
+    for (uint32_t i = 0; i < series->tag_count; i++) {
+        tags[i].name = next_sized(i > 0 ? tags[i - 1].value : table, series->tags[i].name.size);
+        tags[i].value = next_sized(tags[i].name, series->tags[i].value.size);
+    }
+    return (struct payload_series){table, {head, series->head.size}, tags, series->tag_count};
 }
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
@@ -534,6 +554,10 @@ enum err payload_build_value(struct payload *payload, uint32_t row, const struct
     if (payload->rule->types.count > 0 || is_no_value(field) ||
         is_reserved(draft->series, field->name) || fault_of(field->name, NAME_SIZE_MAX) != NULL) {
         err = prepare(payload, draft->series, &payload->values[at].field);
+        /* Whether a conversion renames or skips a value depends on that value. */
+        if (payload->rule->types.count > 0 && !is_no_value(field) &&
+            (err != ERR_OK || payload->values[at].field.name.size != field->name.size))
+            payload->form = PAYLOAD_FORM_OTHER;
         if (err != ERR_OK)
             return err == ERR_END ? ERR_OK : err;
     }

@@ -16,7 +16,7 @@
 #define CLIENT_COMMON_PAYLOAD_PAYLOAD_BUILD_H
 
 #include "client/common/payload/json_tree.h"
-#include "client/common/payload/payload.h"
+#include "client/common/payload/payload_cache.h"
 #include "client/common/payload/payload_rule.h"
 #include "client/common/payload/payload_tables.h"
 
@@ -86,6 +86,11 @@ struct payload_value {
     enum payload_place place;
 };
 
+/* The first is the default. The others promise payload_layout.h that the names and kinds of the
+ * scalars, and not their values, have decided where each goes. Code that looks at a value to decide
+ * that must set the first again. */
+enum payload_form { PAYLOAD_FORM_OTHER, PAYLOAD_FORM_BARE, PAYLOAD_FORM_OBJECT };
+
 struct payload {
     /* Decoders use these: */
     const struct payload_message *message;
@@ -101,12 +106,16 @@ struct payload {
     bool has_members;       /* The rows are from the free members of payload->json. */
     const char *local_time; /* The text of a timestamp that is a field for lack of a zone, */
     int64_t local_ns;       /* and its value, read as UTC. */
+    enum payload_form form;
+    /* For PAYLOAD_FORM_OBJECT: the only member that was tried as the timestamp, or NULL. */
+    const struct json_node *time_member;
     struct payload_result result;
     struct json_tree json, inner; /* The payload, and JSON inside one of its strings. */
     struct payload_memory memory;
     struct line *line; /* Owned: a buffer for one line; NULL until it is needed. */
 
     /* These are remembered between messages: */
+    struct payload_cache cache;
     struct payload_uptime uptimes[PAYLOAD_UPTIMES];
     struct payload_tables tables;
     struct payload_trail trails[PAYLOAD_TRAILS];
@@ -150,6 +159,9 @@ MUST_CHECK enum err payload_build_tag(struct payload *payload, struct slice name
                                       struct slice value);
 /** Make `table` and `tags`, which must be UTF-8, the series of the rows that follow. */
 MUST_CHECK enum err payload_build_series(struct payload *payload);
+/** Copy a series, so that it borrows only from `tags` and `head`, which must be large enough. */
+struct payload_series payload_build_copy_series(const struct payload_series *series,
+                                                struct tag *tags, char *head);
 
 /** Begin a row of that series. */
 MUST_CHECK enum err payload_build_row(struct payload *payload, struct payload_time time,

@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/common/payload/payload_json.h"
 #include "client/common/payload/payload_member.h"
 #include "client/common/payload/payload_time.h"
+#include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
 #include "storage/base/utf8.h"
@@ -85,8 +87,14 @@ static struct location locate(const struct payload *payload, struct json_node *n
 
 /* The member that a field is from. NULL: there is none that a rule should name, since it is the
  * value of a named record, or describes one. */
-static struct json_node *member_of(const struct payload *payload, const struct line_field *field)
+static struct json_node *member_of(struct payload *payload, const struct line_field *field)
 {
+    if (payload->json.count == 0) { /* It has a known layout, so it is valid and its nodes fit. */
+        enum err err =
+            payload_json_read(payload, payload_json_trim(payload->message->bytes), &payload->json);
+
+        CHECK(err == ERR_OK);
+    }
     for (uint32_t i = 1; i < payload->json.count; i++) {
         struct json_node *node = &payload->json.nodes[i];
         enum payload_role role;
@@ -230,7 +238,7 @@ static bool is_whole_number(struct slice text)
     return text.size > 0;
 }
 
-static enum payload_role role_of(const struct payload *payload, const struct line_field *field)
+static enum payload_role role_of(struct payload *payload, const struct line_field *field)
 {
     const struct json_node *member = member_of(payload, field);
 
@@ -297,7 +305,7 @@ static void check_numbering(struct payload *payload, const struct payload_draft 
     doubt_identity(payload, trail->doubt, key);
 }
 
-static void check_collisions(struct payload *payload)
+static __attribute__((noinline)) void check_collisions(struct payload *payload)
 {
     const struct payload_draft *rights[PAIRS_MAX];
     const struct line_field *best = NULL;
@@ -603,6 +611,17 @@ static bool check_clock(struct payload *payload, uint32_t row, const struct line
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
 
+static __attribute__((noinline)) void check_field(struct payload *payload, uint32_t row,
+                                                  const struct line_field *field)
+{
+    if ((may_be_time(field) && check_clock(payload, row, field)) || field->type != FIELD_STRING)
+        return;
+    if (is_identifier(field->text))
+        check_alternation(payload, row, field, true);
+    else if (is_label(field->text))
+        check_alternation(payload, row, field, false);
+}
+
 void payload_doubt_rows(struct payload *payload)
 {
     const struct payload_message *message = payload->message;
@@ -614,14 +633,8 @@ void payload_doubt_rows(struct payload *payload)
         check_collisions(payload);
     for (uint32_t row = 0; row < payload->result.row_count; row++) {
         EACH_FIELD (field, payload, &payload->rows[row]) {
-            if (field->text.size < (field->type == FIELD_STRING ? 2 : 10) || !field->is_inferred ||
-                (may_be_time(field) && check_clock(payload, row, field)) ||
-                field->type != FIELD_STRING)
-                continue;
-            if (is_identifier(field->text))
-                check_alternation(payload, row, field, true);
-            else if (is_label(field->text))
-                check_alternation(payload, row, field, false);
+            if (field->text.size >= (field->type == FIELD_STRING ? 2 : 10) && field->is_inferred)
+                check_field(payload, row, field);
         }
     }
 }

@@ -36,7 +36,7 @@ bool payload_doubt_list(struct payload *payload, struct json_node *list);
 enum payload_doubt payload_doubt_positions(struct payload *payload, struct slice name,
                                            struct json_node *list);
 
-/** Check the finished rows of payload->json. */
+/** Check the finished rows of payload->json, which is parsed on demand if it has no nodes. */
 void payload_doubt_rows(struct payload *payload);
 
 #endif

@@ -6,8 +6,22 @@
 #include "client/common/payload/payload_record.h"
 #include "client/common/payload/payload_shape.h"
 #include "client/common/payload/payload_time.h"
+#include "storage/base/utf8.h"
 #include "storage/text/epoch.h"
 #include "storage/text/number_text.h"
+
+/* Firmware often sends the NUL of a C string, or all of a zeroed buffer. */
+struct slice payload_json_trim(struct slice text)
+{
+    if (text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0)
+        text = (struct slice){text.data + 3, text.size - 3};
+    while (text.size > 0 &&
+           (ascii_is_blank(text.data[text.size - 1]) || text.data[text.size - 1] == 0))
+        text.size--;
+    while (text.size > 0 && ascii_is_blank(text.data[0]))
+        text = (struct slice){text.data + 1, text.size - 1};
+    return text;
+}
 
 enum err payload_json_read(struct payload *payload, struct slice text, struct json_tree *tree)
 {
@@ -303,6 +317,8 @@ enum err payload_json_rows(struct payload *payload)
     payload_shape_detect(payload);
     if (payload_rule_has_records(payload->rule))
         return payload_record_rows(payload);
+    if (root->kind == JSON_KIND_OBJECT && !payload->has_shapes)
+        payload->form = PAYLOAD_FORM_OBJECT;
     if (payload->has_shapes && payload_shape_is_one_record(payload))
         return add_record(payload, root, &untimed);
     if (root->kind == JSON_KIND_OBJECT && payload->rule->format == PAYLOAD_AUTO &&

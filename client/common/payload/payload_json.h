@@ -10,6 +10,9 @@
 
 #include "client/common/payload/payload_build.h"
 
+/** Remove a byte order mark, blanks at both ends, and NULs at the end. */
+struct slice payload_json_trim(struct slice text);
+
 /** Read a text into a tree of `payload`, whose earlier nodes become invalid. */
 MUST_CHECK enum err payload_json_read(struct payload *payload, struct slice text,
                                       struct json_tree *tree);

@@ -61,8 +61,10 @@ enum err payload_radio_tags(struct payload *payload)
     enum err err = ERR_OK;
 
     if (model == NULL || model->field.type != FIELD_STRING ||
-        ends_in(topic, find_scalar(root, PAYLOAD_TEXT("id"))) ||
         (!names_program(topic) && !has_typical_member(root)))
+        return ERR_OK;
+    payload->form = PAYLOAD_FORM_OTHER;
+    if (ends_in(topic, find_scalar(root, PAYLOAD_TEXT("id"))))
         return ERR_OK;
     JSON_TREE_EACH (member, root) {
         bool identifies = false;

@@ -107,12 +107,17 @@ struct slice payload_rule_long_prefix(struct slice topic)
 
 /* Users give a Shelly prefixes such as shellies/plug. No topic filter describes those, and other
  * devices may use such topics too, so the payload has to confirm it. */
-static bool is_shelly(struct slice topic, struct slice bytes)
+bool payload_rule_needs_payload(struct slice topic)
 {
     size_t size = strlen(SHELLY_SUFFIX);
 
-    return topic.size > size && memcmp(topic.data + topic.size - size, SHELLY_SUFFIX, size) == 0 &&
-           bytes.size > 0 && memmem(bytes.data, bytes.size, "\"Notify", 7) != NULL;
+    return topic.size > size && memcmp(topic.data + topic.size - size, SHELLY_SUFFIX, size) == 0;
+}
+
+static bool is_shelly(struct slice topic, struct slice bytes)
+{
+    return payload_rule_needs_payload(topic) && bytes.size > 0 &&
+           memmem(bytes.data, bytes.size, "\"Notify", 7) != NULL;
 }
 
 const struct payload_mapping *payload_rule_match(const struct payload_mapping *rules,

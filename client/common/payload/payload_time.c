@@ -220,6 +220,7 @@ struct json_node *payload_time_find(struct payload *payload, struct json_node *r
     bool by_arrival = named == NULL && slice_equal(rule->time, PAYLOAD_TEXT("arrival"));
     uint32_t others = 0;
 
+    payload->time_member = named;
     if (named != NULL && take(payload, named, time)) {
         taken = named;
     } else if (named != NULL) {
@@ -232,6 +233,9 @@ struct json_node *payload_time_find(struct payload *payload, struct json_node *r
         if (member == named || !is_time_name(member->field.name))
             continue;
         others++;
+        if (payload->time_member != NULL || rule->time.size > 0) /* It may be redundant. */
+            payload->form = PAYLOAD_FORM_OTHER;
+        payload->time_member = member;
         if (rule->time.size == 0 && take(payload, member, time)) {
             others -= taken == NULL;
             taken = member;

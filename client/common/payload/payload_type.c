@@ -150,8 +150,11 @@ static bool is_placeholder(struct slice text)
 
     if (text.size == 0 || text.size > PLACEHOLDER_SIZE_MAX)
         return false;
+        /* Unrolled, this compares the size and the first byte with constants. */
+#pragma GCC unroll 16
     for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
-        if (text.size == words[i].size && strncasecmp(text.data, words[i].data, text.size) == 0)
+        if (text.size == words[i].size && (text.data[0] | 0x20) == words[i].data[0] &&
+            strncasecmp(text.data, words[i].data, text.size) == 0)
             return true;
     }
     while (marks < text.size && memchr("-.?", text.data[marks], 3) != NULL)
@@ -180,8 +183,10 @@ bool payload_type_is_open(const struct line_field *field)
     return is_inferred_whole(field) || payload_type_is_tentative(field);
 }
 
-enum err payload_type_defer(struct payload *payload, struct line *row, payload_type_fn type_of,
-                            payload_type_look_up_fn look_up, payload_split_fn split, void *ctx)
+static __attribute__((noinline)) enum err defer_tentative(struct payload *payload, struct line *row,
+                                                          payload_type_fn type_of,
+                                                          payload_type_look_up_fn look_up,
+                                                          payload_split_fn split, void *ctx)
 {
     struct slice unknown[LINE_FIELDS_MAX];
     uint32_t count = 0;
@@ -202,6 +207,16 @@ enum err payload_type_defer(struct payload *payload, struct line *row, payload_t
     if (err == ERR_OK)
         err = payload_retype(payload, row, type_of, split, ctx);
     return err == ERR_TYPE_CONFLICT ? ERR_OK : err;
+}
+
+enum err payload_type_defer(struct payload *payload, struct line *row, payload_type_fn type_of,
+                            payload_type_look_up_fn look_up, payload_split_fn split, void *ctx)
+{
+    for (const struct line_field *f = row->fields; f < row->fields + row->field_count; f++) {
+        if (f->type >= FIELD_BOOL && payload_type_is_tentative(f))
+            return defer_tentative(payload, row, type_of, look_up, split, ctx);
+    }
+    return ERR_OK;
 }
 
 /* ---- Reports ------------------------------------------------------------------------------- */

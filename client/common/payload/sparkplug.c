@@ -83,14 +83,12 @@ static enum sparkplug_kind kind_of(struct slice type, bool has_device)
                                      : SPARKPLUG_FOREIGN;
 }
 
-struct sparkplug_topic sparkplug_topic(struct slice topic)
+static __attribute__((noinline)) struct sparkplug_topic read_levels(struct slice topic)
 {
     const struct sparkplug_topic foreign = {.kind = SPARKPLUG_FOREIGN};
     struct slice levels[4] = {[3] = {"", 0}};
     size_t start = strlen(NAMESPACE), count = 0;
 
-    if (topic.size < start || memcmp(topic.data, NAMESPACE, start) != 0)
-        return foreign;
     for (size_t at = start; at <= topic.size; at++) {
         if (at < topic.size && topic.data[at] != '/')
             continue;
@@ -105,6 +103,13 @@ struct sparkplug_topic sparkplug_topic(struct slice topic)
         return foreign;
     return (struct sparkplug_topic){kind_of(levels[1], count == 4), levels[0], levels[2],
                                     levels[3]};
+}
+
+struct sparkplug_topic sparkplug_topic(struct slice topic)
+{
+    if (topic.size < strlen(NAMESPACE) || memcmp(topic.data, NAMESPACE, strlen(NAMESPACE)) != 0)
+        return (struct sparkplug_topic){.kind = SPARKPLUG_FOREIGN};
+    return read_levels(topic);
 }
 
 /* ---- Memory -------------------------------------------------------------------------------- */
