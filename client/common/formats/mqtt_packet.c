@@ -546,8 +546,7 @@ void mqtt_packet_put_publish(struct bytes *out, enum mqtt_version version,
     end_sized(out, start);
 }
 
-/* One pass for the usual topic, which is ASCII. */
-bool mqtt_packet_topic_is_valid(struct slice topic)
+static __attribute__((noinline)) bool is_valid_bytewise(struct slice topic)
 {
     static const bool is_forbidden[256] = {[0] = true, ['+'] = true, ['#'] = true};
     unsigned all = 0, forbidden = 0;
@@ -561,26 +560,63 @@ bool mqtt_packet_topic_is_valid(struct slice topic)
     return !forbidden && (all < 0x80 || encoding_valid(topic) == topic.size);
 }
 
+/* The result is 0 if all eight bytes are ASCII above '+', which is the highest forbidden byte. */
+static uint64_t unusual_bytes(const char *at)
+{
+    const uint64_t ones = UINT64_C(0x0101010101010101);
+    uint64_t word;
+
+    memcpy(&word, at, sizeof word);
+    return (word | (word - ones * ('+' + 1))) & ones << 7;
+}
+
+bool mqtt_packet_topic_is_valid(struct slice topic)
+{
+    uint64_t unusual = topic.size < 8 ? 1 : unusual_bytes(topic.data + topic.size - 8);
+
+    for (size_t at = 0; at + 8 < topic.size; at += 8)
+        unusual |= unusual_bytes(topic.data + at);
+    return unusual == 0 || is_valid_bytewise(topic);
+}
+
+/* Take the properties of MQTT 5 from the start of the payload. False: they are invalid. */
+static __attribute__((noinline)) bool take_properties(struct mqtt_publish *publish)
+{
+    struct reader reader = reader_on(publish->payload.data, publish->payload.size);
+    struct mqtt_properties properties;
+
+    get_properties(&reader, MQTT_V5, IN_PUBLISH, &properties);
+    if (reader.bad)
+        return false;
+    publish->topic_alias = (uint16_t)mqtt_packet_number(&properties, MQTT_TOPIC_ALIAS, 0);
+    publish->payload = get_bytes(&reader, reader_left(&reader));
+    return true;
+}
+
 enum err mqtt_packet_get_publish(const struct mqtt_packet *packet, enum mqtt_version version,
                                  struct mqtt_publish *publish)
 {
-    struct reader reader = read_body(packet);
-    struct mqtt_properties properties;
+    const uint8_t *body = (const uint8_t *)packet->body.data;
+    uint8_t qos = packet->flags >> 1 & 3;
+    size_t size = packet->body.size, topic_size = size >= 2 ? (size_t)(body[0] << 8 | body[1]) : 0;
+    size_t at = 2 + topic_size + (qos > 0 ? 2 : 0);
 
-    publish->qos = packet->flags >> 1 & 3;
-    publish->retain = packet->flags & FLAG_RETAIN;
-    publish->duplicate = packet->flags & FLAG_DUPLICATE;
-    publish->topic = get_binary(&reader);
-    publish->id = publish->qos > 0 ? (uint16_t)get_number(&reader, 2) : 0;
-    publish->is_framed = !reader.bad;
-    publish->payload = (struct slice){(const char *)reader.at, reader_left(&reader)};
-    if (reader.bad)
-        return check_end(packet, &reader);
-    get_properties(&reader, version, IN_PUBLISH, &properties);
-    if (reader.bad)
+    if (at > size) {
+        *publish = (struct mqtt_publish){0};
+        return malformed(packet, "a field is truncated or invalid");
+    }
+    *publish =
+        (struct mqtt_publish){.topic = {packet->body.data + 2, topic_size},
+                              .payload = {packet->body.data + at, size - at},
+                              .id = (uint16_t)(qos > 0 ? body[at - 2] << 8 | body[at - 1] : 0),
+                              .qos = qos,
+                              .retain = packet->flags & FLAG_RETAIN,
+                              .duplicate = packet->flags & FLAG_DUPLICATE,
+                              .is_framed = true};
+    if (version == MQTT_V5 && at < size && body[at] == 0) /* It has no properties. */
+        publish->payload = (struct slice){packet->body.data + at + 1, size - at - 1};
+    else if (version == MQTT_V5 && !take_properties(publish))
         return malformed(packet, "its properties are invalid");
-    publish->topic_alias = (uint16_t)mqtt_packet_number(&properties, MQTT_TOPIC_ALIAS, 0);
-    publish->payload = get_bytes(&reader, reader_left(&reader));
     if (publish->topic.size == 0 && publish->topic_alias == 0)
         return malformed(packet, "its topic is empty");
     if (!mqtt_packet_topic_is_valid(publish->topic))

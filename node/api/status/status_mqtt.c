@@ -45,7 +45,7 @@ static json_t *counts_json(const struct mqtt_counts *counts)
 {
     json_t *json = json_object();
 
-    for (size_t i = 0; i < MQTT_COUNTS; i++)
+    for (size_t i = 0; i < MQTT_COUNTS_IN_STATUS; i++)
         (void)json_object_set_new(json, count_names[i], json_integer((json_int_t)counts->of[i]));
     return json;
 }
@@ -234,6 +234,12 @@ void status_mqtt_metrics(const struct worker *worker, struct bytes *out)
                           count_names[i], total.of[i]);
     metric_put_counter(out, "millrace_mqtt_rows_total", "Rows stored from MQTT messages",
                        total.of[MQTT_COUNT_ROWS]);
+    metric_put_counter(out, "millrace_mqtt_layout_hits_total",
+                       "MQTT messages that were decoded by a remembered layout of their topic",
+                       total.of[MQTT_COUNT_LAYOUT_HITS]);
+    metric_put_counter(out, "millrace_mqtt_layout_misses_total",
+                       "MQTT messages that needed the general decoder",
+                       total.of[MQTT_COUNT_LAYOUT_MISSES]);
     metric_put_counter(out, "millrace_mqtt_left_out_values_total",
                        "Values of MQTT messages that were left out of their rows",
                        total.of[MQTT_COUNT_LEFT_OUT]);

@@ -1,5 +1,6 @@
 #include "node/write/decode/decode_payload.h"
 
+#include "client/common/payload/payload_cache.h"
 #include "client/common/payload/payload_type.h"
 #include "node/write/ingest/ingest_decoder.h"
 #include "storage/base/metric.h"
@@ -45,9 +46,27 @@ static void rows_failed(const struct block_share *share, const struct answer *re
 
 /* ---- One row ------------------------------------------------------------------------------- */
 
-static enum err put(struct ingest_request *request, uint32_t number)
+/* Find the row's series by its memo, and renew that if necessary. NULL: it has no valid memo. */
+static struct cached_series *recall_series(struct ingest_request *request,
+                                           struct payload_memo *memo)
 {
-    enum err err = ingest_put(request, request->row, NULL, number);
+    struct cached_series *series;
+
+    if (memo == NULL)
+        return NULL;
+    if (memo->is_set && (series = ingest_series_by_tag(request, memo->series_tag)) != NULL)
+        return series;
+    series = ingest_series(request, request->row->head);
+    memo->is_set = series != NULL;
+    memo->series_tag = series != NULL ? series->tag : 0;
+    memo->ties_series = payload_ties_series(request->database, request->row);
+    return series;
+}
+
+static inline enum err put(struct ingest_request *request, struct cached_series *series,
+                           uint32_t number)
+{
+    enum err err = ingest_put(request, request->row, series, number);
 
     /* The client is at its limit for new series, so that call only checked the row. Now store
      * it. */
@@ -98,7 +117,9 @@ static enum err place(struct ingest_request *request, struct decode_payload_rows
         row.line->time_ns = rows->placed_ns;
         return ERR_OK;
     }
-    verdict = payload_ties_place(rows->ties, payload_ties_series(row.database, row.line),
+    verdict = payload_ties_place(rows->ties,
+                                 rows->memo != NULL ? rows->memo->ties_series
+                                                    : payload_ties_series(row.database, row.line),
                                  row.arrival_ns, row.line);
     if (verdict == PAYLOAD_TIES_PLACED) {
         rows->placed_ns = rows->ties->is_new ? row.line->time_ns : rows->placed_ns;
@@ -125,20 +146,22 @@ static bool needs_place(const struct ingest_request *request, struct decode_payl
 /* Put the next row into a block. After a type conflict, convert or rename its values and retry. */
 static enum err put_fitted(struct ingest_request *request, struct decode_payload_rows *rows)
 {
+    struct cached_series *series;
     enum err err;
 
     payload_row(rows->payload, rows->at, rows->arrival_ns, request->row);
     err = payload_type_defer(rows->payload, request->row, type_of, look_up, report_split, request);
     if (err != ERR_OK)
         return err;
+    series = recall_series(request, rows->memo);
     if (needs_place(request, rows) && (err = place(request, rows)) != ERR_OK)
         return err;
-    err = put(request, rows->number);
+    err = put(request, series, rows->number);
     while (err == ERR_TYPE_CONFLICT) {
         err = decode_payload_retype(request, rows->payload);
         if (err != ERR_OK)
             break;
-        err = put(request, rows->number);
+        err = put(request, NULL, rows->number);
     }
     return err;
 }

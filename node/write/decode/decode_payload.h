@@ -34,7 +34,8 @@ struct decode_payload_events {
 /** The message that payload_decode() has just decoded. */
 struct decode_payload_rows {
     struct payload *payload;
-    uint32_t number; /* Identifies the message within the request. */
+    struct payload_memo *memo; /* That of the result. */
+    uint32_t number;           /* Identifies the message within the request. */
     uint32_t count;
     int64_t arrival_ns;
     bool only_with_time; /* Rows without a timestamp of their own are skipped. */

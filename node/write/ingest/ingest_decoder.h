@@ -153,6 +153,8 @@ void ingest_begin_rows(struct ingest_request *request);
 /** Look up a series by its head, or return NULL if it is not cached. The result is valid within
  * this run of rows, until a row of another series is put. */
 struct cached_series *ingest_series(struct ingest_request *request, struct slice head);
+/** The same by the `tag` of an earlier result. NULL also if it is of another database. */
+struct cached_series *ingest_series_by_tag(struct ingest_request *request, uint64_t tag);
 
 /**
  * Validate a row and add it to the block of its shard. If `series` is given, the row needs no table

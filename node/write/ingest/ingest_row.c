@@ -62,6 +62,14 @@ struct cached_series *ingest_series(struct ingest_request *request, struct slice
     return series_cache_find(&request->ingest->cache, request->database, head);
 }
 
+struct cached_series *ingest_series_by_tag(struct ingest_request *request, uint64_t tag)
+{
+    struct cached_series *series = series_cache_by_tag(&request->ingest->cache, tag);
+
+    return series != NULL && slice_equal_short(series->table->database, request->database) ? series
+                                                                                           : NULL;
+}
+
 static enum err find_series(struct ingest_request *request, const struct line *row,
                             struct cached_series **ret_series)
 {

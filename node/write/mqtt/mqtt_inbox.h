@@ -57,6 +57,12 @@ struct mqtt_inbox_events {
     void (*progress)(struct mqtt_inbox *inbox, enum err err);
 };
 
+/** The change of a worker's bytes in flight that the node's count does not have yet. */
+struct mqtt_inbox_tally {
+    int64_t bytes;
+    int64_t slack; /* A larger change, in either direction, is passed on at once. */
+};
+
 /** What the inboxes of a worker share. */
 struct mqtt_inbox_context {
     struct worker *worker;
@@ -64,7 +70,11 @@ struct mqtt_inbox_context {
     struct payload *payload;
     const struct mqtt_inbox_events *events;
     struct mqtt_lookups *lookups;
+    struct mqtt_inbox_tally *tally; /* NULL: each change is passed on at once. */
 };
+
+/** Pass the tally on to the node. Its owner does so regularly. */
+void mqtt_inbox_flush_tally(const struct mqtt_inbox_context *context);
 
 /** The owner zeroes it, and sets the first members before it adds a message. */
 struct mqtt_inbox {

@@ -17,6 +17,7 @@ void mqtt_message_count(const struct mqtt_message *message, struct mqtt_counts *
     else if (outcome == MQTT_COUNT_STORED && message->rows == 0)
         outcome = MQTT_COUNT_IGNORED;
     counts->of[outcome]++;
+    counts->of[message->has_known_layout ? MQTT_COUNT_LAYOUT_HITS : MQTT_COUNT_LAYOUT_MISSES]++;
     counts->of[MQTT_COUNT_ROWS] += message->rows;
     counts->of[MQTT_COUNT_LEFT_OUT] += message->left_out;
     counts->of[MQTT_COUNT_BAD_QUALITY] += message->bad_quality;

@@ -29,13 +29,14 @@ struct mqtt_message {
     uint32_t payload_size, rows, left_out, bad_quality, implausible_times;
     uint16_t topic_size, id;
     uint8_t qos;
-    uint8_t kind;    /* enum mqtt_inbox_kind */
-    uint8_t outcome; /* enum mqtt_count, unless it is rejected. */
-    uint8_t keep;    /* enum keep */
-    uint8_t refusal; /* enum mqtt_reason, if it is rejected. */
-    uint8_t doubt;   /* enum payload_doubt: the strongest of all its decodings. */
-    bool needs_time; /* Only rows with a timestamp of their own are stored. */
-    bool is_resent;  /* It has the flag DUP. */
+    uint8_t kind;          /* enum mqtt_inbox_kind */
+    uint8_t outcome;       /* enum mqtt_count, unless it is rejected. */
+    uint8_t keep;          /* enum keep */
+    uint8_t refusal;       /* enum mqtt_reason, if it is rejected. */
+    uint8_t doubt;         /* enum payload_doubt: the strongest of all its decodings. */
+    bool needs_time;       /* Only rows with a timestamp of their own are stored. */
+    bool is_resent;        /* It has the flag DUP. */
+    bool has_known_layout; /* As in the result of its first decoding. */
     bool is_rejected;
     bool is_settled; /* It can be acknowledged in its turn. */
 };

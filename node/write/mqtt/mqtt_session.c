@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "client/common/payload/payload_cache.h"
 #include "node/worker/memory.h"
 #include "node/write/mqtt/mqtt_refusal.h"
 
@@ -24,11 +25,16 @@ enum {
     /* Visiting a session misses the cache, so many sessions are visited less often. */
     SESSIONS_A_MS = 16,
     WALK_MS_MAX = 1000,
+    /* The node's count of bytes in flight may be off by this part of its limit, for one tick. */
+    SLACK_PARTS = 64,
+    /* Layouts may take this part of the series cache's budget again, unless memory is ample. */
+    LAYOUTS_PARTS = 8,
 };
 
 struct mqtt_sessions {
     struct part part;
     struct mqtt_inbox_context context;
+    struct mqtt_inbox_tally tally;
     struct mqtt_session *first; /* The newest. */
     struct mqtt_session *due;
     uint64_t decode_counted;    /* What context.payload holds of the budget for ingest. */
@@ -323,7 +329,8 @@ static enum err take_release(struct mqtt_session *session, const struct mqtt_pac
 
 /* ---- The inbox ----------------------------------------------------------------------------- */
 
-static void acknowledge(struct mqtt_inbox *inbox, uint8_t qos, struct mqtt_ack ack)
+static __attribute__((flatten)) void acknowledge(struct mqtt_inbox *inbox, uint8_t qos,
+                                                 struct mqtt_ack ack)
 {
     struct mqtt_session *session = CONTAINER_OF(inbox, struct mqtt_session, inbox);
 
@@ -444,11 +451,33 @@ static size_t take_oversized(struct mqtt_session *session, struct mqtt_packet *p
     return size;
 }
 
+/* Take the valid messages with QoS 0 or 1 at the start of `data`, which are nearly all packets, in
+ * a loop without calls. Returns their size. */
+static __attribute__((flatten, noinline)) size_t take_plain_messages(struct mqtt_session *session,
+                                                                     const uint8_t *data,
+                                                                     size_t size,
+                                                                     uint32_t packet_max)
+{
+    struct mqtt_packet packet = {0};
+    struct mqtt_publish publish;
+    size_t used = 0;
+
+    if (session->version == 0 || session->events->wants != NULL)
+        return 0;
+    while (mqtt_packet_next(data + used, size - used, &packet) == ERR_OK &&
+           packet.type == MQTT_PUBLISH && packet.size <= packet_max &&
+           mqtt_packet_get_publish(&packet, session->version, &publish) == ERR_OK &&
+           publish.qos < 2 && publish.topic.size > 0 &&
+           mqtt_inbox_add(&session->inbox, &publish, MQTT_INBOX_MESSAGE))
+        used += packet.size;
+    return used;
+}
+
 /* Returns how many bytes are used up. */
 static size_t take_packets(struct mqtt_session *session, const uint8_t *data, size_t size)
 {
     uint32_t packet_max = mqtt_session_packet_max(session);
-    size_t used = 0, more = 1;
+    size_t used = take_plain_messages(session, data, size, packet_max), more = size - used;
 
     for (; more > 0 && is_open(session); used += more) {
         struct mqtt_packet packet;
@@ -595,12 +624,23 @@ static void flush(struct part *part)
     }
 }
 
+static void limit_layouts(struct mqtt_sessions *all)
+{
+    uint64_t bytes = memory_budget(BUDGET_SERIES_CACHE) / all->context.worker->node->worker_count;
+
+    if (memory_pressure() != MEMORY_AMPLE)
+        bytes = memory_is_short() ? 0 : bytes / LAYOUTS_PARTS;
+    payload_cache_limit(all->context.payload, (size_t)bytes);
+}
+
 static void tick(struct part *part, uint64_t now_ms)
 {
     struct mqtt_sessions *all = all_of(part);
     uint32_t count = 0;
 
     mqtt_lookups_tick(all->context.lookups);
+    mqtt_inbox_flush_tally(&all->context);
+    limit_layouts(all);
     if (now_ms < all->walk_ms)
         return;
     for (struct mqtt_session *session = all->first; session != NULL; session = session->next) {
@@ -633,6 +673,8 @@ static bool has_clients(struct part *part)
 
 static void close_all(struct part *part)
 {
+    all_of(part)->tally.slack = 0; /* No tick follows. */
+    mqtt_inbox_flush_tally(&all_of(part)->context);
     flush(part);
     for (struct mqtt_session *each = all_of(part)->first; each != NULL; each = each->next) {
         mqtt_session_abort(each, mqtt_inbox_is_empty(&each->inbox)
@@ -683,14 +725,17 @@ enum err mqtt_session_open_all(struct worker *worker)
     struct mqtt_sessions *all = calloc(1, sizeof *all);
 
     if (all != NULL)
-        all->context = (struct mqtt_inbox_context){worker, ingest_of(worker), payload_new(),
-                                                   &events, mqtt_lookups_new(worker)};
+        all->context = (struct mqtt_inbox_context){worker,  ingest_of(worker),        payload_new(),
+                                                   &events, mqtt_lookups_new(worker), &all->tally};
     if (all == NULL || all->context.payload == NULL || all->context.lookups == NULL) {
         if (all != NULL)
             free_all(&all->part);
         return err_set(ERR_NO_MEMORY, "MQTT sessions");
     }
     payload_limit(all->context.payload, hold_decoding, all);
+    limit_layouts(all);
+    all->tally.slack = (int64_t)(worker->node->options.limits.inflight_bytes / SLACK_PARTS /
+                                 worker->node->worker_count);
     part_add(&worker->parts, &all->part, &ops);
     return ERR_OK;
 }

@@ -1,18 +1,29 @@
 #include "node/write/mqtt/mqtt_stats.h"
 
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "storage/base/log_line.h"
 #include "storage/base/types.h"
 #include "storage/base/utf8.h"
 
-/* Workers add the counts of a whole run of messages at a time, so the lock is seldom contended. */
+/* What one thread has counted, by the number of the rule. The counts never fall, and are relaxed,
+ * since they publish nothing else. */
+struct counters {
+    struct counters *next;
+    _Atomic uint64_t of[PAYLOAD_RULE_NUMBERS][MQTT_COUNTS];
+};
+
+static _Thread_local struct counters *own;
+
+/* The lock guards all that follows. Only `topic_hash` is also read without it. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct mqtt_counts total;
+static struct counters common; /* For threads without memory. It begins the list of all. */
 static struct {
-    uint64_t topic_hash; /* Of the rule that is counted. */
-    struct mqtt_counts counts;
+    _Atomic uint64_t topic_hash; /* Of the rule that is counted. */
+    struct mqtt_counts earlier;  /* What other rules with its number have counted. */
 } by_rule[PAYLOAD_RULE_NUMBERS];
 static struct mqtt_rejection rejections[MQTT_REJECTIONS_MAX];
 static uint64_t rejection_count;
@@ -24,19 +35,49 @@ static uint64_t hash_of(const struct payload_rule *rule)
     return key_hash(rule->topic, strlen(rule->topic));
 }
 
+static void add_to(struct counters *counters, uint32_t number, const struct mqtt_counts *counts)
+{
+    for (size_t i = 0; i < MQTT_COUNTS; i++) {
+        _Atomic uint64_t *count = &counters->of[number][i];
+
+        atomic_store_explicit(count,
+                              atomic_load_explicit(count, memory_order_relaxed) + counts->of[i],
+                              memory_order_relaxed);
+    }
+}
+
+/* Sum up the rules from `first` to before `end`, over all threads. */
+static struct mqtt_counts sum(uint32_t first, uint32_t end)
+{
+    struct mqtt_counts counts = {0};
+
+    for (const struct counters *each = &common; each != NULL; each = each->next) {
+        for (uint32_t number = first; number < end; number++) {
+            for (size_t i = 0; i < MQTT_COUNTS; i++)
+                counts.of[i] += atomic_load_explicit(&each->of[number][i], memory_order_relaxed);
+        }
+    }
+    return counts;
+}
+
 void mqtt_stats_add(const struct payload_rule *rule, const struct mqtt_counts *counts)
 {
-    struct mqtt_counts *own = &by_rule[rule->number].counts;
     uint64_t hash = hash_of(rule);
 
-    pthread_mutex_lock(&lock);
-    if (by_rule[rule->number].topic_hash != hash)
-        *own = (struct mqtt_counts){0};
-    by_rule[rule->number].topic_hash = hash;
-    for (size_t i = 0; i < MQTT_COUNTS; i++) {
-        own->of[i] += counts->of[i];
-        total.of[i] += counts->of[i];
+    if (own != NULL && by_rule[rule->number].topic_hash == hash) {
+        add_to(own, rule->number, counts);
+        return;
     }
+    pthread_mutex_lock(&lock);
+    if (own == NULL && (own = calloc(1, sizeof *own)) != NULL) {
+        own->next = common.next;
+        common.next = own;
+    }
+    if (by_rule[rule->number].topic_hash != hash) {
+        by_rule[rule->number].earlier = sum(rule->number, rule->number + 1);
+        by_rule[rule->number].topic_hash = hash; /* Only now may others count for this rule. */
+    }
+    add_to(own != NULL ? own : &common, rule->number, counts);
     pthread_mutex_unlock(&lock);
 }
 
@@ -45,10 +86,13 @@ struct mqtt_counts mqtt_stats_get(const struct payload_rule *rule)
     struct mqtt_counts counts = {0};
 
     pthread_mutex_lock(&lock);
-    if (rule == NULL)
-        counts = total;
-    else if (by_rule[rule->number].topic_hash == hash_of(rule))
-        counts = by_rule[rule->number].counts;
+    if (rule == NULL) {
+        counts = sum(0, PAYLOAD_RULE_NUMBERS);
+    } else if (by_rule[rule->number].topic_hash == hash_of(rule)) {
+        counts = sum(rule->number, rule->number + 1);
+        for (size_t i = 0; i < MQTT_COUNTS; i++)
+            counts.of[i] -= by_rule[rule->number].earlier.of[i];
+    }
     pthread_mutex_unlock(&lock);
     return counts;
 }

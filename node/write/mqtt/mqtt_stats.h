@@ -6,7 +6,8 @@
  * user's rule start anew when a reload gives its number to a rule with another topic.
  *
  * Owner    There is one set for the process.
- * Thread   Any.
+ * Thread   Any. Each thread counts in 27 KiB of its own, from its first message until the process
+ *          ends. It takes no lock for that unless a rule's topic has changed.
  */
 #ifndef NODE_WRITE_MQTT_MQTT_STATS_H
 #define NODE_WRITE_MQTT_MQTT_STATS_H
@@ -26,6 +27,9 @@ enum mqtt_count {
     MQTT_COUNT_KEPT,        /* Messages that are kept as dead letters. */
     MQTT_COUNT_DISCARDED,   /* Messages that should have been kept, and are not. */
     MQTT_COUNT_IMPLAUSIBLE, /* Rows that got the arrival time instead of their own. */
+    MQTT_COUNTS_IN_STATUS,  /* The rest are only metrics. */
+    MQTT_COUNT_LAYOUT_HITS = MQTT_COUNTS_IN_STATUS, /* Messages that had a known layout. */
+    MQTT_COUNT_LAYOUT_MISSES,
     MQTT_COUNTS
 };
 

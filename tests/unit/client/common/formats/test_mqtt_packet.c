@@ -317,3 +317,19 @@ Test(mqtt_packet, filters_are_valid_and_match_by_levels)
                      cases[i].matches, "%s and %s", cases[i].filter, cases[i].topic);
     }
 }
+
+Test(mqtt_packet, a_forbidden_byte_is_found_anywhere_in_a_topic)
+{
+    char topic[26];
+
+    for (size_t size = 1; size <= sizeof topic; size++) {
+        for (size_t i = 0; i < size * 256; i++) {
+            size_t byte = i % 256;
+
+            memset(topic, 'a', sizeof topic);
+            topic[i / 256] = (char)byte;
+            cr_assert_eq(mqtt_packet_topic_is_valid((struct slice){topic, size}),
+                         byte != 0 && byte != '+' && byte != '#' && byte < 0x80);
+        }
+    }
+}

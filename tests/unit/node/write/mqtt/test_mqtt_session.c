@@ -31,6 +31,7 @@ Test(mqtt_session, acknowledgments_follow_the_commit_of_all_rows_in_order, .init
     cr_assert(counted(MQTT_COUNT_STORED) == 2 && counted(MQTT_COUNT_ROWS) == 6);
     cr_assert(counted(MQTT_COUNT_REJECTED) == 1 && counted(MQTT_COUNT_IGNORED) == 1 &&
               counted(MQTT_COUNT_EMPTY) == 1);
+    pass(0);
     cr_assert_eq(node.inflight_bytes, 0, "an idle connection holds no messages");
     stop();
 }
@@ -115,6 +116,65 @@ Test(mqtt_session, rules_choose_databases_message_by_message, .init = start)
     cr_assert_eq(type_in("db", "b", "value"), 0);
     cr_assert_eq(mqtt_stats_get(payload_rules_at(mqtt_rules_current(&node), 0)).of[MQTT_COUNT_ROWS],
                  100);
+    stop();
+}
+
+/* The first message gives the topic a layout, the second a memo, and the third uses both. */
+static void publish_known(const char *payload)
+{
+    uint64_t hits = counted(MQTT_COUNT_LAYOUT_HITS);
+
+    for (unsigned i = 0; i < 3; i++) {
+        publish("t", payload);
+        respond();
+        expect_ack(MQTT_PUBACK, last_id, MQTT_SUCCESS);
+    }
+    cr_assert_geq(counted(MQTT_COUNT_LAYOUT_HITS), hits + 2);
+}
+
+Test(mqtt_session, a_known_layout_follows_types_databases_rules_and_permissions, .init = start)
+{
+    static const struct identity identity = {.uri = "press"};
+
+    set_client(ACCESS_WRITER, S(""));
+    peer.identity = &identity;
+    connect_device();
+    publish_known("{\"x\":1.5}");
+
+    schema_map_fini(&decided); /* The table is dropped, and returns with another type. */
+    schema_map_fini(&worker.schema);
+    worker.schema.forgets++;
+    publish("lines", "t x=1i");
+    respond();
+    expect_ack(MQTT_PUBACK, last_id, MQTT_SUCCESS);
+    publish_known("{\"x\":2.5}");
+    cr_assert_eq(type_in("db", "t", "x_float"), FIELD_FLOAT);
+
+    (void)snprintf(node.options.mqtt.database, sizeof node.options.mqtt.database, "other");
+    publish_known("{\"x\":3.5}");
+    cr_assert_eq(type_in("other", "t", "x"), FIELD_FLOAT);
+    cr_assert_eq(counted(MQTT_COUNT_LAYOUT_MISSES), 2);
+
+    use_rules("- {topic: t, table: u}");
+    publish_known("{\"x\":4.5}");
+    cr_assert_eq(type_in("other", "u", "x"), FIELD_FLOAT);
+
+    set_client(ACCESS_WRITER, S("\2db"));
+    publish("t", "{\"x\":5.5}");
+    respond();
+    expect_disconnect(MQTT_NOT_AUTHORIZED, "other");
+    cr_assert_eq(stored_rows, 13);
+    stop();
+}
+
+Test(mqtt_session, the_node_counts_a_few_bytes_in_flight_at_the_next_tick, .init = start)
+{
+    connect_device();
+    put_message("t", "1", 1);
+    cr_assert_eq(fake_peer_send(&peer, out.data, out.size, SIZE_MAX), out.size);
+    cr_assert_eq(node.inflight_bytes, 0);
+    pass(0);
+    cr_assert_gt(node.inflight_bytes, 0);
     stop();
 }
 
