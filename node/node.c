@@ -287,8 +287,9 @@ static enum err allocate(struct node *node)
     node->leaders = calloc(node->groups, sizeof *node->leaders);
     node->takes_writes = calloc(node->groups, sizeof *node->takes_writes);
     node->board = calloc(node->groups, sizeof *node->board);
+    node->allowances = allowance_table_new();
     if (node->workers == NULL || node->leaders == NULL || node->takes_writes == NULL ||
-        node->board == NULL)
+        node->board == NULL || node->allowances == NULL)
         return err_set(ERR_NO_MEMORY, "%u groups", node->groups);
     memset(node->workers, 0, node->worker_count * sizeof *node->workers);
     return ERR_OK;
@@ -497,6 +498,7 @@ void node_stop(struct node *node)
     free(node->leaders);
     free(node->takes_writes);
     free(node->board);
+    allowance_table_free(node->allowances);
     mqtt_rules_close(node);
     site_reports_close(node);
     worker_peers_close(node);

@@ -1,6 +1,7 @@
 #include "client/lib/client_access.h"
 
 #include "client/common/net/token.h"
+#include "client/common/protocol/level.h"
 #include "client/lib/call.h"
 #include "client/lib/client.h"
 
@@ -32,6 +33,85 @@ enum millrace_code client_access(struct millrace *m, const struct access_order *
     access_put_order(order, &bytes);
     err = io_call_with(m->io, &call, &bytes, "an order");
     return err == ERR_OK ? MILLRACE_OK : client_fail(m, err);
+}
+
+/* Passes the clients of a list on. */
+struct listing {
+    access_list_visit visit;
+    void *ctx;
+    const struct slice *only;       /* The name of the one client to pass on; NULL: all. */
+    char last[ACCESS_NAME_MAX + 1]; /* The name of the latest client. */
+    bool has_more;                  /* Another page follows. */
+};
+
+static void pass_on(void *ctx, const struct access_info *client)
+{
+    struct listing *listing = ctx;
+
+    memcpy(listing->last, client->name.data, client->name.size);
+    listing->last[client->name.size] = '\0';
+    if (listing->only == NULL || slice_equal(*listing->only, client->name))
+        listing->visit(listing->ctx, client);
+}
+
+static enum millrace_code list(struct millrace *m, const struct access_order *request,
+                               struct listing *listing)
+{
+    struct bytes response = {0};
+    enum millrace_code code = client_access(m, request, &response);
+    struct reader reader = reader_on(response.data, response.size);
+
+    listing->has_more = request->op == ACCESS_PAGE && reader_bool(&reader);
+    if (code == MILLRACE_OK && access_list_each(reader, pass_on, listing) != ERR_OK)
+        code = client_fail(m, ERR_INVALID);
+    bytes_fini(&response);
+    return code;
+}
+
+static bool has_pages(const struct millrace *m)
+{
+    return atomic_load_explicit(&m->io->site_level, memory_order_relaxed) >= LEVEL_MANY_CLIENTS;
+}
+
+enum millrace_code client_access_each(struct millrace *m, access_list_visit visit, void *ctx)
+{
+    struct access_order request = {.op = has_pages(m) ? ACCESS_PAGE : ACCESS_LIST};
+    struct listing listing = {.visit = visit, .ctx = ctx, .has_more = true};
+    enum millrace_code code = MILLRACE_OK;
+
+    while (code == MILLRACE_OK && listing.has_more) {
+        request.name = slice_from_text(listing.last);
+        code = list(m, &request, &listing);
+    }
+    return code;
+}
+
+enum millrace_code client_access_get(struct millrace *m, struct slice name, access_list_visit visit,
+                                     void *ctx)
+{
+    return has_pages(m) ? client_access_find(m, &name, 1, visit, ctx)
+                        : list(m, &(struct access_order){.op = ACCESS_LIST},
+                               &(struct listing){.visit = visit, .ctx = ctx, .only = &name});
+}
+
+enum millrace_code client_access_find(struct millrace *m, const struct slice *names, uint32_t count,
+                                      access_list_visit visit, void *ctx)
+{
+    struct access_order request = {.op = ACCESS_FIND};
+    struct bytes batch = {0};
+    enum millrace_code code;
+
+    for (uint32_t i = 0; i < count; i++)
+        bytes_put_slice(&batch, names[i]);
+    request.batch = bytes_text(&batch);
+    code = batch.failed ? client_fail(m, err_set(ERR_NO_MEMORY, "%u names of clients", count))
+                        : list(m, &request, &(struct listing){.visit = visit, .ctx = ctx});
+    bytes_fini(&batch);
+    /* An older leader rejects the operation as invalid. The known level alone cannot decide, since
+     * it lags just after a site was started or finalized. */
+    if (code == MILLRACE_INVALID && !has_pages(m))
+        return client_fail(m, err_set(ERR_VERSION, ACCESS_LEVEL_RULE));
+    return code;
 }
 
 enum millrace_code client_access_token(struct millrace *m, const char *name,

@@ -7,16 +7,25 @@
 #ifndef CLIENT_LIB_CLIENT_ACCESS_H
 #define CLIENT_LIB_CLIENT_ACCESS_H
 
-#include "client/common/protocol/access.h"
+#include "client/common/protocol/access_list.h"
 #include "client/millrace.h"
 
 enum { CLIENT_ACCESS_TOKEN = 31 }; /* Bytes of a token, with its NUL. */
 
 /** Have the site carry out an order. *ret_answer, to be freed with bytes_fini(), is what
- * access_put() has written after a list, otherwise empty. MILLRACE_VERSION: the site's upgrade has
- * not ended. */
+ * access_list_put() has written after a list, otherwise empty. MILLRACE_VERSION: the site's
+ * upgrade has not ended. */
 enum millrace_code client_access(struct millrace *m, const struct access_order *order,
                                  struct bytes *ret_answer);
+
+/** Visit all clients, a page at a time. Errors as client_access(), perhaps after some visits. */
+enum millrace_code client_access_each(struct millrace *m, access_list_visit visit, void *ctx);
+/** Visit the client with this name, if it exists. Errors as client_access(). */
+enum millrace_code client_access_get(struct millrace *m, struct slice name, access_list_visit visit,
+                                     void *ctx);
+/** The same for 1 to ACCESS_PAGE_MAX names. MILLRACE_VERSION: below LEVEL_MANY_CLIENTS. */
+enum millrace_code client_access_find(struct millrace *m, const struct slice *names, uint32_t count,
+                                      access_list_visit visit, void *ctx);
 
 /** Give a client another token, with a NUL after it. Errors as client_access(). */
 enum millrace_code client_access_token(struct millrace *m, const char *name,

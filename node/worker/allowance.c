@@ -1,6 +1,7 @@
 #include "node/worker/allowance.h"
 
 #include <inttypes.h>
+#include <sys/mman.h>
 
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
@@ -8,6 +9,7 @@
 
 /* Debt is capped at a year, which keeps the sums far from overflowing. */
 #define DEBT_MAX_NS (NS_PER_S * 365 * 24 * 3600)
+#define TABLE_SIZE  (ACCESS_SLOTS * sizeof(struct allowance))
 
 static uint64_t load(const _Atomic uint64_t *value)
 {
@@ -25,6 +27,24 @@ static enum err refuse(const struct allowance *allowance, enum access_limit limi
     return err_set(ERR_BUSY,
                    "this client has reached its %s limit of %" PRIu64 "; see millrace role set",
                    access_limit_name(limit), load(&allowance->limits[limit]));
+}
+
+struct allowance *allowance_table_new(void)
+{
+    void *table = mmap(NULL, TABLE_SIZE, PROT_READ | PROT_WRITE,
+                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+
+    if (table == MAP_FAILED)
+        return NULL;
+    /* Otherwise the first client could take 2 MiB. A kernel without huge pages rejects this. */
+    (void)madvise(table, TABLE_SIZE, MADV_NOHUGEPAGE);
+    return table;
+}
+
+void allowance_table_free(struct allowance *table)
+{
+    if (table != NULL)
+        (void)munmap(table, TABLE_SIZE);
 }
 
 void allowance_set(struct allowance *allowance, const uint64_t limits[ACCESS_LIMITS])

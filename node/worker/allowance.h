@@ -30,6 +30,10 @@ struct allowance {
     _Atomic uint64_t connections; /* The number of open connections. */
 };
 
+/** Reserve the allowances of all ACCESS_SLOTS. Only those in use take memory. NULL: no memory. */
+struct allowance *allowance_table_new(void);
+void allowance_table_free(struct allowance *table); /* NULL is allowed. */
+
 void allowance_set(struct allowance *allowance, const uint64_t limits[ACCESS_LIMITS]);
 
 /** Check that some of a rate is left. NULL has no limits. ERR_BUSY sets *retry_ms to 1 or more. */

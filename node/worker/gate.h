@@ -1,7 +1,7 @@
 /*
  * gate.h - a worker's access control, for both the native protocol and HTTP.
  *
- *     key --the worker's copy of the clients--> permissions, and rate limits (allowance.h)
+ *     key --the worker's snapshot of the clients--> permissions, and rate limits (allowance.h)
  *
  * LAG       A node that starts, rejoins or has no leader may lack the newest clients and
  *           permissions. It then returns ERR_UNAVAILABLE instead of denying access, because writers

@@ -147,7 +147,7 @@ struct node {
     struct outflow outflow; /* Of writes, native and HTTP. Worker 0 has its ticks. */
     /* Number of native and HTTP connections. Limited by limits.connections. */
     atomic_uint connections;
-    struct allowance allowances[ACCESS_CLIENTS_MAX]; /* By the slot of a client. */
+    struct allowance *allowances; /* Owned, by the slot of a client. */
     /* By shard: how many series it has, here or as reported. Ids from there on are new ones. */
     _Atomic uint32_t series[NODE_GROUPS_MAX];
     /* By shard: clients of this node have paid for the series below, in forwarded writes. */

@@ -140,28 +140,34 @@ void worker_teach_cutoff(struct worker *from, struct worker *to, struct slice na
     teach_database(from, to, name, lesson);
 }
 
+static void set_limits(void *ctx, const void *item)
+{
+    const struct access_client *client = item;
+    struct node *node = ctx;
+
+    allowance_set(&node->allowances[client->slot], client->limits);
+}
+
 static void run_access_lesson(struct worker *worker, void *arg)
 {
     struct access *lesson = arg;
 
+    if (worker->number == 0)
+        access_each_changed(lesson, &worker->access, set_limits, worker->node);
     access_fini(&worker->access);
     worker->access = *lesson;
     worker->access_changes++;
     free(lesson);
-    for (uint32_t i = 0; worker->number == 0 && i < worker->access.count; i++) {
-        const struct access_client *client = &worker->access.clients[i];
-
-        allowance_set(&worker->node->allowances[client->slot], client->limits);
-    }
 }
 
 void worker_teach_access(struct worker *from, struct worker *to, const struct access *access)
 {
     struct access *lesson = malloc(sizeof *lesson);
 
-    if (lesson == NULL || access_copy(access, lesson) != ERR_OK) {
+    if (lesson == NULL) {
         log_error("no memory to notify a worker of a permission change");
         abort(); /* With an outdated copy somebody who was shut out could still get in. */
     }
+    *lesson = access_share(access);
     worker_call(from, to, run_access_lesson, lesson);
 }

@@ -14,7 +14,7 @@
 enum {
     META_INDEX_AT = 12,
     META_HEADER_SIZE = 20,
-    META_FILE_MAX = 512 * 1024 * 1024, /* The limits on the schema keep the file far smaller. */
+    META_FILE_MAX = 512 * 1024 * 1024, /* The limits on its contents keep the file smaller. */
     META_VERSION_1 = 2,                /* At level 1. */
     META_VERSION_2 = 3,                /* At levels 2 to 4. It adds the level. */
     META_VERSION_5 = 4,                /* At level 5. It adds each database's policies. */
@@ -22,7 +22,8 @@ enum {
     /* At level 6, after the first continuous query. It adds their list. */
     META_VERSION_ROLLUPS = 6,
     META_VERSION_7 = 7, /* At level 7. It always has that list, and adds the registry of uplinks. */
-    META_VERSION = 8,   /* From level 8. It adds the documents, after the site map. */
+    META_VERSION_8 = 8, /* At level 8. It adds the documents, after the site map. */
+    META_VERSION = 9,   /* From level 9. It may have over 1,024 clients. */
 };
 
 #endif

@@ -4,10 +4,16 @@
  */
 #include <string.h>
 
-#include "client/common/protocol/access.h"
+#include "client/common/protocol/access_list.h"
 #include "storage/base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void check_listed(void *ctx, const struct access_info *client)
+{
+    (void)ctx;
+    CHECK(access_is_name(client->name));
+}
 
 static void try_order(const uint8_t *data, size_t size)
 {
@@ -22,7 +28,10 @@ static void try_order(const uint8_t *data, size_t size)
     CHECK(access_get_order(bytes.data, bytes.size, &back) == ERR_OK);
     CHECK(slice_equal(order.name, back.name) && slice_equal(order.tag, back.tag));
     err = access_apply(&access, &order);
-    CHECK((err == ERR_OK) == (order.op == ACCESS_SET || order.op == ACCESS_LIST));
+    if (access_op_enrolls(order.op))
+        CHECK((err == ERR_OK) == (access.count > 0));
+    else
+        CHECK((err == ERR_OK) == (order.op == ACCESS_SET || access_op_reads(order.op)));
     access_fini(&access);
     bytes_fini(&bytes);
 }
@@ -33,13 +42,14 @@ static void try_book(const uint8_t *data, size_t size)
     struct bytes bytes = {0}, again = {0};
     struct access access, back;
 
-    (void)access_listed_tag((struct slice){(const char *)data, size}, slice_from_text("ship"));
+    if (access_list_each(reader, check_listed, NULL) != ERR_OK)
+        CHECK(err_detail()[0] != '\0');
     if (access_get(&reader, &access) != ERR_OK)
         return;
-    access_put(&access, true, &bytes);
+    access_put(&access, &bytes);
     reader = reader_on(bytes.data, bytes.size);
     CHECK(access_get(&reader, &back) == ERR_OK);
-    access_put(&back, true, &again);
+    access_put(&back, &again);
     CHECK(again.size == bytes.size && memcmp(again.data, bytes.data, bytes.size) == 0);
     access_fini(&access);
     access_fini(&back);

@@ -45,7 +45,8 @@ def seeds(golden):
             end = 4 + int.from_bytes(rest[:4], "little")
             yield "column_float", f"{name}_{len(rest)}", b"\xff\3" + rest[4:end]
             rest = rest[end:]
-    for name in ("meta_v2", "meta_v3", "meta_v3_clients", "meta_v4", "meta_v5", "meta_v6", "meta_v7", "meta_v8"):
+    for name in ("meta_v2", "meta_v3", "meta_v3_clients", "meta_v4", "meta_v5", "meta_v6", "meta_v7", "meta_v8",
+                 "meta_v9"):
         yield "meta", name, (golden / f"{name}.bin").read_bytes()
     for name in ("rollup_change_v1", "rollup_state_v1", "rollup_state_v2"):
         yield "rollup", name, (golden / f"{name}.bin").read_bytes()

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "client/cli/admin/cli_admin.h"
+#include "client/cli/admin/cli_enroll.h"
 #include "client/cli/admin/cli_site_socket.h"
 #include "client/cli/common/cli.h"
 #include "client/cli/output/cli_print.h"
@@ -13,6 +14,7 @@
 
 static const char usage[] =
     "millrace role set NAME ROLE[,ROLE] [options]      create a client or replace its permissions\n"
+    "millrace role enroll FILE ROLE[,ROLE] [options]   create many clients, each with a token\n"
     "millrace role drop NAME                           remove the client and revoke its tokens\n"
     "millrace role list [--json]                       list all clients\n"
     "\n" CLI_NODE_HELP
@@ -23,6 +25,8 @@ static const char usage[] =
     "  --bytes-per-second N    set: rate limit for bytes written, as blocks or line protocol\n"
     "  --series-per-minute N   set: rate limit for new series\n"
     "  --connections N         set: maximum number of open connections\n"
+    "  --existing skip|replace enroll: leave out the clients that have a token, or revoke and\n"
+    "                          replace their tokens (default: fail, and change nothing)\n"
     "  --json                  list: print a JSON object\n"
     "\n"
     "Each node enforces the limits separately. A limit that is 0 or omitted means no limit.\n"
@@ -31,9 +35,15 @@ static const char usage[] =
     "\n"
     "NAME is the name in the client's certificate, or a name that you choose for a token's owner.\n"
     "\n"
+    "FILE has a name on each line, or is CSV with a column \"name\"; - is standard input. enroll\n"
+    "takes --db and limits as set does, but never changes the permissions of an existing client.\n"
+    "It prints name,token as CSV, and the tokens are valid once it has succeeded. If it was\n"
+    "interrupted, enroll the printed file with --existing replace.\n"
+    "\n"
     "Examples\n"
     "  millrace role set press-7 writer --db plant\n"
     "  millrace token add press-7\n"
+    "  millrace role enroll meters.txt writer --db plant > tokens.csv\n"
     "  millrace role set ship-7 writer --db fleet --tag site=ship-7\n"
     "\n" CLI_EXIT_HELP;
 
@@ -42,6 +52,7 @@ struct arguments {
     struct bytes databases;
     const char *tag;
     uint64_t limits[ACCESS_LIMITS];
+    enum cli_enroll_existing existing;
     bool json;
 };
 
@@ -54,12 +65,7 @@ enum { ROLES = sizeof roles / sizeof *roles };
 
 /* ---- Listing ------------------------------------------------------------------------------- */
 
-static struct slice tag_of(const struct bytes *answer, struct slice name)
-{
-    return access_listed_tag((struct slice){(const char *)answer->data, answer->size}, name);
-}
-
-static json_t *to_json(const struct access_info *info, struct slice tag)
+static json_t *to_json(const struct access_info *info)
 {
     struct reader reader = reader_on(info->databases.data, info->databases.size);
     json_t *its_roles = json_array(), *databases = json_array(), *limits = json_object();
@@ -80,8 +86,9 @@ static json_t *to_json(const struct access_info *info, struct slice tag)
     client = json_pack("{s:s%, s:o, s:o, s:i, s:o}", "name", info->name.data, info->name.size,
                        "roles", its_roles, "databases", databases, "tokens", (int)info->token_count,
                        "limits", limits);
-    if (tag.size > 0)
-        (void)json_object_set_new(client, "tag", cli_print_json_text(tag.data, tag.size));
+    if (info->tag.size > 0)
+        (void)json_object_set_new(client, "tag",
+                                  cli_print_json_text(info->tag.data, info->tag.size));
     return client;
 }
 
@@ -113,43 +120,77 @@ static void print_limits(const json_t *limits)
     }
 }
 
-static int list(const struct bytes *answer, bool as_json)
+/* Clients are printed as they arrive, since a site may have a million. */
+struct listing {
+    bool as_json;
+    bool failed; /* There was no memory for a client. */
+    uint32_t count;
+};
+
+static void print_start(const struct listing *listing)
 {
-    struct reader reader = reader_on(answer->data, answer->size);
-    json_t *clients = json_array();
-    const json_t *client;
-    size_t at;
-
-    for (uint32_t count = reader_u32(&reader); count > 0; count--) {
-        struct access_info info;
-
-        if (access_get_info(&reader, &info) != ERR_OK) {
-            json_decref(clients);
-            return cli_error("role", CLI_FAILED, "%s", err_detail());
-        }
-        (void)json_array_append_new(clients, to_json(&info, tag_of(answer, info.name)));
-    }
-    if (as_json) {
-        json_t *root = json_pack("{s:O}", "clients", clients);
-
-        (void)json_dumpf(root, stdout, JSON_INDENT(2));
-        json_decref(root);
-        putchar('\n');
-    } else {
+    if (listing->as_json)
+        printf("{\n  \"clients\": [");
+    else
         printf("%-24s %-20s %6s  %s\n", "client", "roles", "tokens", "databases, limits");
-        json_array_foreach(clients, at, client)
-        {
-            printf("%-24s ", json_string_value(json_object_get(client, "name")));
-            print_list("", json_object_get(client, "roles"), 20);
-            printf(" %6d  ", (int)json_integer_value(json_object_get(client, "tokens")));
-            print_list("all", json_object_get(client, "databases"), 0);
-            if (json_object_get(client, "tag") != NULL)
-                printf("  tag %s", json_string_value(json_object_get(client, "tag")));
-            print_limits(json_object_get(client, "limits"));
-            putchar('\n');
-        }
-    }
-    json_decref(clients);
+}
+
+static void print_row(const json_t *client)
+{
+    printf("%-24s ", json_string_value(json_object_get(client, "name")));
+    print_list("", json_object_get(client, "roles"), 20);
+    printf(" %6d  ", (int)json_integer_value(json_object_get(client, "tokens")));
+    print_list("all", json_object_get(client, "databases"), 0);
+    if (json_object_get(client, "tag") != NULL)
+        printf("  tag %s", json_string_value(json_object_get(client, "tag")));
+    print_limits(json_object_get(client, "limits"));
+    putchar('\n');
+}
+
+/* Print an element of the array, indented by two levels. False: there is no memory. */
+static bool print_element(const json_t *client, bool is_first)
+{
+    char *text = json_dumps(client, JSON_INDENT(2)), *rest = text;
+
+    if (text == NULL)
+        return false;
+    if (!is_first)
+        putchar(',');
+    while (rest != NULL)
+        printf("\n    %s", strsep(&rest, "\n"));
+    free(text);
+    return true;
+}
+
+static void print_client(void *ctx, const struct access_info *info)
+{
+    struct listing *listing = ctx;
+    json_t *client = to_json(info);
+
+    if (listing->count++ == 0)
+        print_start(listing);
+    if (client == NULL)
+        listing->failed = true;
+    else if (listing->as_json)
+        listing->failed |= !print_element(client, listing->count == 1);
+    else
+        print_row(client);
+    json_decref(client);
+}
+
+static int list(struct millrace *m, bool as_json)
+{
+    struct listing listing = {.as_json = as_json};
+    enum millrace_code got = client_access_each(m, print_client, &listing);
+
+    if (got != MILLRACE_OK)
+        return cli_failed("role", m, got);
+    if (listing.failed)
+        return cli_error("role", CLI_FAILED, "no memory to list all clients");
+    if (listing.count == 0)
+        print_start(&listing);
+    if (as_json)
+        printf("%s]\n}\n", listing.count > 0 ? "\n  " : "");
     return CLI_OK;
 }
 
@@ -175,36 +216,22 @@ uint8_t cli_role_parse(const char *text)
 }
 
 /* `set` replaces everything, so an option that is left out lifts a restriction. */
-static void warn_of_lifted(struct millrace *m, const struct access_order *order)
+static void warn_of_lifted(void *ctx, const struct access_info *client)
 {
-    struct bytes answer = {0};
-    struct access_info info;
-    struct reader reader;
+    const struct access_order *order = ctx;
 
-    if (client_access(m, &(struct access_order){.op = ACCESS_LIST}, &answer) != MILLRACE_OK) {
-        bytes_fini(&answer);
-        return;
-    }
-    reader = reader_on(answer.data, answer.size);
-    for (uint32_t count = reader_u32(&reader);
-         count > 0 && access_get_info(&reader, &info) == ERR_OK; count--) {
-        if (!slice_equal(info.name, order->name))
-            continue;
-        if (info.databases.size > 0 && order->databases.size == 0)
-            cli_error(
-                "role", 0,
-                "warning: %s was restricted to some databases; without --db it has access to all",
-                order->name.data);
-        if (tag_of(&answer, info.name).size > 0 && order->tag.size == 0)
-            cli_error("role", 0,
-                      "warning: %s was bound to a tag; without --tag it may write any series",
+    if (client->databases.size > 0 && order->databases.size == 0)
+        cli_error("role", 0,
+                  "warning: %s was restricted to some databases; without --db it has access to all",
+                  order->name.data);
+    if (client->tag.size > 0 && order->tag.size == 0)
+        cli_error("role", 0,
+                  "warning: %s was bound to a tag; without --tag it may write any series",
+                  order->name.data);
+    for (enum access_limit i = 0; i < ACCESS_LIMITS; i++)
+        if (client->limits[i] != 0 && order->limits[i] == 0)
+            cli_error("role", 0, "warning: this removes the limit %s of %s", access_limit_name(i),
                       order->name.data);
-        for (enum access_limit i = 0; i < ACCESS_LIMITS; i++)
-            if (info.limits[i] != 0 && order->limits[i] == 0)
-                cli_error("role", 0, "warning: this removes the limit %s of %s",
-                          access_limit_name(i), order->name.data);
-    }
-    bytes_fini(&answer);
 }
 
 static bool has_database(const struct millrace_database *all, size_t count, struct slice name)
@@ -237,25 +264,36 @@ static void warn_of_missing(struct millrace *m, struct slice databases)
     free(all);
 }
 
-static int run(const struct arguments *arguments, const struct access_order *order)
+static int change(struct millrace *m, struct access_order order, const char *name)
 {
-    struct bytes answer = {0};
+    struct bytes response = {0};
     enum millrace_code got;
+
+    order.name = slice_from_text(name);
+    if (order.op == ACCESS_SET)
+        (void)client_access_get(m, order.name, warn_of_lifted, &order);
+    got = client_access(m, &order, &response);
+    bytes_fini(&response);
+    return got == MILLRACE_OK ? CLI_OK : cli_failed("role", m, got);
+}
+
+/* `operand` is the NAME or the FILE. */
+static int run(const struct arguments *arguments, const struct access_order *order,
+               const char *operand)
+{
     struct millrace *m;
     int code = cli_site_socket_open("role", &arguments->connect, &m);
 
     if (code != CLI_OK)
         return code;
-    if (order->op == ACCESS_SET)
-        warn_of_lifted(m, order);
-    got = client_access(m, order, &answer);
-    if (got != MILLRACE_OK)
-        code = cli_failed("role", m, got);
-    else if (order->op == ACCESS_LIST)
-        code = list(&answer, arguments->json);
+    if (order->op == ACCESS_LIST)
+        code = list(m, arguments->json);
+    else if (order->op == ACCESS_ENROLL)
+        code = cli_enroll(m, operand, order, arguments->existing, stdout);
     else
+        code = change(m, *order, operand);
+    if (code == CLI_OK)
         warn_of_missing(m, order->databases);
-    bytes_fini(&answer);
     millrace_close(m);
     return code;
 }
@@ -269,32 +307,47 @@ static int run_words(const struct arguments *arguments, int count, char **words)
         order.op = ACCESS_LIST;
     } else if (count == 2 && strcmp(words[0], "drop") == 0) {
         order.op = ACCESS_DROP;
-    } else if (count == 3 && strcmp(words[0], "set") == 0) {
-        order.op = ACCESS_SET;
+    } else if (count == 3 && (strcmp(words[0], "set") == 0 || strcmp(words[0], "enroll") == 0)) {
+        order.op = strcmp(words[0], "set") == 0 ? ACCESS_SET : ACCESS_ENROLL;
         order.roles = cli_role_parse(words[2]);
         if (order.roles == 0)
             return cli_usage(
                 "role", "invalid role \"%s\": expected one or more of reader, writer and admin",
                 words[2]);
     } else {
-        return cli_usage("role", "expected set NAME ROLE, drop NAME or list");
+        return cli_usage("role", "expected set NAME ROLE, enroll FILE ROLE, drop NAME or list");
     }
-    if (order.op != ACCESS_SET &&
+    if (order.roles == 0 &&
         cli_option_given("db rows-per-second bytes-per-second series-per-minute connections "))
-        return cli_usage("role", "--db and limits apply only to set");
+        return cli_usage("role", "--db and limits apply only to set and enroll");
+    if (order.op != ACCESS_ENROLL && cli_option_given("existing "))
+        return cli_usage("role", "--existing applies only to enroll");
+    if (order.op == ACCESS_ENROLL && arguments->json)
+        return cli_usage("role", "--json applies only to list; enroll prints CSV");
     if (arguments->tag != NULL) {
         struct tag tag;
 
         order.tag = slice_from_text(arguments->tag);
-        if (order.roles != ACCESS_WRITER)
+        if (order.op != ACCESS_SET || order.roles != ACCESS_WRITER)
             return cli_usage("role", "--tag applies only to set with the role writer alone");
         if (!access_split_tag(order.tag, &tag))
             return cli_usage("role", "invalid --tag \"%s\": " ACCESS_TAG_RULE, arguments->tag);
     }
     memcpy(order.limits, arguments->limits, sizeof order.limits);
-    if (count > 1)
-        order.name = (struct slice){words[1], strlen(words[1])};
-    return run(arguments, &order);
+    return run(arguments, &order, count > 1 ? words[1] : "");
+}
+
+static int parse_existing(const struct cli_option *option, char *value)
+{
+    enum cli_enroll_existing *existing = option->ctx;
+
+    if (strcmp(value, "skip") == 0)
+        *existing = CLI_ENROLL_SKIP;
+    else if (strcmp(value, "replace") == 0)
+        *existing = CLI_ENROLL_REPLACE;
+    else
+        return cli_option_refuse(option, value, "expected skip or replace");
+    return CLI_OK;
 }
 
 static int parse_database(const struct cli_option *option, char *value)
@@ -321,6 +374,7 @@ int cli_role(int argc, char **argv)
         {"bytes-per-second", .parse = parse_limit, .ctx = &arguments.limits[ACCESS_BYTES]},
         {"series-per-minute", .parse = parse_limit, .ctx = &arguments.limits[ACCESS_SERIES]},
         {"connections", .parse = parse_limit, .ctx = &arguments.limits[ACCESS_CONNECTIONS]},
+        {"existing", .parse = parse_existing, .ctx = &arguments.existing},
         {"json", .flag = &arguments.json},
         {0},
     };

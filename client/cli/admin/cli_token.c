@@ -17,6 +17,7 @@ static const char usage[] =
     "A client can have two tokens. To rotate a token, add a new one, deploy it, and drop the old\n"
     "one. A token has the permissions of its client, which millrace role set grants and\n"
     "restricts. A token is printed only once; the site stores only its hash.\n"
+    "To give many devices a token each, use millrace role enroll.\n"
     "\n"
     "Examples\n"
     "  millrace role set telegraf writer --db plant\n"
@@ -24,31 +25,29 @@ static const char usage[] =
     "  millrace token add meter-7 --role writer\n"
     "\n" CLI_EXIT_HELP;
 
+static void note_roles(void *ctx, const struct access_info *client)
+{
+    uint8_t *roles = ctx;
+
+    *roles = client->roles;
+}
+
 /* Setting the roles of an existing client would lift its restrictions. */
 static int create_client(struct millrace *m, struct slice name, uint8_t roles)
 {
     const struct access_order set = {.op = ACCESS_SET, .name = name, .roles = roles};
-    struct bytes list = {0};
-    enum millrace_code got = client_access(m, &(struct access_order){.op = ACCESS_LIST}, &list);
-    struct reader reader = reader_on(list.data, list.size);
-    struct access_info info;
-    bool exists = false;
-    int code = CLI_OK;
+    struct bytes response = {0};
+    uint8_t existing = 0;
+    enum millrace_code got = client_access_get(m, name, note_roles, &existing);
 
-    for (uint32_t count = reader_u32(&reader); count > 0 && !exists && code == CLI_OK; count--) {
-        if (access_get_info(&reader, &info) != ERR_OK)
-            code = cli_error("token", CLI_FAILED, "%s", err_detail());
-        exists = code == CLI_OK && slice_equal(info.name, name);
-    }
-    bytes_fini(&list);
-    if (exists && info.roles != roles)
+    if (existing != 0 && existing != roles)
         return cli_error("token", CLI_FAILED,
                          "the client exists with other roles; omit --role, or change them with "
                          "millrace role set");
-    if (got == MILLRACE_OK && code == CLI_OK && !exists)
-        got = client_access(m, &set, &list);
-    bytes_fini(&list);
-    return got == MILLRACE_OK ? code : cli_failed("token", m, got);
+    if (got == MILLRACE_OK && existing == 0)
+        got = client_access(m, &set, &response);
+    bytes_fini(&response);
+    return got == MILLRACE_OK ? CLI_OK : cli_failed("token", m, got);
 }
 
 static int add_or_drop(const struct millrace_options *connect, const char *name, bool adds,

@@ -12,12 +12,13 @@ static enum err fill(char *text, size_t size, const char *alphabet)
     size_t count = strlen(alphabet);
 
     for (size_t at = 0; at < size;) {
-        uint8_t byte;
+        uint8_t bytes[TOKEN_SIZE];
 
-        if (getrandom(&byte, 1, 0) != 1)
+        if (getrandom(bytes, sizeof bytes, 0) != sizeof bytes)
             return err_set(ERR_IO, "cannot get random bytes from the system");
-        if (byte < 256 - 256 % count)
-            text[at++] = alphabet[byte % count];
+        for (size_t i = 0; i < sizeof bytes && at < size; i++)
+            if (bytes[i] < 256 - 256 % count)
+                text[at++] = alphabet[bytes[i] % count];
     }
     return ERR_OK;
 }

@@ -11,8 +11,13 @@
  *          that a new one can be given out before the old one ends.
  * BOUND    From level 6 on, a writer may be bound to a tag, as the uplink of a site is. It then has
  *          ACCESS_BOUND in place of its role, so only code that checks the tag lets it in.
- * LIMITS   ACCESS_CLIENTS_MAX clients, ACCESS_DATABASES_BYTES of names of databases for each.
- * Thread   One.
+ * LIMITS   ACCESS_CLIENTS_MAX clients, ACCESS_DATABASES_BYTES of names of databases for each, and
+ *          ACCESS_TEXT_BYTES in all. The meta group adds the limits of the level and of memory.
+ * SHARING  Clients are immutable and indexed by tries (storage/base/trie.h). Workers hold snapshots
+ *          that share their memory, and neither a lookup nor a change visits other clients.
+ * Owner    A client that a lookup returns is borrowed until its struct access changes. trie_ref()
+ *          keeps it longer.
+ * Thread   One for each struct access.
  */
 #ifndef CLIENT_COMMON_PROTOCOL_ACCESS_H
 #define CLIENT_COMMON_PROTOCOL_ACCESS_H
@@ -23,15 +28,24 @@
 #include "storage/base/attrs.h"
 #include "storage/base/bytes.h"
 #include "storage/base/err.h"
+#include "storage/base/trie.h"
 #include "storage/base/types.h"
 
 enum {
-    ACCESS_CLIENTS_MAX = 1024,
-    ACCESS_NAME_MAX = 63, /* Bytes of a client's name, as in certificates. */
+    ACCESS_CLIENTS_MAX = 1 << 20,
+    ACCESS_CLIENTS_FEW = 1024, /* The limit below LEVEL_MANY_CLIENTS. */
+    /* A slot is reused only when so many are free, since connections leave it with a delay. */
+    ACCESS_SLOTS_SPARE = 1024,
+    ACCESS_SLOTS = ACCESS_CLIENTS_MAX + ACCESS_SLOTS_SPARE,
+    ACCESS_TEXT_BYTES = 128 << 20, /* It keeps the saved clients well below META_FILE_MAX. */
+    ACCESS_PAGE_MAX = 1024,        /* So many of the largest clients fit into a frame. */
+    ACCESS_BATCH_MAX = 4096,       /* So many clients are created in a few milliseconds. */
+    ACCESS_NAME_MAX = 63,          /* Bytes of a client's name, as in certificates. */
     ACCESS_DATABASES_BYTES = 8192,
     ACCESS_TOKENS_MAX = 2,
     ACCESS_HASH_SIZE = 32,
     ACCESS_TAG_MAX = 255, /* Bytes of the name of a bound tag, and of its value. */
+    ACCESS_TAG_TEXT_MAX = 2 * ACCESS_TAG_MAX + 1,
 };
 
 /* Bits: a client may have several roles. docs/operate/authentication.md has their permissions. */
@@ -47,17 +61,25 @@ enum access_limit { ACCESS_ROWS, ACCESS_BYTES, ACCESS_SERIES, ACCESS_CONNECTIONS
 const char *access_limit_name(enum access_limit limit);
 
 struct access_client {
-    char name[ACCESS_NAME_MAX + 1];
-    uint8_t roles; /* Bits of enum access_role. */
-    uint8_t token_count;
+    struct trie_node node;
     uint8_t tokens[ACCESS_TOKENS_MAX][ACCESS_HASH_SIZE]; /* The older one first. */
-    /* Owned. Names of databases, each a string (bytes_put_string()); none: all databases. */
-    struct bytes databases;
-    uint64_t limits[ACCESS_LIMITS];   /* By enum access_limit; 0: none. */
-    char tag[2 * ACCESS_TAG_MAX + 2]; /* The bound tag as "NAME=VALUE"; "": there is none. */
-    /* Below ACCESS_CLIENTS_MAX, and this client's alone while it exists. Copied, but not stored. */
+    uint8_t token_count;
+    uint8_t roles; /* Bits of enum access_role. */
+    /* Below ACCESS_SLOTS, and this client's alone while it exists. It is not stored. */
     uint32_t slot;
+    /* Names of databases, each a string (bytes_put_string()); none: all databases. Like the tag,
+     * they follow this struct in its allocation. */
+    struct slice databases;
+    const char *tag;                /* The bound tag as "NAME=VALUE"; "": there is none. */
+    uint64_t limits[ACCESS_LIMITS]; /* By enum access_limit; 0: none. */
+    uint64_t serial; /* Big-endian, and higher for a client that was created later. Not stored. */
+    char name[ACCESS_NAME_MAX + 1];
 };
+
+#define ACCESS_NAME_RULE \
+    "a client name must consist of 1 to 63 letters, digits, dots, hyphens and underscores"
+/** Whether a name follows that rule, so that it can stand in a certificate and in a log. */
+bool access_is_name(struct slice name);
 
 #define ACCESS_TAG_RULE                                                                  \
     "expected NAME=VALUE, each of 1 to 255 bytes without control characters or a final " \
@@ -68,13 +90,30 @@ bool access_split_tag(struct slice text, struct tag *ret_tag);
 
 /** All clients. A zeroed struct is empty and valid. */
 struct access {
-    struct access_client *clients; /* Owned. */
     uint32_t count;
-    uint32_t next_slot; /* Slots are given in turn, so that a freed one rests before its reuse. */
+    uint32_t text_bytes; /* The size of all clients' names, databases and tags. */
+
+    /* The remaining members are private. */
+    struct trie by_name, by_serial;
+    struct trie by_token[ACCESS_TOKENS_MAX]; /* By the position of the token in its client. */
+    struct trie free_slots;                  /* The slots of dropped clients, oldest first. */
+    uint32_t slot_count;                     /* The slots that are in use or free. */
+    uint64_t next_serial;
 };
 void access_fini(struct access *access);
-/** ERR_NO_MEMORY. */
-MUST_CHECK enum err access_copy(const struct access *access, struct access *ret_copy);
+/** Take a snapshot in constant time. It needs access_fini(), and may go to another thread. */
+struct access access_share(const struct access *access);
+
+/** The client that was created after this one; with NULL, the first. NULL: there is none. */
+const struct access_client *access_next(const struct access *access,
+                                        const struct access_client *client);
+/** The client with this name, or NULL. */
+const struct access_client *access_by_name(const struct access *access, struct slice name);
+/** The client whose name sorts next after this one, which is valid or empty. NULL: none. */
+const struct access_client *access_after_name(const struct access *access, struct slice name);
+/** Visit each struct access_client that was created or changed since the snapshot `older`. */
+void access_each_changed(const struct access *access, const struct access *older, trie_visit visit,
+                         void *ctx);
 
 /* How a program is known that asks for something. */
 enum access_kind {
@@ -115,32 +154,66 @@ enum access_op {
     ACCESS_DROP = 2,       /* Remove the client and its tokens. */
     ACCESS_ADD_TOKEN = 3,  /* Give it another token, unless it has that one. */
     ACCESS_DROP_TOKEN = 4, /* End its older token. */
-    ACCESS_LIST = 5,       /* Changes nothing. */
+    ACCESS_LIST = 5,       /* List all clients (access_list.h). */
+
+    /* From LEVEL_MANY_CLIENTS. */
+    ACCESS_PAGE = 6, /* List a page of the clients after `name`. */
+    ACCESS_FIND = 7, /* List those clients of the batch that exist. */
+    /* Give each client of the batch its first token, and create those that are missing. If one has
+     * other permissions or only other tokens, nothing changes. Neither does a repeat. */
+    ACCESS_ENROLL = 8,
+    ACCESS_REENROLL = 9, /* The same, but other tokens are revoked. */
 };
 
+#define ACCESS_LEVEL_RULE                                                                        \
+    "enrolling clients, or having over 1024, requires feature level 9: upgrade all nodes, then " \
+    "run millrace cluster finalize"
+
+static inline bool access_op_reads(uint8_t op)
+{
+    return op == ACCESS_LIST || op == ACCESS_PAGE || op == ACCESS_FIND;
+}
+
+static inline bool access_op_enrolls(uint8_t op)
+{
+    return op == ACCESS_ENROLL || op == ACCESS_REENROLL;
+}
+
 struct access_order {
-    uint8_t op;                     /* enum access_op */
-    struct slice name;              /* Empty for ACCESS_LIST. */
-    uint8_t roles;                  /* For ACCESS_SET; else 0. */
-    struct slice databases;         /* For ACCESS_SET, as in struct access_client; else empty. */
-    struct slice token;             /* For ACCESS_ADD_TOKEN, its hash; else empty. */
-    uint64_t limits[ACCESS_LIMITS]; /* For ACCESS_SET; else 0. */
+    uint8_t op;             /* enum access_op */
+    struct slice name;      /* Empty for ACCESS_LIST, for the first page, and with a batch. */
+    uint8_t roles;          /* To set or enroll; else 0. */
+    struct slice databases; /* To set or enroll, as in struct access_client; else empty. */
+    struct slice token;     /* For ACCESS_ADD_TOKEN, its hash; else empty. */
+    uint64_t limits[ACCESS_LIMITS]; /* To set or enroll; else 0. */
     struct slice tag;               /* For ACCESS_SET of a writer, "NAME=VALUE" or empty. */
+    /* For ACCESS_FIND, 1 to ACCESS_PAGE_MAX names as strings. To enroll, 1 to ACCESS_BATCH_MAX,
+     * each followed by the hash of a token. Else empty. */
+    struct slice batch;
 };
 void access_put_order(const struct access_order *order, struct bytes *out);
 /** ERR_INVALID names the field. Strings are borrowed from the payload. */
 MUST_CHECK enum err access_get_order(const void *bytes, size_t size, struct access_order *ret);
 
-/** Whether the order is possible now. ERR_NOT_FOUND: there is no such client; ERR_LIMIT. */
+/** The members `count` and `text_bytes` of a struct access. */
+struct access_totals {
+    uint32_t count, text_bytes;
+};
+/** Upper bounds for the totals after an order. It allocates nothing. */
+struct access_totals access_totals_after(const struct access *access,
+                                         const struct access_order *order);
+
+/** Whether the order is possible now. ERR_NOT_FOUND: there is no such client; ERR_LIMIT;
+ * ERR_INVALID. Only access_apply() checks the single clients of a batch. */
 MUST_CHECK enum err access_check(const struct access *access, const struct access_order *order);
 /** Carry the order out. The errors of access_check(); ERR_NO_MEMORY. Nothing is changed then. */
 MUST_CHECK enum err access_apply(struct access *access, const struct access_order *order);
 
 /* ---- The whole book ------------------------------------------------------------------------ */
 
-/** Append all clients: with the hashes of their tokens for the disk, without for people. */
-void access_put(const struct access *access, bool hashes, struct bytes *out);
-/** Read what access_put() has written with hashes. ERR_CORRUPT, ERR_NO_MEMORY. */
+/** Append all clients, with the hashes of their tokens, in the order of their creation. */
+void access_put(const struct access *access, struct bytes *out);
+/** Read what access_put() has written. ERR_CORRUPT, ERR_NO_MEMORY. */
 MUST_CHECK enum err access_get(struct reader *reader, struct access *ret_access);
 
 /** One client in a list for people. */
@@ -149,11 +222,13 @@ struct access_info {
     uint8_t roles, token_count;
     struct slice databases;
     uint64_t limits[ACCESS_LIMITS];
+    struct slice tag; /* The bound tag; empty: there is none. */
 };
-/** Read the next client of a list without hashes, after its count. ERR_INVALID. */
+/** Append a client without its tokens and its tag, and read it back. ERR_INVALID. */
+void access_put_info(const struct access_client *client, struct bytes *out);
 MUST_CHECK enum err access_get_info(struct reader *reader, struct access_info *ret_info);
-/** The bound tag of a client in such a list, borrowed; empty: none. Tags follow the last client,
- * where older programs do not look. */
-struct slice access_listed_tag(struct slice list, struct slice name);
+/** ERR_INVALID unless a client has exactly the roles, databases, limits and tag of an order. */
+MUST_CHECK enum err access_check_same(const struct access_info *client,
+                                      const struct access_order *order);
 
 #endif

@@ -24,7 +24,8 @@
  *
  * SAVED    `meta.mrc` in the data directory, in two copies (disk/twin.h), holds the state up to a
  *          log index. The pool replaces it some seconds after a change, or at once if the level,
- *          the map or a document has changed. Then the log may forget those entries.
+ *          the map or a document has changed. Then the log may forget those entries. A site with
+ *          many clients saves less often.
  * Thread   Worker 0's; meta_open() on the main thread before it runs.
  */
 #ifndef NODE_CLUSTER_META_META_H

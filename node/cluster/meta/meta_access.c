@@ -2,8 +2,66 @@
  * Clients and their rights in the meta group: checked by the leader, decided by the log, told to
  * every worker of every node. Only from level 2 on, since older programs know nothing of them.
  */
+#include <inttypes.h>
+
+#include "client/common/protocol/access_list.h"
 #include "client/common/protocol/level.h"
 #include "node/cluster/meta/meta_internal.h"
+#include "node/worker/memory.h"
+
+enum {
+    MEMORY_PARTS = 8, /* Clients may use this fraction of memory.limit. */
+    /* A client with its index entries and its allowance, and its record in the two copies of the
+     * saved state that a start or a scrub reads. Its texts are in all three. */
+    CLIENT_BYTES = 512,
+    TEXT_COPIES = 3,
+};
+
+/* Nodes of an older release apply the same entries, and have to reach the same result. */
+static enum err check_level(uint32_t level, const struct access *access,
+                            const struct access_order *order)
+{
+    if (level >= LEVEL_MANY_CLIENTS)
+        return ERR_OK;
+    if (order->op > ACCESS_LIST)
+        return err_set(ERR_VERSION, ACCESS_LEVEL_RULE);
+    if (access_totals_after(access, order).count > ACCESS_CLIENTS_FEW)
+        return err_set(ERR_LIMIT, "the limit of %d clients has been reached; " ACCESS_LEVEL_RULE,
+                       (int)ACCESS_CLIENTS_FEW);
+    return ERR_OK;
+}
+
+static uint64_t cost_of(uint32_t count, uint32_t text_bytes)
+{
+    return (uint64_t)count * CLIENT_BYTES + (uint64_t)text_bytes * TEXT_COPIES;
+}
+
+/* Only the leader checks memory, since nodes may have different limits. Each request in flight can
+ * therefore exceed the share by its own size. An overfull site can still revoke and rotate. */
+static enum err check_memory(const struct access *access, const struct access_order *order)
+{
+    struct access_totals after = access_totals_after(access, order);
+    uint64_t cost = cost_of(after.count, after.text_bytes);
+    uint64_t share = memory_site_limit() / MEMORY_PARTS;
+
+    if (after.count <= ACCESS_CLIENTS_FEW || cost <= share ||
+        cost <= cost_of(access->count, access->text_bytes))
+        return ERR_OK;
+    return err_set(ERR_LIMIT,
+                   "%" PRIu32 " clients would exceed the %" PRIu64
+                   " MiB that memory.limit allows for clients: drop unused ones, or raise "
+                   "memory.limit on all nodes",
+                   after.count, share >> 20);
+}
+
+static enum err list(struct meta *meta, const struct access_order *order, struct bytes *out)
+{
+    enum err err = order->op == ACCESS_LIST ? ERR_OK : meta_level_check_settled(meta);
+
+    if (err == ERR_OK)
+        err = check_level(meta->state.level, &meta->state.access, order);
+    return err == ERR_OK ? access_list_put(&meta->state.access, order, ENTRY_SIZE_MAX, out) : err;
+}
 
 static enum err propose(struct meta *meta, struct order_request *request,
                         const struct access_order *order)
@@ -12,6 +70,10 @@ static enum err propose(struct meta *meta, struct order_request *request,
 
     if (err == ERR_OK)
         err = meta_level_check_settled(meta);
+    if (err == ERR_OK)
+        err = check_level(meta->state.level, &meta->state.access, order);
+    if (err == ERR_OK)
+        err = check_memory(&meta->state.access, order);
     if (err == ERR_OK && meta->state.level < LEVEL_ACCESS)
         err = err_set(ERR_VERSION, "access control is not available at feature level 1: complete "
                                    "the upgrade with millrace cluster finalize");
@@ -33,9 +95,8 @@ void meta_access(struct meta *meta, struct order_request *request)
         router_answer(meta->replica->worker, &request->route);
         return;
     }
-    if (err == ERR_OK && order.op == ACCESS_LIST) {
-        access_put(&meta->state.access, false, &request->answer);
-        meta_order_end(meta, request, ERR_OK);
+    if (err == ERR_OK && access_op_reads(order.op)) {
+        meta_order_end(meta, request, list(meta, &order, &request->answer));
         return;
     }
     if (err == ERR_OK)
@@ -44,6 +105,19 @@ void meta_access(struct meta *meta, struct order_request *request)
         meta_order_end(meta, request, err);
     else
         meta_order_wait(meta, request);
+}
+
+enum err meta_access_change(uint32_t level, struct access *access, const struct access_order *order)
+{
+    enum err err = check_level(level, access, order);
+
+    return err == ERR_OK ? access_apply(access, order) : err;
+}
+
+static bool may_revoke(const struct access *access, const struct access_order *order)
+{
+    return order->op == ACCESS_SET ? access_by_name(access, order->name) != NULL
+                                   : order->op != ACCESS_ADD_TOKEN && order->op != ACCESS_ENROLL;
 }
 
 enum err meta_apply_access(struct meta *meta, uint64_t index, const void *body, size_t size)
@@ -55,8 +129,9 @@ enum err meta_apply_access(struct meta *meta, uint64_t index, const void *body, 
 
     if (err != ERR_OK)
         return err;
+    meta->has_revoked |= may_revoke(&meta->state.access, &order);
     /* Another order may have come first. Then this one changes nothing, on any replica. */
-    err = access_apply(&meta->state.access, &order);
+    err = meta_access_change(meta->state.level, &meta->state.access, &order);
     if (err == ERR_NO_MEMORY)
         return err;
     for (uint32_t i = 0; err == ERR_OK && i < worker->node->worker_count; i++)

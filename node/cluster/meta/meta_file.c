@@ -16,17 +16,21 @@
 /* Every save rewrites the documents, which rarely change. So that they do not wear out a flash
  * disk, a save that can wait does so for a millisecond more for every four bytes of them. */
 enum { META_SAVE_AFTER_MS = 5000, DOCUMENT_BYTES_PER_MS = 4 };
+/* Likewise for a millisecond for each client of a large site. That is capped, because the shared
+ * log keeps all files from the first entry that is not saved. */
+enum { CLIENTS_DELAY_MS_MAX = 120000 };
 
 /* ---- The bytes ----------------------------------------------------------------------------- */
 
 static uint32_t version_of(uint32_t level)
 {
-    return level >= LEVEL_DOCUMENTS  ? META_VERSION
-           : level >= LEVEL_REGISTRY ? META_VERSION_7
-           : level >= LEVEL_SITE_MAP ? META_VERSION_6
-           : level >= LEVEL_POLICIES ? META_VERSION_5
-           : level >= LEVEL_SAVED    ? META_VERSION_2
-                                     : META_VERSION_1;
+    return level >= LEVEL_MANY_CLIENTS ? META_VERSION
+           : level >= LEVEL_DOCUMENTS  ? META_VERSION_8
+           : level >= LEVEL_REGISTRY   ? META_VERSION_7
+           : level >= LEVEL_SITE_MAP   ? META_VERSION_6
+           : level >= LEVEL_POLICIES   ? META_VERSION_5
+           : level >= LEVEL_SAVED      ? META_VERSION_2
+                                       : META_VERSION_1;
 }
 
 static void put_database(const struct schema_database *database, uint32_t level, struct bytes *out)
@@ -86,10 +90,10 @@ static void put_documents(const struct documents *documents, struct bytes *out)
     bytes_fini(&encoded);
 }
 
-void meta_encode(const struct meta_state *state, struct bytes *out)
+static void put_all_but_clients(const struct meta_state *state, struct bytes *out)
 {
     const struct schema_map *map = &state->map;
-    uint32_t crc, version = version_of(state->level);
+    uint32_t version = version_of(state->level);
 
     if (version < META_VERSION_ROLLUPS && state->rollups.size > 0)
         version = META_VERSION_ROLLUPS;
@@ -113,12 +117,24 @@ void meta_encode(const struct meta_state *state, struct bytes *out)
     bytes_put_u32(out, map->fields.totals.fields);
     for (uint32_t i = 0; i < map->fields.totals.tables; i++)
         put_fields(map->fields.tables[i], out);
-    if (state->access.count > 0)
-        access_put(&state->access, true, out);
+}
+
+static void put_clients_and_checksum(const struct access *access, struct bytes *out)
+{
+    uint32_t crc;
+
+    if (access->count > 0)
+        access_put(access, out);
     if (out->failed)
         return;
     crc = crc32c(0, out->data + 8, out->size - 8);
     memcpy(out->data + 4, &crc, sizeof crc);
+}
+
+void meta_encode(const struct meta_state *state, struct bytes *out)
+{
+    put_all_but_clients(state, out);
+    put_clients_and_checksum(&state->access, out);
 }
 
 static enum err decode_fields(struct reader *reader, struct schema_map *map)
@@ -263,6 +279,10 @@ enum err meta_decode(const void *bytes, size_t size, struct meta_state *ret_stat
         err = decode_fields(&reader, &state.map);
     if (err == ERR_OK && version != META_VERSION_1 && reader_left(&reader) > 0)
         err = access_get(&reader, &state.access);
+    if (err == ERR_OK && state.level < LEVEL_MANY_CLIENTS &&
+        state.access.count > ACCESS_CLIENTS_FEW)
+        err =
+            err_set(ERR_CORRUPT, "%u clients at feature level %u", state.access.count, state.level);
     if (err == ERR_OK && !reader_done(&reader))
         err = err_set(ERR_CORRUPT, "the contents do not match the size of %zu bytes", size);
     if (err != ERR_OK) {
@@ -318,6 +338,7 @@ struct save_task {
     struct pool_job job;
     struct meta *meta;
     struct bytes bytes;
+    struct access access; /* Owned. The pool encodes this snapshot, which may be large. */
     uint64_t applied;
     uint32_t level;
     enum err err;
@@ -342,8 +363,11 @@ static void save_run(struct pool_job *job)
     struct save_task *task = CONTAINER_OF(job, struct save_task, job);
     struct node *node = job->worker->node;
 
-    task->err = twin_save(node->disk, node->options.node.data_dir, META_FILE, task->bytes.data,
-                          task->bytes.size);
+    put_clients_and_checksum(&task->access, &task->bytes);
+    access_fini(&task->access);
+    task->err = task->bytes.failed ? err_set(ERR_NO_MEMORY, "no memory to encode the clients")
+                                   : twin_save(node->disk, node->options.node.data_dir, META_FILE,
+                                               task->bytes.data, task->bytes.size);
     if (task->err != ERR_OK)
         err_save(&task->note, task->err);
 }
@@ -391,12 +415,21 @@ void meta_save_again(struct meta *meta)
     atomic_store(&meta->again, true);
 }
 
+static uint64_t save_delay_ms(const struct meta *meta)
+{
+    uint32_t clients = meta->state.access.count;
+    uint64_t delay_ms =
+        META_SAVE_AFTER_MS + documents_size(&meta->state.documents) / DOCUMENT_BYTES_PER_MS;
+
+    /* A node that restarts without a quorum accepts the tokens of its saved state. */
+    if (clients <= ACCESS_CLIENTS_FEW || meta->has_revoked)
+        return delay_ms;
+    return delay_ms + (clients < CLIENTS_DELAY_MS_MAX ? clients : CLIENTS_DELAY_MS_MAX);
+}
+
 static bool wants_save(struct meta *meta, uint64_t now_ms)
 {
-    bool changed =
-        meta->changed_ms != 0 &&
-        now_ms - meta->changed_ms >=
-            META_SAVE_AFTER_MS + documents_size(&meta->state.documents) / DOCUMENT_BYTES_PER_MS;
+    bool changed = meta->changed_ms != 0 && now_ms - meta->changed_ms >= save_delay_ms(meta);
 
     return !meta->saving && (changed || atomic_load(&meta->again));
 }
@@ -410,7 +443,7 @@ void meta_save_tick(struct meta *meta, uint64_t now_ms)
     task = calloc(1, sizeof *task);
     if (task == NULL)
         return; /* There is no memory. The next tick tries again. */
-    meta_encode(&meta->state, &task->bytes);
+    put_all_but_clients(&meta->state, &task->bytes);
     if (task->bytes.failed) {
         bytes_fini(&task->bytes);
         free(task);
@@ -418,9 +451,11 @@ void meta_save_tick(struct meta *meta, uint64_t now_ms)
     }
     task->job = (struct pool_job){.run = save_run, .done = save_done};
     task->meta = meta;
+    task->access = access_share(&meta->state.access);
     task->applied = meta->state.applied;
     task->level = meta->state.level;
     meta->changed_ms = 0;
+    meta->has_revoked = false;
     atomic_store(&meta->again, false);
     meta->saving = true;
     worker_pool(meta->replica->worker, &task->job);

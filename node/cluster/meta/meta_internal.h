@@ -39,6 +39,7 @@ struct meta {
     uint64_t saved;
     /* When the state first changed since it was saved; 0: there is nothing to save. */
     uint64_t changed_ms;
+    bool has_revoked; /* A client may have lost a token or a permission since the last save. */
     bool saving;
     atomic_bool again; /* The state is to be saved at the next tick. */
     /* Since when all nodes speak a higher level than the site has; 0: they do not. */
@@ -127,6 +128,9 @@ MUST_CHECK enum err meta_apply_forget(struct meta *meta, uint64_t index, const v
 
 /** Carry out an order about clients and their rights, or propose it. */
 void meta_access(struct meta *meta, struct order_request *request);
+/** As access_apply(), within the limits of a feature level. Also ERR_VERSION. */
+MUST_CHECK enum err meta_access_change(uint32_t level, struct access *access,
+                                       const struct access_order *order);
 /** Apply an ENTRY_ACCESS: change the book, and tell the workers. */
 MUST_CHECK enum err meta_apply_access(struct meta *meta, uint64_t index, const void *body,
                                       size_t size);

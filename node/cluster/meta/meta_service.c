@@ -144,7 +144,7 @@ static void prepared_fini(struct prepared *prepared)
     access_fini(&prepared->access);
 }
 
-static enum err prepare_access(struct reader *reader, struct access *access)
+static enum err prepare_access(struct reader *reader, uint32_t level, struct access *access)
 {
     enum err err = ERR_OK;
 
@@ -154,7 +154,7 @@ static enum err prepare_access(struct reader *reader, struct access *access)
 
         err = access_get_order(piece.data, piece.size, &order);
         if (err == ERR_OK)
-            err = access_apply(access, &order);
+            err = meta_access_change(level, access, &order);
     }
     return err;
 }
@@ -176,8 +176,8 @@ static enum err prepare(const struct meta_state *state, struct slice body, struc
         err = documents_check(&state->documents, &ret->change);
     ret->changes_access = !reader_done(&reader);
     if (err == ERR_OK && ret->changes_access)
-        err = access_copy(&state->access, &ret->access);
-    return err == ERR_OK ? prepare_access(&reader, &ret->access) : err;
+        ret->access = access_share(&state->access);
+    return err == ERR_OK ? prepare_access(&reader, state->level, &ret->access) : err;
 }
 
 static enum err check_can_commit(struct meta *meta, const struct meta_change *change)
@@ -226,6 +226,17 @@ enum err meta_service_commit(struct meta *meta, const struct meta_change *change
     return err;
 }
 
+/* A save rewrites all clients, so a large site does not start one for each alert or loss. */
+static bool can_save_later(const struct meta *meta, const struct prepared *prepared)
+{
+    bool can = meta->state.access.count > ACCESS_CLIENTS_FEW && !prepared->changes_access;
+
+    for (uint32_t i = 0; i < prepared->change.count && can; i++)
+        can = slice_is(prepared->edits[i].name, META_SERVICE_LEDGER) ||
+              slice_starts_with(prepared->edits[i].name, META_SERVICE_QUEUES);
+    return can;
+}
+
 static enum err take_effect(struct meta *meta, struct prepared *prepared)
 {
     struct worker *worker = meta->replica->worker;
@@ -244,7 +255,8 @@ static enum err take_effect(struct meta *meta, struct prepared *prepared)
     if (prepared->map.version != 0)
         meta_site_replace(meta, &prepared->map);
     /* A node that restarts without a quorum has only its saved state to tell how strict it is. */
-    meta_save_again(meta);
+    if (!can_save_later(meta, prepared))
+        meta_save_again(meta);
     meta_service_notify(meta);
     return ERR_OK;
 }

@@ -20,6 +20,10 @@
 #include "client/common/protocol/site_change.h"
 #include "node/cluster/meta/meta.h"
 
+/* Documents that change by themselves, and that a node does not need before it has a quorum. */
+#define META_SERVICE_LEDGER DOCUMENT_SITE "problems"
+#define META_SERVICE_QUEUES DOCUMENT_SITE "webhook-" /* A prefix. */
+
 struct meta_service {
     uint16_t frame; /* The type of the requests that it serves; 0: none. */
     /* Serve a request on the leader, at LEVEL_DOCUMENTS or above. The response's payload goes to

@@ -115,7 +115,7 @@ struct query_task {
     struct query_requests requests;
     struct schema_lookup lookup;
     struct job_schema schema;
-    struct access_client client;
+    const struct access_client *client; /* Owned: one reference, or NULL. */
 };
 
 struct task_command {
@@ -340,13 +340,13 @@ static enum err refuse_turn(const struct query_task *task)
 
 /* ---- Authorization: checked at every step, since a permission may be revoked ---------------- */
 
-/* Check the permissions that env.lookup lists, and give the job a copy of its client that other
- * threads can read. */
+/* Check the permissions that env.lookup lists, and give the job its client, which other threads can
+ * read. */
 static enum err authorize_lookup(struct query_task *task)
 {
+    static const struct access_client nobody = {.tag = ""};
     const struct worker *worker = task->worker;
     const struct access_key *key = &task->with.key;
-    struct access_client *copy = &task->client;
     const struct access_client *client = access_find(&worker->access, key);
     struct reader permissions =
         reader_on(task->env.lookup.permissions.data, task->env.lookup.permissions.size);
@@ -361,13 +361,11 @@ static enum err authorize_lookup(struct query_task *task)
     }
     if (err != ERR_OK || key->kind == ACCESS_TRUSTED)
         return err;
-    bytes_fini(&copy->databases);
-    *copy = client != NULL ? *client : (struct access_client){0};
-    copy->databases = (struct bytes){0};
-    if (client != NULL)
-        bytes_put(&copy->databases, client->databases.data, client->databases.size);
-    task->env.client = copy;
-    return copy->databases.failed ? err_set(ERR_NO_MEMORY, "no memory for a query") : ERR_OK;
+    trie_ref(client);
+    trie_unref(task->client);
+    task->client = client;
+    task->env.client = client != NULL ? client : &nobody;
+    return ERR_OK;
 }
 
 static enum err authorize_requests(const struct query_task *task)
@@ -415,7 +413,7 @@ static void destroy(struct query_task *task)
     job_rows_fini(&task->env.write.rows);
     bytes_fini(&task->response);
     bytes_fini(&task->env.out);
-    bytes_fini(&task->client.databases);
+    trie_unref(task->client);
     memory_hold(BUDGET_RESULTS, &task->env.memory.held, 0);
     memory_hold(BUDGET_RESULTS, &task->counted, 0);
     query_memory_own(task->admitted, 0);

@@ -11,8 +11,6 @@
 #include "storage/base/log_line.h"
 #include "storage/text/quote.h"
 
-#define QUEUES DOCUMENT_SITE "webhook-"
-
 enum {
     /* Every node saves all documents after a change, so a long queue is stored less often. */
     STORED_BYTES_PER_MS = 128,
@@ -74,9 +72,9 @@ static void add(struct webhooks *webhooks, struct slice name)
         return;
     webhook = calloc(1, sizeof *webhook);
     if (webhook != NULL) {
-        (void)snprintf(webhook->document, sizeof webhook->document, QUEUES "%.*s", (int)name.size,
-                       name.data);
-        webhook->name = webhook->document + strlen(QUEUES);
+        (void)snprintf(webhook->document, sizeof webhook->document, META_SERVICE_QUEUES "%.*s",
+                       (int)name.size, name.data);
+        webhook->name = webhook->document + strlen(META_SERVICE_QUEUES);
         webhook->sender = webhook_sender_new(webhooks->worker, webhook->name, &webhook->own.queue);
     }
     if (webhook != NULL && webhook->sender != NULL) {
@@ -127,12 +125,14 @@ static void follow_set(struct webhooks *webhooks, struct rule_set *set)
 {
     uint32_t count = 0;
     const struct document *queues =
-        webhooks->is_leading ? documents_with_prefix(documents_of(webhooks), QUEUES, &count) : NULL;
+        webhooks->is_leading
+            ? documents_with_prefix(documents_of(webhooks), META_SERVICE_QUEUES, &count)
+            : NULL;
 
     for (uint32_t i = 0; i < set->webhook_count; i++)
         add(webhooks, set->webhooks[i].name);
     for (uint32_t i = 0; i < count; i++)
-        add(webhooks, slice_from_text(queues[i].name + strlen(QUEUES)));
+        add(webhooks, slice_from_text(queues[i].name + strlen(META_SERVICE_QUEUES)));
     for (struct webhook **at = &webhooks->first, *each; (each = *at) != NULL;) {
         each->is_configured = rule_set_webhook(set, slice_from_text(each->name)) != NULL;
         webhook_sender_use(each->sender, set);

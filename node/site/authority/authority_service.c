@@ -145,9 +145,10 @@ static enum err respond_to_revoke(const struct authority *authority, uint64_t id
         if (!peer_probe_has_map(&authority->node->workers[0], node->id, version))
             list_name(&lists[CA_UNHEARD], name);
     }
-    for (uint32_t i = 0; i < state->access.count; i++)
-        if ((state->access.clients[i].roles & ACCESS_ADMIN) != 0)
-            list_name(&lists[CA_ADMINS], state->access.clients[i].name);
+    for (const struct access_client *client = access_next(&state->access, NULL); client != NULL;
+         client = access_next(&state->access, client))
+        if ((client->roles & ACCESS_ADMIN) != 0)
+            list_name(&lists[CA_ADMINS], client->name);
     list_documents(authority, DOCUMENT_SECRETS, &lists[CA_SECRETS]);
     list_documents(authority, AUTHORITY_UPLINKS, &lists[CA_UPLINKS]);
     err = respond(authority_stored_ca(authority), is_exposed, lists, out);

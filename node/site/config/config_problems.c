@@ -10,8 +10,6 @@
 #include "node/worker/node.h"
 #include "storage/base/log_line.h"
 
-#define LEDGER_DOCUMENT DOCUMENT_SITE "problems"
-
 enum { URGENT_PAUSE_MS = 2000, PAUSE_MS = 300 * 1000, LOG_MS = 600 * 1000 };
 
 /* Only worker 0 changes these. Any worker reads `ledger`, so the lock guards it. */
@@ -32,7 +30,7 @@ static void replace_ledger(json_t *next)
 void config_problems_follow(const struct node *node)
 {
     const struct document *document =
-        documents_find(&meta_state(node->meta)->documents, slice_from_text(LEDGER_DOCUMENT));
+        documents_find(&meta_state(node->meta)->documents, slice_from_text(META_SERVICE_LEDGER));
     uint64_t version = document != NULL ? document->version : 0;
     json_t *stored = NULL;
     enum err err = ERR_OK;
@@ -52,7 +50,7 @@ void config_problems_follow(const struct node *node)
 
 static enum err store(struct node *node, const json_t *next, struct order_request *request)
 {
-    struct document_edit edit = {.name = slice_from_text(LEDGER_DOCUMENT)};
+    struct document_edit edit = {.name = slice_from_text(META_SERVICE_LEDGER)};
     char *text;
     enum err err;
 

@@ -5,10 +5,7 @@
 static const struct access_client *find_client(const struct invitations *invitations,
                                                const char name[ACCESS_NAME_MAX + 1])
 {
-    struct access_key key = {.kind = ACCESS_CERTIFICATE};
-
-    memcpy(key.name, name, sizeof key.name);
-    return access_find(&invitations_state(invitations)->access, &key);
+    return access_by_name(&invitations_state(invitations)->access, slice_from_text(name));
 }
 
 static void name_client(const struct invitation *invitation, char ret_name[ACCESS_NAME_MAX + 1])

@@ -541,6 +541,7 @@ def test_clients_outlive_restart_rejoin_and_restore(make_cluster, tmp_path):
     cluster, node = site.cluster, site.cluster.nodes[2]
     node.kill()
     site.add("late", "writer", "--db", "plant", "--rows-per-second", "1000")
+    site.admin("role", "enroll", "-", "writer", data="".join(f"meter-{number}\n" for number in range(5000)))
     clients = site.admin("role", "list", "--json")
 
     def write():

@@ -119,6 +119,12 @@ def test_both_releases_accept_the_tokens_of_both(make_cluster, release, nodes):
     wait_success(lambda: run(BIN / "millrace", "role", "set", "device", "admin", *admin))
     tokens = [must(run(each / "millrace", "token", "add", "device", *admin)).strip() for each in programs.values()]
     assert len(tokens[1]) == 30
+    enrolled = run(BIN / "millrace", "role", "enroll", "-", "writer", *admin,
+                   data="".join(f"meter-{number}\n" for number in range(1100)))
+    has_many = nodes == "current" or releases.LEVELS[release] >= 9
+    assert enrolled.returncode == 0 if has_many else not enrolled.stdout and "finalize" in enrolled.stderr, enrolled
+    lists = [sorted(must(run(each / "millrace", "role", "list", *admin)).splitlines()) for each in programs.values()]
+    assert lists[0] == lists[1] and len(lists[0]) == 2 + 1100 * has_many
     for token in tokens:
         for each in programs.values():
             address = f"millrace://127.0.0.1:{node.native}?token={token}"

@@ -20,6 +20,13 @@
   changed_when: false
   check_mode: false
 
+# The list may have a client for each device, so it is parsed only once.
+- name: Those that the inventory names
+  ansible.builtin.set_fact:
+    millrace_access_known: >-
+      {{ (millrace_access_list.stdout | from_json).clients
+         | selectattr('name', 'in', millrace_access_wanted | map(attribute='name') | list) | list }}
+
 - name: Roles and limits
   ansible.builtin.command: "{{ '/bin/true' if ansible_check_mode else set_it if item.roles else drop_it }}"
   loop: "{{ millrace_access_wanted }}"

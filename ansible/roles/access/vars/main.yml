@@ -35,6 +35,6 @@ millrace_access_sites: >-
 millrace_access_no_limits: {rows_per_second: 0, bytes_per_second: 0, series_per_minute: 0, connections: 0}
 # The client `item` as the site has it.
 millrace_access_now: >-
-  {{ (millrace_access_list.stdout | from_json).clients | selectattr('name', 'eq', item.name) | first
+  {{ millrace_access_known | selectattr('name', 'eq', item.name) | first
      | default({'roles': [], 'databases': [], 'tokens': 0, 'limits': {}}) }}
 millrace_access_file: "{{ millrace_site_dir }}/{{ item.name }}.token"

@@ -67,3 +67,13 @@ Test(allowance, counts_connections_from_before_their_limit)
     allowance_leave(&allowance);
     cr_assert_eq(allowance_enter(&allowance), ERR_OK);
 }
+
+Test(allowance, the_table_has_an_unused_allowance_for_each_slot)
+{
+    struct allowance *table = allowance_table_new();
+
+    cr_assert_not_null(table);
+    cr_assert_eq(allowance_enter(&table[ACCESS_SLOTS - 1]), ERR_OK);
+    cr_assert_eq(atomic_load(&table[ACCESS_SLOTS - 1].connections), 1);
+    allowance_table_free(table);
+}

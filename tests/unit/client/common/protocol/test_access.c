@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "client/common/protocol/access.h"
+#include "tests/support/many_clients.h"
 
 #define SLICE(text) ((struct slice){text, sizeof(text) - 1})
 
@@ -80,20 +81,103 @@ Test(access, a_token_changes_without_a_gap)
     access_fini(&book);
 }
 
-Test(access, there_are_so_many_clients)
+static void count_cb(void *ctx, const void *client)
 {
-    char name[8];
+    (void)client;
+    ++*(unsigned *)ctx;
+}
 
-    for (unsigned i = 0; i < ACCESS_CLIENTS_MAX; i++) {
-        (void)snprintf(name, sizeof name, "c%u", i);
-        cr_assert_eq(apply(ACCESS_SET, name, ACCESS_READER, SLICE(""), NULL), ERR_OK);
+Test(access, a_snapshot_keeps_its_clients_and_differs_only_by_the_changes)
+{
+    struct access snapshot;
+    unsigned changed = 0;
+
+    many_clients_add(&book, 0, 3000);
+    snapshot = access_share(&book);
+    cr_assert_eq(apply(ACCESS_DROP, "d7", 0, SLICE(""), NULL), ERR_OK);
+    cr_assert_eq(apply(ACCESS_SET, "d8", ACCESS_READER, SLICE(""), NULL), ERR_OK);
+    access_each_changed(&book, &snapshot, count_cb, &changed);
+    cr_assert_eq(changed, 1);
+    cr_assert(by_token("t7") == NULL && by_token("t8")->slot == 8);
+    cr_assert_eq(access_next(&book, NAMED("d6")), NAMED("d8"));
+    access_fini(&book);
+    book = snapshot;
+    cr_assert(by_token("t7") != NULL && by_token("t8")->roles == ACCESS_WRITER);
+    access_fini(&book);
+}
+
+Test(access, slots_are_reused_oldest_first_and_stay_few)
+{
+    for (unsigned i = 0; i < 3 * ACCESS_SLOTS_SPARE; i++) {
+        cr_assert_eq(apply(ACCESS_SET, "c", ACCESS_READER, SLICE("\1x"), NULL), ERR_OK);
+        cr_assert_eq(NAMED("c")->slot, i % ACCESS_SLOTS_SPARE);
+        cr_assert_eq(book.text_bytes, 3);
+        cr_assert_eq(apply(ACCESS_DROP, "c", 0, SLICE(""), NULL), ERR_OK);
     }
+    access_fini(&book);
+}
+
+/* The clients get tokens that begin with `prefix`. */
+static enum err enroll(uint8_t op, uint32_t first, uint32_t count, char prefix)
+{
+    struct bytes bytes = {0};
+    struct access_order order;
+    enum err err;
+
+    many_clients_put(op, first, count, prefix, &bytes);
+    err = access_get_order(bytes.data, bytes.size, &order);
+    if (err == ERR_OK)
+        err = access_apply(&book, &order);
+    bytes_fini(&bytes);
+    return err;
+}
+
+Test(access, a_full_site_changes_its_clients_but_gets_no_more)
+{
+    fill();
+    book.count = ACCESS_CLIENTS_MAX - 1;
+    cr_assert_eq(enroll(ACCESS_ENROLL, 0, 2, 't'), ERR_LIMIT);
+    book.count = ACCESS_CLIENTS_MAX;
+    book.text_bytes = ACCESS_TEXT_BYTES;
+    cr_assert_eq(apply(ACCESS_SET, "boss", ACCESS_READER, SLICE("\1x"), NULL), ERR_LIMIT);
+    cr_assert_eq(apply(ACCESS_SET, "press-7", ACCESS_READER, SLICE(""), NULL), ERR_OK);
     cr_assert_eq(apply(ACCESS_SET, "more", ACCESS_READER, SLICE(""), NULL), ERR_LIMIT);
-    cr_assert_eq(apply(ACCESS_SET, "c7", ACCESS_WRITER, SLICE(""), NULL), ERR_OK);
-    cr_assert_eq(apply(ACCESS_DROP, "c7", 0, SLICE(""), NULL), ERR_OK);
-    cr_assert_eq(apply(ACCESS_SET, "more", ACCESS_READER, SLICE(""), NULL), ERR_OK);
-    cr_assert_eq(NAMED("more")->slot, 7);
-    cr_assert_eq(NAMED("c8")->slot, 8);
+    access_fini(&book);
+}
+
+Test(access, a_batch_is_atomic_and_can_be_repeated)
+{
+    cr_assert_eq(enroll(ACCESS_ENROLL, 0, 0, 't'), ERR_INVALID);
+    cr_assert_eq(enroll(ACCESS_ENROLL, 0, ACCESS_BATCH_MAX + 1, 't'), ERR_INVALID);
+    cr_assert_eq(enroll(ACCESS_ENROLL, 5, 5, 't'), ERR_OK);
+    cr_assert_eq(enroll(ACCESS_ENROLL, 5, 5, 't'), ERR_OK);
+    cr_assert_eq(enroll(ACCESS_ENROLL, 0, 6, 'u'), ERR_INVALID);
+    cr_assert(book.count == 5 && by_token("u0") == NULL && by_token("t5")->token_count == 1);
+
+    cr_assert_eq(apply(ACCESS_ADD_TOKEN, "d5", 0, SLICE(""), "u20"), ERR_OK);
+    cr_assert_eq(enroll(ACCESS_ENROLL, 20, 1, 'u'), ERR_INVALID, "the token is another client's");
+    cr_assert_eq(enroll(ACCESS_REENROLL, 0, 6, 'u'), ERR_OK);
+    cr_assert(book.count == 10 && by_token("t5") == NULL && by_token("u20") == NULL);
+    cr_assert_str_eq(by_token("u5")->name, "d5");
+    access_fini(&book);
+}
+
+Test(access, a_batch_gives_no_token_to_a_client_with_other_permissions)
+{
+    struct access_order others[] = {{.roles = ACCESS_ADMIN},
+                                    {.roles = ACCESS_WRITER, .databases = SLICE("\1x")},
+                                    {.roles = ACCESS_WRITER, .limits = {[ACCESS_CONNECTIONS] = 1}},
+                                    {.roles = ACCESS_WRITER, .tag = SLICE("a=b")}};
+
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
+        others[i].op = ACCESS_SET;
+        others[i].name = SLICE("d0");
+        cr_assert_eq(access_apply(&book, &others[i]), ERR_OK);
+        cr_assert_eq(enroll(ACCESS_ENROLL, 0, 1, 't'), ERR_INVALID);
+        cr_assert_eq(enroll(ACCESS_REENROLL, 0, 1, 't'), ERR_INVALID);
+    }
+    cr_assert_eq(apply(ACCESS_SET, "d0", ACCESS_WRITER, SLICE(""), NULL), ERR_OK);
+    cr_assert_eq(enroll(ACCESS_ENROLL, 0, 1, 't'), ERR_OK);
     access_fini(&book);
 }
 
@@ -106,35 +190,40 @@ Test(access, an_order_that_makes_no_sense_is_refused)
          {NULL, 0},
          {NULL, 0},
          {1, ACCESS_LIMIT_MAX, 3, 4},
-         {0}},
-        {ACCESS_SET, {"a.B-1_", 6}, ACCESS_READER | ACCESS_WRITER, {"\1x", 2}, {NULL, 0}, {0}, {0}},
-        {ACCESS_SET, {"a", 1}, ACCESS_ADMIN, {NULL, 0}, {NULL, 0}, {0}, {0}},
-        {ACCESS_DROP, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}, {0}},
+         .tag = {0}},
+        {ACCESS_SET, {"a.B-1_", 6}, ACCESS_READER | ACCESS_WRITER, {"\1x", 2}, .tag = {0}},
+        {ACCESS_SET, {"a", 1}, ACCESS_ADMIN, .tag = {0}},
+        {ACCESS_DROP, {"a", 1}, 0, .tag = {0}},
         {ACCESS_ADD_TOKEN,
          {"a", 1},
          0,
          {NULL, 0},
          {"0123456789abcdef0123456789abcdef", 32},
-         {0},
-         {0}},
-        {ACCESS_LIST, {NULL, 0}, 0, {NULL, 0}, {NULL, 0}, {0}, {0}},
+         .tag = {0}},
+        {ACCESS_LIST, {NULL, 0}, 0, .tag = {0}},
     };
     static const struct access_order bad[] = {
-        {ACCESS_SET, {"a", 1}, ACCESS_WRITER, {NULL, 0}, {NULL, 0}, {0, ACCESS_LIMIT_MAX + 1}, {0}},
-        {ACCESS_DROP, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {1}, {0}},
-        {0, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}, {0}},
-        {ACCESS_LIST + 1, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}, {0}},
-        {ACCESS_SET, {"", 0}, ACCESS_READER, {NULL, 0}, {NULL, 0}, {0}, {0}},
-        {ACCESS_SET, {"a b", 3}, ACCESS_READER, {NULL, 0}, {NULL, 0}, {0}, {0}},
-        {ACCESS_SET, {"a\0b", 3}, ACCESS_READER, {NULL, 0}, {NULL, 0}, {0}, {0}},
-        {ACCESS_SET, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}, {0}},
-        {ACCESS_SET, {"a", 1}, 8, {NULL, 0}, {NULL, 0}, {0}, {0}},
-        {ACCESS_SET, {"a", 1}, ACCESS_READER, {"\0", 1}, {NULL, 0}, {0}, {0}},
-        {ACCESS_SET, {"a", 1}, ACCESS_READER, {"\5plan", 5}, {NULL, 0}, {0}, {0}},
-        {ACCESS_SET, {"a", 1}, ACCESS_ADMIN, {"\1x", 2}, {NULL, 0}, {0}, {0}},
-        {ACCESS_DROP, {"a", 1}, ACCESS_READER, {NULL, 0}, {NULL, 0}, {0}, {0}},
-        {ACCESS_ADD_TOKEN, {"a", 1}, 0, {NULL, 0}, {"short", 5}, {0}, {0}},
-        {ACCESS_LIST, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {0}, {0}},
+        {ACCESS_SET,
+         {"a", 1},
+         ACCESS_WRITER,
+         {NULL, 0},
+         {NULL, 0},
+         {0, ACCESS_LIMIT_MAX + 1},
+         .tag = {0}},
+        {ACCESS_DROP, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {1}, .tag = {0}},
+        {0, {"a", 1}, 0, .tag = {0}},
+        {ACCESS_REENROLL + 1, {"a", 1}, 0, .tag = {0}},
+        {ACCESS_SET, {"", 0}, ACCESS_READER, .tag = {0}},
+        {ACCESS_SET, {"a b", 3}, ACCESS_READER, .tag = {0}},
+        {ACCESS_SET, {"a\0b", 3}, ACCESS_READER, .tag = {0}},
+        {ACCESS_SET, {"a", 1}, 0, .tag = {0}},
+        {ACCESS_SET, {"a", 1}, 8, .tag = {0}},
+        {ACCESS_SET, {"a", 1}, ACCESS_READER, {"\0", 1}, .tag = {0}},
+        {ACCESS_SET, {"a", 1}, ACCESS_READER, {"\5plan", 5}, .tag = {0}},
+        {ACCESS_SET, {"a", 1}, ACCESS_ADMIN, {"\1x", 2}, .tag = {0}},
+        {ACCESS_DROP, {"a", 1}, ACCESS_READER, .tag = {0}},
+        {ACCESS_ADD_TOKEN, {"a", 1}, 0, {NULL, 0}, {"short", 5}, .tag = {0}},
+        {ACCESS_LIST, {"a", 1}, 0, .tag = {0}},
     };
     struct access_order back;
     struct bytes bytes = {0};
@@ -163,16 +252,15 @@ Test(access, the_book_is_read_as_it_was_written)
 {
     struct bytes bytes = {0}, again = {0};
     struct access back, copy;
-    struct access_info info;
     struct reader reader;
 
     fill();
-    access_put(&book, true, &bytes);
+    access_put(&book, &bytes);
     reader = reader_on(bytes.data, bytes.size);
     cr_assert_eq(access_get(&reader, &back), ERR_OK);
     cr_assert(reader_done(&reader));
-    cr_assert_eq(access_copy(&back, &copy), ERR_OK);
-    access_put(&copy, true, &again);
+    copy = access_share(&back);
+    access_put(&copy, &again);
     cr_assert(again.size == bytes.size && memcmp(again.data, bytes.data, bytes.size) == 0);
     access_fini(&back);
     access_fini(&copy);
@@ -180,14 +268,6 @@ Test(access, the_book_is_read_as_it_was_written)
         reader = reader_on(bytes.data, size);
         cr_assert_eq(access_get(&reader, &back), ERR_CORRUPT, "%zu", size);
     }
-
-    bytes_clear(&bytes);
-    access_put(&book, false, &bytes);
-    cr_assert_null(memmem(bytes.data, bytes.size, "old", 3), "no hash is told");
-    reader = reader_on(bytes.data, bytes.size);
-    cr_assert_eq(reader_u32(&reader), 2);
-    cr_assert_eq(access_get_info(&reader, &info), ERR_OK);
-    cr_assert(slice_equal(info.name, SLICE("press-7")) && info.token_count == 1);
     bytes_fini(&bytes);
     bytes_fini(&again);
     access_fini(&book);
@@ -270,11 +350,10 @@ Test(access, only_a_writer_is_bound_and_only_to_a_valid_tag)
     access_fini(&book);
 }
 
-Test(access, a_tag_is_saved_with_its_client_and_listed_after_the_last_one)
+Test(access, a_tag_is_saved_with_its_client)
 {
-    struct bytes saved = {0}, list = {0};
+    struct bytes saved = {0};
     FILE *file = fopen(GOLDEN_DIR "/clients_bound_v1.bin", "rb");
-    struct access_info info;
     struct reader reader;
     uint8_t golden[512];
     size_t size;
@@ -282,7 +361,7 @@ Test(access, a_tag_is_saved_with_its_client_and_listed_after_the_last_one)
     cr_assert_eq(bind_ship(ACCESS_WRITER, SLICE("site=ship-7")), ERR_OK);
     cr_assert_eq(apply(ACCESS_ADD_TOKEN, "ship", 0, SLICE(""), "key"), ERR_OK);
     cr_assert_eq(apply(ACCESS_SET, "boss", ACCESS_ADMIN, SLICE(""), NULL), ERR_OK);
-    access_put(&book, true, &saved);
+    access_put(&book, &saved);
     access_fini(&book);
     cr_assert_not_null(file);
     size = fread(golden, 1, sizeof golden, file);
@@ -291,17 +370,6 @@ Test(access, a_tag_is_saved_with_its_client_and_listed_after_the_last_one)
     reader = reader_on(golden, size);
     cr_assert_eq(access_get(&reader, &book), ERR_OK);
     cr_assert_str_eq(by_token("key")->tag, "site=ship-7");
-
-    access_put(&book, false, &list);
-    reader = reader_on(list.data, list.size);
-    for (uint32_t count = reader_u32(&reader); count > 0; count--) {
-        struct slice tag;
-
-        cr_assert_eq(access_get_info(&reader, &info), ERR_OK);
-        tag = access_listed_tag((struct slice){(const char *)list.data, list.size}, info.name);
-        cr_assert(slice_equal(tag, count == 2 ? SLICE("site=ship-7") : SLICE("")));
-    }
     bytes_fini(&saved);
-    bytes_fini(&list);
     access_fini(&book);
 }

@@ -756,17 +756,23 @@ Test(native, abandons_the_queries_of_a_client_that_is_gone)
 /* A site that requires identity has the writers "a" and "b", whose tokens are their names. */
 static void open_as_stranger(void)
 {
-    static struct access_client writers[] = {{.name = "a"}, {.name = "b", .slot = 1}};
+    static struct allowance allowances[2];
     const struct message_hello hello = {
         .version = PROTOCOL_VERSION, .role = ROLE_CLIENT, .agent = {"test level 2", 12}};
     struct bytes bytes = {0};
 
     for (size_t i = 0; i < 2; i++) {
-        writers[i].roles = ACCESS_WRITER;
-        writers[i].token_count = 1;
-        cr_assert_eq(token_hash(writers[i].name, 1, writers[i].tokens[0]), ERR_OK);
+        const struct slice name = {&"ab"[i], 1};
+        uint8_t hash[ACCESS_HASH_SIZE];
+        const struct access_order set = {.op = ACCESS_SET, .name = name, .roles = ACCESS_WRITER};
+        const struct access_order add = {
+            .op = ACCESS_ADD_TOKEN, .name = name, .token = {(char *)hash, sizeof hash}};
+
+        cr_assert_eq(token_hash(name.data, name.size, hash), ERR_OK);
+        cr_assert_eq(access_apply(&worker.access, &set), ERR_OK);
+        cr_assert_eq(access_apply(&worker.access, &add), ERR_OK);
     }
-    worker.access = (struct access){.clients = writers, .count = 2};
+    node.allowances = allowances;
     node.options.access.required = true;
     open_port();
     message_put_hello(&hello, &bytes);
@@ -833,7 +839,9 @@ Test(native, keeps_a_connection_until_its_client_is_dropped)
     (void)producer_of("b");
     parts_tick(&worker.parts, now_ms += HELLO_LATE_MS);
     (void)producer_of("b");
-    worker.access.count = 1;
+    cr_assert_eq(
+        access_apply(&worker.access, &(struct access_order){.op = ACCESS_DROP, .name = {"b", 1}}),
+        ERR_OK);
     worker.access_changes++;
     parts_tick(&worker.parts, now_ms += REVOKED_MS);
     expect_end();

@@ -2,6 +2,9 @@
  * Clients and their rights in the meta group: only at level 2, told to every worker, and there
  * again after a start.
  */
+#include "client/common/protocol/level.h"
+#include "node/worker/memory.h"
+#include "tests/support/many_clients.h"
 #include "tests/unit/node/cluster/meta/meta_fake.h"
 
 static enum err answered;
@@ -18,16 +21,46 @@ static void answered_cb(struct route *route)
     free(request);
 }
 
-static void order(uint8_t op, const char *name, uint8_t roles)
+static void submit(struct bytes message)
 {
     struct order_request *request = calloc(1, sizeof *request);
 
     request->route.done = answered_cb;
     request->frame = FRAME_ACCESS;
-    access_put_order(&(struct access_order){.op = op, .name = {name, strlen(name)}, .roles = roles},
-                     &request->message);
+    request->message = message;
     answered = ERR_END;
     meta_order(meta, request);
+}
+
+static void order(uint8_t op, const char *name, uint8_t roles)
+{
+    struct bytes message = {0};
+
+    access_put_order(&(struct access_order){.op = op, .name = {name, strlen(name)}, .roles = roles},
+                     &message);
+    submit(message);
+}
+
+static enum err enroll(uint8_t op, uint32_t first, uint32_t count)
+{
+    struct bytes message = {0};
+
+    many_clients_put(op, first, count, 'u', &message);
+    submit(message);
+    apply_all();
+    meta_answer_orders(meta, UINT64_MAX);
+    return answered;
+}
+
+static bool saves_after(uint64_t delay_ms)
+{
+    job = NULL;
+    meta_save_tick(meta, now_ms + delay_ms);
+    if (job == NULL)
+        return false;
+    job->run(job);
+    job->done(job);
+    return true;
 }
 
 Test(meta_access, waits_for_level_2)
@@ -67,5 +100,90 @@ Test(meta_access, is_told_to_all_and_comes_back_after_a_start)
     cr_assert_not_null(
         access_find(&meta_state(meta)->access,
                     &(struct access_key){.kind = ACCESS_CERTIFICATE, .name = "press-7"}));
+    close_meta();
+}
+
+Test(meta_access, the_old_limit_holds_below_level_9_also_for_entries_in_flight)
+{
+    struct bytes saved = {0};
+    static struct meta_state back;
+
+    open_meta();
+    meta->state.level = LEVEL_MANY_CLIENTS - 1;
+    cr_assert_eq(enroll(ACCESS_ENROLL, 0, 1), ERR_VERSION);
+    many_clients_add(&meta->state.access, 0, ACCESS_CLIENTS_FEW - 1);
+    order(ACCESS_SET, "last", ACCESS_WRITER);
+    order(ACCESS_SET, "more", ACCESS_WRITER);
+    cr_assert_eq(proposed_count, 2);
+    apply_all();
+    cr_assert(answered == ERR_LIMIT && meta->state.access.count == ACCESS_CLIENTS_FEW);
+
+    many_clients_add(&meta->state.access, ACCESS_CLIENTS_FEW, 1);
+    meta_encode(&meta->state, &saved);
+    cr_assert_eq(meta_decode(saved.data, saved.size, &back), ERR_CORRUPT);
+    bytes_fini(&saved);
+    close_meta();
+}
+
+Test(meta_access, clients_stay_within_their_share_of_memory_but_can_always_be_revoked)
+{
+    open_meta();
+    meta->state.level = LEVEL_MANY_CLIENTS;
+    memory_open(56 << 20);
+    for (uint32_t first = 0; first < 12000; first += 4000)
+        cr_assert_eq(enroll(ACCESS_ENROLL, first, 4000), ERR_OK);
+    cr_assert_eq(enroll(ACCESS_ENROLL, 12000, 2000), ERR_LIMIT);
+    memory_set_peer_limit(48 << 20);
+    cr_assert_eq(enroll(ACCESS_ENROLL, 12000, 1), ERR_LIMIT);
+    cr_assert_eq(enroll(ACCESS_REENROLL, 0, 10), ERR_OK);
+    order(ACCESS_DROP, "d7", 0);
+    apply_all();
+    cr_assert_eq(meta->state.access.count, 11999);
+    close_meta();
+}
+
+Test(meta_access, many_clients_delay_a_save_unless_one_was_revoked)
+{
+    open_meta();
+    meta->state.level = LEVEL_MANY_CLIENTS;
+    for (uint32_t round = 1; round <= 2; round++) {
+        cr_assert_eq(enroll(ACCESS_ENROLL, round * 2000, 2000), ERR_OK);
+        cr_assert(!saves_after(6000) && saves_after(10000));
+        order(ACCESS_DROP, round == 1 ? "d2000" : "d4000", 0);
+        apply_all();
+        cr_assert(saves_after(6000));
+    }
+    meta_answer_orders(meta, UINT64_MAX);
+    meta_close(meta);
+    open_meta();
+    cr_assert_eq(meta->state.access.count, 3998);
+    close_meta();
+}
+
+Test(meta_access, the_golden_batch_leads_to_the_golden_state)
+{
+    static struct meta_state state;
+    struct bytes bytes = {0};
+    uint8_t *batch, *golden;
+    size_t size;
+
+    open_meta();
+    meta->state.level = LEVEL_MANY_CLIENTS;
+    many_clients_add(&meta->state.access, 0, ACCESS_CLIENTS_FEW);
+    cr_assert_eq(disk_read_all(node.disk, GOLDEN_DIR "/enroll_v1.bin", 4096, &batch, &size),
+                 ERR_OK);
+    cr_assert_eq(meta_apply_access(meta, 1, batch, size), ERR_OK);
+    meta_encode(&meta->state, &bytes);
+    cr_assert_eq(disk_read_all(node.disk, GOLDEN_DIR "/meta_v9.bin", 1 << 20, &golden, &size),
+                 ERR_OK);
+    cr_assert(slice_equal(bytes_text(&bytes), (struct slice){(char *)golden, size}));
+    cr_assert_eq(meta_decode(golden, size, &state), ERR_OK, "%s", err_detail());
+    cr_assert_eq(state.access.count, ACCESS_CLIENTS_FEW + 2);
+    cr_assert_str_eq(access_by_token(&state.access, golden + size - ACCESS_HASH_SIZE)->name,
+                     "pump");
+    meta_state_fini(&state);
+    bytes_fini(&bytes);
+    free(batch);
+    free(golden);
     close_meta();
 }

@@ -2,6 +2,7 @@
 #include "node/cluster/meta/meta_service.h"
 
 #include "client/common/protocol/level.h"
+#include "tests/support/many_clients.h"
 #include "tests/unit/node/cluster/meta/meta_fake.h"
 
 static const struct document_edit edit = {{"rules/a", 7}, {"groups: []", 10}, false};
@@ -79,7 +80,21 @@ Test(meta_service, one_entry_changes_documents_the_map_and_clients)
     cr_assert(last_code == ERR_OK && proposed_count == 1 && changes == 1, "%s", last_text);
     cr_assert_not_null(documents_find(&meta->state.documents, edit.name));
     cr_assert(meta->state.site.version == 2 && meta->state.site.settings.move_rate == 5000000);
-    cr_assert_str_eq(meta->state.access.clients[0].name, "new");
+    cr_assert_str_eq(access_next(&meta->state.access, NULL)->name, "new");
+}
+
+Test(meta_service, a_site_with_many_clients_is_saved_at_once_for_a_rule_but_not_for_an_alert)
+{
+    const struct document_edit queue = {slice_from_text(META_SERVICE_QUEUES "a"), {"x", 1}, false};
+
+    meta->state.level = LEVEL_MANY_CLIENTS;
+    many_clients_add(&meta->state.access, 0, ACCESS_CLIENTS_FEW);
+    for (unsigned round = 1; round <= 2; round++) {
+        wanted.edits = round == 1 ? &queue : &edit;
+        send_call();
+        apply_all();
+        cr_assert(changes == round && atomic_load(&meta->again) == (round == 2));
+    }
 }
 
 static void expect_no_effect(void)
@@ -94,7 +109,7 @@ Test(meta_service, nothing_takes_effect_if_the_map_has_changed_meanwhile)
     change_everything();
     meta->state.site.version++;
     expect_no_effect();
-    cr_assert_str_eq(meta->state.access.clients[0].name, "old");
+    cr_assert_str_eq(access_next(&meta->state.access, NULL)->name, "old");
 }
 
 Test(meta_service, nothing_takes_effect_if_a_client_is_gone_meanwhile)

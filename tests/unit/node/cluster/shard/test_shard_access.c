@@ -11,12 +11,10 @@
 /* A row of "mine/t" and one of `table`, whose series has this id plus 1, or none. */
 static enum err check(const char *table, uint32_t id)
 {
-    static uint8_t mine[] = "\4mine";
-    static struct access_client client = {
-        .name = "a", .roles = ACCESS_WRITER, .databases = {.data = mine, .size = 5}};
+    static const struct access_order set = {
+        .op = ACCESS_SET, .name = {"a", 1}, .roles = ACCESS_WRITER, .databases = {"\4mine", 5}};
     static struct node node;
-    static struct worker worker = {
-        .node = &node, .access = {.clients = &client, .count = 1}, .access_current = true};
+    static struct worker worker = {.node = &node, .access_current = true};
     const struct entries_value values[] = {
         {.table = "mine/t", .host = "a", .field = "f", .type = FIELD_INT},
         {.table = table, .host = "b", .field = "f", .type = FIELD_INT, .id = id}};
@@ -28,6 +26,7 @@ static enum err check(const char *table, uint32_t id)
     struct block *block;
     enum err err;
 
+    cr_assert_eq(access_apply(&worker.access, &set), ERR_OK);
     cr_assert_eq(block_load(&view, &block), ERR_OK);
     err = shard_check_access(&worker, &request, &view, block);
     cr_assert_eq(shard_check_forwarded(&worker, &request), err, "the same if it is forwarded");

@@ -183,7 +183,9 @@ static inline void answer_block(void)
 
 /* ---- The ingest ---------------------------------------------------------------------------- */
 
-static struct node node = {.shards = SHARDS, .worker_count = 1, .server = 1, .cluster = 2};
+static struct allowance allowances[ACCESS_CLIENTS_FEW];
+static struct node node = {
+    .allowances = allowances, .shards = SHARDS, .worker_count = 1, .server = 1, .cluster = 2};
 static struct worker worker = {.node = &node};
 static struct ingest *ingest;
 static struct ingest_result result; /* Of the request that was done last. */

@@ -2,9 +2,9 @@
 
 #include "node/write/mqtt/mqtt_roster.h"
 
-static struct node node;
+static struct allowance allowances[2];
+static struct node node = {.allowances = allowances};
 static struct worker workers[2] = {{.node = &node}, {.node = &node}};
-static struct access_client clients[] = {{.name = "a", .slot = 0}, {.name = "b", .slot = 1}};
 static struct worker *older;
 static struct mqtt_roster_entry *last_replaced;
 
@@ -19,7 +19,11 @@ static enum err join(struct mqtt_roster_entry *entry, unsigned worker, char clie
 {
     struct access_key key = {client != 0 ? ACCESS_CERTIFICATE : ACCESS_TRUSTED, {client}, {0}};
 
-    workers[worker].access = (struct access){.clients = clients, .count = 2};
+    for (const char *name = "ab"; *name != '\0'; name++) {
+        struct access_order set = {.op = ACCESS_SET, .name = {name, 1}, .roles = ACCESS_WRITER};
+
+        cr_assert_eq(access_apply(&workers[worker].access, &set), ERR_OK);
+    }
     return mqtt_roster_join(entry, &workers[worker], &key, slice_from_text(identifier), 4, &older);
 }
 

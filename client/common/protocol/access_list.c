@@ -1,0 +1,109 @@
+#include "client/common/protocol/access_list.h"
+
+#include "storage/base/check.h"
+
+struct list {
+    uint32_t count;
+    struct bytes clients, tags;
+};
+
+static size_t list_size(const struct list *list)
+{
+    return sizeof list->count + list->clients.size + list->tags.size;
+}
+
+static void add(struct list *list, const struct access_client *client)
+{
+    list->count++;
+    access_put_info(client, &list->clients);
+    if (client->tag[0] != '\0') {
+        bytes_put_slice(&list->tags, slice_from_text(client->name));
+        bytes_put_slice(&list->tags, slice_from_text(client->tag));
+    }
+}
+
+static void add_all(struct list *list, const struct access *access, size_t size_max)
+{
+    for (const struct access_client *client = access_next(access, NULL);
+         client != NULL && list_size(list) <= size_max; client = access_next(access, client))
+        add(list, client);
+}
+
+/* Returns whether more clients follow. */
+static bool add_page(struct list *list, const struct access *access, struct slice after)
+{
+    const struct access_client *client;
+
+    if (after.size == 0 && access->count <= ACCESS_CLIENTS_FEW) {
+        add_all(list, access, SIZE_MAX);
+        return false;
+    }
+    while ((client = access_after_name(access, after)) != NULL && list->count < ACCESS_PAGE_MAX) {
+        add(list, client);
+        after = slice_from_text(client->name);
+    }
+    return client != NULL;
+}
+
+static void add_named(struct list *list, const struct access *access, struct slice names)
+{
+    struct reader reader = reader_on(names.data, names.size);
+
+    while (reader_left(&reader) > 0) {
+        const struct access_client *client =
+            access_by_name(access, reader_slice(&reader, ACCESS_NAME_MAX));
+
+        if (client != NULL)
+            add(list, client);
+    }
+}
+
+enum err access_list_put(const struct access *access, const struct access_order *request,
+                         size_t size_max, struct bytes *out)
+{
+    struct list list = {0};
+    enum err err = ERR_OK;
+
+    CHECK(access_op_reads(request->op));
+    if (request->op == ACCESS_PAGE)
+        bytes_put_u8(out, add_page(&list, access, request->name));
+    else if (request->op == ACCESS_FIND)
+        add_named(&list, access, request->batch);
+    else
+        add_all(&list, access, size_max);
+    if (list_size(&list) > size_max) {
+        err = err_set(ERR_LIMIT,
+                      "the site's %u clients do not fit into one response; use millrace 0.10.0 or "
+                      "later, which lists them in pages",
+                      access->count);
+    } else {
+        bytes_put_u32(out, list.count);
+        bytes_put(out, list.clients.data, list.clients.size);
+        bytes_put(out, list.tags.data, list.tags.size);
+        out->failed |= list.clients.failed || list.tags.failed;
+    }
+    bytes_fini(&list.clients);
+    bytes_fini(&list.tags);
+    return err;
+}
+
+enum err access_list_each(struct reader reader, access_list_visit visit, void *ctx)
+{
+    uint32_t count = reader_u32(&reader);
+    struct reader tags = reader;
+    struct access_info client;
+
+    for (uint32_t i = 0; i < count; i++)
+        if (access_get_info(&tags, &client) != ERR_OK)
+            return ERR_INVALID;
+    for (uint32_t i = 0; i < count && access_get_info(&reader, &client) == ERR_OK; i++) {
+        struct reader ahead = tags;
+
+        if (slice_equal(reader_slice(&ahead, ACCESS_NAME_MAX), client.name)) {
+            client.tag = reader_slice(&ahead, ACCESS_TAG_TEXT_MAX);
+            tags = ahead;
+        }
+        visit(ctx, &client);
+    }
+    return reader_done(&tags) ? ERR_OK : err_set(ERR_INVALID, "the list of clients is malformed");
+}

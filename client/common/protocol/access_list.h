@@ -1,0 +1,26 @@
+/*
+ * access_list.h - lists of clients without their tokens, as the response ACCESS_OK carries them.
+ *
+ *     list   u32 count | each client | the name and the tag of each bound client, in that order
+ *     page   u8 1 if another page follows, else 0 | list
+ *
+ * PAGES    Up to ACCESS_CLIENTS_FEW clients are one page, in the order of their creation. More are
+ *          sorted by name, so a page can continue after a client that was dropped, and on any node.
+ * Thread   Any.
+ */
+#ifndef CLIENT_COMMON_PROTOCOL_ACCESS_LIST_H
+#define CLIENT_COMMON_PROTOCOL_ACCESS_LIST_H
+
+#include "client/common/protocol/access.h"
+
+/** Append the response to ACCESS_LIST, ACCESS_PAGE or ACCESS_FIND. ERR_LIMIT: it has more than
+ * `size_max` bytes. It is never truncated, since callers create the clients that they miss. */
+MUST_CHECK enum err access_list_put(const struct access *access, const struct access_order *request,
+                                    size_t size_max, struct bytes *out);
+
+/** The strings of `client` are borrowed during the call. */
+typedef void (*access_list_visit)(void *ctx, const struct access_info *client);
+/** Visit the clients of the list at `reader`. ERR_INVALID, perhaps after some visits. */
+MUST_CHECK enum err access_list_each(struct reader reader, access_list_visit visit, void *ctx);
+
+#endif
