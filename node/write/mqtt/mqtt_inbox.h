@@ -40,6 +40,7 @@
 #include "node/write/mqtt/mqtt_edge.h"
 #include "node/write/mqtt/mqtt_lookup.h"
 #include "node/write/mqtt/mqtt_stats.h"
+#include "node/write/mqtt/mqtt_tally.h"
 
 enum { MQTT_INBOX_GIVE_UP_MS = 10000 };
 
@@ -57,12 +58,6 @@ struct mqtt_inbox_events {
     void (*progress)(struct mqtt_inbox *inbox, enum err err);
 };
 
-/** The change of a worker's bytes in flight that the node's count does not have yet. */
-struct mqtt_inbox_tally {
-    int64_t bytes;
-    int64_t slack; /* A larger change, in either direction, is passed on at once. */
-};
-
 /** What the inboxes of a worker share. */
 struct mqtt_inbox_context {
     struct worker *worker;
@@ -70,11 +65,8 @@ struct mqtt_inbox_context {
     struct payload *payload;
     const struct mqtt_inbox_events *events;
     struct mqtt_lookups *lookups;
-    struct mqtt_inbox_tally *tally; /* NULL: each change is passed on at once. */
+    struct mqtt_tally *tally; /* It may be NULL. */
 };
-
-/** Pass the tally on to the node. Its owner does so regularly. */
-void mqtt_inbox_flush_tally(const struct mqtt_inbox_context *context);
 
 /** The owner zeroes it, and sets the first members before it adds a message. */
 struct mqtt_inbox {
@@ -133,6 +125,9 @@ enum mqtt_inbox_kind {
 /** Append a message. False: there is no memory, or the inbox has failed. */
 MUST_CHECK bool mqtt_inbox_add(struct mqtt_inbox *inbox, const struct mqtt_publish *publish,
                                enum mqtt_inbox_kind kind);
+/** About `count` more messages of `size` bytes in all will be added before mqtt_inbox_run(). The
+ * buffers then grow at once, instead of being copied many times. An empty inbox ignores this. */
+void mqtt_inbox_expect(struct mqtt_inbox *inbox, size_t count, size_t size);
 /** Store the messages that were added, as far as that is possible now. */
 void mqtt_inbox_run(struct mqtt_inbox *inbox);
 /** Call this regularly, for retries. */

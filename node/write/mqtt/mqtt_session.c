@@ -19,6 +19,7 @@ enum {
     ALWAYS_BYTES_MAX = 1024 * 1024,
     /* A shard refuses a block of more than an eighth of the lowest memory.limit of the site. */
     SITE_MEMORY_PARTS = 32,
+    TYPICAL_BYTES_MIN = 32, /* A smaller packet is not taken as typical for the rest of its read. */
     LINGER_MS = 1000,
     PROBE_AFTER_S = 60,
     IDS = UINT16_MAX + 1,
@@ -34,7 +35,7 @@ enum {
 struct mqtt_sessions {
     struct part part;
     struct mqtt_inbox_context context;
-    struct mqtt_inbox_tally tally;
+    struct mqtt_tally tally;
     struct mqtt_session *first; /* The newest. */
     struct mqtt_session *due;
     uint64_t decode_counted;    /* What context.payload holds of the budget for ingest. */
@@ -129,7 +130,8 @@ void mqtt_session_abort(struct mqtt_session *session, const char *why)
     conn_close(&session->conn);
 }
 
-void mqtt_session_end(struct mqtt_session *session, enum mqtt_reason reason, const char *why)
+__attribute__((noinline)) void mqtt_session_end(struct mqtt_session *session,
+                                                enum mqtt_reason reason, const char *why)
 {
     if (session->state.now == MQTT_SESSION_NEW)
         mqtt_session_abort(session, why);
@@ -425,8 +427,9 @@ static void take_packet(struct mqtt_session *session, const struct mqtt_packet *
 }
 
 /* `data` starts with a packet that is too large. Returns how many of its bytes are used up. */
-static size_t take_oversized(struct mqtt_session *session, struct mqtt_packet *packet,
-                             const uint8_t *data, size_t size)
+static __attribute__((noinline)) size_t take_oversized(struct mqtt_session *session,
+                                                       struct mqtt_packet *packet,
+                                                       const uint8_t *data, size_t size)
 {
     size_t header = 2;
 
@@ -451,35 +454,14 @@ static size_t take_oversized(struct mqtt_session *session, struct mqtt_packet *p
     return size;
 }
 
-/* Take the valid messages with QoS 0 or 1 at the start of `data`, which are nearly all packets, in
- * a loop without calls. Returns their size. */
-static __attribute__((flatten, noinline)) size_t take_plain_messages(struct mqtt_session *session,
-                                                                     const uint8_t *data,
-                                                                     size_t size,
-                                                                     uint32_t packet_max)
-{
-    struct mqtt_packet packet = {0};
-    struct mqtt_publish publish;
-    size_t used = 0;
-
-    if (session->version == 0 || session->events->wants != NULL)
-        return 0;
-    while (mqtt_packet_next(data + used, size - used, &packet) == ERR_OK &&
-           packet.type == MQTT_PUBLISH && packet.size <= packet_max &&
-           mqtt_packet_get_publish(&packet, session->version, &publish) == ERR_OK &&
-           publish.qos < 2 && publish.topic.size > 0 &&
-           mqtt_inbox_add(&session->inbox, &publish, MQTT_INBOX_MESSAGE))
-        used += packet.size;
-    return used;
-}
-
-/* Returns how many bytes are used up. */
-static size_t take_packets(struct mqtt_session *session, const uint8_t *data, size_t size)
+/* Returns how many bytes are used up. Calls would add much to the cost of a small message. */
+static __attribute__((flatten)) size_t take_packets(struct mqtt_session *session,
+                                                    const uint8_t *data, size_t size)
 {
     uint32_t packet_max = mqtt_session_packet_max(session);
-    size_t used = take_plain_messages(session, data, size, packet_max), more = size - used;
+    size_t used = 0, more = 1;
 
-    for (; more > 0 && is_open(session); used += more) {
+    for (; more > 0 && used < size && is_open(session); used += more) {
         struct mqtt_packet packet;
         enum err err = mqtt_packet_next(data + used, size - used, &packet);
 
@@ -495,6 +477,8 @@ static size_t take_packets(struct mqtt_session *session, const uint8_t *data, si
         } else if (err == ERR_OK) {
             more = packet.size;
             take_packet(session, &packet);
+            if (used == 0 && more < size && more >= TYPICAL_BYTES_MIN)
+                mqtt_inbox_expect(&session->inbox, size / more - 1, size - more);
         }
     }
     return used;
@@ -639,7 +623,7 @@ static void tick(struct part *part, uint64_t now_ms)
     uint32_t count = 0;
 
     mqtt_lookups_tick(all->context.lookups);
-    mqtt_inbox_flush_tally(&all->context);
+    mqtt_tally_flush(&all->tally, all->context.worker->node);
     limit_layouts(all);
     if (now_ms < all->walk_ms)
         return;
@@ -674,7 +658,7 @@ static bool has_clients(struct part *part)
 static void close_all(struct part *part)
 {
     all_of(part)->tally.slack = 0; /* No tick follows. */
-    mqtt_inbox_flush_tally(&all_of(part)->context);
+    mqtt_tally_flush(&all_of(part)->tally, all_of(part)->context.worker->node);
     flush(part);
     for (struct mqtt_session *each = all_of(part)->first; each != NULL; each = each->next) {
         mqtt_session_abort(each, mqtt_inbox_is_empty(&each->inbox)

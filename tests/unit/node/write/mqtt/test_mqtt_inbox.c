@@ -289,3 +289,25 @@ Test(mqtt_inbox, only_messages_with_qos_0_are_lost_with_their_connection, .init 
     stop();
     cr_expect_eq(reported().lost, 2);
 }
+
+Test(mqtt_inbox, one_that_is_never_empty_reuses_its_buffers, .init = start)
+{
+    char text[32];
+
+    answer_at_once = true;
+    for (unsigned i = 0; i < 500; i++) {
+        (void)snprintf(text, sizeof text, "t v=%ui", i);
+        publish(text);
+        while (acked < i) {
+            decide_all();
+            answer_block();
+            turn();
+        }
+        cr_assert_not(mqtt_inbox_is_empty(&inbox));
+        cr_assert_leq(inbox.messages.capacity + inbox.text.capacity, 1024);
+        decide_all();
+    }
+    respond();
+    expect_stored(0, 500);
+    stop();
+}
