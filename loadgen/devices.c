@@ -8,6 +8,10 @@
  * The devices take the writer's rows in turn, as far as their windows allow. A message that gets no
  * response, or a transient error, is sent again before any new row, and keeps its start time. The
  * number of open rows therefore never exceeds the sum of all windows.
+ *
+ * Independent devices share nothing. Each has its own series and its own places in the schedule,
+ * and resends its own messages. During the run, one that loses its connection waits about a second,
+ * and then connects regardless of how many others do.
  */
 #include "loadgen/devices.h"
 
@@ -17,12 +21,13 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
+#include "storage/base/rand.h"
 
 #define SWEEP_NS (100 * NS_PER_MS)
-/* A device leaves a node that owes a response for this long. */
-#define SILENCE_NS (10 * NS_PER_S)
-#define DRAIN_NS   (30 * NS_PER_S) /* The wait for the last responses. */
+#define DRAIN_NS (30 * NS_PER_S) /* The wait for the last responses. */
 /* After this, the run begins with the devices that are connected. */
 #define CONNECT_NS (120 * NS_PER_S)
 /* A device that no node accepts waits this long, times the number of connections. */
@@ -30,6 +35,8 @@
 
 enum {
     HANDSHAKES_MAX = 128, /* More handshakes at a time would overflow the nodes' listen backlogs. */
+    SILENCE_S = 10,       /* A device leaves a node that owes a response for this long. */
+    INDEPENDENT_SILENCE_S = 30, /* This is the time that a node allows for a handshake. */
     EVENTS_MAX = 256,
     TURN_WRITES = 64, /* After this many writes, responses are read again. */
 };
@@ -60,8 +67,10 @@ static struct device *pop(struct devices *devices, enum queue_name queue)
 
 static bool can_write(const struct devices *devices, const struct device *device)
 {
+    uint32_t needed = devices->independent ? 1 : devices->run->plan.batch;
+
     return device->state == READY && !device->channel.blocked &&
-           flight_available(&device->flight) >= devices->run->plan.batch;
+           (flight_available(&device->flight) >= needed || device->own.must_resend);
 }
 
 static void offer(struct devices *devices, struct device *device)
@@ -101,10 +110,58 @@ static bool is_avoided(const struct devices *devices, uint32_t address)
 /* The first address from `at` on, wrapping around, whose node takes writes. */
 static uint32_t pick_address(const struct devices *devices, uint32_t at)
 {
+    CHECK(devices->address_count > 0);
     for (uint32_t i = 0; i < devices->address_count; i++)
         if (!is_avoided(devices, (at + i) % devices->address_count))
             return (at + i) % devices->address_count;
     return at % devices->address_count;
+}
+
+static uint32_t number_of(const struct devices *devices, const struct device *device)
+{
+    return (uint32_t)(device - devices->all) * devices->run->plan.writers + devices->writer->number;
+}
+
+static uint32_t first_address(const struct devices *devices, const struct device *device)
+{
+    const struct run *run = devices->run;
+
+    for (uint32_t at = 0; run->plan.on_node != 0 && at < devices->address_count; at++)
+        if (run->roster.nodes[devices->node_of[at]].server == run->plan.on_node)
+            return at;
+    return pick_address(devices, number_of(devices, device));
+}
+
+/* Before the run, all devices connect in an orderly way, so that it can begin soon. */
+static bool connects_freely(const struct devices *devices)
+{
+    return devices->independent && devices->writer->begun;
+}
+
+/* Arrange for the messages of a lost connection to be sent again. */
+static void keep_messages(struct devices *devices, struct device *device)
+{
+    struct flight *flight = &device->flight;
+
+    if (devices->independent) {
+        device->own.must_resend = !flight_is_empty(flight);
+        device->own.has_sent = false;
+        return;
+    }
+    while (flight_take(flight, flight->oldest, &devices->again[devices->again_count]))
+        devices->again_count++;
+}
+
+static void count_disconnect(struct devices *devices, struct device *device)
+{
+    struct run_writer *writer = devices->writer;
+
+    writer->messages.dropped++;
+    if (!devices->independent)
+        return;
+    writer->devices.disconnected += device->own.lost_ns == 0;
+    writer->devices.offline++;
+    device->own.lost_ns = devices->now_ns;
 }
 
 static void settle(struct devices *devices, struct device *device)
@@ -120,36 +177,46 @@ static void drop(struct devices *devices, struct device *device, enum err err)
 {
     bool hopeless = device->state == HANDSHAKE && ++device->failures == devices->address_count;
 
-    if (hopeless || !flight_is_empty(&device->flight))
+    if (hopeless || (device->state != HANDSHAKE && !flight_is_empty(&device->flight)))
         run_error(devices->writer, err == ERR_END ? MILLRACE_IO : (enum millrace_code)err,
                   err_detail());
-    while (
-        flight_take(&device->flight, device->flight.oldest, &devices->again[devices->again_count]))
-        devices->again_count++;
-    devices->handshakes -= device->state == HANDSHAKE;
-    devices->writer->messages.dropped += device->state != HANDSHAKE;
+    keep_messages(devices, device);
+    if (device->state == HANDSHAKE)
+        devices->handshakes--;
+    else
+        count_disconnect(devices, device);
     channel_close(&device->channel);
     bytes_clear(&device->rest);
     device->state = CLOSED;
     device->leaving = false;
     resolve(devices);
-    device->address = pick_address(devices, device->address + 1);
-    if (hopeless) {
+    if (devices->writer->begun || devices->run->plan.on_node == 0)
+        device->address = pick_address(devices, device->address + 1);
+    if (hopeless)
         settle(devices, device);
+    if (connects_freely(devices)) {
+        uint64_t chance = rand_mix(devices->now_ns + number_of(devices, device));
+
+        device->until_ns = devices->now_ns + NS_PER_S / 2 + chance % NS_PER_S;
+    } else if (hopeless) {
         device->until_ns = devices->now_ns + devices->run->plan.connections * (uint64_t)RETRY_NS;
     } else {
         push(devices, TO_OPEN, device);
     }
 }
 
-static uint32_t number_of(const struct devices *devices, const struct device *device)
+const char *devices_token(const struct devices *devices, const struct device *device)
 {
-    return (uint32_t)(device - devices->all) * devices->run->plan.writers + devices->writer->number;
+    const struct run *run = devices->run;
+
+    return run->logins.tokens != NULL ? run->logins.tokens[number_of(devices, device)]
+                                      : login_token(&run->login);
 }
 
 static void open_some(struct devices *devices)
 {
-    while (devices->handshakes < HANDSHAKES_MAX && devices->first[TO_OPEN] != NULL) {
+    while ((devices->handshakes < HANDSHAKES_MAX || connects_freely(devices)) &&
+           devices->first[TO_OPEN] != NULL) {
         struct device *device = pop(devices, TO_OPEN);
         enum err err =
             channel_open(&device->channel, devices->epoll, devices->addresses[device->address],
@@ -158,6 +225,10 @@ static void open_some(struct devices *devices)
         device->state = HANDSHAKE;
         device->heard_ns = devices->now_ns;
         devices->handshakes++;
+        if (device->own.lost_ns != 0)
+            devices->writer->devices.attempts++;
+        else
+            devices->writer->devices.first_attempts++;
         if (err == ERR_OK)
             err = devices->protocol->begin_handshake(devices, device);
         if (err != ERR_OK)
@@ -168,10 +239,12 @@ static void open_some(struct devices *devices)
 /* Handle the timeouts of a device, and end its pause when that is due. */
 static void sweep(struct devices *devices, struct device *device)
 {
-    bool waits = device->state == HANDSHAKE || !flight_is_empty(&device->flight);
+    bool waits = device->state == HANDSHAKE ||
+                 (device->state != CLOSED && !flight_is_empty(&device->flight));
+    uint32_t silence_s = devices->independent ? INDEPENDENT_SILENCE_S : SILENCE_S;
 
-    if (waits && devices->now_ns > device->heard_ns + SILENCE_NS)
-        drop(devices, device, err_set(ERR_TIMEOUT, "a node did not respond for 10 s"));
+    if (waits && devices->now_ns > device->heard_ns + silence_s * (uint64_t)NS_PER_S)
+        drop(devices, device, err_set(ERR_TIMEOUT, "a node did not respond for %u s", silence_s));
     if (devices->now_ns < device->until_ns)
         return;
     if (device->state == READY && is_avoided(devices, device->address)) {
@@ -191,6 +264,12 @@ static void sweep(struct devices *devices, struct device *device)
 
 void devices_ready(struct devices *devices, struct device *device)
 {
+    struct result_devices *counts = &devices->writer->devices;
+
+    if (device->own.lost_ns != 0) {
+        counts->offline--;
+        counts->outage_ns = max_u64(counts->outage_ns, devices->now_ns - device->own.lost_ns);
+    }
     device->state = READY;
     devices->handshakes--;
     settle(devices, device);
@@ -203,18 +282,37 @@ enum err devices_misnumbered(struct devices *devices, uint64_t number)
                    (unsigned long long)number);
 }
 
+static void record_acknowledged(struct devices *devices, uint64_t row)
+{
+    struct run_writer *writer = devices->writer;
+    const struct workload *workload = &devices->run->workload;
+
+    if (devices->independent)
+        census_acknowledge(&writer->run->census, workload_row_series(workload, writer->number, row),
+                           workload_time(workload, writer->number, row));
+    else
+        ledger_acknowledge(&writer->ledger, row);
+}
+
 enum err devices_stored(struct devices *devices, struct device *device, uint64_t first,
                         uint32_t count)
 {
     struct run_writer *writer = devices->writer;
     struct flight_message message;
-    uint32_t good = 0;
+    /* Messages of one write have the same latency, and are counted together. */
+    uint64_t since_ns = 0;
+    uint32_t good = 0, timed = 0;
 
     for (; good < count && flight_take(&device->flight, first + good, &message); good++) {
-        histogram_record(&writer->latency, devices->now_ns - message.since_ns);
+        if (message.since_ns != since_ns) {
+            histogram_record_many(&writer->latency, devices->now_ns - since_ns, good - timed);
+            since_ns = message.since_ns;
+            timed = good;
+        }
         if (devices->run->plan.verify)
-            ledger_acknowledge(&writer->ledger, message.row);
+            record_acknowledged(devices, message.row);
     }
+    histogram_record_many(&writer->latency, devices->now_ns - since_ns, good - timed);
     devices->open -= good;
     run_count(writer, good, (uint64_t)good * devices->run->plan.fields, good);
     return good == count ? ERR_OK : devices_misnumbered(devices, first + good);
@@ -295,7 +393,7 @@ static void write_once(struct devices *devices, struct device *device)
             devices->row++;
             devices->open++;
         }
-        devices->protocol->put(devices, message.row, flight_add(&device->flight, message));
+        devices->protocol->put(devices, message.row, flight_add(&device->flight, message), false);
     }
     err = channel_send(&device->channel, &devices->out);
     if (err != ERR_OK)
@@ -303,7 +401,7 @@ static void write_once(struct devices *devices, struct device *device)
 }
 
 /* Send the messages that are due. Returns the time until there is more to send. */
-static uint64_t write_some(struct devices *devices)
+static uint64_t write_shared(struct devices *devices)
 {
     for (uint32_t writes = 0; devices->first[TO_WRITE] != NULL;) {
         uint64_t due_ns = next_due_ns(devices);
@@ -325,7 +423,141 @@ static uint64_t write_some(struct devices *devices)
     return UINT64_MAX;
 }
 
+/* ---- Messages of independent devices ------------------------------------------------------- */
+
+static void assign_series(const struct devices *devices, struct device *device)
+{
+    const struct plan *plan = &devices->run->plan;
+    uint64_t number = number_of(devices, device);
+    struct device_own *own = &device->own;
+
+    own->series = own->first_series = (uint32_t)(number * plan->series / plan->connections);
+    own->end_series = (uint32_t)((number + 1) * plan->series / plan->connections);
+    own->slot = (uint64_t)(device - devices->all);
+}
+
+/* Return when a device's next new message is due, or UINT64_MAX if it has none. */
+static inline uint64_t own_due_ns(const struct devices *devices, const struct device *device)
+{
+    const struct run *run = devices->run;
+    uint64_t due_ns =
+        run->plan.rate > 0 ? run_due_ns(devices->writer, device->own.slot) : devices->now_ns;
+
+    if (run->plan.workload == WORKLOAD_IDLE && device->own.has_sent)
+        return UINT64_MAX;
+    return devices->row < devices->end_row && due_ns < run->end_ns ? due_ns : UINT64_MAX;
+}
+
+/* Each round through the series begins in a later millisecond, so that no two rows tie. */
+static uint64_t next_own_row(struct devices *devices, struct device_own *own)
+{
+    struct run *run = devices->writer->run;
+    uint64_t row = workload_device_row(own->series, (uint64_t)own->after_ms);
+
+    if (run->plan.verify)
+        census_send(&run->census, own->series,
+                    workload_time(&run->workload, devices->writer->number, row));
+    if (++own->series == own->end_series) {
+        own->series = own->first_series;
+        own->after_ms++;
+    }
+    own->slot += devices->count;
+    own->has_sent = true;
+    devices->row++;
+    devices->open++;
+    return row;
+}
+
+static void put_new(struct devices *devices, struct device *device)
+{
+    struct result_devices *counts = &devices->writer->devices;
+    int64_t clock_ms = (clk_wall_ns() - devices->run->workload.start_ns) / NS_PER_MS;
+    uint32_t count = min_u32(flight_available(&device->flight), devices->run->plan.batch);
+    uint64_t due_ns;
+
+    device->own.after_ms = max_i64(device->own.after_ms, clock_ms);
+    for (; count > 0 && (due_ns = own_due_ns(devices, device)) <= devices->now_ns; count--) {
+        struct flight_message message = {next_own_row(devices, &device->own), due_ns};
+
+        devices->protocol->put(devices, message.row, flight_add(&device->flight, message), false);
+    }
+    counts->ahead_ms = max_i64(counts->ahead_ms, device->own.after_ms - 1 - clock_ms);
+}
+
+static void put_unacknowledged(struct devices *devices, struct device *device)
+{
+    for (uint64_t number = device->flight.oldest; number < device->flight.next; number++) {
+        const struct flight_message *message = flight_find(&device->flight, number);
+
+        if (message == NULL)
+            continue;
+        devices->protocol->put(devices, message->row, number, true);
+        devices->writer->messages.sent_again++;
+    }
+    device->own.must_resend = false;
+}
+
+static void write_own(struct devices *devices, struct device *device)
+{
+    enum err err;
+
+    devices->now_ns = clk_now_ns();
+    if (flight_is_empty(&device->flight))
+        device->heard_ns = devices->now_ns;
+    bytes_clear(&devices->out);
+    if (device->own.must_resend)
+        put_unacknowledged(devices, device);
+    else
+        put_new(devices, device);
+    err = channel_send(&device->channel, &devices->out);
+    if (err != ERR_OK)
+        drop(devices, device, err);
+}
+
+/* Queue the devices whose places in the schedule have come. Returns the time until the next. */
+static uint64_t wake_due(struct devices *devices)
+{
+    const struct run *run = devices->run;
+    double elapsed_s = (double)(devices->now_ns - run->start_ns) / 1e9;
+    uint64_t passed = (uint64_t)(elapsed_s * (double)run->plan.rate / run->plan.writers);
+    uint64_t due_ns;
+
+    CHECK(devices->count > 0);
+    if (run->plan.rate == 0)
+        return UINT64_MAX;
+    if (passed > devices->slot + devices->count) /* One round wakes every device. */
+        devices->slot = passed - devices->count;
+    while ((due_ns = run_due_ns(devices->writer, devices->slot)) <= devices->now_ns)
+        offer(devices, &devices->all[devices->slot++ % devices->count]);
+    return max_u64(due_ns - devices->now_ns, RUN_TICK_NS);
+}
+
+/* As write_shared(). A device without a due message leaves the queue until it is woken. */
+static uint64_t write_independent(struct devices *devices)
+{
+    uint64_t wait_ns = wake_due(devices);
+
+    for (uint32_t writes = 0; devices->first[TO_WRITE] != NULL;) {
+        struct device *device;
+
+        if (writes >= TURN_WRITES)
+            return 0;
+        device = pop(devices, TO_WRITE);
+        while (can_write(devices, device) &&
+               (device->own.must_resend || own_due_ns(devices, device) <= devices->now_ns)) {
+            write_own(devices, device);
+            writes++;
+        }
+    }
+    return wait_ns;
+}
+
 /* ---- The loop ------------------------------------------------------------------------------ */
+
+static uint64_t write_some(struct devices *devices)
+{
+    return devices->independent ? write_independent(devices) : write_shared(devices);
+}
 
 static void turn(struct devices *devices, uint64_t wait_ns)
 {
@@ -368,12 +600,12 @@ static void play(struct devices *devices)
         return;
     run_begin(writer);
     devices->now_ns = clk_now_ns();
-    while (devices->now_ns < devices->run->end_ns && next_due_ns(devices) != UINT64_MAX &&
-           !is_stopped(devices))
+    while (devices->now_ns < devices->run->end_ns &&
+           (devices->independent || next_due_ns(devices) != UINT64_MAX) && !is_stopped(devices))
         turn(devices, write_some(devices));
     writer->sent = devices->end_row = devices->row;
     deadline_ns = devices->now_ns + DRAIN_NS;
-    while (devices->open > 0 && devices->now_ns < deadline_ns)
+    while ((devices->open > 0 || writer->devices.offline > 0) && devices->now_ns < deadline_ns)
         turn(devices, write_some(devices));
     writer->ended_ns = devices->now_ns;
     for (; devices->open > 0; devices->open--)
@@ -403,7 +635,9 @@ static enum err prepare(struct devices *devices)
 
         if (!flight_init(&device->flight, run->plan.in_flight, HANDSHAKE_NUMBER + 1))
             return err_set(ERR_NO_MEMORY, "%u connections", count);
-        device->address = pick_address(devices, number_of(devices, device));
+        device->address = first_address(devices, device);
+        if (devices->independent)
+            assign_series(devices, device);
         push(devices, TO_OPEN, device);
     }
     devices->end_row = workload_rows(&run->workload, number);
@@ -411,12 +645,19 @@ static enum err prepare(struct devices *devices)
     return ERR_OK;
 }
 
+static const struct devices_protocol *protocol_of(const struct plan *plan)
+{
+    if (plan_is_independent(plan->workload))
+        return &devices_mqtt_independent;
+    return plan->protocol == PLAN_MQTT ? &devices_mqtt : &devices_native;
+}
+
 void devices_writer(struct run_writer *writer)
 {
-    struct devices devices = {
-        .writer = writer,
-        .run = writer->run,
-        .protocol = writer->run->plan.protocol == PLAN_MQTT ? &devices_mqtt : &devices_native};
+    struct devices devices = {.writer = writer,
+                              .run = writer->run,
+                              .independent = plan_is_independent(writer->run->plan.workload),
+                              .protocol = protocol_of(&writer->run->plan)};
     enum err err = prepare(&devices);
 
     if (err == ERR_OK)

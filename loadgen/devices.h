@@ -21,9 +21,21 @@ enum {
 enum device_state { CLOSED, HANDSHAKE, READY, PAUSED };
 enum queue_name { TO_OPEN, TO_WRITE, QUEUES };
 
+/* What only an independent device has. */
+struct device_own {
+    uint32_t first_series, end_series; /* It sends the series in this range in turn. */
+    uint32_t series;                   /* The series of its next message. */
+    int64_t after_ms; /* The earliest timestamp of that message, after the workload's start. */
+    uint64_t slot;    /* The place of that message in the writer's schedule, for run_due_ns(). */
+    uint64_t lost_ns; /* When it last lost a connection, or 0 if it never has. */
+    bool has_sent;    /* It has sent a new message on this connection. */
+    bool must_resend; /* Its messages in flight were sent on an earlier connection. */
+};
+
 struct device {
     struct channel channel; /* It comes first, because epoll events point to it. */
     struct flight flight;
+    struct device_own own;
     struct bytes rest; /* The start of an incomplete response. */
     enum device_state state;
     uint64_t heard_ns; /* Since when it has been waiting for the node. */
@@ -55,7 +67,9 @@ struct devices {
     /* Rows that were sent, and are neither acknowledged nor finally rejected. */
     uint64_t open;
     uint64_t now_ns, swept_ns;
-    bool refused; /* The site rejects this load permanently. */
+    bool refused;     /* The site rejects this load permanently. */
+    bool independent; /* See plan_is_independent(). `row` then only counts the messages. */
+    uint64_t slot;    /* The first place in the schedule whose device has not been woken. */
     struct scribe scribe;
     struct bytes in, out, text;
 };
@@ -66,15 +80,17 @@ struct devices_protocol {
     /* Send the first request of the handshake. */
     enum err (*begin_handshake)(struct devices *devices, struct device *device);
     /* Append the message of a row to `out`. */
-    void (*put)(struct devices *devices, uint64_t row, uint64_t number);
+    void (*put)(struct devices *devices, uint64_t row, uint64_t number, bool is_resent);
     /* Handle the first response in `bytes`, and return its size. ERR_END means that it is
      * incomplete. */
     enum err (*take)(struct devices *devices, struct device *device, struct slice bytes,
                      size_t *ret_size);
 };
 
-extern const struct devices_protocol devices_native, devices_mqtt;
+extern const struct devices_protocol devices_native, devices_mqtt, devices_mqtt_independent;
 
+/** Return the token with which a device logs in, or NULL. */
+const char *devices_token(const struct devices *devices, const struct device *device);
 /** Report that the handshake of a device has succeeded. */
 void devices_ready(struct devices *devices, struct device *device);
 /** Report that `count` messages, from number `first` on, are acknowledged. Returns ERR_SEQUENCE if

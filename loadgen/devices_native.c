@@ -27,7 +27,7 @@ static void end_frame(struct bytes *out, size_t at, uint16_t type, uint64_t numb
 static enum err send_request(struct devices *devices, struct device *device, uint16_t type)
 {
     static const char agent[] = "millrace-loadgen " MILLRACE_VERSION_TEXT LEVEL_SAID;
-    const char *token = login_token(&devices->run->login), *database = devices->run->plan.database;
+    const char *token = devices_token(devices, device), *database = devices->run->plan.database;
     struct message_hello hello = {
         .version = PROTOCOL_VERSION, .role = ROLE_CLIENT, .agent = {agent, sizeof agent - 1}};
     struct message_use use = {{database, (uint32_t)strlen(database)}, {"ns", 2}};
@@ -51,10 +51,11 @@ static enum err begin_handshake(struct devices *devices, struct device *device)
     return send_request(devices, device, FRAME_HELLO);
 }
 
-static void put(struct devices *devices, uint64_t row, uint64_t number)
+static void put(struct devices *devices, uint64_t row, uint64_t number, bool is_resent)
 {
     size_t at = begin_frame(&devices->out);
 
+    (void)is_resent;
     workload_scribe_put(&devices->scribe, row, &devices->out);
     end_frame(&devices->out, at, FRAME_ROW, number);
 }

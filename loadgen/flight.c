@@ -35,14 +35,21 @@ uint64_t flight_add(struct flight *flight, struct flight_message message)
     return flight->next++;
 }
 
+const struct flight_message *flight_find(const struct flight *flight, uint64_t number)
+{
+    const struct flight_message *slot = &flight->slots[number & flight->mask];
+
+    return number >= flight->oldest && number < flight->next && slot->since_ns != 0 ? slot : NULL;
+}
+
 bool flight_take(struct flight *flight, uint64_t number, struct flight_message *ret_message)
 {
-    struct flight_message *slot = &flight->slots[number & flight->mask];
+    const struct flight_message *message = flight_find(flight, number);
 
-    if (number < flight->oldest || number >= flight->next || slot->since_ns == 0)
+    if (message == NULL)
         return false;
-    *ret_message = *slot;
-    slot->since_ns = 0;
+    *ret_message = *message;
+    flight->slots[number & flight->mask].since_ns = 0;
     flight->left++;
     while (!flight_is_empty(flight) && flight->slots[flight->oldest & flight->mask].since_ns == 0)
         flight->oldest++;

@@ -38,6 +38,8 @@ uint32_t flight_available(const struct flight *flight);
 uint64_t flight_add(struct flight *flight, struct flight_message message);
 /** Remove a message. Returns false if its number was never assigned, or was removed before. */
 bool flight_take(struct flight *flight, uint64_t number, struct flight_message *ret_message);
+/** Return a message that is in flight, or NULL. It is borrowed until the next change. */
+const struct flight_message *flight_find(const struct flight *flight, uint64_t number);
 
 static inline bool flight_is_empty(const struct flight *flight)
 {

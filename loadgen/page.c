@@ -234,6 +234,12 @@ static void write_verdict(FILE *out, const struct result *result)
     if (verdict->done && result->messages.sent_again > 0)
         fprintf(out, "%" PRIu64 " messages were sent again, %" PRIu64 " replaced themselves. ",
                 result->messages.sent_again, verdict->replaced);
+    if (result->devices.disconnected > 0)
+        fprintf(out,
+                "%" PRIu64 " devices were disconnected and made %.2f attempts each; %" PRIu64
+                " stayed offline. ",
+                result->devices.disconnected, result_attempts_per_device(&result->devices),
+                result->devices.offline);
     html_text(out, verdict->first);
     fputs("</p>", out);
 }

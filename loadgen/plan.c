@@ -7,9 +7,10 @@
 #include <string.h>
 
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 #include "storage/text/amount.h"
 
-enum { EXIT_USAGE = 2 };
+enum { EXIT_USAGE = 2, DEVICE_SERIES_DEFAULT_MAX = 100 };
 
 static const char usage[] =
     "millrace-loadgen " MILLRACE_VERSION_TEXT
@@ -20,6 +21,7 @@ static const char usage[] =
     "  --tls-ca FILE               connect with TLS, and verify the nodes against this CA\n"
     "  --tls-cert FILE, --tls-key FILE    authenticate with this client certificate and key\n"
     "  --token TOKEN               or with this token; both require the reader and writer roles\n"
+    "  --logins FILE               messages: a token for each connection, as CSV (name,token)\n"
     "  --db NAME                   database                        [default]\n"
     "  --protocol NAME                                             [native]\n"
     "        native      blocks of rows, sent with libmillrace\n"
@@ -35,6 +37,8 @@ static const char usage[] =
     "        late        one row in ten is 10 to 60 minutes old\n"
     "        bursts      each second's rows at once, at its start; one per series without --rate\n"
     "        new-series  each row creates a series; stops after --series rows\n"
+    "        devices     mqtt: independent devices that send JSON with the time in milliseconds\n"
+    "        idle        mqtt: such devices, which send one message each time they connect\n"
     "        replay FILE    send the lines of FILE once (not with --verify or messages)\n"
     "  --series N                  series across all connections   [100000]\n"
     "  --fields N                  fields per row                  [10]\n"
@@ -43,6 +47,7 @@ static const char usage[] =
     "  --connections N             up to 256 (messages: 100000)    [2]\n"
     "  --in-flight N               messages in flight per connection    [same as --batch]\n"
     "  --threads N                 threads that send messages      [1]\n"
+    "  --on-node ID                messages: connect only to this node until the run begins\n"
     "  --rate N                    total rows/s; 0: as fast as they are acknowledged    [0]\n"
     "  --duration DURATION         length of the measurement       [10s]\n"
     "  --warmup DURATION           warm-up time, excluded from rates and latencies\n"
@@ -54,7 +59,12 @@ static const char usage[] =
     "  --json FILE                 write the summary as JSON (- for standard output)\n"
     "  --html FILE                 write an HTML report with charts\n"
     "  --quiet                     do not print progress every second\n"
-    "  --help, --version\n"
+    "  --help, --version\n";
+
+static const char usage_notes[] =
+    "\n"
+    "With devices and idle, the defaults are one field, a --batch of --in-flight, and for each\n"
+    "connection as many series as it has messages in flight, up to 100.\n"
     "\n"
     "Latency is measured from the first row of a request to its response; with --rate, from the\n"
     "time at which the row was due. --verify counts rows from other writers during the run as\n"
@@ -69,6 +79,7 @@ static const char usage[] =
     "  millrace-loadgen --protocol http --workload tsbs --connections 4\n"
     "  millrace-loadgen --rate 50000 --batch 100 --json result.json\n"
     "  millrace-loadgen --protocol messages --workload sensors --connections 64 --batch 100\n"
+    "  millrace-loadgen --protocol mqtt --workload devices --connections 64 --in-flight 1000\n"
     "  millrace-loadgen --workload sensors --find-max 50 --duration 5 --html result.html\n"
     "\n"
     "Exit codes: 0 success; 1 lost, duplicate or unexpected rows, nothing acknowledged, or no\n"
@@ -83,8 +94,9 @@ const char *plan_protocol_name(enum plan_protocol protocol)
 
 const char *plan_workload_name(enum plan_workload workload)
 {
-    static const char *const names[] = {"random", "rows",   "tsbs",       "sensors", "single",
-                                        "late",   "bursts", "new-series", "replay"};
+    static const char *const names[] = {"random", "rows",    "tsbs",   "sensors",
+                                        "single", "late",    "bursts", "new-series",
+                                        "replay", "devices", "idle"};
 
     return names[workload];
 }
@@ -153,13 +165,14 @@ static int take_protocol(struct plan *plan, const char *text)
 
 static int take_workload(struct plan *plan, const char *text)
 {
-    for (int i = WORKLOAD_RANDOM; i <= WORKLOAD_REPLAY; i++) {
+    for (int i = WORKLOAD_RANDOM; i <= WORKLOAD_IDLE; i++) {
         plan->workload = (enum plan_workload)i;
         if (strcmp(text, plan_workload_name(plan->workload)) == 0)
             return -1;
     }
     return wrong("workload", text,
-                 "rows, random, tsbs, sensors, single, late, bursts, new-series or replay FILE");
+                 "rows, random, tsbs, sensors, single, late, bursts, new-series, devices, idle "
+                 "or replay FILE");
 }
 
 static int take_target(struct plan *plan, const char *text)
@@ -197,6 +210,11 @@ static int take(struct plan *plan, int option, const char *value)
     case 'D':
         plan->database = value;
         return -1;
+    case 'l':
+        plan->logins = value;
+        return -1;
+    case 'O':
+        return take_count("on-node", value, UINT32_MAX, &plan->on_node);
     case 'o':
         return take_target(plan, value);
     case 'p':
@@ -204,7 +222,7 @@ static int take(struct plan *plan, int option, const char *value)
     case 'w':
         return take_workload(plan, value);
     case 's':
-        return take_count("series", value, 100000000, &plan->series);
+        return take_count("series", value, PLAN_SERIES_MAX, &plan->series);
     case 'f':
         return take_count("fields", value, PLAN_FIELDS_MAX, &plan->fields);
     case 'b':
@@ -242,6 +260,8 @@ static const struct option options[] = {
     {"tls-cert", required_argument, NULL, 'C'},
     {"tls-key", required_argument, NULL, 'K'},
     {"token", required_argument, NULL, 'T'},
+    {"logins", required_argument, NULL, 'l'},
+    {"on-node", required_argument, NULL, 'O'},
     {"db", required_argument, NULL, 'D'},
     {"protocol", required_argument, NULL, 'p'},
     {"workload", required_argument, NULL, 'w'},
@@ -300,8 +320,28 @@ static int finish_messages(struct plan *plan)
     return -1;
 }
 
+static int finish_independent(struct plan *plan)
+{
+    if (plan->protocol != PLAN_MQTT)
+        return wrong("workload", plan_workload_name(plan->workload), "requires --protocol mqtt");
+    if (plan->workload == WORKLOAD_IDLE && (plan->rate > 0 || plan->p99_ms > 0))
+        return wrong("workload", "idle", "has no rate: omit --rate and --find-max");
+    if (plan->fields == 0)
+        plan->fields = 1;
+    if (plan->batch == 0)
+        plan->batch = max_u32(plan->in_flight, 1);
+    if (plan->series == 0)
+        plan->series = plan->connections *
+                       min_u32(max_u32(plan->in_flight, plan->batch), DEVICE_SERIES_DEFAULT_MAX);
+    return -1;
+}
+
 static int finish(struct plan *plan, int argc, char **argv)
 {
+    int code = plan_is_independent(plan->workload) ? finish_independent(plan) : -1;
+
+    if (code >= 0)
+        return code;
     if (plan->workload == WORKLOAD_REPLAY && optind < argc)
         plan->replay = argv[optind++];
     if (plan->workload == WORKLOAD_REPLAY && plan->replay == NULL)
@@ -319,6 +359,13 @@ static int finish(struct plan *plan, int argc, char **argv)
         return wrong(
             "target", plan->target,
             "requires --protocol http, messages or mqtt, and cannot be combined with --verify");
+    if ((plan->logins != NULL || plan->on_node != 0) &&
+        (!plan_has_messages(plan) || plan->target_port != 0))
+        return wrong(plan->logins != NULL ? "logins" : "on-node",
+                     plan->logins != NULL ? "FILE" : "ID",
+                     "requires --protocol messages or mqtt, and cannot be combined with --target");
+    if (plan->series == 0)
+        plan->series = 100000;
     if (plan->fields == 0)
         plan->fields =
             plan->workload == WORKLOAD_SENSORS || plan->workload == WORKLOAD_SINGLE ? 1 : 10;
@@ -336,7 +383,6 @@ int plan_parse(int argc, char **argv, struct plan *ret_plan)
     struct plan plan = {.nodes = getenv("MILLRACE_NODE"),
                         .database = "default",
                         .workload = WORKLOAD_ROWS,
-                        .series = 100000,
                         .connections = 2,
                         .duration_s = 10,
                         .seed = 1};
@@ -360,6 +406,7 @@ int plan_parse(int argc, char **argv, struct plan *ret_plan)
             break;
         case 'h':
             fputs(usage, stdout);
+            fputs(usage_notes, stdout);
             return 0;
         case 'v':
             puts("millrace-loadgen " MILLRACE_VERSION_TEXT);

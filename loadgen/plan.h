@@ -19,7 +19,9 @@ enum plan_workload {
     WORKLOAD_LATE,
     WORKLOAD_BURSTS,
     WORKLOAD_NEW_SERIES,
-    WORKLOAD_REPLAY
+    WORKLOAD_REPLAY,
+    WORKLOAD_DEVICES,
+    WORKLOAD_IDLE
 };
 
 enum {
@@ -29,6 +31,7 @@ enum {
     PLAN_MQTT_IN_FLIGHT_MAX = 16384,
     PLAN_UNDER_WAY_MAX = 10000000, /* Messages of all connections; each takes memory. */
     PLAN_RATE_MAX = 1000000000,
+    PLAN_SERIES_MAX = 100000000,
     PLAN_FIELDS_MAX = 256,
     PLAN_HOST_MAX = 256,
 };
@@ -58,12 +61,21 @@ struct plan {
     bool quiet;       /* Print no line each second. */
     const char *json; /* File for the summary; NULL: none; "-": standard output. */
     const char *html; /* File for the page; NULL: none. */
+
+    const char *logins; /* A CSV file with a token for each connection, or NULL. */
+    uint32_t on_node;   /* The ID of the node to which all devices connect first, or 0. */
 };
 
 /** Whether each row is a message of its own, on one of many connections. */
 static inline bool plan_has_messages(const struct plan *plan)
 {
     return plan->protocol == PLAN_MESSAGES || plan->protocol == PLAN_MQTT;
+}
+
+/** Whether each connection is a device with its own series, clock and schedule. */
+static inline bool plan_is_independent(enum plan_workload workload)
+{
+    return workload == WORKLOAD_DEVICES || workload == WORKLOAD_IDLE;
 }
 
 /** Read the command line. Returns -1, or the exit code after it printed help or an error. */

@@ -7,6 +7,8 @@
 #include "client/millrace.h"
 #include "loadgen/usage.h"
 
+enum { AHEAD_NOTICE_MS = 1000 };
+
 /* ---- For people ---------------------------------------------------------------------------- */
 
 static void print_title(const struct result *result)
@@ -49,6 +51,22 @@ static void print_messages(const struct result *result)
     puts("");
 }
 
+static void print_devices(const struct result *result)
+{
+    const struct result_devices *devices = &result->devices;
+
+    printf("  devices       %" PRIu64 " attempts to connect at the start\n",
+           devices->first_attempts);
+    if (devices->disconnected > 0)
+        printf("  reconnects    %" PRIu64
+               " devices, %.2f attempts each, back within %.1f s, %" PRIu64 " still offline\n",
+               devices->disconnected, result_attempts_per_device(devices),
+               (double)devices->outage_ns / 1e9, devices->offline);
+    if (devices->ahead_ms > AHEAD_NOTICE_MS)
+        printf("  timestamps    ran up to %.1f s ahead of the clock: use more --series\n",
+               (double)devices->ahead_ms / 1e3);
+}
+
 static void print_findings(const struct result *result)
 {
     const struct run_verdict *verdict = &result->verdict;
@@ -62,6 +80,8 @@ static void print_findings(const struct result *result)
         printf("  last error    %s\n", result->last_error);
     if (plan_has_messages(&result->plan))
         print_messages(result);
+    if (plan_is_independent(result->plan.workload))
+        print_devices(result);
     if (verdict->done)
         printf("  verified      acknowledged %" PRIu64 ", read back %" PRIu64 ", lost %" PRIu64
                ", doubled %" PRIu64 ", invented %" PRIu64 "\n",
@@ -127,6 +147,16 @@ static json_t *messages_json(const struct result *result)
         result->verdict.done ? json_integer((json_int_t)result->verdict.replaced) : NULL);
 }
 
+static json_t *devices_json(const struct result_devices *devices)
+{
+    return json_pack("{s:I, s:I, s:I, s:f, s:I, s:f, s:I}", "first_attempts",
+                     (json_int_t)devices->first_attempts, "disconnected",
+                     (json_int_t)devices->disconnected, "attempts", (json_int_t)devices->attempts,
+                     "attempts_per_device", result_attempts_per_device(devices), "offline",
+                     (json_int_t)devices->offline, "longest_outage_s",
+                     (double)devices->outage_ns / 1e9, "ahead_ms", (json_int_t)devices->ahead_ms);
+}
+
 static json_t *summary_json(const struct result *result, const struct search *search)
 {
     const struct plan *plan = &result->plan;
@@ -156,6 +186,8 @@ static json_t *summary_json(const struct result *result, const struct search *se
         result->own_share, "load_average", result->load);
     if (root != NULL && plan_has_messages(plan))
         (void)json_object_set_new(root, "messages", messages_json(result));
+    if (root != NULL && plan_is_independent(plan->workload))
+        (void)json_object_set_new(root, "devices", devices_json(&result->devices));
     if (root != NULL && verdict->done)
         (void)json_object_set_new(
             root, "verify",

@@ -34,6 +34,22 @@ struct result_messages {
     uint64_t misnumbered; /* Responses to messages that were not in flight. */
 };
 
+/* What independent devices have experienced. */
+struct result_devices {
+    uint64_t first_attempts; /* Attempts to connect by devices that had never been connected. */
+    uint64_t disconnected;   /* Devices that lost a connection at least once. */
+    uint64_t attempts;       /* Their attempts to connect again, including the successful ones. */
+    uint64_t offline;        /* Those of them that have not connected again. */
+    uint64_t outage_ns;      /* The longest time from a lost connection to the next CONNACK. */
+    int64_t ahead_ms;        /* The most by which a timestamp was ahead of the clock. */
+};
+
+static inline double result_attempts_per_device(const struct result_devices *devices)
+{
+    return devices->disconnected > 0 ? (double)devices->attempts / (double)devices->disconnected
+                                     : 0;
+}
+
 struct result {
     struct plan plan;
     struct tally tally;          /* It excludes the warm-up, unlike all other members. */
@@ -42,6 +58,7 @@ struct result {
     double whole_s;              /* The time from the start to the last response. */
     uint64_t sent, acknowledged; /* Rows. */
     struct result_messages messages;
+    struct result_devices devices;
     uint64_t errors[RUN_CODES];    /* By enum millrace_code. */
     char last_error[RUN_TEXT_MAX]; /* It is "" if there was no error. */
     double own_cpu_s, nodes_cpu_s;

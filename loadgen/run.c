@@ -7,6 +7,7 @@
 
 #include "loadgen/usage.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 
 /* The longest sleep: so soon a thread sees that the run is over. */
 enum { NAP_NS = 50000000 };
@@ -172,6 +173,16 @@ static uint64_t watch(struct run *run, struct result *result, struct tally *warm
     return until_ns;
 }
 
+static void gather_devices(struct result_devices *all, const struct result_devices *part)
+{
+    all->first_attempts += part->first_attempts;
+    all->disconnected += part->disconnected;
+    all->attempts += part->attempts;
+    all->offline += part->offline;
+    all->outage_ns = max_u64(all->outage_ns, part->outage_ns);
+    all->ahead_ms = max_i64(all->ahead_ms, part->ahead_ms);
+}
+
 static void gather(struct run *run, const struct run_writer *writer, struct result *result)
 {
     for (int c = 0; c < RUN_CODES; c++)
@@ -184,6 +195,7 @@ static void gather(struct run *run, const struct run_writer *writer, struct resu
     result->messages.dropped += writer->messages.dropped;
     result->messages.sent_again += writer->messages.sent_again;
     result->messages.misnumbered += writer->messages.misnumbered;
+    gather_devices(&result->devices, &writer->devices);
     result->sent += writer->sent;
     result->acknowledged += atomic_load(&writer->rows);
 }

@@ -19,11 +19,13 @@
 
 #include "client/lib/login.h"
 #include "client/millrace.h"
+#include "loadgen/census.h"
 #include "loadgen/histogram.h"
 #include "loadgen/ledger.h"
 #include "loadgen/plan.h"
 #include "loadgen/result.h"
 #include "loadgen/roster.h"
+#include "loadgen/token_list.h"
 #include "loadgen/workload.h"
 
 /* A writer wakes up for rows that are due at most this often. Each time costs the nodes' cores. */
@@ -41,6 +43,7 @@ struct run_writer {
     uint64_t woke_ns;                        /* When it last ended a sleep. */
     uint64_t ended_ns;                       /* When its last answer came; 0: it has not ended. */
     struct result_messages messages;         /* For the main thread when this one has ended. */
+    struct result_devices devices;           /* Likewise. */
     uint64_t sent;                           /* Rows that were sent. Set when the thread ends. */
     _Atomic uint64_t rows, points, requests; /* Counts of what was acknowledged. */
     _Atomic uint64_t errors[RUN_CODES];      /* Failed requests by enum millrace_code. The last one
@@ -56,6 +59,8 @@ struct run {
     struct workload workload;
     struct millrace *client;     /* For status and reading back; NULL with a target. */
     struct login login;          /* For own sockets; libmillrace finds the same by itself. */
+    struct token_list logins;    /* The tokens of plan.logins, by connection. */
+    struct census census;        /* It replaces the ledgers for independent devices. */
     struct tls *tls;             /* Owned, for own sockets; NULL: no TLS. */
     struct roster roster;        /* While the writers run, the thread of usage.h updates it. */
     int port_offset;             /* From a node's native port to the one that devices use. */
@@ -97,6 +102,9 @@ uint64_t run_due_ns(const struct run_writer *writer, uint64_t row);
  * thread. */
 size_t run_replay(struct run *run, const char **ret_text);
 
+/** Prepare the census of independent devices, and let their workload begin after the rows of
+ * earlier runs, which may be ahead of the clock. Returns false after printing an error. */
+bool verify_prepare(struct run *run);
 /** Read everything back. False if that failed; ret_verdict->first says why. */
 bool verify_run(struct run *run, struct run_verdict *ret_verdict);
 /** Rows that all shards have applied, and the CPU time of all nodes since they were first seen. */

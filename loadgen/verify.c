@@ -6,9 +6,13 @@
 #include <time.h>
 
 #include "loadgen/run.h"
+#include "storage/base/clk.h"
+#include "storage/base/integers.h"
 
 enum { SLICE_ROWS = 100000, SHARDS_MAX = 4096, SETTLE_MS = 250, SETTLE_TRIES = 80 };
 enum { READINGS_MAX = 5 };
+
+#define AHEAD_MAX_NS (600 * NS_PER_S)
 
 /* ---- Status -------------------------------------------------------------------------------- */
 
@@ -113,17 +117,27 @@ static bool find_columns(const struct run *run, const struct millrace_result *re
     return found == workload->fields + 2;
 }
 
+/* Rows arrive by series, so most have the tag of the row before. */
+struct last_series {
+    struct slice tag; /* Borrowed from the result. */
+    int64_t series;
+};
+
 static int64_t series_at(const struct run *run, const struct millrace_result *result, size_t row,
-                         size_t column)
+                         size_t column, struct last_series *last)
 {
     struct millrace_value value;
     char text[WORKLOAD_TEXT_MAX];
 
     if (!millrace_result_get(result, row, column, &value) || value.as.s.size >= sizeof text)
         return -1;
+    if (slice_equal(last->tag, (struct slice){value.as.s.data, value.as.s.size}))
+        return last->series;
     memcpy(text, value.as.s.data, value.as.s.size);
     text[value.as.s.size] = '\0';
-    return workload_series_of(&run->workload, text);
+    last->tag = (struct slice){value.as.s.data, value.as.s.size};
+    last->series = workload_series_of(&run->workload, text);
+    return last->series;
 }
 
 static bool is_expected(const struct workload *workload, const struct millrace_value *value,
@@ -137,36 +151,104 @@ static bool is_expected(const struct workload *workload, const struct millrace_v
     return value->type == MILLRACE_FLOAT_TYPE && memcmp(&value->as.f, &number, sizeof number) == 0;
 }
 
+static bool has_values(const struct workload *workload, const struct millrace_result *result,
+                       const struct places *places, size_t row, uint32_t series, uint64_t number)
+{
+    struct millrace_value value;
+
+    for (uint32_t f = 0; f < workload->fields; f++) {
+        if (!millrace_result_get(result, row, places->fields[f], &value) ||
+            !is_expected(workload, &value, workload_value(workload, series, number, f)))
+            return false;
+    }
+    return true;
+}
+
+static void count_unexpected(struct run_verdict *verdict, int64_t series, int64_t time_ns,
+                             const char *why)
+{
+    if (verdict->invented++ == 0 && verdict->first[0] == '\0')
+        (void)snprintf(verdict->first, sizeof verdict->first,
+                       "unexpected row: series %" PRId64 " at %" PRId64 " ns %s", series, time_ns,
+                       why);
+}
+
+static void count_duplicate(struct run_verdict *verdict, int64_t series, int64_t time_ns)
+{
+    if (verdict->doubled++ == 0 && verdict->first[0] == '\0')
+        (void)snprintf(verdict->first, sizeof verdict->first,
+                       "duplicate row: series %" PRId64 " at %" PRId64 " ns was returned twice",
+                       series, time_ns);
+}
+
 static void check_row(struct run *run, const struct millrace_result *result,
-                      const struct places *places, size_t row, struct run_verdict *verdict)
+                      const struct places *places, size_t row, int64_t series,
+                      struct run_verdict *verdict)
 {
     const struct workload *workload = &run->workload;
-    struct millrace_value value = {0};
-    int64_t series = series_at(run, result, row, places->tag);
+    struct millrace_value time = {0};
     uint32_t writer = 0;
     uint64_t number = 0;
-    bool good = millrace_result_get(result, row, places->time, &value) &&
-                workload_locate(workload, value.as.i, &writer, &number) &&
+    bool good = millrace_result_get(result, row, places->time, &time) &&
+                workload_locate(workload, time.as.i, &writer, &number) &&
                 number < run->writers[writer].sent &&
-                series == (int64_t)workload_row_series(workload, writer, number);
-    int64_t time_ns = value.as.i;
+                series == (int64_t)workload_row_series(workload, writer, number) &&
+                has_values(workload, result, places, row, (uint32_t)series, number);
 
-    for (uint32_t f = 0; good && f < workload->fields; f++)
-        good = millrace_result_get(result, row, places->fields[f], &value) &&
-               is_expected(workload, &value, workload_value(workload, (uint32_t)series, number, f));
-    if (!good) {
-        if (verdict->invented++ == 0 && verdict->first[0] == '\0')
-            (void)snprintf(verdict->first, sizeof verdict->first,
-                           "unexpected row: series %" PRId64 " at %" PRId64
-                           " ns does not match what was written",
-                           series, time_ns);
+    if (!good)
+        count_unexpected(verdict, series, time.as.i, "does not match what was written");
+    else if (!ledger_read(&run->writers[writer].ledger, number))
+        count_duplicate(verdict, series, time.as.i);
+}
+
+/* A node that mistakes a resent message for a new one stores it later in the same millisecond
+ * (payload_ties.h). A row therefore counts for the start of its millisecond. */
+static void check_device_row(struct run *run, const struct millrace_result *result,
+                             const struct places *places, size_t row, int64_t series,
+                             struct run_verdict *verdict)
+{
+    const struct workload *workload = &run->workload;
+    enum census_finding finding = CENSUS_NEVER_SENT;
+    struct millrace_value time = {0};
+
+    if (millrace_result_get(result, row, places->time, &time) && series >= 0 &&
+        time.as.i >= workload->start_ns) {
+        uint64_t after_ms = (uint64_t)(time.as.i - workload->start_ns) / NS_PER_MS;
+        uint64_t number = workload_device_row((uint32_t)series, after_ms);
+
+        if (has_values(workload, result, places, row, (uint32_t)series, number))
+            finding = census_read(&run->census, (uint32_t)series, time.as.i - time.as.i % NS_PER_MS,
+                                  verdict);
+    }
+    if (finding == CENSUS_NEVER_SENT)
+        count_unexpected(verdict, series, time.as.i, "does not match what was written");
+    else if (finding == CENSUS_DUPLICATE)
+        count_duplicate(verdict, series, time.as.i);
+    else if (time.as.i % NS_PER_MS != 0)
+        count_unexpected(verdict, series, time.as.i, "was moved from its timestamp");
+}
+
+static void check_rows(struct run *run, const struct millrace_result *result,
+                       struct run_verdict *verdict)
+{
+    size_t count = millrace_result_rows(result);
+    struct last_series last = {.series = -1};
+    struct places places = {0};
+
+    if (count > 0 && !find_columns(run, result, &places)) {
+        verdict->invented += count;
+        (void)snprintf(verdict->first, sizeof verdict->first,
+                       "the columns of table \"%s\" differ from those that were written",
+                       workload_table(&run->workload));
         return;
     }
-    if (!ledger_read(&run->writers[writer].ledger, number)) {
-        if (verdict->doubled++ == 0 && verdict->first[0] == '\0')
-            (void)snprintf(verdict->first, sizeof verdict->first,
-                           "duplicate row: series %" PRId64 " at %" PRId64 " ns was returned twice",
-                           series, time_ns);
+    for (size_t row = 0; row < count; row++) {
+        int64_t series = series_at(run, result, row, places.tag, &last);
+
+        if (plan_is_independent(run->plan.workload))
+            check_device_row(run, result, &places, row, series, verdict);
+        else
+            check_row(run, result, &places, row, series, verdict);
     }
 }
 
@@ -181,20 +263,11 @@ static enum millrace_code read_slice(struct run *run, int64_t from_ns, int64_t t
                                    .to_ns = to_ns,
                                    .timeout_ms = 60000};
     struct millrace_result *result = NULL;
-    struct places places = {0};
     enum millrace_code code = millrace_query(run->client, &query, &result);
 
     if (code != MILLRACE_OK)
         return code;
-    if (millrace_result_rows(result) > 0 && !find_columns(run, result, &places)) {
-        verdict->invented += millrace_result_rows(result);
-        (void)snprintf(verdict->first, sizeof verdict->first,
-                       "the columns of table \"%s\" differ from those that were written",
-                       query.table);
-    } else {
-        for (size_t row = 0; row < millrace_result_rows(result); row++)
-            check_row(run, result, &places, row, verdict);
-    }
+    check_rows(run, result, verdict);
     millrace_result_free(result);
     return MILLRACE_OK;
 }
@@ -226,7 +299,6 @@ static bool read_band(struct run *run, uint32_t band, struct run_verdict *verdic
 
 static bool read_back(struct run *run, struct run_verdict *verdict)
 {
-    *verdict = (struct run_verdict){0};
     for (uint32_t band = 0; band < run->workload.bands; band++) {
         if (!read_band(run, band, verdict))
             return false;
@@ -245,6 +317,79 @@ static bool read_back(struct run *run, struct run_verdict *verdict)
                            workload_time(&run->workload, w, count.first_lost));
         verdict->lost += count.lost;
     }
+    return true;
+}
+
+/* ---- Independent devices ------------------------------------------------------------------- */
+
+/* Scan all rows of the workload's table from its start on. */
+static bool scan_table(struct run *run, millrace_part_cb on_part, void *arg)
+{
+    struct millrace_query query = {.table = workload_table(&run->workload),
+                                   .from_ns = run->workload.start_ns,
+                                   .to_ns = INT64_MAX,
+                                   .timeout_ms = 60000};
+    enum millrace_code code = millrace_scan(run->client, &query, on_part, arg);
+
+    return code == MILLRACE_OK || code == MILLRACE_NOT_FOUND;
+}
+
+static int find_latest_cb(void *arg, const struct millrace_result *part)
+{
+    int64_t *latest_ns = arg;
+    struct millrace_value time;
+
+    for (size_t row = 0; row < millrace_result_rows(part); row++) {
+        if (millrace_result_get(part, row, 0, &time))
+            *latest_ns = max_i64(*latest_ns, time.as.i);
+    }
+    return 0;
+}
+
+bool verify_prepare(struct run *run)
+{
+    int64_t latest_ns = run->workload.start_ns - 1;
+
+    if (!scan_table(run, find_latest_cb, &latest_ns)) {
+        fprintf(stderr, "millrace-loadgen: --verify: %s\n", millrace_last_error(run->client));
+        return false;
+    }
+    if (latest_ns - run->workload.start_ns > AHEAD_MAX_NS) {
+        fprintf(stderr,
+                "millrace-loadgen: --verify: the table %s has rows over 10 minutes ahead of the "
+                "clock; delete them first\n",
+                workload_table(&run->workload));
+        return false;
+    }
+    workload_init(&run->workload, &run->plan, latest_ns);
+    census_fini(&run->census);
+    if (census_init(&run->census, run->plan.series))
+        return true;
+    fprintf(stderr, "millrace-loadgen: --verify: out of memory; use fewer --series\n");
+    return false;
+}
+
+struct scan_check {
+    struct run *run;
+    struct run_verdict *verdict;
+};
+
+static int check_part_cb(void *arg, const struct millrace_result *part)
+{
+    const struct scan_check *check = arg;
+
+    check_rows(check->run, part, check->verdict);
+    return 0;
+}
+
+static bool scan_back(struct run *run, struct run_verdict *verdict)
+{
+    if (!scan_table(run, check_part_cb, &(struct scan_check){run, verdict})) {
+        (void)snprintf(verdict->first, sizeof verdict->first, "reading back failed: %s",
+                       millrace_last_error(run->client));
+        return false;
+    }
+    census_conclude(&run->census, verdict);
     return true;
 }
 
@@ -272,17 +417,23 @@ bool verify_run(struct run *run, struct run_verdict *ret_verdict)
 {
     struct run_verdict *verdict = ret_verdict;
     uint64_t before = 0, after = 0, again = 0, excess;
+    bool scans = plan_is_independent(run->plan.workload);
 
+    for (uint32_t w = 0; w < run->plan.writers; w++)
+        again += run->writers[w].messages.sent_again;
+    /* Resent messages are often applied twice. Counting first then saves a second reading. */
+    if (again > 0 && !count_applied(run, verdict, &after))
+        return false;
     for (int reading = 0; reading < READINGS_MAX; reading++) {
         before = after;
-        if (!read_back(run, verdict) || !count_applied(run, verdict, &after))
+        *verdict = (struct run_verdict){0};
+        if (!(scans ? scan_back(run, verdict) : read_back(run, verdict)) ||
+            !count_applied(run, verdict, &after))
             return false;
         /* A fault stands, whatever another reading would find. */
         if (after <= verdict->read || after == before || verdict->first[0] != '\0')
             break;
     }
-    for (uint32_t w = 0; w < run->plan.writers; w++)
-        again += run->writers[w].messages.sent_again;
     excess = before > verdict->read ? before - verdict->read : 0;
     verdict->replaced = excess < again ? excess : again;
     if (excess > again) {

@@ -1,9 +1,11 @@
 #include "loadgen/workload.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/base/clk.h"
 #include "storage/base/rand.h"
 #include "storage/text/decimal.h"
 
@@ -16,6 +18,8 @@ enum {
     STRIDE = 7919,     /* A prime above that: its multiples reach each place once. */
 };
 
+static_assert(PLAN_SERIES_MAX <= 1 << WORKLOAD_SERIES_BITS, "a row's number holds any series");
+
 void workload_init(struct workload *workload, const struct plan *plan, int64_t start_ns)
 {
     *workload = (struct workload){.kind = plan->workload,
@@ -26,6 +30,8 @@ void workload_init(struct workload *workload, const struct plan *plan, int64_t s
                                   .start_ns = start_ns,
                                   .step_ns = 1,
                                   .bands = plan->workload == WORKLOAD_LATE ? LATE_BANDS + 1 : 1};
+    if (plan_is_independent(plan->workload)) /* Begin with the next whole millisecond. */
+        workload->start_ns += NS_PER_MS - start_ns % NS_PER_MS;
     if (plan->workload == WORKLOAD_SENSORS) {
         uint64_t step_ns = plan->rate == 0 ? STEP_MIN_NS : 1000000000 / plan->rate;
 
@@ -55,7 +61,8 @@ const char *workload_table(const struct workload *workload)
         [WORKLOAD_TSBS] = "cpu",           [WORKLOAD_SENSORS] = "load_sensors",
         [WORKLOAD_SINGLE] = "load_single", [WORKLOAD_LATE] = "load_late",
         [WORKLOAD_BURSTS] = "load_bursts", [WORKLOAD_NEW_SERIES] = "load_new",
-        [WORKLOAD_REPLAY] = "load_rows"};
+        [WORKLOAD_REPLAY] = "load_rows",   [WORKLOAD_DEVICES] = "load_devices",
+        [WORKLOAD_IDLE] = "load_idle"};
 
     return tables[workload->kind];
 }
@@ -65,7 +72,11 @@ const char *workload_field(const struct workload *workload, uint32_t field, char
     static const char *const tsbs[] = {
         "usage_user", "usage_system",  "usage_idle",  "usage_nice",  "usage_iowait",
         "usage_irq",  "usage_softirq", "usage_steal", "usage_guest", "usage_guest_nice"};
+    static const char *const measured[] = {"temp",    "humidity", "pressure", "battery",
+                                           "voltage", "current",  "power",    "flow"};
 
+    if (plan_is_independent(workload->kind) && field < sizeof measured / sizeof *measured)
+        return measured[field];
     if (workload->kind == WORKLOAD_TSBS)
         return tsbs[field];
     if (workload->fields == 1)
@@ -181,7 +192,8 @@ static uint32_t jittered(const struct workload *workload, uint32_t own, uint64_t
     return first + (within * STRIDE + shift) % count;
 }
 
-uint32_t workload_row_series(const struct workload *workload, uint32_t writer, uint64_t row)
+static inline uint32_t scheduled_series(const struct workload *workload, uint32_t writer,
+                                        uint64_t row)
 {
     uint32_t own = own_series(workload, writer);
     uint64_t place;
@@ -195,7 +207,18 @@ uint32_t workload_row_series(const struct workload *workload, uint32_t writer, u
     return (uint32_t)place * workload->writers + writer;
 }
 
-int64_t workload_time(const struct workload *workload, uint32_t writer, uint64_t row)
+static uint32_t device_series(uint64_t row)
+{
+    return (uint32_t)(row % (1u << WORKLOAD_SERIES_BITS));
+}
+
+uint32_t workload_row_series(const struct workload *workload, uint32_t writer, uint64_t row)
+{
+    return plan_is_independent(workload->kind) ? device_series(row)
+                                               : scheduled_series(workload, writer, row);
+}
+
+static inline int64_t scheduled_time(const struct workload *workload, uint32_t writer, uint64_t row)
 {
     uint64_t slot = row * workload->writers + writer;
     uint64_t chance = rand_mix(workload->seed + slot) >> 32;
@@ -204,6 +227,13 @@ int64_t workload_time(const struct workload *workload, uint32_t writer, uint64_t
     if (workload->kind == WORKLOAD_LATE && chance % LATE_ONE_IN == 0)
         band = 1 + (uint32_t)(chance / LATE_ONE_IN % LATE_BANDS);
     return workload_slot_ns(workload, band, slot) + (int64_t)(chance * workload->step_ns >> 32);
+}
+
+int64_t workload_time(const struct workload *workload, uint32_t writer, uint64_t row)
+{
+    if (plan_is_independent(workload->kind))
+        return workload->start_ns + (int64_t)(row >> WORKLOAD_SERIES_BITS) * NS_PER_MS;
+    return scheduled_time(workload, writer, row);
 }
 
 static inline int64_t value_of(const struct workload *workload, uint32_t series, uint64_t row,
@@ -254,14 +284,16 @@ enum { EIGHT_DIGITS = 100000000 };
 
 bool workload_scribe_init(struct scribe *scribe, const struct workload *workload, uint32_t writer)
 {
+    const char *opening = plan_is_independent(workload->kind) ? "{" : " {";
     char room[16];
 
-    *scribe = (struct scribe){.workload = workload, .writer = writer, .time_high = UINT64_MAX};
+    *scribe = (struct scribe){
+        .workload = workload, .writer = writer, .time_high = UINT64_MAX, .ending_ms = UINT64_MAX};
     for (uint32_t f = 0; f < workload->fields; f++) {
         const char *name = workload_field(workload, f, room);
 
         if (workload->as_json)
-            SET_PIECE(&scribe->fields[f], "%s\"%s\":", f == 0 ? " {" : ",", name);
+            SET_PIECE(&scribe->fields[f], "%s\"%s\":", f == 0 ? opening : ",", name);
         else
             SET_PIECE(&scribe->fields[f], "%c%s=", f == 0 ? ' ' : ',', name);
     }
@@ -318,7 +350,7 @@ static inline char *put_digits(char *out, uint64_t digits, unsigned count_min)
     return out + sizeof text - zeros;
 }
 
-static char *put_number(char *out, uint32_t value)
+static inline char *put_number(char *out, uint32_t value)
 {
     if (value < EIGHT_DIGITS)
         return put_digits(out, eight_digits(value), 1);
@@ -350,7 +382,7 @@ static char *put_head(struct scribe *scribe, uint32_t series, char *out)
     return out;
 }
 
-static char *put_value(const struct scribe *scribe, char *out, int64_t value, bool integer)
+static inline char *put_value(const struct scribe *scribe, char *out, int64_t value, bool integer)
 {
     uint32_t amount = (uint32_t)llabs(value);
     const struct scribe_number *whole = &scribe->wholes[integer ? amount : amount / 100];
@@ -380,7 +412,7 @@ void workload_scribe_put(struct scribe *scribe, uint64_t row, struct bytes *out)
 {
     /* A copy, since each byte of text that is stored could otherwise have changed the original. */
     const struct workload copy = *scribe->workload, *workload = &copy;
-    uint32_t series = workload_row_series(workload, scribe->writer, row);
+    uint32_t series = scheduled_series(workload, scribe->writer, row);
     char *at = (char *)bytes_add(out, HEAD_MAX + workload->fields * FIELD_MAX + TIME_MAX);
 
     if (at == NULL)
@@ -389,7 +421,38 @@ void workload_scribe_put(struct scribe *scribe, uint64_t row, struct bytes *out)
     for (uint32_t f = 0; f < workload->fields; f++)
         at = put_value(scribe, put_piece(at, &scribe->fields[f]),
                        value_of(workload, series, row, f), workload_is_integer(workload));
-    at = put_time(scribe, (uint64_t)workload_time(workload, scribe->writer, row), at);
+    at = put_time(scribe, (uint64_t)scheduled_time(workload, scribe->writer, row), at);
     *at++ = workload->as_json ? '}' : '\n';
     out->size = (size_t)(at - (char *)out->data);
+}
+
+/* ---- Messages of independent devices --------------------------------------------------------- */
+
+char *workload_scribe_topic(const struct scribe *scribe, uint64_t row, char *out)
+{
+    return put_number(put_piece(out, &scribe->before), device_series(row));
+}
+
+static void set_ending(struct scribe *scribe, uint64_t after_ms)
+{
+    uint64_t time_ms = (uint64_t)scribe->workload->start_ns / NS_PER_MS + after_ms;
+    char *at = stpcpy(scribe->ending.text, ",\"ts\":");
+
+    at = put_number(at, (uint32_t)(time_ms / EIGHT_DIGITS));
+    at = put_digits(at, eight_digits((uint32_t)(time_ms % EIGHT_DIGITS)), 8);
+    *at++ = '}';
+    scribe->ending.size = (uint8_t)(at - scribe->ending.text);
+    scribe->ending_ms = after_ms;
+}
+
+char *workload_scribe_json(struct scribe *scribe, uint64_t row, char *out)
+{
+    const struct workload *workload = scribe->workload;
+
+    if (row >> WORKLOAD_SERIES_BITS != scribe->ending_ms)
+        set_ending(scribe, row >> WORKLOAD_SERIES_BITS);
+    for (uint32_t f = 0; f < workload->fields; f++)
+        out = put_value(scribe, put_piece(out, &scribe->fields[f]),
+                        value_of(workload, device_series(row), row, f), false);
+    return put_piece(out, &scribe->ending);
 }

@@ -13,6 +13,9 @@
  *
  * Times do not run ahead of the clock, so a run finds no rows of earlier ones among its own. Late
  * rows would: they have the tag "run", which also makes new series new.
+ *
+ * Independent devices (plan_is_independent()) choose the series and read the clock themselves. The
+ * number of such a row consists of the two, and its values follow from that number as usual.
  */
 #ifndef LOADGEN_WORKLOAD_H
 #define LOADGEN_WORKLOAD_H
@@ -44,6 +47,7 @@ enum {
     WORKLOAD_TAGS_MAX = 10,
     WORKLOAD_TEXT_MAX = 40,
     WORKLOAD_WHOLE_MAX = 100, /* No value of a field has a larger whole part. */
+    WORKLOAD_SERIES_BITS = 27,
 };
 
 struct workload_tag {
@@ -69,6 +73,12 @@ int64_t workload_series_of(const struct workload *workload, const char *tag_valu
 /** The name of the tag whose value has the number of the series. */
 const char *workload_series_tag(const struct workload *workload);
 
+/** The row that an independent device sends for a series, `after_ms` after start_ns. */
+static inline uint64_t workload_device_row(uint32_t series, uint64_t after_ms)
+{
+    return after_ms << WORKLOAD_SERIES_BITS | series;
+}
+
 uint32_t workload_row_series(const struct workload *workload, uint32_t writer, uint64_t row);
 int64_t workload_time(const struct workload *workload, uint32_t writer, uint64_t row);
 /** The number of rows that a writer has; UINT64_MAX: they do not end. */
@@ -83,7 +93,7 @@ static inline int64_t workload_slot_ns(const struct workload *workload, uint32_t
 int64_t workload_value(const struct workload *workload, uint32_t series, uint64_t row,
                        uint32_t field);
 
-/** Find the row that has this time. False: none has. */
+/** Find the row that has this time. False: none has. Not for independent devices. */
 bool workload_locate(const struct workload *workload, int64_t time_ns, uint32_t *ret_writer,
                      uint64_t *ret_row);
 
@@ -117,8 +127,10 @@ struct scribe {
     struct scribe_piece fields[PLAN_FIELDS_MAX]; /* " name=" or ",name=". */
     struct scribe_number wholes[WORKLOAD_WHOLE_MAX + 1];
     char hundredths[100][4];
-    uint64_t time_high;       /* The last time without its last 8 digits. */
-    struct scribe_piece time; /* A space, and that number. */
+    uint64_t time_high;         /* The last time without its last 8 digits. */
+    struct scribe_piece time;   /* A space, and that number. */
+    uint64_t ending_ms;         /* Independent devices: the last row's time after the start. */
+    struct scribe_piece ending; /* The end of its JSON, from the timestamp on. */
 };
 
 /** False: no memory, and nothing to free. */
@@ -127,5 +139,13 @@ void workload_scribe_fini(struct scribe *scribe);
 /** Append the line of a row with its end, or its topic, a space and its JSON. Without
  * memory out->failed is set. */
 void workload_scribe_put(struct scribe *scribe, uint64_t row, struct bytes *out);
+
+/* The space that the next two functions need together, for a row of any size. */
+enum { WORKLOAD_MESSAGE_MAX = 128 + 24 * PLAN_FIELDS_MAX };
+
+/** Write the topic or the JSON of an independent device's row, and return its end. Such rows are
+ * not for workload_scribe_put(). */
+char *workload_scribe_topic(const struct scribe *scribe, uint64_t row, char *out);
+char *workload_scribe_json(struct scribe *scribe, uint64_t row, char *out);
 
 #endif

@@ -1,6 +1,6 @@
 """Devices that each post one line a second on a connection of their own, evenly spread over the second.
 
-millrace-loadgen cannot stand in for them: its connections send together, and its timestamps do not follow the clock.
+millrace-loadgen has such devices only for MQTT, which the peers lack.
 """
 import asyncio
 import random

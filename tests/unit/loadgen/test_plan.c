@@ -161,6 +161,23 @@ Test(plan, every_connection_has_a_series_and_tsbs_its_ten_fields)
     cr_assert_str_eq(plan.replay, "lines.txt");
 }
 
+Test(plan, independent_devices_get_series_and_batches_for_their_window)
+{
+    cr_assert_eq(parse("--protocol mqtt --workload devices --connections 64 --in-flight 1000"), -1);
+    cr_assert(plan.series == 6400 && plan.batch == 1000 && plan.fields == 1);
+    cr_assert_eq(parse("--protocol mqtt --workload idle --connections 200"), -1);
+    cr_assert(plan.series == 200 && plan.batch == 1 && plan.in_flight == 1);
+}
+
+Test(plan, options_of_devices_need_their_protocol)
+{
+    cr_assert_eq(parse("--workload devices"), USAGE);
+    cr_assert_eq(parse("--protocol mqtt --workload idle --rate 1"), USAGE);
+    cr_assert_eq(parse("--logins f"), USAGE);
+    cr_assert_eq(parse("--protocol mqtt --logins f --target a:1"), USAGE);
+    cr_assert_eq(parse("--protocol mqtt --on-node 0"), USAGE);
+}
+
 Test(plan, workloads_are_called_what_they_are_asked_for_by)
 {
     for (int i = WORKLOAD_RANDOM; i < WORKLOAD_REPLAY; i++) {

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "loadgen/run.h"
+#include "storage/base/clk.h"
 
 enum { SENT = 100, ACKNOWLEDGED = 50 };
 
@@ -21,6 +22,21 @@ static struct site {
     unsigned arrivals; /* After each of so many queries five more rows arrive. */
 } site;
 static unsigned returned;
+
+/* The rows of one independent device, which a scan returns. */
+static const struct device_row {
+    uint64_t after_ms;
+    int64_t moved_ns, value_error;
+} * scanned;
+
+enum millrace_code millrace_scan(struct millrace *m, const struct millrace_query *query,
+                                 millrace_part_cb on_part, void *ctx)
+{
+    (void)m, (void)query;
+    returned = site.stored;
+    cr_assert_eq(on_part(ctx, NULL), 0);
+    return MILLRACE_OK;
+}
 
 enum millrace_code millrace_status(struct millrace *m, int all, char **ret_json)
 {
@@ -70,6 +86,8 @@ size_t millrace_result_columns(const struct millrace_result *result)
 const char *millrace_result_name(const struct millrace_result *result, size_t column)
 {
     (void)result;
+    if (scanned != NULL)
+        return (const char *[]){"time", "topic", "temp"}[column];
     return (const char *[]){"time", "device", "value"}[column];
 }
 
@@ -82,9 +100,13 @@ enum millrace_kind millrace_result_kind(const struct millrace_result *result, si
 int millrace_result_get(const struct millrace_result *result, size_t row, size_t column,
                         struct millrace_value *ret_value)
 {
+    struct device_row own = scanned != NULL ? scanned[row] : (struct device_row){0};
+    uint64_t number = scanned != NULL ? workload_device_row(0, own.after_ms) : row;
+    int64_t value = workload_value(&run.workload, 0, number, 0) + own.value_error;
     const struct millrace_value values[] = {
-        millrace_int("time", workload_time(&run.workload, 0, row)), millrace_string("device", "d0"),
-        millrace_double("value", (double)workload_value(&run.workload, 0, row, 0) / 100)};
+        millrace_int("time", workload_time(&run.workload, 0, number) + own.moved_ns),
+        millrace_string("device", scanned != NULL ? "load_devices/d0" : "d0"),
+        millrace_double("value", (double)value / 100)};
 
     (void)result;
     *ret_value = values[column];
@@ -126,4 +148,46 @@ Test(verify, only_a_message_that_was_sent_again_may_be_applied_again)
 Test(verify, an_acknowledged_row_that_arrives_meanwhile_was_lost)
 {
     expect((struct site){.stored = ACKNOWLEDGED - 2, .arrivals = 1}, 2, 0);
+}
+
+/* ---- Independent devices ---- */
+
+static void prepare_device(const struct device_row *rows, unsigned count)
+{
+    run.plan.workload = WORKLOAD_DEVICES;
+    run.plan.protocol = PLAN_MQTT;
+    workload_init(&run.workload, &run.plan, 0);
+    scanned = rows;
+    site.stored = count;
+    cr_assert(verify_prepare(&run));
+}
+
+Test(verify, devices_begin_after_the_rows_of_an_earlier_run)
+{
+    static const struct device_row rows[] = {{7, 0, 0}};
+
+    prepare_device(rows, 1);
+    cr_assert_eq(run.workload.start_ns, 9 * NS_PER_MS);
+    census_fini(&run.census);
+}
+
+Test(verify, finds_each_fault_among_the_rows_of_a_device)
+{
+    /* Row 1 has a copy, 2 is missing, 3 is changed, 4 is moved, and 6 was never sent. */
+    static const struct device_row rows[] = {{0, 0, 0},    {1, 0, 0}, {1, 1234, 0}, {3, 0, 1},
+                                             {4, 1234, 0}, {5, 0, 0}, {6, 0, 0}};
+    struct run_verdict verdict;
+
+    prepare_device(rows, 0);
+    for (int64_t ms = 0; ms <= 5; ms++) {
+        census_send(&run.census, 0, run.workload.start_ns + ms * NS_PER_MS);
+        census_acknowledge(&run.census, 0, run.workload.start_ns + ms * NS_PER_MS);
+    }
+    site.stored = sizeof rows / sizeof *rows;
+    cr_assert(verify_run(&run, &verdict));
+    cr_assert_eq(verdict.read, 4);
+    cr_assert_eq(verdict.doubled, 1);
+    cr_assert_eq(verdict.lost, 2);
+    cr_assert_eq(verdict.invented, 3);
+    census_fini(&run.census);
 }
