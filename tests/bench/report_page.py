@@ -34,6 +34,7 @@ QUERIES = ["one series, a day at 1,441 steps", SUM_OF_RATES, "`histogram_quantil
            "`topk` of rates, 240 steps", "label values of a metric"]
 OTHERS = {
     "floors loads tls soak memory": "More write loads, baselines, TLS, sustained load, memory limits",
+    "ingest": "MQTT fleets with TLS, workers, a million series, reconnect storms",
     "history singles panels queries rows frames years": "Queries among writes, large results, years of segments",
     "trickle steady": "A quiet site beside its peers, and for an hour",
     "connections kills subscriber modbus opcua": "Idle MQTT connections, node failures, brokers, Modbus, OPC UA",

@@ -34,6 +34,7 @@ git describe --always --dirty >"$results/commit.txt"
 run history tests/bench/run peers.history $bin
 run frames tests/bench/run peers.frames $bin
 run trickle tests/bench/run peers.trickle $bin --only site budget victoria-metrics
+run ingest tests/bench/run bench_ingest $bin
 run floors tests/bench/run peers.floors $bin --seconds 2
 run opentelemetry tests/bench/run peers.opentelemetry $bin
 run singles tests/bench/run bench_singles $bin --rows 40000
