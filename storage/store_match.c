@@ -1,7 +1,10 @@
 #include "storage/store_match.h"
 
+#include <stdlib.h>
+
 #include "storage/base/check.h"
 #include "storage/catalog/catalog_match.h"
+#include "storage/query/query_keys.h"
 #include "storage/scan/scan_match.h"
 #include "storage/store_damage.h"
 #include "storage/store_internal.h"
@@ -93,4 +96,51 @@ bool store_match_is_empty(const struct store *store, const struct query *query)
     empty = !may_match(&view, query);
     catalog_view_fini(&view);
     return empty;
+}
+
+/* ---- Listed series ------------------------------------------------------------------------- */
+
+struct key_search {
+    const struct catalog *catalog;
+    struct bytes ids;
+};
+
+static void find_key(void *ctx, struct slice key)
+{
+    struct key_search *search = ctx;
+    uint32_t id = catalog_find(search->catalog, key.data, key.size, key_hash(key.data, key.size));
+
+    if (id < catalog_count(search->catalog)) /* A tentative series has no rows yet. */
+        bytes_put_u32(&search->ids, id);
+}
+
+static int compare_ids(const void *left, const void *right)
+{
+    const uint32_t *a = left, *b = right;
+
+    return *a < *b ? -1 : *a > *b;
+}
+
+bool store_match_keys(const struct store *store, const struct query *query, struct bytes *ret_ids)
+{
+    struct key_search search = {.catalog = store->catalog};
+    size_t count, kept = 0;
+    uint32_t *ids;
+
+    if (store_lacks_catalog(store) || !query_keys_each(query, find_key, &search) ||
+        search.ids.failed) {
+        bytes_fini(&search.ids);
+        return false;
+    }
+    ids = (void *)search.ids.data;
+    count = search.ids.size / sizeof *ids;
+    if (count > 1)
+        qsort(ids, count, sizeof *ids, compare_ids);
+    for (size_t i = 0; i < count; i++) {
+        if (kept == 0 || ids[i] != ids[kept - 1])
+            ids[kept++] = ids[i];
+    }
+    search.ids.size = kept * sizeof *ids;
+    *ret_ids = search.ids;
+    return true;
 }

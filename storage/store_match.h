@@ -1,5 +1,5 @@
 /*
- * store_match.h - decides without a scan that a shard has no series for a query.
+ * store_match.h - decides without a scan which series a shard has for a query, if any.
  *
  * Every query goes to all shards, but a panel of one sensor finds its series in only one of them.
  * The others can respond at once, without a snapshot and without waking a scan thread.
@@ -11,6 +11,7 @@
 #ifndef STORAGE_STORE_MATCH_H
 #define STORAGE_STORE_MATCH_H
 
+#include "storage/base/bytes.h"
 #include "storage/catalog/catalog.h"
 #include "storage/query/query.h"
 #include "storage/store.h"
@@ -28,5 +29,11 @@ bool store_match_is_empty(const struct store *store, const struct query *query);
 /** Whether a series has the tag values of a query whose conditions are all QUERY_EQUAL. True also
  * if its key is corrupt, so that a scan reports that. */
 bool store_match_tags(const struct catalog_view *view, uint32_t id, const struct query *query);
+
+/** Look up the series that a query lists (storage/query/query_keys.h), at the cost of admitting a
+ * write to them. `ret_ids` gets the ascending IDs of those that exist, as uint32_t, and the caller
+ * frees it. False: a scan has to search for the query's series. */
+MUST_CHECK bool store_match_keys(const struct store *store, const struct query *query,
+                                 struct bytes *ret_ids);
 
 #endif

@@ -10,6 +10,8 @@
  * A dashboard's panel must not wait for the end of a long scan, but the cost of a scan is unknown
  * until it has run. So a scan that would wait behind other queries is first tried on the express
  * thread, with little time and memory. If that is not enough, it waits like any other (ADR 129).
+ *
+ * Writes wait for a query that lists its series, so its scan does not pause for them (ADR 159).
  */
 #include <stdlib.h>
 #include <string.h>
@@ -60,9 +62,10 @@ struct scan_task {
     struct scan_limits limits;
     /* The last values that were found, so that the next query for them needs no scan. */
     struct last_found found;
-    uint64_t needs;  /* Its answer found no memory, and it runs again with so much room; or 0. */
-    bool is_express; /* It is in the express queue. */
-    bool is_long;    /* It has failed there, or a scan with the same signature has. */
+    struct bytes ids; /* Owned: as from store_match_keys(). Empty: the scan finds the series. */
+    uint64_t needs;   /* Its answer found no memory, and it runs again with so much room; or 0. */
+    bool is_express;  /* It is in the express queue. */
+    bool is_long;     /* It has failed there, or a scan with the same signature has. */
     enum err err;
     struct err_note note;
 };
@@ -132,6 +135,16 @@ static enum err scan_to_aggregate(struct scan_task *task)
     return err;
 }
 
+static enum err scan_listed(struct scan_task *task)
+{
+    struct query query = *task->request->query;
+
+    query.tables.ids = (const void *)task->ids.data;
+    query.tables.id_count = (uint32_t)(task->ids.size / sizeof *query.tables.ids);
+    return scan_found(task->snapshot, &query, &task->limits, take_batch, task->request,
+                      &task->request->next, NULL);
+}
+
 static void scan_in_pool(struct pool_job *job)
 {
     struct scan_task *task = CONTAINER_OF(job, struct scan_task, job);
@@ -142,7 +155,9 @@ static void scan_in_pool(struct pool_job *job)
         err_save(&task->note, task->err);
         return;
     }
-    if (task->request->query->agg != QUERY_RAW)
+    if (task->ids.size > 0)
+        task->err = scan_listed(task);
+    else if (task->request->query->agg != QUERY_RAW)
         task->err = scan_to_aggregate(task);
     else if (task->request->query->about == QUERY_DATABASES)
         task->err = scan_databases(task->snapshot, &task->limits, take_batch, task->request);
@@ -264,6 +279,7 @@ static void end_scan(struct scan_task *task)
     if (task->err != ERR_OK)
         (void)err_restore(&task->note);
     last_found_fini(&task->found);
+    bytes_fini(&task->ids);
     answer(task->shard, task->request, task->err);
     free(task);
 }
@@ -334,12 +350,15 @@ static bool waits_for_memory(const struct scan_task *task)
 static struct scan_task *next_scan(struct worker *worker)
 {
     bool has_room = worker->scans_running < worker->node->options.pool_threads;
+    bool pauses = query_pool_pauses(worker);
 
     if (!has_room && worker->has_express_scan)
         return NULL;
     for (struct scan_task **at = &worker->scans; *at != NULL; at = &(*at)->next) {
         struct scan_task *task = *at;
 
+        if (pauses && task->ids.size == 0)
+            continue;
         task->is_express = may_be_express(task);
         if (task->is_express ? worker->has_express_scan : !has_room || waits_for_memory(task))
             continue;
@@ -390,7 +409,7 @@ static void scan_finished(struct pool_job *job)
 static void run_scans(struct worker *worker)
 {
     drop_canceled(worker);
-    while (!query_pool_pauses(worker)) {
+    for (;;) {
         struct scan_task *task = next_scan(worker);
 
         if (task == NULL)
@@ -466,10 +485,15 @@ static bool answer_known(struct shard *shard, struct query_request *request,
 }
 
 /* Respond without any part if no series can match. A query for last values still scans once, since
- * the cache then knows its series and needs no search. */
-static bool answer_empty(struct shard *shard, struct query_request *request)
+ * the cache then knows its series and needs no search. `ids` gets those that the query lists. */
+static bool answer_empty(struct shard *shard, struct query_request *request, struct bytes *ids)
 {
-    if (store_last_serves(request->query) || !store_match_is_empty(shard->store, request->query))
+    const struct query *query = request->query;
+    bool is_empty = store_match_keys(shard->store, query, ids)
+                        ? ids->size == 0
+                        : !store_last_serves(query) && store_match_is_empty(shard->store, query);
+
+    if (!is_empty)
         return false;
     note_state(shard, request);
     request->next = (struct query_place){.series = QUERY_PLACE_END};
@@ -499,13 +523,15 @@ static uint32_t signature_of(const struct query *query)
 static void start_scan(struct shard *shard, struct query_request *request)
 {
     struct scan_limits limits = limits_of(shard, request);
+    struct bytes ids = {0};
     struct scan_task *task;
 
     if (reads_present(shard, request) &&
-        (answer_known(shard, request, &limits) || answer_empty(shard, request)))
+        (answer_known(shard, request, &limits) || answer_empty(shard, request, &ids)))
         return;
     task = calloc(1, sizeof *task);
     if (task == NULL) {
+        bytes_fini(&ids);
         router_fail(shard->worker, &request->route,
                     err_set(ERR_NO_MEMORY, "shard %u: a scan", shard->id), 1000);
         return;
@@ -515,6 +541,7 @@ static void start_scan(struct shard *shard, struct query_request *request)
         .shard = shard,
         .request = request,
         .limits = limits,
+        .ids = ids,
     };
     shard->tasks++;
     metric_add(METRIC_SCAN_OPEN, 1);

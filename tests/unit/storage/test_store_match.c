@@ -1,6 +1,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "storage/query/query_keys.h"
 #include "storage/store_damage.h"
 #include "storage/store_match.h"
 #include "tests/support/store_rig.h"
@@ -137,4 +138,23 @@ Test(store_match, does_not_trust_a_corrupt_catalog)
     seal();
     store_blame(replica.store, &(struct store_file){.kind = STORE_FILE_CATALOG});
     cr_assert_not(is_empty("cpu", "host", "b"));
+}
+
+Test(store_match, looks_up_listed_series_whether_sealed_or_not)
+{
+    struct query query = query_of("cpu", "host", "h7|h2|absent|h7");
+    struct bytes ids;
+
+    add_hosts(0, 5);
+    seal();
+    add_hosts(5, 5);
+    query.where->op = QUERY_MATCHES;
+    query.page.on = true;
+    cr_assert_not(store_match_keys(replica.store, &query, &ids));
+    query_keys_add_hint(&query);
+    cr_assert(store_match_keys(replica.store, &query, &ids));
+    cr_assert(ids.size == 8 && memcmp(ids.data, (uint32_t[]){2, 7}, 8) == 0);
+    bytes_fini(&ids);
+    query.table = "mem";
+    cr_assert(store_match_keys(replica.store, &query, &ids) && ids.size == 0);
 }
