@@ -147,4 +147,17 @@ send_at(const char *topic, int64_t second, const char *fields, ...)
     return send_text(topic, text) - T - second * SECOND;
 }
 
+/** The history that a row at T + `second` would need. The caller frees it. */
+static inline struct payload_history *history_at(const char *topic, int64_t second,
+                                                 enum payload_ties_verdict verdict)
+{
+    struct payload_history_row row = {rig.payload, 0, {"db", 2}, rig.arrival_ns, &rig.row};
+    char text[64];
+
+    (void)snprintf(text, sizeof text, "{\"ts\":%" PRId64 ",\"a\":1}", T / SECOND + second);
+    cr_assert_eq(decode_bytes(topic, slice_from_text(text)), PAYLOAD_ROWS);
+    payload_row(rig.payload, 0, rig.arrival_ns, &rig.row);
+    return payload_history_new(&store.source, &row, verdict);
+}
+
 #endif

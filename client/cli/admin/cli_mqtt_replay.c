@@ -238,15 +238,16 @@ static enum err spare_corrections(struct replay *replay, const struct payload_hi
     struct payload_history *history = payload_history_new(&replay->ties, row, PAYLOAD_TIES_UNKNOWN);
     const struct payload_ties_cell *cells;
     uint32_t before = row->line->field_count;
+    struct query query;
     enum err err;
 
     if (history == NULL)
         return err_set(ERR_NO_MEMORY, "no memory to read a series");
-    history->query.from_ns = row->line->time_ns;
-    history->query.to_ns = row->line->time_ns + 1;
-    history->query.consistency = QUERY_LEADER; /* No write of this replay has to be seen. */
-    err = query_fetch(&(struct query_requester){.m = replay->reader}, &history->query,
-                      &replay->series);
+    payload_history_query(history, &query);
+    query.from_ns = row->line->time_ns;
+    query.to_ns = row->line->time_ns + 1;
+    query.consistency = QUERY_LEADER; /* No write of this replay has to be seen. */
+    err = query_fetch(&(struct query_requester){.m = replay->reader}, &query, &replay->series);
     if (err == ERR_OK)
         payload_history_add(history, &replay->series.columns);
     else if (err == ERR_NOT_FOUND || err == ERR_DENIED || err_is_rejection(err))

@@ -13,7 +13,6 @@
 enum {
     ROWS_MAX = 2048,   /* A millisecond can have a timestamp and a moved row in each microsecond. */
     UNSORTED_MAX = 64, /* Longer messages are sorted by time (payload_finish.h). */
-    WAITS_MAX = 64,
     CHAIN_MAX = 256,
     SHARED_LOG_EVERY_MS = 10000,
     CELLS_MAX = PAYLOAD_TIES_GROUP_MAX + LINE_FIELDS_MAX,
@@ -55,7 +54,7 @@ static void look_back(struct payload_history *history, const struct line *line)
     history->rival.time_ns = line->time_ns;
     for (uint32_t i = 0; i < line->field_count && i < PAYLOAD_TIES_NAMES; i++)
         history->rival.names[i] = payload_ties_cell(&line->fields[i], 0).name;
-    history->query.from_ns -= LOOK_BACK_NS;
+    history->query_from_ns -= LOOK_BACK_NS;
 }
 
 struct payload_history *payload_history_new(const struct payload_ties_source *source,
@@ -63,11 +62,12 @@ struct payload_history *payload_history_new(const struct payload_ties_source *so
                                             enum payload_ties_verdict verdict)
 {
     const struct line *line = row->line;
+    uint32_t where_count = line->tag_count < QUERY_TAGS_MAX ? line->tag_count : QUERY_TAGS_MAX;
     /* A head has two bytes beside each text. */
-    struct payload_history *history =
-        calloc(1, sizeof *history + row->database.size + 1 + line->head.size);
+    size_t size = sizeof(struct payload_history) + where_count * sizeof(struct query_match) +
+                  row->database.size + 1 + line->head.size;
+    struct payload_history *history = calloc(1, size);
     char key[KEY_SIZE_MAX], *at;
-    struct query *query;
 
     if (history == NULL)
         return NULL;
@@ -79,19 +79,22 @@ struct payload_history *payload_history_new(const struct payload_ties_source *so
     history->series = payload_ties_series(row->database, line);
     history->needed_ns = line->time_ns;
     history->cut_ns = INT64_MAX;
-    history->tag_count = line->tag_count;
-    at = history->texts;
-    query = &history->query;
-    query->database = put_text(&at, row->database);
-    query->table = put_text(&at, line->table);
-    for (uint32_t i = 0; i < line->tag_count && i < QUERY_TAGS_MAX; i++) {
-        query->where[query->where_count].name = put_text(&at, line->tags[i].name);
-        query->where[query->where_count++].value = put_text(&at, line->tags[i].value);
+    history->arrival_ns = row->arrival_ns;
+    history->size = (uint32_t)size;
+    history->where_count = where_count;
+    at = (char *)(history->where + where_count);
+    history->database = put_text(&at, row->database);
+    history->table = put_text(&at, line->table);
+    for (uint32_t i = 0; i < line->tag_count; i++) {
+        const char *name = put_text(&at, line->tags[i].name);
+
+        history->tags_hash += payload_history_hash(name, line->tags[i].value);
+        if (i < where_count)
+            history->where[i] =
+                (struct query_match){name, put_text(&at, line->tags[i].value), QUERY_EQUAL};
     }
-    query->from_ns = history->from_ns = earliest_needed(row);
-    query->to_ns = INT64_MAX;
-    query->limit = ROWS_MAX;
-    query->consistency = QUERY_LINEARIZABLE; /* A new leader may not have applied all rows yet. */
+    history->query_from_ns = history->from_ns = earliest_needed(row);
+    history->query_to_ns = INT64_MAX;
     if (source->watches && !history->is_forgotten && line->time_ns % NS_PER_S == 0)
         look_back(history, line);
     return history;
@@ -103,7 +106,7 @@ void payload_history_look_ahead(struct payload_history *history,
     uint32_t rows = row->payload->result.row_count, count = 1;
     struct payload_history_row later = *row;
 
-    while (++later.at < rows && count <= rows / WAITS_MAX && count < CHAIN_MAX) {
+    while (++later.at < rows && count < CHAIN_MAX) {
         struct payload_history *last = history;
         enum payload_ties_verdict verdict;
         uint64_t series;
@@ -131,7 +134,7 @@ size_t payload_history_bytes(const struct payload_history *history)
     size_t bytes = 0;
 
     for (; history != NULL; history = history->next)
-        bytes += sizeof *history + history->cells.capacity;
+        bytes += history->size + history->cells.capacity;
     return bytes;
 }
 
@@ -144,6 +147,26 @@ void payload_history_free(struct payload_history *history)
         free(history);
         history = next;
     }
+}
+
+void payload_history_unwatch(struct payload_history *history)
+{
+    if (history->is_review)
+        return;
+    history->rival = (struct payload_ties_rival){0};
+    history->query_from_ns = history->from_ns;
+}
+
+void payload_history_query(const struct payload_history *history, struct query *ret_query)
+{
+    /* It is linearizable, because a new leader may not have applied all rows yet. */
+    *ret_query = (struct query){.database = history->database,
+                                .table = history->table,
+                                .where_count = history->where_count,
+                                .from_ns = history->query_from_ns,
+                                .to_ns = history->query_to_ns,
+                                .consistency = QUERY_LINEARIZABLE};
+    memcpy(ret_query->where, history->where, history->where_count * sizeof *history->where);
 }
 
 /* ---- The response -------------------------------------------------------------------------- */
@@ -168,16 +191,23 @@ struct payload_ties_cell payload_history_cell(const struct column *column, uint3
     return payload_ties_cell(&field, time_ns);
 }
 
-/* The conditions also match series that have further tags. */
-static bool is_of_series(const struct payload_history *history, const struct columns *columns,
-                         uint32_t row)
+uint64_t payload_history_hash(const char *name, struct slice value)
 {
-    uint32_t tags = 0;
+    uint64_t parts[] = {key_hash(name, strlen(name)), key_hash(value.data, value.size)};
+
+    return key_hash(parts, sizeof parts);
+}
+
+uint64_t payload_history_tags_hash(const struct columns *columns, uint32_t row)
+{
+    uint64_t hash = 0;
 
     for (const struct column *column = columns->columns; column < columns->columns + columns->count;
-         column++)
-        tags += column->kind == COLUMN_TAG && payload_history_text(column, row).size > 0;
-    return tags == history->tag_count;
+         column++) {
+        if (column->kind == COLUMN_TAG && payload_history_text(column, row).size > 0)
+            hash += payload_history_hash(column->name, payload_history_text(column, row));
+    }
+    return hash;
 }
 
 static void add_row(struct payload_history *history, const struct columns *columns, uint32_t row)
@@ -197,37 +227,55 @@ static void add_row(struct payload_history *history, const struct columns *colum
     }
 }
 
-void payload_history_add(struct payload_history *history, const struct columns *columns)
+void payload_history_add_rows(struct payload_history *history, const struct columns *columns,
+                              uint32_t first, uint32_t end)
 {
-    if (columns->count == 0 || columns->columns[0].kind != COLUMN_TIME)
-        return;
-    history->rows += columns->rows;
-    for (uint32_t row = 0; row < columns->rows && history->cut_ns == INT64_MAX; row++) {
-        if (!is_of_series(history, columns, row))
+    for (uint32_t row = first; row < end && history->cut_ns == INT64_MAX; row++) {
+        int64_t time_ns = (int64_t)columns->columns[0].values[row];
+
+        if (time_ns < history->query_from_ns)
             continue;
-        history->last_ns = (int64_t)columns->columns[0].values[row];
+        history->last_ns = time_ns;
         if (history->cells.size / sizeof(struct payload_ties_cell) >= CELLS_MAX)
-            history->cut_ns = history->last_ns;
+            history->cut_ns = time_ns;
         else
             add_row(history, columns, row);
     }
 }
 
-static void report_shared(const struct query *query)
+void payload_history_add(struct payload_history *history, const struct columns *columns)
+{
+    if (columns->count == 0 || columns->columns[0].kind != COLUMN_TIME)
+        return;
+    /* The conditions also match series that have further tags. */
+    for (uint32_t row = 0; row < columns->rows && history->cut_ns == INT64_MAX; row++) {
+        if (payload_history_tags_hash(columns, row) == history->tags_hash)
+            payload_history_add_rows(history, columns, row, row + 1);
+    }
+}
+
+void payload_history_rewind(struct payload_history *history)
+{
+    history->last_ns = 0;
+    history->cut_ns = INT64_MAX;
+    bytes_fini(&history->cells);
+}
+
+static void report_shared(const struct payload_history *history)
 {
     char tags[256] = "";
     size_t size = 0;
 
-    for (uint32_t i = 0; i < query->where_count && size < sizeof tags; i++)
-        size += (size_t)snprintf(tags + size, sizeof tags - size, ",%s=%s", query->where[i].name,
-                                 query->where[i].value);
+    for (uint32_t i = 0; i < history->where_count && size < sizeof tags; i++)
+        size += (size_t)snprintf(tags + size, sizeof tags - size, ",%s=%s", history->where[i].name,
+                                 history->where[i].value);
     shared_count++;
     log_every(SHARED_LOG_EVERY_MS, LOG_WARN,
               "mqtt: the series %s%s of database %s is also written through another node, so "
               "values with equal timestamps may have replaced each other. This node now stores "
               "its rows less than a millisecond later. Give each device its own series, for "
               "example with the rule key client_tag",
-              query->table, tags, query->database);
+              history->table, tags, history->database);
 }
 
 uint64_t payload_history_shared_count(void)
@@ -237,12 +285,13 @@ uint64_t payload_history_shared_count(void)
 
 enum err payload_history_end(struct payload_history *history, bool is_whole)
 {
-    struct query *query = &history->query;
     int64_t end_ns = history->needed_ns + PAYLOAD_TIES_SPAN_NS;
     struct payload_ties_range range = {
         .from_ns = history->from_ns,
         .rival = history->rival.time_ns != 0 ? &history->rival : NULL,
         .until_ns = history->cut_ns,
+        .arrival_ns = history->arrival_ns,
+        .is_old = !history->is_forgotten,
         .cells = (void *)history->cells.data,
         .count = (uint32_t)(history->cells.size / sizeof *range.cells)};
 
@@ -250,25 +299,22 @@ enum err payload_history_end(struct payload_history *history, bool is_whole)
         return err_set(ERR_NO_MEMORY, "no memory for the rows of a series");
     if (history->is_review) {
         if (payload_ties_review(&history->source, history->series, &range))
-            report_shared(query);
+            report_shared(history);
         return ERR_OK;
     }
-    if (query->to_ns == end_ns)
+    if (history->query_to_ns == end_ns)
         range.until_ns = end_ns;
-    else if (!is_whole || (query->limit != 0 && history->rows >= query->limit))
+    else if (!is_whole)
         range.until_ns = history->last_ns;
     if (range.until_ns >= end_ns)
         return payload_ties_learn(&history->source, history->series, &range);
-    if (query->from_ns == history->from_ns) { /* Otherwise, try without the earlier rows first. */
+    /* A query that has looked back is first tried without the earlier rows. */
+    if (history->query_from_ns == history->from_ns) {
         history->from_ns = history->needed_ns;
-        query->to_ns = end_ns;
-        query->limit = 0;
+        history->query_to_ns = end_ns;
     }
-    query->from_ns = history->from_ns;
-    history->rows = 0;
-    history->last_ns = 0;
-    history->cut_ns = INT64_MAX;
-    bytes_clear(&history->cells);
+    history->query_from_ns = history->from_ns;
+    payload_history_rewind(history);
     return ERR_END;
 }
 
@@ -279,13 +325,15 @@ enum err payload_history_guess(struct payload_history *history)
     struct payload_ties_range range = {
         .from_ns = taken.time_ns,
         .until_ns = history->is_forgotten ? taken.time_ns + PAYLOAD_TIES_SPAN_NS : INT64_MAX,
+        .arrival_ns = history->arrival_ns,
         .cells = &taken,
         .count = history->is_forgotten || taken.time_ns <= history->source.since_ns,
         .is_guess = true};
 
     if (history->is_review) {
-        (void)payload_ties_review(&history->source, history->series,
-                                  &(struct payload_ties_range){.rival = &history->rival});
+        range = (struct payload_ties_range){.arrival_ns = history->arrival_ns,
+                                            .rival = &history->rival};
+        (void)payload_ties_review(&history->source, history->series, &range);
         return ERR_OK;
     }
     return payload_ties_learn(&history->source, history->series, &range);
@@ -299,13 +347,18 @@ static enum err read_all(struct payload_history *history, payload_history_read_f
 
     do {
         const struct columns *columns = NULL;
+        struct query query;
 
-        err = read(ctx, &history->query, &columns);
+        payload_history_query(history, &query);
+        query.limit = query.to_ns == INT64_MAX ? ROWS_MAX : 0;
+        err = read(ctx, &query, &columns);
         if (err != ERR_OK && err != ERR_NOT_FOUND)
             return payload_history_guess(history);
         if (err == ERR_OK)
             payload_history_add(history, columns);
-    } while ((err = payload_history_end(history, true)) == ERR_END);
+        err = payload_history_end(history,
+                                  err != ERR_OK || query.limit == 0 || columns->rows < query.limit);
+    } while (err == ERR_END);
     return err;
 }
 

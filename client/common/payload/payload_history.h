@@ -1,7 +1,7 @@
 /*
  * payload_history.h - reads from the store what payload_ties.h needs to know about a series.
  *
- *     payload_history_new() --> run `query` --> payload_history_add() ... --> payload_history_end()
+ *     payload_history_new() --> run a query --> payload_history_add() ... --> payload_history_end()
  *                                   ^                                              | ERR_END
  *                                   '----------------------------------------------'
  *
@@ -12,7 +12,7 @@
  * If the source watches for other writers, the first query begins five minutes earlier, to find
  * rows of other nodes. A review of a watched series is one such query, and a guess skips it.
  *
- * Memory  About 4 KiB, and up to 256 KiB for the values.
+ * Memory  About 300 bytes, the series key, and up to 256 KiB for the values.
  * Thread  One at a time.
  */
 #ifndef CLIENT_COMMON_PAYLOAD_PAYLOAD_HISTORY_H
@@ -32,13 +32,12 @@ struct payload_history_row {
 };
 
 struct payload_history {
-    struct query query;           /* The caller may make it a page of the series' shard. */
     uint64_t key_hash;            /* The hash of the series key, for key_shard(). */
     bool is_forgotten;            /* The caller should let its writes in flight finish first. */
     struct payload_history *next; /* Owned: see payload_history_look_ahead(). */
     struct bytes cells;           /* Owned: what has been read. */
 
-    /* The rest is private to this module and payload_survey.h. */
+    /* The rest is private to this folder. */
     bool is_review;
     struct payload_ties_rival rival; /* Zeroed: the series is not to be watched. */
     int64_t from_ns; /* All cells are needed from this time on. The query may begin earlier. */
@@ -47,18 +46,22 @@ struct payload_history {
     int64_t needed_ns;
     int64_t cut_ns; /* The time of the first row that did not fit; INT64_MAX if all did. */
     int64_t last_ns;
-    uint32_t tag_count;
-    uint64_t rows; /* The rows of the response, including those of series with more tags. */
-    char texts[];  /* The strings that the query points to. */
+    int64_t arrival_ns;
+    uint64_t tags_hash; /* As payload_history_tags_hash() gives it for a row of the series. */
+    uint32_t size;      /* The bytes of this allocation, which ends with the strings. */
+    /* The parts of the query. A whole `struct query` would be ten times as large. */
+    int64_t query_from_ns, query_to_ns;
+    const char *database, *table;
+    uint32_t where_count;
+    struct query_match where[];
 };
 
 /** Begin to read for a row that payload_ties_place() has not placed. NULL: there is no memory. */
 struct payload_history *payload_history_new(const struct payload_ties_source *source,
                                             const struct payload_history_row *row,
                                             enum payload_ties_verdict verdict);
-/** For a caller that has to decode the message again after each wait: chain the histories of
- * further series that it needs, so that a long message waits only about 64 times. This overwrites
- * the line. */
+/** Chain the histories of up to 255 further series that the message needs, so that they can be read
+ * together. This overwrites the line. */
 void payload_history_look_ahead(struct payload_history *history,
                                 const struct payload_history_row *row);
 /** The memory of a chain. */
@@ -66,6 +69,16 @@ size_t payload_history_bytes(const struct payload_history *history);
 /** Free a chain. NULL is allowed. */
 void payload_history_free(struct payload_history *history);
 
+/** Do not begin to watch the series, which saves reading its last five minutes. */
+void payload_history_unwatch(struct payload_history *history);
+/** Get the query, which borrows from the history. The caller gives it a limit, or makes it a page
+ * of the series' shard. */
+void payload_history_query(const struct payload_history *history, struct query *ret_query);
+
+/** A hash of a name and a value. */
+uint64_t payload_history_hash(const char *name, struct slice value);
+/** A hash of the tags in a row of a result, which identifies its series within the table. */
+uint64_t payload_history_tags_hash(const struct columns *columns, uint32_t row);
 /** The text in a row of a column of strings; empty if it has none. Borrowed. */
 struct slice payload_history_text(const struct column *column, uint32_t row);
 /** The cell of a field that is present in a row. */
@@ -74,11 +87,17 @@ struct payload_ties_cell payload_history_cell(const struct column *column, uint3
 
 /** Add a batch of the query's result. */
 void payload_history_add(struct payload_history *history, const struct columns *columns);
+/** Add the rows from `first` to before `end`, which are of this series. The first column is the
+ * time. Rows before the history's own query are skipped. */
+void payload_history_add_rows(struct payload_history *history, const struct columns *columns,
+                              uint32_t first, uint32_t end);
+/** Discard what was added, so that the query can run again. */
+void payload_history_rewind(struct payload_history *history);
 
 /**
  * Pass the query's result on to payload_ties.h.
  *
- * is_whole  False: it has stopped early for another reason than its limit, as a page does.
+ * is_whole  False: it may have stopped early, at a limit or at the end of a page.
  * Errors    ERR_END: run the query again, which has changed; ERR_NO_MEMORY.
  */
 MUST_CHECK enum err payload_history_end(struct payload_history *history, bool is_whole);

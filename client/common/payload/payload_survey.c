@@ -10,26 +10,18 @@ enum {
 };
 
 struct value {
-    uint64_t series; /* The sum of hash_pair() of its tags. */
+    uint64_t series; /* See payload_history_tags_hash(). */
     struct payload_ties_cell cell;
 };
 
-static uint64_t hash_pair(const char *first, struct slice second)
-{
-    uint64_t parts[] = {key_hash(first, strlen(first)), key_hash(second.data, second.size)};
-
-    return key_hash(parts, sizeof parts);
-}
-
 static uint64_t table_of(const struct payload_history *history)
 {
-    return hash_pair(history->query.database, slice_from_text(history->query.table));
+    return payload_history_hash(history->database, slice_from_text(history->table));
 }
 
 static bool may_serve(const struct payload_history *history)
 {
-    return !history->is_forgotten && !history->is_review && history->query.to_ns == INT64_MAX &&
-           history->tag_count == history->query.where_count;
+    return !history->is_forgotten && !history->is_review && history->query_to_ns == INT64_MAX;
 }
 
 static struct payload_survey *find(struct payload_surveys *all,
@@ -79,19 +71,17 @@ static size_t first_of(const struct value *values, size_t count, uint64_t series
 bool payload_surveys_serve(struct payload_surveys *all, struct payload_history *history)
 {
     const struct payload_survey *survey = may_serve(history) ? find(all, history) : NULL;
-    struct payload_ties_range range = {.until_ns = INT64_MAX, .is_old = true};
+    struct payload_ties_range range = {
+        .until_ns = INT64_MAX, .arrival_ns = history->arrival_ns, .is_old = true};
     const struct value *values;
     struct bytes cells = {0};
-    uint64_t series = 0;
+    uint64_t series = history->tags_hash;
     bool is_served;
     size_t count;
 
     if (survey == NULL || survey->state != PAYLOAD_SURVEY_READY ||
         history->from_ns < survey->from_ns)
         return false;
-    for (uint32_t i = 0; i < history->tag_count; i++)
-        series +=
-            hash_pair(history->query.where[i].name, slice_from_text(history->query.where[i].value));
     values = (const void *)survey->values.data;
     count = survey->values.size / sizeof *values;
     for (size_t i = first_of(values, count, series); i < count && values[i].series == series; i++)
@@ -127,8 +117,7 @@ static struct payload_survey *add(struct payload_surveys *all,
 }
 
 struct payload_survey *payload_surveys_count(struct payload_surveys *all,
-                                             const struct payload_history *history, uint64_t now_ms,
-                                             struct query *ret_query)
+                                             const struct payload_history *history, uint64_t now_ms)
 {
     struct payload_survey *survey;
     size_t bytes = 0;
@@ -150,13 +139,15 @@ struct payload_survey *payload_surveys_count(struct payload_surveys *all,
     survey->expires_ms = now_ms + PAYLOAD_SURVEY_MS;
     survey->from_ns = history->from_ns;
     survey->rows = 0;
-    *ret_query = (struct query){.database = history->query.database,
-                                .table = history->query.table,
-                                .from_ns = survey->from_ns,
-                                .to_ns = INT64_MAX,
-                                .limit = ROWS_MAX,
-                                .consistency = history->query.consistency};
     return survey;
+}
+
+void payload_survey_query(const struct payload_history *history, struct query *ret_query)
+{
+    payload_history_query(history, ret_query);
+    ret_query->where_count = 0;
+    ret_query->from_ns = history->from_ns;
+    ret_query->limit = ROWS_MAX;
 }
 
 void payload_survey_add(struct payload_survey *survey, const struct columns *columns)
@@ -167,12 +158,8 @@ void payload_survey_add(struct payload_survey *survey, const struct columns *col
         return;
     survey->rows += columns->rows;
     for (uint32_t row = 0; row < columns->rows && survey->rows < ROWS_MAX; row++) {
-        struct value value = {0};
+        struct value value = {.series = payload_history_tags_hash(columns, row)};
 
-        for (const struct column *column = first; column < first + columns->count; column++) {
-            if (column->kind == COLUMN_TAG && payload_history_text(column, row).size > 0)
-                value.series += hash_pair(column->name, payload_history_text(column, row));
-        }
         for (const struct column *column = first; column < first + columns->count; column++) {
             if (column->kind != COLUMN_FIELD || !column->present[row])
                 continue;

@@ -28,8 +28,9 @@
  * LIMITS     Only timestamps of whole seconds are watched, in about 256 series of a source. Values
  *            may be replaced until the series counts as shared. Beyond 999 rows or
  *            PAYLOAD_TIES_GROUP_MAX values, a row goes anywhere in the next second, by its content.
- * Memory     About `bytes_max`. Series that were not used lately are forgotten first.
- * Thread     Any.
+ * Memory     It grows with the series, by about 350 bytes for one with a single field, up to about
+ *            `bytes_max`. Series that were not used lately are forgotten first.
+ * Thread     Any. The newest row of a known series locks only that series (payload_table.h).
  */
 #ifndef CLIENT_COMMON_PAYLOAD_PAYLOAD_TIES_H
 #define CLIENT_COMMON_PAYLOAD_PAYLOAD_TIES_H
@@ -43,6 +44,8 @@ struct payload_ties;
 /** NULL: there is no memory. */
 struct payload_ties *payload_ties_new(size_t bytes_max);
 void payload_ties_free(struct payload_ties *ties);
+/** The memory that counts toward `bytes_max`. */
+size_t payload_ties_bytes(const struct payload_ties *ties);
 
 /** A connection, or anything else that receives all messages of its devices from now on. */
 struct payload_ties_source {
@@ -116,10 +119,11 @@ bool payload_ties_competes(const struct payload_ties_rival *rival,
 /** All that is stored of a series in a range of time. */
 struct payload_ties_range {
     int64_t from_ns, until_ns;       /* INT64_MAX: without an end. */
+    int64_t arrival_ns;              /* That of the row for which it was read. */
     struct payload_ties_cell *cells; /* In any order. */
     uint32_t count;
     bool is_guess; /* The cells count only at times of which nothing is remembered. */
-    bool is_old;   /* It was read earlier, so it may lack values that are forgotten by now. */
+    bool is_old;   /* It may lack values that were in flight, and are forgotten by now. */
     const struct payload_ties_rival *rival; /* NULL: the series is not to be watched. */
 };
 

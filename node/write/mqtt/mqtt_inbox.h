@@ -97,6 +97,7 @@ struct mqtt_inbox {
     struct mqtt_run *keeping;        /* The run of dead letters, which begins at `finished`. */
     bool is_keeping_paused;          /* Such a run has failed, and awaits the retry. */
     uint64_t reason_bytes;           /* The size of the reasons of messages that are to be kept. */
+    struct mqtt_lookup_progress lookups;
     uint32_t run_count;
     uint32_t row_at;     /* The next row of message `placed`. */
     uint64_t retry_ms;   /* When to start again; 0: it is not paused. */

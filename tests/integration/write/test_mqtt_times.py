@@ -1,4 +1,5 @@
 """Readings with the same timestamp, and timestamps that are not plausible, wherever messages are decoded."""
+import contextlib
 import json
 import time
 
@@ -55,7 +56,8 @@ def test_readings_of_one_second_are_stored_once_each_on_any_node(make_cluster):
     for node, values in (first, [1]), (other, [1, 2]):  # So many series are read with one query of their table.
         with Client(port(node)) as client:
             assert not any(client.publish_all(
-                (f"many/{at}", json.dumps({"ts": second, "n": value})) for value in values for at in range(50)))
+                ((f"many/{at}", json.dumps({"ts": second, "n": value})) for value in values for at in range(50)),
+                window=1))
     assert sorted(readings(site, "many", second)) == [("n=1", 0)] * 50 + [("n=2", 1)] * 50
 
     with Client(port(first)) as client:
@@ -63,6 +65,39 @@ def test_readings_of_one_second_are_stored_once_each_on_any_node(make_cluster):
     (fields, later), = readings(site, "lab", second)
     assert fields == "temp=1,timestamp=691200000" and later > 0
     wait_until(lambda: "their own was not plausible: 1\n" in site.run("mqtt", "status").stdout, "it is not counted")
+
+
+def test_a_gateway_and_many_devices_resend_after_their_node_is_killed(make_cluster):
+    site = make_cluster(shards=2)
+    for node in site.nodes:
+        node.config.write_text(node.config.read_text() + f"mqtt: {{port: {port(node)}}}\n")
+    site.start()
+    first, other, third = site.nodes
+    second, series, devices = int(time.time()) - 5, 2000, 100
+
+    def messages(numbers, *values):
+        return [(f"plant/(\u00e4|{at}.*)", json.dumps({"ts": second * 1000 + 1, "n": at * 10 + value}))
+                for value in values for at in numbers]
+
+    with Client(port(first)) as gateway:
+        assert not any(gateway.publish_all(messages(range(series), 0)))
+        gateway.start(messages(range(series), 1))
+        gateway.ack()
+        first.kill()
+    first.start()
+    site.wait_ready()
+
+    before = other.metric("millrace_query_seconds_count")
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(Client(port(third), client_id=f"d{at}")) for at in range(devices)]
+        for at, client in enumerate(clients):
+            client.start(messages([at], 1, 2), duplicate=True)
+        with Client(port(other)) as gateway:
+            assert not any(gateway.publish_all(messages(range(devices, series), 1, 2)))
+        assert not any(client.ack().reason for client in clients * 2)
+    assert 0 < other.metric("millrace_query_seconds_count") - before < series / 10
+    assert sorted(readings(site, "plant", second)) == sorted(
+        (f"n={at * 10 + value}", 1000 + value) for at in range(series) for value in range(3))
 
 
 def test_the_last_row_is_the_last_state_even_if_it_returns_or_is_a_will(make_cluster):

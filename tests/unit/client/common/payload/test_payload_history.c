@@ -57,8 +57,8 @@ Test(payload_history, a_long_message_chains_the_reads_of_its_series)
     history = payload_history_new(&store.source, &row, PAYLOAD_TIES_UNKNOWN);
     payload_history_look_ahead(history, &row);
     for (const struct payload_history *each = history; each != NULL; each = each->next)
-        cr_assert_eq(strtoul(each->query.where[0].value, NULL, 10), count++);
-    cr_assert_eq(count, 11);
+        cr_assert_eq(strtoul(each->where[0].value, NULL, 10), count++);
+    cr_assert_eq(count, 256);
     payload_history_free(history);
 }
 

@@ -19,21 +19,16 @@ TestSuite(payload_survey, .init = store_open, .fini = stop);
 /* Whether a survey serves the read for a row, after running one if it is due. */
 static bool is_served(const char *topic, int second, enum payload_ties_verdict verdict)
 {
-    struct payload_history_row row = {rig.payload, 0, {"db", 2}, rig.arrival_ns, &rig.row};
+    struct payload_history *history = history_at(topic, second, verdict);
     struct payload_survey *survey = NULL;
-    struct payload_history *history;
     const struct columns *columns;
     struct query query;
-    char text[64];
     bool served;
 
-    (void)snprintf(text, sizeof text, "{\"ts\":%" PRId64 ",\"a\":1}", T / SECOND + second);
-    cr_assert_eq(decode_bytes(topic, slice_from_text(text)), PAYLOAD_ROWS);
-    payload_row(rig.payload, 0, rig.arrival_ns, &rig.row);
-    history = payload_history_new(&store.source, &row, verdict);
     if (!(served = payload_surveys_serve(&surveys, history)))
-        survey = payload_surveys_count(&surveys, history, 0, &query);
+        survey = payload_surveys_count(&surveys, history, 0);
     if (survey != NULL) {
+        payload_survey_query(history, &query);
         cr_assert_eq(read_store(NULL, &query, &columns), ERR_OK);
         payload_survey_add(survey, columns);
         payload_survey_end(survey, !is_failing);

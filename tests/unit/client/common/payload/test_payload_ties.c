@@ -106,6 +106,34 @@ Test(payload_ties, a_full_millisecond_loses_nothing)
     }
 }
 
+Test(payload_ties, memory_follows_the_series_up_to_the_limit)
+{
+    enum { SERIES = 20000, ROUNDS = 10 };
+
+    (void)send_at("t", 0, "\"a\":1");
+    for (size_t limit = 1 << 20; limit <= 1 << 30; limit <<= 10) {
+        struct payload_ties_source source = payload_ties_begin(payload_ties_new(limit), 0);
+        uint32_t placed = 0, known = 0;
+
+        cr_assert_eq(payload_ties_bytes(source.ties), 0);
+        for (uint32_t i = 0; i < SERIES * ROUNDS; i++) {
+            uint64_t series = key_hash(&(uint32_t){i % SERIES}, sizeof i);
+
+            rig.row.time_ns = T + i * SECOND;
+            placed +=
+                payload_ties_place(&source, series, INT64_MAX, &rig.row) == PAYLOAD_TIES_PLACED;
+        }
+        cr_assert_eq(placed, SERIES * ROUNDS);
+        cr_assert_lt(payload_ties_bytes(source.ties), limit == 1 << 20 ? limit + 4096 : 9 << 20);
+        for (uint32_t i = 0; i < SERIES; i++)
+            known +=
+                payload_ties_check(&source, key_hash(&i, sizeof i), INT64_MAX,
+                                   T + (SERIES * (ROUNDS - 1) + i) * SECOND) == PAYLOAD_TIES_PLACED;
+        cr_assert_eq(known == SERIES, limit == 1 << 30);
+        payload_ties_free(source.ties);
+    }
+}
+
 /* ---- Two nodes ----------------------------------------------------------------------------- */
 
 static struct payload_ties_source waiting; /* That of the node whose turn it is not. */

@@ -10,6 +10,8 @@
 
 struct query_run {
     struct query_sink sink; /* Zeroed: it has ended. */
+    unsigned series;        /* How many values its first condition lists. */
+    bool is_cut;            /* The test sets it: the page ends early. */
 };
 
 static struct query_run queries[256];
@@ -21,8 +23,10 @@ static inline void end_query(struct query_run *run, enum err code)
     struct query_sink sink = run->sink;
 
     run->sink = (struct query_sink){0};
-    sink.end(sink.ctx, &(struct message_query_end){
-                           .code = code, .text = {"why", 3}, .next.series = QUERY_PLACE_END});
+    sink.end(sink.ctx,
+             &(struct message_query_end){.code = code,
+                                         .text = {"why", 3},
+                                         .next.series = run->is_cut ? 0 : QUERY_PLACE_END});
 }
 
 enum err query_start(struct worker *of, struct message_query *message,
@@ -32,8 +36,11 @@ enum err query_start(struct worker *of, struct message_query *message,
 
     (void)of;
     CHECK(message->query.page.on || message->query.limit > 0); /* One shard, or a survey. */
+    CHECK(message->query.consistency == QUERY_LINEARIZABLE);
+    *run = (struct query_run){.sink = *sink, .series = message->query.where_count > 0};
+    for (const char *at = message->query.where->value; run->series > 0 && *at != '\0'; at++)
+        run->series += *at == '|';
     message_query_fini(message);
-    run->sink = *sink;
     *ret_run = holds_queries ? run : NULL;
     if (!holds_queries)
         end_query(run, ERR_OK);

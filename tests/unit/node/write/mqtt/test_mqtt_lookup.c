@@ -3,6 +3,7 @@
  */
 #include "client/common/payload/payload_survey.h"
 #include "node/query/executor/database_list.h"
+#include "node/worker/memory.h"
 #include "node/write/mqtt/mqtt_inbox.h"
 #include "tests/unit/node/write/ingest/ingest_fake.h"
 #include "tests/unit/node/write/mqtt/lookup_fake.h"
@@ -96,6 +97,18 @@ Test(mqtt_lookup, a_message_is_finished_after_its_lookup_and_all_its_rows)
     cr_assert(query_count == 1 && inboxes->finished == 2 && rows() == 3);
 }
 
+Test(mqtt_lookup, ties_count_toward_their_budget_once_there_are_any)
+{
+    uint64_t before = memory_used(BUDGET_SERIES_CACHE);
+
+    mqtt_lookups_tick(context.lookups);
+    cr_assert_eq(memory_used(BUDGET_SERIES_CACHE), before);
+    publish(0, "t", "{\"ts\":1799999000,\"x\":1}");
+    before = memory_used(BUDGET_SERIES_CACHE);
+    mqtt_lookups_tick(context.lookups);
+    cr_assert_gt(memory_used(BUDGET_SERIES_CACHE), before);
+}
+
 Test(mqtt_lookup, lookups_take_turns_and_may_be_dropped)
 {
     for (unsigned i = 0; i < INBOXES; i++)
@@ -124,45 +137,6 @@ Test(mqtt_lookup, a_busy_shard_delays_a_row_but_does_not_block_it)
     cr_assert(rows() == 1 && inboxes->finished == 1);
 }
 
-static void publish_series(unsigned count)
-{
-    for (unsigned i = 0; i < count; i++) {
-        char topic[16];
-
-        (void)snprintf(topic, sizeof topic, "t/%u", i);
-        publish(0, topic, "{\"ts\":1799999000,\"x\":1}");
-    }
-}
-
-Test(mqtt_lookup, many_series_of_a_table_take_one_survey)
-{
-    holds_queries = false;
-    publish_series(200);
-    commit();
-    cr_assert(query_count == PAYLOAD_SURVEY_AFTER + 1 && rows() == 200);
-}
-
-Test(mqtt_lookup, a_survey_may_fail_or_be_dropped)
-{
-    for (unsigned round = 0; round < 2; round++) {
-        publish_series(PAYLOAD_SURVEY_AFTER + 1);
-        for (unsigned i = 0; i < PAYLOAD_SURVEY_AFTER; i++) {
-            end_query(&queries[query_count - 1], ERR_OK);
-            if (queries[query_count - 1].sink.end == NULL) /* The row waits for its types. */
-                commit();
-        }
-        if (round == 0) {
-            mqtt_inbox_fini(inboxes);
-            *inboxes = inboxes[1];
-        }
-    }
-    end_query(&queries[query_count - 1], ERR_LIMIT);
-    cr_assert_eq(query_count, 2 * (PAYLOAD_SURVEY_AFTER + 1) + 1, "the series is read alone");
-    end_query(&queries[query_count - 1], ERR_OK);
-    commit();
-    cr_assert_eq(inboxes->finished, PAYLOAD_SURVEY_AFTER + 1);
-}
-
 Test(mqtt_lookup, forgotten_rows_are_committed_before_they_are_read)
 {
     holds_queries = false;
@@ -178,4 +152,179 @@ Test(mqtt_lookup, forgotten_rows_are_committed_before_they_are_read)
     cr_assert_eq(query_count, 1);
     commit();
     cr_assert(query_count == 2 && inboxes->finished == 1001);
+}
+
+/* ---- Batches ------------------------------------------------------------------------------- */
+
+/* Add a message for a series of the table t, without running the inbox. */
+static void add_series(unsigned at, unsigned series)
+{
+    struct mqtt_publish message = {.payload = slice_from_text("{\"ts\":1799999000,\"x\":1}")};
+    char topic[16];
+
+    (void)snprintf(topic, sizeof topic, "t/%u", series);
+    message.topic = slice_from_text(topic);
+    cr_assert(mqtt_inbox_add(&inboxes[at], &message, MQTT_INBOX_MESSAGE));
+}
+
+static void publish_series(unsigned at, unsigned series)
+{
+    add_series(at, series);
+    mqtt_inbox_run(&inboxes[at]);
+}
+
+/* End all queries, including those that start meanwhile. Returns how many series they have read. */
+static unsigned end_all(void)
+{
+    unsigned series = 0;
+
+    for (unsigned i = 0; i < query_count; i++) {
+        if (queries[i].sink.end != NULL) {
+            series += queries[i].series;
+            end_query(&queries[i], ERR_OK);
+            commit();
+        }
+    }
+    return series;
+}
+
+/* Make inboxes 1 to 3 wait for query 1, which is a batch of the series t/1 to t/3. */
+static void start_batch(void)
+{
+    node.shards = 1;
+    for (unsigned i = 0; i <= 3; i++)
+        publish_series(i, i);
+    node.shards = SHARDS;
+    end_query(&queries[0], ERR_OK);
+    commit();
+    cr_assert(query_count == 2 && queries[1].series == 3 && rows() == 1);
+}
+
+static void respond_with_row(const struct query_run *run, const char *topic)
+{
+    struct columns columns = {0};
+    struct bytes bytes = {0};
+    struct buf *buf;
+    uint32_t at;
+
+    cr_assert_eq(columns_column(&columns, slice_from_text("time"), COLUMN_TIME, FIELD_INT, &at),
+                 ERR_OK);
+    cr_assert_eq(columns_column(&columns, slice_from_text("topic"), COLUMN_TAG, FIELD_STRING, &at),
+                 ERR_OK);
+    cr_assert_eq(columns_row(&columns), ERR_OK);
+    columns_set(&columns, 0, 1799999000 * (uint64_t)NS_PER_S);
+    cr_assert_eq(columns_set_string(&columns, at, topic, strlen(topic)), ERR_OK);
+    columns_encode(&columns, &bytes);
+    buf = buf_from(&bytes);
+    run->sink.batch(run->sink.ctx, buf);
+    buf_unref(buf);
+    bytes_fini(&bytes);
+    columns_fini(&columns);
+}
+
+Test(mqtt_lookup, connections_share_the_next_query_of_their_shard)
+{
+    for (unsigned i = 0; i < INBOXES; i++)
+        publish_series(i, i);
+    cr_assert_eq(end_all(), INBOXES);
+    cr_assert(query_count <= 2 * SHARDS && rows() == INBOXES);
+}
+
+Test(mqtt_lookup, a_query_that_began_before_a_message_does_not_serve_it)
+{
+    publish_series(0, 7);
+    publish_series(1, 7);
+    end_query(&queries[0], ERR_OK);
+    commit();
+    cr_assert(query_count == 2 && inboxes[0].finished == 1 && inboxes[1].finished == 0);
+}
+
+Test(mqtt_lookup, the_queued_messages_of_a_connection_share_queries)
+{
+    for (unsigned i = 0; i < 1000; i++)
+        add_series(0, i % 500);
+    mqtt_inbox_run(inboxes);
+    cr_assert_eq(end_all(), 500);
+    cr_assert(query_count == SHARDS && rows() == 1000);
+}
+
+Test(mqtt_lookup, reads_that_found_no_leader_are_repeated_together)
+{
+    for (unsigned i = 0; i < 200; i++)
+        add_series(0, i);
+    mqtt_inbox_run(inboxes);
+    for (unsigned i = 0; i < SHARDS; i++)
+        end_query(&queries[i], ERR_UNAVAILABLE);
+    retry_after(100);
+    end_query(&queries[2 * SHARDS - 1], ERR_UNAVAILABLE); /* This one lacks the first read. */
+    cr_assert_eq(end_all(), 200);
+    cr_assert(query_count == 2 * SHARDS + 1 && rows() == 200);
+}
+
+Test(mqtt_lookup, a_batch_runs_while_any_connection_waits_for_it)
+{
+    start_batch();
+    mqtt_inbox_fini(&inboxes[1]);
+    mqtt_inbox_fini(&inboxes[3]);
+    respond_with_row(&queries[1], "t/1");
+    cr_assert(end_all() == 3 && inboxes[2].finished == 1);
+}
+
+Test(mqtt_lookup, a_batch_that_fails_makes_no_connection_guess)
+{
+    start_batch();
+    end_query(&queries[1], ERR_INVALID);
+    commit();
+    cr_assert(query_count == 2 + 3 && rows() == 1);
+    cr_assert(end_all() == 3 && rows() == 4);
+}
+
+Test(mqtt_lookup, a_full_page_serves_only_its_complete_series)
+{
+    start_batch();
+    respond_with_row(&queries[1], "t/2");
+    for (unsigned i = 1; i <= 2; i++) {
+        respond_with_row(&queries[i], "t/3");
+        queries[i].is_cut = true;
+        end_query(&queries[i], ERR_OK);
+        commit();
+        cr_assert(inboxes[2].finished == 1 && rows() == 2);
+    }
+    cr_assert(queries[2].series == 2 && query_count == 3 + 2);
+    cr_assert(end_all() == 2 && rows() == 4);
+}
+
+/* ---- Surveys ------------------------------------------------------------------------------- */
+
+static void publish_one_by_one(unsigned count)
+{
+    holds_queries = false;
+    for (unsigned i = 0; i < count; i++) {
+        publish_series(0, i);
+        commit();
+    }
+    holds_queries = true;
+}
+
+Test(mqtt_lookup, many_series_of_a_table_take_one_survey)
+{
+    publish_one_by_one(200);
+    cr_assert(query_count == PAYLOAD_SURVEY_AFTER + 1 && rows() == 200);
+}
+
+Test(mqtt_lookup, a_survey_may_fail_or_be_dropped)
+{
+    for (unsigned round = 0; round < 2; round++) {
+        publish_one_by_one(PAYLOAD_SURVEY_AFTER);
+        publish_series(0, PAYLOAD_SURVEY_AFTER);
+        if (round == 0) {
+            mqtt_inbox_fini(inboxes);
+            *inboxes = inboxes[1];
+        }
+    }
+    end_query(&queries[query_count - 1], ERR_LIMIT);
+    cr_assert_eq(query_count, 2 * (PAYLOAD_SURVEY_AFTER + 1) + 1, "the series is read alone");
+    end_query(&queries[query_count - 1], ERR_OK);
+    commit();
+    cr_assert_eq(inboxes->finished, PAYLOAD_SURVEY_AFTER + 1);
 }
