@@ -15,6 +15,7 @@
 enum { ALARM_S = 240, THREADS = 3, GREETINGS = 150 };
 
 static struct tls *tls;
+static struct tls_keys *anonymous; /* Of a client that gets session tickets. */
 static atomic_int running;
 
 static void must(enum err err)
@@ -42,11 +43,12 @@ static void *greet(void *arg)
     for (int i = 0; i < GREETINGS; i++) {
         struct tls_stream client, server;
         struct tls_keys *newest;
-        bool knows_server = false, knows_client = false;
+        bool knows_server = false, knows_client = false, is_node = i % 2 == 0;
 
         tls_look(tls);
-        must(tls_stream_open(&client, tls_take(tls), TLS_TO_NODE));
-        must(tls_stream_open(&server, tls_take(tls), TLS_FROM_NODE));
+        must(tls_stream_open(&client, is_node ? tls_take(tls) : tls_keys_ref(anonymous),
+                             TLS_TO_NODE));
+        must(tls_stream_open(&server, tls_take(tls), is_node ? TLS_FROM_NODE : TLS_FROM_WEB));
         must(tls_stream_greet(&client, &knows_server));
         while (!knows_server || !knows_client) {
             pass(&client, &server, &knows_client);
@@ -73,6 +75,7 @@ int main(void)
     certs_make("leaf n1 ca spiffe://a.example/site/s/node/1");
     options.files = (struct tls_files){certs_path("n1.crt"), certs_path("n1.key"),
                                        certs_path("ca.crt"), NULL, NULL};
+    must(tls_keys_load(&(struct tls_files){.ca = options.files.ca}, &anonymous));
     must(tls_new(&options, &tls));
     atomic_store(&running, THREADS);
     for (int i = 0; i < THREADS; i++) {
@@ -84,6 +87,7 @@ int main(void)
     for (int i = 0; i < THREADS; i++)
         (void)pthread_join(threads[i], NULL);
     tls_free(tls);
+    tls_keys_unref(anonymous);
     certs_close();
     printf("%d greetings, keys read %u times\n", THREADS * GREETINGS, reloads);
     return reloads > 0 ? EXIT_SUCCESS : EXIT_FAILURE;

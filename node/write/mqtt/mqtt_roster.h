@@ -10,8 +10,9 @@
  *           client's limit for connections. So a stale connection never locks its device out.
  * PARKED    The entry of a will outlasts its connection, to learn whether the client comes back. It
  *           counts toward no limit.
- * Memory    Entries are embedded by their owners. Identifiers are compared by a 64-bit hash.
- * Thread    The worker of the entry. One lock guards all entries; no message takes it.
+ * Memory    Entries are embedded by their owners. Identifiers are compared by a 64-bit hash. The
+ *           tables grow by at most two pointers for each entry, and never shrink.
+ * Thread    The worker of the entry. Identifiers are spread over 64 locks; no message takes one.
  */
 #ifndef NODE_WRITE_MQTT_MQTT_ROSTER_H
 #define NODE_WRITE_MQTT_MQTT_ROSTER_H
@@ -34,7 +35,8 @@ struct mqtt_roster_entry {
  *
  * count_max  how many sessions may be current
  * ret_older  the worker of the session that this one replaces; NULL: there is none
- * Errors     ERR_LIMIT: `count_max` is reached; ERR_BUSY: the client's limit for connections is.
+ * Errors     ERR_LIMIT: `count_max` is reached; ERR_BUSY: the client's limit for connections is;
+ *            ERR_NO_MEMORY.
  */
 MUST_CHECK enum err mqtt_roster_join(struct mqtt_roster_entry *entry, struct worker *worker,
                                      const struct access_key *key, struct slice identifier,

@@ -23,9 +23,6 @@ enum {
     LINGER_MS = 1000,
     PROBE_AFTER_S = 60,
     IDS = UINT16_MAX + 1,
-    /* Visiting a session misses the cache, so many sessions are visited less often. */
-    SESSIONS_A_MS = 16,
-    WALK_MS_MAX = 1000,
     /* The node's count of bytes in flight may be off by this part of its limit, for one tick. */
     SLACK_PARTS = 64,
     /* Layouts may take this part of the series cache's budget again, unless memory is ample. */
@@ -38,8 +35,8 @@ struct mqtt_sessions {
     struct mqtt_tally tally;
     struct mqtt_session *first; /* The newest. */
     struct mqtt_session *due;
-    uint64_t decode_counted;    /* What context.payload holds of the budget for ingest. */
-    uint64_t walk_ms;           /* When all sessions are visited again. */
+    uint64_t decode_counted; /* What context.payload holds of the budget for ingest. */
+    struct timer_wheel ticks;
     uint8_t buffer[READ_BYTES]; /* All sessions share it, since input is used at once. */
 };
 
@@ -72,11 +69,18 @@ static bool is_open(const struct mqtt_session *session)
     return session->state.now == MQTT_SESSION_OPEN;
 }
 
+/* Include the session in the next tick. */
+static void wake(struct mqtt_session *session)
+{
+    timer_wheel_set(&session->all->ticks, &session->timer, 0);
+}
+
 /* Have step() called at the end of this turn. */
 static void make_due(struct mqtt_session *session)
 {
     if (session->due_link != NULL)
         return;
+    wake(session);
     session->next_due = session->all->due;
     session->due_link = &session->all->due;
     if (session->next_due != NULL)
@@ -171,6 +175,7 @@ static void closed(struct conn *conn)
     char *why = session->why;
 
     leave_due(session);
+    list_remove(&session->timer.link);
     *session->link = session->next;
     if (session->next != NULL)
         session->next->link = session->link;
@@ -560,6 +565,7 @@ static void read_bytes(struct conn *conn, const uint8_t *data, size_t size)
     if (!is_open(session))
         return;
     session->heard_ms = worker_now_ms();
+    wake(session);
     take_bytes(session, data, size);
     mqtt_inbox_run(&session->inbox);
     update_reading(session);
@@ -587,6 +593,31 @@ static void tick_session(struct mqtt_session *session, uint64_t now_ms)
         mqtt_session_end(session, MQTT_FAILED, "a large packet took longer than limits.idle");
     else if (session->events->tick != NULL)
         session->events->tick(session, now_ms);
+}
+
+/* Whether the session waits for nothing but the peer's next packet. */
+static bool is_idle(const struct mqtt_session *session)
+{
+    return is_open(session) && session->conn.reading && session->due_link == NULL &&
+           session->conn.queued_bytes == 0 && session->rest.size == 0 &&
+           mqtt_inbox_is_empty(&session->inbox);
+}
+
+static void timer_expired(struct wheel_timer *timer, uint64_t now_ms)
+{
+    struct mqtt_session *session = CONTAINER_OF(timer, struct mqtt_session, timer);
+    uint64_t due_ms = 0;
+
+    session->sleep_until_ms = 0;
+    tick_session(session, now_ms);
+    if (is_idle(session)) {
+        session->out_ms = 0;
+        due_ms = session->sleep_until_ms;
+    }
+    if (session->inbox.sparkplug != NULL && session->inbox.edge.tick_ms < due_ms)
+        due_ms = session->inbox.edge.tick_ms;
+    if (due_ms != UINT64_MAX)
+        timer_wheel_set(&session->all->ticks, timer, due_ms);
 }
 
 /* ---- All sessions of a worker -------------------------------------------------------------- */
@@ -620,19 +651,11 @@ static void limit_layouts(struct mqtt_sessions *all)
 static void tick(struct part *part, uint64_t now_ms)
 {
     struct mqtt_sessions *all = all_of(part);
-    uint32_t count = 0;
 
     mqtt_lookups_tick(all->context.lookups);
     mqtt_tally_flush(&all->tally, all->context.worker->node);
     limit_layouts(all);
-    if (now_ms < all->walk_ms)
-        return;
-    for (struct mqtt_session *session = all->first; session != NULL; session = session->next) {
-        tick_session(session, now_ms);
-        count++;
-    }
-    count /= SESSIONS_A_MS;
-    all->walk_ms = now_ms + (count < WALK_MS_MAX ? count : WALK_MS_MAX);
+    timer_wheel_run(&all->ticks, now_ms, timer_expired);
 }
 
 static void drain(struct part *part)
@@ -720,6 +743,7 @@ enum err mqtt_session_open_all(struct worker *worker)
     limit_layouts(all);
     all->tally.slack = (int64_t)(worker->node->options.limits.inflight_bytes / SLACK_PARTS /
                                  worker->node->worker_count);
+    timer_wheel_init(&all->ticks);
     part_add(&worker->parts, &all->part, &ops);
     return ERR_OK;
 }

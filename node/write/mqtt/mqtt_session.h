@@ -30,6 +30,7 @@
 #include "client/common/net/conn.h"
 #include "node/write/mqtt/mqtt_inbox.h"
 #include "storage/base/sm.h"
+#include "storage/base/timer_wheel.h"
 
 struct mqtt_session;
 struct mqtt_sessions;
@@ -39,7 +40,7 @@ struct mqtt_session_events {
     /* A packet for the owner; until `version` is set, that is every packet. An error ends the
      * session as a protocol error, unless the owner has ended it. */
     enum err (*packet)(struct mqtt_session *session, const struct mqtt_packet *packet);
-    /* Every 100 ms, or up to every second with many sessions, the newest first. May be NULL. */
+    /* Every 100 ms, unless it sets `sleep_until_ms`. May be NULL. */
     void (*tick)(struct mqtt_session *session, uint64_t now_ms);
     /* Whether a message is to be stored. Otherwise it is only acknowledged. May be NULL. */
     bool (*wants)(struct mqtt_session *session, struct slice topic);
@@ -69,6 +70,8 @@ struct mqtt_session {
     bool is_terse;           /* Set by the owner: the peer accepts only small packets. */
     /* When bytes last arrived, or the session last chose not to read (worker_now_ms()). */
     uint64_t heard_ms;
+    /* `tick` may set this: unless there is traffic, the owner needs no tick before that time. */
+    uint64_t sleep_until_ms;
     struct sm state;
     uint8_t reason; /* enum mqtt_reason: why it has ended. */
 
@@ -76,6 +79,7 @@ struct mqtt_session {
     const struct mqtt_session_events *events;
     struct mqtt_sessions *all;
     struct mqtt_session *next, **link;
+    struct wheel_timer timer;                  /* For its next tick. */
     struct mqtt_session *next_due, **due_link; /* In the list of those with work in this turn. */
     bool is_shut;                              /* The peer was told that no more bytes will come. */
     bool peer_is_done;                         /* No more bytes will come. */

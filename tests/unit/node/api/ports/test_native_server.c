@@ -31,7 +31,7 @@
 #include "tests/support/port.h"
 
 enum { TURNS_MAX = 100000, TURN_US = 50, HELD_MAX = 64, HELLO_MAX = 4096 };
-enum { HELLO_LATE_MS = 31000, REVOKED_MS = 6000 };
+enum { HELLO_LATE_MS = 31000, HURRIED_MS = 6000 };
 
 /* ---- What native_server.c calls ------------------------------------------------------------ */
 
@@ -808,6 +808,19 @@ Test(native, a_hello_earns_a_stranger_neither_room_nor_time)
     close_port();
 }
 
+Test(native, hurries_a_stranger_only_when_the_node_is_full)
+{
+    open_as_stranger();
+    parts_tick(&worker.parts, now_ms += HURRIED_MS);
+    ask(FRAME_AUTH, 2, "c", 1);
+    expect_error(2, ERR_UNAVAILABLE);
+    node.connections += node.options.limits.connections;
+    parts_tick(&worker.parts, ++now_ms);
+    node.connections -= node.options.limits.connections;
+    expect_end();
+    close_port();
+}
+
 Test(native, denies_a_token_only_when_it_knows_all)
 {
     open_as_stranger();
@@ -843,7 +856,7 @@ Test(native, keeps_a_connection_until_its_client_is_dropped)
         access_apply(&worker.access, &(struct access_order){.op = ACCESS_DROP, .name = {"b", 1}}),
         ERR_OK);
     worker.access_changes++;
-    parts_tick(&worker.parts, now_ms += REVOKED_MS);
+    parts_tick(&worker.parts, now_ms += HURRIED_MS);
     expect_end();
     cr_assert_eq(atomic_load(&node.allowances[1].connections), 0);
     close_port();

@@ -792,6 +792,40 @@ Test(mqtt_session, a_will_is_stored_unless_its_client_has_left_or_is_back, .init
     stop();
 }
 
+static unsigned ticks;
+
+static void sleep_for_a_minute(struct mqtt_session *session, uint64_t tick_ms)
+{
+    session->sleep_until_ms = tick_ms + 60000;
+    ticks++;
+}
+
+static void ignore_closed(struct mqtt_session *session, const char *why)
+{
+    (void)session, (void)why;
+}
+
+Test(mqtt_session, ticks_skip_an_idle_session_until_its_deadline_or_traffic, .init = start)
+{
+    static const struct mqtt_session_events events = {.tick = sleep_for_a_minute,
+                                                      .closed = ignore_closed};
+    static struct mqtt_session session;
+
+    fake_connecting = &peer;
+    mqtt_session_init(&session, &worker, &events);
+    mqtt_session_start(&session);
+    turn();
+    for (unsigned i = 0; i < 50; i++)
+        pass(1000);
+    cr_assert_eq(ticks, 1);
+    pass(11000);
+    cr_assert_eq(ticks, 2);
+    bytes_put_u8(&out, MQTT_CONNECT << 4);
+    send_out(SIZE_MAX);
+    cr_assert_eq(ticks, 3);
+    stop();
+}
+
 Test(mqtt_session, a_crowded_port_gives_less_time_for_connect, .init = start)
 {
     struct fake_peer others[8] = {0};
