@@ -68,12 +68,12 @@ struct mqtt_session {
     struct mqtt_inbox inbox; /* The owner sets `database`, `key` and `name`. */
     uint8_t version;         /* enum mqtt_version. The owner sets it once the handshake succeeds. */
     bool is_terse;           /* Set by the owner: the peer accepts only small packets. */
+    uint8_t reason;          /* enum mqtt_reason: why it has ended. */
     /* When bytes last arrived, or the session last chose not to read (worker_now_ms()). */
     uint64_t heard_ms;
     /* `tick` may set this: unless there is traffic, the owner needs no tick before that time. */
     uint64_t sleep_until_ms;
     struct sm state;
-    uint8_t reason; /* enum mqtt_reason: why it has ended. */
 
     /* The rest is private. */
     const struct mqtt_session_events *events;
@@ -84,10 +84,10 @@ struct mqtt_session {
     bool is_shut;                              /* The peer was told that no more bytes will come. */
     bool peer_is_done;                         /* No more bytes will come. */
     bool is_broken;                            /* No more bytes can be written. */
-    char *why;                                 /* Owned; may be NULL. */
-    struct bytes rest;                         /* Owned: the start of a packet. */
+    uint32_t skip;     /* Bytes of an oversized packet that are still to come. */
+    char *why;         /* Owned; may be NULL. */
+    struct bytes rest; /* Owned: the start of a packet. */
     uint64_t rest_counted, rest_ms;
-    uint32_t skip;       /* Bytes of an oversized packet that are still to come. */
     struct bytes out;    /* Owned: what this turn has produced. */
     uint64_t out_ms;     /* Since when it waits for the peer to read, or to close. */
     uint8_t *unreleased; /* Owned: a bit for each QoS 2 identifier in use; NULL: none is. */
