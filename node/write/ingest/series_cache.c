@@ -301,6 +301,7 @@ static inline struct cached_series *find_in_turn(const struct series_cache *cach
     if (index + 2 * FETCH_AHEAD < chunk->count) {
         __builtin_prefetch(&chunk->entries[index + 2 * FETCH_AHEAD]);
         __builtin_prefetch(chunk->entries[index + FETCH_AHEAD].head);
+        __builtin_prefetch(cached_series_key(&chunk->entries[index + FETCH_AHEAD]));
     }
     return series_at(cache, at, database);
 }

@@ -179,6 +179,33 @@ Test(ingest_row, a_series_is_in_its_block_once_however_its_tags_are_written)
     close_ingest();
 }
 
+Test(ingest_row, a_block_ends_when_one_of_its_series_is_evicted)
+{
+    struct ingest_request *request;
+    uint32_t rows = 0, count = 2;
+
+    open_ingest();
+    answer_at_once = true;
+    request = begin(false);
+    give(request, "t v=0i 0\n", false);
+    turn();
+    give(request, "t v=1i 1\n", false);
+    cr_assert(series_cache_limit(&ingest->cache, 0));
+    for (; ingest->cache.overflows == 0; count++) {
+        char line[64];
+
+        (void)snprintf(line, sizeof line, "t,k=%u v=%ui %u\n", count, count, count);
+        give(request, line, false);
+    }
+    for (uint32_t i = 0; i < SHARDS; i++)
+        rows += block_builder_rows(ingest->senders[i].builder);
+    cr_assert_eq(rows, 1, "otherwise the next row of an evicted series would list it twice");
+    give(request, "", true);
+    settle();
+    expect_stored(0, count);
+    close_ingest();
+}
+
 /* Give one row to each of 100 series in each of the tables "a" and "b", in runs of ten. */
 static void give_round(struct ingest_request *request, unsigned round)
 {
