@@ -2,9 +2,9 @@
  * cache_share.h - divides the budget for series among the caches of a node's workers.
  *
  * Connections are not spread evenly: a single agent may send all series to one worker. So a cache
- * may take whatever the others leave. Once the budget is used up, each is only entitled to its part:
+ * may take whatever the others leave. Once the budget is used up, each is entitled to one part:
  *
- *     | a quarter, for all caches equally | the rest, for those that overflowed in the last minute |
+ *     | a quarter, for all equally | the rest, for those that overflowed in the last minute |
  *
  * A cache that is larger shrinks as the others grow. The last eighth of the budget is kept for that
  * exchange, so that the sum stays within the budget until the larger cache's worker has its turn.

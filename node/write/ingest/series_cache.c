@@ -479,6 +479,7 @@ enum err series_cache_add(struct series_cache *cache, struct slice database, str
         err = find_table(cache, key, table_key_size, &found);
     if (err != ERR_OK)
         return err;
+    CHECK(found != NULL);
     entry = append_entry(cache, head, (struct slice){key, key_size}, found);
     entry->shard = key_shard(by_key, shards);
     *ret_series = index_entry(cache, entry, by_head, by_key);

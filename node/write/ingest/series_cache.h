@@ -18,10 +18,10 @@
  *           clears out series that have ended (ADR 157). A table leaves with its last series.
  * IN USE    The owner says which series are in use, such as those in an unfinished block. Eviction
  *           avoids them. If one is removed nevertheless, `generation` changes.
- * Memory    About bytes_max, which is checked for each new chunk. A pointer from the cache is valid until the
- *           next series_cache_add(), series_cache_limit() or series_cache_follow(). To refer to a
- *           series for longer, keep its tag. While the tag is found, the series, its table and the
- *           names of its fields have not moved.
+ * Memory    About bytes_max, which is checked for each new chunk. A pointer from the cache is valid
+ *           until the next series_cache_add(), series_cache_limit() or series_cache_follow(). To
+ *           refer to a series for longer, keep its tag. While the tag is found, the series, its
+ *           table and the names of its fields have not moved.
  * Thread    The worker's.
  */
 #ifndef NODE_WRITE_INGEST_SERIES_CACHE_H
@@ -50,7 +50,7 @@ struct cached_table {
 };
 
 struct cached_series {
-    /* Identifies the series: the serial number of a chunk, and the place of the series' first entry.
+    /* Identifies the series: the serial number of a chunk, and the place of its first entry.
      * It is never 0, and is not used again after an eviction. */
     uint64_t tag;
     char *head; /* In the entry's chunk, where the key follows it. */
