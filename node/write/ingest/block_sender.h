@@ -12,9 +12,9 @@
  *                for BLOCK_SENDER_WAVE_MS at most. A wave shares its writes to each link and its
  *                syncs on each node.
  * GATHERING      Small blocks of each worker would multiply the commits. So a worker passes such
- *                rows as a *batch* to the worker that owns the shard, which copies them into its own
- *                builder. Large blocks, and rows of series without an id, are sent directly. A sender
- *                never has a batch and blocks in flight together, so its rows stay in order.
+ *                rows as a *batch* to the worker that owns the shard, which copies them into its
+ *                builder. Large blocks, and rows of series without an id, are sent directly. A
+ *                sender never has both in flight, so its rows stay in order.
  * QUIET WRITERS  A small block waits while all its requests allow that (quiet_writers.h).
  * BODIES         Rows wait for the rest of their request's body, for BLOCK_SENDER_BODY_MS at most,
  *                unless a complete request has rows in the same builder.
