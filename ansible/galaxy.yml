@@ -1,7 +1,7 @@
 ---
 namespace: millrace
 name: edge
-version: 2.4.0
+version: 2.4.1
 readme: README.md
 authors:
   - The Millrace maintainers

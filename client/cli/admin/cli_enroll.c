@@ -9,6 +9,7 @@
 #include "client/cli/read/name_list.h"
 #include "client/common/net/token.h"
 #include "client/lib/client_access.h"
+#include "storage/base/check.h"
 
 #define COMMAND "role"
 
@@ -157,6 +158,7 @@ static int enroll_names(struct enrollment *job, FILE *out)
 {
     int code;
 
+    CHECK(job->names.count > 0);
     job->devices = calloc(job->names.count, sizeof *job->devices);
     if (job->devices == NULL)
         return cli_error(COMMAND, CLI_FAILED, "no memory for %u clients", job->names.count);

@@ -20,8 +20,8 @@ Test(name_list, reads_lists_as_editors_and_spreadsheets_save_them)
         ";m-1;\n;;\n;007;\n",
         "Name\nm-1\nname\n007\n",
         "name,token\nm-1,a\n007,b\n",
-        "sep=;\nMeters;;\n\n#;place;\" NAME \"\n1;2\" pipe, left;m-1\n2;\"a "
-        "\"\"b\"\"\nc;d\";007;\n",
+        "sep=;\nMeters;;\n\n#;\" NAME \"\n1;m-1\n2;007;\n",
+        "place;name\n2\" pipe, left;m-1\n\"a \"\"b\"\"\nc;d\";007\n",
         "place\tname\n\tm-1\nhall\t007\n",
     };
 
