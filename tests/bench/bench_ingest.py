@@ -33,6 +33,7 @@ from typing import Any, Callable, Iterator, NamedTuple, Optional, Sequence
 
 from harness import TIMEOUT, Cluster, must, release_ports, reserve_ports, run, spawn, wait_success, wait_until
 from harness.machines import token_in
+from harness.managed import wait_serving
 from peers.figures import Figures, add_json_option
 from peers.servers import ask, short
 from peers.usage import number_in, usage_of
@@ -134,7 +135,7 @@ class Site(Server):
         command = [self.cluster.bin / "millrace", *words, "--host", "127.0.0.1", "--config", node.config, "--no-start"]
         must(run(*command, data=""))
         self.start_node(node)
-        wait_until((node.dir / "admin.sock").exists, node.tail)
+        wait_serving(node)
         return str(must(run(*command, data="")))
 
     def start_managed(self) -> None:
