@@ -14,27 +14,31 @@ void bytes_fini(struct bytes *bytes)
     *bytes = (struct bytes){0};
 }
 
+/* Make space for `size` more bytes. This is not inlined, so that its caller can be. */
+static __attribute__((noinline)) bool grow(struct bytes *bytes, size_t size)
+{
+    size_t need = bytes->size + size;
+    size_t capacity = bytes->capacity < 256 ? 256 : bytes->capacity;
+    uint8_t *data = NULL;
+
+    if (size <= SIZE_MAX / 4 - bytes->size) { /* Otherwise `need` or `capacity` could wrap. */
+        while (capacity < need)
+            capacity *= 2;
+        data = realloc(bytes->data, capacity);
+    }
+    if (data == NULL) {
+        bytes->failed = true;
+        return false;
+    }
+    bytes->data = data;
+    bytes->capacity = capacity;
+    return true;
+}
+
 uint8_t *bytes_add(struct bytes *bytes, size_t size)
 {
-    if (bytes->failed)
+    if (bytes->failed || (size > bytes->capacity - bytes->size && !grow(bytes, size)))
         return NULL;
-    if (size > bytes->capacity - bytes->size) {
-        size_t need = bytes->size + size;
-        size_t capacity = bytes->capacity < 256 ? 256 : bytes->capacity;
-        uint8_t *data = NULL;
-
-        if (size <= SIZE_MAX / 4 - bytes->size) { /* Otherwise `need` or `capacity` could wrap. */
-            while (capacity < need)
-                capacity *= 2;
-            data = realloc(bytes->data, capacity);
-        }
-        if (data == NULL) {
-            bytes->failed = true;
-            return NULL;
-        }
-        bytes->data = data;
-        bytes->capacity = capacity;
-    }
     bytes->size += size;
     DCHECK(bytes->size <= bytes->capacity);
     return bytes->data + bytes->size - size;
@@ -55,7 +59,8 @@ void bytes_put_text(struct bytes *bytes, const char *text)
 
 void bytes_put_u8(struct bytes *bytes, uint8_t value)
 {
-    bytes_put(bytes, &value, sizeof value);
+    if (!bytes->failed && (bytes->size < bytes->capacity || grow(bytes, 1)))
+        bytes->data[bytes->size++] = value;
 }
 
 void bytes_put_u16(struct bytes *bytes, uint16_t value)
@@ -75,9 +80,9 @@ void bytes_put_u64(struct bytes *bytes, uint64_t value)
 
 void bytes_put_varint(struct bytes *bytes, uint64_t value)
 {
-    uint8_t room[VARINT_SIZE_MAX];
-
-    bytes_put(bytes, room, (size_t)(varint_put(room, value) - room));
+    for (; value >= 0x80; value >>= 7)
+        bytes_put_u8(bytes, (uint8_t)(value | 0x80));
+    bytes_put_u8(bytes, (uint8_t)value);
 }
 
 void bytes_put_string(struct bytes *bytes, const void *data, size_t size)
@@ -143,8 +148,11 @@ uint64_t reader_u64(struct reader *reader)
 uint64_t reader_varint(struct reader *reader)
 {
     uint64_t value = 0;
-    const uint8_t *after = reader->bad ? NULL : varint_get(reader->at, reader->end, &value);
+    const uint8_t *after;
 
+    if (reader_left(reader) > 0 && *reader->at < 0x80)
+        return *reader->at++;
+    after = reader->bad ? NULL : varint_get(reader->at, reader->end, &value);
     if (after == NULL) {
         reader->bad = true;
         return 0;

@@ -49,9 +49,7 @@ struct patched {
 
 static unsigned varint_bits(uint64_t value)
 {
-    unsigned width = pack_width(value);
-
-    return width == 0 ? 8 : (width + 6) / 7 * 8;
+    return (pack_width(value | 1) + 6) / 7 * 8;
 }
 
 /* The model whose seeds make the first packed numbers 0. */
@@ -70,7 +68,7 @@ static struct simd_model model_of(const uint64_t *values, unsigned order, uint64
     return model;
 }
 
-static unsigned head_bits(const struct simd_model *model)
+static inline unsigned head_bits(const struct simd_model *model)
 {
     unsigned bits = varint_bits(zigzag(model->base));
 
@@ -426,18 +424,19 @@ static bool use_lanes(uint32_t count, const struct plan *plan)
 static void put_head(const struct plan *plan, uint32_t patches, bool in_lanes, struct bytes *out)
 {
     const struct simd_model *model = &plan->model;
+    uint8_t head[2 + 4 * VARINT_SIZE_MAX], *end = head;
 
-    bytes_put_u8(out, (uint8_t)(model->order + (patches > 0 ? COLUMN_INT_PATCHED : 0) +
-                                (in_lanes ? COLUMN_INT_LANES : 0) +
-                                (plan->dense ? COLUMN_INT_DENSE : 0)));
-    bytes_put_u8(out, (uint8_t)plan->width);
+    *end++ = (uint8_t)(model->order + (patches > 0 ? COLUMN_INT_PATCHED : 0) +
+                       (in_lanes ? COLUMN_INT_LANES : 0) + (plan->dense ? COLUMN_INT_DENSE : 0));
+    *end++ = (uint8_t)plan->width;
     if (patches > 0)
-        bytes_put_varint(out, patches);
+        end = varint_put(end, patches);
     if (model->order == 1 || model->order == 2)
-        bytes_put_varint(out, zigzag(model->before));
+        end = varint_put(end, zigzag(model->before));
     if (model->order >= 2)
-        bytes_put_varint(out, zigzag(model->step));
-    bytes_put_varint(out, zigzag(model->base));
+        end = varint_put(end, zigzag(model->step));
+    end = varint_put(end, zigzag(model->base));
+    bytes_put(out, head, (size_t)(end - head));
 }
 
 static void put_packed(uint64_t *packed, uint32_t count, const struct plan *plan, bool in_lanes,
@@ -494,9 +493,19 @@ static bool put_chunk(const uint64_t *values, uint32_t count, bool dense, struct
     return plan.dense;
 }
 
+static bool is_constant(const uint64_t *values, uint32_t count)
+{
+    return count > 0 && values[0] == values[count - 1] &&
+           memcmp(values, values + 1, (count - 1) * sizeof *values) == 0;
+}
+
 void column_int_put_chunk(const uint64_t *values, uint32_t count, struct bytes *out)
 {
-    (void)put_chunk(values, count, false, out);
+    /* For a few equal values, the search always ends with order 0, width 0 and no lanes. */
+    if (count < LANES_COUNT_MIN && is_constant(values, count))
+        put_head(&(struct plan){.model.base = values[0]}, 0, false, out);
+    else
+        (void)put_chunk(values, count, false, out);
 }
 
 bool column_int_put_dense_chunk(const uint64_t *values, uint32_t count, struct bytes *out)

@@ -139,8 +139,8 @@ static void get_plain(struct reader *reader, const struct chunk *chunk, uint64_t
 {
     uint64_t next = 0, at, difference;
 
-    for (uint32_t i = 0; i < chunk->skipped; i++)
-        ret_values[i] = 0;
+    if (chunk->skipped > 0) /* It is 1 or 2. A loop would become a call of memset(). */
+        ret_values[0] = ret_values[chunk->skipped - 1] = 0;
     pack_get(chunk->packed, chunk->count - chunk->skipped, chunk->width,
              ret_values + chunk->skipped);
     for (uint64_t left = chunk->patches; left > 0; left--, next = at + 1) {
@@ -229,6 +229,21 @@ static void get_lanes(struct reader *reader, const struct chunk *chunk, bool roo
     }
 }
 
+/* Read a chunk of equal values, which has the head 0, the width 0 and a base. The row counts and
+ * timestamps of a scrape are such chunks. False: it has another form, and nothing was read. */
+static inline bool get_constant(struct reader *reader, uint32_t count, uint64_t *ret_values)
+{
+    uint64_t value;
+
+    if (count == 0 || reader_left(reader) < 2 || reader->at[0] != 0 || reader->at[1] != 0)
+        return false;
+    reader->at += 2;
+    value = unzigzag(next_varint(reader));
+    for (uint32_t i = 0; i < count; i++)
+        ret_values[i] = value;
+    return true;
+}
+
 static void get_chunk(struct reader *reader, uint32_t count, bool roomy, uint64_t *ret_values)
 {
     struct chunk chunk;
@@ -243,7 +258,8 @@ static void get_chunk(struct reader *reader, uint32_t count, bool roomy, uint64_
 
 void column_int_get_chunk(struct reader *reader, uint32_t count, uint64_t *ret_values)
 {
-    get_chunk(reader, count, false, ret_values);
+    if (!get_constant(reader, count, ret_values))
+        get_chunk(reader, count, false, ret_values);
 }
 
 void column_int_get_roomy(struct reader *reader, uint32_t count, uint64_t *ret_values)
@@ -278,7 +294,10 @@ void column_int_get_some(struct reader *reader, uint32_t count, uint32_t first, 
 
 void column_int_get(struct reader *reader, uint32_t count, uint64_t *ret_values)
 {
-    column_int_get_some(reader, count, 0, count, ret_values);
+    if (count >= 1 && count <= COLUMN_CHUNK)
+        column_int_get_chunk(reader, count, ret_values);
+    else
+        column_int_get_some(reader, count, 0, count, ret_values);
 }
 
 /* ---- One of many --------------------------------------------------------------------------- */

@@ -23,77 +23,62 @@ static const int64_t units_ns[UNIT + 1] = {1, 1000, 1000000, 1000000000};
 
 /* ---- Writing ------------------------------------------------------------------------------- */
 
-/* Convert up to COLUMN_CHUNK times to a larger unit. False: some time is not a multiple of it. */
-static bool divide(const int64_t *times_ns, uint32_t count, unsigned unit, int64_t *ret_times)
-{
-    if (unit > 0)
-        return simd_kernels()->divide_times(times_ns, count, unit, ret_times);
-    memcpy(ret_times, times_ns, count * sizeof *times_ns);
-    return true;
-}
-
 static uint32_t chunk_at(uint32_t at, uint32_t rows)
 {
     return rows - at < COLUMN_CHUNK ? rows - at : COLUMN_CHUNK;
 }
 
-/* The largest unit that divides all times. */
-static unsigned find_unit(const int64_t *times_ns, uint32_t rows)
+/* The largest unit that divides one time. Constant divisors are much faster than variable ones. */
+static unsigned unit_of(int64_t time_ns)
 {
-    int64_t times[COLUMN_CHUNK];
-    unsigned unit = UNIT;
-    uint32_t at = 0;
-
-    while (at < rows)
-        if (times_ns[at] % units_ns[unit] == 0 &&
-            divide(times_ns + at, chunk_at(at, rows), unit, times))
-            at += COLUMN_CHUNK;
-        else
-            unit--; /* The times before are multiples of the smaller unit as well. */
-    return unit;
+    if (time_ns % units_ns[2] == 0)
+        return time_ns % units_ns[3] == 0 ? 3 : 2;
+    return time_ns % units_ns[1] == 0 ? 1 : 0;
 }
 
-static void put_whole(const int64_t *times_ns, uint32_t rows, unsigned unit, struct bytes *out)
+/* Convert the times to the largest unit that divides all of them, and return that unit. */
+static unsigned divide(const int64_t *times_ns, uint32_t rows, uint64_t *ret_times)
 {
-    int64_t times[COLUMN_CHUNK];
+    for (unsigned unit = unit_of(times_ns[0]); unit > 0; unit--)
+        if (simd_kernels()->divide_times(times_ns, rows, unit, (int64_t *)ret_times))
+            return unit;
+    memcpy(ret_times, times_ns, rows * sizeof *times_ns);
+    return 0;
+}
 
-    bytes_put_u8(out, (uint8_t)(unit + WHOLE));
-    for (uint32_t at = 0; at < rows; at += COLUMN_CHUNK) {
-        (void)divide(times_ns + at, chunk_at(at, rows), unit, times);
-        column_int_put_chunk((const uint64_t *)times, chunk_at(at, rows), out);
+/* Append the first time of each run. */
+static void put_firsts(const uint64_t *times, const uint64_t *counts, uint32_t runs,
+                       struct bytes *out)
+{
+    uint64_t firsts[COLUMN_CHUNK];
+
+    for (uint32_t at = 0; at < runs; at += COLUMN_CHUNK) {
+        uint32_t count = chunk_at(at, runs);
+
+        for (uint32_t i = 0; i < count; times += counts[at + i++])
+            firsts[i] = *times;
+        column_int_put_chunk(firsts, count, out);
     }
 }
 
-static void put_differences(const int64_t *times_ns, const uint64_t *counts, uint32_t runs,
-                            uint32_t rows, unsigned unit, uint64_t *scratch, struct bytes *out)
+/* Append the differences within each run, which overwrite `times`. */
+static void put_differences(uint64_t *times, const uint64_t *counts, uint32_t runs,
+                            struct bytes *out)
 {
-    int64_t times[COLUMN_CHUNK];
-    uint64_t *delta = scratch + runs;
-    uint64_t left = 0, before = 0; /* Rows left in the current run; the time before. */
-    uint32_t run = 0;
+    const uint64_t *from = times;
+    uint64_t *to = times;
 
-    for (uint32_t at = 0; at < rows; at += COLUMN_CHUNK) {
-        uint32_t count = chunk_at(at, rows), i = 0;
+    for (uint32_t run = 0; run < runs; run++) {
+        const uint64_t *end = from + counts[run];
 
-        (void)divide(times_ns + at, count, unit, times);
-        while (i < count) {
-            uint32_t end;
+        for (uint64_t before = *from++; from < end; from++) {
+            uint64_t time = *from;
 
-            if (left == 0) {
-                left = counts[run] - 1;
-                before = scratch[run++] = (uint64_t)times[i++];
-            }
-            end = left < count - i ? i + (uint32_t)left : count;
-            left -= end - i;
-            for (; i < end; i++) {
-                *delta++ = (uint64_t)times[i] - before;
-                before = (uint64_t)times[i];
-            }
+            *to++ = time - before;
+            before = time;
         }
     }
-    bytes_put_u8(out, (uint8_t)unit);
-    column_int_put(scratch, runs, out);
-    column_int_put(scratch + runs, rows - runs, out);
+    column_int_put(times, (uint32_t)(to - times), out);
 }
 
 void column_time_put(const int64_t *times_ns, const uint64_t *counts, uint32_t runs,
@@ -105,17 +90,24 @@ void column_time_put(const int64_t *times_ns, const uint64_t *counts, uint32_t r
 
     for (uint32_t run = 0; run < runs; run++)
         rows += (uint32_t)counts[run];
-    unit = find_unit(times_ns, rows);
+    unit = divide(times_ns, rows, scratch);
     bytes_put_u8(out, CODEC);
     start = out->size;
     if (rows / runs >= WHOLE_RUN_MIN) {
-        put_whole(times_ns, rows, unit, out);
+        bytes_put_u8(out, (uint8_t)(unit + WHOLE));
+        column_int_put(scratch, rows, out);
         /* With a single run, column_int.h tries differences anyway: order 1. */
         if (runs == 1 || (out->size - start) * 8 <= (size_t)rows * WHOLE_BITS_GOOD)
             return;
     }
     middle = out->size;
-    put_differences(times_ns, counts, runs, rows, unit, scratch, out);
+    bytes_put_u8(out, (uint8_t)unit);
+    if (rows == runs) {
+        column_int_put(scratch, rows, out);
+        return;
+    }
+    put_firsts(scratch, counts, runs, out);
+    put_differences(scratch, counts, runs, out);
     if (middle == start || out->failed)
         return;
     if (out->size - middle < middle - start) {

@@ -41,28 +41,41 @@ static uint64_t get_one(const uint8_t *in, size_t size, uint64_t bit, uint64_t m
     return (words[0] >> shift | (shift == 0 ? 0 : words[1] << (64 - shift))) & mask;
 }
 
+/* The last eight bytes as a word, or all bytes if there are fewer. */
+static uint64_t last_word(const uint8_t *in, size_t size)
+{
+    uint64_t word = 0;
+
+    if (size >= sizeof word) {
+        memcpy(&word, in + size - sizeof word, sizeof word);
+        return word;
+    }
+    while (size > 0)
+        word = word << 8 | in[--size];
+    return word;
+}
+
 void pack_get(const uint8_t *in, uint32_t count, unsigned width, uint64_t *ret_values)
 {
     uint64_t mask = width == 64 ? UINT64_MAX : (1ull << width) - 1;
     size_t size = pack_size(count, width);
-    uint32_t fast = 0; /* Values that can be read with eight bytes at once, before the end. */
-    uint64_t bit = 0;
+    uint64_t last_bit = size > sizeof(uint64_t) ? 8 * (uint64_t)(size - sizeof(uint64_t)) : 0;
+    uint64_t bit = 0, word, *out = ret_values, *end = ret_values + count;
 
     if (width == 0) {
         memset(ret_values, 0, count * sizeof *ret_values);
         return;
     }
-    if (width <= ONE_LOAD_MAX && size >= sizeof(uint64_t)) {
-        size_t last_bit = (size - sizeof(uint64_t)) * 8 + 7;
-
-        fast = last_bit / width + 1 < count ? (uint32_t)(last_bit / width) + 1 : count;
+    if (width > ONE_LOAD_MAX) {
+        for (; out < end; bit += width)
+            *out++ = get_one(in, size, bit, mask);
+        return;
     }
-    for (uint32_t i = 0; i < fast; i++, bit += width) {
-        uint64_t word;
-
+    for (; bit < last_bit; bit += width) {
         memcpy(&word, in + (bit >> 3), sizeof word);
-        ret_values[i] = word >> (bit & 7) & mask;
+        *out++ = word >> (bit & 7) & mask;
     }
-    for (uint32_t i = fast; i < count; i++, bit += width)
-        ret_values[i] = get_one(in, size, bit, mask);
+    /* The remaining values begin in the last word, so they also end there. */
+    for (word = last_word(in, size) >> (bit - last_bit); out < end; word >>= width)
+        *out++ = word & mask;
 }

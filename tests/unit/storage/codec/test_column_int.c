@@ -297,3 +297,33 @@ Test(column_int, get_refuses_what_no_writer_writes)
         cr_assert(reader.bad, "%s", bad[i].what);
     }
 }
+
+/* The functions for dense chunks and for roomy buffers have no shortcut for equal values. */
+Test(column_int, the_shortcuts_for_equal_values_agree_with_the_general_code)
+{
+    static uint64_t values[COLUMN_CHUNK], back[2][2 * COLUMN_CHUNK];
+    uint64_t state = seed_of_run("equal values");
+
+    for (uint32_t count = 1; count <= COLUMN_CHUNK; count++) {
+        uint64_t value = seed_next(&state) >> count % 64;
+        struct bytes fast = {0}, general = {0};
+        struct reader readers[2];
+
+        for (uint32_t i = 0; i < count; i++)
+            values[i] = count % 3 == 0 ? 0 - value : value;
+        if (count < 200 && count % 5 == 0)
+            values[seed_below(&state, count)]++;
+        column_int_put_chunk(values, count, &fast);
+        cr_assert_not(column_int_put_dense_chunk(values, count, &general));
+        cr_assert(slice_equal(bytes_slice(&fast), bytes_slice(&general)), "%u values", count);
+        readers[0] = readers[1] = reader_on(fast.data, fast.size);
+        column_int_get_chunk(&readers[0], count, back[0]);
+        column_int_get_roomy(&readers[1], count, back[1]);
+        for (int i = 0; i < 2; i++) {
+            cr_assert(reader_done(&readers[i]));
+            cr_assert_arr_eq(back[i], values, count * sizeof *values);
+        }
+        bytes_fini(&fast);
+        bytes_fini(&general);
+    }
+}
