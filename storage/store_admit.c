@@ -151,9 +151,10 @@ static enum err check_section(const struct store *store, const struct block_view
 }
 
 /* Reject rows that have expired: no query would see them, or the next seal would drop them. The
- * cutoff alone does not tell, because it only moves when there are rows to drop. */
+ * cutoff alone does not tell, because it only moves when there are rows to drop. `*passed` is the
+ * last database that retains the block's whole time range, so its other sections need no check. */
 static enum err check_times(struct store *store, const struct block_view *view, struct block *block,
-                            uint32_t at)
+                            uint32_t at, struct slice *passed)
 {
     const struct block_section *section = block_section(block, at);
     const struct store_options *options = &store->options;
@@ -162,6 +163,8 @@ static enum err check_times(struct store *store, const struct block_view *view, 
     int64_t from_ns = INT64_MIN, oldest_ns = view->header.time_min_ns, *times_ns;
     enum err err = ERR_OK;
 
+    if (passed->data != NULL && slice_equal_short(database, *passed))
+        return ERR_OK;
     if (options->database_admits_from != NULL)
         err = options->database_admits_from(options->database_ctx, database, oldest_ns, &from_ns);
     if (oldest_ns < store->cutoff_max_ns) {
@@ -169,8 +172,10 @@ static enum err check_times(struct store *store, const struct block_view *view, 
 
         from_ns = cutoff_ns > from_ns ? cutoff_ns : from_ns;
     }
-    if (err != ERR_OK || oldest_ns >= from_ns)
+    if (err != ERR_OK || oldest_ns >= from_ns) {
+        *passed = database;
         return err;
+    }
     times_ns = malloc(section->rows * sizeof *times_ns);
     if (times_ns == NULL)
         return err_set(ERR_NO_MEMORY, "times of %u rows", section->rows);
@@ -192,6 +197,7 @@ static enum err check_times(struct store *store, const struct block_view *view, 
 static enum err check_sections(struct store *store, const struct block_view *view,
                                struct block *block)
 {
+    struct slice passed = {NULL, 0};
     uint32_t *runs = NULL;
     uint32_t runs_max = 1;
     enum err err = ERR_OK;
@@ -205,7 +211,7 @@ static enum err check_sections(struct store *store, const struct block_view *vie
     for (uint32_t s = 0; s < block_sections(block) && err == ERR_OK; s++)
         err = check_section(store, view, block, s, runs, runs + runs_max);
     for (uint32_t s = 0; s < block_sections(block) && err == ERR_OK; s++)
-        err = check_times(store, view, block, s);
+        err = check_times(store, view, block, s, &passed);
     free(runs);
     return err;
 }

@@ -368,6 +368,10 @@ enum err block_read_series(struct block *block, uint32_t section, uint32_t id_mi
     all_counts = block->scratch + runs;
     for (size_t run = first; run < end; run++)
         counts[run] = (uint32_t)all_counts[run];
+    if (first == 0 && end == runs) {
+        *ret_part = (struct block_part){0, runs, 0, loaded->section.rows};
+        return ERR_OK;
+    }
     first_row = (uint32_t)sum_of(all_counts, 0, first);
     *ret_part = (struct block_part){first, end, first_row,
                                     first_row + (uint32_t)sum_of(all_counts, first, end)};
@@ -410,6 +414,8 @@ enum err block_read_some_times(struct block *block, uint32_t section, uint32_t f
                          times_ns);
     if (reader.bad || (first == 0 && end == runs && !reader_done(&reader)))
         return err_set(ERR_CORRUPT, "block: bad column of %u times", loaded->section.rows);
+    if (first == 0 && end == runs)
+        return check_times(block, 0, loaded->section.rows, times_ns);
     if (runs == loaded->section.rows)
         return check_times(block, first, end, times_ns);
     start = (uint32_t)sum_of(counts, 0, first);

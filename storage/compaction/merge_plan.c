@@ -26,11 +26,12 @@ uint32_t merge_plan_field(const struct merge_table *table, const struct segment_
                           uint32_t hint)
 {
     /* Sections list their fields by name, so the next one is usually where the hint says. */
-    for (uint32_t i = 0; i < table->field_count; i++) {
-        uint32_t at = (hint + i) % table->field_count;
-        const struct segment_field *own = &table->fields[at];
+    for (uint32_t i = 0, at = hint; i < table->field_count; i++, at++) {
+        const struct segment_field *own;
 
-        if (own->type == field->type && slice_equal(own->name, field->name))
+        at = at < table->field_count ? at : 0;
+        own = &table->fields[at];
+        if (own->type == field->type && slice_equal_short(own->name, field->name))
             return at;
     }
     return NONE;
@@ -107,7 +108,20 @@ static enum err check_table(struct merge_plan *plan, const struct merge_source *
                            source->reader.at, id);
         plan->marks[id] = table->mark;
     }
+    /* Slices select sections by their keys. */
+    if (!slice_equal_short(source->reader.section.table_key,
+                           catalog_view_table_key(plan->series, table->number)))
+        return err_set(ERR_CORRUPT, "section %u: series %u is of another table", source->reader.at,
+                       source->ids[0]);
     return ERR_OK;
+}
+
+/* The table number of a series. The catalog is only read until check_table() has seen it. */
+static uint32_t table_number(const struct merge_plan *plan, uint32_t id)
+{
+    uint16_t mark = plan->marks[id];
+
+    return mark != 0 ? plan->tables[mark - 1]->number : catalog_view_table(plan->series, id);
 }
 
 /* Count the section's rows that pass the filter, for each series. */
@@ -193,7 +207,7 @@ static enum err count_section(struct merge_plan *plan, struct merge_source *sour
 
     if (err != ERR_OK || source->reader.section.runs == 0)
         return err;
-    number = catalog_view_table(plan->series, source->ids[0]);
+    number = table_number(plan, source->ids[0]);
     if (plan->filter.tables != NULL && !plan->filter.tables[number])
         return ERR_OK;
     err = find_table(plan, number, &table);

@@ -22,6 +22,8 @@ enum {
     FETCH_WORDS_MAX = 512, /* The processor prefetches the rest of a piece by itself. */
     /* Values that are decoded at a time: they fit into a core's cache. */
     COLUMN_VALUES = 1 << 17,
+    /* For fewer runs, decoding all ids is faster than searching the block for those of a slice. */
+    SEARCH_RUNS_MIN = 64,
 
     /* A bucket and its sorted copy fit the second cache of a core. */
     BUCKET_WORDS = 96 * 1024 / sizeof(uint64_t),
@@ -82,6 +84,25 @@ static struct merge_stage *stage_of(const struct merge_stages *stages,
     return &stages->stages[table_of(plan, id) - stages->first];
 }
 
+static struct slice key_of_table(const void *series, uint32_t number)
+{
+    return catalog_view_table_key(series, number);
+}
+
+/* The stage of a table, or NULL if the table is not in the slice. */
+static struct merge_stage *find_stage(const struct merge_stages *stages,
+                                      const struct merge_plan *plan, struct slice key)
+{
+    uint32_t number;
+
+    if (plan->series->tables == 1)
+        return stages->stages;
+    number = key_index_find(&stages->by_key, plan->series, key_of_table, key,
+                            key_hash(key.data, key.size));
+    return number == KEY_INDEX_NONE ? NULL
+                                    : &stages->stages[plan->table_at[number] - stages->first];
+}
+
 static void free_stages(struct merge_stages *stages)
 {
     for (uint32_t i = 0; stages->stages != NULL && i < stages->count; i++) {
@@ -91,6 +112,7 @@ static void free_stages(struct merge_stages *stages)
             bytes_fini(&stage->texts[f]);
         free(stage->texts);
     }
+    key_index_fini(&stages->by_key);
     free(stages->stages);
     free(stages->cursor);
     stages->stages = NULL;
@@ -168,12 +190,16 @@ static enum err make_stages(const struct merge_plan *plan, const struct merge_sl
     stages->count = table_of(plan, plan->order[slice->end - 1]) - stages->first + 1;
     stages->stages = calloc(stages->count, sizeof *stages->stages);
     stages->cursor = malloc(((size_t)plan->series->count + 1) * sizeof *stages->cursor);
-    if (stages->stages == NULL || stages->cursor == NULL)
+    if (stages->stages == NULL || stages->cursor == NULL ||
+        key_index_reserve(&stages->by_key, stages->count) != ERR_OK)
         return err_set(ERR_NO_MEMORY, "a slice of %u tables", stages->count);
     for (uint32_t i = 0; i < stages->count; i++) {
         struct merge_stage *stage = &stages->stages[i];
+        struct slice key;
 
         stage->table = plan->tables[stages->first + i];
+        key = key_of_table(plan->series, stage->table->number);
+        key_index_add(&stages->by_key, key_hash(key.data, key.size), stage->table->number);
         stage->words = segment_row_words(stage->table->field_count);
         stage->has_buckets = wants_buckets(stage, slice->end - slice->first);
         stage->texts = calloc((size_t)stage->table->field_count + 1, sizeof *stage->texts);
@@ -587,9 +613,14 @@ static enum err copy_section(const struct merge_plan *plan, const struct merge_s
                              struct merge_stages *stages, struct loaded *loaded,
                              const uint32_t ids[2])
 {
-    struct merge_stage *stage;
-    enum err err = merge_plan_runs(plan, &loaded->source, ids[0], ids[1]);
+    const struct section *section = &loaded->source.reader.section;
+    struct merge_stage *stage = find_stage(stages, plan, section->table_key);
+    enum err err;
 
+    if (stage == NULL)
+        return ERR_OK;
+    err = section->runs < SEARCH_RUNS_MIN ? merge_plan_runs(plan, &loaded->source, 0, UINT32_MAX)
+                                          : merge_plan_runs(plan, &loaded->source, ids[0], ids[1]);
     if (err != ERR_OK || !narrow(stages, ids, loaded))
         return err;
     err = merge_hidden_times_of(plan, &loaded->source, loaded->source.part.first_run,
@@ -598,7 +629,6 @@ static enum err copy_section(const struct merge_plan *plan, const struct merge_s
         err = loaded_reserve(loaded);
     if (err != ERR_OK)
         return err;
-    stage = stage_of(stages, plan, loaded->source.ids[loaded->source.part.first_run]);
     find_pieces(slice, stages, stage, loaded);
     return copy_fields(stage, loaded);
 }

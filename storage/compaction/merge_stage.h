@@ -22,6 +22,7 @@
 #define STORAGE_COMPACTION_MERGE_STAGE_H
 
 #include "storage/base/huge.h"
+#include "storage/base/key_index.h"
 #include "storage/compaction/merge_plan.h"
 #include "storage/segment/segment_writer.h"
 
@@ -41,6 +42,7 @@ struct merge_stages {
     struct huge_scratch scratch; /* Rows and tags of all stages; kept from one slice to the next. */
     struct merge_stage *stages;  /* Owned: for the plan's tables from place `first` on. */
     uint32_t first, count;
+    struct key_index by_key; /* The table numbers of the stages, by their table keys. */
     /* Owned. By id: where the series' next row goes, or the number of its bucket until that is
      * sorted. UINT32_MAX: the series is not in the slice. */
     uint32_t *cursor;

@@ -172,6 +172,26 @@ Test(drops, late_rows_are_refused_by_name_and_time)
     cr_assert_eq(admit("cpu", DAY_NS - 1), ERR_TOO_OLD);
 }
 
+Test(drops, a_late_row_is_found_in_any_section_of_a_block)
+{
+    run(order(DAY_NS, 0));
+    for (size_t late = 0; late < 5; late++) {
+        static const char *const tables[5] = {"a/cpu", "a/mem", "cpu", "mem", "other/cpu"};
+        struct entries_value values[5];
+        struct buf *entry;
+        bool duplicate;
+
+        for (size_t i = 0; i < 5; i++)
+            values[i] = (struct entries_value){
+                tables[i], "a", DAY_NS - (i == late), "v", FIELD_INT, 1, NULL, 0};
+        entry = entries_block(&(struct entries_from){0}, values, 5);
+        cr_assert_eq(store_admit(replica.store, entry, 1, &duplicate),
+                     strchr(tables[late], '/') == NULL ? ERR_TOO_OLD : ERR_OK);
+        store_forget_tentative(replica.store);
+        buf_unref(entry);
+    }
+}
+
 Test(drops, rows_that_were_on_their_way_are_not_seen_and_not_kept)
 {
     struct entries_value value = {"cpu", "a", 3, "v", FIELD_INT, 1, NULL, 1};

@@ -635,23 +635,41 @@ Test(merge, takes_long_strings)
     free(text);
 }
 
+static void expect_corrupt(const char *text)
+{
+    struct segment_info info = {.number = 1};
+    struct catalog_view view = catalog_view(fixture.catalog);
+    struct segment_writer *writer;
+
+    cr_assert_eq(segment_writer_new(mem_disk_table(fixture.disk), "data", 0, &info,
+                                    COLUMN_CODEC_DICTIONARIES, &writer),
+                 ERR_OK);
+    cr_assert_eq(
+        merge_blocks(fixture.head.blocks, fixture.head.count, &view, NULL, 1 << 20, NULL, writer),
+        ERR_CORRUPT);
+    cr_assert_neq(strstr(err_detail(), text), NULL, "%s", err_detail());
+    segment_writer_free(writer);
+    catalog_view_fini(&view);
+}
+
 Test(merge, says_which_block_is_damaged)
 {
     struct entries_value value = {"cpu", "a", 1, "x", FIELD_INT, 1, NULL, 0};
-    struct segment_info info = {.number = 1};
-    struct catalog_view view;
-    struct segment_writer *writer;
 
     add_block(&value, 1);
     add_block(&value, 1);
     fixture.head.blocks[1].entry->bytes[fixture.head.blocks[1].entry->size - 1] ^= 1;
-    view = catalog_view(fixture.catalog);
-    cr_assert_eq(segment_writer_new(mem_disk_table(fixture.disk), "data", 0, &info,
-                                    COLUMN_CODEC_DICTIONARIES, &writer),
-                 ERR_OK);
-    cr_assert_eq(merge_blocks(fixture.head.blocks, 2, &view, NULL, 1 << 20, NULL, writer),
-                 ERR_CORRUPT);
-    cr_assert_neq(strstr(err_detail(), "log index 2"), NULL, "%s", err_detail());
-    segment_writer_free(writer);
-    catalog_view_fini(&view);
+    expect_corrupt("log index 2");
+}
+
+Test(merge, refuses_a_section_whose_key_is_not_that_of_its_series)
+{
+    struct entries_value value = {"cpu", "a", 1, "x", FIELD_INT, 1, NULL, 0};
+
+    add_block(&value, 1);
+    catalog_free(fixture.catalog);
+    cr_assert_eq(catalog_new(&fixture.catalog), ERR_OK);
+    cr_assert_eq(id_of("mem", "a"), 0);
+    cr_assert_eq(id_of("cpu", "a"), 1);
+    expect_corrupt("of another table");
 }
