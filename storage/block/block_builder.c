@@ -604,13 +604,15 @@ enum err block_builder_numbers(struct block_builder *builder, const struct block
     return err;
 }
 
-bool block_builder_similar_row(struct block_builder *builder, uint32_t series, uint32_t id,
-                               int64_t time_ns, const struct block_number *numbers, uint32_t count)
+INLINE bool add_similar_row(struct block_builder *builder, uint32_t series, uint32_t id,
+                            int64_t time_ns, const struct block_number *numbers, uint32_t count)
 {
     struct builder_table *table = builder->table;
     bool is_new = series == builder->series_count;
 
     CHECK(series <= builder->series_count);
+    if (!is_new)
+        table = builder->tables[builder->series[series].table];
     if (table == NULL || table->rows == table->row_capacity || count != table->names.count ||
         builder->rows == BLOCK_ROWS_MAX || builder->encoded_max > ENCODED_ROW_MAX - SERIES_COST ||
         (is_new && (id == BLOCK_ID_NONE || series == builder->series_capacity)))
@@ -618,7 +620,8 @@ bool block_builder_similar_row(struct block_builder *builder, uint32_t series, u
     for (uint32_t at = 0; at < count; at++)
         if (!takes_number(&table->fields[at], &numbers[at]))
             return false;
-    DCHECK(is_new ? builder->slots == NULL : builder->series[series].table == table->number);
+    DCHECK(!is_new || builder->slots == NULL);
+    builder->table = table;
     if (is_new)
         put_series(builder, id, table->number);
     for (uint32_t at = 0, row = table->rows; at < count; at++)
@@ -626,6 +629,14 @@ bool block_builder_similar_row(struct block_builder *builder, uint32_t series, u
     put_row(builder, table, series, time_ns);
     count_numbers(builder, count);
     return true;
+}
+
+/* Rows of one field are the most common, and get a copy without the loops. */
+bool block_builder_similar_row(struct block_builder *builder, uint32_t series, uint32_t id,
+                               int64_t time_ns, const struct block_number *numbers, uint32_t count)
+{
+    return count == 1 ? add_similar_row(builder, series, id, time_ns, numbers, 1)
+                      : add_similar_row(builder, series, id, time_ns, numbers, count);
 }
 
 /* Append the bytes of a string to its field, and return their range. */

@@ -96,11 +96,11 @@ MUST_CHECK enum err block_builder_numbers(struct block_builder *builder,
                                           const struct block_number *numbers, uint32_t count);
 
 /**
- * Add a whole row in one step, if it has the same table as the previous row and all fields of that
- * table, which block_builder_numbers() knows by their addresses. It never allocates memory.
+ * Add a whole row in one step, if it has all fields of its table, which block_builder_numbers()
+ * knows by their addresses. It never allocates memory.
  *
- * series   the number of a series of that table. The next unused number adds the series `id`, as
- *          block_builder_add_series() does
+ * series   the number of a series. The next unused number adds the series `id` to the table of the
+ *          previous row, as block_builder_add_series() does
  * Returns  false: nothing was added, and the row has to be added with the functions above
  */
 MUST_CHECK bool block_builder_similar_row(struct block_builder *builder, uint32_t series,

@@ -170,7 +170,8 @@ static enum err find_time(struct ingest_request *request)
 }
 
 /* Reject a row beyond the database's retention, which would be dropped before anyone saw it. */
-static enum err check_age(const struct ingest_request *request, uint32_t shard, int64_t time_ns)
+static inline enum err check_age(const struct ingest_request *request, uint32_t shard,
+                                 int64_t time_ns)
 {
     const struct schema_map *schema = &request->ingest->worker->schema;
     int64_t oldest_ns = request->oldest_ns;
@@ -210,21 +211,30 @@ static void follow_cache(struct ingest *ingest)
     }
 }
 
-/* Add the row that ingest_types_check() has just accepted. */
+/* Add the row that ingest_types_check() has just accepted, in one step. Returns false, without any
+ * effect, unless the builder already knows its fields and has the capacity. */
+static inline bool add_similar_row(const struct ingest *ingest, struct block_sender *sender,
+                                   struct cached_series *series, const struct line *row,
+                                   int64_t time_ns)
+{
+    uint32_t handle = series->round == sender->round ? series->handle : sender->series_count;
+
+    /* Each table has its own names in the cache, so equal addresses also mean the same table. */
+    if (ingest->number_count == 0 || ingest->number_count != row->field_count ||
+        !block_sender_similar_row(sender, handle, series->id, time_ns, ingest->numbers,
+                                  ingest->number_count))
+        return false;
+    series->handle = handle;
+    series->round = sender->round;
+    return true;
+}
+
+/* Add any row that ingest_types_check() has just accepted. */
 static enum err add_row(const struct ingest *ingest, struct block_sender *sender,
                         struct cached_series *series, const struct line *row, int64_t time_ns)
 {
-    uint32_t handle = series->round == sender->round ? series->handle : sender->series_count;
     enum err err = ERR_OK;
 
-    /* Each table has its own names in the cache, so equal addresses also mean the same table. */
-    if (ingest->number_count > 0 && ingest->number_count == row->field_count &&
-        block_sender_similar_row(sender, handle, series->id, time_ns, ingest->numbers,
-                                 ingest->number_count)) {
-        series->handle = handle;
-        series->round = sender->round;
-        return ERR_OK;
-    }
     if (series->round != sender->round) {
         err =
             block_sender_series(sender, cached_series_key(series), series->key_size,
@@ -263,7 +273,8 @@ static enum err put_in_block(struct ingest_request *request, struct cached_serie
     err = block_sender_make_space(sender);
     if (err != ERR_OK)
         return err;
-    err = add_row(ingest, sender, series, row, time_ns);
+    if (!add_similar_row(ingest, sender, series, row, time_ns))
+        err = add_row(ingest, sender, series, row, time_ns);
     if (err == ERR_LIMIT) { /* Only a new block can take another table, series or field. */
         err = block_sender_cut(sender);
         if (err == ERR_OK)

@@ -584,3 +584,33 @@ Test(block_builder, nothing_is_appended_if_a_type_differs_or_the_block_is_full)
     for (unsigned i = 0; i < 3; i++)
         block_builder_free(builders[i]);
 }
+
+Test(block_builder, similar_rows_of_alternating_tables_give_the_same_block)
+{
+    struct block_number number = {{"a", 1}, FIELD_INT, 0};
+    uint64_t state = seed_of_run("alternating tables");
+    struct block_builder *builders[2];
+    uint32_t shortcuts = 0, series;
+
+    for (int b = 0; b < 2; b++) {
+        cr_assert_eq(block_builder_new(&builders[b]), ERR_OK);
+        for (uint32_t id = 0; id < 20; id++) {
+            char key[] = {1, 'd', 1, (char)('a' + id % 5)};
+
+            cr_assert_eq(block_builder_add_series(builders[b], key, 4, 4, id, &series), ERR_OK);
+        }
+    }
+    for (uint32_t row = 0; row < 1000; row++) {
+        series = (uint32_t)seed_below(&state, 20);
+        number.bits = seed_below(&state, 1000);
+        for (int b = 0; b < 2; b++) {
+            shortcuts += add_numbers(builders[b], b == 1, series, false, series, &number, 1);
+            if (row % 7 == 0)
+                block_builder_undo_row(builders[b]);
+        }
+    }
+    cr_assert_gt(shortcuts, 900);
+    finish_alike(builders);
+    block_builder_free(builders[0]);
+    block_builder_free(builders[1]);
+}
