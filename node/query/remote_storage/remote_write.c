@@ -27,6 +27,38 @@ static enum err malformed(const char *what)
 
 /* ---- The message --------------------------------------------------------------------------- */
 
+/* If the field at `at` has this key and fewer than 16,384 bytes, return its end and set `ret_start`
+ * to its contents. Otherwise, or if the field exceeds `end`, return NULL. */
+static inline const uint8_t *short_field(const uint8_t *at, const uint8_t *end, uint8_t key,
+                                         const uint8_t **ret_start)
+{
+    size_t size;
+
+    if (end - at < 3 || at[0] != key)
+        return NULL;
+    size = at[1];
+    at += 2;
+    if (size >= 0x80) {
+        if (*at >= 0x80)
+            return NULL;
+        size += ((size_t)*at++ << 7) - 0x80;
+    }
+    if (size > (size_t)(end - at))
+        return NULL;
+    *ret_start = at;
+    return at + size;
+}
+
+/* Return the end of the consecutive short fields with this key, from `at` on. */
+static inline const uint8_t *skip_short_fields(const uint8_t *at, const uint8_t *end, uint8_t key)
+{
+    const uint8_t *next, *start;
+
+    while ((next = short_field(at, end, key, &start)) != NULL)
+        at = next;
+    return at;
+}
+
 enum err remote_write_open(struct slice message, unsigned version, struct remote_write *ret_write)
 {
     struct reader rest = protobuf_on(message);
@@ -38,6 +70,8 @@ enum err remote_write_open(struct slice message, unsigned version, struct remote
         symbols += version == 2 && field.key == REQUEST_SYMBOL;
         first |= field.key == REQUEST_SERIES_1;
         second |= field.key == REQUEST_SERIES_2;
+        if (first)
+            rest.at = skip_short_fields(rest.at, rest.end, REQUEST_SERIES_1);
     }
     if (rest.bad)
         return malformed("the message");
@@ -177,6 +211,52 @@ enum err remote_write_next(struct remote_write *write, char buffer[REMOTE_WRITE_
         return make_head(write, outer.bytes, buffer, &series->head);
     series->head = (struct slice){outer.bytes.data, size};
     return ERR_OK;
+}
+
+/* ---- Series with one sample ---------------------------------------------------------------- */
+
+enum {
+    VALUE_SIZE = 1 + 8,
+    TIME_SIZE = 1 + 6, /* A varint of six bytes holds the milliseconds from 1971 to 2109. */
+};
+
+/* Read the timestamp field that ends at `end`, with one load that begins a byte before the field.
+ * Returns false if it is another field, or its varint has another length. */
+static inline bool read_usual_time(const uint8_t *end, int64_t *ret_time_ns)
+{
+    uint64_t word;
+
+    memcpy(&word, end - sizeof word, sizeof word);
+    word >>= 16;
+    if (end[-TIME_SIZE] != SAMPLE_TIME || (word & 0x808080808080) != 0x008080808080)
+        return false;
+    word = (word & 0x007f007f007f) | (word & 0x7f007f007f00) >> 1;
+    word = (word & 0x3fff) | (word >> 16 & 0x3fff) << 14 | word >> 32 << 28;
+    *ret_time_ns = (int64_t)(word * NS_PER_MS);
+    return true;
+}
+
+size_t remote_write_peek_single(const struct remote_write *write, struct line *line)
+{
+    const uint8_t *labels = NULL, *labels_end, *sample = NULL;
+    const uint8_t *end = short_field(write->rest.at, write->rest.end, REQUEST_SERIES_1, &labels);
+    uint64_t bits = 0;
+
+    if (write->version != 1 || end == NULL)
+        return 0;
+    labels_end = skip_short_fields(labels, end, SERIES_LABEL);
+    if (labels_end == labels || labels_end - labels > REMOTE_WRITE_HEAD_MAX ||
+        short_field(labels_end, end, SERIES_SAMPLE, &sample) != end)
+        return 0;
+    if (end - sample == VALUE_SIZE + TIME_SIZE && *sample == SAMPLE_VALUE)
+        memcpy(&bits, sample + 1, sizeof bits);
+    else if (end - sample != TIME_SIZE) /* Protobuf omits the value 0. */
+        return 0;
+    if (!read_usual_time(end, &line->time_ns))
+        return 0;
+    line->head = (struct slice){(const char *)labels, (size_t)(labels_end - labels)};
+    remote_write_set_value(line, bits);
+    return (size_t)(end - write->rest.at);
 }
 
 /* ---- Lines --------------------------------------------------------------------------------- */

@@ -57,6 +57,14 @@ void remote_write_symbols(struct remote_write *write, struct slice *buffer);
 MUST_CHECK enum err remote_write_next(struct remote_write *write,
                                       char buffer[REMOTE_WRITE_HEAD_MAX],
                                       struct remote_write_series *series);
+/**
+ * The fast path for what Prometheus sends: a series of 1.0 that consists of labels and one sample.
+ * It sets the head, field and timestamp of a line exactly as remote_write_next() and
+ * remote_write_sample() would, but does not advance. The labels are skipped, not decoded.
+ *
+ * Returns  The bytes that the series takes in `rest`. 0: the next field has any other form.
+ */
+size_t remote_write_peek_single(const struct remote_write *write, struct line *line);
 /** Read one field of a head. Fails with ERR_INVALID or ERR_LIMIT. */
 MUST_CHECK enum err remote_write_label(struct slice message, struct tag *tag);
 /** Set the head, table and tags of a line. After ERR_INVALID or ERR_LIMIT, only the table is set,
@@ -77,10 +85,12 @@ static inline void remote_write_set_value(struct line *line, uint64_t bits)
 {
     line->has_time = true;
     line->field_count = 1;
-    line->fields[0] =
-        (struct line_field){.name = {REMOTE_WRITE_FIELD, sizeof REMOTE_WRITE_FIELD - 1},
-                            .type = FIELD_FLOAT,
-                            .bits = bits};
+    /* For a compound literal, gcc clears the field with an instruction that is slow to start. */
+    line->fields[0].name = slice_from_text(REMOTE_WRITE_FIELD);
+    line->fields[0].type = FIELD_FLOAT;
+    line->fields[0].is_inferred = false;
+    line->fields[0].bits = bits;
+    line->fields[0].text = (struct slice){NULL, 0};
 }
 
 #endif

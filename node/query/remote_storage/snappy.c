@@ -5,6 +5,7 @@ enum {
     GROWTH_MAX = 22,   /* Three bytes copy up to 64. */
     LONG_LITERAL = 60, /* From this number in a tag on, 1 to 4 bytes of size follow. */
     WORD = 16,         /* If there is space, short copies move this many bytes at once. */
+    COPY_MAX = 64,
 };
 
 static enum err refuse(void)
@@ -50,6 +51,41 @@ static inline void copy_back(char *to, size_t distance, size_t size, size_t capa
     }
 }
 
+/* Decompress the common elements, while the input and the output are so far from their ends that
+ * whole words can be moved without checking sizes. Stops before any other or invalid element, and
+ * returns the new position in the output. */
+static inline size_t unpack_common(struct reader *in, char *out, size_t at, size_t whole)
+{
+    const uint8_t *from = in->at;
+
+    while (in->end - from > WORD && whole - at >= COPY_MAX) {
+        size_t kind = *from & 3u, high = *from >> 2, size = high + 1, distance;
+
+        if (kind == LITERAL && size <= WORD) {
+            memcpy(out + at, from + 1, WORD);
+            from += 1 + size;
+            at += size;
+            continue;
+        }
+        if (kind == COPY_2) {
+            distance = from[1] | (size_t)from[2] << 8;
+        } else if (kind == COPY_1) {
+            size = (high & 7) + 4;
+            distance = high >> 3 << 8 | from[1];
+        } else {
+            break;
+        }
+        if (distance < WORD || distance > at)
+            break;
+        for (size_t done = 0; done < size; done += WORD)
+            memcpy(out + at + done, out + at + done - distance, WORD);
+        from += 1 + kind; /* The distance takes as many bytes as the kind says. */
+        at += size;
+    }
+    in->at = from;
+    return at;
+}
+
 enum err snappy_unpack(struct slice block, char *out)
 {
     struct reader in = reader_on(block.data, block.size);
@@ -78,7 +114,7 @@ enum err snappy_unpack(struct slice block, char *out)
                 return refuse();
             copy_back(out + at, (size_t)distance, (size_t)size, (size_t)(whole - at));
         }
-        at += size;
+        at = unpack_common(&in, out, (size_t)(at + size), (size_t)whole);
     }
     return !in.bad && at == whole ? ERR_OK : refuse();
 }

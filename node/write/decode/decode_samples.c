@@ -9,6 +9,7 @@
 #include "node/write/decode/otlp_seen.h"
 #include "node/write/decode/series_source.h"
 #include "node/write/ingest/ingest_decoder.h"
+#include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 #include "storage/base/metric.h"
@@ -427,6 +428,21 @@ static void check_streams(struct samples *samples)
         report_streams(samples);
 }
 
+/* A sample of the current series was not stored. After ERR_END, it is still to be read. */
+static void handle_unstored(struct samples *samples, enum err err)
+{
+    if (err == ERR_END) {
+        declare_ahead(samples);
+    } else if (ingest_is_fatal(err)) {
+        ingest_fail(&samples->request, err, err_detail());
+    } else {
+        reject(samples, err, 1);
+        /* The meta group would reject each of the other samples too. */
+        if (err == ERR_LIMIT && samples->message->source.item == SERIES_FLOATS)
+            reject_series(samples, err);
+    }
+}
+
 static void take_sample(struct samples *samples)
 {
     struct ingest_request *request = &samples->request;
@@ -461,16 +477,10 @@ static void take_sample(struct samples *samples)
             metric_add(METRIC_OTLP_ROUNDED, 1);
         if (source->is_otlp && source->next_row == 1 && request->state.now == INGEST_OPEN)
             check_streams(samples);
-    } else if (err == ERR_END) {
-        source->series = before;
-        declare_ahead(samples);
-    } else if (ingest_is_fatal(err)) {
-        ingest_fail(request, err, err_detail());
     } else {
-        reject(samples, err, 1);
-        /* The meta group would reject each of the other samples too. */
-        if (err == ERR_LIMIT && source->item == SERIES_FLOATS)
-            reject_series(samples, err);
+        if (err == ERR_END)
+            source->series = before;
+        handle_unstored(samples, err);
     }
 }
 
@@ -513,6 +523,31 @@ static bool next_series(struct samples *samples)
     return true;
 }
 
+/* Do next_series() and take_sample() in one step, for a cached series with a single sample. Returns
+ * false, without any effect, if the next series is not of that kind. */
+static bool take_single(struct samples *samples)
+{
+    struct ingest_request *request = &samples->request;
+    struct series_source *source = &samples->message->source;
+    size_t size = samples->is_dry_run ? 0 : series_source_peek_single(source, request->row);
+    struct cached_series *series = size > 0 ? ingest_series(request, request->row->head) : NULL;
+    enum err err;
+
+    if (series == NULL)
+        return false;
+    source->work += 2 * ITEM_BYTES;
+    err = ingest_put(request, request->row, series, source->number + 1);
+    if (err == ERR_OK) {
+        series_source_skip_single(source, size);
+        return true;
+    }
+    (void)next_series(samples); /* The series is valid, so this keeps err_detail(). */
+    DCHECK(source->series.samples == 1);
+    source->series.samples = err == ERR_END ? 1 : 0;
+    handle_unstored(samples, err);
+    return true;
+}
+
 /* Store a part of the message, and yield so that a large one does not block the worker. */
 static void take_turn(struct samples *samples)
 {
@@ -530,7 +565,7 @@ static void take_turn(struct samples *samples)
             ingest_yield(request);
         else if (source->series.samples > 0)
             take_sample(samples);
-        else if (!next_series(samples))
+        else if (!take_single(samples) && !next_series(samples))
             break;
     }
     ingest_hold(request, request->held + samples->marks.size + samples->preview.size - kept);

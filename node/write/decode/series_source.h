@@ -20,7 +20,7 @@ struct series_source {
     struct remote_write_series series; /* The current series, which may have no samples. */
     uint32_t number;                   /* That of its item. */
     enum series_item item;
-    uint64_t steps; /* The number of calls of series_source_next(). */
+    uint64_t steps; /* How often the source has advanced. */
     uint64_t work;  /* The bytes that were decoded or produced. The caller may reset it. */
 
     bool is_otlp;
@@ -51,6 +51,26 @@ MUST_CHECK enum err series_source_next(struct series_source *source);
 /** Set the field and the timestamp of a line from the next sample of the current series, which must
  * exist. Restoring `series` undoes this. Fails with ERR_INVALID. */
 MUST_CHECK enum err series_source_sample(struct series_source *source, struct line *line);
+
+/** As remote_write_peek_single(), for the item `number` + 1. Returns 0 for OTLP, and while the
+ * current item is not used up. */
+static inline size_t series_source_peek_single(const struct series_source *source,
+                                               struct line *line)
+{
+    if (source->is_otlp || source->series.samples > 0 ||
+        source->next_row < source->point.row_count || source->write.histograms.histograms > 0)
+        return 0;
+    return remote_write_peek_single(&source->write.position, line);
+}
+
+/** Advance past the item for which series_source_peek_single() has returned `size`. */
+static inline void series_source_skip_single(struct series_source *source, size_t size)
+{
+    source->write.position.rest.at += size;
+    source->number++;
+    source->steps++;
+    source->work += size;
+}
 
 /** Skip the rest of the current point, after one of its rows was rejected. Returns the number of
  * rows that were skipped. */
