@@ -90,6 +90,7 @@ void column_time_put(const int64_t *times_ns, const uint64_t *counts, uint32_t r
 
     for (uint32_t run = 0; run < runs; run++)
         rows += (uint32_t)counts[run];
+    CHECK(rows > 0);
     unit = divide(times_ns, rows, scratch);
     bytes_put_u8(out, CODEC);
     start = out->size;
