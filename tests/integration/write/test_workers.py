@@ -1,12 +1,13 @@
 """Many workers: their rows share blocks, and the writes of quiet connections share commits."""
 import concurrent.futures
 import contextlib
+import socket
 import threading
 import time
 
 import pytest
 
-from harness import wait_until
+from harness import TIMEOUT, wait_until
 from harness.messages import Device, aggregate
 
 GATHERED = "millrace_ingest_gathered_rows_total"
@@ -57,6 +58,23 @@ def test_sixteen_workers_keep_every_row_and_its_order_while_a_leader_is_killed(m
     cluster.wait_ready()
     cluster.wait_equal()
     assert aggregate(cluster, "plant", "count") == aggregate(cluster, "plant", "sum") == 5 * sum(rounds)
+
+
+def test_the_workers_do_not_all_begin_a_handshake_with_a_slow_peer(make_cluster):
+    def is_open(link):
+        link.setblocking(False)
+        with contextlib.suppress(BlockingIOError):
+            while link.recv(4096):
+                continue
+            return False
+        return True
+
+    node, peer, _ = make_cluster(workers=16).nodes
+    with socket.create_server(("127.0.0.1", peer.peer)) as server, contextlib.ExitStack() as stack:
+        server.settimeout(TIMEOUT)
+        node.start()
+        links = [stack.enter_context(server.accept()[0]) for _ in range(6)]  # The first ones time out.
+        assert not all(map(is_open, links))
 
 
 def test_quiet_devices_are_delayed_by_default_and_not_with_the_setting_off(make_cluster):
