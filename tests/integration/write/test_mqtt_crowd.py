@@ -83,3 +83,19 @@ def test_silent_connections_that_fill_a_node_make_way(node, port):
         silent = [stack.enter_context(open_socket(getattr(node, port))) for _ in range(CONNECTIONS)]
         assert silent[0].recv(1) == b""
         wait_until(gets_in, "the device is locked out")
+
+
+def test_a_device_displaces_a_silent_connection_and_the_status_warns(make_cluster):
+    cluster = make_cluster(nodes=1, shards=1, workers=1, settings="limits: {connections: 40}\n")
+    node = cluster.nodes[0]
+    port = node.native + 4
+    node.configure(cluster.nodes, settings=f"{cluster.settings}mqtt: {{port: {port}}}\n")
+    cluster.start()
+    with contextlib.ExitStack() as stack:
+        for _ in range(40):
+            stack.enter_context(open_socket(port))
+        wait_until(lambda: "limits.connections was reached" in node.run("status", "--json").stdout, "no warning")
+        time.sleep(0.5)
+        device = stack.enter_context(open_socket(port))
+        device.sendall(mqtt.connect(4))
+        assert device.recv(4) == CONNACK
