@@ -1,7 +1,9 @@
 /*
  * cli_main.c - the `millrace` program: finds the command and runs it.
  */
+#include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "client/cli/admin/cli_admin.h"
 #include "client/cli/common/cli.h"
@@ -111,11 +113,22 @@ static int run(int argc, char **argv)
     return -1;
 }
 
+/* A socket or file would otherwise get the number of a closed standard stream, and its output. The
+ * substitute is open in the wrong direction, so that using the stream still fails. */
+static void reserve_standard_streams(void)
+{
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
+        if (fcntl(fd, F_GETFD) < 0)
+            (void)open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY);
+    }
+}
+
 int main(int argc, char **argv)
 {
     static char wants_help[] = "--help";
     int code;
 
+    reserve_standard_streams();
     if (argc < 2) {
         help(stderr);
         return CLI_USAGE;

@@ -2,7 +2,7 @@
 import csv
 import json
 
-from harness import millrace, mqtt, must, wait_success, wait_until
+from harness import millrace, mqtt, must, run, wait_success, wait_until
 
 DEVICES = 100_000
 BAD_PASSWORD = 0x86
@@ -82,3 +82,12 @@ def test_a_repeated_or_mistaken_enrollment_changes_no_client(make_cluster):
     assert list(tokens_of(enroll(node, ["a", "b"], "--existing", "skip"))) == ["b"]
     with connect(node, token) as first, mqtt.Client(node.native + 4, client_id="other", password=token) as second:
         assert first.reason == 0 and second.reason != 0, "the limit of one connection holds"
+
+
+def test_nobody_is_enrolled_if_the_output_is_closed(make_cluster):
+    node = start_node(make_cluster)
+    wait_success(lambda: enroll(node, ["first"], "--existing", "replace"))
+    done = run("sh", "-c", '"$@" >&-', "sh", node.bin / "millrace", "role", "enroll", "-", "writer",
+               "--node", node.dir / "admin.sock", data="meter")
+    assert done.returncode == 1 and "nothing was changed" in done.stderr, done.stderr
+    assert "meter" not in must(role(node, "list"))
