@@ -21,7 +21,7 @@ static const char usage[] =
     "  --tls-ca FILE               connect with TLS, and verify the nodes against this CA\n"
     "  --tls-cert FILE, --tls-key FILE    authenticate with this client certificate and key\n"
     "  --token TOKEN               or with this token; both require the reader and writer roles\n"
-    "  --logins FILE               messages: a token for each connection, as CSV (name,token)\n"
+    "  --logins FILE               messages, mqtt: a token for each connection (name,token)\n"
     "  --db NAME                   database                        [default]\n"
     "  --protocol NAME                                             [native]\n"
     "        native      blocks of rows, sent with libmillrace\n"
