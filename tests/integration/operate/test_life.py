@@ -166,7 +166,7 @@ def test_who_connects_during_a_restart_waits_for_its_end(make_cluster, manager):
     node.start(environment={"NOTIFY_SOCKET": manager.path})
     manager.expect("READY=1")
     assert node.stop() == 0
-    assert sorted(map(port_of, manager.kept)) == sorted(ports * 2)
+    assert sorted(map(port_of, manager.kept)) == sorted([*ports, node.native, node.http])  # One worker has groups.
     with socket.create_connection(("127.0.0.1", node.http), timeout=TIMEOUT) as early:
         early.sendall(b"GET /ping HTTP/1.1\r\nHost: here\r\n\r\n")
         start_with(node, manager)
