@@ -38,6 +38,9 @@ enum {
     SILENCE_S = 10,       /* A device leaves a node that owes a response for this long. */
     INDEPENDENT_SILENCE_S = 30, /* This is the time that a node allows for a handshake. */
     EVENTS_MAX = 256,
+    /* One thread computes the keys of all devices. If it opened thousands of connections in a row,
+     * their handshakes would time out while they wait for that thread. */
+    TURN_OPENS = 32,
     TURN_WRITES = 64, /* After this many writes, responses are read again. */
 };
 
@@ -213,10 +216,15 @@ const char *devices_token(const struct devices *devices, const struct device *de
                                       : login_token(&run->login);
 }
 
+static bool can_open(const struct devices *devices)
+{
+    return (devices->handshakes < HANDSHAKES_MAX || connects_freely(devices)) &&
+           devices->first[TO_OPEN] != NULL;
+}
+
 static void open_some(struct devices *devices)
 {
-    while ((devices->handshakes < HANDSHAKES_MAX || connects_freely(devices)) &&
-           devices->first[TO_OPEN] != NULL) {
+    for (uint32_t opened = 0; opened < TURN_OPENS && can_open(devices); opened++) {
         struct device *device = pop(devices, TO_OPEN);
         enum err err =
             channel_open(&device->channel, devices->epoll, devices->addresses[device->address],
@@ -566,6 +574,8 @@ static void turn(struct devices *devices, uint64_t wait_ns)
     int count = 0;
 
     open_some(devices);
+    if (can_open(devices))
+        wait_ns = 0;
     /* epoll_wait() has a resolution of milliseconds, so shorter waits use ppoll(). */
     if (wait_ns >= SWEEP_NS)
         count = epoll_wait(devices->epoll, events, EVENTS_MAX, SWEEP_NS / NS_PER_MS);
