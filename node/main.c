@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/net/admission.h"
 #include "client/common/net/service.h"
 #include "client/common/payload/payload_rules.h"
 #include "node/api/ports/keys.h"
@@ -253,6 +254,7 @@ static int run(struct service *service, struct options *options, const struct ar
     turnstile_open(options->pool_threads);
     (void)setenv("UV_THREADPOOL_SIZE", threads, 1);
     memory_open(budget_divided(options));
+    admission_set_memory(memory_budget(BUDGET_CONNECTIONS) + options->memory.connections);
     segment_cache_limit(SEGMENT_CACHE_DIRECTORIES, memory_budget(BUDGET_SEGMENTS));
     log_info("memory.limit is %llu MiB", (unsigned long long)(options->memory.limit >> 20));
     if (memory_watch_start(budget_resident(options)) != ERR_OK) {

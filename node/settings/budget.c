@@ -1,5 +1,6 @@
 #include "node/settings/budget.h"
 
+#include "client/common/net/admission.h"
 #include "node/settings/options.h"
 #include "storage/base/integers.h"
 
@@ -10,7 +11,7 @@ enum {
     PROGRAM_MIB = 12,  /* Code, stacks, and the buffers of log, links and scrub. */
     KERNEL_PARTS = 16, /* A control group counts sockets, page tables and unwritten pages too. */
     CONNECTION_BYTES = 8 * 1024,
-    TLS_CONNECTION_BYTES = 20 * 1024,
+    TLS_CONNECTION_BYTES = ADMISSION_TLS_BYTES,
     SOCKET_BYTES = 4 * 1024, /* The kernel's part of either size. */
     SERIES_BYTES = 8,        /* The memory that a catalog merge needs for each series. */
     /* Retired series take memory only while catalog files are merged, which is rare and short. So

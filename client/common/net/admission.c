@@ -6,6 +6,13 @@ enum {
     HANDSHAKE_EXTRA = 2, /* A handshake in flight takes the memory of so many more connections. */
 };
 
+static uint64_t capacity; /* The TLS connections for which there is memory. */
+
+void admission_set_memory(uint64_t bytes)
+{
+    capacity = bytes / ADMISSION_TLS_BYTES;
+}
+
 uint32_t admission_spare(uint32_t max)
 {
     uint32_t spare = max <= 2 ? 0 : (max - 1) / SPARE_PARTS + 1;
@@ -18,7 +25,7 @@ struct admission admission_begin(uint32_t open, uint32_t max)
     uint64_t weight = open + (uint64_t)HANDSHAKE_EXTRA * conn_handshakes();
 
     return (struct admission){.is_full = open > max - 2 * admission_spare(max),
-                              .lacks_memory = weight > max};
+                              .lacks_memory = weight > max && weight > capacity};
 }
 
 static uint64_t limit_ms(const struct admission *sweep)

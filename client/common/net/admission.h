@@ -25,6 +25,7 @@ enum {
     ADMISSION_HURRIED_MS = 5000,
     ADMISSION_FULL_MS = 1000,
     ADMISSION_NEWEST = 256,
+    ADMISSION_TLS_BYTES = 20 * 1024, /* An idle connection with TLS, including its socket. */
     ADMISSION_CLOSES_MAX = 2048, /* In one sweep, so that closing them does not stall the loop. */
 };
 
@@ -37,6 +38,10 @@ struct admission {
 /** Of `max` connections, this many are kept from MQTT for the other ports. As many again are kept
  * for clients that have yet to authenticate. */
 uint32_t admission_spare(uint32_t max);
+
+/** Say how much memory there is for connections, which may suffice for more than their limit. Call
+ * it before the first port opens. */
+void admission_set_memory(uint64_t bytes);
 
 /** Begin a sweep on a node that has `open` of its `max` connections. */
 struct admission admission_begin(uint32_t open, uint32_t max);

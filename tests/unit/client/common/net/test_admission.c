@@ -52,6 +52,15 @@ Test(admission, handshakes_are_hurried_when_they_exceed_the_memory_for_connectio
     cr_assert_eq(closed(handshakes, 1000, ADMISSION_HURRIED_MS + 1), 1000);
 }
 
+Test(admission, a_low_limit_on_descriptors_is_no_lack_of_memory)
+{
+    handshakes = MAX / 2;
+    admission_set_memory((uint64_t)3 * handshakes * ADMISSION_TLS_BYTES);
+    cr_assert_eq(closed(handshakes, 1000, ADMISSION_MS), 0);
+    handshakes++;
+    cr_assert_eq(closed(handshakes, 1000, ADMISSION_MS), 1000);
+}
+
 Test(admission, the_wait_for_the_node_does_not_count)
 {
     delay_ms = 60000;
