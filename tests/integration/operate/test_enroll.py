@@ -39,8 +39,12 @@ def reason_for(node, token):
 
 
 def connect(node, token):
-    wait_until(lambda: reason_for(node, token) == 0, "the token is not accepted")
-    return mqtt.Client(node.native + 4, password=token)
+    """A separate probe would still count toward the client's limit on connections for a moment."""
+    def accepted():
+        client = mqtt.Client(node.native + 4, password=token)
+        return client if client.reason == 0 else client.close()
+
+    return wait_until(accepted, "the token is not accepted")
 
 
 def test_single_devices_of_a_large_fleet_are_revoked(make_cluster):

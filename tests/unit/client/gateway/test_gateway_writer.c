@@ -54,6 +54,11 @@ int64_t clk_wall_ns(void)
     return 0;
 }
 
+uint64_t clk_boot_ns(void)
+{
+    return 0;
+}
+
 uint64_t clk_now_ns(void)
 {
     return 0;
