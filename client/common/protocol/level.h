@@ -89,14 +89,24 @@ enum {
     /* Release 0.10.0. */
     LEVEL_MANY_CLIENTS = 9, /* Over 1,024 clients, and many changes of them in one entry. */
 
-    LEVEL = 9, /* The highest level that this program supports. */
+    /* Release 0.11.0. */
+    LEVEL_ADDRESSES = 10,   /* A node reports its new address, and the leader updates the map. */
+    LEVEL_DIRECTORY = 10,   /* A client can fetch the site's present members and CA. */
+    LEVEL_CREDENTIALS = 10, /* A node's clients and an admin's invitations end with their owner. */
+    LEVEL_TOKEN_DATES = 10, /* A token has a creation time, a last use and an optional expiry. */
+    LEVEL_AUDIT = 10,       /* The site keeps an audit trail. */
+    LEVEL_BACKUPS = 10,     /* Backups can be scheduled, and the site records their results. */
+    LEVEL_FLEET = 10,       /* An uplink reports its site's version and problems to the center. */
+    LEVEL_BROWSERS = 10,    /* Certificates that a browser may trust, and a company's own. */
+
+    LEVEL = 10, /* The highest level that this program supports. */
 };
 
 /* The words of an agent string. The recovery generation and the site's level precede the end. */
 #define AGENT_ERA  " era="
 #define AGENT_SITE " site="
 #define AGENT_ID   " id="
-#define LEVEL_SAID " level 9"
+#define LEVEL_SAID " level 10"
 
 /** The level that an agent string reports; LEVEL_FIRST if it reports none. */
 uint32_t level_of(struct slice agent);
