@@ -423,6 +423,24 @@ static enum err check_sizes(const struct options *options)
     return ERR_OK;
 }
 
+static enum err check_backup(const struct options_backup *backup)
+{
+    if (backup->to[0] != '/')
+        return err_set(ERR_INVALID,
+                       "backup.to must be an absolute path, such as /var/backups/millrace");
+    return ERR_OK;
+}
+
+/* The meta leader decides when a backup is due, so a schedule in one node's file would come and go
+ * with its leadership. */
+static enum err check_own_backup(const struct options_backup *backup)
+{
+    if (backup->every_ms != 0)
+        return err_set(ERR_INVALID, "backup.every applies to the whole site; remove it here, and "
+                                    "store it with millrace config set");
+    return check_backup(backup);
+}
+
 /* All sources were read. Complete the settings and check them. */
 static enum err finish(const struct options_source *source)
 {
@@ -445,6 +463,8 @@ static enum err finish(const struct options_source *source)
     if (err == ERR_OK)
         err = check_tls(options);
     if (err == ERR_OK)
+        err = check_own_backup(&options->backup);
+    if (err == ERR_OK)
         err = histogram_range_check(options->prometheus.histogram_ranges);
     if (err == ERR_OK)
         err = check_sizes(options);
@@ -457,6 +477,8 @@ enum err options_check_again(struct options *options)
 {
     enum err err = check_ports(options);
 
+    if (err == ERR_OK)
+        err = check_backup(&options->backup);
     if (err == ERR_OK)
         err = options_check_managed(options);
     if (err == ERR_OK)

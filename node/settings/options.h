@@ -125,6 +125,13 @@ struct options_alertmanager {
     uint64_t secrets_version; /* As in struct options_broker. */
 };
 
+/** The schedule of backups. Only the site's stored settings can turn it on. */
+struct options_backup {
+    uint64_t every_ms; /* 0: there is no schedule. */
+    uint32_t keep;
+    char to[OPTIONS_PATH_MAX]; /* An absolute path. */
+};
+
 struct options {
     struct {
         uint64_t id;
@@ -193,6 +200,7 @@ struct options {
     } otlp;
     struct options_rules rules;
     struct options_alertmanager alertmanager;
+    struct options_backup backup;
     struct {
         uint32_t election_ms;
         uint32_t heartbeat_ms;

@@ -217,6 +217,16 @@ const struct setting settings[] = {
     {"alertmanager.resend", SETTING_TIME, AT(alertmanager.resend_ms), 100, HOUR, "1m", NULL,
      "Minimum interval between notifications for a rule whose alerts have not changed."},
 
+    {"backup.every", SETTING_AGE, AT(backup.every_ms), 0, 365 * DAY, "0", NULL,
+     "Interval between scheduled backups, such as 24h. 0 disables them. Set it with millrace "
+     "config set; a node refuses it in its own file."},
+    {"backup.keep", SETTING_COUNT, AT(backup.keep), 1, 1000, "7", NULL,
+     "Number of scheduled backups that each node keeps. Older ones are removed only after a newer "
+     "one has been verified."},
+    {"backup.to", SETTING_PATH, AT(backup.to), 0, 0, "/var/backups/millrace", NULL,
+     "Directory for scheduled backups. It must exist on each node, and the node's user must be "
+     "able to write to it."},
+
     {"raft.election", SETTING_TIME, AT(raft.election_ms), 50, MINUTE, "300ms", NULL,
      "Election timeout: how long followers wait without a leader before they elect a new one. Use "
      "at least 10 times the latency between nodes."},

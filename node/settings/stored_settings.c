@@ -50,6 +50,9 @@ static const struct key {
     {"tls.lifetime", LEVEL_DOCUMENTS},
     {"tls.client_ca", LEVEL_DOCUMENTS},
     {"prometheus.histogram_ranges", LEVEL_DOCUMENTS},
+    {"backup.every", LEVEL_BACKUPS},
+    {"backup.keep", LEVEL_BACKUPS},
+    {"backup.to", LEVEL_BACKUPS},
 };
 
 enum { KEYS = sizeof keys / sizeof *keys };

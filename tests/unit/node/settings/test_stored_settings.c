@@ -113,3 +113,23 @@ Test(stored_settings, a_document_accepts_the_values_as_they_are_formatted)
     cr_assert(memcmp((const char *)&again, (const char *)&effective, sizeof again) == 0);
     bytes_fini(&text);
 }
+
+Test(stored_settings, a_schedule_of_backups_needs_its_level_and_an_absolute_path)
+{
+    static const char schedule[] = "backup: {every: 24h, keep: 3, to: /mnt/usb}";
+
+    load(BASE);
+    cr_assert_eq(
+        stored_settings_apply(&own, slice_from_text(schedule), LEVEL_BACKUPS - 1, &again, &keys),
+        ERR_VERSION);
+    cr_assert_eq(apply(schedule), ERR_OK, "%s", err_detail());
+    cr_assert_eq(effective.backup.every_ms, 86400000);
+    cr_assert_eq(effective.backup.keep, 3);
+    cr_assert_str_eq(effective.backup.to, "/mnt/usb");
+    cr_assert_eq(apply("backup.to: usb"), ERR_INVALID);
+    cr_assert_eq(apply("backup.keep: 0"), ERR_INVALID);
+    cr_assert_eq(
+        options_parse(&again, "file", BASE "backup.every: 1h\n", strlen(BASE "backup.every: 1h\n")),
+        ERR_INVALID);
+    cr_assert_not_null(strstr(err_detail(), "millrace config set"), "%s", err_detail());
+}
