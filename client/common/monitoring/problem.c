@@ -26,6 +26,7 @@ static const char *const kind_names[PROBLEM_KINDS] = {
     [PROBLEM_FLOW_STOPPED] = "flow_stopped",
     [PROBLEM_FLOW_LOSS] = "flow_loss",
     [PROBLEM_FLOW_WARNING] = "flow_warning",
+    [PROBLEM_BACKUP] = "backup",
 };
 
 json_t *problem_text(const char *text)

@@ -4,6 +4,11 @@
 
 #include "client/common/protocol/frame.h"
 
+static bool has_report(unsigned op)
+{
+    return config_wire_is_report(op) || op == CONFIG_BACKUP;
+}
+
 void config_wire_put_request(const struct config_request *request, struct bytes *out)
 {
     bytes_put_u8(out, request->op);
@@ -18,7 +23,7 @@ void config_wire_put_request(const struct config_request *request, struct bytes 
         bytes_put_u8(out, item->edit.drop);
         bytes_put_slice(out, item->edit.body);
     }
-    if (config_wire_is_report(request->op))
+    if (has_report(request->op))
         bytes_put_slice(out, request->report);
 }
 
@@ -53,15 +58,15 @@ enum err config_wire_get_request(struct slice bytes, struct config_request *ret)
     request.flags = reader_u8(&reader);
     request.prefix = reader_slice(&reader, DOCUMENT_NAME_MAX);
     request.count = reader_u32(&reader);
-    if (request.op < CONFIG_READ || request.op > CONFIG_ACKNOWLEDGE ||
-        request.flags > CONFIG_FLAGS || request.count > DOCUMENTS_COUNT_MAX)
+    if (request.op < CONFIG_READ || request.op > CONFIG_BACKUP || request.flags > CONFIG_FLAGS ||
+        request.count > DOCUMENTS_COUNT_MAX)
         return malformed();
     request.edits = calloc(request.count + 1, sizeof *request.edits);
     if (request.edits == NULL)
         return err_set(ERR_NO_MEMORY, "a CONFIG request");
     for (uint32_t i = 0; i < request.count && err == ERR_OK; i++)
         err = get_edit(&reader, request.edits, i);
-    if (config_wire_is_report(request.op))
+    if (has_report(request.op))
         request.report = reader_slice(&reader, FRAME_PAYLOAD_MAX);
     if (err == ERR_OK && !reader_done(&reader))
         err = malformed();

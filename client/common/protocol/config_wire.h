@@ -11,6 +11,7 @@
  *    CONFIG_REPORT   a report --> for a gateway, the plan for monitoring (gateway_report.h)
  *    CONFIG_FLOWS    records  --> the same (gateway_flows.h)
  *    CONFIG_ACKNOWLEDGE  an ID --> nothing, once that problem of the site is acknowledged
+ *    CONFIG_BACKUP   a report --> whether a node's scheduled backup is due (backup_wire.h)
  *
  * RETRIES  An edit names the version of the document that it replaces. If the document has another
  *          version, the whole change is a conflict, so neither a concurrent editor nor a delayed
@@ -38,6 +39,7 @@ enum config_op {
     CONFIG_REPORT = 8,
     CONFIG_FLOWS = 9,
     CONFIG_ACKNOWLEDGE = 10,
+    CONFIG_BACKUP = 11,
 };
 
 /** Whether a gateway tells the site of itself with this operation. */
@@ -69,7 +71,7 @@ struct config_request {
     struct slice prefix;       /* For CONFIG_READ; or a webhook's name, or a problem's ID. */
     struct config_edit *edits; /* For CONFIG_CHANGE. Their names differ. */
     uint32_t count;
-    struct slice report; /* For CONFIG_REPORT and CONFIG_FLOWS. */
+    struct slice report; /* For CONFIG_REPORT, CONFIG_FLOWS and CONFIG_BACKUP. */
 };
 
 enum config_result { CONFIG_UNCHANGED, CONFIG_CHANGED, CONFIG_CONFLICT };
