@@ -12,6 +12,7 @@
  *    CONFIG_FLOWS    records  --> the same (gateway_flows.h)
  *    CONFIG_ACKNOWLEDGE  an ID --> nothing, once that problem of the site is acknowledged
  *    CONFIG_BACKUP   a report --> whether a node's scheduled backup is due (backup_wire.h)
+ *    CONFIG_CENTER   a name and a directory --> nothing, once the site has saved it for that uplink
  *
  * RETRIES  An edit names the version of the document that it replaces. If the document has another
  *          version, the whole change is a conflict, so neither a concurrent editor nor a delayed
@@ -26,6 +27,9 @@
 #include "client/common/protocol/documents.h"
 
 #define CONFIG_WEBHOOKS "webhooks/"
+/* What the uplink NAME has learned of its center is in the document site/center-NAME. The listing
+ * of CONFIG_UPLINKS has those only if the request has this prefix. */
+#define CONFIG_CENTERS DOCUMENT_SITE "center-"
 
 /* The numbers of all enums here are sent. */
 enum config_op {
@@ -40,6 +44,7 @@ enum config_op {
     CONFIG_FLOWS = 9,
     CONFIG_ACKNOWLEDGE = 10,
     CONFIG_BACKUP = 11,
+    CONFIG_CENTER = 12,
 };
 
 /** Whether a gateway tells the site of itself with this operation. */
@@ -71,7 +76,7 @@ struct config_request {
     struct slice prefix;       /* For CONFIG_READ; or a webhook's name, or a problem's ID. */
     struct config_edit *edits; /* For CONFIG_CHANGE. Their names differ. */
     uint32_t count;
-    struct slice report; /* For CONFIG_REPORT, CONFIG_FLOWS and CONFIG_BACKUP. */
+    struct slice report; /* For CONFIG_REPORT, CONFIG_FLOWS, CONFIG_BACKUP and CONFIG_CENTER. */
 };
 
 enum config_result { CONFIG_UNCHANGED, CONFIG_CHANGED, CONFIG_CONFLICT };

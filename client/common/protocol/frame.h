@@ -150,6 +150,9 @@ enum frame_type {
     FRAME_JOIN_OK = 177,
 
     FRAME_POLICY = 182, /* Peers: the access and TLS that the site demands (site_settings.h) */
+
+    FRAME_DIRECTORY = 188,    /* u64: the digest of the client's directory */
+    FRAME_DIRECTORY_OK = 189, /* the site's members and CA; empty if the client has them */
 };
 
 struct frame_header {

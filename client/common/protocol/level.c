@@ -58,6 +58,8 @@ uint32_t level_id_of(struct slice agent)
 
 uint32_t level_of_frame(uint16_t type)
 {
+    if (type > FRAME_POLICY)
+        return LEVEL_DIRECTORY;
     if (type >= FRAME_CONFIG)
         return LEVEL_DOCUMENTS;
     if (type > FRAME_RULES_OK)
