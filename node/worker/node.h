@@ -26,6 +26,7 @@
 #include "storage/disk/file.h"
 #include "storage/store.h"
 
+struct address_watch;
 struct authority;
 struct clock_watch;
 struct compactor;
@@ -121,7 +122,8 @@ struct node {
     struct settings_keeper *settings_keeper; /* Applies the stored documents. */
     struct live_state *live;                 /* The result: node/worker/live_settings.h. */
     struct tls *tls;                         /* Our certificate; NULL: the ports do without TLS. */
-    struct authority *authority; /* The keys of a managed site; NULL: it is not managed. */
+    struct authority *authority;     /* The keys of a managed site; NULL: it is not managed. */
+    struct address_watch *addresses; /* NULL: the site is not managed. */
 
     /* ---- What workers tell everybody ---- */
 

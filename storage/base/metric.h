@@ -33,6 +33,8 @@
     X(METRIC_LOG_BYTES, counter, "millrace_log_bytes_total", "Bytes written to the shared log")    \
     X(METRIC_LINK_TWINS, counter, "millrace_link_twins_total",                                     \
       "Connections refused because another process uses the same node.id")                         \
+    X(METRIC_ADDRESS_CHANGES, counter, "millrace_address_changes_total",                           \
+      "Times that this node has followed its machine to another address")                          \
     X(METRIC_LINK_SENT, counter, "millrace_link_sent_bytes_total", "Bytes sent to peers")          \
     X(METRIC_LINK_RECEIVED, counter, "millrace_link_received_bytes_total",                         \
       "Bytes received from peers")                                                                 \

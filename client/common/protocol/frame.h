@@ -151,6 +151,8 @@ enum frame_type {
 
     FRAME_POLICY = 182, /* Peers: the access and TLS that the site demands (site_settings.h) */
 
+    FRAME_ADDRESSES = 184, /* Peers: where the sender and its peers are */
+
     FRAME_DIRECTORY = 188,    /* u64: the digest of the client's directory */
     FRAME_DIRECTORY_OK = 189, /* the site's members and CA; empty if the client has them */
 };

@@ -1,5 +1,6 @@
 #include "node/cluster/membership/members.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "client/common/protocol/level.h"
@@ -146,14 +147,24 @@ bool members_node(const struct members *members, uint64_t id, struct site_node *
     const struct site_node *mapped = site_map_node(members_lock(members), id);
     struct site_node node = mapped != NULL ? *mapped : (struct site_node){.id = id};
 
-    members_unlock(members);
-    if (members_slot(members, id) < 0)
-        return false;
     for (uint32_t i = 0; i < members->configured_count; i++)
         if (members->configured[i].id == id)
             set_address(&node, &members->configured[i]);
+    members_unlock(members);
+    if (members_slot(members, id) < 0)
+        return false;
     *ret_node = node;
     return true;
+}
+
+void members_set_own_host(struct members *members, const char *host)
+{
+    /* The nodes of cluster.nodes got the first slots, and this node keeps its own. */
+    struct options_node *own = &members->configured[members->self];
+
+    (void)members_lock(members);
+    (void)snprintf(own->host, sizeof own->host, "%s", host);
+    members_unlock(members);
 }
 
 int members_slot(const struct members *members, uint64_t id)

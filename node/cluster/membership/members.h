@@ -13,7 +13,8 @@
  *          elsewhere that is indexed by slot must remember the id, or clear its row when that
  *          changes.
  * SELF     This node always has a slot, even while the map does not list it.
- * ADDRESS  An address in cluster.nodes overrides that of the map, on this node only.
+ * ADDRESS  An address in cluster.nodes overrides that of the map, on this node only. In a
+ *          managed site, this node's own host follows the machine.
  * Owner    Embedded in struct node. It holds no pointers, and needs no cleanup.
  * Thread   Any. The map is under the lock. peer_health.h names the writer of each health field.
  */
@@ -43,7 +44,8 @@ struct members {
     struct member list[MEMBERS_MAX];
 
     uint32_t configured_count;
-    struct options_node configured[OPTIONS_NODES_MAX]; /* cluster.nodes */
+    struct options_node
+        configured[OPTIONS_NODES_MAX]; /* cluster.nodes; hosts are under the lock. */
 
     pthread_mutex_t lock;
     struct site_map map;
@@ -79,6 +81,9 @@ void members_map(const struct members *members, struct site_map *ret_map);
 /** A member, with the address at which this node reaches it. Returns false if no member has this
  * id. */
 bool members_node(const struct members *members, uint64_t id, struct site_node *ret_node);
+
+/** Replace the host that cluster.nodes gives this node. */
+void members_set_own_host(struct members *members, const char *host);
 
 /** The slot of a member; -1 if no member has this id. */
 int members_slot(const struct members *members, uint64_t id);
