@@ -8,7 +8,10 @@
 #include <unistd.h>
 
 #include "client/common/formats/line_protocol.h"
+#include "client/common/net/browser_names.h"
+#include "client/common/net/name_list.h"
 #include "client/common/net/networks.h"
+#include "client/common/net/server_cert.h"
 #include "client/common/net/site_ca.h"
 #include "node/settings/defaults.h"
 #include "node/settings/histogram_range.h"
@@ -337,8 +340,49 @@ static enum err check_lines(const char *section, const struct options_lines *lin
     return ERR_OK;
 }
 
+/* A connection to an IP address does not say which one, so a node goes by its own end of it. Behind
+ * a forwarded address, it thus serves programs the same certificate as browsers. */
+static enum err check_browser_names(const struct options *options)
+{
+    const char *list = options->tls.names;
+    struct browser_names permitted;
+    struct in6_addr address;
+    struct slice name;
+
+    if (browser_names_parse(options->tls.browser_names, &permitted) != ERR_OK)
+        return err_wrap(ERR_INVALID, "tls.browser_names");
+    while (permitted.networks.count > 0 && name_list_next(&list, &name))
+        if (name_list_address(name, &address) && !networks_have(&permitted.networks, &address))
+            return err_set(ERR_INVALID,
+                           "tls.names has %.*s, but tls.browser_names does not, so HTTP clients "
+                           "that are forwarded from that address would fail; add it there too",
+                           (int)name.size, name.data);
+    return ERR_OK;
+}
+
+static enum err check_server_cert(const char *list)
+{
+    struct slice name;
+    uint32_t count = 0;
+
+    if (strchr(list, '/') != NULL)
+        return err_set(ERR_INVALID, "tls.server_cert names stored secrets, not files; store the "
+                                    "certificate and its key with millrace config put secrets/NAME "
+                                    "FILE");
+    while (name_list_next(&list, &name))
+        count++;
+    return count <= SERVER_CERT_MAX
+               ? ERR_OK
+               : err_set(ERR_INVALID, "tls.server_cert names more than %d secrets",
+                         SERVER_CERT_MAX);
+}
+
 enum err options_check_managed(const struct options *options)
 {
+    if (!options->tls.managed &&
+        (options->tls.browser_names[0] != '\0' || options->tls.server_cert[0] != '\0'))
+        return err_set(ERR_INVALID, "tls.browser_names and tls.server_cert need a managed site; "
+                                    "see millrace init");
     if (!options->tls.managed && (options->tls.names[0] != '\0' || options->tls.lifetime_ms != 0 ||
                                   options->tls.client_ca[0] != '\0'))
         return err_set(ERR_INVALID,
@@ -349,8 +393,10 @@ enum err options_check_managed(const struct options *options)
     if (strchr(options->tls.client_ca, '/') != NULL)
         return err_set(ERR_INVALID, "tls.client_ca names stored secrets, not files; store the "
                                     "certificate with millrace config put secrets/NAME FILE");
-    return site_ca_check_names(options->tls.names) == ERR_OK ? ERR_OK
-                                                             : err_wrap(ERR_INVALID, "tls.names");
+    if (site_ca_check_names(options->tls.names) != ERR_OK)
+        return err_wrap(ERR_INVALID, "tls.names");
+    return check_browser_names(options) == ERR_OK ? check_server_cert(options->tls.server_cert)
+                                                  : ERR_INVALID;
 }
 
 static enum err check_tls(const struct options *options)
@@ -523,6 +569,39 @@ static void reset_section(struct options_source *source, const char *prefix)
     }
 }
 
+/* Whether a tls setting is as in the package's own file, or as in every managed node. */
+static bool is_packaged(const char *path, const char *value)
+{
+    static const char *const endings[][2] = {{"tls.cert", "/tls/node.crt"},
+                                             {"tls.key", "/tls/node.key"},
+                                             {"tls.ca", "/tls/ca.crt"},
+                                             {"tls.mode", "demand"},
+                                             {"tls.managed", "true"}};
+
+    for (size_t i = 0; i < sizeof endings / sizeof *endings; i++)
+        if (strcmp(path, endings[i][0]) == 0)
+            return text_has_suffix(value, endings[i][1]);
+    return false;
+}
+
+/* An error would stop a node that has run with this file, so these settings are only reported. */
+static void note_ignored_tls(const struct options_source *source)
+{
+    char *list = source->options->tls.ignored;
+
+    for (size_t i = 0; i < setting_count; i++) {
+        char value[SETTING_TEXT_MAX];
+        size_t size = strlen(list);
+
+        if (!source->given[i] || !text_starts_with(settings[i].path, "tls."))
+            continue;
+        setting_format(&settings[i], source->options, value, sizeof value);
+        if (strcmp(value, settings[i].initial) != 0 && !is_packaged(settings[i].path, value))
+            (void)snprintf(list + size, sizeof source->options->tls.ignored - size, "%s%s",
+                           size > 0 ? ", " : "", settings[i].path);
+    }
+}
+
 /* `millrace init` and `millrace join` do not edit the package's file, but write one beside it. */
 static enum err read_member_file(struct options_source *source, const char *beside)
 {
@@ -535,6 +614,7 @@ static enum err read_member_file(struct options_source *source, const char *besi
     if (strcmp(path, beside) == 0 || access(path, F_OK) != 0)
         return ERR_OK;
     reset_section(source, "cluster.");
+    note_ignored_tls(source);
     reset_section(source, "tls.");
     source->lists_given[OPTIONS_LIST_NODES] = false;
     err = read_file(source, path);

@@ -175,8 +175,13 @@ struct options {
         bool demand_locally;
         bool managed; /* The node makes its certificates. It has none of the files above. */
         char names[OPTIONS_PATH_MAX];
-        uint64_t lifetime_ms;             /* 0: the certificate is undated. */
-        char client_ca[OPTIONS_PATH_MAX]; /* The names of secrets. */
+        uint64_t lifetime_ms; /* 0: the certificate is undated. */
+        /* The names of secrets. */
+        char client_ca[OPTIONS_PATH_MAX], server_cert[OPTIONS_PATH_MAX];
+        char browser_names[OPTIONS_PATH_MAX];
+        /* Not a setting: those of this section that the node's file sets in vain, because
+         * member.yaml replaces them. Their paths, with commas between them. */
+        char ignored[160];
     } tls;
     struct {
         bool required;         /* Clients have to show who they are. */
@@ -236,6 +241,10 @@ struct options {
     enum log_level log_level;
 };
 
+#define OPTIONS_OWN_CERTIFICATE                                                                \
+    "to serve a certificate of your own, store it with its key as a secret, and name that in " \
+    "tls.server_cert"
+
 static inline bool options_has_tls(const struct options *options)
 {
     return options->tls.managed || options->tls.cert[0] != '\0';
@@ -262,7 +271,7 @@ MUST_CHECK enum err options_parse(struct options *ret_options, const char *name,
 /** Check and lower valid settings again, after some have been replaced. ERR_INVALID. */
 MUST_CHECK enum err options_check_again(struct options *options);
 
-/** Check tls.names, tls.lifetime and tls.client_ca. ERR_INVALID. */
+/** Check the tls settings that only a managed site has. ERR_INVALID. */
 MUST_CHECK enum err options_check_managed(const struct options *options);
 
 /** Write all settings as a YAML file, each with its comment. Loading that file gives the same

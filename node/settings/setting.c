@@ -143,6 +143,12 @@ const struct setting settings[] = {
     {"tls.client_ca", SETTING_NAMES, AT(tls.client_ca), 0, 0, "", "none",
      "In a managed site, the stored secrets that hold the CA certificates of clients. Without "
      "one, clients authenticate only with tokens."},
+    {"tls.browser_names", SETTING_NAMES, AT(tls.browser_names), 0, 0, "", "none",
+     "In a managed site, the networks, IP addresses and DNS names at which browsers open the web "
+     "UI. millrace ca show --browser prints a CA that is valid only for them."},
+    {"tls.server_cert", SETTING_NAMES, AT(tls.server_cert), 0, 0, "", "none",
+     "In a managed site, up to 8 stored secrets, each with a certificate of your own, its chain "
+     "and its key, in PEM. HTTP and MQTT clients get it if they connect to one of its DNS names."},
     {"access.required", SETTING_SWITCH, AT(access.required), 0, 0, "false", NULL,
      "Require clients to authenticate with a certificate or a token, and enforce the permissions "
      "set with millrace role. Tokens are protected in transit only with tls.mode: demand."},

@@ -53,6 +53,8 @@ static const struct key {
     {"backup.every", LEVEL_BACKUPS},
     {"backup.keep", LEVEL_BACKUPS},
     {"backup.to", LEVEL_BACKUPS},
+    {"tls.browser_names", LEVEL_BROWSERS},
+    {"tls.server_cert", LEVEL_BROWSERS},
 };
 
 enum { KEYS = sizeof keys / sizeof *keys };
@@ -146,6 +148,11 @@ static enum err collect_keys(struct options_source *source, uint32_t level, uint
         *given = false;
     }
     for (size_t i = 0; i < setting_count; i++) {
+        if (source->given[i] && source->options->tls.managed &&
+            text_starts_with(settings[i].path, "tls."))
+            return err_set(ERR_INVALID,
+                           "a managed site has no %s to store; " OPTIONS_OWN_CERTIFICATE,
+                           settings[i].path);
         if (source->given[i])
             return refuse_local(settings[i].path);
     }

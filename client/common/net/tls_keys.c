@@ -10,7 +10,9 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
+#include "client/common/net/pem_chain.h"
 #include "client/common/net/site_ca.h"
+#include "client/common/net/tls_choice.h"
 #include "client/common/net/tls_keys_loan.h"
 #include "client/common/net/tls_peers.h"
 #include "client/common/net/tls_tickets.h"
@@ -181,34 +183,6 @@ static bool is_denied(const struct tls_keys *keys, const char *text)
 
 /* ---- Validity periods ---------------------------------------------------------------------- */
 
-/* A date that cannot be read gives `otherwise_s`. */
-static int64_t unix_s(const ASN1_TIME *date, int64_t otherwise_s)
-{
-    struct tm parts;
-
-    return ASN1_TIME_to_tm(date, &parts) == 1 ? timegm(&parts) : otherwise_s;
-}
-
-static struct tls_period period_of(const X509 *certificate)
-{
-    return (struct tls_period){.begins_s = unix_s(X509_get0_notBefore(certificate), INT64_MAX),
-                               .ends_s = unix_s(X509_get0_notAfter(certificate), 0)};
-}
-
-static struct tls_period period_of_chain(STACK_OF(X509) * chain)
-{
-    struct tls_period period = period_of(sk_X509_value(chain, 0));
-
-    for (int i = 1; i < sk_X509_num(chain); i++) {
-        struct tls_period ca = period_of(sk_X509_value(chain, i));
-
-        period.limited_by_ca |= ca.begins_s > period.begins_s || ca.ends_s < period.ends_s;
-        period.begins_s = ca.begins_s > period.begins_s ? ca.begins_s : period.begins_s;
-        period.ends_s = ca.ends_s < period.ends_s ? ca.ends_s : period.ends_s;
-    }
-    return period;
-}
-
 static int ignore_dates_cb(int ok, X509_STORE_CTX *chain)
 {
     int error = X509_STORE_CTX_get_error(chain);
@@ -228,7 +202,7 @@ static bool verify_chain(X509_STORE_CTX *chain, struct tls_period *ret_period)
     X509_STORE_CTX_set_verify_cb(chain, ignore_dates_cb);
     if (X509_verify_cert(chain) != 1)
         return false;
-    *ret_period = period_of_chain(X509_STORE_CTX_get0_chain(chain));
+    *ret_period = pem_chain_period(X509_STORE_CTX_get0_chain(chain));
     return true;
 }
 
@@ -354,7 +328,7 @@ enum err tls_keys_admit(const struct tls_keys *keys, const SSL *session)
     if (may_contradict_us(keys, session))
         tls_time_contradicted(tls_peers_accepted_us(node));
     if (check_period(keys, TLS_FROM_NODE, node,
-                     period_of_chain(SSL_get0_verified_chain(session))) != TLS_VALID)
+                     pem_chain_period(SSL_get0_verified_chain(session))) != TLS_VALID)
         return err_wrap(ERR_IO, "TLS");
     return ERR_OK;
 }
@@ -411,7 +385,7 @@ enum err tls_keys_check_end(const struct tls_keys *keys, const SSL *session, uin
 
     if (certificate == NULL || is_managed_peer(keys, session))
         return ERR_OK;
-    period = period_of(certificate);
+    period = pem_chain_period_of(certificate);
     /* A clock that is set back to before the start does not close a connection. */
     return check_period(keys, side_of(session), node, period) == TLS_EXPIRED ? ERR_INVALID : ERR_OK;
 }
@@ -420,7 +394,7 @@ int64_t tls_keys_peer_ends_s(const SSL *session)
 {
     const X509 *certificate = SSL_get0_peer_certificate(session);
 
-    return certificate == NULL ? INT64_MAX : period_of(certificate).ends_s;
+    return certificate == NULL ? INT64_MAX : pem_chain_period_of(certificate).ends_s;
 }
 
 void tls_keys_peer(const SSL *session, struct identity *ret_identity)
@@ -464,7 +438,7 @@ static enum err check_own(struct tls_keys *keys, const struct tls_files *files)
     if (err != ERR_OK)
         return err_wrap(err, "%s", files->cert);
     write_serial(certificate, keys->serial, sizeof keys->serial);
-    keys->expires_s = period_of(certificate).ends_s;
+    keys->expires_s = pem_chain_period_of(certificate).ends_s;
     /* Without a chain, OpenSSL would build and verify one in every handshake. */
     if (others == NULL)
         (void)SSL_CTX_build_cert_chain(keys->context, SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR);
@@ -504,7 +478,7 @@ static enum err load_own(struct tls_keys *keys, const struct tls_files *files)
         return err_set(ERR_INVALID, "%s: key type mismatch", files->key);
     if (keys->host == NULL)
         return check_own(keys, files);
-    keys->period = period_of(SSL_CTX_get0_certificate(keys->context));
+    keys->period = pem_chain_period_of(SSL_CTX_get0_certificate(keys->context));
     return ERR_OK;
 }
 
@@ -605,6 +579,7 @@ void tls_keys_unref(struct tls_keys *keys)
         return;
     SSL_CTX_free(keys->context);
     tls_tickets_free(keys->tickets);
+    tls_choice_free(keys->choice);
     X509_free(keys->dated);
     free(keys->denied);
     free(keys->host);
@@ -613,26 +588,12 @@ void tls_keys_unref(struct tls_keys *keys)
 
 /* ---- Managed nodes ------------------------------------------------------------------------- */
 
-/* The caller frees the result with free_all(). It is empty or NULL if there are no certificates. */
 static STACK_OF(X509) * read_all(struct slice pem)
 {
-    BIO *memory = pem.size == 0 ? NULL : BIO_new_mem_buf(pem.data, (int)pem.size);
-    STACK_OF(X509) *all = memory == NULL ? NULL : sk_X509_new_null();
-    X509 *next = NULL;
+    STACK_OF(X509) * all;
 
-    while (all != NULL &&
-           (next = PEM_read_bio_X509(memory, NULL, no_passphrase_cb, NULL)) != NULL &&
-           sk_X509_push(all, next) > 0)
-        continue;
-    X509_free(next);
-    BIO_free(memory);
-    ERR_clear_error();
+    (void)pem_chain_read(pem, &all);
     return all;
-}
-
-static void free_all(STACK_OF(X509) * all)
-{
-    sk_X509_pop_free(all, X509_free);
 }
 
 enum err tls_keys_check_client_cas(struct slice pem)
@@ -641,7 +602,7 @@ enum err tls_keys_check_client_cas(struct slice pem)
     enum err err = sk_X509_num(all) > 0 ? check_client_cas(all)
                                         : err_set(ERR_INVALID, "it has no PEM certificate");
 
-    free_all(all);
+    pem_chain_free(all);
     return err;
 }
 
@@ -657,15 +618,15 @@ static enum err use_chain(struct tls_keys *keys, const struct tls_managed *manag
 
     if (err == ERR_OK) {
         write_serial(own, keys->serial, sizeof keys->serial);
-        keys->period = period_of(own);
+        keys->period = pem_chain_period_of(own);
         keys->expires_s = keys->period.ends_s;
         keys->serves_clients = sk_X509_num(chain) > 0;
         keys->dated = sk_X509_shift(dated);
     }
     X509_free(own);
     EVP_PKEY_free(key);
-    free_all(dated);
-    free_all(chain);
+    pem_chain_free(dated);
+    pem_chain_free(chain);
     return err;
 }
 
@@ -678,7 +639,7 @@ static enum err use_client_cas(struct tls_keys *keys, struct slice pem)
         if (X509_STORE_add_cert(SSL_CTX_get_cert_store(keys->context), sk_X509_value(all, i)) != 1)
             err = err_set(ERR_NO_MEMORY, "the CAs of clients");
     keys->has_client_cas = true;
-    free_all(all);
+    pem_chain_free(all);
     return err;
 }
 
@@ -687,9 +648,12 @@ enum err tls_keys_make(const struct tls_managed *managed, struct tls_keys **ret_
     struct tls_keys *keys = new_keys();
     enum err err;
 
-    if (keys == NULL)
+    if (keys == NULL) {
+        tls_choice_free(managed->choice);
         return err_set(ERR_NO_MEMORY, "TLS");
+    }
     keys->is_managed = true;
+    keys->choice = managed->choice;
     err = set_up(keys->context, keys);
     if (err == ERR_OK)
         err = use_chain(keys, managed);
@@ -745,7 +709,7 @@ enum err tls_keys_trust(const char *ca, const char *site, struct tls_keys **ret_
         err = expect_site(keys, site);
     if (err == ERR_OK && ca_identifies_site(all, site))
         keys->expected = (struct identity){0};
-    free_all(all);
+    pem_chain_free(all);
     if (err == ERR_OK)
         *ret_keys = keys;
     else
@@ -761,7 +725,17 @@ static bool may_resume(const struct tls_keys *keys, enum tls_side side)
     bool is_dated = side == TLS_FROM_HTTP && keys->dated != NULL;
 
     return !tls_keys_is_with_node(side) &&
-           tls_time_check(is_dated ? period_of(keys->dated) : keys->period) == TLS_VALID;
+           tls_time_check(is_dated ? pem_chain_period_of(keys->dated) : keys->period) == TLS_VALID;
+}
+
+static int choose_cb(SSL *session, void *arg)
+{
+    const struct tls_keys *keys = arg;
+    bool is_http = side_of(session) == TLS_FROM_HTTP;
+
+    return tls_choice_by_name(
+        keys->choice, session, is_http,
+        is_http && keys->dated != NULL ? keys->dated : SSL_CTX_get0_certificate(keys->context));
 }
 
 enum err tls_keys_session(struct tls_keys *keys, enum tls_side side, SSL **ret_session)
@@ -790,6 +764,9 @@ enum err tls_keys_session(struct tls_keys *keys, enum tls_side side, SSL **ret_s
     if (side == TLS_FROM_NODE)
         verify |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
     SSL_set_verify(session, verify, NULL);
+    if (keys->choice != NULL && keys->serves_clients &&
+        (side == TLS_FROM_HTTP || side == TLS_FROM_WEB))
+        SSL_set_cert_cb(session, choose_cb, keys);
     if (may_resume(keys, side))
         tls_tickets_allow(session, side);
     if (side == TLS_TO_NODE)

@@ -79,14 +79,17 @@ struct tls_keys {
     bool has_client_cas;         /* Managed keys only. */
     struct x509_st *dated;       /* Owned; may be NULL. */
     struct tls_tickets *tickets; /* Owned. */
+    struct tls_choice *choice;   /* Owned; may be NULL. Managed keys only. */
 };
 
-/** What a managed node's keys are made from. All is borrowed. */
+/** What a managed node's keys are made from. The slices are borrowed. */
 struct tls_managed {
     struct slice key;   /* As key_pair_make() gives it. */
     struct slice chain; /* As site_ca_issue() gives it. */
     /* PEM, or empty: another certificate for the key, and the CAs of clients. */
     struct slice dated, client_cas;
+    /* May be NULL. tls_keys_make() takes it over, also after an error. */
+    struct tls_choice *choice;
 };
 
 /** Read and check the files. ERR_INVALID and ERR_IO name the file. */
