@@ -14,6 +14,7 @@
 #include "client/common/net/server_cert.h"
 #include "client/common/net/site_ca.h"
 #include "node/settings/defaults.h"
+#include "node/settings/fleet_patience.h"
 #include "node/settings/histogram_range.h"
 #include "node/settings/machine.h"
 #include "node/settings/options_mqtt.h"
@@ -513,6 +514,8 @@ static enum err finish(const struct options_source *source)
     if (err == ERR_OK)
         err = histogram_range_check(options->prometheus.histogram_ranges);
     if (err == ERR_OK)
+        err = fleet_patience_check(options->fleet.patience_by_site);
+    if (err == ERR_OK)
         err = check_sizes(options);
     if (err == ERR_OK)
         budget_apply(options);
@@ -529,6 +532,8 @@ enum err options_check_again(struct options *options)
         err = options_check_managed(options);
     if (err == ERR_OK)
         err = histogram_range_check(options->prometheus.histogram_ranges);
+    if (err == ERR_OK)
+        err = fleet_patience_check(options->fleet.patience_by_site);
     if (err == ERR_OK)
         err = check_sizes(options);
     if (err == ERR_OK)

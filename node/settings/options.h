@@ -132,6 +132,12 @@ struct options_backup {
     char to[OPTIONS_PATH_MAX]; /* An absolute path. */
 };
 
+/** How long a site that sends to this one may be silent (fleet_patience.h). */
+struct options_fleet {
+    uint64_t patience_ms; /* 0: silence is never a problem. */
+    char patience_by_site[OPTIONS_PATH_MAX];
+};
+
 struct options {
     struct {
         uint64_t id;
@@ -206,6 +212,7 @@ struct options {
     struct options_rules rules;
     struct options_alertmanager alertmanager;
     struct options_backup backup;
+    struct options_fleet fleet;
     struct {
         uint32_t election_ms;
         uint32_t heartbeat_ms;

@@ -233,6 +233,12 @@ const struct setting settings[] = {
      "Directory for scheduled backups. It must exist on each node, and the node's user must be "
      "able to write to it."},
 
+    {"fleet.patience", SETTING_AGE, AT(fleet.patience_ms), 0, 365 * DAY, "15m", NULL,
+     "How long a site whose uplink sends to this one may be out of contact before that is a "
+     "problem. With 0, it never is."},
+    {"fleet.patience_by_site", SETTING_NAMES, AT(fleet.patience_by_site), 0, 0, "", "none",
+     "Sites that get another patience, such as ship-*=14d. The first name that matches applies."},
+
     {"raft.election", SETTING_TIME, AT(raft.election_ms), 50, MINUTE, "300ms", NULL,
      "Election timeout: how long followers wait without a leader before they elect a new one. Use "
      "at least 10 times the latency between nodes."},

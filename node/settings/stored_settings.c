@@ -55,6 +55,8 @@ static const struct key {
     {"backup.to", LEVEL_BACKUPS},
     {"tls.browser_names", LEVEL_BROWSERS},
     {"tls.server_cert", LEVEL_BROWSERS},
+    {"fleet.patience", LEVEL_FLEET},
+    {"fleet.patience_by_site", LEVEL_FLEET},
 };
 
 enum { KEYS = sizeof keys / sizeof *keys };

@@ -28,6 +28,9 @@ struct allowance {
     /* For each rate, the time at which all charges are paid off, by clk_now_ns(). */
     _Atomic uint64_t paid_ns[ACCESS_CONNECTIONS];
     _Atomic uint64_t connections; /* The number of open connections. */
+    /* By the position of a token: a use that the site has yet to record (gate.h). The high half has
+     * the first bytes of the token's hash, and the low half the token time. */
+    _Atomic uint64_t uses[ACCESS_TOKENS_MAX];
 };
 
 /** Reserve the allowances of all ACCESS_SLOTS. Only those in use take memory. NULL: no memory. */

@@ -1,5 +1,7 @@
 #include "node/worker/gate.h"
 
+#include <string.h>
+
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/policy.h"
 #include "storage/base/dead_letter_key.h"
@@ -61,13 +63,58 @@ enum err gate_check(const struct worker *worker, const struct access_key *key, u
     return ERR_DENIED;
 }
 
-enum err gate_seat(const struct worker *worker, const struct access_key *key,
-                   struct allowance **seat)
+/* Each record rewrites the saved state, which grows with the clients. */
+uint32_t gate_use_period_s(const struct access *access)
+{
+    enum { HOUR_S = 3600, DAY_S = 86400 };
+
+    return access->count < HOUR_S ? HOUR_S : access->count < DAY_S ? access->count : DAY_S;
+}
+
+/* Tokens change their positions, and clients their slots, so a use says whose it is. */
+static uint64_t use_of(const uint8_t *hash, uint32_t time_s)
+{
+    uint32_t prefix;
+
+    memcpy(&prefix, hash, sizeof prefix);
+    return (uint64_t)prefix << 32 | time_s;
+}
+
+uint32_t gate_last_use_s(const struct node *node, const struct access_client *client, uint32_t at)
+{
+    const struct allowance *allowance = &node->allowances[client->slot];
+
+    for (uint32_t i = at; i < ACCESS_TOKENS_MAX; i++) {
+        uint64_t use = atomic_load_explicit(&allowance->uses[i], memory_order_relaxed);
+
+        if (use == use_of(client->tokens[at], (uint32_t)use))
+            return (uint32_t)use;
+    }
+    return 0;
+}
+
+static void note_use(struct worker *worker, const struct access_client *client, const uint8_t *hash)
+{
+    enum { NOTE_EVERY_S = 60 };
+    uint32_t at = access_token_at(client, hash), now_s = worker->access.now_s;
+    const struct access_dates *dates = &client->dates[at];
+
+    if (dates->expires_s != 0 && (worker->expiry_s == 0 || dates->expires_s < worker->expiry_s))
+        worker->expiry_s = dates->expires_s;
+    if (now_s >= (uint64_t)dates->used_s + gate_use_period_s(&worker->access) &&
+        now_s - gate_last_use_s(worker->node, client, at) >= NOTE_EVERY_S)
+        atomic_store_explicit(&worker->node->allowances[client->slot].uses[at], use_of(hash, now_s),
+                              memory_order_relaxed);
+}
+
+enum err gate_seat(struct worker *worker, const struct access_key *key, struct allowance **seat)
 {
     const struct access_client *client = access_find(&worker->access, key);
     struct allowance *wanted = client == NULL ? NULL : &worker->node->allowances[client->slot];
     enum err err;
 
+    if (client != NULL && key->kind == ACCESS_TOKEN)
+        note_use(worker, client, key->hash);
     if (wanted == *seat)
         return ERR_OK;
     allowance_leave(*seat);

@@ -11,6 +11,9 @@
  *           whose name has the same prefix.
  * SEATS     A connection counts toward the limits of at most one client. That client's allowance is
  *           the connection's *seat*. An unauthenticated connection has none.
+ * USES      Taking a seat is a use of the token. If the site's record of its last use is older than
+ *           gate_use_period_s(), the allowance keeps this one for node/site/tokens. That is written
+ *           at most once a minute, so most requests write nothing that workers share.
  * Thread    The worker's.
  */
 #ifndef NODE_WORKER_GATE_H
@@ -29,7 +32,12 @@ bool gate_allows(const struct worker *worker, const struct access_key *key, unsi
 /** Move a connection's seat to the client that now has this key, or to NULL if there is none.
  * Release the seat with allowance_leave(). ERR_BUSY: the client is at its connection limit, and
  * *seat is NULL. */
-MUST_CHECK enum err gate_seat(const struct worker *worker, const struct access_key *key,
+MUST_CHECK enum err gate_seat(struct worker *worker, const struct access_key *key,
                               struct allowance **seat);
+
+/** How far the recorded last use of a token may lag: an hour, and up to a day in a large site. */
+uint32_t gate_use_period_s(const struct access *access);
+/** The last use of a token on this node that was worth recording; 0: there was none. */
+uint32_t gate_last_use_s(const struct node *node, const struct access_client *client, uint32_t at);
 
 #endif

@@ -154,6 +154,7 @@ static void run_access_lesson(struct worker *worker, void *arg)
 
     if (worker->number == 0)
         access_each_changed(lesson, &worker->access, set_limits, worker->node);
+    lesson->now_s = worker->access.now_s;
     access_fini(&worker->access);
     worker->access = *lesson;
     worker->access_changes++;

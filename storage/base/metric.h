@@ -117,6 +117,10 @@
       "Uplinks of other sites that this one refuses: superseded, cloned, or in a cycle")           \
     X(METRIC_SOURCES_RENAMED, gauge, "millrace_uplink_sources_renamed",                            \
       "Uplinks of other sites with a field that is stored under another name")                     \
+    X(METRIC_FLEET_SITES, gauge, "millrace_fleet_sites",                                           \
+      "Uplinks of other sites that may send to this one; only on the meta leader")                 \
+    X(METRIC_FLEET_SILENT, gauge, "millrace_fleet_sites_silent",                                   \
+      "Those that have had no contact for longer than their patience")                             \
     X(METRIC_ROLLUP_ROUNDS, counter, "millrace_rollup_rounds_total",                               \
       "Rounds of continuous queries that this node completed")                                     \
     X(METRIC_ROLLUP_FAILURES, counter, "millrace_rollup_failures_total",                           \

@@ -23,7 +23,8 @@ enum {
     META_VERSION_ROLLUPS = 6,
     META_VERSION_7 = 7, /* At level 7. It always has that list, and adds the registry of uplinks. */
     META_VERSION_8 = 8, /* At level 8. It adds the documents, after the site map. */
-    META_VERSION = 9,   /* From level 9. It may have over 1,024 clients. */
+    META_VERSION_9 = 9, /* At level 9. It may have over 1,024 clients. */
+    META_VERSION = 10,  /* From level 10. Tokens may have dates. */
 };
 
 #endif

@@ -27,6 +27,8 @@ static const char *const kind_names[PROBLEM_KINDS] = {
     [PROBLEM_FLOW_LOSS] = "flow_loss",
     [PROBLEM_FLOW_WARNING] = "flow_warning",
     [PROBLEM_BACKUP] = "backup",
+    [PROBLEM_TOKEN] = "token",
+    [PROBLEM_SITE_SILENT] = "site_silent",
 };
 
 json_t *problem_text(const char *text)

@@ -9,6 +9,9 @@
  *
  * TOKENS   Only their SHA-256 is sent and stored. A client has up to two, the older one first, so
  *          that a new one can be given out before the old one ends.
+ * DATES    From level 10 on, a token has dates. They are in *token time*, seconds since 1970 that a
+ *          wrong clock does not move (node/site/tokens/token_clock.h). An expired token stays in
+ *          the book until it is dropped, so that its holder can be told why it is refused.
  * BOUND    From level 6 on, a writer may be bound to a tag, as the uplink of a site is. It then has
  *          ACCESS_BOUND in place of its role, so only code that checks the tag lets it in.
  * LIMITS   ACCESS_CLIENTS_MAX clients, ACCESS_DATABASES_BYTES of names of databases for each, and
@@ -60,9 +63,19 @@ enum access_limit { ACCESS_ROWS, ACCESS_BYTES, ACCESS_SERIES, ACCESS_CONNECTIONS
 /** The name of a limit in JSON and in refusals, such as "rows_per_second". Static memory. */
 const char *access_limit_name(enum access_limit limit);
 
+/** The dates of a token, in token time. */
+struct access_dates {
+    uint32_t created_s; /* 0: it was made below level 10, or while the time was unknown. */
+    uint32_t expires_s; /* The first second in which it is refused; 0: it does not expire. */
+    uint32_t used_s;    /* Its last recorded use; 0: there is none. */
+    bool has_ended;     /* The site has seen it expire, so no correction of a clock revives it. */
+};
+#define ACCESS_LIFETIME_MAX_S (20u * 366 * 86400)
+
 struct access_client {
     struct trie_node node;
     uint8_t tokens[ACCESS_TOKENS_MAX][ACCESS_HASH_SIZE]; /* The older one first. */
+    struct access_dates dates[ACCESS_TOKENS_MAX];        /* In the same order. */
     uint8_t token_count;
     uint8_t roles; /* Bits of enum access_role. */
     /* Below ACCESS_SLOTS, and this client's alone while it exists. It is not stored. */
@@ -92,6 +105,8 @@ bool access_split_tag(struct slice text, struct tag *ret_tag);
 struct access {
     uint32_t count;
     uint32_t text_bytes; /* The size of all clients' names, databases and tags. */
+    uint32_t time_s;     /* The token time of the last change that had one; 0: there was none. */
+    uint32_t now_s;      /* In a worker's snapshot, the present token time; else 0. Not stored. */
 
     /* The remaining members are private. */
     struct trie by_name, by_serial;
@@ -128,7 +143,7 @@ struct access_key {
     uint8_t hash[ACCESS_HASH_SIZE];
 };
 
-/** Find the client that a key belongs to now. NULL: none. */
+/** Find the client that a key belongs to now. NULL: none, or the key is an expired token. */
 const struct access_client *access_find(const struct access *access, const struct access_key *key);
 /** The tag that the client of a key is bound to, borrowed from the book. False: it has none. */
 bool access_bound_tag(const struct access *access, const struct access_key *key,
@@ -138,9 +153,21 @@ bool access_bound_tag(const struct access *access, const struct access_key *key,
 MUST_CHECK enum err access_judge(const struct access *access, const struct access_key *key,
                                  unsigned roles, struct slice database);
 
-/** Find a client by the hash of one of its tokens. NULL: there is none. */
+/** Find a client by the hash of one of its tokens, even an expired one. NULL: there is none. */
 const struct access_client *access_by_token(const struct access *access,
                                             const uint8_t hash[ACCESS_HASH_SIZE]);
+/** The position of a token in its client, which must have it. */
+uint32_t access_token_at(const struct access_client *client, const uint8_t hash[ACCESS_HASH_SIZE]);
+
+static inline uint32_t access_now_s(const struct access *access)
+{
+    return access->now_s != 0 ? access->now_s : access->time_s;
+}
+
+static inline bool access_has_expired(const struct access_dates *dates, uint32_t now_s)
+{
+    return dates->has_ended || (dates->expires_s != 0 && dates->expires_s <= now_s);
+}
 
 /** Whether the client has one of these roles, for this database. An empty name stands for what
  * concerns no database. */
@@ -163,7 +190,25 @@ enum access_op {
      * other permissions or only other tokens, nothing changes. Neither does a repeat. */
     ACCESS_ENROLL = 8,
     ACCESS_REENROLL = 9, /* The same, but other tokens are revoked. */
+
+    /* From LEVEL_TOKEN_DATES. */
+    ACCESS_DATES = 10, /* List the dates of the tokens of a page of the clients after `name`. */
+    /* Only from a node: record the token time, and a batch of struct access_note. A listed token
+     * that was created after that time begins its lifetime anew, since the clock was ahead. */
+    ACCESS_NOTE = 11,
 };
+
+#define ACCESS_DATES_RULE                                                                         \
+    "the dates of tokens require feature level 10: upgrade all nodes, then run millrace cluster " \
+    "finalize"
+
+/** What a node has observed of a token. One that has been dropped since is skipped. */
+struct access_note {
+    const uint8_t *hash; /* Borrowed. */
+    uint32_t used_s;     /* 0: there is no use to record. */
+    bool has_ended;      /* The node has seen its expiry pass. */
+};
+void access_put_note(const struct access_note *note, struct bytes *batch);
 
 #define ACCESS_LEVEL_RULE                                                                        \
     "enrolling clients, or having over 1024, requires feature level 9: upgrade all nodes, then " \
@@ -171,12 +216,17 @@ enum access_op {
 
 static inline bool access_op_reads(uint8_t op)
 {
-    return op == ACCESS_LIST || op == ACCESS_PAGE || op == ACCESS_FIND;
+    return op == ACCESS_LIST || op == ACCESS_PAGE || op == ACCESS_FIND || op == ACCESS_DATES;
 }
 
 static inline bool access_op_enrolls(uint8_t op)
 {
     return op == ACCESS_ENROLL || op == ACCESS_REENROLL;
+}
+
+static inline bool access_op_is_dated(uint8_t op)
+{
+    return op == ACCESS_ADD_TOKEN || op == ACCESS_NOTE || access_op_enrolls(op);
 }
 
 struct access_order {
@@ -188,8 +238,10 @@ struct access_order {
     uint64_t limits[ACCESS_LIMITS]; /* To set or enroll; else 0. */
     struct slice tag;               /* For ACCESS_SET of a writer, "NAME=VALUE" or empty. */
     /* For ACCESS_FIND, 1 to ACCESS_PAGE_MAX names as strings. To enroll, 1 to ACCESS_BATCH_MAX,
-     * each followed by the hash of a token. Else empty. */
+     * each followed by the hash of a token. For ACCESS_NOTE, up to ACCESS_PAGE_MAX notes. Else empty. */
     struct slice batch;
+    uint32_t lifetime_s; /* To add a token or enroll: it expires after this long; 0: never. */
+    uint32_t time_s;     /* The meta leader sets its token time, if access_op_is_dated(). */
 };
 void access_put_order(const struct access_order *order, struct bytes *out);
 /** ERR_INVALID names the field. Strings are borrowed from the payload. */
@@ -211,10 +263,15 @@ MUST_CHECK enum err access_apply(struct access *access, const struct access_orde
 
 /* ---- The whole book ------------------------------------------------------------------------ */
 
-/** Append all clients, with the hashes of their tokens, in the order of their creation. */
+/** Append all clients, with the hashes and dates of their tokens, in the order of their creation.
+ * Without any dates, these are the bytes that older releases read. */
 void access_put(const struct access *access, struct bytes *out);
 /** Read what access_put() has written. ERR_CORRUPT, ERR_NO_MEMORY. */
 MUST_CHECK enum err access_get(struct reader *reader, struct access *ret_access);
+
+/** Append the dates of a token, and read them back. Invalid ones set reader->bad. */
+void access_put_dates(const struct access_dates *dates, struct bytes *out);
+struct access_dates access_get_dates(struct reader *reader);
 
 /** One client in a list for people. */
 struct access_info {

@@ -58,6 +58,38 @@ static void add_named(struct list *list, const struct access *access, struct sli
     }
 }
 
+static void put_dates(const struct access *access, struct slice after, struct bytes *out)
+{
+    const struct access_client *client = access_after_name(access, after);
+    struct bytes page = {0};
+
+    for (uint32_t count = 0; client != NULL && count < ACCESS_PAGE_MAX; count++) {
+        bytes_put_slice(&page, slice_from_text(client->name));
+        bytes_put_u8(&page, client->token_count);
+        for (uint32_t at = 0; at < client->token_count; at++)
+            access_put_dates(&client->dates[at], &page);
+        client = access_after_name(access, slice_from_text(client->name));
+    }
+    bytes_put_u8(out, client != NULL);
+    bytes_put_u32(out, access_now_s(access));
+    bytes_put(out, page.data, page.size);
+    out->failed |= page.failed;
+    bytes_fini(&page);
+}
+
+enum err access_list_get_tokens(struct reader *reader, struct access_list_tokens *ret)
+{
+    struct access_list_tokens tokens = {.name = reader_slice(reader, ACCESS_NAME_MAX)};
+
+    tokens.count = reader_u8(reader);
+    for (uint32_t at = 0; at < tokens.count && at < ACCESS_TOKENS_MAX; at++)
+        tokens.dates[at] = access_get_dates(reader);
+    if (reader->bad || !access_is_name(tokens.name) || tokens.count > ACCESS_TOKENS_MAX)
+        return err_set(ERR_INVALID, "the list of tokens is malformed");
+    *ret = tokens;
+    return ERR_OK;
+}
+
 enum err access_list_put(const struct access *access, const struct access_order *request,
                          size_t size_max, struct bytes *out)
 {
@@ -65,6 +97,10 @@ enum err access_list_put(const struct access *access, const struct access_order 
     enum err err = ERR_OK;
 
     CHECK(access_op_reads(request->op));
+    if (request->op == ACCESS_DATES) {
+        put_dates(access, request->name, out);
+        return ERR_OK;
+    }
     if (request->op == ACCESS_PAGE)
         bytes_put_u8(out, add_page(&list, access, request->name));
     else if (request->op == ACCESS_FIND)

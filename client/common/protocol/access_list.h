@@ -3,9 +3,11 @@
  *
  *     list   u32 count | each client | the name and the tag of each bound client, in that order
  *     page   u8 1 if another page follows, else 0 | list
+ *     dates  u8 likewise | u32 token time | to the end: name, u8 tokens, the dates of each
  *
  * PAGES    Up to ACCESS_CLIENTS_FEW clients are one page, in the order of their creation. More are
  *          sorted by name, so a page can continue after a client that was dropped, and on any node.
+ *          The pages of dates are always sorted by name.
  * Thread   Any.
  */
 #ifndef CLIENT_COMMON_PROTOCOL_ACCESS_LIST_H
@@ -13,7 +15,7 @@
 
 #include "client/common/protocol/access.h"
 
-/** Append the response to ACCESS_LIST, ACCESS_PAGE or ACCESS_FIND. ERR_LIMIT: it has more than
+/** Append the response to a request for which access_op_reads(). ERR_LIMIT: it has more than
  * `size_max` bytes. It is never truncated, since callers create the clients that they miss. */
 MUST_CHECK enum err access_list_put(const struct access *access, const struct access_order *request,
                                     size_t size_max, struct bytes *out);
@@ -22,5 +24,14 @@ MUST_CHECK enum err access_list_put(const struct access *access, const struct ac
 typedef void (*access_list_visit)(void *ctx, const struct access_info *client);
 /** Visit the clients of the list at `reader`. ERR_INVALID, perhaps after some visits. */
 MUST_CHECK enum err access_list_each(struct reader reader, access_list_visit visit, void *ctx);
+
+/** The tokens of one client. The name is borrowed. */
+struct access_list_tokens {
+    struct slice name;
+    uint32_t count;
+    struct access_dates dates[ACCESS_TOKENS_MAX]; /* The older one first. */
+};
+/** Read the next client of a page of dates. ERR_INVALID. */
+MUST_CHECK enum err access_list_get_tokens(struct reader *reader, struct access_list_tokens *ret);
 
 #endif

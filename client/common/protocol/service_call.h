@@ -18,7 +18,8 @@ struct service_call {
 
 static inline bool service_call_is_frame(uint16_t type)
 {
-    return type == FRAME_CONFIG || type == FRAME_CA || type == FRAME_INVITE || type == FRAME_JOIN;
+    return type == FRAME_CONFIG || type == FRAME_CA || type == FRAME_INVITE || type == FRAME_JOIN ||
+           type == FRAME_FLEET || type == FRAME_CONTACTS;
 }
 
 static inline void service_call_put(const struct service_call *call, struct bytes *out)

@@ -104,8 +104,10 @@ static void save_done(struct pool_job *job)
 static struct clock_state state_of(const struct clock_watch *watch)
 {
     const struct site_clock *clock = &watch->clock;
-    struct clock_state state = {
-        .source = clock->source, .synchronized = watch->synchronized, .late_ns = -1};
+    struct clock_state state = {.source = clock->source,
+                                .synchronized = watch->synchronized,
+                                .confirmed = clock->confirmed,
+                                .late_ns = -1};
 
     if (!site_clock_knows(clock->source))
         return state;

@@ -37,6 +37,7 @@ struct clock_state {
     enum site_clock_source source;
     bool trusted;      /* This machine's clock agrees with the site's time. */
     bool synchronized; /* The kernel says that NTP keeps it. */
+    bool confirmed;    /* The operator vouches for it. */
     int64_t skew_ns;   /* How far it is ahead of the site's time; 0 if that is unknown. */
     int64_t late_ns;   /* How far retention is behind the site's time; negative: it waits. */
 };

@@ -21,6 +21,9 @@ enum {
 static enum err check_level(uint32_t level, const struct access *access,
                             const struct access_order *order)
 {
+    if (level < LEVEL_TOKEN_DATES &&
+        (order->op >= ACCESS_DATES || order->lifetime_s != 0 || order->time_s != 0))
+        return err_set(ERR_VERSION, ACCESS_DATES_RULE);
     if (level >= LEVEL_MANY_CLIENTS)
         return ERR_OK;
     if (order->op > ACCESS_LIST)
@@ -54,19 +57,34 @@ static enum err check_memory(const struct access *access, const struct access_or
                    after.count, share >> 20);
 }
 
+/* The token time (node/site/tokens/token_clock.h); 0 if it is unknown. */
+static uint32_t time_of(const struct meta *meta)
+{
+    return meta->state.level >= LEVEL_TOKEN_DATES ? meta->replica->worker->access.now_s : 0;
+}
+
+void meta_access_put_order(const struct meta *meta, struct access_order order, struct bytes *out)
+{
+    order.time_s = access_op_is_dated(order.op) ? time_of(meta) : 0;
+    access_put_order(&order, out);
+}
+
 static enum err list(struct meta *meta, const struct access_order *order, struct bytes *out)
 {
+    struct access access = meta->state.access; /* A borrowed view. */
     enum err err = order->op == ACCESS_LIST ? ERR_OK : meta_level_check_settled(meta);
 
     if (err == ERR_OK)
         err = check_level(meta->state.level, &meta->state.access, order);
-    return err == ERR_OK ? access_list_put(&meta->state.access, order, ENTRY_SIZE_MAX, out) : err;
+    access.now_s = time_of(meta);
+    return err == ERR_OK ? access_list_put(&access, order, ENTRY_SIZE_MAX, out) : err;
 }
 
 static enum err propose(struct meta *meta, struct order_request *request,
                         const struct access_order *order)
 {
     enum err err = access_check(&meta->state.access, order);
+    struct bytes body = {0};
 
     if (err == ERR_OK)
         err = meta_level_check_settled(meta);
@@ -81,9 +99,15 @@ static enum err propose(struct meta *meta, struct order_request *request,
         err = err_set(ERR_VERSION,
                       "a bound tag requires feature level %d: run millrace cluster finalize",
                       (int)LEVEL_UPLINKS);
-    return err != ERR_OK
-               ? err
-               : meta_propose(meta, ENTRY_ACCESS, &request->message, &request->wait_index);
+    if (err == ERR_OK && order->lifetime_s != 0 && time_of(meta) == 0)
+        err = err_set(ERR_INVALID, "a token cannot expire while the site has never known the time; "
+                                   "set the clocks of its nodes");
+    if (err != ERR_OK)
+        return err;
+    meta_access_put_order(meta, *order, &body);
+    err = meta_propose(meta, ENTRY_ACCESS, &body, &request->wait_index);
+    bytes_fini(&body);
+    return err;
 }
 
 void meta_access(struct meta *meta, struct order_request *request)
@@ -117,7 +141,8 @@ enum err meta_access_change(uint32_t level, struct access *access, const struct 
 static bool may_revoke(const struct access *access, const struct access_order *order)
 {
     return order->op == ACCESS_SET ? access_by_name(access, order->name) != NULL
-                                   : order->op != ACCESS_ADD_TOKEN && order->op != ACCESS_ENROLL;
+                                   : order->op != ACCESS_ADD_TOKEN && order->op != ACCESS_ENROLL &&
+                                         order->op != ACCESS_NOTE;
 }
 
 enum err meta_apply_access(struct meta *meta, uint64_t index, const void *body, size_t size)

@@ -24,13 +24,14 @@ enum { CLIENTS_DELAY_MS_MAX = 120000 };
 
 static uint32_t version_of(uint32_t level)
 {
-    return level >= LEVEL_MANY_CLIENTS ? META_VERSION
-           : level >= LEVEL_DOCUMENTS  ? META_VERSION_8
-           : level >= LEVEL_REGISTRY   ? META_VERSION_7
-           : level >= LEVEL_SITE_MAP   ? META_VERSION_6
-           : level >= LEVEL_POLICIES   ? META_VERSION_5
-           : level >= LEVEL_SAVED      ? META_VERSION_2
-                                       : META_VERSION_1;
+    return level >= LEVEL_TOKEN_DATES    ? META_VERSION
+           : level >= LEVEL_MANY_CLIENTS ? META_VERSION_9
+           : level >= LEVEL_DOCUMENTS    ? META_VERSION_8
+           : level >= LEVEL_REGISTRY     ? META_VERSION_7
+           : level >= LEVEL_SITE_MAP     ? META_VERSION_6
+           : level >= LEVEL_POLICIES     ? META_VERSION_5
+           : level >= LEVEL_SAVED        ? META_VERSION_2
+                                         : META_VERSION_1;
 }
 
 static void put_database(const struct schema_database *database, uint32_t level, struct bytes *out)

@@ -131,6 +131,8 @@ void meta_access(struct meta *meta, struct order_request *request);
 /** As access_apply(), within the limits of a feature level. Also ERR_VERSION. */
 MUST_CHECK enum err meta_access_change(uint32_t level, struct access *access,
                                        const struct access_order *order);
+/** Append an order for an entry, with the leader's token time if it needs that. */
+void meta_access_put_order(const struct meta *meta, struct access_order order, struct bytes *out);
 /** Apply an ENTRY_ACCESS: change the book, and tell the workers. */
 MUST_CHECK enum err meta_apply_access(struct meta *meta, uint64_t index, const void *body,
                                       size_t size);

@@ -123,7 +123,7 @@ static void put_entry(const struct meta *meta, const struct meta_change *change,
     }
     put_piece(&piece, out);
     for (uint32_t i = 0; i < change->order_count; i++) {
-        access_put_order(&change->orders[i], &piece);
+        meta_access_put_order(meta, change->orders[i], &piece);
         put_piece(&piece, out);
     }
     bytes_fini(&piece);
