@@ -11,6 +11,7 @@
 
 #include "client/common/protocol/set_aside.h"
 #include "node/api/ports/keys.h"
+#include "node/cluster/health/address_watch.h"
 #include "node/cluster/health/clock_watch.h"
 #include "node/cluster/health/disk_watch.h"
 #include "node/cluster/health/site_reports.h"
@@ -376,6 +377,8 @@ enum err node_start(const struct options *options, bool rejoin, struct node **re
     if (err == ERR_OK)
         err = hold_to_charter(node);
     if (err == ERR_OK)
+        err = address_watch_open(node);
+    if (err == ERR_OK)
         err = clock_watch_open(node);
     if (err == ERR_OK)
         err = keys_open(node);
@@ -492,6 +495,7 @@ void node_stop(struct node *node)
     authority_close(node);
     link_book_free(node->book);
     clock_watch_close(node);
+    address_watch_close(node);
     (void)close(node->lock_fd);
     uv_mutex_destroy(&node->board_lock);
     free(node->workers);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "node/api/status/status.h"
+#include "node/cluster/health/address_watch.h"
 #include "node/cluster/health/clock_watch.h"
 #include "node/cluster/health/disk_watch.h"
 #include "node/cluster/health/history_exchange.h"
@@ -115,6 +116,8 @@ static void link_frame(void *ctx, uint64_t from, const struct frame_header *head
         status_share_receive(from, payload);
     } else if (header->type == FRAME_POLICY) {
         site_settings_receive(worker, payload);
+    } else if (header->type == FRAME_ADDRESSES) {
+        address_watch_receive(worker, from, payload);
     } else {
         peer_dispatch(worker, from, header, payload);
     }
@@ -135,6 +138,7 @@ static void link_up(void *ctx, uint64_t server)
     peer_reports_link_up(worker, server);
     peer_settings_link_up(worker);
     site_reports_link_up(worker);
+    address_watch_link_up(worker);
 }
 
 static void link_down(void *ctx, uint64_t server)

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/cluster/health/address_watch.h"
 #include "node/cluster/membership/peer_map.h"
 #include "node/cluster/repair/state/fixed_settings_file.h"
 #include "node/cluster/repair/state/map_file.h"
@@ -69,9 +70,11 @@ static void on_duplicate(void *ctx, uint64_t server, struct slice where)
 
     (void)err_set(ERR_INVALID,
                   "node.id %" PRIu64 " is already running at %.*s, according to node %" PRIu64
-                  "; this process is exiting. To move a node, stop it, move its data directory, "
-                  "and update its address on all nodes",
-                  node->server, (int)where.size, where.data, server);
+                  "; this process is exiting. To move a node, stop it, %s",
+                  node->server, (int)where.size, where.data, server,
+                  node->options.tls.managed
+                      ? "and move its data directory"
+                      : "move its data directory, and update its address on all nodes");
     bar(node);
 }
 
@@ -222,11 +225,17 @@ static bool are_both_mapped(const struct node *node, uint64_t server)
     return mapped;
 }
 
+/* Both terms only grow, so the sum changes whenever one of them does. */
+static uint64_t peers_version(const struct node *node)
+{
+    return members_version(&node->members) + address_watch_version(node);
+}
+
 enum err worker_peers_connect(struct worker *worker)
 {
     const struct node *node = worker->node;
     /* Read first: if the members change during the loop, the next tick sees another version. */
-    uint64_t version = members_version(&node->members);
+    uint64_t version = peers_version(node);
     struct link_peer peers[LINK_PEERS_MAX];
     uint32_t count = 0;
     enum err err;
@@ -238,7 +247,7 @@ enum err worker_peers_connect(struct worker *worker)
             continue;
         peers[count] = (struct link_peer){
             .server = id, .port = member.peer_port, .mapped = are_both_mapped(node, id)};
-        (void)snprintf(peers[count].host, sizeof peers[count].host, "%s", member.host);
+        address_watch_host(node, &member, peers[count].host);
         memcpy(peers[count].key, member.key, sizeof member.key);
         count++;
     }
@@ -253,7 +262,7 @@ static void update_peers(void *ctx)
     struct worker *worker = ctx;
     struct node *node = worker->node;
 
-    if (worker->peers_version == members_version(&node->members))
+    if (worker->peers_version == peers_version(node))
         return;
     if (worker_peers_connect(worker) != ERR_OK)
         log_every(LINE_MS, LOG_WARN, "failed to connect to a new node, and will retry: %s",
@@ -266,6 +275,7 @@ static void update_peers(void *ctx)
 
 void worker_peers_tick(struct worker *worker, uint64_t now_ms)
 {
+    address_watch_tick(worker, now_ms);
     update_peers(worker);
     if (worker->number == 0 && worker->phase == WORKER_RUNNING)
         save_in_pool(worker, now_ms);

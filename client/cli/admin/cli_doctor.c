@@ -386,6 +386,18 @@ static void check_node(struct doctor *doctor, const json_t *node, const json_t *
         report(doctor, RESULT_OK, "node", "%s is ready, release %s", name, version);
 }
 
+/* The site lists a problem only if the address does harm, which a single node cannot tell. */
+static void check_address(struct doctor *doctor, const json_t *node)
+{
+    const json_t *address = json_object_get(node, "address");
+
+    if (strcmp(string(address, "state"), "external") == 0 && !cli_json_flag(address, "at_fault"))
+        report(doctor, RESULT_WARN, "address",
+               "%s is not an address of the machine of %s: unless it is translated, as by NAT, "
+               "run sudo millrace join --host ADDRESS there",
+               string(address, "host"), string(node, "name"));
+}
+
 /* Playbooks stop at a check that fails, and a PLC that is switched off must not keep them from
  * running. So only the problems of the nodes themselves fail. */
 static void check_problem(struct doctor *doctor, const json_t *problem)
@@ -446,8 +458,10 @@ static void check_site(struct doctor *doctor, const struct millrace_options *con
         report(doctor, RESULT_FAIL, "site", "%s",
                text == NULL ? millrace_last_error(m) : "its status cannot be read");
     nodes = json_object_get(site, "nodes");
-    for (size_t at = 0; at < json_array_size(nodes); at++)
+    for (size_t at = 0; at < json_array_size(nodes); at++) {
         check_node(doctor, json_array_get(nodes, at), json_array_get(nodes, 0));
+        check_address(doctor, json_array_get(nodes, at));
+    }
     for (size_t at = 0; at < json_array_size(problems); at++)
         check_problem(doctor, json_array_get(problems, at));
     json_decref(problems);

@@ -222,6 +222,48 @@ static void add_limits(json_t *list, const json_t *status)
         add_quota(list, status, json_array_get(quotas, at));
 }
 
+/* ---- The address ----------------------------------------------------------------------------- */
+
+static bool reaches_a_peer(const json_t *status)
+{
+    const json_t *nodes = json_object_get(status, "nodes");
+    size_t up = 0;
+
+    for (size_t at = 0; at < json_array_size(nodes); at++)
+        up += problem_flag(json_array_get(nodes, at), "up");
+    return up > 1;
+}
+
+static void add_address(json_t *list, const json_t *status)
+{
+    const json_t *address = json_object_get(status, "address");
+    const char *host = problem_string(address, "host"), *state = problem_string(address, "state");
+    struct problem problem = about(status, PROBLEM_SETTINGS, "address", NULL, NULL);
+    char remedy[TEXT_SIZE];
+
+    if (!problem_flag(address, "at_fault"))
+        return;
+    if (strcmp(state, "gone") == 0) {
+        problem.remedy = "check its network, or run sudo millrace join --host ADDRESS on it";
+        (void)problem_add(list, problem, "%s is no longer an address of its machine", host);
+    } else if (strcmp(state, "external") == 0) {
+        problem.remedy = "if the address has changed, run sudo millrace join --host ADDRESS on it";
+        (void)problem_add(list, problem,
+                          "%s is not an address of its machine, and no peer has connected", host);
+    } else {
+        (void)snprintf(remedy, sizeof remedy,
+                       "open its peer port, or run millrace cluster add %" PRId64
+                       " %s on another node",
+                       problem.server, host);
+        problem.remedy = reaches_a_peer(status)
+                             ? remedy
+                             : "start the other nodes; if they have moved too, run sudo millrace "
+                               "join --peer ADDRESS on it, with the new address of one of them";
+        (void)problem_add(list, problem, "it has changed from %s to %s, where no peer connects",
+                          problem_string(address, "mapped"), host);
+    }
+}
+
 /* ---- Recovery ------------------------------------------------------------------------------ */
 
 static void add_rejoin(json_t *list, const json_t *status, const json_t *group)
@@ -271,6 +313,7 @@ void problem_status_add_node(json_t *list, const json_t *status)
                           about(status, PROBLEM_NOT_READY, NULL, NULL,
                                 "if that lasts, look it up in Troubleshooting in the manual"),
                           "not ready: %s", problem_string(status, "ready_detail"));
+    add_address(list, status);
     add_disk(list, status);
     for (size_t at = 0; at < json_array_size(corrupt); at++)
         add_corrupt_file(list, status, json_array_get(corrupt, at));

@@ -13,6 +13,7 @@
 #include "node/api/status/status_old.h"
 #include "node/api/status/status_private.h"
 #include "node/api/status/status_tasks.h"
+#include "node/cluster/health/address_watch.h"
 #include "node/cluster/health/clock_watch.h"
 #include "node/cluster/health/trust.h"
 #include "node/cluster/repair/recovery.h"
@@ -60,6 +61,23 @@ static json_t *nodes_json(struct worker *worker)
                                                     other->http_port, "up", up));
     }
     return list;
+}
+
+/* It is JSON's null unless the site is managed. */
+static json_t *address_json(const struct node *node)
+{
+    static const char *const names[] = {[OWN_ADDRESS_LOCAL] = "local",
+                                        [OWN_ADDRESS_NAME] = "name",
+                                        [OWN_ADDRESS_EXTERNAL] = "external",
+                                        [OWN_ADDRESS_GONE] = "gone"};
+    struct address_watch_status status;
+
+    if (!address_watch_status(node, &status))
+        return json_null();
+    return json_pack("{s:o, s:o, s:o, s:s, s:b}", "host", json_detail(status.own.host),
+                     "configured", json_detail(status.own.configured), "mapped",
+                     json_detail(status.mapped), "state", names[status.own.state], "at_fault",
+                     status.is_at_fault);
 }
 
 static json_t *replicas_json(const struct group_state *group)
@@ -260,20 +278,28 @@ static json_t *describe_recovery(const struct node *node, const struct recovery_
                         may_retire ? ", if they will not be replaced)" : "");
 }
 
+/* A recovery gives up data, and is no cure for a node that its peers cannot find. */
+static bool lacks_quorum(const struct node *node, const struct recovery_site *site)
+{
+    struct address_watch_status address;
+
+    return site->stuck && !(address_watch_status(node, &address) && address.is_at_fault);
+}
+
 /* Add the advice for an operator: which rows may be missing, and where to run a recovery. */
 static void add_notes(struct node *node, const struct restart_history_view *own,
                       const struct recovery_site *site, json_t *notes)
 {
     uint32_t voters = status_voters(node), count = node->members.count;
+    bool is_stuck = lacks_quorum(node, site);
 
     if (own->standing == RESTART_STALE)
         (void)json_array_append_new(
             notes,
             json_string("keeps its data, and begins again when all others are up and serve"));
-    if (own->standing == RESTART_STALE || (site->stuck && own->standing != RESTART_EMPTY))
+    if (own->standing == RESTART_STALE || (is_stuck && own->standing != RESTART_EMPTY))
         (void)json_array_append_new(notes, describe_missing(own));
-    if (site->stuck &&
-        (site->by_group ? own->standing != RESTART_EMPTY : site->most == node->server))
+    if (is_stuck && (site->by_group ? own->standing != RESTART_EMPTY : site->most == node->server))
         (void)json_array_append_new(notes, describe_recovery(node, site));
     /* With a map, a group also has fewer voters than nodes by design, and while nodes are added. */
     if (voters < count && !site->by_group &&
@@ -420,6 +446,7 @@ static json_t *node_json(struct worker *worker, const struct site_view *view)
     (void)json_object_set_new(root, "disk", disk_json(node));
     (void)json_object_set_new(root, "write_budget", write_budget_json(node));
     (void)json_object_set_new(root, "tls", status_tls_json(worker));
+    (void)json_object_set_new(root, "address", address_json(node));
     (void)json_object_set_new(root, "peer_failures", status_tls_peer_failures(node));
     (void)json_object_set_new(root, "nodes", nodes_json(worker));
     (void)json_object_set_new(root, "shards", shards);

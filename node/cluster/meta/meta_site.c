@@ -5,6 +5,7 @@
  *    an operator's change ----.
  *    nodes that die or return -+--> the next map --ENTRY_SITE_MAP--> applied --> node->members
  *    reported configurations -+
+ *    confirmed addresses -----+
  *    the planner's steps -----'
  *
  * An entry holds a whole map, and takes effect only if its version is the next one, or that of a
@@ -13,10 +14,12 @@
  */
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/random.h>
 
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/site_recovery.h"
+#include "node/cluster/health/address_watch.h"
 #include "node/cluster/health/peer_probe.h"
 #include "node/cluster/membership/site_edit.h"
 #include "node/cluster/meta/meta_internal.h"
@@ -63,9 +66,11 @@ static bool make_next_map(const struct meta *meta, uint64_t now_ms, struct site_
 {
     struct reports_times times = {
         .now_ms = now_ms, .led_ms = meta->replica->led_since_ms, .added_ms = meta->site_added_ms};
+    bool has_moved;
 
     *ret_map = meta->state.site;
-    return reports_advance_map(&node_of(meta)->reports, ret_map, times);
+    has_moved = address_watch_update_map(node_of(meta), ret_map);
+    return reports_advance_map(&node_of(meta)->reports, ret_map, times) || has_moved;
 }
 
 /* The map of a recovery that the meta group does not have yet; NULL: there is none. */
@@ -236,6 +241,8 @@ static void log_changes(const struct site_map *before, const struct site_map *af
                      is->id, after->settings.dead_after_ms / 1000);
         else if (is->leaving != was->leaving || is->dead != was->dead)
             log_info("node %" PRIu64 " is %s", is->id, is->leaving ? "leaving" : "active again");
+        if (was != NULL && strcmp(is->host, was->host) != 0)
+            log_info("node %" PRIu64 " has moved from %s to %s", is->id, was->host, is->host);
     }
     for (uint32_t at = 0; at < before->node_count; at++)
         if (site_map_node(after, before->nodes[at].id) == NULL)
