@@ -13,6 +13,7 @@
 
 #include <openssl/crypto.h>
 
+#include "client/common/net/hardware.h"
 #include "client/common/net/site_ca.h"
 #include "storage/base/crc32c.h"
 #include "storage/disk/twin.h"
@@ -336,7 +337,7 @@ enum err keyring_drop_first_map(const char *data_dir)
 /* site.key goes first: it is the only file that is worth something to whoever finds the disk. */
 enum err keyring_erase(const char *data_dir)
 {
-    static const char *const names[] = {SITE_KEY, FOUNDER, FIRST_MAP, NODE_KEY};
+    static const char *const names[] = {SITE_KEY, FOUNDER, FIRST_MAP, NODE_KEY, HARDWARE_FILE};
     enum err err = ERR_OK;
 
     for (size_t i = 0; i < sizeof names / sizeof *names && err == ERR_OK; i++)

@@ -10,6 +10,7 @@
 #include <openssl/ssl.h>
 
 #include "client/common/net/ca_pin.h"
+#include "client/common/net/key_pair.h"
 #include "client/common/net/networks.h"
 #include "client/common/protocol/frame.h"
 #include "client/common/protocol/message.h"
@@ -118,12 +119,23 @@ static enum err resume(struct pinned_conn *conn, int result)
     return flush(conn) == ERR_OK ? wait_for(conn, POLLIN) : ERR_IO;
 }
 
+static enum err verify_key(const uint8_t *key, X509_STORE_CTX *presented)
+{
+    uint8_t hash[KEY_PAIR_HASH_SIZE];
+
+    if (!key_pair_hash_public(X509_get0_pubkey(X509_STORE_CTX_get0_cert(presented)), hash) ||
+        memcmp(hash, key, sizeof hash) != 0)
+        return err_set(ERR_DENIED, "it has another key");
+    return ERR_OK;
+}
+
 /* OpenSSL calls this in place of its own check. */
 static int verify_cb(X509_STORE_CTX *presented, void *arg)
 {
     struct pinned_conn *conn = arg;
 
-    err_save(&conn->verdict, ca_pin_verify(conn->site, presented, &conn->node));
+    err_save(&conn->verdict, conn->site != NULL ? ca_pin_verify(conn->site, presented, &conn->node)
+                                                : verify_key(conn->key, presented));
     return conn->verdict.code == ERR_OK;
 }
 
@@ -148,21 +160,37 @@ static enum err new_session(struct pinned_conn *conn)
     return ERR_OK;
 }
 
-enum err pinned_conn_open(struct pinned_conn *conn, const struct invitation_site *site,
-                          const struct invitation_address *address, uint64_t deadline_ns)
+static enum err shake_hands(struct pinned_conn *conn, const struct invitation_address *address)
 {
-    enum err err;
+    enum err err = connect_host(conn, address);
     int result;
 
-    *conn = (struct pinned_conn){.fd = -1, .site = site, .deadline_ns = deadline_ns};
-    err = connect_host(conn, address);
     if (err == ERR_OK)
         err = new_session(conn);
     while (err == ERR_OK && (result = SSL_connect(conn->session)) != 1)
         err = resume(conn, result);
-    if (conn->verdict.code != ERR_OK)
-        err = err_restore(&conn->verdict);
-    else if (err == ERR_OK && conn->node.node == 0)
+    return conn->verdict.code != ERR_OK ? err_restore(&conn->verdict) : err;
+}
+
+bool pinned_conn_finds_key(const uint8_t *key, const struct invitation_address *address,
+                           uint64_t deadline_ns)
+{
+    struct pinned_conn conn = {.fd = -1, .key = key, .deadline_ns = deadline_ns};
+    bool is_found =
+        shake_hands(&conn, address) == ERR_OK && SSL_get0_peer_certificate(conn.session) != NULL;
+
+    pinned_conn_close(&conn);
+    return is_found;
+}
+
+enum err pinned_conn_open(struct pinned_conn *conn, const struct invitation_site *site,
+                          const struct invitation_address *address, uint64_t deadline_ns)
+{
+    enum err err;
+
+    *conn = (struct pinned_conn){.fd = -1, .site = site, .deadline_ns = deadline_ns};
+    err = shake_hands(conn, address);
+    if (err == ERR_OK && conn->node.node == 0)
         err = err_set(ERR_DENIED, "it has presented no certificate");
     if (err != ERR_OK)
         pinned_conn_close(conn);

@@ -21,6 +21,7 @@ struct pinned_conn {
     int fd;
     struct ssl_st *session;             /* Owned. */
     const struct invitation_site *site; /* Borrowed until it is closed. */
+    const uint8_t *key;                 /* Borrowed. Without a site, the hash of the node's key. */
     uint64_t deadline_ns;               /* By clk_now_ns(). */
     struct err_note verdict;            /* On the node's certificate. */
     struct identity node;               /* The other side. */
@@ -33,6 +34,10 @@ MUST_CHECK enum err pinned_conn_open(struct pinned_conn *conn, const struct invi
                                      const struct invitation_address *address,
                                      uint64_t deadline_ns);
 void pinned_conn_close(struct pinned_conn *conn);
+
+/** Whether a server at this address proves that it has the key with this hash (key_pair.h). */
+bool pinned_conn_finds_key(const uint8_t *key, const struct invitation_address *address,
+                           uint64_t deadline_ns);
 
 /** Send a request, and replace `ret_payload` with that of its response. ERR_IO: the request may or
  * may not have arrived; ERR_NO_MEMORY; or the error that the node has responded with. */
