@@ -193,7 +193,7 @@ def test_a_restored_site_says_that_its_uplink_needs_a_new_invitation(site):
     restore(site, "plant-7b")
     shown = site.run("uplink", "status")
     assert shown.returncode == 1 and "invite --replace" in shown.stdout
-    assert "dropping uplinks/hq" in site.node.log.read_text()
+    assert "dropping the token of uplinks/hq" in site.node.log.read_text()
     site.write("pump v=2 2")
     with site.own:
         must(site.join(site.invitation("--replace")))

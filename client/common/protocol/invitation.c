@@ -143,7 +143,10 @@ static void get_name(struct reader *reader, char ret_name[ACCESS_NAME_MAX + 1])
 
 void invitation_put(const struct invitation *invitation, struct bytes *out)
 {
-    bytes_put_u8(out, INVITATION_FORMAT);
+    const struct invitation_premises *premises = &invitation->premises;
+    bool has_premises = premises->token_count > 0 || premises->permissions != 0;
+
+    bytes_put_u8(out, has_premises ? INVITATION_FORMAT_PREMISES : INVITATION_FORMAT);
     bytes_put_u8(out, (uint8_t)invitation->kind);
     bytes_put(out, invitation->secret_hash, sizeof invitation->secret_hash);
     bytes_put_u64(out, (uint64_t)invitation->period_ns);
@@ -167,6 +170,21 @@ void invitation_put(const struct invitation *invitation, struct bytes *out)
         bytes_put_slice(out, slice_from_text(use->client));
         bytes_put_u8(out, use->is_pending);
     }
+    if (has_premises) {
+        bytes_put_u8(out, (uint8_t)premises->token_count);
+        bytes_put(out, premises->tokens, premises->token_count * sizeof *premises->tokens);
+        bytes_put_u64(out, premises->permissions);
+    }
+}
+
+static void get_premises(struct reader *reader, struct invitation_premises *ret)
+{
+    ret->token_count = reader_u8(reader);
+    reader->bad |= ret->token_count > ACCESS_TOKENS_MAX;
+    for (uint32_t i = 0; i < ret->token_count && !reader->bad; i++)
+        invitation_get_bytes(reader, ret->tokens[i], sizeof ret->tokens[i]);
+    ret->permissions = reader_u64(reader);
+    reader->bad |= ret->token_count == 0 && ret->permissions == 0;
 }
 
 /* Read the members that the leader sets. */
@@ -198,7 +216,7 @@ enum err invitation_get(struct slice bytes, struct invitation *ret)
     uint8_t format = reader_u8(&reader), flags;
     struct slice databases;
 
-    if (format > INVITATION_FORMAT)
+    if (format > INVITATION_FORMAT_PREMISES)
         return err_set(ERR_VERSION, "an invitation has format %u, which needs a newer release",
                        format);
     ret->kind = (enum invitation_kind)reader_u8(&reader);
@@ -215,6 +233,9 @@ enum err invitation_get(struct slice bytes, struct invitation *ret)
     ret->replaces = (flags & FLAG_REPLACES) != 0;
     ret->from_init = (flags & FLAG_FROM_INIT) != 0;
     get_progress(&reader, ret);
+    ret->premises = (struct invitation_premises){0};
+    if (format == INVITATION_FORMAT_PREMISES)
+        get_premises(&reader, &ret->premises);
     if (format == 0 || flags > FLAGS_ALL || !reader_done(&reader))
         return err_set(ERR_INVALID, "malformed invitation of %zu bytes", bytes.size);
     return invitation_check(ret);
@@ -229,7 +250,7 @@ void invitation_put_request(const struct invitation_request *request, struct byt
         invitation_put(&request->invitation, out);
     } else if (request->op == INVITATION_CANCEL) {
         bytes_put_slice(out, slice_from_text(request->id.text));
-    } else if (request->op == INVITATION_OWN_GATEWAY) {
+    } else if (request->op == INVITATION_OWN_GATEWAY || request->op == INVITATION_CHECK_GATEWAY) {
         bytes_put_u64(out, request->node);
         bytes_put(out, request->token_hash, sizeof request->token_hash);
     }
@@ -245,7 +266,7 @@ enum err invitation_get_request(struct slice bytes, struct invitation_request *r
     if (ret->op == INVITATION_CANCEL) {
         site_map_get_text(&reader, ret->id.text, sizeof ret->id.text);
         reader.bad |= !invitation_is_name(ret->id.text);
-    } else if (ret->op == INVITATION_OWN_GATEWAY) {
+    } else if (ret->op == INVITATION_OWN_GATEWAY || ret->op == INVITATION_CHECK_GATEWAY) {
         ret->node = reader_u64(&reader);
         invitation_get_bytes(&reader, ret->token_hash, sizeof ret->token_hash);
     } else if (ret->op != INVITATION_LIST) {

@@ -24,6 +24,7 @@
 
 enum {
     INVITATION_FORMAT = 1,
+    INVITATION_FORMAT_PREMISES = 2, /* It is written only for a record that has premises. */
     INVITATION_HASH_SIZE = 32,
     INVITATION_ID_SIZE = 8, /* Hex digits. */
     INVITATION_USES_MAX = 32,
@@ -60,6 +61,13 @@ struct invitation_use {
     bool is_pending; /* The node has not connected yet, so it may repeat its request. */
 };
 
+/** What was so when an invitation was made, and has to stay so. From LEVEL_CREDENTIALS on. */
+struct invitation_premises {
+    uint32_t token_count;
+    uint8_t tokens[ACCESS_TOKENS_MAX][ACCESS_HASH_SIZE]; /* The inviter's. */
+    uint64_t permissions; /* A digest of those of the client that it replaces; 0: it has none. */
+};
+
 struct invitation {
     enum invitation_kind kind;
     uint8_t secret_hash[INVITATION_HASH_SIZE];
@@ -80,6 +88,7 @@ struct invitation {
     char inviter[ACCESS_NAME_MAX + 1]; /* Empty: the admin socket. */
     uint32_t use_count;
     struct invitation_use uses[INVITATION_USES_MAX];
+    struct invitation_premises premises;
 };
 
 static inline bool invitation_is_for_node(enum invitation_kind kind)
@@ -120,16 +129,18 @@ enum invitation_op {
     INVITATION_LIST = 2,   /* The response has each record as a string, with its hashes erased. */
     INVITATION_CANCEL = 3, /* The response is empty. */
     /* Create the client of the gateway on a node's machine, or replace its token. It is named
-     * gateway-NODE, and `cluster revoke` drops it. The response is empty. */
+     * gateway-NODE, keeps its restrictions, and ends with the node's key. The response is empty. */
     INVITATION_OWN_GATEWAY = 4,
+    /* The response is a u8, which is 1 if that client has the token. From release 0.11.0 on. */
+    INVITATION_CHECK_GATEWAY = 5,
 };
 
 struct invitation_request {
     enum invitation_op op;
     struct invitation invitation;             /* INVITATION_CREATE */
     struct invitation_id id;                  /* INVITATION_CANCEL */
-    uint64_t node;                            /* INVITATION_OWN_GATEWAY */
-    uint8_t token_hash[INVITATION_HASH_SIZE]; /* INVITATION_OWN_GATEWAY */
+    uint64_t node;                            /* The operations on a node's gateway. */
+    uint8_t token_hash[INVITATION_HASH_SIZE]; /* Likewise. */
 };
 
 void invitation_put_request(const struct invitation_request *request, struct bytes *out);

@@ -311,7 +311,8 @@ enum err authority_start(struct node *node)
         meta_service_add(node->meta, &guard.service);
         return find_ca(node) == NULL ? ERR_OK : unmanaged_error(node, false);
     }
-    if (check_members_not_restored(node) != ERR_OK || authority_found_start(authority) != ERR_OK)
+    if (check_members_not_restored(node) != ERR_OK || authority_clone_check(authority) != ERR_OK ||
+        authority_found_start(authority) != ERR_OK)
         return ERR_INVALID;
     authority->service =
         (struct meta_service){.frame = FRAME_CA, .serve = serve, .changed = changed};
@@ -403,6 +404,11 @@ bool authority_founding_failed(const struct node *node)
     has_failed = node->authority->founding_failed;
     (void)pthread_mutex_unlock(&node->authority->lock);
     return has_failed;
+}
+
+bool authority_has_moved(const struct node *node)
+{
+    return node->authority != NULL && node->authority->has_moved;
 }
 
 bool authority_has_lost_key(const struct node *node)

@@ -49,6 +49,8 @@ MUST_CHECK enum err authority_check(const struct node *node);
 void authority_map_saved(const struct node *node, const struct site_map *map);
 /** Whether the node cannot found a managed site, and will not try again. */
 bool authority_founding_failed(const struct node *node);
+/** Whether the node's disk was set up on another machine, and nobody has confirmed its move. */
+bool authority_has_moved(const struct node *node);
 /** Whether the site map has dropped this node's key. */
 bool authority_has_lost_key(const struct node *node);
 /** ERR_INVALID, with what to do about a node that is no longer a member. */

@@ -3,14 +3,16 @@
  *
  *    raise the level --> one entry: the node's key and address, and the CA --> remove the file
  *
- * The site may be new, have rows, or come from a backup. A backup holds invitations and uplinks
- * that the original site may still use, so the same entry drops them. It also drops the records of
- * revocations, since a restored site gives out the ids of retired nodes again.
+ * The site may be new, have rows, or come from a backup. A backup holds credentials that the original
+ * site may still use, so the same entry ends them: invitations, and the tokens of uplinks and of the
+ * nodes' gateways. The uplinks and clients themselves stay, because they have restrictions. It also
+ * drops the records of revocations, since a restored site gives out the ids of retired nodes again.
  */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/protocol/gateway_mark.h"
 #include "client/common/protocol/level.h"
 #include "node/site/authority/authority_internal.h"
 #include "storage/base/log_line.h"
@@ -86,28 +88,60 @@ static void warn_of_uplinks(const struct authority *authority)
         &meta_state(authority->node->meta)->documents, AUTHORITY_UPLINKS, &count);
 
     for (uint32_t i = 0; i < count; i++)
-        log_warn("dropping %s, which the original site may still run; to send again, run millrace "
-                 "uplink invite --replace at the center, and join",
-                 uplinks[i].name);
+        log_warn(
+            "dropping the token of %s, which the original site may still use; to send again, run "
+            "millrace uplink invite --replace at the center, and join",
+            uplinks[i].name);
+}
+
+/* The caller frees `*ret_orders`, which borrow from the state. */
+static enum err end_gateway_tokens(const struct authority *authority,
+                                   struct access_order **ret_orders, uint32_t *ret_count)
+{
+    const struct meta_state *state = meta_state(authority->node->meta);
+    uint32_t mark_count, count = 0;
+    const struct document *marks =
+        documents_with_prefix(&state->documents, GATEWAY_MARK_PREFIX, &mark_count);
+    struct access_order *orders =
+        calloc((size_t)mark_count * ACCESS_TOKENS_MAX + 1, sizeof *orders);
+
+    if (orders == NULL)
+        return err_set(ERR_NO_MEMORY, "the gateways of the former nodes");
+    for (uint32_t at = 0; at < mark_count; at++) {
+        struct slice name = gateway_mark_client(&marks[at]);
+        const struct access_client *client =
+            gateway_mark_node(&marks[at]) != 0 ? access_by_name(&state->access, name) : NULL;
+
+        for (uint32_t i = 0; client != NULL && i < client->token_count; i++)
+            orders[count++] = (struct access_order){.op = ACCESS_DROP_TOKEN, .name = name};
+    }
+    *ret_orders = orders;
+    *ret_count = count;
+    return ERR_OK;
 }
 
 static enum err found(struct authority *authority)
 {
     struct site_map map = meta_state(authority->node->meta)->site;
     struct authority_edits edits = {0};
+    struct meta_change change = {.map = &map};
+    struct access_order *orders = NULL;
     struct bytes made = {0};
     enum err err = choose_ca(authority, &made, &edits);
 
+    if (err == ERR_OK && authority_stored_ca(authority).size > 0)
+        err = end_gateway_tokens(authority, &orders, &change.order_count);
+    change.orders = orders;
     put_own_node(authority, &map);
     authority_drop_all(&edits, authority, AUTHORITY_INVITATIONS);
-    authority_drop_all(&edits, authority, AUTHORITY_UPLINKS);
     authority_drop_all(&edits, authority, AUTHORITY_REVOKED);
     if (err == ERR_OK)
-        err = authority_commit(authority, &edits, (struct meta_change){.map = &map}, NULL);
+        err = authority_commit(authority, &edits, change, NULL);
     else
         free(edits.list);
     if (err == ERR_OK)
         warn_of_uplinks(authority);
+    free(orders);
     bytes_fini(&made);
     return err;
 }

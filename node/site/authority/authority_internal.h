@@ -3,6 +3,7 @@
  *
  *    authority.c               start and stop, and what other modules read
  *    authority_certificate.c   signs the node's certificates
+ *    authority_clone.c         notices that the disk is a copy, or has moved
  *    authority_found.c         makes the site a managed one
  *    authority_service.c       rotates the CA, and revokes nodes
  *
@@ -24,6 +25,7 @@
 struct authority {
     struct node *node;
     struct keyring keyring; /* Immutable, so any thread reads it. */
+    bool has_moved;         /* Likewise. The disk was set up on another machine. */
     struct part part;
     struct meta_service service;
 
@@ -67,6 +69,9 @@ MUST_CHECK enum err authority_commit(struct authority *authority, struct authori
 
 /** Sign new certificates if their inputs have changed. After an error the old ones stay. */
 MUST_CHECK enum err authority_certificate_refresh(struct authority *authority);
+
+/** Compare this machine with the recorded one. ERR_INVALID: the original of this disk runs. */
+MUST_CHECK enum err authority_clone_check(struct authority *authority);
 
 /** Decide whether the node still has to found the site. ERR_INVALID: it has other nodes. */
 MUST_CHECK enum err authority_found_start(struct authority *authority);

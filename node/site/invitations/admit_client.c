@@ -33,6 +33,67 @@ static bool is_own_uplink(const struct access_client *client)
     return (client->roles & ACCESS_ADMIN) == 0 && strcmp(client->tag, tag) == 0;
 }
 
+/* ---- Permissions ----------------------------------------------------------------------------- */
+
+/* A machine that is installed again must not lose the restrictions that its invitation does not
+ * mention. `replaced` may be NULL, and `tag` keeps the text of an uplink's tag. */
+static struct access_order choose_permissions(const struct invitation *invitation,
+                                              const struct access_client *replaced,
+                                              char tag[sizeof "site=" + ACCESS_NAME_MAX])
+{
+    struct access_order set = {.op = ACCESS_SET,
+                               .roles = admit_client_roles(invitation),
+                               .databases = invitation_databases(invitation),
+                               .tag = {"", 0}};
+
+    if (invitation->kind == INVITATION_UPLINK) {
+        (void)snprintf(tag, sizeof "site=" + ACCESS_NAME_MAX, "site=%s", invitation->client);
+        set.tag = slice_from_text(tag);
+    }
+    if (replaced == NULL)
+        return set;
+    memcpy(set.limits, replaced->limits, sizeof set.limits);
+    if (invitation->kind == INVITATION_GATEWAY && (replaced->roles & GATEWAY_ROLES) != 0)
+        set.roles &= replaced->roles;
+    if (set.databases.size == 0 && (set.roles & ACCESS_ADMIN) == 0)
+        set.databases = replaced->databases;
+    if (set.tag.size == 0 && set.roles == ACCESS_WRITER)
+        set.tag = slice_from_text(replaced->tag);
+    return set;
+}
+
+static uint64_t digest_of(uint8_t roles, struct slice databases, struct slice tag)
+{
+    const uint64_t parts[] = {roles, key_hash(databases.data, databases.size),
+                              key_hash(tag.data, tag.size)};
+
+    return key_hash(parts, sizeof parts) | 1;
+}
+
+uint64_t admit_client_permissions(const struct invitations *invitations,
+                                  const struct invitation *invitation)
+{
+    const struct access_client *client = find_client(invitations, invitation->client);
+
+    return client == NULL
+               ? digest_of(0, slice_from_text(""), slice_from_text(""))
+               : digest_of(client->roles, client->databases, slice_from_text(client->tag));
+}
+
+/* An invitation that is older than a restriction or a drop of its client would undo that. */
+static bool is_outdated(const struct invitations *invitations, const struct invitation *invitation,
+                        const struct access_client *existing)
+{
+    char tag[sizeof "site=" + ACCESS_NAME_MAX];
+    struct access_order set = choose_permissions(invitation, existing, tag);
+    uint64_t present = admit_client_permissions(invitations, invitation);
+
+    return invitation->premises.permissions != 0 && invitation->premises.permissions != present &&
+           digest_of(set.roles, set.databases, set.tag) != present;
+}
+
+/* ---- Admission ------------------------------------------------------------------------------- */
+
 enum err admit_client_check(const struct invitations *invitations,
                             const struct invitation *invitation)
 {
@@ -57,6 +118,11 @@ enum err admit_client_check(const struct invitations *invitations,
                        "the client %s exists; invite it with --replace, which ends its tokens, or "
                        "choose another name",
                        name);
+    if (is_outdated(invitations, invitation, existing))
+        return err_set(ERR_INVALID,
+                       "the client %s was changed or dropped after this invitation was made; "
+                       "invite it again",
+                       name);
     (void)documents_with_prefix(documents, GATEWAY_MARK_PREFIX, &marks);
     if (invitation->kind == INVITATION_GATEWAY && marks >= GATEWAY_MARKS_MAX &&
         !gateway_mark_exists(documents, slice_from_text(name)))
@@ -65,43 +131,52 @@ enum err admit_client_check(const struct invitations *invitations,
     return ERR_OK;
 }
 
-static struct access_order *add_order(struct invitation_change *change, enum access_op op,
-                                      struct slice name)
+static void add_order(struct invitation_change *change, struct access_order order)
 {
     CHECK(change->order_count < INVITATION_CHANGE_ORDERS);
-    change->orders[change->order_count] = (struct access_order){.op = (uint8_t)op, .name = name};
-    return &change->orders[change->order_count++];
+    change->orders[change->order_count++] = order;
+}
+
+/* `client` may be NULL. */
+static void drop_tokens(const struct access_client *client, struct invitation_change *change)
+{
+    for (uint32_t i = 0; client != NULL && i < client->token_count; i++)
+        add_order(change, (struct access_order){.op = ACCESS_DROP_TOKEN,
+                                                .name = slice_from_text(client->name)});
 }
 
 void admit_client_add(const struct invitations *invitations, const struct invitation *invitation,
-                      struct invitation_use *use, struct invitation_change *change)
+                      uint64_t node, struct invitation_use *use, struct invitation_change *change)
 {
     const struct access_client *replaced;
-    struct access_order *set;
+    struct access_order set;
     char mark[DOCUMENT_NAME_MAX + 1];
-    struct slice name;
 
     name_client(invitation, use->client);
-    name = slice_from_text(use->client);
-    set = add_order(change, ACCESS_SET, name);
-    set->roles = admit_client_roles(invitation);
-    set->databases = invitation_databases(invitation);
-    if (invitation->kind == INVITATION_UPLINK) {
-        (void)snprintf(change->tag, sizeof change->tag, "site=%s", use->client);
-        set->tag = slice_from_text(change->tag);
-    }
     replaced = find_client(invitations, use->client);
-    if (replaced != NULL) {
-        /* An invitation has no rate limits, so it must not lift those of a reinstalled machine. */
-        memcpy(set->limits, replaced->limits, sizeof set->limits);
-        for (uint32_t i = 0; i < replaced->token_count; i++)
-            (void)add_order(change, ACCESS_DROP_TOKEN, name);
-    }
-    add_order(change, ACCESS_ADD_TOKEN, name)->token =
-        (struct slice){(const char *)use->token_hash, sizeof use->token_hash};
-    (void)gateway_mark_name(name, mark);
+    set = choose_permissions(invitation, replaced, change->tag);
+    set.name = slice_from_text(use->client);
+    add_order(change, set);
+    drop_tokens(replaced, change);
+    add_order(change, (struct access_order){
+                          .op = ACCESS_ADD_TOKEN,
+                          .name = set.name,
+                          .token = {(const char *)use->token_hash, sizeof use->token_hash}});
+    (void)gateway_mark_name(set.name, mark);
     if (invitation->kind == INVITATION_GATEWAY)
-        (void)invitation_store_put(change, mark);
+        bytes_put_u64(invitation_store_put(change, mark), node);
     else
         invitation_store_drop(change, mark);
+}
+
+void admit_client_end_gateway(const struct invitations *invitations, uint64_t node,
+                              struct invitation_change *change)
+{
+    char client[ACCESS_NAME_MAX + 1], name[DOCUMENT_NAME_MAX + 1];
+    const struct document *mark =
+        documents_find(&invitations_state(invitations)->documents,
+                       gateway_mark_name(gateway_mark_own_client(node, client), name));
+
+    if (mark != NULL && gateway_mark_node(mark) == node)
+        drop_tokens(find_client(invitations, client), change);
 }

@@ -38,14 +38,18 @@ enum err invitation_store_now(const struct invitations *invitations, int64_t *re
     return ERR_OK;
 }
 
-/* Otherwise an admin who is about to be removed could keep a way back in. */
-static bool inviter_is_admin(const struct access *access, const struct invitation *invitation)
+/* Otherwise an admin who is about to be removed, or the thief of a token, could keep a way back in. */
+static bool inviter_is_admin(const struct invitations *invitations,
+                             const struct invitation *invitation)
 {
     struct access_key key = {.kind = ACCESS_CERTIFICATE};
     const struct access_client *inviter;
 
     memcpy(key.name, invitation->inviter, sizeof key.name);
-    inviter = access_find(access, &key);
+    inviter = access_find(&invitations_state(invitations)->access, &key);
+    for (uint32_t i = 0; i < invitation->premises.token_count; i++)
+        if (!invitations_has_token(invitations, inviter, invitation->premises.tokens[i]))
+            return false;
     return key.name[0] == '\0' || (inviter != NULL && (inviter->roles & ACCESS_ADMIN) != 0);
 }
 
@@ -57,7 +61,7 @@ enum invitation_state invitation_store_state(const struct invitations *invitatio
 
     if (invitation->state != INVITATION_OPEN)
         return invitation->state;
-    if (!inviter_is_admin(&invitations_state(invitations)->access, invitation))
+    if (!inviter_is_admin(invitations, invitation))
         return INVITATION_CANCELED;
     if (document->version <= invitations->set_back_version)
         return INVITATION_EXPIRED;

@@ -5,6 +5,7 @@
 #include "client/common/net/networks.h"
 #include "client/common/protocol/gateway_mark.h"
 #include "node/site/invitations/invitations_internal.h"
+#include "storage/base/check.h"
 #include "storage/base/log_line.h"
 #include "storage/base/metric.h"
 
@@ -64,6 +65,35 @@ static void sweep_records(const struct invitations *invitations, struct invitati
     }
 }
 
+/* A node leaves the map by several kinds of entry, of which most cannot change a client. */
+static bool has_left(const struct site_map *map, uint64_t id)
+{
+    const struct site_node *node = site_map_node(map, id);
+
+    return node != NULL ? !site_map_node_has_key(node) : site_map_is_retired(map, id);
+}
+
+/* The disk of a node that has left still has the token of its gateway. */
+static void sweep_gateways(const struct invitations *invitations, struct invitation_change *change)
+{
+    const struct meta_state *state = invitations_state(invitations);
+    uint32_t count;
+    const struct document *marks =
+        documents_with_prefix(&state->documents, GATEWAY_MARK_PREFIX, &count);
+
+    for (uint32_t at = 0; at < count && change->edit_count < INVITATION_CHANGE_EDITS; at++) {
+        struct slice client = gateway_mark_client(&marks[at]);
+
+        if (!has_left(&state->site, gateway_mark_node(&marks[at])) ||
+            access_by_name(&state->access, client) == NULL)
+            continue;
+        CHECK(change->order_count < INVITATION_CHANGE_ORDERS);
+        change->orders[change->order_count++] =
+            (struct access_order){.op = ACCESS_DROP, .name = client};
+        invitation_store_drop(change, marks[at].name);
+    }
+}
+
 /* Otherwise a later client of the same name would inherit the mark. */
 static void sweep_marks(const struct invitations *invitations, struct invitation_change *change)
 {
@@ -94,20 +124,25 @@ static void tick(struct part *part, uint64_t now_ms)
         return;
     }
     watch_clock(invitations);
+    if (!clients_changed && now_ms < invitations->sweep_ms)
+        return;
+    if (site_map_has_keys(&invitations_state(invitations)->site))
+        sweep_gateways(invitations, &change);
     if (clients_changed)
         sweep_marks(invitations, &change);
-    if (clients_changed || now_ms >= invitations->sweep_ms)
-        sweep_records(invitations, &change);
-    else
-        return;
+    sweep_records(invitations, &change);
     if (change.edit_count == 0) {
         invitations->access_changes = invitations->worker->access_changes;
         invitations->sweep_ms = now_ms + SWEEP_MS;
         return;
     }
     err = invitation_store_commit(invitations, &change, NULL);
+    for (uint32_t i = 0; err == ERR_OK && i < change.order_count; i++)
+        log_info("dropping the client %.*s, since its node has left the site",
+                 (int)change.orders[i].name.size, change.orders[i].name.data);
     if (err != ERR_OK && err != ERR_BUSY && err != ERR_NOT_LEADER)
-        log_every(10000, LOG_WARN, "failed to end an invitation, and will retry: %s", err_detail());
+        log_every(10000, LOG_WARN, "failed to end an invitation or a gateway, and will retry: %s",
+                  err_detail());
 }
 
 /* ---- Life cycle ------------------------------------------------------------------------------ */

@@ -38,6 +38,20 @@ static inline const struct meta_state *invitations_state(const struct invitation
     return meta_state(invitations->node->meta);
 }
 
+/** Whether a client of that state, which may be NULL, has this token, and it has not expired. Only
+ * the worker's copy of the clients has the present time. */
+static inline bool invitations_has_token(const struct invitations *invitations,
+                                         const struct access_client *client,
+                                         const uint8_t hash[ACCESS_HASH_SIZE])
+{
+    struct access_key key = {.kind = ACCESS_TOKEN};
+
+    memcpy(key.hash, hash, sizeof key.hash);
+    return client != NULL &&
+           access_by_token(&invitations_state(invitations)->access, hash) == client &&
+           access_find(&invitations->worker->access, &key) != NULL;
+}
+
 /* ---- invitation_store.c ---------------------------------------------------------------------- */
 
 /** Read the record with this ID. Returns its document; NULL: there is none that can be decoded. */
@@ -80,9 +94,16 @@ MUST_CHECK enum err invitation_store_commit(struct invitations *invitations,
 /** Whether the site can take the client of an invitation now. ERR_INVALID, ERR_LIMIT. */
 MUST_CHECK enum err admit_client_check(const struct invitations *invitations,
                                        const struct invitation *invitation);
-/** Name the client in `use`, and add it to a change, which borrows from `invitation` and `use`. */
+/** Name the client in `use`, and add it to a change, which borrows from `invitation`, `use` and the
+ * meta group's state. `node` is 0, except for the gateway on a node's machine. */
 void admit_client_add(const struct invitations *invitations, const struct invitation *invitation,
-                      struct invitation_use *use, struct invitation_change *change);
+                      uint64_t node, struct invitation_use *use, struct invitation_change *change);
+/** A digest of the permissions of the client that an invitation would replace. Never 0. */
+uint64_t admit_client_permissions(const struct invitations *invitations,
+                                  const struct invitation *invitation);
+/** Revoke the tokens of the gateway on a node's machine, if it has any. */
+void admit_client_end_gateway(const struct invitations *invitations, uint64_t node,
+                              struct invitation_change *change);
 uint8_t admit_client_roles(const struct invitation *invitation);
 
 /* ---- admit_node.c ---------------------------------------------------------------------------- */

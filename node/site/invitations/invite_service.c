@@ -3,6 +3,7 @@
 #include "client/common/net/ca_pin.h"
 #include "client/common/net/tls.h"
 #include "client/common/protocol/gateway_mark.h"
+#include "client/common/protocol/level.h"
 #include "node/site/authority/authority.h"
 #include "node/site/invitations/invitations_internal.h"
 #include "storage/base/log_line.h"
@@ -137,6 +138,24 @@ static enum err store(struct invitations *invitations, const struct invitation *
     return err;
 }
 
+/* A forwarded request names only its client, so the invitation ends with either of its tokens. */
+static void note_premises(const struct invitations *invitations, struct slice inviter,
+                          struct invitation *invitation)
+{
+    const struct access_client *client =
+        access_by_name(&invitations_state(invitations)->access, inviter);
+    struct invitation_premises *premises = &invitation->premises;
+
+    *premises = (struct invitation_premises){0};
+    if (invitations_state(invitations)->level < LEVEL_CREDENTIALS)
+        return;
+    for (uint32_t i = 0; client != NULL && i < client->token_count; i++)
+        if (invitations_has_token(invitations, client, client->tokens[i]))
+            memcpy(premises->tokens[premises->token_count++], client->tokens[i], ACCESS_HASH_SIZE);
+    if (invitation->replaces)
+        premises->permissions = admit_client_permissions(invitations, invitation);
+}
+
 static enum err create(struct invitations *invitations, struct slice inviter,
                        struct invitation *invitation, struct order_request *order)
 {
@@ -149,6 +168,7 @@ static enum err create(struct invitations *invitations, struct slice inviter,
         return err_set(ERR_INVALID, "another invitation happens to have the same ID; try again");
     invitation->state = INVITATION_OPEN;
     invitation->use_count = 0;
+    note_premises(invitations, inviter, invitation);
     if (!exists)
         err = invitation_is_for_node(invitation->kind)
                   ? admit_node_check(invitations, invitation)
@@ -170,6 +190,7 @@ static void erase_hashes(struct invitation *invitation)
 {
     enum { ID_BYTES = INVITATION_ID_SIZE / 2 };
 
+    invitation->premises = (struct invitation_premises){0}; /* Older clients can then read it. */
     memset(invitation->secret_hash + ID_BYTES, 0, INVITATION_HASH_SIZE - ID_BYTES);
     for (uint32_t i = 0; i < invitation->use_count; i++) {
         memset(invitation->uses[i].token_hash, 0, INVITATION_HASH_SIZE);
@@ -239,8 +260,8 @@ static enum err add_own_gateway(struct invitations *invitations,
 
     if (site_map_node(&state->site, request->node) == NULL)
         return err_set(ERR_NOT_FOUND, "the site has no node %" PRIu64, request->node);
-    (void)snprintf(gateway.client, sizeof gateway.client, "gateway-%" PRIu64, request->node);
-    gateway.replaces = gateway_mark_exists(&state->documents, slice_from_text(gateway.client));
+    gateway.replaces = gateway_mark_exists(&state->documents,
+                                           gateway_mark_own_client(request->node, gateway.client));
     err = admit_client_check(invitations, &gateway);
     if (err == ERR_INVALID)
         err = err_set(err, "the client %s exists, but is no gateway; see millrace role drop",
@@ -248,8 +269,20 @@ static enum err add_own_gateway(struct invitations *invitations,
     if (err != ERR_OK)
         return err;
     memcpy(use.token_hash, request->token_hash, sizeof use.token_hash);
-    admit_client_add(invitations, &gateway, &use, &change);
+    admit_client_add(invitations, &gateway, request->node, &use, &change);
     return invitation_store_commit(invitations, &change, order);
+}
+
+static enum err check_own_gateway(struct invitations *invitations,
+                                  const struct invitation_request *request,
+                                  struct order_request *order)
+{
+    char name[ACCESS_NAME_MAX + 1];
+    const struct access_client *client = access_by_name(
+        &invitations_state(invitations)->access, gateway_mark_own_client(request->node, name));
+
+    bytes_put_u8(&order->answer, invitations_has_token(invitations, client, request->token_hash));
+    return meta_service_confirm(invitations->node->meta, order);
 }
 
 enum err invite_service_serve(struct meta_service *service, const struct service_call *call,
@@ -271,5 +304,7 @@ enum err invite_service_serve(struct meta_service *service, const struct service
         return cancel(invitations, message.id, request);
     if (message.op == INVITATION_OWN_GATEWAY)
         return add_own_gateway(invitations, &message, request);
+    if (message.op == INVITATION_CHECK_GATEWAY)
+        return check_own_gateway(invitations, &message, request);
     return list(invitations, request);
 }

@@ -212,7 +212,9 @@ static enum err admit(struct invitations *invitations, struct attempt *attempt,
     if (err != ERR_OK)
         return err;
     if (!is_node)
-        admit_client_add(invitations, invitation, use, &change);
+        admit_client_add(invitations, invitation, 0, use, &change);
+    else if (invitation->kind == INVITATION_REPLACEMENT)
+        admit_client_end_gateway(invitations, invitation->node, &change);
     /* The joiner gets the version that the entry will give the map. */
     response->map.version++;
     err = respond(invitations, invitation, use, response, &order->answer);

@@ -1,0 +1,42 @@
+/*
+ * authority_clone.c - keeps a copy of a node's disk from starting as a second site.
+ *
+ * A disk that is found in other hardware is a copy, or the spare machine of an unattended site. Only
+ * the original can tell them apart, by responding. If it does not, the node serves, and lists a
+ * problem until an operator has run `millrace join`.
+ */
+#include <inttypes.h>
+
+#include "client/common/net/clone_probe.h"
+#include "client/common/net/hardware.h"
+#include "node/site/authority/authority_internal.h"
+#include "storage/base/log_line.h"
+
+enum err authority_clone_check(struct authority *authority)
+{
+    const struct node *node = authority->node;
+    const struct options *options = &node->options;
+    const struct hardware hardware = hardware_read("");
+    enum hardware_match match = hardware_compare(&hardware, options->node.data_dir);
+    struct clone_probe probe = {.listen_host = options->listen.host,
+                                .native_port = options->listen.native_port};
+    struct site_node own;
+
+    memcpy(probe.key, authority->keyring.node_hash, sizeof probe.key);
+    if (match != HARDWARE_SAME && members_node(&node->members, node->server, &own) &&
+        clone_probe_finds(&probe, own.host, own.native_port))
+        return err_set(
+            ERR_INVALID,
+            "%s is a copy of the disk of node %" PRIu64 ", which is running at %s. Run "
+            "millrace join TOKEN --set-aside, or millrace init --set-aside for a new site",
+            options->node.data_dir, node->server, own.host);
+    if (match == HARDWARE_UNRECORDED &&
+        hardware_record(&hardware, options->node.data_dir) != ERR_OK)
+        log_warn("failed to record this machine's hardware; the next start retries: %s",
+                 err_detail());
+    authority->has_moved = match == HARDWARE_DIFFERENT;
+    if (authority->has_moved)
+        log_warn("%s was set up on another machine; if it has moved here, run millrace join",
+                 options->node.data_dir);
+    return ERR_OK;
+}
