@@ -10,6 +10,7 @@
 #include "client/cli/admin/cli_admin.h"
 #include "client/cli/admin/cli_cluster.h"
 #include "client/cli/admin/cli_json.h"
+#include "client/cli/admin/cli_suspects.h"
 #include "client/lib/client_ca.h"
 #include "storage/base/clk.h"
 
@@ -36,6 +37,8 @@ static const char usage[] =
 
 #define RENEW_CLIENTS \
     "give all clients the new CA (millrace ca show), and run sudo millrace join on each node"
+
+#define BACK_UP "Make a new backup now, since an earlier one would bring the old CA back."
 
 enum { POLL_MS = 100, REVOKE_WAIT_S = 10 };
 
@@ -104,7 +107,7 @@ static int run_ca(struct millrace *m, bool rotates, bool yes, bool json)
         code = print_json("ca", json_object(), &response);
     else if (code == CLI_OK && rotates)
         puts("The site has a new CA, and all invitations are canceled. Clients keep working.\n"
-             "To end their trust in the old CA, " RENEW_CLIENTS ".");
+             "To end their trust in the old CA, " RENEW_CLIENTS ".\n" BACK_UP);
     else if (code == CLI_OK)
         printf("%.*s", (int)response.pem.size, response.pem.data);
     bytes_fini(&buffer);
@@ -158,7 +161,8 @@ static json_t *list_json(struct slice rest)
     return names;
 }
 
-static int print_revoked(uint64_t node, const struct ca_response *response, bool json)
+static int print_revoked(uint64_t node, const struct ca_response *response, json_t *suspects,
+                         bool json)
 {
     if (json) {
         json_t *result =
@@ -166,6 +170,7 @@ static int print_revoked(uint64_t node, const struct ca_response *response, bool
 
         for (enum ca_list list = 0; list < CA_LISTS; list++)
             (void)json_object_set_new(result, lists[list].member, list_json(response->lists[list]));
+        (void)json_object_update(result, suspects);
         return print_json("cluster", result, response);
     }
     printf("Node %" PRIu64 " is revoked, and all invitations are canceled.%s\n"
@@ -175,8 +180,9 @@ static int print_revoked(uint64_t node, const struct ca_response *response, bool
         if (response->lists[list].size > 0)
             printf("%s: %.*s\n", lists[list].advice, (int)response->lists[list].size,
                    response->lists[list].data);
+    cli_suspects_print(suspects);
     puts("It can pose as the site to clients that trust an old CA, and collect their tokens.\n"
-         "So " RENEW_CLIENTS ".");
+         "So " RENEW_CLIENTS ".\n" BACK_UP);
     if (response->cross_count >= CA_CROSS_MAX)
         puts(
             "Clients that trust only a CA of more than three rotations ago can no longer connect.");
@@ -228,6 +234,7 @@ static int revoke_node(struct millrace *m, uint64_t node, int64_t wait_ns, bool 
     uint64_t end_ns = clk_now_ns() + (uint64_t)wait_ns;
     struct ca_response response;
     struct bytes buffer = {0};
+    json_t *suspects = NULL;
     int code = call("cluster", m, &request, &buffer, &response);
 
     while (code == CLI_OK && (response.is_exposed || response.lists[CA_UNHEARD].size > 0) &&
@@ -236,9 +243,12 @@ static int revoke_node(struct millrace *m, uint64_t node, int64_t wait_ns, bool 
         code = call("cluster", m, &request, &buffer, &response);
     }
     if (code == CLI_OK)
-        code = print_revoked(node, &response, json);
+        code = cli_suspects_list(m, &suspects);
+    if (code == CLI_OK)
+        code = print_revoked(node, &response, suspects, json);
     if (code == CLI_OK)
         code = check_complete(&response);
+    json_decref(suspects);
     bytes_fini(&buffer);
     return code;
 }

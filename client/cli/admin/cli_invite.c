@@ -2,8 +2,10 @@
 
 #include <sys/random.h>
 
+#include "client/common/protocol/gateway_mark.h"
 #include "client/lib/call.h"
 #include "client/lib/client.h"
+#include "client/lib/client_access.h"
 
 static enum err on_response(void *ctx, uint16_t type, const uint8_t *payload, size_t size)
 {
@@ -16,18 +18,24 @@ static enum err on_response(void *ctx, uint16_t type, const uint8_t *payload, si
     return response->failed ? err_set(ERR_NO_MEMORY, "a list of invitations") : ERR_END;
 }
 
-int cli_invite_send(const char *command, struct millrace *m,
-                    const struct invitation_request *request, struct bytes *ret_response)
+static enum err send_request(struct millrace *m, const struct invitation_request *request,
+                             struct bytes *ret_response)
 {
     struct call call = {.type = FRAME_INVITE,
                         .timeout_ns = m->timeout_ns,
                         .on_answer = on_response,
                         .ctx = ret_response};
     struct bytes bytes = {0};
-    enum err err;
 
     invitation_put_request(request, &bytes);
-    err = io_call_with(m->io, &call, &bytes, "an invitation");
+    return io_call_with(m->io, &call, &bytes, "an invitation");
+}
+
+int cli_invite_send(const char *command, struct millrace *m,
+                    const struct invitation_request *request, struct bytes *ret_response)
+{
+    enum err err = send_request(m, request, ret_response);
+
     return err == ERR_OK ? CLI_OK : cli_failed(command, m, client_fail(m, err));
 }
 
@@ -142,4 +150,45 @@ int cli_invite_own_gateway(const char *command, struct millrace *m, uint64_t nod
 
     bytes_fini(&response);
     return code;
+}
+
+static void note_client(void *ctx, const struct access_info *client)
+{
+    *(int *)ctx = client->token_count;
+}
+
+/* A leader of an older release cannot check a token, and would lift the restrictions of a client
+ * that it gives a new one. So a client that exists is left as it is. */
+static int guess_gateway(const char *command, struct millrace *m, uint64_t node, bool *ret_is_valid)
+{
+    char name[ACCESS_NAME_MAX + 1];
+    int token_count = -1;
+    enum millrace_code got =
+        client_access_get(m, gateway_mark_own_client(node, name), note_client, &token_count);
+
+    if (got != MILLRACE_OK)
+        return cli_failed(command, m, got);
+    if (token_count == 0)
+        return cli_error(command, CLI_FAILED,
+                         "the client %s needs a new token; upgrade all nodes, and run this again",
+                         name);
+    *ret_is_valid = token_count > 0;
+    return CLI_OK;
+}
+
+int cli_invite_check_gateway(const char *command, struct millrace *m, uint64_t node,
+                             const char *token, bool *ret_is_valid)
+{
+    struct invitation_request request = {.op = INVITATION_CHECK_GATEWAY, .node = node};
+    struct bytes response = {0};
+    enum err err = token_hash(token, strlen(token), request.token_hash);
+
+    if (err == ERR_OK)
+        err = send_request(m, &request, &response);
+    if (err == ERR_OK)
+        *ret_is_valid = response.size > 0 && response.data[0] == 1;
+    bytes_fini(&response);
+    if (err == ERR_INVALID)
+        return guess_gateway(command, m, node, ret_is_valid);
+    return err == ERR_OK ? CLI_OK : cli_failed(command, m, client_fail(m, err));
 }

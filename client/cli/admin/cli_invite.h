@@ -44,6 +44,10 @@ void cli_invite_command_print(const char *command, const struct invitation *invi
 int cli_invite_own_gateway(const char *command, struct millrace *m, uint64_t node,
                            const char *token);
 
+/** Find out whether that client has this token. */
+int cli_invite_check_gateway(const char *command, struct millrace *m, uint64_t node,
+                             const char *token, bool *ret_is_valid);
+
 /** Print the response to INVITATION_LIST. */
 int cli_invite_list_print(struct slice response, bool json);
 

@@ -11,6 +11,7 @@
 #include "client/cli/common/cli_numbers.h"
 #include "client/common/protocol/site_map.h"
 #include "client/lib/client.h"
+#include "client/lib/login.h"
 #include "storage/base/clk.h"
 
 #define SOCKET "/run/millrace/admin.sock"
@@ -22,8 +23,9 @@ static const char usage[] =
     "millrace node undrain [options]        allow the node to lead shards again\n"
     "millrace node recover [options]        continue after a permanent loss of quorum\n"
     "\n"
-    "  --socket PATH           the node's listen.admin_socket (default: $MILLRACE_NODE if it is a\n"
-    "                          path, otherwise " SOCKET ")\n"
+    "  --socket PATH           the node's listen.admin_socket (default: $MILLRACE_NODE or the\n"
+    "                          client file's node if that is a path, otherwise\n"
+    "                          " SOCKET ")\n"
     "  --json                  print the state of the node as a JSON object\n"
     "  --timeout DURATION      maximum time to wait (default: 30s)\n"
     "  --state STATE           wait: serving, waiting, draining, drained or stopping\n"
@@ -302,12 +304,24 @@ static const struct {
              {"undrain", undrain},
              {"recover", recover}};
 
+/* A client file that cannot be read is reported when the command connects. */
+static const char *default_socket(void)
+{
+    static char path[LOGIN_PATH_MAX];
+    const char *node = getenv("MILLRACE_NODE");
+    struct login login = {0};
+
+    if (node == NULL && login_init(&login, NULL) == ERR_OK)
+        node = login.values[LOGIN_NODE];
+    (void)snprintf(path, sizeof path, "%s", node != NULL && node[0] == '/' ? node : SOCKET);
+    login_fini(&login);
+    return path;
+}
+
 static int run(struct request *request)
 {
-    const char *node = getenv("MILLRACE_NODE");
-
     if (!request->connect.nodes)
-        request->connect.nodes = node && node[0] == '/' ? node : SOCKET;
+        request->connect.nodes = default_socket();
     if (request->connect.nodes[0] != '/')
         return cli_usage("node", "--socket %s: expected an absolute path", request->connect.nodes);
     if (strcmp(request->verb, "wait") != 0)

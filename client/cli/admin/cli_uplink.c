@@ -172,14 +172,15 @@ static void put_notes(struct cli_table *table, const json_t *uplink)
     int64_t expires_s = json_integer_value(expires);
 
     if (cli_json_string(uplink, "sender")[0] == '\0' && cli_json_flag(uplink, "stored"))
-        cli_table_note(table,
-                       "  no gateway is sending: start millrace-gateway and read its log, or "
-                       "run millrace uplink remove if the uplink is no longer needed\n");
+        cli_table_note(
+            table, "  no gateway is sending: start millrace-gateway and read its log, or "
+                   "run millrace uplink remove if the uplink is no longer needed. After a restore, "
+                   "also run millrace uplink invite --replace at the center, and join again\n");
     else if (cli_json_string(uplink, "sender")[0] == '\0' &&
              json_is_false(json_object_get(uplink, "stored")))
         cli_table_note(table,
-                       "  no gateway is sending, and the site does not store this uplink, as after "
-                       "a restore: run millrace uplink invite --replace at the center and join "
+                       "  no gateway is sending, and the site does not store this uplink: "
+                       "run millrace uplink invite --replace at the center and join "
                        "again, start the gateway whose gateway.yaml lists it, or run millrace "
                        "uplink forget\n");
     else if (cli_json_string(uplink, "sender")[0] == '\0')

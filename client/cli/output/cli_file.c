@@ -237,3 +237,22 @@ enum err cli_file_replace(const char *path, struct slice text, const struct cli_
         (void)fwrite(text.data, 1, text.size, output.stream);
     return cli_output_commit(&output);
 }
+
+bool cli_file_has(const char *path, struct slice text, const struct cli_file_access *access)
+{
+    struct stat status;
+    size_t at = 0;
+    FILE *file;
+
+    if (lstat(path, &status) != 0 || status.st_mode != (S_IFREG | access->mode) ||
+        status.st_uid != geteuid() || (uint64_t)status.st_size != text.size ||
+        (access->group != (gid_t)-1 && status.st_gid != access->group))
+        return false;
+    file = fopen(path, "re");
+    if (file == NULL)
+        return false;
+    while (at < text.size && getc(file) == (unsigned char)text.data[at])
+        at++;
+    (void)fclose(file);
+    return at == text.size;
+}

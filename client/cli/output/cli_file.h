@@ -60,5 +60,7 @@ struct cli_file_access {
  * file never has more permissions than `access`, or than its predecessor if that is NULL. */
 MUST_CHECK enum err cli_file_replace(const char *path, struct slice text,
                                      const struct cli_file_access *access);
+/** Whether a regular file has exactly this text and these permissions. */
+bool cli_file_has(const char *path, struct slice text, const struct cli_file_access *access);
 
 #endif

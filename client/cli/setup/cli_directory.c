@@ -123,18 +123,31 @@ static int lock(const char *dir, int flags)
     return fd;
 }
 
+/* The log has the map of the former site until the node has started, and has committed the new one.
+ * `part->map` is the newest one of the log. */
+static bool is_restored(const struct cli_part *part)
+{
+    struct restart_report *report = calloc(1, sizeof *report);
+    struct site_recovery *command = calloc(1, sizeof *command);
+    struct bytes buffer = {0};
+    bool is =
+        report != NULL && command != NULL &&
+        restart_report_load(disk_system(), part->dir, &buffer, report) == ERR_OK &&
+        (report->plan != RESTART_REPORT_NO_PLAN ||
+         (report->command.size > 0 &&
+          site_recovery_decode(report->command.data, report->command.size, command) == ERR_OK &&
+          command->restored && command->map.node_count == 1 &&
+          command->map.version >= part->map.version));
+
+    bytes_fini(&buffer);
+    free(command);
+    free(report);
+    return is;
+}
+
 /* Each term of a shard begins with one entry that has no rows. */
 static void read_stopped(struct cli_part *part, struct cli_directory *directory)
 {
-    struct restart_report *report = calloc(1, sizeof *report);
-    struct bytes buffer = {0};
-
-    directory->is_restored =
-        report != NULL &&
-        restart_report_load(disk_system(), part->dir, &buffer, report) == ERR_OK &&
-        report->plan != RESTART_REPORT_NO_PLAN;
-    bytes_fini(&buffer);
-    free(report);
     if (cli_part_find_newest_map(part) != ERR_OK || cli_part_scan(part) != ERR_OK)
         return;
     directory->has_rows = false;
@@ -192,6 +205,7 @@ static void read_log(const char *dir, struct cli_part *part, struct cli_director
         return;
     if (!directory->is_running)
         read_stopped(part, directory);
+    directory->is_restored = is_restored(part);
     directory->node = part->node;
     directory->cluster_hash = part->cluster;
     directory->shards = part->group_count - 1;

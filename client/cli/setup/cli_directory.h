@@ -34,7 +34,7 @@ struct cli_directory {
     struct cli_member member;
     bool has_log, has_rows;
     bool is_half_aside; /* An earlier command was killed while it set the contents aside. */
-    bool is_restored;   /* It comes from `millrace restore --nodes`, and has not started yet. */
+    bool is_restored;   /* It comes from `millrace restore --nodes`, and has not changed since. */
     bool is_running;    /* A node has it open. */
     bool runs_managed;  /* That node has read member.yaml. */
     uint64_t node, cluster_hash; /* From the log; 0 if there is none, or it is unreadable. */

@@ -9,10 +9,12 @@
 
 #include "client/cli/admin/cli_invite.h"
 #include "client/cli/admin/cli_json.h"
+#include "client/cli/common/cli_changes.h"
 #include "client/cli/offline/cli_part.h"
 #include "client/cli/setup/cli_running.h"
 #include "client/cli/setup/cli_setup.h"
 #include "client/cli/setup/cli_setup_commands.h"
+#include "client/cli/setup/cli_uses.h"
 #include "client/common/net/site_ca.h"
 #include "client/common/net/tls_keys.h"
 #include "storage/base/types.h"
@@ -37,7 +39,9 @@ static const char usage[] =
     "\n"
     "The site requires TLS and authentication, and makes its own certificates. The command starts\n"
     "the node, and the gateway if that is installed. It never deletes rows. If it is interrupted,\n"
-    "run it again. A repeat with --nodes cancels the earlier token.\n"
+    "run it again. A repeat with --nodes cancels the earlier token. A repeat that finds nothing "
+    "to\n"
+    "do restarts nothing, and ends with the line \"Nothing was changed.\"\n"
     "\n"
     "Examples\n"
     "  sudo millrace init --name plant-7 --nodes 3\n"
@@ -191,9 +195,12 @@ static int check_alone(const struct init *init)
                                 "or join with a token of millrace cluster invite --replace ID. To "
                                 "found a new site, add --set-aside",
                                 machine->settings.data_dir);
-    if (directory->is_restored)
+    /* A founder has passed this check before. Its map may still be that of the backup. */
+    if (directory->is_restored || directory->keys == KEYRING_FOUNDER)
         return CLI_OK;
-    if (directory->node_count > 1 || (machine->settings.lists_others && !machine->has_member_file))
+    /* A single node may have cluster.join too, so the file counts only if there is no map. */
+    if (directory->node_count > 1 ||
+        (directory->node_count == 0 && machine->settings.lists_others && !machine->has_member_file))
         return CLI_MACHINE_FAIL(machine,
                                 "this node belongs to a site of several nodes, which cannot become "
                                 "managed. Restore a backup onto one node, or add --set-aside to "
@@ -331,6 +338,7 @@ static int found(struct init *init)
         code = cli_machine_systemctl(machine, "stop", CLI_MACHINE_NODE_UNIT);
     if (code == CLI_OK)
         code = cli_machine_run(machine, make_keys, init, &made, sizeof made);
+    cli_changes_note();
     setup->has_new_keys = made.are_new;
     setup->site = made.site;
     return code;
@@ -347,22 +355,132 @@ static bool has_founded(const struct init *init)
              init->setup.machine.has_member_file && init->site_key_path == NULL));
 }
 
-static int resume(struct init *init)
+/* ---- Repeats --------------------------------------------------------------------------------- */
+
+/* A member that has lost its name gets an error of its own from cli_setup_resume(). */
+static int refuse_unless(const struct init *init, bool is_same)
 {
     const struct cli_member *member = &init->setup.directory.member;
 
-    if (member->cluster[0] != '\0' &&
-        (member->name[0] == '\0' || (init->name != NULL && strcmp(init->name, member->name) != 0) ||
-         (init->shards != 0 && init->shards != member->shards)))
-        return CLI_MACHINE_FAIL(&init->setup.machine,
-                                "this machine is already node %" PRIu64 " of %.63s, with %" PRIu32
-                                " shards. To found a new site, add --set-aside",
-                                member->node.id, member->name[0] ? member->name : member->cluster,
-                                member->shards);
-    return cli_setup_resume(&init->setup);
+    if (is_same || member->cluster[0] == '\0')
+        return CLI_OK;
+    return CLI_MACHINE_FAIL(&init->setup.machine,
+                            "this machine is already node %" PRIu64 " of %.63s, with %" PRIu32
+                            " shards. To found a new site, add --set-aside",
+                            member->node.id, member->name[0] ? member->name : member->cluster,
+                            member->shards);
+}
+
+static int verify_name(const void *ctx)
+{
+    const struct init *init = ctx;
+
+    return refuse_unless(init, strcmp(init->name, init->setup.directory.member.name) == 0);
+}
+
+static int verify_shards(const void *ctx)
+{
+    const struct init *init = ctx;
+
+    return refuse_unless(init, init->shards == init->setup.directory.member.shards);
+}
+
+static int compare_site_key(const struct cli_machine *machine, const void *key, void *result)
+{
+    struct keyring keyring;
+    enum err err = keyring_load(machine->settings.data_dir, &keyring);
+
+    if (err != ERR_OK)
+        return cli_machine_report(machine, err);
+    *(bool *)result = memcmp(&keyring.site_key, key, sizeof keyring.site_key) == 0;
+    keyring_fini(&keyring);
+    return CLI_OK;
+}
+
+static int verify_site_key(const void *ctx)
+{
+    const struct init *init = ctx;
+    const struct cli_machine *machine = &init->setup.machine;
+    struct site_key key;
+    bool is_same = false;
+    int code = cli_machine_report(machine, keyring_read_site_key(init->site_key_path, &key));
+
+    if (code == CLI_OK)
+        code = cli_machine_run(machine, compare_site_key, &key, &is_same, sizeof is_same);
+    explicit_bzero(&key, sizeof key);
+    if (code != CLI_OK || is_same)
+        return code;
+    return CLI_MACHINE_FAIL(machine,
+                            "this site was founded with another key than that in %s, so nothing "
+                            "was changed. To get the CA and the secrets of a backup, restore it "
+                            "into an empty directory, and run millrace init --site-key there",
+                            init->site_key_path);
+}
+
+enum { FOUND = 1, REPEAT = 2 };
+
+static const struct cli_use rows[] = {
+    {"config", FOUND | REPEAT, NULL},
+    {"host", FOUND | REPEAT, NULL},
+    {"no-start", FOUND | REPEAT, NULL},
+    {"timeout", FOUND | REPEAT, NULL},
+    {"nodes", FOUND | REPEAT, NULL},
+    {"yes", FOUND | REPEAT, NULL}, /* Like --force, it only permits what a repeat need not do. */
+    {"force", FOUND | REPEAT, NULL},
+    {"set-aside", FOUND, NULL},
+    {"name", FOUND, verify_name},
+    {"shards", FOUND, verify_shards},
+    {"site-key", FOUND, verify_site_key},
+    {0},
+};
+
+/* Only the first node has the site's name. */
+static int resume(struct init *init)
+{
+    int code = refuse_unless(init, init->setup.directory.member.name[0] != '\0');
+
+    return code == CLI_OK ? cli_setup_resume(&init->setup, false) : code;
 }
 
 /* ---- The result ------------------------------------------------------------------------------ */
+
+static int cancel_invitation(const struct cli_machine *machine, struct millrace *m,
+                             const struct invitation *invitation)
+{
+    const struct invitation_request request = {.op = INVITATION_CANCEL,
+                                               .id = invitation_id(invitation->secret_hash)};
+    struct bytes response = {0};
+    int code = cli_invite_send(machine->command, m, &request, &response);
+
+    cli_changes_note();
+    if (code == CLI_OK)
+        printf("The site needs no more nodes, so invitation %s is canceled.\n", request.id.text);
+    bytes_fini(&response);
+    return code;
+}
+
+/* The token of an earlier run would let the site grow beyond --nodes. */
+static int cancel_earlier(const struct cli_machine *machine)
+{
+    const struct invitation_request request = {.op = INVITATION_LIST};
+    struct invitation invitation;
+    struct bytes list = {0};
+    struct reader reader;
+    struct millrace *m;
+    int code = cli_running_connect(machine, &m);
+
+    if (code != CLI_OK)
+        return code;
+    code = cli_invite_send(machine->command, m, &request, &list);
+    reader = reader_on(list.data, list.size);
+    while (code == CLI_OK && reader_left(&reader) > 0 &&
+           invitation_get(reader_slice(&reader, list.size), &invitation) == ERR_OK)
+        if (invitation.from_init && invitation.state == INVITATION_OPEN)
+            code = cancel_invitation(machine, m, &invitation);
+    bytes_fini(&list);
+    millrace_close(m);
+    return code;
+}
 
 static int invite_nodes(const struct cli_machine *machine, uint32_t count)
 {
@@ -374,6 +492,7 @@ static int invite_nodes(const struct cli_machine *machine, uint32_t count)
 
     if (code != CLI_OK)
         return code;
+    cli_changes_note();
     code = cli_invite_create("init", m, &invitation, NULL, &made);
     if (code == CLI_OK)
         printf("On %" PRIu32 " more machine%s, run within 24 hours:\n  sudo millrace join %s\n",
@@ -406,15 +525,19 @@ static int announce(const struct cli_machine *machine, const void *input, void *
     if (count == 1)
         puts("This node has the only copy of the data. To add nodes, run sudo millrace cluster "
              "invite.");
-    return CLI_OK;
+    return init->nodes != 0 ? cancel_earlier(machine) : CLI_OK;
 }
 
-static int run(struct init *init, const struct cli_machine_options *options)
+static int run(struct init *init, const struct cli_machine_options *options,
+               const struct cli_option *table)
 {
+    const struct cli_uses uses = {"init", table, rows};
     struct cli_setup *setup = &init->setup;
     int code = cli_setup_open(setup, "init", options);
 
     init->sets_aside = options->set_aside || setup->directory.is_half_aside;
+    if (code == CLI_OK)
+        code = cli_uses_check(&uses, has_founded(init) ? REPEAT : FOUND, "a repeat", init);
     if (code == CLI_OK)
         code = has_founded(init) ? resume(init) : found(init);
     if (code == CLI_OK)
@@ -448,7 +571,9 @@ int cli_init(int argc, char **argv)
                               !invitation_is_name(init.name)))
         return cli_usage("init", "--name expects at most %d letters, digits, '-', '_' and '.'",
                          SITE_HOST_MAX - 1);
-    code = run(&init, &machine);
+    code = cli_changes_begin("init");
+    if (code == CLI_OK)
+        code = cli_changes_end(run(&init, &machine, options));
     explicit_bzero(&init.site_key, sizeof init.site_key);
     return code;
 }

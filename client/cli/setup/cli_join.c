@@ -3,8 +3,10 @@
  */
 #include "client/cli/site/cli_join.h"
 
+#include "client/cli/common/cli_changes.h"
 #include "client/cli/setup/cli_setup.h"
 #include "client/cli/setup/cli_setup_commands.h"
+#include "client/cli/setup/cli_uses.h"
 #include "client/cli/site/cli_join_uplink.h"
 
 static const char usage[] =
@@ -28,7 +30,11 @@ static const char usage[] =
     "The token says whether this machine becomes a node, a gateway or a client. The first two "
     "need\n"
     "sudo. The command verifies the site before it sends the token's secret, and never deletes\n"
-    "rows. If it is interrupted, run it again.\n"
+    "rows. If it is interrupted, run it again. A repeat that finds nothing to do restarts "
+    "nothing,\n"
+    "and ends with the line \"Nothing was changed.\" Without TOKEN, it also confirms that a "
+    "node's\n"
+    "disk has moved to this machine.\n"
     "\n"
     "Shells and sudo record their arguments. Without TOKEN, a machine that is no node prompts.\n"
     "\n"
@@ -39,21 +45,37 @@ static const char usage[] =
     "  sudo millrace join --host 10.0.1.7\n"
     "\n" CLI_EXIT_HELP;
 
+enum { MEMBER = 1, NODE = 2, GATEWAY = 4, CLIENT = 8, UPLINK = 16 };
+
+static const struct cli_use rows[] = {
+    {"config", MEMBER | NODE | GATEWAY | CLIENT, NULL},
+    {"host", MEMBER | NODE, NULL},
+    {"no-start", MEMBER | NODE | GATEWAY | CLIENT, NULL}, /* A client starts nothing anyway. */
+    {"set-aside", NODE, NULL},
+    {"timeout", MEMBER | NODE | GATEWAY | CLIENT | UPLINK, NULL},
+    {"node", UPLINK, NULL},
+    {"db", UPLINK, NULL},
+    {"name", UPLINK, NULL},
+    {0},
+};
+
+static int check_options(const struct cli_uses *uses, enum invitation_kind kind)
+{
+    static const unsigned paths[INVITATION_KIND_END] = {
+        [INVITATION_NODE] = NODE,     [INVITATION_ARBITER] = NODE,  [INVITATION_REPLACEMENT] = NODE,
+        [INVITATION_CLIENT] = CLIENT, [INVITATION_UPLINK] = UPLINK, [INVITATION_GATEWAY] = GATEWAY};
+    char what[64];
+
+    (void)snprintf(what, sizeof what, "an invitation of the kind %s", invitation_kind_name(kind));
+    return cli_uses_check(uses, paths[kind], what, NULL);
+}
+
 static int join_by_kind(const struct invitation_token *token,
                         const struct cli_machine_options *options,
                         const struct cli_join_uplink_options *uplink)
 {
-    const char *stray =
-        cli_option_given(token->kind == INVITATION_UPLINK ? "config no-start " : "db name node ");
-
-    if (stray != NULL)
-        return cli_usage("join", "--%s does not apply to an invitation of the kind %s", stray,
-                         invitation_kind_name(token->kind));
     if (invitation_is_for_node(token->kind))
         return cli_join_node(token, options);
-    if (cli_option_given("host set-aside ") != NULL)
-        return cli_usage("join", "--%s is for a node, but this invitation is of the kind %s",
-                         cli_option_given("host set-aside "), invitation_kind_name(token->kind));
     switch (token->kind) {
     case INVITATION_GATEWAY:
         return cli_join_gateway(token, options);
@@ -77,19 +99,26 @@ int cli_join(int argc, char **argv)
         {"name", .text = &uplink.name},
         {0},
     };
+    const struct cli_uses uses = {"join", options, rows};
     struct invitation_token token;
     int code = cli_option_parse("join", usage, options, &argc, &argv);
 
+    if (code == CLI_OK)
+        code = cli_changes_begin("join");
     if (code != CLI_OK)
         return code;
     if (argc > 1)
         return cli_usage("join", "too many arguments; put a token with line breaks in quotes");
     if (argc == 0 && !machine.set_aside && cli_option_given("db name node ") == NULL &&
-        cli_join_node_is_member(&machine))
-        return cli_join_node(NULL, &machine);
+        cli_join_node_is_member(&machine)) {
+        code = cli_uses_check(&uses, MEMBER, "a node without a token", NULL);
+        return code == CLI_OK ? cli_changes_end(cli_join_node(NULL, &machine)) : code;
+    }
     if (cli_redeem_read_token(argc > 0 ? argv[0] : NULL, &token) != ERR_OK)
         return cli_error("join", CLI_FAILED, "%s", err_detail());
-    code = join_by_kind(&token, &machine, &uplink);
+    code = check_options(&uses, token.kind);
+    if (code == CLI_OK)
+        code = cli_changes_end(join_by_kind(&token, &machine, &uplink));
     explicit_bzero(&token, sizeof token);
     return code;
 }

@@ -6,6 +6,7 @@
  */
 #include <unistd.h>
 
+#include "client/cli/common/cli_changes.h"
 #include "client/cli/setup/cli_setup.h"
 
 #define PENDING "gateway-site.joining"
@@ -69,6 +70,7 @@ static int redeem(const struct cli_machine *machine, const void *input, void *re
 static int join(const struct cli_machine *machine, struct joiner *joiner)
 {
     static struct admission admission; /* It is large. */
+    struct cli_machine_path pending = cli_machine_path(machine->folder, PENDING);
     int code = cli_machine_report(machine, prepare_token(machine, joiner));
 
     if (code == CLI_OK)
@@ -76,10 +78,13 @@ static int join(const struct cli_machine *machine, struct joiner *joiner)
     if (code == CLI_OK)
         code = cli_machine_report(machine, cli_files_write_gateway(machine, CLI_FILES_GATEWAY,
                                                                    &joiner->file, &admission.site));
-    if (code == CLI_OK || (admission.is_refused && joiner->made_token))
-        (void)unlink(cli_machine_path(machine->folder, PENDING).text);
+    /* While that file exists, the gateway may not have read the others. */
+    if (code == CLI_OK && access(pending.text, F_OK) == 0)
+        cli_changes_note();
     if (code == CLI_OK)
-        code = cli_setup_start_gateway(machine);
+        code = cli_machine_activate(machine, CLI_MACHINE_GATEWAY_UNIT, cli_changes_count() > 0);
+    if (code == CLI_OK || (admission.is_refused && joiner->made_token))
+        (void)unlink(pending.text);
     if (code == CLI_OK)
         printf(
             "This machine has joined as the gateway %.*s. List its devices in %s/gateway.yaml.\n",

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "client/cli/admin/cli_invite.h"
+#include "client/cli/common/cli_changes.h"
 #include "client/cli/offline/cli_target.h"
 #include "client/cli/setup/cli_running.h"
 #include "client/cli/setup/cli_setup.h"
@@ -151,6 +152,7 @@ static int enter(struct cli_setup *setup, const struct invitation_token *token)
         code = cli_machine_run(machine, redeem, token, &admission, sizeof admission);
     if (code != CLI_OK)
         return code;
+    cli_changes_note();
     setup->member = admission.member;
     setup->site = admission.site;
     setup->has_new_keys = true;
@@ -177,14 +179,28 @@ static bool has_used(const struct cli_member *member, const struct invitation_to
     return strcmp(member->invitation.text, cli_redeem_id(token).text) == 0;
 }
 
-/* A member spends nothing of another token for its own site, unless it is to start afresh. */
+/* A member spends nothing of another token for its own site, unless it is to start afresh. A copy
+ * of a member may be given the token that the original has used. */
 static bool has_joined(const struct cli_setup *setup, const struct invitation_token *token)
 {
     const struct cli_directory *directory = &setup->directory;
 
-    return directory->keys == KEYRING_MEMBER && is_of_site(directory, &token->site) &&
-           (has_used(&directory->member, token) ||
-            (token->kind == INVITATION_NODE && !setup->machine.options.set_aside));
+    if (directory->keys != KEYRING_MEMBER || !is_of_site(directory, &token->site))
+        return false;
+    if (setup->machine.options.set_aside)
+        return has_used(&directory->member, token) && !cli_clone_is_suspected(&setup->clone);
+    return has_used(&directory->member, token) || token->kind == INVITATION_NODE;
+}
+
+static int resume(struct cli_setup *setup, const struct invitation_token *token)
+{
+    const struct cli_directory *directory = &setup->directory;
+    int code = CLI_OK;
+
+    if (token != NULL && directory->member.cluster[0] != '\0' &&
+        !has_used(&directory->member, token) && !cli_clone_is_suspected(&setup->clone))
+        code = cli_clone_check_token(&setup->machine, directory, token);
+    return code == CLI_OK ? cli_setup_resume(setup, token == NULL) : code;
 }
 
 static bool lists_invitation(struct slice list, struct invitation_id id)
@@ -243,8 +259,8 @@ int cli_join_node(const struct invitation_token *token, const struct cli_machine
                                 machine->settings.data_dir);
     if (token == NULL && setup.directory.keys == KEYRING_FOUNDER && !machine->has_member_file)
         return CLI_MACHINE_FAIL(machine, "millrace init has not finished; run it again");
-    code = token == NULL || has_joined(&setup, token) ? cli_setup_resume(&setup)
-                                                      : enter(&setup, token);
+    code =
+        token == NULL || has_joined(&setup, token) ? resume(&setup, token) : enter(&setup, token);
     if (code == CLI_OK)
         code = cli_setup_activate(&setup);
     if (setup.is_serving && token != NULL && !has_used(&setup.member, token))

@@ -19,6 +19,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "client/cli/common/cli_changes.h"
 #include "client/cli/output/cli_file.h"
 #include "client/common/protocol/invitation.h"
 #include "storage/disk/file.h"
@@ -92,13 +93,17 @@ enum err cli_machine_read(const char *path, struct bytes *out)
 
 enum err cli_machine_write(const char *path, const struct bytes *text, mode_t mode, gid_t group)
 {
+    const struct cli_file_access access = {mode, group};
     struct cli_machine_path folder = folder_of(path);
 
     if (text->failed)
         return err_set(ERR_NO_MEMORY, "no memory to write %s", path);
+    if (cli_file_has(path, bytes_text(text), &access))
+        return ERR_OK;
+    cli_changes_note();
     if (mkdir(folder.text, 0700) == 0 && (mode & S_IROTH) != 0)
         (void)chmod(folder.text, 0755);
-    return cli_file_replace(path, bytes_text(text), &(struct cli_file_access){mode, group});
+    return cli_file_replace(path, bytes_text(text), &access);
 }
 
 /* ---- Opening --------------------------------------------------------------------------------- */
@@ -293,24 +298,43 @@ int cli_machine_run(const struct cli_machine *machine, cli_machine_step step, co
     return code;
 }
 
-int cli_machine_systemctl(const struct cli_machine *machine, const char *verb, const char *unit)
+static bool run_systemctl(const struct cli_machine *machine, const char *verb, const char *unit)
 {
     pid_t child;
 
-    if (machine->options.no_start)
-        return CLI_OK;
     (void)fflush(NULL);
     child = fork();
     if (child == 0) {
         (void)execlp("systemctl", "systemctl", verb, "--quiet", unit, (char *)NULL);
         _exit(CLI_MACHINE_FAIL(machine, "systemctl: %s", strerror(errno)));
     }
-    if (wait_for(machine, child) == CLI_OK)
+    return wait_for(machine, child) == CLI_OK;
+}
+
+int cli_machine_systemctl(const struct cli_machine *machine, const char *verb, const char *unit)
+{
+    if (machine->options.no_start)
+        return CLI_OK;
+    cli_changes_note();
+    if (run_systemctl(machine, verb, unit))
         return CLI_OK;
     return CLI_MACHINE_FAIL(machine,
                             "systemctl %s %s failed; see journalctl -eu %s, and then run this "
                             "command again",
                             verb, unit, unit);
+}
+
+int cli_machine_activate(const struct cli_machine *machine, const char *unit, bool reloads)
+{
+    int code = CLI_OK;
+
+    if (machine->options.no_start)
+        return CLI_OK;
+    if (!run_systemctl(machine, "is-enabled", unit))
+        code = cli_machine_systemctl(machine, "enable", unit);
+    if (code == CLI_OK && (reloads || !run_systemctl(machine, "is-active", unit)))
+        code = cli_machine_systemctl(machine, reloads ? "reload-or-restart" : "start", unit);
+    return code;
 }
 
 /* The node's user can trace a program that it executes, so that must not keep root's terminal. */

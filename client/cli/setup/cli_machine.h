@@ -89,6 +89,9 @@ int cli_machine_run(const struct cli_machine *machine, cli_machine_step step, co
 
 /** Run `systemctl VERB --quiet UNIT`, unless --no-start was given. */
 int cli_machine_systemctl(const struct cli_machine *machine, const char *verb, const char *unit);
+/** Enable and start a unit, as far as that is needed. If it runs and `reloads`, have it read its
+ * files again. With --no-start, do nothing. */
+int cli_machine_activate(const struct cli_machine *machine, const char *unit, bool reloads);
 /** Have millraced check the configuration, unless --no-start was given. */
 int cli_machine_check_config(const struct cli_machine *machine);
 /** Check that no other program has the node's ports. */
@@ -105,7 +108,8 @@ struct cli_machine_path cli_machine_path(const char *folder, const char *name);
 
 /** Append a file's text, with a NUL that `size` does not count. A missing file is empty. */
 MUST_CHECK enum err cli_machine_read(const char *path, struct bytes *out);
-/** Replace a file atomically and durably. Its folder is created if that is missing. */
+/** Replace a file atomically and durably, unless it would stay the same. Its folder is created if
+ * that is missing. */
 MUST_CHECK enum err cli_machine_write(const char *path, const struct bytes *text, mode_t mode,
                                       gid_t group);
 /** Append formatted text. */

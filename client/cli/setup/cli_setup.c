@@ -1,20 +1,29 @@
 #include "client/cli/setup/cli_setup.h"
 
+#include <fcntl.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "client/cli/admin/cli_invite.h"
 #include "client/cli/admin/cli_json.h"
+#include "client/cli/common/cli_changes.h"
 #include "client/cli/setup/cli_running.h"
 #include "client/lib/client_ca.h"
+
+/* It exists while the gateway's files may be newer than what the gateway has read. */
+#define GATEWAY_STALE "gateway-site.reloading"
 
 int cli_setup_open(struct cli_setup *setup, const char *command,
                    const struct cli_machine_options *options)
 {
     int code = cli_machine_open(&setup->machine, command, options, true);
 
-    return code == CLI_OK ? cli_machine_run(&setup->machine, cli_directory_survey, NULL,
-                                            &setup->directory, sizeof setup->directory)
-                          : code;
+    if (code == CLI_OK)
+        code = cli_machine_run(&setup->machine, cli_directory_survey, NULL, &setup->directory,
+                               sizeof setup->directory);
+    if (code == CLI_OK && setup->directory.member.cluster[0] != '\0')
+        code = cli_clone_survey(&setup->machine, &setup->directory, &setup->clone);
+    return code;
 }
 
 int cli_setup_check(const struct cli_setup *setup, bool sets_aside)
@@ -38,18 +47,25 @@ int cli_setup_disable(const struct cli_setup *setup)
 
 static int tidy_directory(const struct cli_machine *machine, const void *input, void *result)
 {
+    const struct cli_setup *setup = input;
+
     (void)result;
     cli_directory_drop_stagings(machine);
-    if (machine->options.host == NULL)
+    if (strcmp(setup->member.node.host, setup->directory.member.node.host) == 0)
         return CLI_OK;
-    return cli_machine_report(machine,
-                              cli_directory_save_member(machine->settings.data_dir, input));
+    cli_changes_note();
+    return cli_machine_report(
+        machine, cli_directory_save_member(machine->settings.data_dir, &setup->member));
 }
 
-int cli_setup_resume(struct cli_setup *setup)
+int cli_setup_resume(struct cli_setup *setup, bool may_have_moved)
 {
     const struct cli_machine *machine = &setup->machine;
+    int code = cli_clone_check(machine, &setup->directory, &setup->clone, may_have_moved);
 
+    if (code != CLI_OK)
+        return code;
+    setup->has_new_keys = setup->clone.hardware == HARDWARE_DIFFERENT;
     setup->member = setup->directory.member;
     if (setup->member.cluster[0] == '\0')
         return CLI_MACHINE_FAIL(
@@ -59,7 +75,7 @@ int cli_setup_resume(struct cli_setup *setup)
             machine->settings.data_dir);
     if (machine->options.host != NULL)
         (void)snprintf(setup->member.node.host, SITE_HOST_MAX, "%s", machine->options.host);
-    return cli_machine_run(machine, tidy_directory, &setup->member, NULL, 0);
+    return cli_machine_run(machine, tidy_directory, setup, NULL, 0);
 }
 
 /* ---- member.yaml ----------------------------------------------------------------------------- */
@@ -168,6 +184,21 @@ struct own_gateway {
     struct cli_files_gateway file;
 };
 
+/* The result says whether the site still accepts the file's token. */
+static int check_gateway(const struct cli_machine *machine, const void *input, void *result)
+{
+    const struct own_gateway *gateway = input;
+    struct millrace *m;
+    int code = cli_running_connect(machine, &m);
+
+    if (code != CLI_OK)
+        return code;
+    code =
+        cli_invite_check_gateway(machine->command, m, gateway->node, gateway->file.token, result);
+    millrace_close(m);
+    return code;
+}
+
 static int register_gateway(const struct cli_machine *machine, const void *input, void *result)
 {
     const struct own_gateway *gateway = input;
@@ -177,43 +208,68 @@ static int register_gateway(const struct cli_machine *machine, const void *input
     (void)result;
     if (code != CLI_OK)
         return code;
+    cli_changes_note();
     code = cli_invite_own_gateway(machine->command, m, gateway->node, gateway->file.token);
     millrace_close(m);
     return code;
 }
 
-int cli_setup_start_gateway(const struct cli_machine *machine)
-{
-    int code = cli_machine_systemctl(machine, "enable", CLI_MACHINE_GATEWAY_UNIT);
-
-    return code == CLI_OK
-               ? cli_machine_systemctl(machine, "reload-or-restart", CLI_MACHINE_GATEWAY_UNIT)
-               : code;
-}
-
-/* A running gateway keeps its token, so that none of its writes is refused meanwhile. */
-static int set_up_gateway(const struct cli_setup *setup)
+/* A valid token stays, so that none of a running gateway's writes is refused meanwhile. Any other
+ * one may have been revoked, so only a token that was just made is ever registered. */
+static int choose_token(const struct cli_setup *setup, struct own_gateway *gateway)
 {
     const struct cli_machine *machine = &setup->machine;
-    struct own_gateway gateway = {.node = setup->member.node.id};
-    struct cli_files_gateway *file = &gateway.file;
-    enum err err = cli_files_read_gateway(machine, CLI_FILES_GATEWAY, file);
+    struct cli_files_gateway *file = &gateway->file;
+    int code =
+        cli_machine_report(machine, cli_files_read_gateway(machine, CLI_FILES_GATEWAY, file));
     char origin[sizeof file->origin];
-    int code;
+    bool is_own, is_valid = false;
 
-    (void)snprintf(origin, sizeof origin, "node %" PRIu64, gateway.node);
-    if (err == ERR_OK && (file->site != setup->site.id || strcmp(file->origin, origin) != 0))
-        err = token_make(file->token);
+    (void)snprintf(origin, sizeof origin, "node %" PRIu64, gateway->node);
+    is_own = file->site == setup->site.id && strcmp(file->origin, origin) == 0;
+    if (code == CLI_OK && is_own)
+        code = cli_machine_run(machine, check_gateway, gateway, &is_valid, sizeof is_valid);
+    if (code != CLI_OK || is_valid)
+        return code;
     file->site = setup->site.id;
     memcpy(file->origin, origin, sizeof origin);
-    code = cli_machine_report(machine, err);
+    code = cli_machine_report(machine, token_make(file->token));
     if (code == CLI_OK)
-        code = cli_machine_run(machine, register_gateway, &gateway, NULL, 0);
+        code = cli_machine_run(machine, register_gateway, gateway, NULL, 0);
+    if (code == CLI_OK && is_own)
+        printf("The token of the client gateway-%" PRIu64 " had ended, so it has a new one.\n",
+               gateway->node);
+    return code;
+}
+
+static int update_gateway(const struct cli_setup *setup, const struct cli_files_gateway *file)
+{
+    const struct cli_machine *machine = &setup->machine;
+    struct cli_machine_path stale = cli_machine_path(machine->folder, GATEWAY_STALE);
+    int fd = open(stale.text, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    uint32_t changes = cli_changes_count();
+    int code = cli_machine_report(
+        machine, cli_files_write_gateway(machine, CLI_FILES_GATEWAY, file, &setup->site));
+
     if (code == CLI_OK)
-        code = cli_machine_report(
-            machine, cli_files_write_gateway(machine, CLI_FILES_GATEWAY, file, &setup->site));
+        code = cli_machine_activate(machine, CLI_MACHINE_GATEWAY_UNIT,
+                                    fd < 0 || cli_changes_count() > changes);
+    if (fd >= 0)
+        (void)close(fd);
+    if (code == CLI_OK)
+        (void)unlink(stale.text);
+    return code;
+}
+
+static int set_up_gateway(const struct cli_setup *setup)
+{
+    struct own_gateway gateway = {.node = setup->member.node.id};
+    int code = choose_token(setup, &gateway);
+
+    if (code == CLI_OK)
+        code = update_gateway(setup, &gateway.file);
     explicit_bzero(&gateway, sizeof gateway);
-    return code == CLI_OK ? cli_setup_start_gateway(machine) : code;
+    return code;
 }
 
 /* ---- The sequence ---------------------------------------------------------------------------- */
@@ -235,10 +291,13 @@ int cli_setup_activate(struct cli_setup *setup)
 
     if (code == CLI_OK)
         code = write_member(setup, &needs_restart);
+    if (code == CLI_OK)
+        code = cli_clone_record(machine);
     if (code == CLI_OK && machine->options.no_start && needs_restart) {
         /* A repeat of init with --set-aside would set the new site aside too. */
         bool is_afresh = machine->options.set_aside && setup->member.invitation.text[0] == '\0';
 
+        cli_changes_note(); /* The command has not finished. */
         printf("Node %" PRIu64 " of %s is configured. %s millraced --config %s, and then run this "
                "command again%s to finish.\n",
                setup->member.node.id,
@@ -248,9 +307,7 @@ int cli_setup_activate(struct cli_setup *setup)
         return CLI_OK;
     }
     if (code == CLI_OK)
-        code = cli_machine_systemctl(machine, "enable", CLI_MACHINE_NODE_UNIT);
-    if (code == CLI_OK)
-        code = cli_machine_systemctl(machine, "start", CLI_MACHINE_NODE_UNIT);
+        code = cli_machine_activate(machine, CLI_MACHINE_NODE_UNIT, false);
     if (code == CLI_OK)
         code = cli_machine_run(machine, complete_site, &setup->member, &setup->site,
                                sizeof setup->site);

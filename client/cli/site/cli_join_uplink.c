@@ -7,6 +7,7 @@
 #include "client/cli/admin/cli_json.h"
 #include "client/cli/admin/cli_uplink.h"
 #include "client/cli/common/cli.h"
+#include "client/cli/common/cli_changes.h"
 #include "client/cli/site/cli_private_file.h"
 #include "client/common/net/site_ca.h"
 #include "client/common/net/token.h"
@@ -133,12 +134,15 @@ static enum err find_repeat(struct joiner *joiner, bool *ret_found)
             continue;
         memcpy(joiner->name, at->name, sizeof joiner->name);
         *ret_found = true;
-        if (strcmp(joiner->uplink.keys.database, joiner->database) == 0)
+        if (strcmp(joiner->uplink.keys.database, joiner->database) == 0 &&
+            (joiner->chosen_name == NULL || strcmp(joiner->chosen_name, name_of(joiner)) == 0))
             return ERR_OK;
     }
-    return !*ret_found ? ERR_OK
-                       : err_set(ERR_INVALID, "%s has used this invitation for another database",
-                                 joiner->name);
+    return !*ret_found
+               ? ERR_OK
+               : err_set(ERR_INVALID,
+                         "%s has used this invitation for another database, or under another name",
+                         joiner->name);
 }
 
 /* Two centers may have the same name, so an uplink is replaced unasked only if it evidently leads
@@ -323,6 +327,7 @@ static enum err store(struct joiner *joiner)
     if (err == ERR_OK)
         err = read_record(joiner, &record);
     joiner->claims = record.counter;
+    cli_changes_note();
     if (err == ERR_OK)
         err = client_config_change(joiner->m, edits, 2, 0, &outcome);
     if (err == ERR_OK && outcome.result == CONFIG_CONFLICT)

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "client/cli/common/cli_changes.h"
 #include "client/cli/output/cli_file.h"
 
 static enum err failed(const char *path)
@@ -44,6 +45,9 @@ enum err cli_private_file_write(const char *path, const char *text)
     char parents[PATH_MAX];
     enum err err;
 
+    if (cli_file_has(path, slice_from_text(text), &access))
+        return ERR_OK;
+    cli_changes_note();
     (void)snprintf(parents, sizeof parents, "%s", path);
     err = make_parents(parents);
     if (err == ERR_OK && cli_file_replace(path, slice_from_text(text), &access) != ERR_OK)
