@@ -5,6 +5,8 @@
  * a part. The meta group is copied last, so that it knows the fields of all rows in the shards. If
  * a replica moves away meanwhile, the copy begins again.
  */
+#include "client/cli/offline/cli_backup.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -20,6 +22,7 @@
 #include "client/cli/offline/cli_fetch.h"
 #include "client/cli/offline/cli_offline.h"
 #include "client/cli/offline/cli_part.h"
+#include "client/cli/offline/cli_schedule.h"
 #include "client/cli/offline/cli_target.h"
 #include "storage/base/types.h"
 
@@ -74,11 +77,37 @@ struct backup {
     bool local;                    /* --local */
     bool fetches[SITE_GROUPS_MAX]; /* By group: it comes from another node. */
     bool runs;                     /* A node runs in the directory. */
+    bool keeps_reserve;            /* Even local files must leave the disk's reserve free. */
     int code;                      /* The exit code, if a failure has been printed already. */
+    struct err_note failure;       /* What was printed then. */
     struct cli_part part;
     struct cli_acked acked;
     struct cli_copy copy;
 };
+
+/* Remember the failure that err_detail() describes, and that has been printed. */
+static enum err give_up(struct backup *backup, int code)
+{
+    backup->code = code;
+    err_save(&backup->failure, ERR_CANCELED);
+    return ERR_CANCELED;
+}
+
+static enum err give_up_call(struct backup *backup, int code, const struct millrace *m)
+{
+    char why[ERR_DETAIL_MAX];
+
+    (void)snprintf(why, sizeof why, "%s", millrace_last_error(m));
+    (void)err_set(ERR_CANCELED, "%s", why);
+    return give_up(backup, code);
+}
+
+static enum err open_site(struct backup *backup, struct millrace **ret_m)
+{
+    int code = cli_open("backup", backup->connect, ret_m);
+
+    return code == CLI_OK ? ERR_OK : give_up_call(backup, code, NULL);
+}
 
 static bool is_complete(const struct backup *backup)
 {
@@ -127,8 +156,7 @@ static enum err ask_leaders(struct backup *backup)
 
     if (is_complete(backup))
         return ERR_OK;
-    backup->code = cli_open("backup", backup->connect, &m);
-    if (backup->code != CLI_OK)
+    if (open_site(backup, &m) != ERR_OK)
         return ERR_CANCELED;
     for (unsigned i = 0; i < POLLS_MAX && err == ERR_OK && !is_complete(backup); i++) {
         char *text = NULL;
@@ -136,17 +164,15 @@ static enum err ask_leaders(struct backup *backup)
 
         cli_sleep_ms(FRESH_MS);
         got = millrace_status(m, 1, &text);
-        if (got != MILLRACE_OK)
-            backup->code = cli_failed("backup", m, got);
-        err = got == MILLRACE_OK ? take_site(backup, text) : ERR_CANCELED;
+        err = got == MILLRACE_OK ? take_site(backup, text)
+                                 : give_up_call(backup, cli_failed("backup", m, got), m);
         free(text);
     }
     millrace_close(m);
     if (err != ERR_OK || is_complete(backup))
         return err;
-    backup->code = cli_error("backup", CLI_UNREACHABLE,
-                             "a shard has no reachable leader; millrace status shows which one");
-    return ERR_CANCELED;
+    (void)err_set(ERR_CANCELED, "a shard has no reachable leader; millrace status shows which one");
+    return give_up(backup, cli_error("backup", CLI_UNREACHABLE, "%s", err_detail()));
 }
 
 static enum err fetch_shards(struct backup *backup, const char *to, struct log *log)
@@ -157,15 +183,17 @@ static enum err fetch_shards(struct backup *backup, const char *to, struct log *
     for (uint32_t g = 1; g < backup->copy.group_count && err == ERR_OK; g++) {
         if (!backup->fetches[g])
             continue;
-        if (m == NULL && (backup->code = cli_open("backup", backup->connect, &m)) != CLI_OK)
+        if (m == NULL && open_site(backup, &m) != ERR_OK)
             return ERR_CANCELED;
         err = cli_fetch_shard(m, g - 1, backup->acked.groups[g].index, to, log);
-        if (err != ERR_OK)
-            backup->code = cli_error("backup", CLI_FAILED,
-                                     "node %" PRIu64 " does not hold shard %" PRIu32
-                                     ", and fetching it failed: %s; to back up only the shards of "
-                                     "this node, pass --local",
-                                     backup->part.node, g - 1, err_detail());
+        if (err == ERR_OK)
+            continue;
+        (void)err_wrap(err,
+                       "node %" PRIu64 " does not hold shard %" PRIu32 ", and fetching it failed",
+                       backup->part.node, g - 1);
+        (void)give_up(backup, cli_error("backup", CLI_FAILED,
+                                        "%s; to back up only the shards of this node, pass --local",
+                                        err_detail()));
     }
     if (m != NULL)
         millrace_close(m);
@@ -186,6 +214,8 @@ static enum err before_meta(void *arg, const char *to, struct log *log)
 
 static const char usage[] =
     "millrace backup [options] DATA_DIR TO   back up the site to the new directory TO\n"
+    "millrace backup --scheduled [--now] DATA_DIR\n"
+    "                                        take the node's scheduled backup, if one is due\n"
     "\n"
     "A backup of a running node contains every row that the site acknowledged before the backup\n"
     "began. A backup of a stopped node contains what that node has. Immutable files are\n"
@@ -196,12 +226,19 @@ static const char usage[] =
     "it\n"
     "does not hold from the others, which requires the admin role. If a shard cannot be had, the\n"
     "command fails. --local and --shards make a part, which cannot restore the site on its own.\n"
+    "\n"
+    "The stored settings backup.every, backup.keep and backup.to are the schedule. The package's\n"
+    "timer runs --scheduled every minute; without systemd, let cron do that. It uses the node's\n"
+    "admin socket, and runs as the owner of DATA_DIR even if root starts it.\n"
     "\n" CLI_SITE_HELP "  --local                 back up only the shards that the node holds\n"
     "  --shards N,...          back up only these shards, which the node must hold\n"
+    "  --scheduled             follow the site's schedule; print nothing if no backup is due\n"
+    "  --now                   with --scheduled: take a backup even if none is due\n"
     "  --json                  print the result of the verification as JSON\n"
     "\n"
     "Examples\n"
     "  millrace backup /var/lib/millrace /var/backups/millrace-monday\n"
+    "  sudo millrace backup --scheduled --now /var/lib/millrace\n"
     "  millrace backup --shards 0,3 /var/lib/millrace /var/backups/millrace-monday\n"
     "\n" CLI_EXIT_HELP;
 
@@ -291,6 +328,7 @@ static enum err try_copy(struct backup *backup, const char *to)
     if (err != ERR_OK)
         return err;
     copy->link = true;
+    copy->reserve_dir = backup->keeps_reserve ? target.partial : NULL;
     copy->node = backup->part.node;
     copy->cluster = backup->part.cluster;
     if (backup->runs) {
@@ -299,7 +337,31 @@ static enum err try_copy(struct backup *backup, const char *to)
         copy->arg = backup;
     }
     err = cli_copy_run(copy, backup->from, target.partial);
+    copy->reserve_dir = NULL;
     return cli_target_end(&target, err, true);
+}
+
+static enum err copy_with_retries(struct backup *backup, const char *to)
+{
+    enum err err = try_copy(backup, to);
+
+    /* A running node may have changed too much meanwhile. */
+    for (unsigned i = 1; i < TRIES_MAX && err == ERR_UNAVAILABLE && backup->runs; i++) {
+        cli_sleep_ms(1000);
+        err = try_copy(backup, to);
+    }
+    return err;
+}
+
+enum err cli_backup_copy(const char *from, const struct millrace_options *connect, const char *to)
+{
+    static struct backup backup = {.runs = true, .keeps_reserve = true};
+    enum err err;
+
+    backup.from = from;
+    backup.connect = connect;
+    err = copy_with_retries(&backup, to);
+    return backup.code != CLI_OK ? err_restore(&backup.failure) : err;
 }
 
 static int run(struct backup *backup, const char *to, bool json)
@@ -310,12 +372,7 @@ static int run(struct backup *backup, const char *to, bool json)
     if (fd == -2)
         return CLI_FAILED;
     backup->runs = fd == -1;
-    err = try_copy(backup, to);
-    /* A running node may have changed too much meanwhile. */
-    for (unsigned i = 1; i < TRIES_MAX && err == ERR_UNAVAILABLE && backup->runs; i++) {
-        cli_sleep_ms(1000);
-        err = try_copy(backup, to);
-    }
+    err = copy_with_retries(backup, to);
     if (fd >= 0)
         (void)close(fd);
     return backup->code != CLI_OK ? backup->code : cli_target_verify("backup", err, to, json);
@@ -325,12 +382,14 @@ int cli_backup(int argc, char **argv)
 {
     static struct backup backup; /* It is large, and there is only one in a process. */
     static struct millrace_options connect = {.timeout_ms = 5000};
-    bool json = false;
+    bool json = false, scheduled = false, now = false;
     const struct cli_option options[] = {
         CLI_SITE_OPTIONS(&connect,
                          "a backup contains all databases; millrace export copies a single one"),
         {"shards", .parse = cli_numbers_parse_shards, .ctx = &backup.shards},
         {"local", .flag = &backup.local},
+        {"scheduled", .flag = &scheduled},
+        {"now", .flag = &now},
         {"json", .flag = &json},
         {0},
     };
@@ -338,6 +397,13 @@ int cli_backup(int argc, char **argv)
 
     if (code != CLI_OK)
         return code;
+    if (scheduled && (argc != 1 || json || backup.local || backup.shards.count > 0))
+        return cli_usage("backup", "--scheduled takes DATA_DIR, and only --now and --node; the "
+                                   "stored setting backup.to is its destination");
+    if (scheduled)
+        return cli_schedule_run(argv[0], connect.nodes, now);
+    if (now)
+        return cli_usage("backup", "--now needs --scheduled");
     if (argc != 2)
         return cli_usage("backup", "expected DATA_DIR and TO");
     backup.from = argv[0];

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "client/cli/offline/cli_reserve.h"
 #include "replication/log/log.h"
 #include "storage/base/bytes.h"
 #include "storage/disk/meta_format.h"
@@ -40,6 +41,7 @@ static enum err copy_name(void *arg, const char *name)
     const struct folder *folder = arg;
     char from[PATH_SIZE], to[PATH_SIZE], on_disk[SEGMENT_NAME_SIZE];
     const char *source = name;
+    struct stat status;
 
     if (text_has_suffix(name, ".mrs")) {
         enum err err =
@@ -54,6 +56,9 @@ static enum err copy_name(void *arg, const char *name)
         return err_set(ERR_INVALID, "the path %.64s... is too long", folder->to);
     if (folder->copy->link && link(from, to) == 0)
         return ERR_OK;
+    if (folder->copy->reserve_dir != NULL && stat(from, &status) == 0 &&
+        cli_reserve_check(folder->copy->reserve_dir, (uint64_t)status.st_size) == ERR_DISK_FULL)
+        return ERR_DISK_FULL;
     return copy_file(from, to);
 }
 

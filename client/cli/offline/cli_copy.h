@@ -41,7 +41,9 @@ struct cli_copy {
     uint32_t group_count;
     /* By group: the directory to copy it from, borrowed. NULL: it is absent in the copy. */
     const char *from[SITE_GROUPS_MAX];
-    bool link;        /* Hard links in place of copies, where the file system has them. */
+    bool link; /* Hard links in place of copies, where the file system has them. */
+    /* A directory on the copy's disk, whose reserve (cli_reserve.h) must stay free. May be NULL. */
+    const char *reserve_dir;
     uint64_t node;    /* Whose directory it becomes. */
     uint64_t cluster; /* Hash of the cluster's name. */
     /* What the copy must have; then the log is read no further. NULL: the node does not run, and

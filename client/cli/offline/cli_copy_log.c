@@ -10,6 +10,7 @@
 
 #include "client/cli/offline/cli_copy.h"
 #include "client/cli/offline/cli_fsck.h"
+#include "client/cli/offline/cli_reserve.h"
 #include "replication/log/log.h"
 #include "replication/log/log_format.h"
 #include "storage/disk/dry_disk.h"
@@ -33,14 +34,21 @@ struct log_copy {
     size_t pending_bytes;
 };
 
+/* The log takes its space a whole file at a time. */
+static enum err check_reserve(const struct cli_copy *copy)
+{
+    return copy->reserve_dir != NULL ? cli_reserve_check(copy->reserve_dir, FILE_BYTES) : ERR_OK;
+}
+
 static enum err write_pending(struct log_copy *copy)
 {
     struct log_record *list[RECORDS_MAX];
-    enum err err;
+    enum err err = check_reserve(copy->copy);
 
     for (uint32_t i = 0; i < copy->pending; i++)
         list[i] = &copy->records[i];
-    err = copy->pending == 0 ? ERR_OK : log_write(copy->log, list, copy->pending);
+    if (err == ERR_OK && copy->pending > 0)
+        err = log_write(copy->log, list, copy->pending);
     for (uint32_t i = 0; i < copy->pending; i++)
         buf_unref(copy->records[i].payload);
     copy->pending = 0;
@@ -207,9 +215,10 @@ enum err cli_copy_log_open(const struct cli_copy *copy, const char *dir, struct 
                                   .cluster = copy->cluster,
                                   .groups = copy->group_count,
                                   .file_bytes = FILE_BYTES};
+    enum err err = check_reserve(copy);
 
     (void)snprintf(path, sizeof path, "%s/log", dir);
-    return log_open(&options, ignore, NULL, ret_log);
+    return err == ERR_OK ? log_open(&options, ignore, NULL, ret_log) : err;
 }
 
 enum err cli_copy_log_drop(struct log *log, uint32_t group)

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "client/cli/common/cli.h"
+#include "client/cli/offline/cli_reserve.h"
 #include "client/common/protocol/fetch.h"
 #include "client/lib/client.h"
 #include "replication/log/log.h"
@@ -22,9 +23,6 @@ enum {
     SNAPSHOT_MAX = MANIFEST_SIZE_MAX + 2 * FETCH_CONFIGURATION_MAX,
     FILE_PATH_SIZE = PATH_MAX + NAME_MAX + 2,
 };
-
-/* The space that must stay free. On a disk of less than 20 times this size, 5% must stay free. */
-#define RESERVE_BYTES (UINT64_C(1) << 30)
 
 struct fetch {
     struct millrace *m;
@@ -77,21 +75,6 @@ static enum err fetch_snapshot(const struct fetch *fetch, struct bytes *out)
 
 /* ---- Files --------------------------------------------------------------------------------- */
 
-static enum err check_space(const struct fetch *fetch, uint64_t size)
-{
-    const struct disk *disk = disk_system();
-    uint64_t free_bytes, total_bytes, reserve;
-    enum err err = disk->free_bytes(disk->ctx, fetch->dir, &free_bytes, &total_bytes);
-
-    if (err != ERR_OK)
-        return err;
-    reserve = total_bytes / 20 < RESERVE_BYTES ? total_bytes / 20 : RESERVE_BYTES;
-    if (free_bytes < reserve || free_bytes - reserve < size)
-        return err_set(ERR_DISK_FULL, "the backup would leave less than %" PRIu64 " MiB free",
-                       reserve >> 20);
-    return ERR_OK;
-}
-
 static enum err fetch_file(struct fetch *fetch, const struct store_file *file)
 {
     const struct disk *disk = disk_system();
@@ -109,7 +92,7 @@ static enum err fetch_file(struct fetch *fetch, const struct store_file *file)
     (void)snprintf(path, sizeof path, "%s/%s", fetch->dir, name);
     if (stat(path, &present) == 0 && (uint64_t)present.st_size == file->size)
         return ERR_OK;
-    err = check_space(fetch, file->size);
+    err = cli_reserve_check(fetch->dir, file->size);
     if (err == ERR_OK)
         err = disk->open(disk->ctx, path, FILE_WRITE | FILE_CREATE | FILE_TRUNCATE, &to);
     if (err != ERR_OK)

@@ -22,6 +22,8 @@
 #include "client/cli/offline/cli_part.h"
 #include "client/cli/output/cli_print.h"
 #include "storage/base/bytes.h"
+#include "storage/block/block_reader.h"
+#include "storage/block/entry.h"
 #include "storage/disk/dry_disk.h"
 #include "storage/disk/meta_format.h"
 #include "storage/disk/twin.h"
@@ -33,7 +35,7 @@ static const char usage[] =
     "Checks the manifests, catalogs and schema, every segment in full (like `millrace segment\n"
     "verify`), the log (with the checks that run at startup), and their consistency with each\n"
     "other. Also finds unreferenced files. Prints one line per fault on standard output, then a\n"
-    "summary. Changes nothing.\n"
+    "summary, which counts the rows of the segments and of the log. Changes nothing.\n"
     "\n"
     "  --json            print the faults and the summary as JSON\n"
     "\n"
@@ -90,7 +92,8 @@ static int lock(void)
     if (fd < 0)
         return cli_error("fsck", -1, "%s: %s: is this the data directory of a node?", path,
                          strerror(errno));
-    if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
+    /* A shared lock keeps a node out too, and NFS grants no other on a file that is only read. */
+    if (flock(fd, LOCK_SH | LOCK_NB) != 0) {
         (void)close(fd);
         return cli_error("fsck", -1, "%s is in use by a running node: stop it first", fsck.dir);
     }
@@ -240,6 +243,36 @@ static void check_joins(void)
     }
 }
 
+/* Add a block that no segment has yet to the totals of its shard. Series are numbered from 0. */
+static enum err count_entry(void *arg, uint32_t group, uint64_t index, struct buf *command)
+{
+    struct shard_check *found = group > 0 ? &fsck.found[group - 1] : NULL;
+    struct entry_header header;
+    struct block_view view;
+
+    (void)arg;
+    if (found == NULL || command == NULL || !found->knows_sealed || index <= found->sealed_index ||
+        entry_check(command->bytes, command->size, &header) != ERR_OK ||
+        header.kind != ENTRY_BLOCK ||
+        block_view(command->bytes + sizeof header, command->size - sizeof header, false, &view) !=
+            ERR_OK)
+        return ERR_OK;
+    found->rows += view.header.rows;
+    found->points += view.header.points;
+    if (view.header.fresh > 0 && block_view_id_max(&view) >= found->series)
+        found->series = block_view_id_max(&view) + 1;
+    return ERR_OK;
+}
+
+static enum err count_log(void)
+{
+    char path[PATH_SIZE];
+
+    path_of("log", path);
+    return fsck.log.good ? cli_fsck_log_each(fsck.disk, path, &fsck.log, count_entry, NULL)
+                         : ERR_OK;
+}
+
 /* ---- The command --------------------------------------------------------------------------- */
 
 static bool is_held(uint32_t shard)
@@ -290,7 +323,7 @@ static void print_summary(bool json)
                shards, all.segments, all.segment_bytes, all.rows, all.points, series,
                fsck.log.records, sink->count == 0 ? "true" : "false");
     } else {
-        printf("%s: %" PRIu32 "%s shards, %" PRIu32 " segments of %" PRIu64 " bytes with %" PRIu64
+        printf("%s: %" PRIu32 "%s shards, %" PRIu32 " segments of %" PRIu64 " bytes, %" PRIu64
                " rows and %" PRIu64 " values, %" PRIu64 " series, %" PRIu64
                " records in the log: %s\n",
                fsck.dir, shards, of, all.segments, all.segment_bytes, all.rows, all.points, series,
@@ -328,6 +361,8 @@ int cli_fsck_run(const char *dir, bool json)
     err = check_log();
     if (err == ERR_OK)
         err = check_shards();
+    if (err == ERR_OK)
+        err = count_log();
     cli_progress_stop();
     if (err == ERR_OK) {
         check_joins();

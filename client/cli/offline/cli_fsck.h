@@ -7,6 +7,8 @@
 #ifndef CLIENT_CLI_OFFLINE_CLI_FSCK_H
 #define CLIENT_CLI_OFFLINE_CLI_FSCK_H
 
+#include "storage/base/buf.h"
+#include "storage/base/bytes.h"
 #include "storage/disk/file.h"
 #include "storage/verify/damage.h"
 
@@ -16,13 +18,15 @@ int cli_fsck_run(const char *dir, bool json);
 /** What the log says of a group: indexes of entries; 0: none. */
 struct cli_fsck_group {
     uint64_t snapshot, last;
-    uint64_t term; /* That of entry `last`. */
-    bool dropped;  /* A replica of it has been deleted. */
+    uint64_t term;     /* That of entry `last`. */
+    bool dropped;      /* A replica of it has been deleted. */
+    struct bytes cuts; /* Owned: the places where later records replace earlier entries. */
 };
 
 struct cli_fsck_log {
     struct cli_fsck_group *groups; /* Owned: [0] is the schema's group, [1 + S] that of shard S. */
     uint32_t group_count;          /* One more than the highest group with records. */
+    uint32_t groups_max;           /* The length of `groups`. */
     uint64_t records;
     bool good; /* The log could be read. Otherwise the other fields mean nothing. */
     uint64_t node, cluster;
@@ -33,6 +37,14 @@ struct cli_fsck_log {
 MUST_CHECK enum err cli_fsck_log_check(const struct disk *disk, const char *dir,
                                        uint32_t groups_max, struct damage_sink *sink,
                                        struct cli_fsck_log *ret_log);
+/** Takes an entry. `command` is borrowed, and NULL for an entry of Raft itself. */
+typedef enum err (*cli_fsck_entry_cb)(void *arg, uint32_t group, uint64_t index,
+                                      struct buf *command);
+/** Read a good log again, and pass on the entries that no later record replaces, each group's in
+ * order. The errors of log_check() and of `each`. */
+MUST_CHECK enum err cli_fsck_log_each(const struct disk *disk, const char *dir,
+                                      const struct cli_fsck_log *log, cli_fsck_entry_cb each,
+                                      void *arg);
 /** Whose log is in DIR: the id of the node, and the hash of its cluster's name. ERR_NOT_FOUND: no
  * file in it has a good header. */
 MUST_CHECK enum err cli_fsck_log_owner(const struct disk *disk, const char *dir, uint64_t *ret_node,

@@ -7,6 +7,8 @@
 #include "client/cli/offline/cli_fsck.h"
 #include "replication/log/log.h"
 #include "replication/log/log_format.h"
+#include "replication/raft/group_message.h"
+#include "storage/base/check.h"
 
 enum { PATH_SIZE = 4096 };
 
@@ -66,6 +68,32 @@ enum err cli_fsck_log_owner(const struct disk *disk, const char *dir, uint64_t *
 
 /* ---- Replaying ----------------------------------------------------------------------------- */
 
+/* Record number `record` replaces the earlier entries of its group from `index` on. */
+struct cut {
+    uint64_t record, index;
+};
+
+static size_t cut_count(const struct cli_fsck_group *group)
+{
+    return group->cuts.size / sizeof(struct cut);
+}
+
+static struct cut cut_at(const struct cli_fsck_group *group, size_t at)
+{
+    struct cut cut;
+
+    memcpy(&cut, group->cuts.data + at * sizeof cut, sizeof cut);
+    return cut;
+}
+
+/* Cuts that the new one covers are dropped, so both members ascend. */
+static void add_cut(struct cli_fsck_group *group, struct cut cut)
+{
+    while (cut_count(group) > 0 && cut_at(group, cut_count(group) - 1).index >= cut.index)
+        group->cuts.size -= sizeof cut;
+    bytes_put(&group->cuts, &cut, sizeof cut);
+}
+
 static enum err replay(void *arg, const struct log_record *record)
 {
     struct cli_fsck_log *log = arg;
@@ -74,8 +102,14 @@ static enum err replay(void *arg, const struct log_record *record)
     log->records++;
     if (record->group >= log->group_count)
         log->group_count = record->group + 1;
+    if (record->kind == LOG_DROP || record->kind == LOG_INSTALL)
+        add_cut(group, (struct cut){log->records, 0});
+    else if (record->kind == LOG_ENTRY && record->index <= group->last)
+        add_cut(group, (struct cut){log->records, record->index});
+    if (group->cuts.failed)
+        return err_set(ERR_NO_MEMORY, "no memory to follow the log");
     if (record->kind == LOG_DROP) {
-        *group = (struct cli_fsck_group){.dropped = true};
+        *group = (struct cli_fsck_group){.dropped = true, .cuts = group->cuts};
     } else if (record->kind == LOG_INSTALL ||
                (record->kind == LOG_SNAPSHOT && record->index > group->snapshot)) {
         group->snapshot = record->index;
@@ -92,6 +126,8 @@ static enum err replay(void *arg, const struct log_record *record)
 
 void cli_fsck_log_fini(struct cli_fsck_log *log)
 {
+    for (uint32_t g = 0; g < log->group_count; g++)
+        bytes_fini(&log->groups[g].cuts);
     free(log->groups);
     *log = (struct cli_fsck_log){0};
 }
@@ -100,7 +136,7 @@ enum err cli_fsck_log_check(const struct disk *disk, const char *dir, uint32_t g
                             struct damage_sink *sink, struct cli_fsck_log *ret_log)
 {
     struct lookout lookout = {.disk = disk, .dir = dir};
-    struct cli_fsck_log log = {0};
+    struct cli_fsck_log log = {.groups_max = groups_max};
     struct log_options options = {
         .disk = disk, .dir = dir, .groups = groups_max, .file_bytes = LOG_FILE_BYTES_MIN};
     uint64_t end;
@@ -141,4 +177,52 @@ enum err cli_fsck_log_check(const struct disk *disk, const char *dir, uint32_t g
     }
     *ret_log = log;
     return ERR_OK;
+}
+
+/* ---- The entries that count ---------------------------------------------------------------- */
+
+struct second_pass {
+    const struct cli_fsck_log *log;
+    uint64_t records;
+    size_t *next_cut; /* Owned. By group: its first cut that is still ahead. */
+    cli_fsck_entry_cb each;
+    void *arg;
+};
+
+static enum err pass_entry(void *arg, const struct log_record *record)
+{
+    struct second_pass *pass = arg;
+    const struct cli_fsck_group *group = &pass->log->groups[record->group];
+    size_t *next = &pass->next_cut[record->group];
+
+    pass->records++;
+    while (*next < cut_count(group) && cut_at(group, *next).record <= pass->records)
+        ++*next;
+    if (record->kind != LOG_ENTRY ||
+        (*next < cut_count(group) && cut_at(group, *next).index <= record->index))
+        return ERR_OK;
+    return pass->each(pass->arg, record->group, record->index,
+                      record->type == GROUP_COMMAND ? record->payload : NULL);
+}
+
+enum err cli_fsck_log_each(const struct disk *disk, const char *dir, const struct cli_fsck_log *log,
+                           cli_fsck_entry_cb each, void *arg)
+{
+    struct second_pass pass = {.log = log, .each = each, .arg = arg};
+    struct log_options options = {.disk = disk,
+                                  .dir = dir,
+                                  .node = log->node,
+                                  .cluster = log->cluster,
+                                  .groups = log->groups_max,
+                                  .file_bytes = LOG_FILE_BYTES_MIN};
+    uint64_t end;
+    enum err err;
+
+    CHECK(log->good);
+    pass.next_cut = calloc(log->groups_max, sizeof *pass.next_cut);
+    if (pass.next_cut == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory to follow the log");
+    err = log_check(&options, pass_entry, &pass, &end);
+    free(pass.next_cut);
+    return err;
 }

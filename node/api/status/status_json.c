@@ -9,6 +9,7 @@
 
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/site_recovery.h"
+#include "node/api/status/status_backups.h"
 #include "node/api/status/status_internal.h"
 #include "node/api/status/status_old.h"
 #include "node/api/status/status_private.h"
@@ -509,6 +510,7 @@ static void put_status(struct worker *worker, const struct message_topology *old
     (void)json_object_set_new(root, "site_name",
                               status_text_json(name[0] != '\0' ? name : node->options.cluster.id));
     (void)json_object_set_new(root, "quotas", status_quotas_json(node, with_messages));
+    (void)json_object_set_new(root, "backups", status_backups_json(with_messages));
     add_tasks(worker, key, root);
     /* A status without the list would pass for that of a healthy site. */
     if (json_object_set_new(root, "problems", status_problems_json(worker, key, root)) != 0)

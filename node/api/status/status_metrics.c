@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "node/api/status/line_source.h"
+#include "node/api/status/status_backups.h"
 #include "node/api/status/status_internal.h"
 #include "node/api/status/status_site.h"
 #include "node/cluster/health/clock_watch.h"
@@ -305,6 +306,7 @@ void status_metrics(struct worker *worker, struct bytes *out)
     line_source_metrics(out);
     status_mqtt_metrics(worker, out);
     status_documents_metrics(worker->node, out);
+    status_backups_metrics(out);
     status_rollups_metrics(node, out);
     status_rules_metrics(out);
     status_uplinks_metrics(node, out);

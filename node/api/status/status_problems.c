@@ -18,6 +18,7 @@
 #include "node/cluster/replica/replica.h"
 #include "node/rules/schedule/notifier_flows.h"
 #include "node/rules/schedule/ruler_flows.h"
+#include "node/site/config/config_backups.h"
 #include "node/site/config/config_gateways.h"
 #include "node/site/config/config_problems.h"
 #include "node/worker/future_rows.h"
@@ -148,6 +149,7 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
         add_unmarked_uplinks(worker->node, facts, site);
         status_hold_add(&hold, site.list, worker_now_ms());
     }
+    config_backups_tick(worker, problem_flag(json_object_get(facts, "disk"), "full"), site.list);
     future_rows_each(worker_now_ms(), add_future_rows, site.list);
     return site.list;
 }

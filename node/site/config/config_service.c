@@ -4,6 +4,7 @@
 
 #include "client/common/protocol/dashboard.h"
 #include "node/rules/schedule/ruler.h"
+#include "node/site/config/config_backups.h"
 #include "node/site/config/config_change.h"
 #include "node/site/config/config_gateways.h"
 #include "node/site/config/config_kind.h"
@@ -117,6 +118,8 @@ static enum err serve(struct meta_service *service, const struct service_call *c
         err = ruler_serve_webhook(&config, request);
     } else if (err == ERR_OK && config.op == CONFIG_ACKNOWLEDGE) {
         err = config_problems_acknowledge(node, &config, request);
+    } else if (err == ERR_OK && config.op == CONFIG_BACKUP) {
+        err = config_backups_serve(own->worker, call, config.report, request);
     } else if (err == ERR_OK) {
         err = put_response(own, call, &config, &request->answer);
         if (err == ERR_OK)
@@ -133,6 +136,7 @@ static void changed(struct meta_service *service)
 
 static void free_service(struct part *part)
 {
+    config_backups_fini();
     free(CONTAINER_OF(part, struct config_service, part));
 }
 
