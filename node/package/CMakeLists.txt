@@ -20,6 +20,7 @@ install(FILES gateway/sysusers.conf DESTINATION lib/sysusers.d RENAME millrace-g
 install(FILES sysusers.conf DESTINATION lib/sysusers.d RENAME millrace.conf COMPONENT daemon)
 install(FILES tmpfiles.conf DESTINATION lib/tmpfiles.d RENAME millrace.conf COMPONENT daemon)
 install(FILES millrace-sql-refresh.service millrace-sql-refresh.timer
+    millrace-scheduled-backup.service millrace-scheduled-backup.timer
     DESTINATION lib/systemd/system COMPONENT daemon)
 install(PROGRAMS first-certs.sh DESTINATION share/millrace COMPONENT daemon)
 
