@@ -52,8 +52,29 @@ Test(invitation, the_golden_record_is_read_and_written)
     bytes_fini(&out);
     for (size_t size = 0; size < bytes.size; size++)
         cr_assert_eq(invitation_get((struct slice){golden, size}, &invitation), ERR_INVALID);
-    golden[0] = INVITATION_FORMAT + 1;
+    golden[0] = INVITATION_FORMAT_PREMISES + 1;
     cr_assert_eq(invitation_get(bytes, &invitation), ERR_VERSION);
+}
+
+Test(invitation, a_record_has_the_second_format_only_while_it_has_premises)
+{
+    struct slice bytes = read_golden(GOLDEN_DIR "/invitation_v2.bin");
+    struct invitation invitation;
+    struct bytes out = {0};
+
+    for (size_t size = 0; size < bytes.size; size++)
+        cr_assert_eq(invitation_get((struct slice){golden, size}, &invitation), ERR_INVALID);
+    cr_assert_eq(invitation_get(bytes, &invitation), ERR_OK, "%s", err_detail());
+    cr_assert_eq(invitation.premises.token_count, 1);
+    cr_assert_eq(invitation.premises.tokens[0][31], 31);
+    cr_assert_eq(invitation.premises.permissions, 7);
+    invitation_put(&invitation, &out);
+    cr_assert(slice_equal(bytes_text(&out), bytes));
+    bytes_clear(&out);
+    invitation.premises = (struct invitation_premises){0};
+    invitation_put(&invitation, &out);
+    cr_assert(slice_equal(bytes_text(&out), read_golden(GOLDEN_DIR "/invitation_v1.bin")));
+    bytes_fini(&out);
 }
 
 Test(invitation, members_that_do_not_fit_together_are_refused)
