@@ -114,14 +114,15 @@ for purpose in "$@"; do
     clients) more="influxdb-client python3-influxdb python3-aioinflux collectd-core icinga2-bin" ;;
     drivers) more="default-jdk-headless libpostgresql-jdbc-java odbc-postgresql postgresql-client python3-psycopg
         python3-psycopg2 python3-pyodbc python3-sqlalchemy" ;;
-    devices) more="mosquitto-clients nodejs node-mqtt openssl python3-paho-mqtt" ;;
+    devices) more="default-jdk-headless libmbedtls-dev mosquitto-clients nodejs node-mqtt openssl
+        python3-paho-mqtt" ;;
     targets) more="influxdb victoria-metrics" ;;
     webhooks) more="prometheus-alertmanager"
         install_ntfy ;;
     prometheus) more="prometheus prometheus-alertmanager prometheus-node-exporter python3-numpy" ;;
     python) more="git make libpython3-dev python3-influxdb python3-pandas python3-pip python3-pytest
         python3-setuptools python3-venv python3-wheel" ;;
-    browser) more="chromium chromium-driver python3-selenium fonts-dejavu-core" ;;
+    browser) more="chromium chromium-driver libnss3-tools python3-selenium fonts-dejavu-core" ;;
     embedded) more="gcc-arm-none-eabi nodejs qemu-system-arm" ;;
     fleet) more="ansible iproute2 mmdebstrap mosquitto-clients openssh-client prometheus python3-cryptography
         python3-pytest systemd-container" ;;

@@ -6,9 +6,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "client/common/net/site_ca.h"
+
 #define WRITTEN    "# Written by millrace init or millrace join"
 #define CA_BEGIN   "# The site's CA. millrace init and millrace join replace these lines.\n"
 #define CA_END     "# End of the site's CA.\n"
+#define PEM_BEGIN  "-----BEGIN CERTIFICATE-----\n"
+#define PEM_END    "-----END CERTIFICATE-----\n"
 #define GATEWAY    WRITTEN " for site "
 #define GATEWAY_CA "gateway-site.crt"
 #define TOKEN_KEY  "\n  token: "
@@ -78,29 +82,58 @@ enum err cli_files_format_member(const struct cli_machine_settings *settings,
 static enum err check_ca(const struct cli_files_site *site)
 {
     if (!consists_of(site->ca, sizeof site->ca, WORD "+/=- \n") ||
-        !text_starts_with(site->ca, "-----BEGIN CERTIFICATE-----\n") ||
-        !text_has_suffix(site->ca, "-----END CERTIFICATE-----\n"))
+        !text_starts_with(site->ca, PEM_BEGIN) || !text_has_suffix(site->ca, PEM_END))
         return err_set(ERR_INVALID, "the site's CA is not a certificate in PEM");
     return ERR_OK;
 }
 
-/* After a revocation, local clients must stop trusting the former CA. */
+/* Append text, without the certificate of the package's CA, whose key was discarded. */
+static void put_without_packaged_ca(const char *text, struct bytes *out)
+{
+    const char *begin, *end;
+
+    while ((begin = strstr(text, PEM_BEGIN)) != NULL && (end = strstr(begin, PEM_END)) != NULL) {
+        bool is_packaged;
+
+        end += strlen(PEM_END);
+        is_packaged = site_ca_is_packaged((struct slice){begin, (size_t)(end - begin)});
+        bytes_put(out, text, (size_t)((is_packaged ? begin : end) - text));
+        text = end;
+    }
+    bytes_put_text(out, text);
+}
+
+/* Cut out what an earlier call has written. After a revocation, local clients must stop trusting
+ * the former CA. */
+static void remove_site_ca(char *text)
+{
+    char *begin = strstr(text, CA_BEGIN);
+    const char *end = begin != NULL ? strstr(begin, CA_END) : NULL;
+
+    if (end != NULL)
+        memmove(begin, end + strlen(CA_END), strlen(end + strlen(CA_END)) + 1);
+}
+
+/* Java's keytool, and many devices, take only the first certificate of a file. Until member.yaml
+ * exists, the node needs the package's CA to start. */
 enum err cli_files_write_ca(const struct cli_machine *machine, const struct cli_files_site *site)
 {
     struct cli_machine_path path = cli_machine_path(machine->folder, "tls/ca.crt");
+    struct cli_machine_path member = cli_machine_path(machine->folder, CLI_MACHINE_MEMBER_FILE);
     struct bytes old = {0}, text = {0};
     enum err err = check_ca(site);
 
     if (err == ERR_OK)
         err = cli_machine_read(path.text, &old);
     if (err == ERR_OK) {
-        const char *all = (const char *)old.data, *begin = strstr(all, CA_BEGIN);
-        const char *end = begin != NULL ? strstr(begin, CA_END) : NULL;
-        size_t kept = end != NULL ? (size_t)(begin - all) : old.size;
+        char *others = (char *)old.data;
 
-        cli_machine_print(&text, "%.*s%s" CA_BEGIN "%s" CA_END "%s", (int)kept, all,
-                          kept > 0 && all[kept - 1] != '\n' ? "\n" : "", site->ca,
-                          end != NULL ? end + strlen(CA_END) : "");
+        remove_site_ca(others);
+        cli_machine_print(&text, CA_BEGIN "%s" CA_END, site->ca);
+        if (access(member.text, F_OK) == 0)
+            put_without_packaged_ca(others, &text);
+        else
+            bytes_put_text(&text, others);
         err = write_text(path.text, &text, 0644, SAME_GROUP);
     }
     bytes_fini(&old);

@@ -31,7 +31,8 @@ MUST_CHECK enum err cli_files_format_member(const struct cli_machine_settings *s
                                             const struct cli_member *member, bool is_on_flash,
                                             struct bytes *out);
 
-/** Put the site's CA into tls/ca.crt, in place of any that an earlier call has put there. */
+/** Put the site's CA first in tls/ca.crt, in place of any that an earlier call has put there. Once
+ * there is a member.yaml, drop the package's CA too. All else stays. */
 MUST_CHECK enum err cli_files_write_ca(const struct cli_machine *machine,
                                        const struct cli_files_site *site);
 /** Write the client file, unless there is one of another origin, which it says if `explains`. */

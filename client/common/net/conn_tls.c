@@ -6,6 +6,8 @@
 #include <sys/socket.h>
 
 #include "client/common/net/conn.h"
+#include "client/common/net/networks.h"
+#include "client/common/net/tls_choice.h"
 #include "client/common/net/tls_loop.h"
 #include "client/common/net/tls_stream.h"
 #include "storage/base/check.h"
@@ -316,6 +318,22 @@ static bool is_new(const struct conn_tls *of)
     return of->sm.now == GREETING && of->stream.session == NULL;
 }
 
+static enum err choose_certificate(struct conn_tls *of)
+{
+    const struct tls_choice *choice = of->stream.keys->choice;
+    struct sockaddr_storage local = {0};
+    struct in6_addr address;
+    int size = sizeof local;
+
+    if (choice == NULL || of->side != TLS_FROM_HTTP ||
+        uv_tcp_getsockname(&of->conn->tcp, (struct sockaddr *)&local, &size) != 0)
+        return ERR_OK;
+    address = networks_address(&local);
+    return tls_choice_by_address(choice, of->stream.session, &address)
+               ? ERR_OK
+               : err_set(ERR_NO_MEMORY, "a TLS session");
+}
+
 /* Open the session, and keep the input that has come for it. */
 static enum err begin(struct conn_tls *of)
 {
@@ -327,7 +345,7 @@ static enum err begin(struct conn_tls *of)
     tls_look(of->tls);
     err = tls_stream_open(&of->stream, tls_take(of->tls), of->side);
     tls_stream_give(&of->stream, in, size);
-    return err;
+    return err == ERR_OK ? choose_certificate(of) : err;
 }
 
 static enum err greet(struct conn_tls *of)

@@ -10,16 +10,17 @@
 #include <openssl/x509v3.h>
 
 #include "client/common/net/identity.h"
+#include "client/common/net/name_list.h"
+#include "client/common/net/pem_chain.h"
+#include "client/common/net/signature.h"
 #include "storage/text/quote.h"
 
-#define ORGANIZATION   "Millrace site CA"
-#define DNS_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
+#define ORGANIZATION "Millrace site CA"
 
 enum {
     FORMAT = 1,
     CERTIFICATES_MAX = 1 + SITE_CA_CROSS_MAX,
-    SERIAL_BITS = 127,
-    DNS_NAME_MAX = 253,
+    SERIAL_SIZE = 16,
     COMMON_NAME_MAX = 64, /* RFC 5280 */
 };
 
@@ -149,6 +150,20 @@ bool site_ca_is_one(const X509 *certificate)
            strcmp(text, ORGANIZATION) == 0;
 }
 
+/* node/package/first-certs.sh gives it this subject. */
+bool site_ca_is_packaged(struct slice pem)
+{
+    STACK_OF(X509) * chain;
+    char subject[1024] = "";
+
+    (void)pem_chain_read(pem, &chain);
+    if (sk_X509_num(chain) > 0)
+        (void)X509_NAME_oneline(X509_get_subject_name(sk_X509_value(chain, 0)), subject,
+                                sizeof subject);
+    pem_chain_free(chain);
+    return strcmp(subject, "/O=Millrace/CN=ca") == 0;
+}
+
 /* ---- Signing ------------------------------------------------------------------------------- */
 
 static bool add_to_subject(X509 *certificate, int field, const char *text)
@@ -157,21 +172,19 @@ static bool add_to_subject(X509 *certificate, int field, const char *text)
                                       (const uint8_t *)text, -1, -1, 0) == 1;
 }
 
-/* Begin an undated certificate for a key. RFC 5280 reserves the end date for this purpose. */
+/* Begin an undated certificate for a key. RFC 5280 reserves the end date for this purpose.
+ * `common_name` may be NULL. */
 static X509 *begin(EVP_PKEY *key, const char *common_name)
 {
     X509 *certificate = X509_new();
-    BIGNUM *serial = BN_new();
-    bool done = certificate != NULL && serial != NULL &&
-                BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
-                BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(certificate)) != NULL &&
+    bool done = certificate != NULL &&
+                ASN1_INTEGER_set(X509_get_serialNumber(certificate), 1) == 1 &&
                 X509_set_version(certificate, X509_VERSION_3) == 1 &&
                 X509_set_pubkey(certificate, key) == 1 &&
-                add_to_subject(certificate, NID_commonName, common_name) &&
+                (common_name == NULL || add_to_subject(certificate, NID_commonName, common_name)) &&
                 ASN1_TIME_set_string(X509_getm_notBefore(certificate), "700101000000Z") == 1 &&
                 ASN1_TIME_set_string(X509_getm_notAfter(certificate), "99991231235959Z") == 1;
 
-    BN_free(serial);
     if (done)
         return certificate;
     X509_free(certificate);
@@ -191,14 +204,47 @@ static bool add_extension(X509 *certificate, X509 *issuer, int kind, const char 
     return done;
 }
 
-/* Strict clients demand both key identifiers. */
+/* Browsers refuse two certificates with one issuer and serial number, so it is a hash of the rest.
+ * Its first bits make it positive, and fix its length. */
+static bool derive_serial(X509 *certificate)
+{
+    uint8_t *contents = NULL, hash[EVP_MAX_MD_SIZE] = {0};
+    int size = i2d_re_X509_tbs(certificate, &contents);
+    bool done = size > 0 && EVP_Digest(contents, (size_t)size, hash, NULL, EVP_sha256(), NULL) == 1;
+
+    OPENSSL_free(contents);
+    hash[0] = (hash[0] & 0x3f) | 0x40;
+    return done && ASN1_STRING_set(X509_get_serialNumber(certificate), hash, SERIAL_SIZE) == 1;
+}
+
+/* OpenSSL has no function that sets a signature, so this overwrites the one that it has. */
+static bool replace_signature(X509 *certificate, EVP_PKEY *key)
+{
+    const ASN1_BIT_STRING *field = NULL;
+    struct bytes signature = {0};
+    uint8_t *contents = NULL;
+    int size = i2d_re_X509_tbs(certificate, &contents);
+    bool done;
+
+    X509_get0_signature(&field, NULL, certificate);
+    done =
+        size > 0 &&
+        signature_put(key, (struct slice){(const char *)contents, (size_t)size}, &signature) &&
+        ASN1_STRING_set((ASN1_STRING *)(uintptr_t)field, signature.data, (int)signature.size) == 1;
+    bytes_fini(&signature);
+    OPENSSL_free(contents);
+    return done;
+}
+
+/* Strict clients demand both key identifiers. X509_sign() serves to fill in the algorithm. */
 static bool sign(X509 *certificate, X509 *issuer, EVP_PKEY *issuer_key)
 {
     return X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) == 1 &&
            add_extension(certificate, issuer, NID_subject_key_identifier, "hash") &&
            (issuer == certificate ||
             add_extension(certificate, issuer, NID_authority_key_identifier, "keyid:always")) &&
-           X509_sign(certificate, issuer_key, EVP_sha256()) > 0;
+           X509_sign(certificate, issuer_key, EVP_sha256()) > 0 && derive_serial(certificate) &&
+           replace_signature(certificate, issuer_key);
 }
 
 /* ---- A new CA ------------------------------------------------------------------------------ */
@@ -259,44 +305,54 @@ enum err site_ca_make(const struct site_key *key, const char *name, struct slice
     return err;
 }
 
+/* ---- The CA for browsers ------------------------------------------------------------------- */
+
+/* With the CA's subject and key, it vouches for what the CA has signed, within its constraints. */
+static void put_constrained(const struct ca *ca, const char *constraints, struct bytes *out)
+{
+    X509 *certificate = begin(ca->key, NULL);
+
+    if (certificate != NULL &&
+        X509_set_subject_name(certificate, X509_get_subject_name(ca->certificates[0])) == 1 &&
+        add_extension(certificate, NULL, NID_basic_constraints, "critical,CA:TRUE") &&
+        add_extension(certificate, NULL, NID_key_usage, "critical,keyCertSign") &&
+        add_extension(certificate, NULL, NID_ext_key_usage, "serverAuth") &&
+        add_extension(certificate, NULL, NID_name_constraints, constraints) &&
+        sign(certificate, certificate, ca->key))
+        put_pem(certificate, out);
+    else
+        out->failed = true;
+    X509_free(certificate);
+}
+
+enum err site_ca_put_browser_pem(const struct site_key *key, struct slice record,
+                                 const struct browser_names *names, struct bytes *out)
+{
+    struct ca ca = {0};
+    struct bytes constraints = {0};
+    enum err err = decode_with_key(key, record, &ca);
+
+    browser_names_put_constraints(names, &constraints);
+    if (err == ERR_OK)
+        err = check_written(&constraints);
+    if (err == ERR_OK)
+        put_constrained(&ca, (const char *)constraints.data, out);
+    bytes_fini(&constraints);
+    ca_fini(&ca);
+    return err == ERR_OK ? check_written(out) : err;
+}
+
 /* ---- The certificates of nodes ------------------------------------------------------------- */
-
-/* Take the next name off a list. A name that is too long becomes "?", which is not valid. */
-static bool next_name(const char **list, char name[DNS_NAME_MAX + 1])
-{
-    const char *at = *list + strspn(*list, ", ");
-    size_t size = strcspn(at, ", ");
-
-    *list = at + size;
-    (void)snprintf(name, DNS_NAME_MAX + 1, "%.*s", size > DNS_NAME_MAX ? 1 : (int)size,
-                   size > DNS_NAME_MAX ? "?" : at);
-    return size > 0;
-}
-
-/* GEN_IPADD or GEN_DNS; -1: it is neither. */
-static int kind_of_name(const char *name)
-{
-    ASN1_OCTET_STRING *address = a2i_IPADDRESS(name);
-    const char *rest = strncmp(name, "*.", 2) == 0 ? name + 2 : name;
-    bool is_address = address != NULL;
-
-    ASN1_OCTET_STRING_free(address);
-    if (is_address)
-        return GEN_IPADD;
-    return *rest != '\0' && *rest != '.' && rest[strspn(rest, DNS_CHARACTERS)] == '\0' &&
-                   rest[strlen(rest) - 1] != '.' && strstr(rest, "..") == NULL
-               ? GEN_DNS
-               : -1;
-}
 
 enum err site_ca_check_names(const char *names)
 {
-    char name[DNS_NAME_MAX + 1];
+    struct in6_addr address;
+    struct slice name;
 
-    while (next_name(&names, name))
-        if (kind_of_name(name) < 0)
+    while (name_list_next(&names, &name))
+        if (!name_list_address(name, &address) && !name_list_is_dns(name))
             return err_set(ERR_INVALID, "\"%s\" is neither a DNS name nor an IP address",
-                           quote(slice_from_text(name)).text);
+                           quote(name).text);
     return ERR_OK;
 }
 
@@ -313,20 +369,46 @@ static bool add_name(GENERAL_NAMES *names, int kind, const char *text)
     return is_known;
 }
 
+/* Mbed TLS 2 compares the address that it connects to only with DNS names, so an IPv4 address is
+ * also one of those. OpenSSL's parser decides what is an address: it allows leading zeros. */
+static bool add_host(GENERAL_NAMES *names, struct slice name, bool is_narrow)
+{
+    char text[NAME_LIST_NAME_MAX + 1];
+    ASN1_OCTET_STRING *address;
+    bool is_address;
+
+    (void)snprintf(text, sizeof text, "%.*s", (int)name.size, name.data);
+    address = a2i_IPADDRESS(text);
+    is_address = address != NULL;
+    ASN1_OCTET_STRING_free(address);
+    return (!is_address || add_name(names, GEN_IPADD, text)) &&
+           (!name_list_is_dns(name) || (is_address && is_narrow) || add_name(names, GEN_DNS, text));
+}
+
+static int compare_names_cb(const GENERAL_NAME *const *a, const GENERAL_NAME *const *b)
+{
+    int kind_a, kind_b;
+    const ASN1_STRING *value_a = GENERAL_NAME_get0_value(*a, &kind_a);
+    const ASN1_STRING *value_b = GENERAL_NAME_get0_value(*b, &kind_b);
+
+    return kind_a != kind_b ? kind_a - kind_b : ASN1_STRING_cmp(value_a, value_b);
+}
+
+/* The names are sorted, since the order of a machine's interfaces can change with each boot. */
 static bool add_names(X509 *certificate, const struct site_ca_request *request)
 {
-    GENERAL_NAMES *names = GENERAL_NAMES_new();
-    char uri[IDENTITY_URI_MAX + 1], name[DNS_NAME_MAX + 1];
+    GENERAL_NAMES *names = sk_GENERAL_NAME_new(compare_names_cb);
+    char uri[IDENTITY_URI_MAX + 1];
+    struct slice name;
     bool done;
 
     (void)snprintf(uri, sizeof uri, "spiffe://" SITE_CA_DOMAIN "/site/%s/node/%" PRIu64,
                    request->site, request->node);
     done = names != NULL && add_name(names, GEN_URI, uri);
-    for (const char *list = request->names; done && next_name(&list, name);) {
-        int kind = kind_of_name(name);
-
-        done = kind < 0 || add_name(names, kind, name);
-    }
+    for (const char *list = request->names; done && name_list_next(&list, &name);)
+        done = add_host(names, name, request->is_narrow);
+    if (done)
+        sk_GENERAL_NAME_sort(names);
     done = done && X509_add1_ext_i2d(certificate, NID_subject_alt_name, names, 0, 0) == 1;
     GENERAL_NAMES_free(names);
     return done;

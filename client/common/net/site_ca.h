@@ -10,6 +10,8 @@
  * path. A node presents those, or the self-signed one if there are none.
  *
  * DATES    Everything is valid from 1970 to 9999, unless a node's certificate is given a period.
+ * BYTES    The same inputs give the same certificate, byte for byte, in every run and release,
+ *          because a browser ties its exception to those bytes. test_site_ca.c holds releases to it.
  * PIN      The hash of the CA's key (key_pair.h).
  * Errors   ERR_NO_MEMORY; ERR_CORRUPT for a malformed record; ERR_DENIED if it was encrypted with
  *          another site key.
@@ -18,6 +20,7 @@
 #ifndef CLIENT_COMMON_NET_SITE_CA_H
 #define CLIENT_COMMON_NET_SITE_CA_H
 
+#include "client/common/net/browser_names.h"
 #include "client/common/net/key_pair.h"
 #include "client/common/net/site_key.h"
 
@@ -47,9 +50,14 @@ MUST_CHECK enum err site_ca_describe(struct slice record, struct site_ca_info *r
 MUST_CHECK enum err site_ca_check_key(const struct site_key *key, struct slice record);
 /** Append the self-signed certificate as PEM, for clients to trust. */
 MUST_CHECK enum err site_ca_put_pem(struct slice record, struct bytes *out);
+/** Append another form of that certificate, which is valid only for TLS servers with these names. */
+MUST_CHECK enum err site_ca_put_browser_pem(const struct site_key *key, struct slice record,
+                                            const struct browser_names *names, struct bytes *out);
 
 /** Whether a certificate has the subject of any managed site's CA, present or former. */
 bool site_ca_is_one(const struct x509_st *certificate);
+/** Whether PEM text begins with the CA that the Debian package makes for its first node. */
+bool site_ca_is_packaged(struct slice pem);
 
 /* ---- The certificates of nodes ------------------------------------------------------------- */
 
@@ -59,6 +67,7 @@ struct site_ca_request {
     uint64_t node;
     const char *names;        /* DNS names and IP addresses, with commas. Others are skipped. */
     int64_t begins_s, ends_s; /* Both 0: it is undated. */
+    bool is_narrow;           /* For browsers: an IPv4 address is not also a DNS name. */
 };
 
 /** Check that each of these names, with commas between them, can be certified. ERR_INVALID. */

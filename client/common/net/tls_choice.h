@@ -25,7 +25,7 @@
 
 #include "client/common/net/server_cert.h"
 
-enum { TLS_CHOICE_NARROW_MAX = 128 };
+enum { TLS_CHOICE_NARROW_MAX = 64 };
 
 struct tls_choice;
 struct x509_st; /* OpenSSL's X509. */

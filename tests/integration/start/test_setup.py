@@ -151,7 +151,7 @@ def test_a_member_gets_its_files_again_and_its_gateway_a_token(machines):
     assert "It has the only copy" in a.complete("join")
     assert (a.etc / "member.yaml").read_text() == written["member.yaml"]
     ca = (a.etc / "tls/ca.crt").read_text()
-    assert ca.startswith("# Mine.\n") and ca.count("BEGIN") == 1 and must(a.sudo("ca", "show")) in ca
+    assert ca.endswith("# Mine.\n") and ca.count("BEGIN") == 1 and must(a.sudo("ca", "show")) in ca
     own = (a.etc / "gateway-site.yaml").read_text()
     must(a.set_up("join"))
     assert (a.etc / "gateway-site.yaml").read_text() == own
