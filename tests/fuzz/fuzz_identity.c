@@ -1,15 +1,19 @@
 /*
  * Certificates from anybody: an identity is a whole URI of ours, or there is none. The
- * input also goes to the decoders of a managed site's CA, its secrets and the requests about them.
+ * input also goes to the decoders of a managed site's CA, its secrets and the requests about them,
+ * and to those of what an operator or a browser gives it.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include <openssl/err.h>
 #include <openssl/x509.h>
 
 #include "client/common/net/identity.h"
+#include "client/common/net/server_cert.h"
 #include "client/common/net/site_ca.h"
 #include "client/common/protocol/ca_wire.h"
+#include "node/api/http/http_redirect.h"
 #include "storage/base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -49,12 +53,32 @@ static void check_managed(struct slice input)
     bytes_fini(&out);
 }
 
+static void check_browsers(struct slice input)
+{
+    char text[1024], response[HTTP_REDIRECT_MAX];
+    size_t size = http_redirect_format(input, response), lines = 0;
+    struct server_cert *cert = NULL;
+    struct browser_names names;
+
+    for (size_t at = 0; at < size; at++)
+        lines += response[at] == '\n' || response[at] == '\r';
+    CHECK(size == 0 || lines == 12); /* The request has added no line. */
+    if (server_cert_new(input, &cert) == ERR_OK)
+        server_cert_free(cert);
+    (void)snprintf(text, sizeof text, "%.*s", (int)input.size, input.size > 0 ? input.data : "");
+    if (browser_names_parse(text, &names) != ERR_OK)
+        return;
+    for (uint32_t i = 0; i < names.domain_count; i++)
+        CHECK(browser_names_permit(&names, names.domains[i]));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct identity identity;
     X509 *certificate;
 
     check_managed((struct slice){(const char *)data, size});
+    check_browsers((struct slice){(const char *)data, size});
     certificate = d2i_X509(NULL, &data, (long)size);
     if (certificate != NULL && identity_of(certificate, &identity) == ERR_OK)
         check(&identity);

@@ -6,6 +6,7 @@
 #include "client/common/net/conn.h"
 #include "node/api/http/http_internal.h"
 #include "node/api/http/http_otlp.h"
+#include "node/api/http/http_redirect.h"
 #include "node/api/http/http_report.h"
 #include "storage/base/metric.h"
 
@@ -192,8 +193,11 @@ static void end(struct conn *of, enum err err)
     struct http_conn *conn = CONTAINER_OF(of, struct http_conn, conn);
 
     if (err == ERR_VERSION) {
+        char redirect[HTTP_REDIRECT_MAX];
+        size_t size = http_redirect_format(of->refused, redirect);
+
         http_otlp_note_plaintext(of->refused);
-        conn_try_write(of, demand, sizeof demand - 1);
+        conn_try_write(of, size > 0 ? redirect : demand, size > 0 ? size : sizeof demand - 1);
     }
     if (of->tls == NULL && (err == ERR_END ? owes_answer(conn) : conn->sm.now == HTTP_WAITING)) {
         conn->ended = true; /* The request counts, and the sender may still read. */

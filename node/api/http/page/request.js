@@ -10,7 +10,10 @@
 // A node that is not ready still shows the rows that it has.
 let consistency = 'leader';
 
-const NO_RESPONSE = 'The node is not responding.', STATUS_TIMEOUT_MS = 5000;
+// A script cannot tell a refused certificate from an outage, so the message names both.
+const NO_RESPONSE = location.protocol == 'https:'
+  ? 'The node is not responding, or this browser no longer trusts its certificate.' : 'The node is not responding.';
+const STATUS_TIMEOUT_MS = 5000;
 
 // With a `body`, it is a POST. The cause of an error is its status, but only if the node itself has responded.
 async function get(path, parameters, signal, body) {
