@@ -312,6 +312,11 @@ int main(int argc, char **argv)
         fprintf(stderr, "millraced: %s\n", err_detail());
         return EXIT_USAGE;
     }
+    if (options.tls.ignored[0] != '\0')
+        fprintf(stderr,
+                "millraced: warning: a managed node ignores %s in %s; " OPTIONS_OWN_CERTIFICATE
+                "\n",
+                options.tls.ignored, arguments.config);
     if (arguments.check) {
         puts("the configuration is good");
         return EXIT_SUCCESS;

@@ -585,7 +585,7 @@ static bool is_packaged(const char *path, const char *value)
 
     for (size_t i = 0; i < sizeof endings / sizeof *endings; i++)
         if (strcmp(path, endings[i][0]) == 0)
-            return text_has_suffix(value, endings[i][1]);
+            return strcmp(value, endings[i][1]) == 0 || text_has_suffix(value, endings[i][1]);
     return false;
 }
 

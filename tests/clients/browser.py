@@ -2,28 +2,43 @@
 import os
 import pathlib
 import sys
+import tempfile
 from typing import Any
 
-from harness import ROOT, TIMEOUT, Node, wait_until
+from harness import ROOT, TIMEOUT, Node, output_of, wait_until
 from .tools import HOST, require
 
 SCREENSHOTS = ROOT / "build/screenshots"
 MARKUP = "<img/src/onerror=\"document.title='hit'\"></script><b>&amp;"
 
 
+def trust(home: pathlib.Path, ca: pathlib.Path) -> None:
+    """Add a CA to the NSS database in which Chromium looks, as docs/query/web-ui.md does."""
+    require("browser", "certutil")
+    (home / ".pki/nssdb").mkdir(parents=True)
+    output_of("certutil", "-d", f"sql:{home}/.pki/nssdb", "-N", "--empty-password")
+    output_of("certutil", "-d", f"sql:{home}/.pki/nssdb", "-A", "-t", "C,,", "-n", "site", "-i", ca)
+
+
 class Browser:
-    def __init__(self, profile: pathlib.Path | None = None) -> None:
+    """It checks certificates, and trusts `ca` in a home directory of its own. All names in .test lead to HOST."""
+
+    def __init__(self, profile: pathlib.Path | None = None, ca: pathlib.Path | None = None) -> None:
         require("browser", "chromium", "/usr/bin/chromedriver", modules=("selenium",))
         from selenium import webdriver
         options = webdriver.ChromeOptions()
         flags = ["--headless", "--no-proxy-server", "--disable-component-update", "--disable-dev-shm-usage",
-                 "--window-size=1280,1200", f"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE {HOST}"]
+                 "--window-size=1280,1200",
+                 f"--host-resolver-rules=MAP *.test {HOST}, MAP * ~NOTFOUND, EXCLUDE {HOST}"]
         flags += [f"--user-data-dir={profile}"] if profile else []
         for flag in flags + ["--no-sandbox"] * (os.getuid() == 0):  # Chromium has none for root.
             options.add_argument(flag)
-        options.accept_insecure_certs = True  # The CA is the test's own.
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
-        service = webdriver.chrome.service.Service("/usr/bin/chromedriver")
+        self.home = tempfile.TemporaryDirectory(ignore_cleanup_errors=True) if ca else None
+        if self.home and ca:
+            trust(pathlib.Path(self.home.name), ca)
+        environment = os.environ | ({"HOME": self.home.name} if self.home else {})
+        service = webdriver.chrome.service.Service("/usr/bin/chromedriver", env=environment)
         self.driver: Any = webdriver.Chrome(service=service, options=options)
         self.keys, self.actions = webdriver.Keys, webdriver.ActionChains
         self.driver.set_script_timeout(TIMEOUT)
@@ -31,6 +46,8 @@ class Browser:
 
     def close(self) -> None:
         self.driver.quit()
+        if self.home:
+            self.home.cleanup()
 
     def open(self, node: Node, path: str = "/") -> None:
         self.driver.get("about:blank")  # Otherwise an address that differs after its # does not load the page.

@@ -1,4 +1,5 @@
 """The web UI in Chromium. The tests leave screenshots to look at in build/screenshots."""
+import contextlib
 import csv
 import math
 import re
@@ -433,9 +434,20 @@ def test_moves(browser, site):
     browser.shoot("partial")
 
 
-def test_tokens(browser, make_cluster):
+@pytest.fixture
+def pki(tmp_path):
+    return Pki(tmp_path / "pki")
+
+
+@pytest.fixture
+def trusting_browser(pki):
+    with contextlib.closing(Browser(ca=pki.path("ca.crt"))) as chromium:
+        yield chromium
+
+
+def test_tokens(trusting_browser, pki, make_cluster):
     site = make_cluster(nodes=1, shards=1)
-    node, pki = site.nodes[0], Pki(site.dir / "pki")
+    node, browser = site.nodes[0], trusting_browser
     socket = ("--node", node.dir / "admin.sock")
     pki.node(1)
     configure(node, "access: {required: true}\n" + settings(pki, node, "demand"))

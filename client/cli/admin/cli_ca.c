@@ -18,13 +18,15 @@ static const char usage[] =
     "millrace ca show [options]     print the certificate of a managed site's CA, as PEM\n"
     "millrace ca rotate [options]   replace the CA, and cancel all invitations\n"
     "\n" CLI_SITE_HELP
+    "  --browser               show: a form of the CA that a browser may trust, since it is valid\n"
+    "                          only for the networks and names of the setting tls.browser_names\n"
     "  --yes                   rotate: even if clients of the oldest CA can no longer connect\n"
     "  --json                  print the result as a JSON object\n"
     "\n"
     "The old CA signs the new one, so a client keeps working for three rotations after the CA "
     "that\n"
     "it trusts. It also still trusts whoever has the key of that CA, until it gets the new one.\n"
-    "Every node can sign for any name, so never add this CA to the trust store of a system.\n"
+    "Every node can sign for any name, so never add this CA to a trust store without --browser.\n"
     "\n"
     "For a stolen node, run millrace cluster revoke ID. It drops the node's key and its gateway's\n"
     "client, and rotates the CA. It exits with 1 until every other node has applied that.\n"
@@ -32,11 +34,13 @@ static const char usage[] =
     "\n"
     "Examples\n"
     "  sudo millrace ca show > plant-7.crt\n"
+    "  sudo millrace ca show --browser > plant-7-browser.crt\n"
     "  sudo millrace ca rotate\n"
     "\n" CLI_EXIT_HELP;
 
-#define RENEW_CLIENTS \
-    "give all clients the new CA (millrace ca show), and run sudo millrace join on each node"
+#define RENEW_CLIENTS                                                                            \
+    "give all clients the new CA (millrace ca show, with --browser for browsers), and run sudo " \
+    "millrace join on each node"
 
 #define BACK_UP "Make a new backup now, since an earlier one would bring the old CA back."
 
@@ -76,8 +80,8 @@ static int print_json(const char *command, json_t *json, const struct ca_respons
 
 static int confirm_drop(void)
 {
-    static const char problem[] = "clients that trust only the CA of three rotations ago could no "
-                                  "longer connect";
+    static const char problem[] = "clients and browsers that trust only the CA of three rotations "
+                                  "ago could no longer connect";
     char reply[8] = "";
 
     if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
@@ -89,9 +93,10 @@ static int confirm_drop(void)
     return cli_error("ca", CLI_FAILED, "nothing was changed");
 }
 
-static int run_ca(struct millrace *m, bool rotates, bool yes, bool json)
+static int run_ca(struct millrace *m, enum ca_op op, bool yes, bool json)
 {
-    struct ca_request request = {.op = CA_SHOW};
+    bool rotates = op == CA_ROTATE;
+    struct ca_request request = {.op = rotates ? CA_SHOW : op};
     struct ca_response response;
     struct bytes buffer = {0};
     int code = call("ca", m, &request, &buffer, &response);
@@ -117,8 +122,9 @@ static int run_ca(struct millrace *m, bool rotates, bool yes, bool json)
 int cli_ca(int argc, char **argv)
 {
     struct cli_cluster_common common = {0};
-    bool yes = false;
-    const struct cli_option options[] = {CLI_CLUSTER_OPTIONS(&common), {"yes", .flag = &yes}, {0}};
+    bool yes = false, browser = false, rotates;
+    const struct cli_option options[] = {
+        CLI_CLUSTER_OPTIONS(&common), {"yes", .flag = &yes}, {"browser", .flag = &browser}, {0}};
     struct millrace *m;
     int code = cli_option_parse("ca", usage, options, &argc, &argv);
 
@@ -126,10 +132,13 @@ int cli_ca(int argc, char **argv)
         return code;
     if (argc != 1 || (strcmp(argv[0], "show") != 0 && strcmp(argv[0], "rotate") != 0))
         return cli_usage("ca", "expected show or rotate");
+    rotates = strcmp(argv[0], "rotate") == 0;
+    if (rotates && browser)
+        return cli_usage("ca", "--browser is an option of show");
     code = cli_open("ca", &common.connect, &m);
     if (code != CLI_OK)
         return code;
-    code = run_ca(m, strcmp(argv[0], "rotate") == 0, yes, common.json);
+    code = run_ca(m, rotates ? CA_ROTATE : browser ? CA_SHOW_BROWSER : CA_SHOW, yes, common.json);
     millrace_close(m);
     return code;
 }

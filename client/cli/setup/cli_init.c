@@ -4,6 +4,7 @@
  * The data directory may be empty, belong to a single node with rows, come from a backup, or be
  * that of an earlier run. The node itself founds the site, when it finds keys/founder (keyring.h).
  */
+#include <arpa/inet.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -63,9 +64,10 @@ struct made_keys {
 
 /* ---- Checks ---------------------------------------------------------------------------------- */
 
+/* The certificate is its own CA here, since tls/ca.crt loses the package's with the first setup. */
 static bool has_own_certificate(const struct cli_machine_settings *settings)
 {
-    const struct tls_files files = {settings->tls_cert, settings->tls_key, settings->tls_ca,
+    const struct tls_files files = {settings->tls_cert, settings->tls_key, settings->tls_cert,
                                     .deny = NULL};
     struct tls_keys *keys;
     bool is_own;
@@ -501,6 +503,22 @@ static int invite_nodes(const struct cli_machine *machine, uint32_t count)
     return code;
 }
 
+static void explain_web_ui(const struct cli_member *member)
+{
+    const char *host = member->node.host;
+    struct in_addr address;
+    bool is_v4 = inet_pton(AF_INET, host, &address) == 1, is_v6 = strchr(host, ':') != NULL;
+    int kept = (int)(is_v4 ? (size_t)(strrchr(host, '.') - host) : strlen(host));
+
+    printf("The web UI is at https://%s%s%s:%u/. For a token to sign in with, run:\n"
+           "  sudo millrace token add viewer --role reader\n"
+           "To open it without a warning, run these, and import the file into the browser:\n"
+           "  sudo millrace config set tls.browser_names=%.*s%s\n"
+           "  sudo millrace ca show --browser > %s-browser.crt\n",
+           is_v6 ? "[" : "", host, is_v6 ? "]" : "", member->node.http_port, kept, host,
+           is_v4 ? ".0/24" : "", member->name);
+}
+
 static int announce(const struct cli_machine *machine, const void *input, void *result)
 {
     const struct init *init = input;
@@ -520,6 +538,7 @@ static int announce(const struct cli_machine *machine, const void *input, void *
         "%u and %u.\nKeep a copy of %s/" KEYRING_FOLDER "/site.key: backups do not contain it.\n",
         node->id, member->name, node->host, node->native_port, node->http_port, node->peer_port,
         machine->settings.data_dir);
+    explain_web_ui(member);
     if (init->nodes > count)
         return invite_nodes(machine, (uint32_t)(init->nodes - count));
     if (count == 1)

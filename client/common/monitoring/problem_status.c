@@ -134,14 +134,29 @@ static void add_tls_problem(json_t *list, const json_t *status, const json_t *fo
     (void)problem_add(list, problem, "%s", problem_string(found, "detail"));
 }
 
+static void add_tls_warning(json_t *list, const json_t *status, const json_t *found)
+{
+    char key[TEXT_SIZE];
+    struct problem problem =
+        about(status, PROBLEM_CERTIFICATE, "TLS", key, problem_string(found, "action"));
+
+    (void)snprintf(key, sizeof key, "%s of %s", problem_string(found, "reason"),
+                   problem_string(found, "about"));
+    problem.is_critical = problem_flag(found, "critical");
+    (void)problem_add(list, problem, "%s", problem_string(found, "detail"));
+}
+
 static void add_certificates(json_t *list, const json_t *status)
 {
     const json_t *tls = json_object_get(status, "tls"), *found = json_object_get(tls, "problems");
+    const json_t *warnings = json_object_get(tls, "warnings");
     int64_t expires_s = problem_integer(tls, "expires_unix_s");
     int64_t left_s = expires_s - problem_integer(tls, "time_unix_s");
 
     for (size_t at = 0; at < json_array_size(found); at++)
         add_tls_problem(list, status, json_array_get(found, at));
+    for (size_t at = 0; at < json_array_size(warnings); at++)
+        add_tls_warning(list, status, json_array_get(warnings, at));
     /* A certificate with a short lifetime is always near its end. */
     if (left_s > 0 && left_s / DAY_S < CERTIFICATE_DAYS_MIN && !problem_flag(tls, "managed") &&
         left_s < (expires_s - problem_integer(tls, "begins_unix_s")) / 4)

@@ -31,7 +31,7 @@ enum err ca_wire_get_request(struct slice bytes, struct ca_request *ret_request)
         get_pin(&reader, request.pin);
     if (op == CA_REVOKE)
         request.node = reader_u64(&reader);
-    if (op < CA_SHOW || op > CA_REVOKE || !reader_done(&reader))
+    if (op < CA_SHOW || op > CA_SHOW_BROWSER || !reader_done(&reader))
         return err_set(ERR_INVALID, "malformed request about the site's CA");
     *ret_request = request;
     return ERR_OK;

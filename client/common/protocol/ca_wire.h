@@ -15,7 +15,7 @@
 enum { CA_PIN_SIZE = 32, CA_CROSS_MAX = 3 /* A further rotation drops the oldest one. */ };
 
 /* These numbers are part of the protocol. */
-enum ca_op { CA_SHOW = 1, CA_ROTATE = 2, CA_REVOKE = 3 };
+enum ca_op { CA_SHOW = 1, CA_ROTATE = 2, CA_REVOKE = 3, CA_SHOW_BROWSER = 4 };
 
 struct ca_request {
     enum ca_op op;
@@ -36,8 +36,8 @@ enum ca_list {
 struct ca_response {
     uint8_t pin[CA_PIN_SIZE];
     uint8_t cross_count;
-    bool is_exposed; /* A revoked node has the key of this CA, so it is about to be replaced. */
-    struct slice pem;
+    bool is_exposed;  /* A revoked node has the key of this CA, so it is about to be replaced. */
+    struct slice pem; /* For CA_SHOW_BROWSER, with name constraints. */
     struct slice lists[CA_LISTS]; /* Names with ", " between them. Empty but for CA_REVOKE. */
 };
 

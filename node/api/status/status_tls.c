@@ -5,6 +5,8 @@
  * to a peer fails over a validity period (client/common/net/tls_peers.h); changed files are not in
  * use. A managed node has none of those, but may lack the site's CA or that of its clients.
  *
+ * The *warnings* concern only some clients of a managed node, so they leave it ready.
+ *
  * Thread   Any, between keys_open() and keys_close().
  */
 #include <inttypes.h>
@@ -15,6 +17,7 @@
 #include "client/common/net/tls_peers.h"
 #include "node/api/status/status_internal.h"
 #include "node/site/authority/authority.h"
+#include "node/site/authority/authority_choice.h"
 #include "replication/link/link_book.h"
 #include "storage/base/metric.h"
 #include "storage/text/encoding.h"
@@ -105,6 +108,37 @@ static json_t *problem_json(const struct tls_problem *problem)
                      action_for(problem->reason));
 }
 
+static void add_warning(void *list, const struct authority_choice_warning *warning)
+{
+    struct slice detail = slice_from_text(warning->detail);
+
+    (void)json_array_append_new(list, json_pack("{s:s, s:s, s:s%, s:s, s:b}", "reason",
+                                                warning->reason, "about", warning->about, "detail",
+                                                detail.data, encoding_valid(detail), "action",
+                                                warning->action, "critical", warning->is_critical));
+}
+
+static json_t *warnings_json(const struct worker *worker)
+{
+    const char *ignored = worker_options(worker)->tls.ignored;
+    json_t *list = json_array();
+    char detail[ERR_DETAIL_MAX];
+
+    authority_choice_warnings(worker->node, add_warning, list);
+    (void)snprintf(detail, sizeof detail, "a managed node ignores %s in its configuration file",
+                   ignored);
+    if (ignored[0] != '\0')
+        add_warning(
+            list,
+            &(struct authority_choice_warning){
+                .reason = "ignored",
+                .about = "",
+                .detail = detail,
+                .action =
+                    "remove that from the file, and reload the node; " OPTIONS_OWN_CERTIFICATE});
+    return list;
+}
+
 json_t *status_tls_json(const struct worker *worker)
 {
     const struct node *node = worker->node;
@@ -125,8 +159,10 @@ json_t *status_tls_json(const struct worker *worker)
                   keys->own.uri, "serial", keys->serial, "begins_unix_s",
                   (json_int_t)keys->period.begins_s, "expires_unix_s", (json_int_t)keys->expires_s,
                   "time_unix_s", (json_int_t)tls_time_now().unix_s, "problems", list);
-    if (keys->is_managed)
+    if (keys->is_managed) {
         (void)json_object_set_new(json, MANAGED, json_true());
+        (void)json_object_set_new(json, "warnings", warnings_json(worker));
+    }
     tls_keys_unref(keys);
     return json;
 }

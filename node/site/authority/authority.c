@@ -209,6 +209,8 @@ static void take_settings(struct authority *authority, const struct options *opt
 {
     memcpy(authority->names, options->tls.names, sizeof authority->names);
     memcpy(authority->client_ca, options->tls.client_ca, sizeof authority->client_ca);
+    memcpy(authority->browser_names, options->tls.browser_names, sizeof authority->browser_names);
+    memcpy(authority->server_cert, options->tls.server_cert, sizeof authority->server_cert);
     authority->lifetime_ms = options->tls.lifetime_ms;
 }
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "client/common/net/local_names.h"
+#include "client/common/net/name_list.h"
 #include "client/common/net/tls.h"
 #include "node/site/authority/authority_internal.h"
 #include "storage/base/log_line.h"
@@ -17,7 +18,10 @@ enum { DAY_S = 24 * 60 * 60, EARLY_S = 60 * 60, LINE_MS = 60000 };
 
 struct inputs {
     struct slice ca; /* Borrowed. Empty: the node cannot serve clients. */
-    struct bytes names, client_cas;
+    /* Lists of names, each with a NUL: the node's address in the site, those of its machine, and
+     * all that its certificate has. */
+    struct bytes host, local_names, names;
+    struct bytes client_cas;
     int64_t begins_s, ends_s; /* Of the dated certificate; both 0: there is none. */
     struct err_note not_ready, client_ca_problem;
 };
@@ -51,33 +55,32 @@ static enum err check_ca(const struct authority *authority, struct slice ca)
     return ERR_UNAVAILABLE;
 }
 
-static void put_name(struct bytes *names, const char *name)
-{
-    bytes_put_text(names, name);
-    bytes_put_u8(names, ',');
-}
-
-static void gather_names(const struct authority *authority, struct bytes *names)
+static void gather_names(const struct authority *authority, struct inputs *inputs)
 {
     const struct node *node = authority->node;
     const struct site_node *mapped = site_map_node(members_lock(&node->members), node->server);
     struct site_node configured;
 
-    if (mapped != NULL)
-        put_name(names, mapped->host);
+    bytes_put_text(&inputs->host, mapped != NULL ? mapped->host : "");
     members_unlock(&node->members);
+    local_names_put(&inputs->local_names);
+    name_list_put(&inputs->names, bytes_text(&inputs->host));
     if (members_node(&node->members, node->server, &configured))
-        put_name(names, configured.host);
-    put_name(names, authority->names);
-    local_names_put(names);
-    bytes_put_u8(names, '\0');
+        name_list_put(&inputs->names, slice_from_text(configured.host));
+    name_list_put(&inputs->names, slice_from_text(authority->names));
+    name_list_put(&inputs->names, bytes_text(&inputs->local_names));
+    bytes_put_u8(&inputs->host, '\0');
+    bytes_put_u8(&inputs->local_names, '\0');
+    bytes_put_u8(&inputs->names, '\0');
+    inputs->names.failed |= inputs->host.failed || inputs->local_names.failed;
 }
 
 /* A CA that cannot be used only locks its own clients out, so the others are still gathered. */
 static void gather_client_cas(const struct authority *authority, struct inputs *inputs)
 {
-    for (const char *at = authority->client_ca; *(at += strspn(at, ", ")) != '\0';) {
-        struct slice name = {at, strcspn(at, ", ")};
+    struct slice name;
+
+    for (const char *list = authority->client_ca; name_list_next(&list, &name);) {
         struct bytes pem = {0};
 
         if (authority_secret(authority->node, name, &pem) == ERR_OK &&
@@ -85,12 +88,11 @@ static void gather_client_cas(const struct authority *authority, struct inputs *
             bytes_put(&inputs->client_cas, pem.data, pem.size);
             bytes_put_u8(&inputs->client_cas, '\n');
         } else {
-            err_save(
-                &inputs->client_ca_problem,
-                err_wrap(ERR_INVALID, "tls.client_ca: %.*s is not in use", (int)name.size, at));
+            err_save(&inputs->client_ca_problem,
+                     err_wrap(ERR_INVALID, "tls.client_ca: %.*s is not in use", (int)name.size,
+                              name.data));
         }
         site_key_wipe(&pem);
-        at += name.size;
     }
 }
 
@@ -98,7 +100,7 @@ static void gather(const struct authority *authority, struct inputs *inputs)
 {
     int64_t now_s = clk_wall_ns() / NS_PER_S;
 
-    gather_names(authority, &inputs->names);
+    gather_names(authority, inputs);
     err_save(&inputs->not_ready, check_ca(authority, authority_stored_ca(authority)));
     if (inputs->not_ready.code != ERR_OK)
         return;
@@ -110,8 +112,11 @@ static void gather(const struct authority *authority, struct inputs *inputs)
     }
 }
 
-static void encode(const struct inputs *inputs, struct bytes *out)
+static void encode(const struct authority *authority, const struct inputs *inputs,
+                   struct bytes *out)
 {
+    if (inputs->ca.size > 0)
+        authority_choice_put_inputs(authority, out);
     bytes_put_slice(out, inputs->ca);
     bytes_put_slice(out, bytes_text(&inputs->names));
     bytes_put_slice(out, bytes_text(&inputs->client_cas));
@@ -123,7 +128,7 @@ static void encode(const struct inputs *inputs, struct bytes *out)
 /* ---- Signing ------------------------------------------------------------------------------- */
 
 static enum err make_keys(const struct authority *authority, const struct inputs *inputs,
-                          struct tls_keys **ret_keys)
+                          struct authority_choice_report *report, struct tls_keys **ret_keys)
 {
     const struct site_key *key = &authority->keyring.site_key;
     struct site_ca_request request = {.node_key = bytes_slice(&authority->keyring.node_key),
@@ -131,17 +136,25 @@ static enum err make_keys(const struct authority *authority, const struct inputs
                                       .node = authority->node->server,
                                       .names = (const char *)inputs->names.data};
     struct bytes chain = {0}, dated = {0};
+    struct tls_choice *choice = NULL;
     enum err err = site_ca_issue(key, inputs->ca, &request, &chain);
 
     request.begins_s = inputs->begins_s;
     request.ends_s = inputs->ends_s;
     if (err == ERR_OK && request.ends_s != 0)
         err = site_ca_issue(key, inputs->ca, &request, &dated);
+    if (err == ERR_OK && inputs->ca.size > 0)
+        err = authority_choice_make(
+            authority,
+            &(struct authority_choice_request){request, (const char *)inputs->host.data,
+                                               (const char *)inputs->local_names.data},
+            report, &choice);
     if (err == ERR_OK)
         err = tls_keys_make(&(struct tls_managed){.key = request.node_key,
                                                   .chain = bytes_slice(&chain),
                                                   .dated = bytes_slice(&dated),
-                                                  .client_cas = bytes_slice(&inputs->client_cas)},
+                                                  .client_cas = bytes_slice(&inputs->client_cas),
+                                                  .choice = choice},
                             ret_keys);
     bytes_fini(&dated);
     bytes_fini(&chain);
@@ -152,10 +165,14 @@ static enum err sign(struct authority *authority, const struct inputs *inputs)
 {
     struct node *node = authority->node;
     struct tls_keys *keys = NULL;
-    enum err err = make_keys(authority, inputs, &keys);
+    struct authority_choice_report report = {0};
+    enum err err = make_keys(authority, inputs, &report, &keys);
 
     if (err != ERR_OK)
         return err;
+    (void)pthread_mutex_lock(&authority->lock);
+    authority->report = report;
+    (void)pthread_mutex_unlock(&authority->lock);
     if (node->tls == NULL)
         return tls_new_with(keys, &node->tls);
     if (inputs->ca.size > 0)
@@ -190,7 +207,7 @@ enum err authority_certificate_refresh(struct authority *authority)
     enum err err = ERR_OK;
 
     gather(authority, &inputs);
-    encode(&inputs, &encoded);
+    encode(authority, &inputs, &encoded);
     if (encoded.failed)
         err = err_set(ERR_NO_MEMORY, "the node's certificate");
     else if (!slice_equal(bytes_text(&encoded), bytes_text(&authority->inputs)))
@@ -204,5 +221,7 @@ enum err authority_certificate_refresh(struct authority *authority)
     }
     bytes_fini(&inputs.client_cas);
     bytes_fini(&inputs.names);
+    bytes_fini(&inputs.local_names);
+    bytes_fini(&inputs.host);
     return err;
 }

@@ -4,6 +4,7 @@
  *    authority.c               start and stop, and what other modules read
  *    authority_certificate.c   signs the node's certificates
  *    authority_clone.c         notices that the disk is a copy, or has moved
+ *    authority_choice.c        adds those for browsers, and those of tls.server_cert
  *    authority_found.c         makes the site a managed one
  *    authority_service.c       rotates the CA, and revokes nodes
  *
@@ -17,6 +18,7 @@
 #include "client/common/net/keyring.h"
 #include "node/cluster/meta/meta_service.h"
 #include "node/site/authority/authority.h"
+#include "node/site/authority/authority_choice.h"
 
 #define AUTHORITY_INVITATIONS DOCUMENT_SITE "invitation-"
 #define AUTHORITY_REVOKED     DOCUMENT_SITE "revoked-"
@@ -30,6 +32,7 @@ struct authority {
     struct meta_service service;
 
     char names[OPTIONS_PATH_MAX], client_ca[OPTIONS_PATH_MAX];
+    char browser_names[OPTIONS_PATH_MAX], server_cert[OPTIONS_PATH_MAX];
     uint64_t lifetime_ms;
     struct bytes inputs;     /* All that the certificates in use were made from. */
     uint64_t refresh_ms;     /* When to check those inputs again (worker_now_ms()). */
@@ -46,7 +49,8 @@ struct authority {
     struct document *secrets; /* Owned, with a reference to each body. */
     uint32_t secret_count;
     struct err_note not_ready, client_ca_problem;
-    bool founding_failed; /* `not_ready` is `cannot_found`. */
+    struct authority_choice_report report; /* Of the certificates in use. */
+    bool founding_failed;                  /* `not_ready` is `cannot_found`. */
 };
 
 /** The site's record of its CA, borrowed until the documents change. Empty: it has none. */

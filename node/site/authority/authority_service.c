@@ -62,6 +62,22 @@ static enum err respond(struct slice record, bool is_exposed, const struct bytes
     return err;
 }
 
+static enum err respond_for_browsers(const struct authority *authority,
+                                     const struct site_ca_info *info, struct bytes *out)
+{
+    struct ca_response response = {.cross_count = (uint8_t)info->cross_count,
+                                   .is_exposed = find(authority, EXPOSED) != NULL};
+    struct bytes pem = {0};
+    enum err err = authority_choice_browser_ca(authority, &pem);
+
+    memcpy(response.pin, info->pin, sizeof response.pin);
+    response.pem = bytes_text(&pem);
+    if (err == ERR_OK)
+        ca_wire_put_response(&response, out);
+    bytes_fini(&pem);
+    return err;
+}
+
 /* ---- Rotating ------------------------------------------------------------------------------ */
 
 /* Without a request, this is the rotation that follows a revocation. A token pins the CA's key, so
@@ -224,13 +240,15 @@ enum err authority_service_serve(struct authority *authority, const struct servi
         err = authority_ca(authority->node, &info, NULL);
     if (err != ERR_OK)
         return err;
-    if (ca.op != CA_SHOW && !call->is_privileged)
+    if (ca.op != CA_SHOW && ca.op != CA_SHOW_BROWSER && !call->is_privileged)
         return err_set(ERR_DENIED, "this needs the admin socket, or an authenticated admin");
     if (ca.op == CA_REVOKE)
         return revoke_node(authority, call->client, ca.node, request);
     if (ca.op == CA_ROTATE && memcmp(ca.pin, info.pin, sizeof ca.pin) == 0)
         return rotate(authority, call->client, request);
-    err = respond(authority_stored_ca(authority), find(authority, EXPOSED) != NULL, NULL,
-                  &request->answer);
+    err = ca.op == CA_SHOW_BROWSER
+              ? respond_for_browsers(authority, &info, &request->answer)
+              : respond(authority_stored_ca(authority), find(authority, EXPOSED) != NULL, NULL,
+                        &request->answer);
     return err == ERR_OK ? meta_service_confirm(authority->node->meta, request) : err;
 }

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/net/name_list.h"
+#include "client/common/net/server_cert.h"
 #include "client/common/net/site_key.h"
 #include "client/common/net/tls_keys.h"
 #include "client/common/yaml/yaml_tree.h"
@@ -60,7 +62,7 @@ static bool lists(const struct yaml_node *value, struct slice name)
     return false;
 }
 
-/* Documents refer to a secret as {secret: NAME}, and tls.client_ca lists such names. This needs no
+/* Documents refer to a secret as {secret: NAME}, and two tls settings list such names. This needs no
  * schema, so it also works for a document that this release cannot apply. */
 static bool uses(struct slice text, struct slice secret)
 {
@@ -72,7 +74,8 @@ static bool uses(struct slice text, struct slice secret)
             struct slice key = node->items[i]->text;
 
             if (slice_is(key, "secret") || slice_is(key, "client_ca") ||
-                slice_is(key, "tls.client_ca"))
+                slice_is(key, "tls.client_ca") || slice_is(key, "server_cert") ||
+                slice_is(key, "tls.server_cert"))
                 found = found || lists(node->items[i + 1], secret);
         }
     }
@@ -99,21 +102,77 @@ static enum err check_drop(const struct documents *stored, const struct document
     return ERR_OK;
 }
 
-/* ---- The CAs of clients -------------------------------------------------------------------- */
+/* ---- Certificates -------------------------------------------------------------------------- */
 
-/* `encrypted` is empty if the secret does not exist. */
-static enum err check_client_ca(const struct node *node, const char *name, struct slice encrypted)
+static enum err check_client_ca(const struct options *options, struct slice pem)
 {
-    struct bytes pem = {0};
-    enum err err =
-        encrypted.size == 0
-            ? err_set(ERR_INVALID, "it does not exist; store it with millrace config put")
-            : authority_decrypt(node, slice_from_text(name), encrypted, &pem);
+    (void)options;
+    return tls_keys_check_client_cas(pem);
+}
 
+/* Clients that use a name of this list trust only the site's CA. */
+static enum err check_names_kept(const struct server_cert *cert, const char *path, const char *list)
+{
+    struct slice name;
+
+    while (name_list_next(&list, &name))
+        if (server_cert_has_name(cert, name, false))
+            return err_set(ERR_INVALID,
+                           "it has the name %.*s, for which clients of the site's CA would then "
+                           "fail; remove that name from %s",
+                           (int)name.size, name.data, path);
+    return ERR_OK;
+}
+
+static enum err check_server_cert(const struct options *options, struct slice pem)
+{
+    struct server_cert *cert = NULL;
+    enum err err = server_cert_new(pem, &cert);
+
+    if (err == ERR_OK && tls_time_check(server_cert_period(cert)) != TLS_VALID)
+        err = err_set(ERR_INVALID, "it %s", err_detail());
     if (err == ERR_OK)
-        err = tls_keys_check_client_cas(bytes_slice(&pem));
-    site_key_wipe(&pem);
-    return err == ERR_OK ? ERR_OK : err_wrap(ERR_INVALID, "tls.client_ca cannot use %s", name);
+        err = check_names_kept(cert, "tls.names", options->tls.names);
+    if (err == ERR_OK)
+        err = check_names_kept(cert, "tls.browser_names", options->tls.browser_names);
+    server_cert_free(cert);
+    return err;
+}
+
+/* A setting that lists secrets. */
+struct secret_list {
+    const char *path, *names;
+    bool has_changed; /* It, or another setting on which `check` depends. */
+    enum err (*check)(const struct options *options, struct slice pem);
+};
+
+/* A secret that is unusable already does not hold up a change that leaves it and the list alone. */
+static enum err check_secrets(const struct node *node, const struct documents *stored,
+                              const struct documents_change *change, const struct options *options,
+                              struct secret_list list)
+{
+    enum err err = ERR_OK;
+    struct slice secret;
+
+    while (err == ERR_OK && name_list_next(&list.names, &secret)) {
+        char name[DOCUMENT_NAME_MAX + 1];
+        struct slice encrypted;
+        struct bytes pem = {0};
+
+        (void)snprintf(name, sizeof name, DOCUMENT_SECRETS "%.*s", (int)secret.size, secret.data);
+        if (!list.has_changed && find_edit(change, slice_from_text(name)) == NULL)
+            continue;
+        encrypted = body_after(stored, change, slice_from_text(name));
+        err = encrypted.size == 0
+                  ? err_set(ERR_INVALID, "it does not exist; store it with millrace config put")
+                  : authority_decrypt(node, slice_from_text(name), encrypted, &pem);
+        if (err == ERR_OK)
+            err = list.check(options, bytes_slice(&pem));
+        if (err != ERR_OK)
+            err = err_wrap(ERR_INVALID, "%s cannot use %s", list.path, name);
+        site_key_wipe(&pem);
+    }
+    return err;
 }
 
 /* Get the effective settings after a change, which may be NULL. */
@@ -127,27 +186,30 @@ static bool apply(const struct node *node, const struct documents *stored,
                                  ret_options, &keys) == ERR_OK;
 }
 
-/* A CA that is unusable already does not hold up a change that leaves it and the list alone. */
-static enum err check_client_cas(const struct node *node, const struct documents *stored,
-                                 const struct documents_change *change)
+static enum err check_certificates(const struct node *node, const struct documents *stored,
+                                   const struct documents_change *change)
 {
     struct options *before = calloc(2, sizeof *before), *after;
-    enum err err = ERR_OK;
-    const char *at;
-    bool is_new;
+    struct secret_list clients = {"tls.client_ca", "", true, check_client_ca};
+    struct secret_list servers = {"tls.server_cert", "", true, check_server_cert};
+    enum err err;
 
     if (before == NULL)
         return err_set(ERR_NO_MEMORY, "no memory to check the settings");
     after = before + 1;
-    at = apply(node, stored, change, after) ? after->tls.client_ca : "";
-    is_new = !apply(node, stored, NULL, before) || strcmp(before->tls.client_ca, at) != 0;
-    for (; err == ERR_OK && *(at += strspn(at, ", ")) != '\0'; at += strcspn(at, ", ")) {
-        char name[DOCUMENT_NAME_MAX + 1];
-
-        (void)snprintf(name, sizeof name, DOCUMENT_SECRETS "%.*s", (int)strcspn(at, ", "), at);
-        if (is_new || find_edit(change, slice_from_text(name)) != NULL)
-            err = check_client_ca(node, name, body_after(stored, change, slice_from_text(name)));
+    if (apply(node, stored, change, after)) {
+        clients.names = after->tls.client_ca;
+        servers.names = after->tls.server_cert;
     }
+    if (apply(node, stored, NULL, before)) {
+        clients.has_changed = strcmp(before->tls.client_ca, clients.names) != 0;
+        servers.has_changed = strcmp(before->tls.server_cert, servers.names) != 0 ||
+                              strcmp(before->tls.names, after->tls.names) != 0 ||
+                              strcmp(before->tls.browser_names, after->tls.browser_names) != 0;
+    }
+    err = check_secrets(node, stored, change, after, clients);
+    if (err == ERR_OK)
+        err = check_secrets(node, stored, change, after, servers);
     free(before);
     return err;
 }
@@ -168,7 +230,7 @@ enum err config_guard_check(const struct node *node, const struct documents *sto
     for (uint32_t i = 0; i < change->count && err == ERR_OK; i++)
         if (change->edits[i].drop && slice_starts_with(change->edits[i].name, DOCUMENT_SECRETS))
             err = check_drop(stored, change, change->edits[i].name);
-    return err == ERR_OK && node->options.tls.managed ? check_client_cas(node, stored, change)
+    return err == ERR_OK && node->options.tls.managed ? check_certificates(node, stored, change)
                                                       : err;
 }
 

@@ -14,7 +14,8 @@
 struct node;
 
 /** Refuse a change that weakens access or TLS, that drops a secret which the documents still use
- * after it, or that gives tls.client_ca an unusable secret. ERR_INVALID, ERR_NO_MEMORY. */
+ * after it, or that gives tls.client_ca or tls.server_cert an unusable secret. ERR_INVALID,
+ * ERR_NO_MEMORY. */
 MUST_CHECK enum err config_guard_check(const struct node *node, const struct documents *stored,
                                        const struct documents_change *change);
 

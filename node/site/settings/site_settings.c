@@ -397,6 +397,7 @@ bool site_settings_reload(struct node *node, const struct options *options)
     if (err == ERR_OK)
         node->options.rules = options->rules;
     memcpy(node->options.mqtt.rules, options->mqtt.rules, sizeof options->mqtt.rules);
+    memcpy(node->options.tls.ignored, options->tls.ignored, sizeof options->tls.ignored);
     node->options.log_level = options->log_level;
     if (publish(keeper) != ERR_OK)
         log_error("the previous mqtt.rules stay in force: %s", err_detail());
@@ -477,6 +478,15 @@ static void tick(struct part *part, uint64_t now_ms)
         documents_changed(&keeper->service);
 }
 
+/* The first client must already get the certificate that the stored settings ask for. */
+static void configure_authority(struct node *node)
+{
+    struct live_settings *snapshot = live_settings_take(node);
+
+    authority_configure(node, &snapshot->options);
+    live_settings_unref(snapshot);
+}
+
 enum err site_settings_open(struct node *node)
 {
     static const struct part_ops ops = {.tick = tick, .reconfigure = reconfigure};
@@ -499,6 +509,7 @@ enum err site_settings_open(struct node *node)
     if (err != ERR_OK)
         return err;
     warn_ignored(node);
+    configure_authority(node);
     if (load_rules(keeper) != ERR_OK) /* Storing rows matters more. */
         log_error("rules: this node has none until the error is corrected and it is reloaded: %s",
                   err_detail());
