@@ -106,7 +106,8 @@ target_link_libraries(remote PUBLIC millrace_core)
 
 # Their configuration, positions, verification and sender.
 add_folders(uplink_core uplink uplink/send)
-target_link_libraries(uplink_core PUBLIC remote millrace_core uplink_document yaml_files)
+target_link_libraries(uplink_core
+    PUBLIC remote millrace_core uplink_document monitoring_document yaml_files)
 
 # ---- The command line program -------------------------------------------------------------------
 

@@ -12,6 +12,7 @@ add_folders(node_core
     rollups/state rollups/compute
     rules/template rules/evaluate rules/notify rules/schedule
     site/settings site/config site/invitations
+    site/tokens site/fleet
     api/http api/status api/ports
     .)
 target_compile_definitions(node_core PUBLIC MILLRACE_VERSION_TEXT="${PROJECT_VERSION}")

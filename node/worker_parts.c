@@ -10,7 +10,9 @@
 #include "node/rules/schedule/ruler.h"
 #include "node/site/authority/authority.h"
 #include "node/site/config/config_service.h"
+#include "node/site/fleet/fleet_service.h"
 #include "node/site/invitations/invitations.h"
+#include "node/site/tokens/token_watch.h"
 #include "node/worker_turn.h"
 #include "node/write/ingest/ingest.h"
 #include "node/write/mqtt/mqtt_session.h"
@@ -24,7 +26,7 @@ static enum err (*const openers[])(struct worker *worker) = {
     authority_open_part,   query_open,           database_list_open,  schema_lookup_open,
     query_task_open,       ingest_open,          rollup_runner_open,  ruler_open,
     mqtt_session_open_all, mqtt_subscriber_open, config_service_open, invitations_open,
-    PORT_TABLE(PORT_ROW)};
+    token_watch_open,      fleet_service_open,   PORT_TABLE(PORT_ROW)};
 
 enum err worker_open_parts(struct worker *worker)
 {

@@ -9,6 +9,7 @@
 #include "client/uplink/send/uplink_site.h"
 #include "client/uplink/target/http/target_http.h"
 #include "client/uplink/target/target_site.h"
+#include "client/uplink/uplink_report.h"
 #include "storage/base/backoff.h"
 #include "storage/base/dead_letter_key.h"
 #include "storage/base/log_line.h"
@@ -33,6 +34,8 @@ enum {
     REPEAT_LOG_MS = 600000,  /* A lasting error is logged this often. */
     AUDIT_RETRY_MS = 5000,   /* After a failed verification. It doubles up to the next one. */
     AUDIT_RETRY_MAX_MS = 3600000,
+    /* After a claim, the site's status needs a moment to show that the uplink works again. */
+    FIRST_REPORT_MS = 2000,
 };
 
 /* Something that fails for a while, and is logged when that begins, changes and ends. */
@@ -64,7 +67,8 @@ struct gateway_uplink {
     struct uplink_audit *audit;   /* Owned; NULL if none is running. */
     uint64_t audit_ns, audit_pause_ms;
     struct trouble site_trouble, target_trouble;
-    uint64_t tick_ns, policy_ns;
+    struct uplink_report report;
+    uint64_t tick_ns, policy_ns, report_ns;
     uint64_t failing_ns;            /* Since when the target has failed under this lease, or 0. */
     uint64_t claimed_page;          /* The last page before this claim. */
     bool has_succeeded;             /* The target has worked under this lease. */
@@ -351,6 +355,26 @@ static void watch_target(struct gateway_uplink *uplink, const struct uplink_stat
     uplink->offered = false;
 }
 
+static void report_to_center(struct gateway_uplink *uplink, bool can_read_site)
+{
+    struct bytes report = {0};
+    json_t *status = NULL;
+    char *text = NULL;
+
+    if (clk_now_ns() < uplink->report_ns || !target_site_takes_reports(uplink->target))
+        return;
+    if (can_read_site && millrace_status(uplink->site.m, 0, &text) == MILLRACE_OK)
+        status = json_loads(text, 0, NULL);
+    if (uplink_report_next(&uplink->report, uplink->config, uplink->site.storage.text, status,
+                           clk_now_ns() / MS(1), &report) &&
+        !report.failed)
+        target_site_report(uplink->target, bytes_text(&report));
+    uplink->report_ns = clk_now_ns() + MS(UPLINK_REPORT_POLL_MS);
+    bytes_fini(&report);
+    json_decref(status);
+    free(text);
+}
+
 static void tick(struct gateway_uplink *uplink)
 {
     struct uplink_status status;
@@ -362,6 +386,7 @@ static void tick(struct gateway_uplink *uplink)
     watch_target(uplink, &status);
     tend_audit(uplink, &status);
     publish(uplink, &status);
+    report_to_center(uplink, status.site_error.code != ERR_TIMEOUT);
 }
 
 static enum err send_while_claimed(struct gateway_uplink *uplink)
@@ -371,6 +396,8 @@ static enum err send_while_claimed(struct gateway_uplink *uplink)
     enum err err = uplink_sender_claim(uplink->sender);
 
     uplink->claimed_page = target->settled;
+    uplink->report_ns = clk_now_ns() + MS(FIRST_REPORT_MS);
+    uplink_report_reset(&uplink->report);
     while (err == ERR_OK && may_send(uplink)) {
         err = uplink_sender_step(uplink->sender, &wake_ns);
         if (err == ERR_OK && wake_ns != 0)

@@ -1,5 +1,7 @@
 #include "client/lib/client_access.h"
 
+#include <string.h>
+
 #include "client/common/net/token.h"
 #include "client/common/protocol/level.h"
 #include "client/lib/call.h"
@@ -32,6 +34,10 @@ enum millrace_code client_access(struct millrace *m, const struct access_order *
 
     access_put_order(order, &bytes);
     err = io_call_with(m->io, &call, &bytes, "an order");
+    /* An older leader rejects the frame as malformed. */
+    if (err == ERR_INVALID && (order->lifetime_s != 0 || order->op == ACCESS_DATES) &&
+        strstr(err_detail(), "ACCESS frame") != NULL)
+        err = err_set(ERR_VERSION, ACCESS_DATES_RULE);
     return err == ERR_OK ? MILLRACE_OK : client_fail(m, err);
 }
 
@@ -114,10 +120,11 @@ enum millrace_code client_access_find(struct millrace *m, const struct slice *na
     return code;
 }
 
-enum millrace_code client_access_token(struct millrace *m, const char *name,
+enum millrace_code client_access_token(struct millrace *m, const char *name, uint32_t lifetime_s,
                                        char ret_token[CLIENT_ACCESS_TOKEN])
 {
-    struct access_order order = {.op = ACCESS_ADD_TOKEN, .name = {name, strlen(name)}};
+    struct access_order order = {
+        .op = ACCESS_ADD_TOKEN, .name = {name, strlen(name)}, .lifetime_s = lifetime_s};
     uint8_t hash[TOKEN_HASH_SIZE];
     struct bytes answer = {0};
     enum err err = token_make(ret_token);

@@ -118,9 +118,9 @@
     X(METRIC_SOURCES_RENAMED, gauge, "millrace_uplink_sources_renamed",                            \
       "Uplinks of other sites with a field that is stored under another name")                     \
     X(METRIC_FLEET_SITES, gauge, "millrace_fleet_sites",                                           \
-      "Uplinks of other sites that may send to this one; only on the meta leader")                 \
+      "Uplinks of other sites that send to this one, or that it refuses")                          \
     X(METRIC_FLEET_SILENT, gauge, "millrace_fleet_sites_silent",                                   \
-      "Those that have had no contact for longer than their patience")                             \
+      "Only on the meta leader: those that have had no contact for longer than their patience")    \
     X(METRIC_ROLLUP_ROUNDS, counter, "millrace_rollup_rounds_total",                               \
       "Rounds of continuous queries that this node completed")                                     \
     X(METRIC_ROLLUP_FAILURES, counter, "millrace_rollup_failures_total",                           \

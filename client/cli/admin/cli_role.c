@@ -11,6 +11,7 @@
 #include "client/cli/common/cli.h"
 #include "client/cli/output/cli_print.h"
 #include "client/lib/client_access.h"
+#include "storage/base/clk.h"
 
 static const char usage[] =
     "millrace role set NAME ROLE[,ROLE] [options]      create a client or replace its permissions\n"
@@ -27,6 +28,7 @@ static const char usage[] =
     "  --connections N         set, enroll: maximum number of open connections\n"
     "  --existing skip|replace enroll: leave out the clients that have a token, or revoke and\n"
     "                          replace their tokens (default: fail, and change nothing)\n"
+    "  --expires DURATION      enroll: refuse the tokens after this time, such as 90d\n"
     "  --json                  list: print a JSON object\n"
     "\n"
     "Each node enforces the limits separately. A limit that is 0 or omitted means no limit.\n"
@@ -53,6 +55,7 @@ struct arguments {
     const char *tag;
     uint64_t limits[ACCESS_LIMITS];
     enum cli_enroll_existing existing;
+    int64_t lifetime_ns;
     bool json;
 };
 
@@ -322,6 +325,8 @@ static int run_words(const struct arguments *arguments, int count, char **words)
         return cli_usage("role", "--db and limits apply only to set and enroll");
     if (order.op != ACCESS_ENROLL && cli_option_given("existing "))
         return cli_usage("role", "--existing applies only to enroll");
+    if (order.op != ACCESS_ENROLL && arguments->lifetime_ns != 0)
+        return cli_usage("role", "--expires applies only to enroll and to millrace token add");
     if (order.op == ACCESS_ENROLL && arguments->json)
         return cli_usage("role", "--json applies only to list; enroll prints CSV");
     if (arguments->tag != NULL) {
@@ -333,6 +338,7 @@ static int run_words(const struct arguments *arguments, int count, char **words)
         if (!access_split_tag(order.tag, &tag))
             return cli_usage("role", "invalid --tag \"%s\": " ACCESS_TAG_RULE, arguments->tag);
     }
+    order.lifetime_s = (uint32_t)(arguments->lifetime_ns / NS_PER_S);
     memcpy(order.limits, arguments->limits, sizeof order.limits);
     return run(arguments, &order, count > 1 ? words[1] : "");
 }
@@ -375,6 +381,7 @@ int cli_role(int argc, char **argv)
         {"series-per-minute", .parse = parse_limit, .ctx = &arguments.limits[ACCESS_SERIES]},
         {"connections", .parse = parse_limit, .ctx = &arguments.limits[ACCESS_CONNECTIONS]},
         {"existing", .parse = parse_existing, .ctx = &arguments.existing},
+        CLI_EXPIRES_OPTION(&arguments.lifetime_ns),
         {"json", .flag = &arguments.json},
         {0},
     };

@@ -5,13 +5,19 @@
 
 #include "client/cli/admin/cli_admin.h"
 #include "client/cli/admin/cli_site_socket.h"
+#include "client/cli/admin/cli_token_list.h"
 #include "client/cli/common/cli.h"
 #include "client/lib/client_access.h"
+#include "storage/base/clk.h"
 
 static const char usage[] =
     "millrace token add NAME                create and print a new token for the client\n"
     "millrace token drop NAME               revoke the client's token (the older one of two)\n"
+    "millrace token list [NAME] [--json]    list the creation, last use and expiry of tokens\n"
     "\n"
+    "  --expires DURATION      add: refuse the token after this time, such as 90d (default: "
+    "never)\n"
+    "  --json                  list: print a JSON object\n"
     "  --role ROLE[,...]       add: first create the client with these roles, if it is "
     "missing\n" CLI_SITE_HELP "\n"
     "A client can have two tokens. To rotate a token, add a new one, deploy it, and drop the old\n"
@@ -19,10 +25,16 @@ static const char usage[] =
     "restricts. A token is printed only once; the site stores only its hash.\n"
     "To give many devices a token each, use millrace role enroll.\n"
     "\n"
+    "For list, NAME may have wildcards. A first use is listed within seconds. Later ones lag by "
+    "an\n"
+    "hour, and by up to a day in a site with many thousands of clients. An open connection counts\n"
+    "as a use. An expired token remains until you drop it.\n"
+    "\n"
     "Examples\n"
     "  millrace role set telegraf writer --db plant\n"
     "  millrace token add telegraf\n"
-    "  millrace token add meter-7 --role writer\n"
+    "  millrace token add meter-7 --role writer --expires 90d\n"
+    "  millrace token list 'meter-*'\n"
     "\n" CLI_EXIT_HELP;
 
 static void note_roles(void *ctx, const struct access_info *client)
@@ -51,7 +63,7 @@ static int create_client(struct millrace *m, struct slice name, uint8_t roles)
 }
 
 static int add_or_drop(const struct millrace_options *connect, const char *name, bool adds,
-                       uint8_t roles)
+                       uint8_t roles, uint32_t lifetime_s)
 {
     const struct access_order drop = {.op = ACCESS_DROP_TOKEN, .name = {name, strlen(name)}};
     char token[CLIENT_ACCESS_TOKEN];
@@ -66,7 +78,7 @@ static int add_or_drop(const struct millrace_options *connect, const char *name,
         millrace_close(m);
         return code;
     }
-    got = adds ? client_access_token(m, name, token) : client_access(m, &drop, &answer);
+    got = adds ? client_access_token(m, name, lifetime_s, token) : client_access(m, &drop, &answer);
     if (got != MILLRACE_OK)
         code = cli_failed("token", m, got);
     else if (adds)
@@ -76,16 +88,31 @@ static int add_or_drop(const struct millrace_options *connect, const char *name,
     return code;
 }
 
+static int list(const struct millrace_options *connect, const char *pattern, bool as_json)
+{
+    struct millrace *m;
+    int code = cli_site_socket_open("token", connect, &m);
+
+    if (code != CLI_OK)
+        return code;
+    code = cli_token_list(m, pattern, as_json);
+    millrace_close(m);
+    return code;
+}
+
 int cli_token(int argc, char **argv)
 {
     struct millrace_options connect = {.timeout_ms = 10000};
     const char *role = NULL;
     uint8_t roles;
-    bool adds;
+    int64_t lifetime_ns = 0;
+    bool adds, lists, as_json = false;
     const struct cli_option options[] = {
         CLI_SITE_OPTIONS(&connect, "a token has the permissions of its client; restrict them with "
                                    "millrace role set NAME ROLE --db DB"),
         {"role", .text = &role},
+        CLI_EXPIRES_OPTION(&lifetime_ns),
+        {"json", .flag = &as_json},
         {0},
     };
     int code = cli_option_parse("token", usage, options, &argc, &argv);
@@ -93,10 +120,17 @@ int cli_token(int argc, char **argv)
     if (code != CLI_OK)
         return code;
     adds = argc > 0 && strcmp(argv[0], "add") == 0;
-    if (argc != 2 || (!adds && strcmp(argv[0], "drop") != 0))
-        return cli_usage("token", "expected add NAME or drop NAME");
+    lists = argc > 0 && strcmp(argv[0], "list") == 0;
+    if (lists ? argc > 2 : argc != 2 || (!adds && strcmp(argv[0], "drop") != 0))
+        return cli_usage("token", "expected add NAME or drop NAME, or list [NAME]");
     roles = role != NULL ? cli_role_parse(role) : 0;
     if (role != NULL && (!adds || roles == 0))
         return cli_usage("token", "--role is for add, and expects roles such as reader,writer");
-    return add_or_drop(&connect, argv[1], adds, roles);
+    if (lifetime_ns != 0 && !adds)
+        return cli_usage("token", "--expires applies only to add");
+    if (as_json && !lists)
+        return cli_usage("token", "--json applies only to list");
+    if (lists)
+        return list(&connect, argc == 2 ? argv[1] : NULL, as_json);
+    return add_or_drop(&connect, argv[1], adds, roles, (uint32_t)(lifetime_ns / NS_PER_S));
 }

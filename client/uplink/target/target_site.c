@@ -9,6 +9,7 @@
 #include "client/common/protocol/registry_wire.h"
 #include "client/lib/result.h"
 #include "client/uplink/target/remote_internal.h"
+#include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/block/tombstone.h"
 
@@ -428,6 +429,23 @@ static enum err site_query(struct target *target, const struct query *query,
                            struct millrace_result *result)
 {
     return site_queries(target, query, 1, result);
+}
+
+/* ---- Reports ------------------------------------------------------------------------------- */
+
+bool target_site_takes_reports(struct target *target)
+{
+    return target->state.is_site && target->state.claimed && remote_of(target)->token != 0 &&
+           remote_of(target)->level >= LEVEL_FLEET;
+}
+
+void target_site_report(struct target *target, struct slice report)
+{
+    enum { UNAWAITED = 3 }; /* The connection ignores an error for this request number. */
+
+    CHECK(target_site_takes_reports(target));
+    remote_connection_send(remote_of(target)->conn, FRAME_SITE_REPORT, UNAWAITED, report.data,
+                           report.size);
 }
 
 /* ---- Creating and freeing ------------------------------------------------------------------- */

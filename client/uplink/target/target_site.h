@@ -14,4 +14,9 @@
 MUST_CHECK enum err target_site_new(const struct target_options *options,
                                     struct target **ret_target);
 
+/** Whether the target is a claimed site whose node takes reports (fleet_wire.h). */
+bool target_site_takes_reports(struct target *target);
+/** Queue a report for such a target. It has no response, so it cannot fail or delay any rows. */
+void target_site_report(struct target *target, struct slice report);
+
 #endif

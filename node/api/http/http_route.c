@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/api/http/http_dashboards.h"
+#include "node/api/http/http_fleet.h"
 #include "node/api/http/http_internal.h"
 #include "node/api/http/http_otlp.h"
 #include "node/api/http/http_promql.h"
@@ -170,6 +171,7 @@ static const struct http_route data_routes[] = {
     {"/page/status", METHOD(GET) | METHOD(HEAD), NULL, NULL, status, ACCESS_READER},
     {"/page/dashboards", METHOD(GET) | METHOD(POST), http_dashboards_begin, http_dashboards_body,
      http_dashboards_end, ACCESS_READER},
+    {"/page/fleet", METHOD(GET), NULL, NULL, http_fleet_end, ACCESS_ADMIN},
     {NULL, 0, NULL, NULL, NULL, 0},
 };
 

@@ -251,17 +251,19 @@ static void set_gauge(enum metric metric, uint32_t *published, uint32_t value)
 void meta_registry_tick(struct meta *meta, uint64_t now_ms)
 {
     static uint64_t published_ms;
-    static uint32_t published_refused, published_renamed;
+    static uint32_t published_refused, published_renamed, published_sites;
     const struct registry *registry = &meta->state.registry;
-    uint32_t refused = 0, renamed = 0;
+    uint32_t refused = 0, renamed = 0, sites = 0;
 
     if (now_ms - published_ms < PUBLISH_EVERY_MS)
         return;
     for (uint32_t i = 0; i < registry->count; i++) {
         refused += registry_wire_is_conflict(registry->entries[i].source.state);
+        sites += registry->entries[i].source.state != REGISTRY_SUPERSEDED;
         renamed += has_renamed_field(meta, &registry->entries[i].source);
     }
     published_ms = now_ms;
     set_gauge(METRIC_SOURCES_REFUSED, &published_refused, refused);
     set_gauge(METRIC_SOURCES_RENAMED, &published_renamed, renamed);
+    set_gauge(METRIC_FLEET_SITES, &published_sites, sites);
 }

@@ -22,6 +22,7 @@
 
 /* Documents that change by themselves, and that a node does not need before it has a quorum. */
 #define META_SERVICE_LEDGER DOCUMENT_SITE "problems"
+#define META_SERVICE_FLEET  DOCUMENT_SITE "fleet"
 #define META_SERVICE_QUEUES DOCUMENT_SITE "webhook-" /* A prefix. */
 
 struct meta_service {

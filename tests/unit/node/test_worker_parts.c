@@ -12,7 +12,9 @@
 #include "node/rules/schedule/ruler.h"
 #include "node/site/authority/authority.h"
 #include "node/site/config/config_service.h"
+#include "node/site/fleet/fleet_service.h"
 #include "node/site/invitations/invitations.h"
+#include "node/site/tokens/token_watch.h"
 #include "node/worker_turn.h"
 #include "node/write/ingest/ingest.h"
 #include "node/write/mqtt/mqtt_session.h"
@@ -48,6 +50,8 @@ FAKE(mqtt_session_open_all)
 FAKE(mqtt_subscriber_open)
 FAKE(config_service_open)
 FAKE(invitations_open)
+FAKE(token_watch_open)
+FAKE(fleet_service_open)
 PORT_TABLE(FAKE)
 
 #define NAME(open) #open " "
