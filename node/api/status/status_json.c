@@ -511,6 +511,7 @@ static void put_status(struct worker *worker, const struct message_topology *old
                               status_text_json(name[0] != '\0' ? name : node->options.cluster.id));
     (void)json_object_set_new(root, "quotas", status_quotas_json(node, with_messages));
     (void)json_object_set_new(root, "backups", status_backups_json(with_messages));
+    (void)json_object_set_new(root, "is_center", json_boolean(metric_sum(METRIC_FLEET_SITES) > 0));
     add_tasks(worker, key, root);
     /* A status without the list would pass for that of a healthy site. */
     if (json_object_set_new(root, "problems", status_problems_json(worker, key, root)) != 0)

@@ -5,7 +5,7 @@
 
 const POLL_MS = 2000, POLL_TIMEOUT_MS = 5000, POLLS_PER_QUERY = 5, REFUSED_POLL_MS = 10000;
 const VIEWS = {explore: exploreView, dashboards: dashboardsView, dashboard: dashboardView, devices: devicesView,
-  alerts: alertsView, health: {open() {}}};
+  alerts: alertsView, fleet: fleetView, health: {open() {}}};
 // The parts of the health view that come from the status, and those that need a query of their own. Each may return
 // lines for the top of that view.
 const STATUS_PARTS = [showNodes, showShards, showMoves, showTotals, showMqtt, showUplinks, showRollups, problemsOf];
@@ -53,6 +53,7 @@ function showStatus(status) {
   document.title = `${status.site_name} · node ${status.server} · Millrace`;
   put('who', `site ${status.site_name} · node ${status.server} · ${status.version}`);
   showState(status.state, status.ready_detail);
+  $('show-fleet').hidden = !status.is_center;
   for (const part of STATUS_PARTS) {
     // The status of a later release may have another form, which must not keep a display from reloading.
     try {
@@ -91,7 +92,7 @@ async function poll() {
   setTimeout(requestAnimationFrame, pause, poll);
 }
 
-for (const name of ['dashboards', 'devices', 'alerts', 'health'])
+for (const name of ['dashboards', 'devices', 'alerts', 'fleet', 'health'])
   $('show-' + name).onclick = () => location.hash = name;
 $('show-explore').onclick = () => location.hash = shown?.state.q ? addressOf(shown.state) : '';
 $('zone').onchange = () => {
