@@ -26,6 +26,7 @@
 #include "node/worker/memory.h"
 #include "node/worker/names_budget.h"
 #include "replication/log/log_pace.h"
+#include "storage/base/metric.h"
 #include "storage/text/encoding.h"
 #include "storage/text/number_text.h"
 
