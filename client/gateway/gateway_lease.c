@@ -273,10 +273,10 @@ static uint64_t note_response(struct gateway_leases *leases, const struct lease_
 /* The old client stays if no configured node responds, since it may know other nodes. */
 static void open_client(struct gateway_leases *leases)
 {
-    struct millrace_options options = {.nodes = leases->site->nodes, .timeout_ms = CONNECT_MS};
+    struct millrace_options options = {.timeout_ms = CONNECT_MS};
     struct millrace *client = NULL;
 
-    if (millrace_open_as(&options, &leases->site->login, &client) == MILLRACE_OK) {
+    if (local_site_open(leases->site, &options, &client) == ERR_OK) {
         (void)millrace_close(leases->client);
         leases->client = client;
         leases->server = 0;

@@ -60,12 +60,11 @@ void gateway_opcua_status_write(struct gateway_feed *feed,
 static enum err query_rows(const struct local_site *site, const struct opcua_server *server,
                            struct millrace_query query, struct millrace_result **ret_result)
 {
-    struct millrace_options options = {
-        .nodes = site->nodes, .database = server->database, .timeout_ms = TIMEOUT_MS};
+    struct millrace_options options = {.database = server->database, .timeout_ms = TIMEOUT_MS};
     struct millrace_condition where = {.tag = "server", .value = server->name};
     struct millrace *client = NULL;
     struct err_note outcome;
-    enum err err = (enum err)millrace_open_as(&options, &site->login, &client);
+    enum err err = local_site_open(site, &options, &client);
 
     *ret_result = NULL;
     query.where = &where;

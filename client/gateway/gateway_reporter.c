@@ -59,7 +59,7 @@ static void add_problem(void *ctx, const struct gateway_problem *problem)
 static enum err exchange(struct gateway_reporter *reporter, struct gateway_report *report,
                          const struct bytes *records, struct bytes *plan)
 {
-    struct millrace_options options = {.nodes = reporter->site->nodes, .timeout_ms = REQUEST_MS};
+    struct millrace_options options = {.timeout_ms = REQUEST_MS};
     struct fallback fallback = {.report = report};
     struct bytes payload = {0};
     enum err err = ERR_OK;
@@ -70,7 +70,7 @@ static enum err exchange(struct gateway_reporter *reporter, struct gateway_repor
     if (report->bytes.failed || records->failed || payload.failed)
         err = err_set(ERR_NO_MEMORY, "no memory for a report");
     if (err == ERR_OK && reporter->client == NULL)
-        err = (enum err)millrace_open_as(&options, &reporter->site->login, &reporter->client);
+        err = local_site_open(reporter->site, &options, &reporter->client);
     if (err == ERR_OK)
         err = client_config_report(reporter->client, CONFIG_FLOWS, bytes_text(&payload), plan);
     bytes_fini(&payload);

@@ -9,6 +9,7 @@
 #include "client/gateway/gateway_uplink.h"
 #include "client/gateway/gateway_uplinks.h"
 #include "client/lib/client_config.h"
+#include "client/uplink/target/center_directory.h"
 #include "client/uplink/uplink_stored.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
@@ -29,6 +30,7 @@ struct gateway_stored {
 
     pthread_mutex_t mutex;           /* Guards the members of this paragraph. */
     struct bytes unusable;           /* Owned: a record for each document that cannot run. */
+    struct bytes unsaved;            /* Owned: one for each center that the site fails to save. */
     struct gateway_uplinks *running; /* Owned; may be NULL. Only the thread changes it. */
 
     /* For the thread alone. `running` borrows the configurations. */
@@ -37,6 +39,7 @@ struct gateway_stored {
     struct uplink_configs configs;
     struct uplink_config all[UPLINKS_MAX];
     struct yaml_config *memory[UPLINKS_MAX]; /* Owned: that of each configuration. */
+    uint64_t saved_ms; /* When the site last had all that the uplinks have learned. */
 };
 
 /* ---- The set of uplinks -------------------------------------------------------------------- */
@@ -63,6 +66,7 @@ static void stop_set(struct gateway_stored *stored)
     stored->configs.count = 0;
     pthread_mutex_lock(&stored->mutex);
     bytes_fini(&stored->unusable);
+    bytes_fini(&stored->unsaved);
     pthread_mutex_unlock(&stored->mutex);
 }
 
@@ -143,9 +147,59 @@ static enum err start_set(struct gateway_stored *stored, const struct documents 
     return err;
 }
 
+/* ---- The members and CAs of centers -------------------------------------------------------- */
+
+static void put_unsaved(const struct gateway_stored *stored, const char *name,
+                        enum center_unsaved unsaved, struct bytes *records)
+{
+    bool is_ca = unsaved == CENTER_UNSAVED_CA;
+    struct flow flow;
+    char *text = is_ca ? flow.cause : flow.warning;
+
+    flow_init(&flow, FLOW_GATEWAY, "", stored->host->name);
+    (void)snprintf(flow.part, sizeof flow.part, "center of uplink=%.100s", name);
+    flow.state = is_ca ? FLOW_FAILING : FLOW_IDLE;
+    flow_set_text(text, "uplink=%s cannot save its center's %s, and would forget that: %s", name,
+                  is_ca ? "new CA" : "present members", err_detail());
+    flow_set_text(flow.remedy, "upgrade all nodes of this site, or correct that error");
+    log_every(REPEAT_LOG_MS, LOG_WARN, "%s", text);
+    gateway_flows_put_record(&flow, records);
+}
+
+static void save_centers(struct gateway_stored *stored, const struct documents *listing)
+{
+    struct bytes records = {0}, text = {0};
+    bool has_failed = false;
+
+    for (uint32_t i = 0; i < stored->configs.count; i++) {
+        const struct target_options *target = &stored->all[i].target;
+        enum center_unsaved unsaved;
+
+        if (target->directory == NULL)
+            continue;
+        uplink_stored_restore(&stored->all[i], listing);
+        bytes_clear(&text);
+        unsaved = center_directory_unsaved(target->directory, &text);
+        if (unsaved == CENTER_SAVED ||
+            client_config_center(stored->client, target->name, &text) == ERR_OK)
+            continue;
+        has_failed = true;
+        if (clk_coarse_ms() - stored->saved_ms > QUIET_MS)
+            put_unsaved(stored, target->name, unsaved, &records);
+    }
+    if (!has_failed)
+        stored->saved_ms = clk_coarse_ms();
+    bytes_fini(&text);
+    pthread_mutex_lock(&stored->mutex);
+    bytes_fini(&stored->unsaved);
+    stored->unsaved = records;
+    pthread_mutex_unlock(&stored->mutex);
+}
+
 /* ---- Polling ------------------------------------------------------------------------------- */
 
-/* The contents count too, since a site that was restored or reinstalled reuses versions. */
+/* The contents count too, since a site that was restored or reinstalled reuses versions. What
+ * an uplink has learned does not count, so that it keeps running. */
 static uint64_t digest_of(const struct documents *listing)
 {
     uint64_t digest = 0;
@@ -154,7 +208,8 @@ static uint64_t digest_of(const struct documents *listing)
         uint64_t words[] = {digest, at->version, key_hash(at->name, strlen(at->name)),
                             key_hash(at->body->bytes, at->body->size)};
 
-        digest = key_hash(words, sizeof words) | 1;
+        if (!text_starts_with(at->name, CONFIG_CENTERS))
+            digest = key_hash(words, sizeof words) | 1;
     }
     return digest;
 }
@@ -178,16 +233,17 @@ static enum err follow(struct gateway_stored *stored, const struct documents *li
 
 static enum err poll_site(struct gateway_stored *stored)
 {
-    struct millrace_options options = {.nodes = stored->site->nodes, .timeout_ms = REQUEST_MS};
+    struct millrace_options options = {.timeout_ms = REQUEST_MS};
     struct config_listing listing;
     enum err err = ERR_OK;
 
     if (stored->client == NULL)
-        err = (enum err)millrace_open_as(&options, &stored->site->login, &stored->client);
+        err = local_site_open(stored->site, &options, &stored->client);
     if (err == ERR_OK)
         err = client_config_uplinks(stored->client, &listing);
     if (err != ERR_OK)
         return err;
+    save_centers(stored, &listing.documents);
     err = follow(stored, &listing.documents);
     config_wire_erase_listing(&listing);
     return err;
@@ -279,6 +335,8 @@ static void give_flows(void *arg, flow_fn take, void *ctx)
     pthread_mutex_lock(&stored->mutex);
     if (!stored->unusable.failed)
         gateway_flows_each(bytes_text(&stored->unusable), 0, take, ctx);
+    if (!stored->unsaved.failed)
+        gateway_flows_each(bytes_text(&stored->unsaved), 0, take, ctx);
     gateway_uplinks_flows(stored->own, take, ctx);
     gateway_uplinks_flows(stored->running, take, ctx);
     pthread_mutex_unlock(&stored->mutex);

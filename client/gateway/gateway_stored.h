@@ -7,6 +7,8 @@
  *
  * FAILURES  While the site does not respond, the last set keeps running. A document that cannot be
  *           used is a problem, but does not keep the others from running.
+ * CENTERS   The same poll brings what the site has saved of each center's members and CA, and saves
+ *           what this gateway has learned (client/uplink/target/center_directory.h).
  * NAMES     An uplink of the file takes precedence over a stored one of the same name, and reports
  *           the clash as its error.
  * Thread    See gateway_source.h.

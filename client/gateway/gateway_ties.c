@@ -63,13 +63,13 @@ static enum err read_series(void *ctx, const struct query *query,
                             const struct columns **ret_columns)
 {
     struct gateway_ties *ties = ctx;
-    struct millrace_options options = {.nodes = ties->site->nodes, .timeout_ms = TIMEOUT_MS};
+    struct millrace_options options = {.timeout_ms = TIMEOUT_MS};
     enum err err = ERR_OK;
 
     if (clk_coarse_ms() < ties->resume_ms)
         return ERR_UNAVAILABLE;
     if (ties->client == NULL)
-        err = (enum err)millrace_open_as(&options, &ties->site->login, &ties->client);
+        err = local_site_open(ties->site, &options, &ties->client);
     if (err == ERR_OK)
         err = query_fetch(&(struct query_requester){.m = ties->client, .timeout_ms = TIMEOUT_MS},
                           query, &ties->result);

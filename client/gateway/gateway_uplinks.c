@@ -64,8 +64,7 @@ static enum err report(struct gateway_uplinks *uplinks, uint32_t at)
 {
     const struct entry *entry = &uplinks->entries[at];
     const struct gateway_uplink_state *state = &entry->reported;
-    struct millrace_options options = {.nodes = uplinks->site->nodes,
-                                       .timeout_ms = REPORT_TIMEOUT_MS};
+    struct millrace_options options = {.timeout_ms = REPORT_TIMEOUT_MS};
     struct mark_key key = {policy_storage_name(&state->storage), MARK_UPLINK,
                            slice_from_text(uplinks->configs->all[at].target.name)};
     struct mark_report report = {.sender = slice_from_text(uplinks->host),
@@ -79,7 +78,7 @@ static enum err report(struct gateway_uplinks *uplinks, uint32_t at)
     enum err err = ERR_OK;
 
     if (uplinks->client == NULL)
-        err = (enum err)millrace_open_as(&options, &uplinks->site->login, &uplinks->client);
+        err = local_site_open(uplinks->site, &options, &uplinks->client);
     return err == ERR_OK ? mark_call_report(uplinks->client, key, &report) : err;
 }
 

@@ -221,8 +221,7 @@ static enum err connect_client(struct destination *destination)
         return ERR_OK;
     if (site == NULL)
         return err_set(ERR_NO_MEMORY, "no memory to connect to the site");
-    options.nodes = site->nodes;
-    err = (enum err)millrace_open_as(&options, &site->login, &client);
+    err = local_site_open(site, &options, &client);
     free(site);
     if (err == ERR_OK) {
         (void)millrace_close(destination->client); /* No row is in flight. */

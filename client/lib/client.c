@@ -9,6 +9,7 @@
 #include "client/lib/client.h"
 #include "client/lib/client_policy.h"
 #include "client/lib/io_loop.h"
+#include "client/lib/known_site.h"
 #include "client/lib/login.h"
 #include "storage/base/clk.h"
 #include "storage/block/block.h"
@@ -76,6 +77,31 @@ static enum err parse_seeds(const char *nodes, struct io_options *options)
     if (err == ERR_OK && options->seed_count == 0)
         return err_set(ERR_INVALID, "no node given: expected HOST:PORT,...");
     return err;
+}
+
+static bool is_seed(const struct io_options *options, const struct session_address *address)
+{
+    for (uint32_t i = 0; i < options->seed_count; i++)
+        if (options->seeds[i].port == address->port &&
+            strcmp(options->seeds[i].host, address->host) == 0)
+            return true;
+    return false;
+}
+
+/* `nodes` may be NULL. */
+static void add_fallbacks(const char *nodes, struct io_options *options)
+{
+    for (const char *at = nodes; at && *at && options->fallback_count < IO_FALLBACKS_MAX;) {
+        size_t size = strcspn(at, ",");
+        struct session_address address;
+
+        if (session_address_parse(at, size, NATIVE_PORT, &address) == ERR_OK &&
+            !is_seed(options, &address)) {
+            options->seeds[options->seed_count++] = address;
+            options->fallback_count++;
+        }
+        at += size + (at[size] == ',');
+    }
 }
 
 static enum err check_options(const struct millrace_options *options)
@@ -148,6 +174,7 @@ static void free_client(struct millrace *m)
     }
     tls_free(m->tls);
     free(m->token);
+    free(m->known);
     rows_free(m->rows);
     names_free(m->names);
     for (size_t i = 0; i < m->earlier_count; i++)
@@ -160,11 +187,17 @@ static void free_client(struct millrace *m)
 }
 
 /* Find out where to connect, and how. */
-static enum err log_in(struct millrace *m, const struct login *login, struct io_options *io)
+static enum err log_in(struct millrace *m, struct login *login, struct io_options *io)
 {
     const char *nodes = login->values[LOGIN_NODE];
     enum err err = parse_seeds(nodes ? nodes : "127.0.0.1", io);
 
+    if (err == ERR_OK && !io_is_local(io)) {
+        add_fallbacks(login->fallback, io);
+        add_fallbacks(login->learned_nodes, io);
+        m->known = login->known;
+        login->known = NULL;
+    }
     if (err == ERR_OK)
         err = login_tls(login, &m->tls);
     io->tls = m->tls;
@@ -185,9 +218,8 @@ static enum err find_encoding(struct millrace *m)
     return err_set(ERR_INVALID, "MILLRACE_ENCODING is \"%s\": expected " ENCODING_NAMES, name);
 }
 
-static enum millrace_code start_client(const struct millrace_options *options,
-                                       const struct login *login, bool knows_denied,
-                                       struct millrace **ret)
+static enum millrace_code start_client(const struct millrace_options *options, struct login *login,
+                                       bool knows_denied, struct millrace **ret)
 {
     struct io_options io = {
         .knows_denied = knows_denied,
@@ -225,25 +257,48 @@ static enum millrace_code start_client(const struct millrace_options *options,
 }
 
 /* A connection string supplies the options that the caller has left at zero. */
-static enum millrace_code open_client(const struct millrace_options *given,
+static enum millrace_code use_login(const struct millrace_options *given, struct login *login,
+                                    bool knows_denied, struct millrace **ret)
+{
+    struct millrace_options options = *given;
+    enum millrace_code code;
+
+    if (!options.database)
+        options.database = login->url.texts[URL_DATABASE];
+    if (!options.bytes_max)
+        options.bytes_max = login->url.numbers[URL_BUFFER];
+    options.timeout_ms = or_default(options.timeout_ms, login->url.numbers[URL_TIMEOUT]);
+    options.linger_ms = or_default(options.linger_ms, login->url.numbers[URL_LINGER]);
+    code = start_client(&options, login, knows_denied, ret);
+    login_fini(login);
+    return code;
+}
+
+static enum millrace_code open_client(const struct millrace_options *options,
                                       const struct millrace_login *as, bool knows_denied,
                                       struct millrace **ret)
 {
-    struct millrace_options options = *given;
     struct login login;
-    enum millrace_code code = (enum millrace_code)login_init_at(&login, as, given->nodes);
+    enum millrace_code code = (enum millrace_code)login_init_at(&login, as, options->nodes);
 
-    if (code != MILLRACE_OK)
+    return code == MILLRACE_OK ? use_login(options, &login, knows_denied, ret) : code;
+}
+
+enum millrace_code client_open_known(const struct millrace_options *options,
+                                     const struct millrace_login *login, struct known_site *known,
+                                     const char *fallback, struct millrace **ret)
+{
+    struct login whole;
+    enum millrace_code code = (enum millrace_code)login_init_at(&whole, login, options->nodes);
+
+    if (code != MILLRACE_OK) {
+        free(known);
         return code;
-    if (!options.database)
-        options.database = login.url.texts[URL_DATABASE];
-    if (!options.bytes_max)
-        options.bytes_max = login.url.numbers[URL_BUFFER];
-    options.timeout_ms = or_default(options.timeout_ms, login.url.numbers[URL_TIMEOUT]);
-    options.linger_ms = or_default(options.linger_ms, login.url.numbers[URL_LINGER]);
-    code = start_client(&options, &login, knows_denied, ret);
-    login_fini(&login);
-    return code;
+    }
+    if (known)
+        login_use_known(&whole, known, true);
+    whole.fallback = fallback;
+    return use_login(options, &whole, true, ret);
 }
 
 enum millrace_code millrace_connect(const char *text, struct millrace **ret)

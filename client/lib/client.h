@@ -9,9 +9,12 @@
 #include "client/lib/rows.h"
 #include "client/millrace.h"
 
+struct known_site;
+
 struct millrace {
-    struct tls *tls; /* Owned; NULL: it is not spoken. */
-    char *token;     /* Owned; NULL: there is none. */
+    struct tls *tls;          /* Owned; NULL: it is not spoken. */
+    char *token;              /* Owned; NULL: there is none. */
+    struct known_site *known; /* Owned; NULL: it learns nothing about its site. */
     struct io *io;
     char *database;         /* Owned: the name that the program gave, which may have a policy. */
     struct names *names;    /* Of the policy that rows go to (client_policy.h). */
@@ -30,6 +33,12 @@ struct millrace {
     struct millrace **cursor;
     char error[ERR_DETAIL_MAX];
 };
+
+/** As millrace_open_as(), with the CA and the addresses of `known`, which is taken over, and with
+ * the address `fallback`. Either may be NULL. For the gateway; not in libmillrace. */
+enum millrace_code client_open_known(const struct millrace_options *options,
+                                     const struct millrace_login *login, struct known_site *known,
+                                     const char *fallback, struct millrace **ret);
 
 /** Keep this thread's error detail for millrace_last_error(). Returns the code. */
 enum millrace_code client_fail(struct millrace *m, enum err err);

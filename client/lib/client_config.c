@@ -49,13 +49,27 @@ enum err client_config_read(struct millrace *m, const char *prefix, bool with_hi
 
 enum err client_config_uplinks(struct millrace *m, struct config_listing *ret_listing)
 {
+    struct config_request request = {.op = CONFIG_UPLINKS,
+                                     .prefix = slice_from_text(CONFIG_CENTERS)};
     struct bytes response = {0};
-    enum err err = send_request(m, &(struct config_request){.op = CONFIG_UPLINKS}, &response);
+    enum err err = send_request(m, &request, &response);
 
     if (err == ERR_OK)
         err = config_wire_get_listing(bytes_text(&response), ret_listing);
     if (response.data != NULL)
         explicit_bzero(response.data, response.size);
+    bytes_fini(&response);
+    return err;
+}
+
+enum err client_config_center(struct millrace *m, const char *uplink, const struct bytes *directory)
+{
+    struct config_request request = {
+        .op = CONFIG_CENTER, .prefix = slice_from_text(uplink), .report = bytes_text(directory)};
+    struct bytes response = {0};
+    enum err err = directory->failed ? err_set(ERR_NO_MEMORY, "the members of a center")
+                                     : send_request(m, &request, &response);
+
     bytes_fini(&response);
     return err;
 }

@@ -18,9 +18,14 @@
 MUST_CHECK enum err client_config_read(struct millrace *m, const char *prefix, bool with_history,
                                        struct config_listing *ret_listing);
 
-/** For a gateway: get the stored uplinks and their tokens. On success, the caller frees the listing
+/** For a gateway: get the stored uplinks, their tokens and their centers. On success, the caller frees the listing
  * with config_wire_erase_listing(). */
 MUST_CHECK enum err client_config_uplinks(struct millrace *m, struct config_listing *ret_listing);
+
+/** For a gateway: save the directory of an uplink's center. ERR_INVALID: the leader's release is
+ * before 0.11.0. */
+MUST_CHECK enum err client_config_center(struct millrace *m, const char *uplink,
+                                         const struct bytes *directory);
 
 /** Find out whether a gateway is polling for stored uplinks. */
 MUST_CHECK enum err client_config_has_gateway(struct millrace *m, bool *ret_runs);

@@ -34,14 +34,20 @@ struct call;
 struct batch_sender;
 struct rows;
 
-enum { IO_SEEDS_MAX = 16, IO_SESSIONS_MAX = IO_SEEDS_MAX + 2 * TOPOLOGY_NODES_MAX };
+enum {
+    IO_SEEDS_MAX = 16,
+    IO_FALLBACKS_MAX = TOPOLOGY_NODES_MAX + 1, /* The members that were learned, and loopback. */
+    IO_SESSIONS_MAX = IO_SEEDS_MAX + IO_FALLBACKS_MAX + 2 * TOPOLOGY_NODES_MAX,
+};
 
 struct io_options {
-    struct session_address seeds[IO_SEEDS_MAX];
+    struct session_address seeds[IO_SEEDS_MAX + IO_FALLBACKS_MAX];
     uint32_t seed_count;
-    struct tls *tls;   /* Borrowed; NULL: it is not spoken. */
-    const char *token; /* Borrowed; NULL: there is none. */
-    bool knows_denied; /* The program was built with MILLRACE_DENIED. */
+    uint32_t
+        fallback_count; /* The last seeds. They are opened only if the others do not respond. */
+    struct tls *tls;    /* Borrowed; NULL: it is not spoken. */
+    const char *token;  /* Borrowed; NULL: there is none. */
+    bool knows_denied;  /* The program was built with MILLRACE_DENIED. */
     uint32_t inflight;
     uint64_t linger_ns;
     uint64_t timeout_ns;

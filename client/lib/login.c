@@ -4,8 +4,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "client/common/net/tls.h"
+#include "client/lib/known_site.h"
 #include "storage/text/encoding.h"
 #include "storage/text/secret_text.h"
 
@@ -18,6 +21,12 @@ static const struct {
     [LOGIN_TLS_CERT] = {"MILLRACE_TLS_CERT", "tls-cert"},
     [LOGIN_TLS_KEY] = {"MILLRACE_TLS_KEY", "tls-key"},
     [LOGIN_TOKEN] = {"MILLRACE_TOKEN", "token"},
+};
+
+/* The client file, and the values that only it has given. */
+struct file {
+    char path[LOGIN_PATH_MAX];
+    const char *values[LOGIN_NAMES];
 };
 
 /* ---- The file ------------------------------------------------------------------------------ */
@@ -87,7 +96,7 @@ static char *trim(char *text)
 }
 
 /* Take "name = value" from a line. */
-static enum err take_line(struct login *login, char *line, const char *path, unsigned number)
+static enum err take_line(struct login *login, char *line, struct file *file, unsigned number)
 {
     char *equals, *name;
 
@@ -102,21 +111,20 @@ static enum err take_line(struct login *login, char *line, const char *path, uns
             if (strcmp(name, names[i].name) != 0)
                 continue;
             if (login->values[i] == NULL)
-                login->values[i] = trim(equals + 1);
+                login->values[i] = file->values[i] = trim(equals + 1);
             return ERR_OK;
         }
     }
     /* The line is not shown, since it may hold a token. */
     return err_set(ERR_INVALID, "%s:%u: expected node, tls-ca, tls-cert, tls-key or token = value",
-                   path, number);
+                   file->path, number);
 }
 
-static enum err take_file(struct login *login)
+static enum err take_file(struct login *login, struct file *file)
 {
-    char path[LOGIN_PATH_MAX];
     unsigned number = 0;
     char *line;
-    enum err err = find_file(path, &login->text);
+    enum err err = find_file(file->path, &login->text);
 
     line = login->text;
     while (err == ERR_OK && line != NULL) {
@@ -124,8 +132,51 @@ static enum err take_file(struct login *login)
 
         if (end != NULL)
             *end++ = '\0';
-        err = take_line(login, line, path, ++number);
+        err = take_line(login, line, file, ++number);
         line = end;
+    }
+    return err;
+}
+
+/* ---- What was learned ---------------------------------------------------------------------- */
+
+void login_use_known(struct login *login, struct known_site *known, bool with_nodes)
+{
+    free(login->known);
+    login->known = known;
+    if (known->is_saved)
+        login->values[LOGIN_TLS_CA] = known->path;
+    login->learned_nodes = with_nodes ? known->directory.nodes : NULL;
+}
+
+/* Root could write anywhere, but would leave a file that the owner cannot read. */
+static bool may_write_beside(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    char folder[LOGIN_PATH_MAX + 1];
+    struct stat status;
+
+    (void)snprintf(folder, sizeof folder, "%.*s.", slash ? (int)(slash + 1 - path) : 0, path);
+    return stat(path, &status) == 0 && status.st_uid == geteuid() &&
+           (status.st_mode & S_IWUSR) != 0 && access(folder, W_OK) == 0;
+}
+
+/* The file has been cut into lines, so its text is now the first one, which names the invitation. */
+static enum err take_known(struct login *login, const struct file *file)
+{
+    const char *ca = login->values[LOGIN_TLS_CA];
+    char path[LOGIN_PATH_MAX + sizeof KNOWN_SITE_SUFFIX];
+    struct known_site *known = NULL;
+    enum err err;
+
+    if (ca == NULL || ca != file->values[LOGIN_TLS_CA] ||
+        !text_starts_with(login->text, LOGIN_JOINED))
+        return ERR_OK;
+    (void)snprintf(path, sizeof path, "%s" KNOWN_SITE_SUFFIX, file->path);
+    err = known_site_load(path, login->text, ca, &known);
+    if (known != NULL) {
+        known->is_read_only = !may_write_beside(file->path);
+        login_use_known(login, known, login->values[LOGIN_NODE] == file->values[LOGIN_NODE]);
     }
     return err;
 }
@@ -184,6 +235,7 @@ static bool is_complete(const char *const own[LOGIN_NAMES], const char *nodes)
 enum err login_init_at(struct login *login, const struct millrace_login *given, const char *nodes)
 {
     const char *own[LOGIN_NAMES] = {0};
+    struct file file = {0};
     enum err err;
 
     *login = (struct login){0};
@@ -198,7 +250,7 @@ enum err login_init_at(struct login *login, const struct millrace_login *given, 
     }
     for (size_t i = 0; i < LOGIN_NAMES; i++)
         login->values[i] = getenv(names[i].variable);
-    err = is_complete(own, nodes) ? ERR_OK : take_file(login);
+    err = is_complete(own, nodes) ? ERR_OK : take_file(login, &file);
     if (err == ERR_OK)
         err = take_nodes(login, nodes);
     if (err == ERR_OK && login->url.texts[URL_TOKEN_FILE] != NULL && own[LOGIN_TOKEN] == NULL)
@@ -207,6 +259,8 @@ enum err login_init_at(struct login *login, const struct millrace_login *given, 
         if (own[i] != NULL)
             login->values[i] = own[i];
     }
+    if (err == ERR_OK)
+        err = take_known(login, &file);
     if (err != ERR_OK)
         login_fini(login);
     return err;
@@ -221,6 +275,7 @@ void login_fini(struct login *login)
 {
     free(login->text);
     free(login->token_text);
+    free(login->known);
     url_fini(&login->url);
     *login = (struct login){0};
 }

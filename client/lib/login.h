@@ -11,6 +11,9 @@
  * So a program that was built before there was TLS speaks it with the library of today. An empty
  * value means none, and ends the search.
  *
+ * A file of `millrace join` may have a companion FILE.learned (known_site.h). That replaces the
+ * file's CA and adds to its addresses, but not to those from any other source.
+ *
  * Thread   Any.
  */
 #ifndef CLIENT_LIB_LOGIN_H
@@ -21,7 +24,11 @@
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
 
+struct known_site;
 struct tls;
+
+/* The first line of a file that `millrace join` has written begins with this. */
+#define LOGIN_JOINED "# millrace join: site "
 
 enum { LOGIN_FILE_MAX = 16 * 1024, LOGIN_PATH_MAX = 1024 };
 
@@ -39,6 +46,9 @@ struct login {
     char *text;                      /* Owned: the file; NULL: there is none. */
     struct url url;                  /* From the node's value, if that is a connection string. */
     char *token_text;                /* Owned: the file that token-file names, or NULL. */
+    struct known_site *known;        /* Owned; NULL: the client learns nothing about its site. */
+    /* Borrowed, or NULL: addresses to try if those of `values` do not respond. */
+    const char *fallback, *learned_nodes;
 };
 
 /** Put everything together. `given` may be NULL. ERR_INVALID and ERR_IO name the file and line. */
@@ -48,6 +58,9 @@ MUST_CHECK enum err login_init(struct login *login, const struct millrace_login 
 MUST_CHECK enum err login_init_at(struct login *login, const struct millrace_login *given,
                                   const char *nodes);
 void login_fini(struct login *login);
+
+/** Trust the CA of `known`, which is taken over, and maybe fall back to its addresses. */
+void login_use_known(struct login *login, struct known_site *known, bool with_nodes);
 
 /** The token; NULL: there is none. Borrowed until login_fini(). */
 const char *login_token(const struct login *login);

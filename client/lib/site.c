@@ -116,6 +116,17 @@ struct session *site_session_of(struct io *io, uint64_t server)
     return session;
 }
 
+/* Learned addresses may lead nowhere from here, so those that the client was given come first. */
+static bool is_deferred(const struct io *io, uint32_t at)
+{
+    uint32_t given = io->options.seed_count - io->options.fallback_count;
+
+    for (uint32_t i = 0; i < given && at >= given && at < io->options.seed_count; i++)
+        if (!session_is_unreachable(io->sessions[i], io->now_ns))
+            return true;
+    return false;
+}
+
 struct session *site_session_any(struct io *io)
 {
     if (io_is_local(&io->options)) {
@@ -133,7 +144,7 @@ struct session *site_session_any(struct io *io)
     for (uint32_t i = 0; i < io->topology.nodes; i++)
         (void)site_session_of(io, io->topology.node[i].server);
     for (uint32_t i = 0; i < io->session_count; i++)
-        if (!is_spare(io, i))
+        if (!is_spare(io, i) && !is_deferred(io, i))
             session_open(io->sessions[i], io->now_ns);
     return NULL;
 }
@@ -173,7 +184,8 @@ struct session *site_relay(struct io *io, uint64_t server, struct session *prefe
 void site_open_seeds(struct io *io)
 {
     for (uint32_t i = 0; i < io->options.seed_count; i++)
-        session_open(io->sessions[i], io->now_ns);
+        if (!is_deferred(io, i))
+            session_open(io->sessions[i], io->now_ns);
 }
 
 /* Sites often have the same name, so only the ID tells them apart. The seeds define the site. */

@@ -6,12 +6,17 @@
 #include <unistd.h>
 
 #include "client/common/net/tls.h"
-#include "client/lib/io.h"
+#include "client/lib/client.h"
+#include "client/lib/known_site.h"
 #include "client/lib/login.h"
 #include "client/lib/session.h"
 #include "storage/base/clk.h"
 #include "storage/base/types.h"
 #include "storage/text/secret_text.h"
+
+#define JOINED_HEADING  "# Written by millrace init or millrace join for site "
+#define PACKAGED_FOLDER "/etc/millrace/"
+#define PACKAGED_STATE  "/var/lib/millrace-gateway"
 
 enum { BUFFER_MIN = 64 * 1024, BUFFER_BYTES = 64 * 1024 * 1024, BUFFER_MAX = 1024 * 1024 * 1024 };
 
@@ -64,18 +69,64 @@ void local_site_read(struct yaml_value section, struct local_site *ret_site)
         yaml_config_duration(yaml_config_get(section, "drain"), 0, 60 * NS_PER_S, 20 * NS_PER_S);
 }
 
+/* Returns NULL if memory is short, which the YAML document remembers. */
+static const char *concatenate(struct yaml_config *yaml, struct slice start, const char *end)
+{
+    size_t size = start.size + strlen(end) + 1;
+    char *text = yaml_config_alloc(yaml, size, 1);
+
+    if (text != NULL)
+        (void)snprintf(text, size, "%.*s%s", (int)start.size, start.data, end);
+    return text;
+}
+
+/* The packaged gateway may not write to /etc. The CLI reads its file too, without its environment. */
+static const char *choose_learned(struct yaml_config *yaml, struct slice folder)
+{
+    static const char name[] = "/gateway-site" KNOWN_SITE_SUFFIX;
+    const char *state = getenv("STATE_DIRECTORY");
+
+    if (state != NULL && state[0] == '/')
+        return concatenate(yaml, (struct slice){state, strcspn(state, ":")}, name);
+    if (slice_is(folder, PACKAGED_FOLDER))
+        return concatenate(yaml, slice_from_text(PACKAGED_STATE), name);
+    return concatenate(yaml, folder, name + 1);
+}
+
+/* The first address of a node's gateway is that of its node. */
+static void read_heading(struct yaml_config *yaml, struct slice text, struct slice folder,
+                         struct local_site *site)
+{
+    const char *end = text.size > 0 ? memchr(text.data, '\n', text.size) : NULL;
+    struct slice heading = {text.data, end != NULL ? (size_t)(end - text.data) : 0};
+    struct session_address own;
+    char port[sizeof ":65535"];
+
+    if (site->nodes == NULL || site->login.tls_ca == NULL ||
+        !slice_starts_with(heading, JOINED_HEADING))
+        return;
+    site->invitation = concatenate(yaml, heading, "");
+    site->learned = choose_learned(yaml, folder);
+    if (!slice_contains(heading, ", node ") ||
+        session_address_parse(site->nodes, strcspn(site->nodes, ","), 0, &own) != ERR_OK)
+        return;
+    (void)snprintf(port, sizeof port, ":%u", own.port);
+    site->loopback = concatenate(yaml, slice_from_text("127.0.0.1"), own.port != 0 ? port : "");
+}
+
 void local_site_load_joined(struct yaml_config *yaml, const char *beside, struct local_site *site)
 {
     const char *slash = strrchr(beside, '/');
+    struct slice folder = {beside, slash == NULL ? 0 : (size_t)(slash + 1 - beside)}, text;
     struct yaml_value root, section;
     char path[PATH_MAX];
 
-    (void)snprintf(path, sizeof path, "%.*sgateway-site.yaml",
-                   slash == NULL ? 0 : (int)(slash + 1 - beside), beside);
+    (void)snprintf(path, sizeof path, "%.*sgateway-site.yaml", (int)folder.size, folder.data);
     site->has_joined = access(path, F_OK) == 0;
     if (!site->has_joined)
         return;
-    root = yaml_config_parse(yaml, path, yaml_config_load(yaml, path));
+    text = yaml_config_load(yaml, path);
+    root = yaml_config_parse(yaml, path, text);
     yaml_config_keys(root, "site");
     section = yaml_config_need(root, "site");
     yaml_config_keys(section, "nodes, tls_ca, token");
@@ -83,13 +134,15 @@ void local_site_load_joined(struct yaml_config *yaml, const char *beside, struct
     site->login.tls_ca = yaml_config_path(yaml_config_need(section, "tls_ca"), NULL);
     site->login.token = yaml_config_text(yaml_config_need(section, "token"), NULL);
     site->login.tls_cert = site->login.tls_key = ""; /* Not those of client.conf either. */
+    read_heading(yaml, text, folder, site);
 }
 
 struct local_site *local_site_copy(const struct local_site *site)
 {
     struct local_site draft = *site, *copy;
-    const char **texts[] = {&draft.nodes, &draft.login.tls_ca, &draft.login.tls_cert,
-                            &draft.login.tls_key, &draft.login.token};
+    const char **texts[] = {&draft.nodes,         &draft.login.tls_ca, &draft.login.tls_cert,
+                            &draft.login.tls_key, &draft.login.token,  &draft.invitation,
+                            &draft.learned,       &draft.loopback};
     size_t size = sizeof *copy;
     char *end;
 
@@ -108,6 +161,27 @@ struct local_site *local_site_copy(const struct local_site *site)
     }
     *copy = draft;
     return copy;
+}
+
+enum err local_site_load_known(const struct local_site *site, struct known_site **ret_known)
+{
+    if (site->learned != NULL)
+        return known_site_load(site->learned, site->invitation, site->login.tls_ca, ret_known);
+    *ret_known = NULL;
+    return ERR_OK;
+}
+
+enum err local_site_open(const struct local_site *site, const struct millrace_options *options,
+                         struct millrace **ret)
+{
+    struct millrace_options own = *options;
+    struct known_site *known = NULL;
+    enum err err = local_site_load_known(site, &known);
+
+    own.nodes = site->nodes;
+    return err == ERR_OK
+               ? (enum err)client_open_known(&own, &site->login, known, site->loopback, ret)
+               : err;
 }
 
 enum err local_site_check(const struct local_site *site)

@@ -4,6 +4,7 @@
 
 #include "client/lib/client_config.h"
 #include "client/uplink/local_site.h"
+#include "client/uplink/target/center_directory.h"
 
 enum { FETCH_TIMEOUT_MS = 10000 };
 
@@ -32,8 +33,25 @@ enum err uplink_stored_read(struct yaml_config *yaml, const struct documents *li
             return yaml_config_error(yaml);
         config.target.token = memcpy(token, secret->body->bytes, secret->body->size);
     }
+    err = center_directory_new(document.invitation, document.ca, &config.target.directory);
+    if (err != ERR_OK) {
+        uplink_stored_erase(&config);
+        return err;
+    }
+    uplink_stored_restore(&config, listing);
     *ret_config = config;
     return ERR_OK;
+}
+
+void uplink_stored_restore(const struct uplink_config *config, const struct documents *listing)
+{
+    char name[DOCUMENT_NAME_MAX + 1];
+    const struct document *saved;
+
+    (void)snprintf(name, sizeof name, CONFIG_CENTERS "%s", config->target.name);
+    saved = documents_find(listing, slice_from_text(name));
+    if (saved != NULL && config->target.directory != NULL)
+        center_directory_restore(config->target.directory, document_body(saved));
 }
 
 enum err uplink_stored_fetch(struct yaml_config *yaml, const char *path, const char *name,
@@ -51,8 +69,7 @@ enum err uplink_stored_fetch(struct yaml_config *yaml, const char *path, const c
     err = yaml_config_error(yaml);
     if (err != ERR_OK || !site.has_joined)
         return err != ERR_OK ? err : err_set(ERR_NOT_FOUND, "no gateway has joined a site here");
-    options.nodes = site.nodes;
-    err = (enum err)millrace_open_as(&options, &site.login, &m);
+    err = local_site_open(&site, &options, &m);
     if (err == ERR_OK)
         err = client_config_uplinks(m, &listing);
     (void)millrace_close(m);
@@ -70,4 +87,5 @@ void uplink_stored_erase(const struct uplink_config *config)
 {
     if (config->target.token != NULL)
         explicit_bzero((void *)(uintptr_t)config->target.token, strlen(config->target.token));
+    center_directory_free(config->target.directory);
 }

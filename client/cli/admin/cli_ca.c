@@ -11,7 +11,9 @@
 #include "client/cli/admin/cli_cluster.h"
 #include "client/cli/admin/cli_json.h"
 #include "client/cli/admin/cli_suspects.h"
+#include "client/lib/client.h"
 #include "client/lib/client_ca.h"
+#include "client/lib/known_site.h"
 #include "storage/base/clk.h"
 
 static const char usage[] =
@@ -23,9 +25,9 @@ static const char usage[] =
     "  --yes                   rotate: even if clients of the oldest CA can no longer connect\n"
     "  --json                  print the result as a JSON object\n"
     "\n"
-    "The old CA signs the new one, so a client keeps working for three rotations after the CA "
-    "that\n"
-    "it trusts. It also still trusts whoever has the key of that CA, until it gets the new one.\n"
+    "Gateways, uplinks and CLIs that joined by invitation learn the new CA when they connect.\n"
+    "The old CA signs the new one, so any other client keeps working for three rotations. It\n"
+    "also still trusts whoever has the key of its CA, until you give it the new one.\n"
     "Every node can sign for any name, so never add this CA to a trust store without --browser.\n"
     "\n"
     "For a stolen node, run millrace cluster revoke ID. It drops the node's key and its gateway's\n"
@@ -38,13 +40,14 @@ static const char usage[] =
     "  sudo millrace ca rotate\n"
     "\n" CLI_EXIT_HELP;
 
-#define RENEW_CLIENTS                                                                            \
-    "give all clients the new CA (millrace ca show, with --browser for browsers), and run sudo " \
-    "millrace join on each node"
+#define RENEW_CLIENTS                                                                        \
+    "Gateways, uplinks and CLIs that joined by invitation learn the new CA by themselves.\n" \
+    "Give it to all other clients (millrace ca show, with --browser for browsers).\n"        \
+    "For programs that read tls/ca.crt on a node, sudo millrace join renews that file.\n"
 
 #define BACK_UP "Make a new backup now, since an earlier one would bring the old CA back."
 
-enum { POLL_MS = 100, REVOKE_WAIT_S = 10 };
+enum { POLL_MS = 100, REVOKE_WAIT_S = 10, LEARN_POLLS = 20 };
 
 /* Send a request. The response borrows from `buffer`. Returns an exit code. */
 static int call(const char *command, struct millrace *m, const struct ca_request *request,
@@ -57,6 +60,20 @@ static int call(const char *command, struct millrace *m, const struct ca_request
     return cli_error(command,
                      err == ERR_UNAVAILABLE || err == ERR_TIMEOUT ? CLI_UNREACHABLE : CLI_FAILED,
                      "%s", err_detail());
+}
+
+/* This client must not trust the old CA until its next command. The node that it is connected to
+ * gets the new one a moment after the leader. */
+static void learn_new_ca(const char *command, struct millrace *m, struct slice pem)
+{
+    const struct known_site *known = m->known;
+
+    for (int i = 0; i < LEARN_POLLS && known != NULL && !known->is_read_only; i++) {
+        cli_learn(command, m);
+        if (known->has_new_ca || known->is_ca_unsaved || slice_is(pem, known->directory.ca))
+            return;
+        cli_sleep_ms(POLL_MS);
+    }
 }
 
 /* Print `json`, which is taken over, with the members that describe the CA. */
@@ -108,11 +125,13 @@ static int run_ca(struct millrace *m, enum ca_op op, bool yes, bool json)
         memcpy(request.pin, response.pin, sizeof request.pin);
         code = call("ca", m, &request, &buffer, &response);
     }
+    if (code == CLI_OK && rotates)
+        learn_new_ca("ca", m, response.pem);
     if (code == CLI_OK && json)
         code = print_json("ca", json_object(), &response);
     else if (code == CLI_OK && rotates)
-        puts("The site has a new CA, and all invitations are canceled. Clients keep working.\n"
-             "To end their trust in the old CA, " RENEW_CLIENTS ".\n" BACK_UP);
+        puts("The site has a new CA, and all invitations are canceled. Clients keep "
+             "working.\n" RENEW_CLIENTS BACK_UP);
     else if (code == CLI_OK)
         printf("%.*s", (int)response.pem.size, response.pem.data);
     bytes_fini(&buffer);
@@ -190,8 +209,8 @@ static int print_revoked(uint64_t node, const struct ca_response *response, json
             printf("%s: %.*s\n", lists[list].advice, (int)response->lists[list].size,
                    response->lists[list].data);
     cli_suspects_print(suspects);
-    puts("It can pose as the site to clients that trust an old CA, and collect their tokens.\n"
-         "So " RENEW_CLIENTS ".\n" BACK_UP);
+    puts("It can pose as the site to clients that trust an old CA, and collect their "
+         "tokens.\n" RENEW_CLIENTS BACK_UP);
     if (response->cross_count >= CA_CROSS_MAX)
         puts(
             "Clients that trust only a CA of more than three rotations ago can no longer connect.");
@@ -251,6 +270,8 @@ static int revoke_node(struct millrace *m, uint64_t node, int64_t wait_ns, bool 
         cli_sleep_ms(POLL_MS);
         code = call("cluster", m, &request, &buffer, &response);
     }
+    if (code == CLI_OK)
+        learn_new_ca("cluster", m, response.pem);
     if (code == CLI_OK)
         code = cli_suspects_list(m, &suspects);
     if (code == CLI_OK)

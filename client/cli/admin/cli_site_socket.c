@@ -126,6 +126,8 @@ int cli_site_socket_open(const char *command, const struct millrace_options *opt
     enum millrace_code got = millrace_open_as(options, NULL, ret);
     int code = got == MILLRACE_OK ? CLI_OK : cli_failed(command, NULL, got);
 
+    if (got == MILLRACE_OK)
+        cli_learn(command, *ret);
     if (got == MILLRACE_DENIED)
         suggest(options->nodes);
     return code;

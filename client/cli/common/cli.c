@@ -11,6 +11,7 @@
 
 #include "client/cli/common/cli_progress.h"
 #include "client/cli/common/cli_time.h"
+#include "client/lib/known_site.h"
 #include "storage/base/err.h"
 
 enum { WIDTH_DEFAULT = 80, WIDTH_MIN = 20 };
@@ -76,7 +77,17 @@ int cli_open(const char *command, const struct millrace_options *options, struct
 {
     enum millrace_code code = millrace_open_as(options, NULL, ret);
 
-    return code == MILLRACE_OK ? CLI_OK : cli_failed(command, NULL, code);
+    if (code != MILLRACE_OK)
+        return cli_failed(command, NULL, code);
+    cli_learn(command, *ret);
+    return CLI_OK;
+}
+
+/* If the site does not respond, the command itself is about to find that out. */
+void cli_learn(const char *command, struct millrace *m)
+{
+    if (known_site_update(m) == ERR_IO)
+        cli_error(command, 0, "warning: %s", err_detail());
 }
 
 bool cli_number(const char *text, uint64_t min, uint64_t max, uint64_t *ret_number)

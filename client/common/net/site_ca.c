@@ -9,17 +9,18 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include "client/common/net/ca_chain.h"
 #include "client/common/net/identity.h"
 #include "client/common/net/name_list.h"
 #include "client/common/net/pem_chain.h"
 #include "client/common/net/signature.h"
+#include "storage/base/check.h"
 #include "storage/text/quote.h"
 
 #define ORGANIZATION "Millrace site CA"
 
 enum {
-    FORMAT = 1,
-    CERTIFICATES_MAX = 1 + SITE_CA_CROSS_MAX,
+    CERTIFICATES_MAX = 1 + SITE_CA_CROSS_KEPT,
     SERIAL_SIZE = 16,
     COMMON_NAME_MAX = 64, /* RFC 5280 */
 };
@@ -42,6 +43,11 @@ static void ca_fini(struct ca *ca)
 
 /* ---- Records ------------------------------------------------------------------------------- */
 
+static uint8_t format_for(uint32_t count)
+{
+    return count <= 1 + SITE_CA_CROSS_MAX ? 1 : 2;
+}
+
 static enum err decode(struct slice record, struct ca *ca)
 {
     struct reader reader = reader_on(record.data, record.size);
@@ -49,7 +55,7 @@ static enum err decode(struct slice record, struct ca *ca)
 
     ca->encrypted_key = reader_slice(&reader, SITE_CA_RECORD_MAX);
     ca->count = reader_u8(&reader);
-    reader.bad |= format != FORMAT || ca->count == 0 || ca->count > CERTIFICATES_MAX;
+    reader.bad |= format != format_for(ca->count) || ca->count == 0 || ca->count > CERTIFICATES_MAX;
     for (uint32_t i = 0; i < ca->count && !reader.bad; i++) {
         struct slice der = reader_slice(&reader, SITE_CA_RECORD_MAX);
         const uint8_t *at = (const uint8_t *)der.data;
@@ -116,7 +122,20 @@ enum err site_ca_describe(struct slice record, struct site_ca_info *ret_info)
     if (err == ERR_OK && !key_pair_hash_public(X509_get0_pubkey(ca.certificates[0]), ret_info->pin))
         err = err_set(ERR_CORRUPT, "the site's CA has no public key");
     if (err == ERR_OK)
-        ret_info->cross_count = ca.count - 1;
+        ret_info->cross_count = ca.count <= SITE_CA_CROSS_MAX ? ca.count - 1 : SITE_CA_CROSS_MAX;
+    ca_fini(&ca);
+    return err;
+}
+
+enum err site_ca_list_formers(struct slice record, struct site_ca_formers *ret_formers)
+{
+    struct ca ca = {0};
+    enum err err = decode(record, &ca);
+
+    for (uint32_t i = 1; err == ERR_OK && i < ca.count; i++)
+        ret_formers->ids[i - 1] = ca_chain_id(X509_get_issuer_name(ca.certificates[i]));
+    if (err == ERR_OK)
+        ret_formers->count = ca.count - 1;
     ca_fini(&ca);
     return err;
 }
@@ -276,10 +295,17 @@ static void put_ca(EVP_PKEY *key, const char *name, const struct ca *issuer, str
 enum err site_ca_make(const struct site_key *key, const char *name, struct slice previous,
                       struct bytes *out)
 {
+    return site_ca_rotate(key, name, previous, SITE_CA_CROSS_MAX, out);
+}
+
+enum err site_ca_rotate(const struct site_key *key, const char *name, struct slice previous,
+                        uint32_t cross_max, struct bytes *out)
+{
     struct ca old = {0}, new = {0};
     struct bytes der = {0}, encrypted = {0};
     enum err err = previous.size > 0 ? decode_with_key(key, previous, &old) : ERR_OK;
 
+    CHECK(cross_max > 0 && cross_max <= SITE_CA_CROSS_KEPT);
     if (err == ERR_OK)
         err = key_pair_make(&der);
     if (err == ERR_OK)
@@ -287,8 +313,8 @@ enum err site_ca_make(const struct site_key *key, const char *name, struct slice
             site_key_encrypt(key, slice_from_text(SITE_CA_DOCUMENT), bytes_slice(&der), &encrypted);
     if (err == ERR_OK) {
         new.key = key_pair_decode(bytes_slice(&der));
-        new.count = old.count < CERTIFICATES_MAX ? old.count + 1 : CERTIFICATES_MAX;
-        bytes_put_u8(out, FORMAT);
+        new.count = 1 + (old.count < cross_max ? old.count : cross_max);
+        bytes_put_u8(out, format_for(new.count));
         bytes_put_slice(out, bytes_slice(&encrypted));
         bytes_put_u8(out, (uint8_t) new.count);
         put_ca(new.key, name, NULL, out);

@@ -3,11 +3,12 @@
  *
  * The CA only identifies nodes to clients. It is stored as a *record*, with an encrypted key:
  *
- *    | u8 format: 1 | string: the key | u8 count | count strings: certificates in DER |
+ *    | u8 format | string: the key | u8 count | count strings: certificates in DER |
  *
  * The first certificate is self-signed. The others are *cross-certificates*, newest first: each
  * rotation has the old CA sign the new one, so a client that trusts an earlier CA still finds a
- * path. A node presents those, or the self-signed one if there are none.
+ * path. A node presents those, or the self-signed one if there are none. Format 1 has at most
+ * SITE_CA_CROSS_MAX of them. Format 2 has more, which a node presents on request (ca_chain.h).
  *
  * DATES    Everything is valid from 1970 to 9999, unless a node's certificate is given a period.
  * BYTES    The same inputs give the same certificate, byte for byte, in every run and release,
@@ -28,15 +29,22 @@
 #define SITE_CA_DOMAIN   "millrace" /* The trust domain in the SPIFFE IDs of nodes. */
 
 enum {
-    SITE_CA_CROSS_MAX = 3, /* Clients of all releases accept this many (TLS_DEPTH_MAX). */
-    SITE_CA_RECORD_MAX = 8192,
+    SITE_CA_CROSS_MAX = 3,     /* Clients of all releases accept this many (TLS_DEPTH_MAX). */
+    SITE_CA_CROSS_KEPT = 32,   /* From LEVEL_DIRECTORY on, a record keeps this many. */
+    SITE_CA_RECORD_MAX = 8192, /* Bytes of a record of format 1, and of each string in any. */
 };
 
 struct x509_st; /* OpenSSL's X509. */
 
 struct site_ca_info {
     uint8_t pin[KEY_PAIR_HASH_SIZE];
-    uint32_t cross_count;
+    uint32_t cross_count; /* Those that every client gets, at most SITE_CA_CROSS_MAX. */
+};
+
+/** The CAs that the present one descends from, newest first, each as by ca_chain_id(). */
+struct site_ca_formers {
+    uint32_t count;
+    uint64_t ids[SITE_CA_CROSS_KEPT];
 };
 
 /** Append the record of a new CA. `name` is for people, and may be cut. Unless `previous` is empty,
@@ -44,8 +52,13 @@ struct site_ca_info {
 MUST_CHECK enum err site_ca_make(const struct site_key *key, const char *name,
                                  struct slice previous, struct bytes *out);
 
+/** As site_ca_make(), but keep up to `cross_max` cross-certificates, at most SITE_CA_CROSS_KEPT. */
+MUST_CHECK enum err site_ca_rotate(const struct site_key *key, const char *name,
+                                   struct slice previous, uint32_t cross_max, struct bytes *out);
+
 /** Check the form of an untrusted record, and describe it. */
 MUST_CHECK enum err site_ca_describe(struct slice record, struct site_ca_info *ret_info);
+MUST_CHECK enum err site_ca_list_formers(struct slice record, struct site_ca_formers *ret_formers);
 /** Check that the site key decrypts the CA's key. */
 MUST_CHECK enum err site_ca_check_key(const struct site_key *key, struct slice record);
 /** Append the self-signed certificate as PEM, for clients to trust. */

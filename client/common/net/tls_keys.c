@@ -10,6 +10,7 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
+#include "client/common/net/ca_chain.h"
 #include "client/common/net/pem_chain.h"
 #include "client/common/net/site_ca.h"
 #include "client/common/net/tls_choice.h"
@@ -558,6 +559,8 @@ enum err tls_keys_load(const struct tls_files *files, struct tls_keys **ret_keys
         err = load_cas(keys, files->ca);
     if (err == ERR_OK && files->cert != NULL)
         err = load_own(keys, files);
+    if (err == ERR_OK && files->host == NULL && keys->own.node == 0)
+        err = ca_chain_announce(keys->context);
     if (err == ERR_OK && files->deny != NULL)
         err = read_denied(files->deny, &keys->denied);
     if (err == ERR_OK)
@@ -581,6 +584,7 @@ void tls_keys_unref(struct tls_keys *keys)
     tls_tickets_free(keys->tickets);
     tls_choice_free(keys->choice);
     X509_free(keys->dated);
+    pem_chain_free(keys->older);
     free(keys->denied);
     free(keys->host);
     free(keys);
@@ -611,11 +615,13 @@ static enum err use_chain(struct tls_keys *keys, const struct tls_managed *manag
     STACK_OF(X509) *chain = read_all(managed->chain), *dated = read_all(managed->dated);
     EVP_PKEY *key = key_pair_decode(managed->key);
     X509 *own = sk_X509_shift(chain);
-    enum err err = own != NULL && key != NULL &&
-                           SSL_CTX_use_cert_and_key(keys->context, own, key, chain, 1) == 1
-                       ? identity_of(own, &keys->own)
-                       : err_set(ERR_INVALID, "the node's certificate: %s", reason());
+    enum err err;
 
+    keys->older = ca_chain_split(chain);
+    err = own != NULL && key != NULL &&
+                  SSL_CTX_use_cert_and_key(keys->context, own, key, chain, 1) == 1
+              ? identity_of(own, &keys->own)
+              : err_set(ERR_INVALID, "the node's certificate: %s", reason());
     if (err == ERR_OK) {
         write_serial(own, keys->serial, sizeof keys->serial);
         keys->period = pem_chain_period_of(own);
@@ -706,6 +712,8 @@ enum err tls_keys_trust(const char *ca, const char *site, struct tls_keys **ret_
         if (X509_STORE_add_cert(SSL_CTX_get_cert_store(keys->context), sk_X509_value(all, i)) != 1)
             err = err_set(ERR_NO_MEMORY, "TLS");
     if (err == ERR_OK)
+        err = ca_chain_announce(keys->context);
+    if (err == ERR_OK)
         err = expect_site(keys, site);
     if (err == ERR_OK && ca_identifies_site(all, site))
         keys->expected = (struct identity){0};
@@ -767,6 +775,8 @@ enum err tls_keys_session(struct tls_keys *keys, enum tls_side side, SSL **ret_s
     if (keys->choice != NULL && keys->serves_clients &&
         (side == TLS_FROM_HTTP || side == TLS_FROM_WEB))
         SSL_set_cert_cb(session, choose_cb, keys);
+    if (side == TLS_FROM_CLIENT)
+        ca_chain_offer(session, keys->older);
     if (may_resume(keys, side))
         tls_tickets_allow(session, side);
     if (side == TLS_TO_NODE)

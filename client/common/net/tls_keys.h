@@ -36,6 +36,7 @@ enum {
     TLS_DENY_BYTES_MAX = 1024 * 1024, /* Limit for the file of denied certificates. */
     TLS_CHAIN_BYTES_MAX = 16 * 1024,  /* Limit for all certificates that the other side sends. */
     TLS_DEPTH_MAX = 3,                /* Limit for the CAs between a certificate and `ca`. */
+    /* A client of a managed site accepts more of both (ca_chain.h). */
 };
 
 struct ssl_st;     /* OpenSSL's SSL. */
@@ -78,6 +79,7 @@ struct tls_keys {
     bool serves_clients;         /* Managed keys only: the site's CA has signed them. */
     bool has_client_cas;         /* Managed keys only. */
     struct x509_st *dated;       /* Owned; may be NULL. */
+    struct stack_st_X509 *older; /* Owned; may be NULL. Presented on request (ca_chain.h). */
     struct tls_tickets *tickets; /* Owned. */
     struct tls_choice *choice;   /* Owned; may be NULL. Managed keys only. */
 };

@@ -86,9 +86,9 @@ static enum err on_difference(void *ctx, const struct uplink_difference *differe
 static void run(void *arg)
 {
     struct uplink_audit *audit = arg;
-    struct millrace_options options = {.nodes = audit->site->nodes};
+    struct millrace_options options = {0};
     struct uplink_verify_totals totals = {0};
-    enum err err = (enum err)millrace_open_as(&options, &audit->site->login, &audit->verify.m);
+    enum err err = local_site_open(audit->site, &options, &audit->verify.m);
 
     if (err == ERR_OK)
         err = uplink_verify_run(&audit->verify, &totals);

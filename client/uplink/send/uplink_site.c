@@ -66,12 +66,12 @@ enum err uplink_site_open(struct uplink_site *site, const struct local_site *nod
 {
     static const struct uplink_source_ops ops = {read_clock, call_mark, read_tables, read_page,
                                                  call_registry};
-    struct millrace_options options = {.nodes = nodes->nodes, .timeout_ms = MARK_TIMEOUT_MS};
+    struct millrace_options options = {.timeout_ms = MARK_TIMEOUT_MS};
     uint64_t history[2];
     enum err err;
 
     *site = (struct uplink_site){.responded_ns = clk_now_ns()};
-    err = (enum err)millrace_open_as(&options, &nodes->login, &site->m);
+    err = local_site_open(nodes, &options, &site->m);
     if (err != ERR_OK)
         return err;
     atomic_store_explicit(&site->m->io->keeps_era, true, memory_order_relaxed);

@@ -10,6 +10,7 @@
 #include "client/common/protocol/sender.h"
 #include "client/lib/login.h"
 #include "client/lib/session.h"
+#include "client/uplink/target/center_directory.h"
 #include "storage/base/backoff.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
@@ -23,6 +24,7 @@ enum {
     ADDRESSES_MAX = 16,
     NATIVE_PORT = 7400,
     PING_REQUEST = 2,
+    DIRECTORY_REQUEST = 3,
     REQUESTS_FIRST = 16,
     TLS_RECORD_SIZE = 16384,
     TLS_RECORD_COST = 22,
@@ -30,13 +32,20 @@ enum {
     RESPONSE_MAX = 64 * 1024 * 1024,
 };
 
+struct addresses {
+    struct session_address all[SITE_DIRECTORY_NODES_MAX];
+    uint32_t count, next;
+};
+static_assert((int)ADDRESSES_MAX <= (int)SITE_DIRECTORY_NODES_MAX, "it holds either kind");
+
 struct remote_connection {
     struct target *target;
     struct pace *pace;
     struct remote_connection_events events;
-    struct session_address addresses[ADDRESSES_MAX];
-    uint32_t address_count, next_address;
-    struct tls *tls; /* Owned; NULL without TLS. */
+    struct addresses configured, learned; /* No address is in both. */
+    bool used_learned;                    /* The last connection was to a learned address. */
+    struct site_directory trusted; /* The connected node has proved its CA. For a stored uplink. */
+    struct tls *tls;               /* Owned; NULL without TLS. */
     char token[TARGET_TOKEN_SIZE];
 
     uv_loop_t loop;
@@ -165,15 +174,31 @@ static enum err take_response(struct remote_connection *conn, const struct frame
     return ERR_OK;
 }
 
+/* After a refusal, the node sends the directory once it can. */
+static enum err take_directory(struct remote_connection *conn, const struct frame_header *header,
+                               const uint8_t *payload)
+{
+    struct center_directory *directory = conn->target->options.directory;
+
+    if (directory == NULL || header->type != FRAME_DIRECTORY_OK || header->size == 0)
+        return ERR_OK;
+    return center_directory_learn(directory, &conn->trusted,
+                                  (struct slice){(const char *)payload, header->size});
+}
+
 static enum err frame_cb(void *ctx, struct session *session, const struct frame_header *header,
                          const uint8_t *payload)
 {
     struct remote_connection *conn = ctx;
-    enum err err = header->request >= REMOTE_CONNECTION_OWNED
-                       ? conn->events.on_frame(conn->events.ctx, header, payload)
-                       : take_response(conn, header, payload);
+    enum err err;
 
     (void)session;
+    if (header->request >= REMOTE_CONNECTION_OWNED)
+        err = conn->events.on_frame(conn->events.ctx, header, payload);
+    else if (header->request == DIRECTORY_REQUEST)
+        err = take_directory(conn, header, payload);
+    else
+        err = take_response(conn, header, payload);
     if (err != ERR_OK)
         err_save(&conn->failure, err);
     return err;
@@ -455,6 +480,85 @@ static enum err try_address(struct remote_connection *conn, const struct session
                    session_why(conn->session));
 }
 
+static bool ends_search(enum err err)
+{
+    return err == ERR_OK || err == ERR_CANCELED || err == ERR_DENIED;
+}
+
+/* Behind NAT, every learned address may time out, which must not keep the uplink from the
+ * configured ones for long. The next attempt continues with the others. */
+static enum err try_addresses(struct remote_connection *conn, struct addresses *addresses)
+{
+    uint64_t end_ns =
+        addresses == &conn->learned ? clk_now_ns() + conn->target->options.timeout_ns : UINT64_MAX;
+    enum err err = ERR_UNAVAILABLE;
+
+    for (uint32_t i = 0; i < addresses->count && !ends_search(err) && clk_now_ns() < end_ns; i++)
+        err = try_address(conn, &addresses->all[addresses->next++ % addresses->count]);
+    if (err == ERR_OK)
+        conn->used_learned = addresses == &conn->learned;
+    return err;
+}
+
+/* Begin with the kind of address that has worked last. A node without a quorum accepts connections
+ * but fails every claim, so change the kind after repeated failures. If none works, the error is
+ * that of a configured address. */
+static enum err find_node(struct remote_connection *conn)
+{
+    bool learned_first = conn->used_learned != (conn->target->failures > 1);
+    enum err err = learned_first ? try_addresses(conn, &conn->learned) : ERR_UNAVAILABLE;
+    struct err_note configured;
+
+    if (!ends_search(err))
+        err = try_addresses(conn, &conn->configured);
+    if (ends_search(err) || learned_first)
+        return err;
+    err_save(&configured, err);
+    err = try_addresses(conn, &conn->learned);
+    return ends_search(err) ? err : err_restore(&configured);
+}
+
+static bool has_address(const struct addresses *addresses, const struct session_address *address)
+{
+    for (uint32_t i = 0; i < addresses->count; i++)
+        if (addresses->all[i].port == address->port &&
+            strcmp(addresses->all[i].host, address->host) == 0)
+            return true;
+    return false;
+}
+
+/* Use the members and the CA that this or another gateway has learned since the last connection. */
+static enum err follow_directory(struct remote_connection *conn)
+{
+    const struct target_options *options = &conn->target->options;
+    struct tls_keys *keys;
+    enum err err;
+
+    center_directory_get(options->directory, &conn->trusted);
+    conn->learned.count = 0;
+    for (const char *at = conn->trusted.nodes; *at != '\0';) {
+        size_t size = strcspn(at, ",");
+        struct session_address address;
+
+        CHECK(conn->learned.count < SITE_DIRECTORY_NODES_MAX);
+        if (session_address_parse(at, size, NATIVE_PORT, &address) == ERR_OK &&
+            !has_address(&conn->configured, &address))
+            conn->learned.all[conn->learned.count++] = address;
+        at += size + (at[size] == ',');
+    }
+    err = tls_keys_trust(conn->trusted.ca, options->center, &keys);
+    if (err == ERR_OK)
+        tls_replace(conn->tls, keys);
+    return err;
+}
+
+static void request_directory(struct remote_connection *conn)
+{
+    uint64_t digest = site_directory_digest(&conn->trusted);
+
+    remote_connection_send(conn, FRAME_DIRECTORY, DIRECTORY_REQUEST, &digest, sizeof digest);
+}
+
 /* A stored uplink has no files to correct. The remedy comes first, since a report is cut short. */
 static enum err add_remedy(enum err err)
 {
@@ -468,21 +572,22 @@ static enum err add_remedy(enum err err)
 enum err remote_connection_connect(struct remote_connection *conn,
                                    struct remote_connection_site *ret_site)
 {
+    bool learns = conn->target->options.directory != NULL;
     enum err err = target_read_token(&conn->target->options, conn->token);
 
     CHECK(!conn->open);
+    if (err == ERR_OK && learns)
+        err = follow_directory(conn);
     if (err != ERR_OK)
         return err;
     session_set_token(conn->session, conn->token[0] != '\0' ? conn->token : NULL);
-    for (uint32_t i = 0; i < conn->address_count; i++) {
-        err = try_address(conn, &conn->addresses[conn->next_address++ % conn->address_count]);
-        if (err == ERR_OK || err == ERR_CANCELED || err == ERR_DENIED)
-            break;
-    }
+    err = find_node(conn);
     if (err != ERR_OK)
         return conn->target->options.center != NULL ? add_remedy(err) : err;
     conn->open = true;
     pace_restart(conn->pace);
+    if (learns && conn->site.level >= LEVEL_DIRECTORY)
+        request_directory(conn);
     *ret_site = conn->site;
     return ERR_OK;
 }
@@ -491,22 +596,25 @@ enum err remote_connection_connect(struct remote_connection *conn,
 
 static enum err parse_addresses(struct remote_connection *conn, const char *to)
 {
+    struct addresses *addresses = &conn->configured;
+
     for (const char *at = to + strspn(to, ", "); *at != '\0'; at += strspn(at, ", ")) {
         size_t size = strcspn(at, ", ");
         enum err err;
 
-        if (conn->address_count == ADDRESSES_MAX)
+        if (addresses->count == ADDRESSES_MAX)
             return err_set(ERR_INVALID, "an uplink has more than %d addresses", ADDRESSES_MAX);
-        err = session_address_parse(at, size, NATIVE_PORT, &conn->addresses[conn->address_count++]);
+        err = session_address_parse(at, size, NATIVE_PORT, &addresses->all[addresses->count++]);
         if (err != ERR_OK)
             return err;
         at += size;
     }
-    if (conn->address_count == 0)
+    if (addresses->count == 0)
         return err_set(ERR_INVALID, "an uplink has no address: expected HOST:PORT,...");
     /* Start at an arbitrary address, so that sites with the same list spread over the center's
      * nodes. */
-    conn->next_address = (uint32_t)(clk_now_ns() / MS_NS % conn->address_count);
+    addresses->next = conn->learned.next =
+        (uint32_t)(clk_now_ns() / MS_NS % SITE_DIRECTORY_NODES_MAX);
     return ERR_OK;
 }
 
@@ -567,7 +675,8 @@ enum err remote_connection_new(struct target *target, struct pace *pace,
     if (err == ERR_OK)
         err = open_tls(conn, &target->options);
     if (err == ERR_OK) {
-        conn->session = session_new(&conn->loop, conn->addresses, conn->tls, &conn->session_events);
+        conn->session =
+            session_new(&conn->loop, conn->configured.all, conn->tls, &conn->session_events);
         err = conn->session ? open_loop(conn) : err_set(ERR_NO_MEMORY, "the link to the center");
     }
     if (err != ERR_OK) {

@@ -10,6 +10,8 @@
  *          byte was received and none was acknowledged by TCP.
  * Pings    An idle connection pings after a silence of almost twice that timeout. By default, that
  *          is just before the node's kernel would send a keepalive probe, which is then not needed.
+ * Members  A stored uplink requests the center's directory once for each connection, and the node
+ *          sends each later change by itself (center_directory.h).
  * Errors   After any error, call remote_connection_close().
  * Thread   The target's, except for remote_connection_interrupt().
  */
@@ -73,7 +75,8 @@ MUST_CHECK enum err remote_connection_new(struct target *target, struct pace *pa
                                           struct remote_connection **ret_link);
 void remote_connection_free(struct remote_connection *conn); /* NULL is allowed. */
 
-/** Try each address once, beginning after the one that was tried last. Errors: ERR_UNAVAILABLE,
+/** Try each configured address once, beginning after the one that was tried last, and the learned
+ * ones for about one timeout. Errors: ERR_UNAVAILABLE,
  * ERR_DENIED, ERR_VERSION, ERR_CANCELED; those of target_read_token(). */
 MUST_CHECK enum err remote_connection_connect(struct remote_connection *conn,
                                               struct remote_connection_site *ret_site);

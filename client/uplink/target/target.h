@@ -39,6 +39,7 @@
 #include "storage/base/types.h"
 
 struct bytes;
+struct center_directory;
 struct columns;
 struct millrace_result;
 struct query;
@@ -84,6 +85,9 @@ struct target_options {
     /* A stored uplink has these in place of files: the SPIFFE ID of the center's site, its CA as
      * PEM text, and the token, which is NULL if its secret is missing. */
     const char *center, *center_ca, *token;
+    /* Borrowed until the target is freed. What a stored uplink has learned of a managed center
+     * replaces `center_ca`, and adds to `to`. NULL: it learns nothing. */
+    struct center_directory *directory;
     uint64_t bytes_per_second; /* A cap on the bytes sent; 0 for none. */
     uint64_t timeout_ns;       /* A call fails after this long without progress; 0 for 30 s. */
     void (*on_refusal)(void *ctx, const struct target_refusal *refusal);

@@ -3,6 +3,7 @@
  *
  *    native_server.c     listeners, connections, writes, declarations and administration
  *    native_topology.c   the nodes and leaders that a client is told of
+ *    native_directory.c  the members and the CA that a client saves
  *    native_rows.c       single-row messages
  *    native_keep.c       the rejected rows of a microcontroller's outbox
  *    native_query.c      queries
@@ -24,6 +25,7 @@
 #define NODE_API_PORTS_NATIVE_INTERNAL_H
 
 #include "node/api/ports/frame_conn.h"
+#include "node/site/authority/authority_directory.h"
 #include "node/worker/worker.h"
 #include "node/write/ingest/prompt_writers.h"
 
@@ -75,8 +77,10 @@ struct native_conn {
     struct native_run *run; /* That the next message may join; NULL between reads. */
     uint64_t warn_ms;       /* From when on a row that begins no run is reported again. */
     struct prompt_writer writer;
-    uint64_t push_ms;      /* From when on it is sent topologies unasked; 0: never. */
-    uint64_t nodes_digest; /* The server's, at the greeting or the last of those. */
+    uint64_t push_ms;          /* From when on it is sent topologies unasked; 0: never. */
+    uint64_t nodes_digest;     /* The server's, at the greeting or the last of those. */
+    uint64_t directory_number; /* Of its DIRECTORY request; 0: there was none. */
+    uint64_t directory_digest; /* Of the directory that it has. */
 };
 
 struct native_port {
@@ -101,6 +105,7 @@ struct native_server {
     uint64_t nodes_digest;     /* Of the nodes in the site map; 0: not computed. */
     uint64_t nodes_version;    /* The version of that map. */
     uint32_t handles;          /* Number of listeners and connections that are not freed yet. */
+    struct authority_directory directory;
 };
 
 /* ---- native_server.c ------------------------------------------------------------------------ */
@@ -146,6 +151,13 @@ void native_topology_push(struct native_conn *conn, uint64_t now_ms);
 bool native_topology_forwards(const struct native_conn *conn, uint32_t shard);
 /** The node to name in an error in place of `leader`; 0: none. */
 uint64_t native_topology_hint(const struct native_conn *conn, uint64_t leader, bool is_write);
+
+/* ---- native_directory.c --------------------------------------------------------------------- */
+
+/** Serve DIRECTORY. */
+void native_directory_serve(struct native_conn *conn, uint64_t number, const struct buf *payload);
+/** Now and then: respond to an uplink's request again if the directory has changed. */
+void native_directory_push(struct native_conn *conn);
 
 /* ---- native_rows.c ------------------------------------------------------------------------- */
 

@@ -598,6 +598,9 @@ static void serve_node(struct native_conn *conn, const struct frame_header *head
         if (!relay(conn, header, payload))
             own_status(conn, header->request);
         break;
+    case FRAME_DIRECTORY:
+        native_directory_serve(conn, header->request, payload);
+        break;
     case FRAME_SCRUB:
         if (!relay(conn, header, payload))
             scrub(conn, header->request);
@@ -767,6 +770,7 @@ static void walk_conns(struct native_server *server, uint64_t now_ms)
     native_access_tick(server, now_ms);
     for (struct native_conn *conn = server->conns; conn != NULL; conn = conn->next, count++) {
         native_topology_push(conn, now_ms);
+        native_directory_push(conn);
         frame_conn_tick(&conn->frames, now_ms);
     }
     count /= CONNS_A_MS;
@@ -818,7 +822,10 @@ static void close_server(struct part *part)
 
 static void free_server(struct part *part)
 {
-    free(CONTAINER_OF(part, struct native_server, part));
+    struct native_server *server = CONTAINER_OF(part, struct native_server, part);
+
+    authority_directory_fini(&server->directory);
+    free(server);
 }
 
 enum err native_open(struct worker *worker)

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "client/common/protocol/ca_wire.h"
+#include "client/common/protocol/level.h"
 #include "node/cluster/health/peer_probe.h"
 #include "node/site/authority/authority_internal.h"
 #include "storage/base/log_line.h"
@@ -87,8 +88,10 @@ static enum err rotate(struct authority *authority, struct slice client,
 {
     struct authority_edits edits = {0};
     struct bytes record = {0};
-    enum err err = site_ca_make(&authority->keyring.site_key, authority->node->options.cluster.id,
-                                authority_stored_ca(authority), &record);
+    uint32_t cross_max =
+        node_level(authority->node) >= LEVEL_DIRECTORY ? SITE_CA_CROSS_KEPT : SITE_CA_CROSS_MAX;
+    enum err err = site_ca_rotate(&authority->keyring.site_key, authority->node->options.cluster.id,
+                                  authority_stored_ca(authority), cross_max, &record);
 
     if (err == ERR_OK && request != NULL)
         err =

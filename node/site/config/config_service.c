@@ -5,6 +5,7 @@
 #include "client/common/protocol/dashboard.h"
 #include "node/rules/schedule/ruler.h"
 #include "node/site/config/config_backups.h"
+#include "node/site/config/config_centers.h"
 #include "node/site/config/config_change.h"
 #include "node/site/config/config_gateways.h"
 #include "node/site/config/config_kind.h"
@@ -71,7 +72,8 @@ static enum err put_listing(const struct documents *all, const struct service_ca
 static enum err check_permission(const struct service_call *call,
                                  const struct config_request *config)
 {
-    if (call->is_privileged || config->op == CONFIG_UPLINKS || config_wire_is_report(config->op) ||
+    if (call->is_privileged || config->op == CONFIG_UPLINKS || config->op == CONFIG_CENTER ||
+        config_wire_is_report(config->op) ||
         (config->op == CONFIG_READ && config->flags == 0 &&
          (config->prefix.size == 0 || may_read(call, config->prefix))))
         return ERR_OK;
@@ -95,7 +97,8 @@ static enum err put_response(struct config_service *service, const struct servic
         bytes_put_u8(out, worker_now_ms() < service->gateway_until_ms);
         return ERR_OK;
     }
-    err = config_uplinks_list(service->node, all, call->client, out);
+    err = config_uplinks_list(service->node, all, call->client,
+                              slice_is(read->prefix, CONFIG_CENTERS), out);
     if (err == ERR_OK)
         service->gateway_until_ms = worker_now_ms() + CONFIG_GATEWAY_SEEN_MS;
     return err;
@@ -116,6 +119,8 @@ static enum err serve(struct meta_service *service, const struct service_call *c
         err = config_change_serve(node, call->client, &config, request);
     } else if (err == ERR_OK && config.op >= CONFIG_TEST_FIRING && config.op <= CONFIG_DISMISS) {
         err = ruler_serve_webhook(&config, request);
+    } else if (err == ERR_OK && config.op == CONFIG_CENTER) {
+        err = config_centers_save(node->meta, call->client, &config, request);
     } else if (err == ERR_OK && config.op == CONFIG_ACKNOWLEDGE) {
         err = config_problems_acknowledge(node, &config, request);
     } else if (err == ERR_OK && config.op == CONFIG_BACKUP) {

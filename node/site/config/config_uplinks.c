@@ -47,26 +47,33 @@ static enum err add_secrets(const struct node *node, const struct documents *all
     return err;
 }
 
+static void add_all(const struct document *first, uint32_t count, struct documents *some)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        some->items[some->count++] = first[i];
+        (void)buf_ref(first[i].body);
+    }
+}
+
 enum err config_uplinks_list(const struct node *node, const struct documents *all,
-                             struct slice client, struct bytes *out)
+                             struct slice client, bool with_centers, struct bytes *out)
 {
     struct config_listing listing = {.documents.version = all->version};
     struct documents *some = &listing.documents;
-    uint32_t count;
+    uint32_t count, center_count;
     const struct document *uplinks = documents_with_prefix(all, UPLINK_DOCUMENT_PREFIX, &count);
+    const struct document *centers = documents_with_prefix(all, CONFIG_CENTERS, &center_count);
     enum err err;
 
     if (!gateway_mark_exists(all, client))
         return err_set(ERR_DENIED, "only the client of a gateway, which millrace init or join has "
                                    "made, gets the tokens of stored uplinks");
-    some->items = calloc(2 * (size_t)count + 1, sizeof *some->items);
+    some->items = calloc(2 * (size_t)count + center_count + 1, sizeof *some->items);
     if (some->items == NULL)
         return err_set(ERR_NO_MEMORY, "a list of the site's uplinks");
     err = add_secrets(node, all, some);
-    for (uint32_t i = 0; i < count; i++) {
-        some->items[some->count++] = uplinks[i];
-        (void)buf_ref(uplinks[i].body);
-    }
+    add_all(centers, with_centers ? center_count : 0, some);
+    add_all(uplinks, count, some);
     bytes_clear(out);
     if (err == ERR_OK)
         config_wire_put_listing(&listing, out);
