@@ -24,10 +24,11 @@ POLL_S, RESTART_S, SYNC_S = 0.25, 2, 2
 
 
 def make_root(root):
-    for name in "usr", "opt/bin", "etc", "proc", "dev":
+    for name in "usr", "opt/bin", "etc/alternatives", "proc", "dev":
         (root / name).mkdir(parents=True)
     for name in "bin", "lib", "lib64":
         (root / name).symlink_to(f"usr/{name}")
+    (root / "etc/alternatives/awk").symlink_to("/usr/bin/mawk")  # As in Debian's image.
     (root / "etc/ld.so.cache").write_bytes(pathlib.Path("/etc/ld.so.cache").read_bytes())
     (root / "etc/resolv.conf").write_text(
         f"nameserver {GATEWAY}\nsearch default.svc.cluster.local svc.cluster.local cluster.local\noptions ndots:5\n")

@@ -11,7 +11,7 @@ import pytest
 import plane
 from harness import ROOT, TIMEOUT, millrace, must, output_of, run, spawn, wait_success, wait_until
 from harness.mqtt import Client
-from release import Ledger, Release, repeating
+from release import CHART, Ledger, Release, repeating
 
 EXAMPLES = re.findall(r"^```sh kubernetes\n(.*?)^```\n", (ROOT / "docs/start/kubernetes.md").read_text(),
                       re.DOTALL | re.MULTILINE)
@@ -117,6 +117,62 @@ def test_new_values_restart_one_node_at_a_time_and_start_the_gateway(site):
     for number, address in enumerate(gateways):
         post_coap(address, f"inside/{number}")
     assert site.column("SELECT last(temp) FROM inside GROUP BY *") == ["3"] * 2
+
+
+def uids(site):
+    return {name: pod["metadata"]["uid"] for name, pod in site.pods().items()}
+
+
+@pytest.mark.parametrize("values, job, said", [
+    ("settings.log_levle=warn", "preflight", "log_levle"), ("rules.bad=groups: 3", "preflight", "millrace-rules/bad"),
+    ("settings.cluster.shards=9", "preflight", "cannot change once"),
+    ("gateway.config.coap.prot=1", "preflight-gateway", "prot")])
+def test_an_upgrade_with_bad_settings_changes_nothing(site, values, job, said):
+    before, config = uids(site), plane.api("configmaps/plant")["data"]
+    result = site.helm("upgrade", "--reuse-values", "--set", values)
+    assert result.returncode != 0 and "pre-upgrade" in result.stderr
+    assert said in site.kubelet.log(f"plant-{job}").read_text()
+    assert uids(site) == before and plane.api("configmaps/plant")["data"] == config
+
+
+def test_a_rollout_is_refused_while_a_lower_pod_is_down_unless_it_is_forced(site):
+    def upgrade(*values):
+        return run("helm", "upgrade", "plant", CHART, "--reuse-values", *(f"--set={value}" for value in values))
+
+    site.kubelet.down.add("plant-1")
+    site.wait_ready(2)
+    before = uids(site)
+    must(upgrade("service.annotations.note=restarts nothing"))
+    assert "pre-upgrade" in upgrade("settings.log_level=warn").stderr and uids(site) == before
+    log = site.kubelet.log("plant-preflight").read_text()
+    assert "pod 1 is down" in log
+
+    must(upgrade("settings.log_level=warn", re.findall(r"forceRevision=\d+", log)[-1]))
+    wait_until(lambda: not set(before.values()) & set(uids(site).values()), "the rollout does not end", pause_max=1)
+    site.wait_ready(2)
+    assert "pre-upgrade" in upgrade("settings.log_level=info").stderr, "the override is for one revision"
+    site.kubelet.down.clear()
+    site.settle(3)
+
+
+def test_a_rollout_pauses_if_a_lower_pod_fails_during_it(site, ledger):
+    before = uids(site)
+    site.kubelet.down.add("plant-3")  # The rollout begins with the highest pod, so that one may be down.
+    site.wait_ready(2)
+    must(run("helm", "upgrade", "plant", CHART, "--reuse-values", "--set", "settings.log_level=info"))
+    wait_until(lambda: uids(site).get("plant-3") not in (None, before["plant-3"]), "pod 3 is not replaced")
+    site.kubelet.down.add("plant-1")
+    site.wait_ready(1)
+    site.kubelet.down.remove("plant-3")
+    wait_until(lambda: site.request("/ready", address=site.address(3))[0] == 200, "pod 3 does not serve")
+    site.kubelet.exec("plant-3", "millrace", "node", "wait", "--caught-up")
+    time.sleep(10)  # Several periods of the probe, after which Kubernetes would stop pod 2.
+    ledger.wait_written()
+    assert uids(site)["plant-2"] == before["plant-2"]
+
+    site.kubelet.down.clear()
+    wait_until(lambda: not set(before.values()) & set(uids(site).values()), "the rollout does not end", pause_max=1)
+    site.settle(3)
 
 
 def test_all_pods_are_killed_at_once(site):

@@ -5,6 +5,7 @@ imagePullSecrets: []
 
 replicas: 3 # Change it with helm upgrade, not with kubectl scale.
 founders: 3 # The pods that found the site. It can never change, and replicas cannot be lower.
+forceRevision: 0 # The one revision of the release that may restart nodes while another is down.
 
 tlsSecret: "" # The Secret from make-secret.sh. Default: the name of the release, with -tls.
 insecure: false # Run without TLS and authentication.

@@ -90,3 +90,23 @@ securityContext:
 {{- end }}
 {{- mergeOverwrite (deepCopy .Values.settings) $own | toYaml }}
 {{- end }}
+
+{{- define "millrace.gatewayConfig" -}}
+{{- $site := dict "nodes" (include "millrace.seeds" . | splitList ",") }}
+{{- if not .Values.insecure }}
+{{- $site = merge $site (dict "tls_ca" "/etc/millrace-tls/ca.crt"
+    "tls_cert" "/etc/millrace-tls/gateway.crt" "tls_key" "/etc/millrace-tls/gateway.key") }}
+{{- end }}
+{{- mergeOverwrite (dict "site" $site) .Values.gateway.config | toYaml }}
+{{- end }}
+
+{{/* --reuse-values would keep a plain switch on for good, so the override names its one revision. */}}
+{{- define "millrace.isForced" -}}
+{{- eq (int .Values.forceRevision) .Release.Revision }}
+{{- end }}
+
+{{/* The annotations of an object of the preflight check. Argument: its place in the order. */}}
+{{- define "millrace.preflightHook" -}}
+{{- dict "helm.sh/hook" "pre-upgrade,pre-rollback" "helm.sh/hook-weight" (toString .)
+    "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" | toJson }}
+{{- end }}

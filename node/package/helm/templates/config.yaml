@@ -9,6 +9,9 @@ data:
   founders: {{ .Values.founders | quote }}
   insecure: {{ .Values.insecure | quote }}
   storage: {{ toJson .Values.storage | quote }}
+  pods: {{ include "millrace.nodePod" . | sha256sum | quote }}
+  # For ready.sh.
+  forced: {{ include "millrace.isForced" . | quote }}
   millraced.yaml: |
     {{- include "millrace.config" . | nindent 4 }}
   # With this file, the CLI in a node's pod is an admin.

@@ -1,12 +1,7 @@
 {{- if .Values.gateway.config }}
 {{- $name := printf "%s-gateway" .Release.Name }}
 {{- $labels := include "millrace.labels" (list . "gateway") }}
-{{- $site := dict "nodes" (include "millrace.seeds" . | splitList ",") }}
-{{- if not .Values.insecure }}
-{{- $site = merge $site (dict "tls_ca" "/etc/millrace-tls/ca.crt"
-    "tls_cert" "/etc/millrace-tls/gateway.crt" "tls_key" "/etc/millrace-tls/gateway.key") }}
-{{- end }}
-{{- $config := mergeOverwrite (dict "site" $site) .Values.gateway.config | toYaml }}
+{{- $config := include "millrace.gatewayConfig" . }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
