@@ -11,6 +11,7 @@
 #include "client/common/monitoring/problem_flow.h"
 #include "client/common/monitoring/problem_status.h"
 #include "client/common/uplink/uplink_document.h"
+#include "node/api/status/status_credentials.h"
 #include "node/api/status/status_hold.h"
 #include "node/api/status/status_internal.h"
 #include "node/api/status/status_private.h"
@@ -150,6 +151,7 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
         status_hold_add(&hold, site.list, worker_now_ms());
     }
     config_backups_tick(worker, problem_flag(json_object_get(facts, "disk"), "full"), site.list);
+    status_credentials_add(worker->node, site.now_s, site.list);
     future_rows_each(worker_now_ms(), add_future_rows, site.list);
     return site.list;
 }
