@@ -42,7 +42,10 @@ static void try_book(const uint8_t *data, size_t size)
     struct reader reader = reader_on(data, size);
     struct bytes bytes = {0}, again = {0};
     struct access access, back;
+    struct access_list_tokens tokens;
 
+    for (struct reader page = reader; access_list_get_tokens(&page, &tokens) == ERR_OK;)
+        CHECK(tokens.count <= ACCESS_TOKENS_MAX);
     if (access_list_each(reader, check_listed, NULL) != ERR_OK)
         CHECK(err_detail()[0] != '\0');
     if (access_get(&reader, &access) != ERR_OK)

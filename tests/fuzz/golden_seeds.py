@@ -46,7 +46,7 @@ def seeds(golden):
             yield "column_float", f"{name}_{len(rest)}", b"\xff\3" + rest[4:end]
             rest = rest[end:]
     for name in ("meta_v2", "meta_v3", "meta_v3_clients", "meta_v4", "meta_v5", "meta_v6", "meta_v7", "meta_v8",
-                 "meta_v9"):
+                 "meta_v9", "meta_v10"):
         yield "meta", name, (golden / f"{name}.bin").read_bytes()
     for name in ("rollup_change_v1", "rollup_state_v1", "rollup_state_v2"):
         yield "rollup", name, (golden / f"{name}.bin").read_bytes()
@@ -60,6 +60,10 @@ def seeds(golden):
     for name in ("report_v1", "cutoffs_v1"):
         yield "reports", name, (golden / f"{name}.bin").read_bytes()
     yield "problems", "ledger", (golden / "problems_v1.json").read_bytes()
+    for name in ("fleet_v1", "contacts_v1"):
+        yield "fleet", name, (golden / f"{name}.bin").read_bytes()
+    for name in ("token_dated_v1", "token_notes_v1"):
+        yield "access", name, b"\0" + (golden / f"{name}.bin").read_bytes()
     yield "marks", "entry", (golden / "entry_mark_v1.bin").read_bytes()
     for name in ("uplink_state_v1", "uplink_state_v1_full"):
         yield "uplink_spans", name, b"\1\1\0" + (golden / f"{name}.bin").read_bytes()

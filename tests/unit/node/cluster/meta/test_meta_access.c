@@ -187,3 +187,92 @@ Test(meta_access, the_golden_batch_leads_to_the_golden_state)
     free(golden);
     close_meta();
 }
+
+static enum err submit_dated(struct access_order request)
+{
+    struct bytes message = {0};
+
+    access_put_order(&request, &message);
+    submit(message);
+    apply_all();
+    meta_answer_orders(meta, UINT64_MAX);
+    return answered;
+}
+
+Test(meta_access, a_token_is_dated_by_the_leader_and_only_from_level_10)
+{
+    static const char hash[ACCESS_HASH_SIZE] = "a", other[ACCESS_HASH_SIZE] = "b";
+    struct access_order add = {
+        .op = ACCESS_ADD_TOKEN, .name = {"pump", 4}, .token = {hash, sizeof hash}, .lifetime_s = 9};
+    const struct access_dates *dates;
+
+    open_meta();
+    meta->state.level = LEVEL_MANY_CLIENTS;
+    meta->replica->worker->access.now_s = 1800000000;
+    order(ACCESS_SET, "pump", ACCESS_WRITER);
+    apply_all();
+    cr_assert_eq(submit_dated(add), ERR_VERSION);
+    cr_assert_eq(submit_dated((struct access_order){.op = ACCESS_NOTE}), ERR_VERSION);
+    add.lifetime_s = 0;
+    cr_assert_eq(submit_dated(add), ERR_OK);
+    cr_assert_eq(meta->state.access.time_s, 0);
+
+    meta->state.level = LEVEL_TOKEN_DATES;
+    add.token.data = other;
+    add.lifetime_s = 9;
+    add.time_s = 5; /* A client cannot choose it. */
+    meta->replica->worker->access.now_s = 0;
+    cr_assert_eq(submit_dated(add), ERR_INVALID, "the time is unknown");
+    meta->replica->worker->access.now_s = 1800000000;
+    cr_assert_eq(submit_dated(add), ERR_OK);
+    dates = access_by_name(&meta->state.access, add.name)->dates;
+    cr_assert(dates[0].created_s == 0 && dates[1].created_s == 1800000000);
+    cr_assert_eq(dates[1].expires_s, 1800000009);
+    close_meta();
+}
+
+static struct slice read_golden(const char *name, uint8_t **ret_bytes)
+{
+    char path[512];
+    size_t size;
+
+    (void)snprintf(path, sizeof path, GOLDEN_DIR "/%s", name);
+    cr_assert_eq(disk_read_all(node.disk, path, 4096, ret_bytes, &size), ERR_OK);
+    return (struct slice){(const char *)*ret_bytes, size};
+}
+
+/* d0 has a token without dates. It gets one that runs out, and then both are noted. */
+Test(meta_access, the_golden_dates_lead_to_the_golden_state)
+{
+    static const char *const entries[] = {"token_dated_v1.bin", "token_notes_v1.bin"};
+    static struct meta_state state;
+    struct access_key key = {.kind = ACCESS_TOKEN, .hash = "new"};
+    const struct access_dates *dates;
+    struct bytes bytes = {0};
+    struct slice golden;
+    uint8_t *owned;
+
+    open_meta();
+    meta->state.level = LEVEL_TOKEN_DATES;
+    many_clients_add(&meta->state.access, 0, 2);
+    for (size_t i = 0; i < 2; i++) {
+        golden = read_golden(entries[i], &owned);
+        cr_assert_eq(meta_apply_access(meta, 1, golden.data, golden.size), ERR_OK);
+        cr_assert_eq(access_find(&meta->state.access, &key) != NULL, i == 0);
+        free(owned);
+    }
+    meta_encode(&meta->state, &bytes);
+    golden = read_golden("meta_v10.bin", &owned);
+    cr_assert(slice_equal(bytes_text(&bytes), golden));
+    cr_assert_eq(meta_decode(golden.data, golden.size, &state), ERR_OK, "%s", err_detail());
+    dates = access_by_token(&state.access, key.hash)->dates;
+    cr_assert(dates[0].created_s == 0 && dates[0].used_s == 1800000030 && !dates[0].has_ended);
+    cr_assert(dates[1].created_s == 1800000000 && dates[1].has_ended);
+    cr_assert_eq(state.access.time_s, 1800000100);
+    cr_assert_eq(access_judge(&state.access, &key, ACCESS_WRITER, golden), ERR_DENIED);
+    cr_assert_not_null(strstr(err_detail(), "d0 expired at 2027-01-15T08:01:00Z"));
+    meta_state_fini(&state);
+    bytes_fini(&bytes);
+    free(owned);
+    close_meta();
+}
