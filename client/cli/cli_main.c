@@ -30,7 +30,7 @@ static const struct {
     {"query", cli_query, "query or plot rows, aggregates and latest values"},
     {"sql", cli_sql, "query with SQL in psql, or serve BI tools through PostgreSQL"},
     {"tail", cli_tail, "print rows as they are written, and resume from a saved position"},
-    {"export", cli_export, "export a database as line protocol, CSV or JSON"},
+    {"export", cli_reader_export, "export a database as line protocol, CSV or JSON"},
     {"db", cli_db, "create, alter, drop and list databases, and set their retention"},
     {"delete", cli_delete, "delete rows from a table"},
     {.summary = "Operate a site"},

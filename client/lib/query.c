@@ -217,9 +217,10 @@ static enum err run(struct millrace *m, const struct query *query, uint32_t time
 }
 
 /* The query is followed by the name of its database. */
-enum err query_make(struct millrace *m, const struct millrace_query *from, struct query **ret_query)
+enum err query_make_in(const char *name, const struct millrace_query *from,
+                       struct query **ret_query)
 {
-    struct slice database = {m->database, strlen(m->database)};
+    struct slice database = slice_from_text(name);
     struct query *query = calloc(1, sizeof *query + database.size + 1);
     enum err err;
 
@@ -233,6 +234,11 @@ enum err query_make(struct millrace *m, const struct millrace_query *from, struc
     else
         free(query);
     return err;
+}
+
+enum err query_make(struct millrace *m, const struct millrace_query *from, struct query **ret_query)
+{
+    return query_make_in(m->database, from, ret_query);
 }
 
 enum err query_fetch(struct query_requester *requester, const struct query *query,

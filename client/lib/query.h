@@ -21,6 +21,9 @@ struct query_requester {
  * query, which borrows the strings of `from`. Errors: ERR_INVALID, ERR_LIMIT. */
 MUST_CHECK enum err query_make(struct millrace *m, const struct millrace_query *from,
                                struct query **ret_query);
+/** The same for a caller that has no client. The name of the database is copied. */
+MUST_CHECK enum err query_make_in(const char *name, const struct millrace_query *from,
+                                  struct query **ret_query);
 
 /**
  * Run a query, and sort its result. With a limit, the nodes return that many arbitrary rows; use

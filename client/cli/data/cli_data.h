@@ -11,7 +11,6 @@ int cli_import(int argc, char **argv);
 int cli_collect(int argc, char **argv);
 int cli_query(int argc, char **argv);
 int cli_tail(int argc, char **argv);
-int cli_export(int argc, char **argv);
 int cli_delete(int argc, char **argv);
 
 #endif

@@ -1,8 +1,10 @@
 /*
- * cli_export.c - `millrace export`: the rows of a running site as text, table by table.
+ * cli_export.c - `millrace export`: the rows of a site or a backup as text, table by table.
  *
  * A FILE gets its name only when all of it is on the disk: what is cut off is not taken for whole.
  */
+#include "client/cli/data/cli_export.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -11,7 +13,6 @@
 
 #include "client/cli/common/cli_progress.h"
 #include "client/cli/common/cli_select.h"
-#include "client/cli/data/cli_data.h"
 #include "client/cli/data/cli_influxql.h"
 #include "client/cli/data/cli_typo.h"
 #include "client/cli/output/cli_file.h"
@@ -83,8 +84,6 @@ static void cli_wide_load(struct cli_wide *wide, struct millrace *m, uint32_t ti
     while (err == ERR_OK && statement_get_item(&items, &item) == ERR_OK)
         if (item.kind == STATEMENT_SERIES)
             read_table(wide, item.name, &items);
-    if (wide->names.failed)
-        bytes_fini(&wide->names);
     bytes_fini(&answer);
 }
 
@@ -131,6 +130,7 @@ static const char usage[] =
     "millrace export [options] [FILE|-]     export a database as text that millrace import reads\n"
     "                                       (default: standard output)\n"
     "\n" CLI_CONNECT_HELP
+    "  --backup DIR            read this backup instead of a site; it is not changed\n"
     "  --table NAME            only this table (default: all; csv requires a single table)\n"
     "  --where TAG=VALUE[,...] only series with these tags, as in millrace query\n"
     "  --from TIME             start of the time range, inclusive (default: unbounded)\n"
@@ -158,6 +158,7 @@ static const char usage[] =
     "Examples\n"
     "  millrace export --db plant plant.jsonl.gz\n"
     "  millrace export --table cpu --where host=a --from -1d cpu.csv\n"
+    "  millrace export --backup /mnt/monday --db plant plant.jsonl.gz\n"
     "  millrace export | zstd > all.lp.zst\n"
     "\n" CLI_EXIT_HELP;
 
@@ -169,7 +170,11 @@ struct export
     struct millrace_query query;
     const char *path; /* NULL: standard output. */
 
-    struct millrace *m;
+    const char *backup; /* NULL: the rows come from a site. */
+    const struct cli_export_backups *backups;
+
+    struct millrace *m;        /* Either this is open, */
+    struct cli_reader *reader; /* or this. */
     struct cli_wide wide;
     struct cli_row_printer printer;
     struct cli_rows parts;
@@ -178,15 +183,51 @@ struct export
     bool no_memory; /* The export ended early, because there was no memory. */
 };
 
+/* ---- A site or a backup -------------------------------------------------------------------- */
+
+static const char *database_of(const struct export *export)
+{
+    return export->select.connect.database ? export->select.connect.database : "default";
+}
+
+/* For a backup, the code only tells success from failure, and err_detail() has the reason. */
+static enum millrace_code code_of(enum err err)
+{
+    return err == ERR_OK ? MILLRACE_OK : MILLRACE_INVALID;
+}
+
+static int failed(const struct export *export, enum millrace_code code)
+{
+    return export->backup ? cli_error("export", CLI_FAILED, "%s: %s", export->backup, err_detail())
+                          : cli_failed("export", export->m, code);
+}
+
+static int open_source(struct export *export)
+{
+    enum err err;
+
+    if (!export->backup)
+        return cli_open("export", &export->select.connect, &export->m);
+    err = export->backups->open(export->backup, database_of(export), &export->reader);
+    return err == ERR_OK ? CLI_OK : failed(export, code_of(err));
+}
+
+static enum millrace_code query_source(const struct export *export,
+                                       const struct millrace_query *query,
+                                       struct millrace_result **ret_result)
+{
+    return export->backup ? code_of(export->backups->query(export->reader, query, ret_result))
+                          : millrace_query(export->m, query, ret_result);
+}
+
 /* ---- Rows ---------------------------------------------------------------------------------- */
 
 static int take_part(void *ctx, const struct millrace_result *part)
 {
     struct export *export = ctx;
-    const char *database = export->select.connect.database;
 
-    export->no_memory = !cli_rows_print(&export->parts, &export->printer,
-                                        database ? database : "default", export->query.table, part);
+    export->no_memory = !cli_rows_print(&export->parts, &export->printer, database_of(export),
+                                        export->query.table, part);
     export->rows += millrace_result_rows(part);
     cli_progress_show(export->printer.bytes, export->rows);
     return export->no_memory || ferror(export->printer.out);
@@ -202,7 +243,7 @@ static enum millrace_code expect_tags(struct export *export)
     enum millrace_code code;
 
     labels.about = "labels";
-    code = millrace_query(export->m, &labels, &result);
+    code = query_source(export, &labels, &result);
     if (code != MILLRACE_OK)
         return code;
     for (size_t row = 0; row < millrace_result_rows(result); row++) {
@@ -223,7 +264,7 @@ static enum millrace_code expect_fields(struct export *export, struct millrace_q
     enum millrace_code code;
 
     newest.agg = "last";
-    code = millrace_query(export->m, &newest, &result);
+    code = query_source(export, &newest, &result);
     if (code != MILLRACE_OK)
         return code;
     for (size_t column = 0; column < millrace_result_columns(result); column++) {
@@ -248,7 +289,9 @@ static enum millrace_code scan_table(struct export *export)
         got = expect_fields(export, query);
     for (size_t i = 0;
          got == MILLRACE_OK && !export->no_memory && cli_wide_pass(&export->wide, i, &query); i++)
-        got = millrace_scan(export->m, &query, take_part, export);
+        got = export->backup
+                  ? code_of(export->backups->scan(export->reader, &query, take_part, export))
+                  : millrace_scan(export->m, &query, take_part, export);
     return got;
 }
 
@@ -264,16 +307,15 @@ static int export_table(struct export *export, const char *table)
     if (ferror(export->printer.out))
         return cli_error("export", CLI_FAILED, "%s cannot be written: %s",
                          export->path ? export->path : "standard output", strerror(errno));
-    if (got == MILLRACE_OK && export->select.table && export->rows == 0)
+    if (got == MILLRACE_OK && export->select.table && export->rows == 0 && !export->backup)
         cli_typo_note("export", export->m, &export->query, NULL, false);
-    return got == MILLRACE_OK ? CLI_OK : cli_failed("export", export->m, got);
+    return got == MILLRACE_OK ? CLI_OK : failed(export, got);
 }
 
 /* Export the table that was asked for, or all of them. */
 static int export_tables(struct export *export, const struct millrace_result *tables)
 {
-    const char *database =
-        export->select.connect.database ? export->select.connect.database : "default";
+    const char *database = database_of(export);
     size_t count = millrace_result_rows(tables), printed = 0;
     int code = CLI_OK;
 
@@ -297,9 +339,9 @@ static int export_tables(struct export *export, const struct millrace_result *ta
         export->query.table = NULL;
     }
     if (count == 0)
-        return cli_error("export", CLI_FAILED,
-                         "database \"%s\" has no tables; millrace db list shows the databases",
-                         database);
+        return cli_error("export", CLI_FAILED, "database \"%s\" has no tables%s", database,
+                         export->backup ? " in this backup"
+                                        : "; millrace db list shows the databases");
     if (code == CLI_OK && printed == 0)
         return cli_error("export", CLI_FAILED, "database \"%s\" has no table \"%s\"", database,
                          export->select.table);
@@ -313,12 +355,17 @@ static int export_all(struct export *export)
                                  .timeout_ms = export->query.timeout_ms,
                                  .again_ms = export->query.again_ms};
     struct millrace_result *tables;
-    enum millrace_code got = millrace_query(export->m, &all, &tables);
+    enum millrace_code got = query_source(export, &all, &tables);
     int code;
 
     if (got != MILLRACE_OK)
-        return cli_failed("export", export->m, got);
-    cli_wide_load(&export->wide, export->m, export->query.again_ms);
+        return failed(export, got);
+    if (export->backup)
+        export->backups->wide_tables(export->reader, NARROW_FIELDS_MAX, &export->wide.names);
+    else
+        cli_wide_load(&export->wide, export->m, export->query.again_ms);
+    if (export->wide.names.failed) /* A query of a wide table then fails. */
+        bytes_fini(&export->wide.names);
     if (export->progress)
         cli_progress_start("export", "rows", 0);
     (void)fputs(export->printer.array ? "[" : "", export->printer.out);
@@ -375,7 +422,7 @@ static int export_file(struct export *export)
 
 static int run(struct export *export)
 {
-    int code = cli_open("export", &export->select.connect, &export->m);
+    int code = open_source(export);
 
     if (code != CLI_OK)
         return code;
@@ -394,7 +441,10 @@ static int run(struct export *export)
     cli_row_fini(&export->printer);
     bytes_fini(&export->wide.names);
     cli_rows_fini(&export->parts);
-    millrace_close(export->m);
+    if (export->backup)
+        export->backups->close(export->reader);
+    else
+        millrace_close(export->m);
     return code;
 }
 
@@ -409,6 +459,9 @@ static int check(struct export *export)
     query->to_ns = select->has_to ? select->to_ns : INT64_MAX;
     if (query->from_ns >= query->to_ns)
         return cli_usage("export", "--from must be before --to");
+    if (export->backup && cli_option_given("node consistency "))
+        return cli_usage("export",
+                         "--backup reads no site, so it takes no --node or --consistency");
     if (export->path && !cli_option_given("format ") &&
         cli_file_format(export->path, &export->printer.format)) {
         export->printer.tabs = cli_file_ends(export->path, ".tsv");
@@ -419,11 +472,12 @@ static int check(struct export *export)
     return cli_select_conditions(select, true);
 }
 
-int cli_export(int argc, char **argv)
+int cli_export_run(int argc, char **argv, const struct cli_export_backups *backups)
 {
     static struct export export = {.query = {.timeout_ms = 120000, .again_ms = 10000}};
     const struct cli_option options[] = {
         CLI_SELECT_OPTIONS(&export.select),
+        {"backup", .text = &export.backup},
         {"format", .parse = cli_rows_parse_format, .ctx = &export.printer.format},
         {"raw", .flag = &export.printer.verbatim},
         {"consistency", .text = &export.query.consistency},
@@ -433,6 +487,7 @@ int cli_export(int argc, char **argv)
     };
     int code;
 
+    export.backups = backups;
     cli_select_init(&export.select, "export");
     code = cli_option_parse("export", usage, options, &argc, &argv);
     if (code != CLI_OK)

@@ -10,5 +10,7 @@ int cli_segment(int argc, char **argv);
 int cli_fsck(int argc, char **argv);
 int cli_backup(int argc, char **argv);
 int cli_restore(int argc, char **argv);
+/** `millrace export`, which reads a site, or a backup. */
+int cli_reader_export(int argc, char **argv);
 
 #endif

@@ -16,7 +16,7 @@
 
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
-#include "client/common/protocol/policy.h"
+#include "client/common/protocol/policy_order.h"
 #include "node/cluster/meta/meta_internal.h"
 #include "node/rollups/state/rollup_list.h"
 
@@ -55,60 +55,16 @@ static const struct schema_database *owner_of(const struct meta *meta,
     return is_policy && schema_map_is_listed(owner) ? owner : NULL;
 }
 
-static enum err check_create(const struct meta *meta, const struct message_database *message)
-{
-    const struct schema_map *map = &meta->state.map;
-    struct policy_storage storage;
-
-    /* "d/autogen" must not hide the first policy of d. */
-    if (schema_map_is_listed(schema_map_database(map, message->name)) ||
-        (meta->state.level >= LEVEL_POLICIES &&
-         policy_find(schema_map_policies(map), policy_owner(message->name),
-                     policy_suffix(message->name), &storage)))
-        return err_set(ERR_INVALID,
-                       "database \"%.*s\" already exists; use millrace db alter to change it",
-                       NAME(message->name));
-    if (message->sets_default && owner_of(meta, message) == NULL)
-        return err_set(ERR_NOT_FOUND, "database not found: %.*s",
-                       NAME(policy_owner(message->name)));
-    return meta_check_room(meta, message->name);
-}
-
 /* Check that the operation is possible in the present state. Called before it is proposed, for the
  * response, and again when it is applied, for the decision. */
 static enum err check_state(const struct meta *meta, const struct message_database *message)
 {
-    const struct schema_database *known = schema_map_database(&meta->state.map, message->name);
-    bool drops_database = message->op == DATABASE_DROP && message->first_policy.size == 0;
-    bool names_first = message->op == DATABASE_ALTER && message->first_policy.size > 0;
-    struct policy_storage storage;
+    const struct schema_map *map = &meta->state.map;
+    enum err err = policy_order_check(schema_map_policies(map), meta->state.level,
+                                      schema_map_database(map, message->name) != NULL, message);
 
-    if ((message->sets_default || message->first_policy.size > 0) &&
-        meta->state.level < LEVEL_POLICIES)
-        return err_set(ERR_VERSION,
-                       "this change to retention policies requires feature level %d: upgrade all "
-                       "nodes, then run millrace cluster finalize",
-                       (int)LEVEL_POLICIES);
-    if (message->op == DATABASE_CREATE)
-        return check_create(meta, message);
-    if (!schema_map_is_listed(known) || (known->dropped && !drops_database))
-        return err_set(ERR_NOT_FOUND, "database \"%.*s\" does not exist%s", NAME(message->name),
-                       known == NULL ? "" : ": it was dropped");
-    if (drops_database && known->policies.default_name.size > 0)
-        return err_set(ERR_INVALID,
-                       "database \"%.*s\" has its default in another retention policy: drop "
-                       "\"%.*s/%.*s\" first, or drop all policies with DROP DATABASE",
-                       NAME(message->name), NAME(message->name),
-                       NAME(known->policies.default_name));
-    if (names_first && known->policies.first.size == 0 &&
-        !policy_find(schema_map_policies(&meta->state.map), message->name, message->first_policy,
-                     &storage))
-        return ERR_OK; /* It has no name yet, and this one is free. */
-    if (message->first_policy.size > 0 &&
-        !slice_equal(message->first_policy, policy_first(&known->policies)))
-        return err_set(ERR_NOT_FOUND, "retention policy not found: %.*s",
-                       NAME(message->first_policy));
-    return ERR_OK;
+    return err == ERR_OK && message->op == DATABASE_CREATE ? meta_check_room(meta, message->name)
+                                                           : err;
 }
 
 /* Below level 5 dropped databases count too, as they do on the replicas of older releases. */
@@ -304,41 +260,17 @@ static enum err store(struct meta *meta, struct slice name, const struct schema_
     return err;
 }
 
-/* Change what a record says about its first policy. */
-static void change_first(const struct message_database *message, uint32_t level,
-                         struct policy_state *policies)
-{
-    bool is_named = message->first_policy.size > 0;
-
-    if (message->op == DATABASE_CREATE || (message->op == DATABASE_DROP && !is_named))
-        *policies = (struct policy_state){0};
-    if (message->op == DATABASE_DROP) {
-        policies->moved = policies->first_dropped = is_named;
-        return;
-    }
-    if (is_named)
-        policies->first = message->first_policy;
-    else if (message->op == DATABASE_CREATE && level >= LEVEL_POLICIES)
-        policies->first = policy_first(policies);
-    if (message->sets_default)
-        *policies = (struct policy_state){.first = policies->first};
-}
-
 /* Make a policy the default of its database, or leave the database without one after a drop. */
 static enum err change_default(struct meta *meta, const struct message_database *message)
 {
     const struct schema_database *known = owner_of(meta, message);
-    struct slice policy = policy_suffix(message->name);
     struct schema_database owner;
 
     if (known == NULL)
         return ERR_OK;
     owner = *known;
-    if (message->op == DATABASE_DROP ? !slice_equal(owner.policies.default_name, policy)
-                                     : !message->sets_default)
+    if (!policy_order_change_default(message, &owner.policies))
         return ERR_OK;
-    owner.policies.moved = true;
-    owner.policies.default_name = message->op == DATABASE_DROP ? (struct slice){"", 0} : policy;
     return store(meta, policy_owner(message->name), &owner);
 }
 
@@ -348,7 +280,7 @@ static enum err change(struct meta *meta, uint64_t index, const struct message_d
     struct schema_database database = known == NULL ? (struct schema_database){0} : *known;
     bool creates = message->op == DATABASE_CREATE;
 
-    change_first(message, meta->state.level, &database.policies);
+    policy_order_change_first(message, meta->state.level, &database.policies);
     if (creates || message->sets_retention)
         database.retention_ns = message->retention_ns;
     if (creates || message->sets_bytes) {

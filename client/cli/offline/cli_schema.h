@@ -1,0 +1,42 @@
+/*
+ * cli_schema.h - the databases and field names of a backup: those of meta.mrc, and then the changes
+ * in the meta group's log.
+ *
+ * LIMITS   A field stays listed after it was dropped, which costs an export an empty column.
+ * Memory   It keeps meta.mrc and the log entries that it has used, and its names borrow from them.
+ * Thread   One.
+ */
+#ifndef CLIENT_CLI_OFFLINE_CLI_SCHEMA_H
+#define CLIENT_CLI_OFFLINE_CLI_SCHEMA_H
+
+#include "client/common/protocol/policy.h"
+#include "storage/base/buf.h"
+#include "storage/base/bytes.h"
+#include "storage/disk/file.h"
+
+/** A zeroed struct is empty and valid. All members but `applied` are private. */
+struct cli_schema {
+    uint64_t applied; /* The last log index that it covers. */
+    uint32_t level;
+    uint8_t *saved;                          /* Owned: meta.mrc. */
+    struct bytes entries, databases, fields; /* Owned arrays. */
+};
+
+/** Read meta.mrc, if there is one, into an empty schema. Call cli_schema_fini() in any case.
+ * ERR_CORRUPT, ERR_VERSION, ERR_IO, ERR_NO_MEMORY. */
+MUST_CHECK enum err cli_schema_load(struct cli_schema *schema, const struct disk *disk,
+                                    const char *dir);
+/** Apply the next entry. `command` may be NULL. ERR_CORRUPT, ERR_VERSION, ERR_NO_MEMORY. */
+MUST_CHECK enum err cli_schema_apply(struct cli_schema *schema, struct buf *command);
+void cli_schema_fini(struct cli_schema *schema);
+
+/** Find where the rows of "database" or "database/policy" are stored, and the log index of the last
+ * drop of that name. ERR_NOT_FOUND lists the names that exist; ERR_INVALID. */
+MUST_CHECK enum err cli_schema_resolve(const struct cli_schema *schema, struct slice name,
+                                       struct policy_storage *ret_storage, uint64_t *ret_drop);
+
+/** Append the wide tables that are stored under a name, as struct cli_export_backups describes. */
+void cli_schema_wide_tables(struct cli_schema *schema, struct slice storage, size_t fields_max,
+                            struct bytes *out);
+
+#endif
