@@ -22,6 +22,8 @@
 #include "node/site/config/config_backups.h"
 #include "node/site/config/config_gateways.h"
 #include "node/site/config/config_problems.h"
+#include "node/site/fleet/fleet_service.h"
+#include "node/site/tokens/token_watch.h"
 #include "node/worker/future_rows.h"
 #include "node/worker/port_flows.h"
 #include "node/write/mqtt/mqtt_flows.h"
@@ -148,6 +150,8 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
     config_gateways_flows(worker, add_counted_flow, &site);
     if (replica_leads(replica_of(worker->node, META_GROUP))) {
         add_unmarked_uplinks(worker->node, facts, site);
+        fleet_service_add_findings(worker, site.list);
+        token_watch_add_findings(worker, site.list);
         status_hold_add(&hold, site.list, worker_now_ms());
     }
     config_backups_tick(worker, problem_flag(json_object_get(facts, "disk"), "full"), site.list);

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "client/common/protocol/message.h"
+#include "node/cluster/health/address_watch.h"
 #include "node/cluster/health/trust.h"
 #include "node/cluster/meta/meta_internal.h"
 
@@ -124,6 +125,12 @@ enum err links_answer(struct links *links, uint64_t to, uint16_t type, uint64_t 
                       struct buf *payload, bool urgent)
 {
     return links_frame(links, to, type, request, payload, urgent);
+}
+
+bool address_watch_update_map(const struct node *of, struct site_map *map)
+{
+    (void)of, (void)map;
+    return false;
 }
 
 uint32_t trust_generation(const struct node *node)

@@ -209,8 +209,8 @@ Test(meta_access, a_token_is_dated_by_the_leader_and_only_from_level_10)
     open_meta();
     meta->state.level = LEVEL_MANY_CLIENTS;
     meta->replica->worker->access.now_s = 1800000000;
-    order(ACCESS_SET, "pump", ACCESS_WRITER);
-    apply_all();
+    cr_assert_eq(submit_dated((struct access_order){ACCESS_SET, add.name, .roles = ACCESS_WRITER}),
+                 ERR_OK);
     cr_assert_eq(submit_dated(add), ERR_VERSION);
     cr_assert_eq(submit_dated((struct access_order){.op = ACCESS_NOTE}), ERR_VERSION);
     add.lifetime_s = 0;
