@@ -38,9 +38,9 @@ static struct database *find(const struct cli_schema *schema, struct slice name)
     size_t count;
     struct database *all = databases_of(schema, &count);
 
-    for (size_t i = 0; i < count; i++) {
-        if (slice_equal(all[i].name, name))
-            return &all[i];
+    while (count-- > 0) {
+        if (slice_equal(all[count].name, name))
+            return &all[count];
     }
     return NULL;
 }
@@ -115,17 +115,17 @@ static void get_field(struct cli_schema *schema, struct reader *reader)
     bytes_put(&schema->fields, &field, sizeof field);
 }
 
-static enum err decode(struct cli_schema *schema, size_t size)
+enum err cli_schema_decode(struct cli_schema *schema, uint8_t *bytes, size_t size)
 {
-    struct reader reader = reader_on(schema->saved, size);
+    struct reader reader = reader_on(bytes, size);
     uint32_t version;
     int skipped;
 
+    schema->saved = bytes;
     (void)reader_u64(&reader); /* The magic number and the checksum. */
     version = reader_u32(&reader);
     schema->applied = reader_u64(&reader);
-    if (version > META_VERSION_1)
-        schema->level = reader_u32(&reader);
+    schema->level = version > META_VERSION_1 ? reader_u32(&reader) : LEVEL_FIRST;
     /* Skip the site map, the documents, the continuous queries and the registry. */
     skipped = (version >= META_VERSION_6) + (version >= META_VERSION_8) +
               (version >= META_VERSION_ROLLUPS) + (version >= META_VERSION_7);
@@ -141,14 +141,15 @@ static enum err decode(struct cli_schema *schema, size_t size)
 
 enum err cli_schema_load(struct cli_schema *schema, const struct disk *disk, const char *dir)
 {
+    uint8_t *bytes;
     size_t size;
     enum err err =
-        twin_load(disk, dir, META_FILE, META_FILE_MAX, cli_part_check_meta, &schema->saved, &size);
+        twin_load(disk, dir, META_FILE, META_FILE_MAX, cli_part_check_meta, &bytes, &size);
 
     schema->level = LEVEL_FIRST;
     if (err != ERR_OK)
         return err == ERR_NOT_FOUND ? ERR_OK : err; /* The log has everything. */
-    return decode(schema, size);
+    return cli_schema_decode(schema, bytes, size);
 }
 
 /* ---- The log ------------------------------------------------------------------------------- */

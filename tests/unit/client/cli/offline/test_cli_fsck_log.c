@@ -147,3 +147,48 @@ Test(cli_fsck_log, a_log_that_is_not_there_is_a_fault)
     cli_fsck_log_fini(&log);
     mem_disk_free(disk);
 }
+
+static enum err list_entry(void *arg, uint32_t group, uint64_t index, struct buf *command)
+{
+    char *list = arg;
+
+    (void)sprintf(list + strlen(list), "%u:%u%s ", group, (unsigned)index, command ? "" : "!");
+    return ERR_OK;
+}
+
+Test(cli_fsck_log, passes_on_only_the_entries_that_no_later_leader_has_replaced)
+{
+    static const struct log_record later[] = {
+        {.group = 2, .kind = LOG_ENTRY, .type = 1, .index = 9, .term = 2},
+        {.group = 1, .kind = LOG_ENTRY, .type = 1, .index = 1, .term = 2},
+        {.group = 2, .kind = LOG_ENTRY, .type = 2, .index = 8, .term = 3},
+        {.group = 2, .kind = LOG_ENTRY, .type = 1, .index = 9, .term = 3},
+        {.group = 1, .kind = LOG_INSTALL, .index = 5, .term = 3},
+        {.group = 1, .kind = LOG_ENTRY, .type = 1, .index = 6, .term = 3},
+        {.group = 2, .kind = LOG_ENTRY, .type = 2, .index = 9, .term = 4},
+    };
+    struct mem_disk *disk = make();
+    struct log_options options = {.disk = mem_disk_table(disk),
+                                  .dir = "log",
+                                  .node = 3,
+                                  .cluster = 99,
+                                  .groups = 3,
+                                  .file_bytes = LOG_FILE_BYTES_MIN,
+                                  .bytes_max = 1 << 20};
+    struct cli_fsck_log log;
+    struct dry_disk dry;
+    struct log *written;
+    char list[256] = "";
+
+    cr_assert_eq(log_open(&options, no_replay, NULL, &written), ERR_OK, "%s", err_detail());
+    for (size_t i = 0; i < sizeof later / sizeof *later; i++)
+        write_one(written, later[i]);
+    log_close(written);
+    log = check(disk, 0);
+    cr_assert_eq(
+        cli_fsck_log_each(dry_disk_init(&dry, options.disk), "log", &log, list_entry, list),
+        ERR_OK);
+    cr_assert_str_eq(list, "2:1 2:2 2:3 2:4 2:5 2:6 2:7 0:1 2:8! 1:6 2:9! ");
+    cli_fsck_log_fini(&log);
+    mem_disk_free(disk);
+}
