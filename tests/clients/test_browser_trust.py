@@ -87,6 +87,7 @@ def test_a_display_survives_three_rotations_and_says_why_the_fourth_ends_it(node
     with contextlib.closing(Browser(ca=browser_ca(node, HOST))) as display:
         display.driver.get("https" + wall)
         sign_in(display, node)
+        show(display, node, 100)
         for _ in range(3):
             must(node.run("ca", "rotate"))
         survive_restart(display, node, 101)

@@ -51,7 +51,6 @@ struct cli_machine_settings {
     char data_dir[CLI_MACHINE_PATH_MAX], socket[CLI_MACHINE_PATH_MAX + 16];
     char membership_file[CLI_MACHINE_PATH_MAX + 16];
     char tls_cert[CLI_MACHINE_PATH_MAX], tls_key[CLI_MACHINE_PATH_MAX];
-    char tls_ca[CLI_MACHINE_PATH_MAX];
 };
 
 struct cli_machine {

@@ -130,7 +130,6 @@ enum err cli_machine_settings_read(struct cli_machine *machine)
     read_paths(root, machine->is_packaged, settings);
     read_tls_path(find(root, "tls.cert"), settings->tls_cert);
     read_tls_path(find(root, "tls.key"), settings->tls_key);
-    read_tls_path(find(root, "tls.ca"), settings->tls_ca);
     settings->has_budget = yaml_config_has(find(root, "log.writes_per_day"));
     err = yaml_config_error(yaml);
     yaml_config_free(yaml);

@@ -35,7 +35,7 @@ void authority_close(struct node *node);
 
 /* ---- The node ------------------------------------------------------------------------------ */
 
-/** Use the tls.names, tls.lifetime and tls.client_ca of these options. Worker 0, or the main thread
+/** Use the tls settings of these options that a site can store. Worker 0, or the main thread
  * before the workers run. */
 void authority_configure(struct node *node, const struct options *options);
 
