@@ -298,6 +298,29 @@ static void print_moves(const json_t *nodes)
     cli_table_print_lines(text);
 }
 
+/* Every node knows the scheduled backups of all. */
+static void print_backups(const json_t *nodes)
+{
+    const json_t *backups = json_object_get(json_array_get(nodes, 0), "backups");
+    const json_t *records = json_object_get(backups, "nodes");
+    char text[512] = "\nlast good backup:";
+
+    for (size_t at = 0; at < json_array_size(records); at++) {
+        const json_t *record = json_array_get(records, at);
+        const json_t *age_s = json_object_get(record, "age_s");
+        size_t used = strlen(text);
+        char age[32] = "none";
+
+        if (json_is_integer(age_s))
+            snprintf(age, sizeof age, "%.1f h ago", json_number_value(age_s) / 3600);
+        snprintf(text + used, sizeof text - used, " %s on node %" PRId64 "%s", age,
+                 cli_json_integer(record, "server"),
+                 at + 1 < json_array_size(records) ? "," : "\n");
+    }
+    if (json_array_size(records) > 0)
+        cli_table_print_lines(text);
+}
+
 /* Until an upgrade is finalized, all nodes may support a higher feature level than the site
  * uses. */
 static void print_title(const json_t *nodes, size_t away)
@@ -335,6 +358,7 @@ static bool print_tables(const json_t *site)
     if (!print_nodes(&table, nodes, unreachable) || !print_shards(&table, nodes))
         return false;
     print_moves(nodes);
+    print_backups(nodes);
     return cli_problems_print(json_object_get(site, "problems"));
 }
 

@@ -34,7 +34,7 @@ struct log_copy {
     size_t pending_bytes;
 };
 
-/* The log takes its space a whole file at a time. */
+/* One write can extend the log by at most a file. */
 static enum err check_reserve(const struct cli_copy *copy)
 {
     return copy->reserve_dir != NULL ? cli_reserve_check(copy->reserve_dir, FILE_BYTES) : ERR_OK;
