@@ -117,10 +117,10 @@ static void print_peer_failures(const json_t *node)
 
 static void print(const json_t *node, bool json)
 {
-    static const char *const members[] = {"server",  "name",         "state",  "ready_detail",
-                                          "version", "level",        "speaks", "caught_up",
-                                          "cluster", "meta_leader",  "nodes",  "tls",
-                                          "history", "peer_failures"};
+    static const char *const members[] = {"server",  "name",          "state",  "ready_detail",
+                                          "version", "level",         "speaks", "caught_up",
+                                          "cluster", "meta_leader",   "nodes",  "tls",
+                                          "history", "peer_failures", "address"};
     json_t *brief = json_object();
 
     if (json) {

@@ -4,6 +4,7 @@
 #include "client/cli/site/cli_join.h"
 
 #include "client/cli/common/cli_changes.h"
+#include "client/cli/setup/cli_address.h"
 #include "client/cli/setup/cli_setup.h"
 #include "client/cli/setup/cli_setup_commands.h"
 #include "client/cli/setup/cli_uses.h"
@@ -17,6 +18,7 @@ static const char usage[] =
     "\n"
     "  --host HOST             node: the address at which others reach it (default: the one from\n"
     "                          which it reaches the site); on a member, its new address\n"
+    "  --peer HOST[,...]       member: the new address of another node, if all have changed\n"
     "  --set-aside             node: join even if it has rows or another site, and move its files\n"
     "                          into a subfolder\n"
     "  --config FILE           node or gateway: its configuration (default: in /etc/millrace);\n"
@@ -42,7 +44,7 @@ static const char usage[] =
     "  sudo millrace join mrj_cwABBN...\n"
     "  millrace join - --config plant-8.conf <token.txt\n"
     "  sudo millrace join mrj_cwAFBN... --db plant\n"
-    "  sudo millrace join --host 10.0.1.7\n"
+    "  sudo millrace join --host 10.0.1.7 --peer 10.0.1.5\n"
     "\n" CLI_EXIT_HELP;
 
 enum { MEMBER = 1, NODE = 2, GATEWAY = 4, CLIENT = 8, UPLINK = 16 };
@@ -50,6 +52,7 @@ enum { MEMBER = 1, NODE = 2, GATEWAY = 4, CLIENT = 8, UPLINK = 16 };
 static const struct cli_use rows[] = {
     {"config", MEMBER | NODE | GATEWAY | CLIENT, NULL},
     {"host", MEMBER | NODE, NULL},
+    {"peer", MEMBER, NULL},
     {"no-start", MEMBER | NODE | GATEWAY | CLIENT, NULL}, /* A client starts nothing anyway. */
     {"set-aside", NODE, NULL},
     {"timeout", MEMBER | NODE | GATEWAY | CLIENT | UPLINK, NULL},
@@ -75,7 +78,7 @@ static int join_by_kind(const struct invitation_token *token,
                         const struct cli_join_uplink_options *uplink)
 {
     if (invitation_is_for_node(token->kind))
-        return cli_join_node(token, options);
+        return cli_join_node(token, options, NULL);
     switch (token->kind) {
     case INVITATION_GATEWAY:
         return cli_join_gateway(token, options);
@@ -93,10 +96,12 @@ int cli_join(int argc, char **argv)
 {
     struct cli_machine_options machine = {.timeout_ms = CLI_MACHINE_TIMEOUT_MS};
     struct cli_join_uplink_options uplink = {0};
+    const char *peers = NULL;
     const struct cli_option options[] = {
         CLI_MACHINE_OPTIONS(&machine),
         CLI_CONNECT_OPTIONS(&uplink.connect),
         {"name", .text = &uplink.name},
+        {"peer", .text = &peers},
         {0},
     };
     const struct cli_uses uses = {"join", options, rows};
@@ -112,7 +117,9 @@ int cli_join(int argc, char **argv)
     if (argc == 0 && !machine.set_aside && cli_option_given("db name node ") == NULL &&
         cli_join_node_is_member(&machine)) {
         code = cli_uses_check(&uses, MEMBER, "a node without a token", NULL);
-        return code == CLI_OK ? cli_changes_end(cli_join_node(NULL, &machine)) : code;
+        if (code == CLI_OK)
+            code = cli_address_check_peers(peers);
+        return code == CLI_OK ? cli_changes_end(cli_join_node(NULL, &machine, peers)) : code;
     }
     if (cli_redeem_read_token(argc > 0 ? argv[0] : NULL, &token) != ERR_OK)
         return cli_error("join", CLI_FAILED, "%s", err_detail());

@@ -243,7 +243,8 @@ static int wait_replicas(const struct cli_machine *machine, const void *input, v
     return cli_running_wait_replicas(machine, input);
 }
 
-int cli_join_node(const struct invitation_token *token, const struct cli_machine_options *options)
+int cli_join_node(const struct invitation_token *token, const struct cli_machine_options *options,
+                  const char *peers)
 {
     static struct cli_setup setup; /* It is large. */
     const struct cli_machine *machine = &setup.machine;
@@ -251,6 +252,7 @@ int cli_join_node(const struct invitation_token *token, const struct cli_machine
 
     if (code != CLI_OK)
         return code;
+    setup.peers = peers;
     if (token == NULL && setup.directory.keys == KEYRING_NONE)
         return CLI_MACHINE_FAIL(machine,
                                 "%s has no keys of a site. If its disk is not mounted, mount it. "

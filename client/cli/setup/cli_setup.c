@@ -7,6 +7,7 @@
 #include "client/cli/admin/cli_invite.h"
 #include "client/cli/admin/cli_json.h"
 #include "client/cli/common/cli_changes.h"
+#include "client/cli/setup/cli_address.h"
 #include "client/cli/setup/cli_running.h"
 #include "client/lib/client_ca.h"
 
@@ -66,6 +67,7 @@ int cli_setup_resume(struct cli_setup *setup, bool may_have_moved)
     if (code != CLI_OK)
         return code;
     setup->has_new_keys = setup->clone.hardware == HARDWARE_DIFFERENT;
+    setup->may_have_moved = may_have_moved;
     setup->member = setup->directory.member;
     if (setup->member.cluster[0] == '\0')
         return CLI_MACHINE_FAIL(
@@ -114,13 +116,17 @@ static int write_member(const struct cli_setup *setup, bool *ret_needs_restart)
 
 /* ---- The running node ------------------------------------------------------------------------ */
 
-/* A client learns of the other nodes from the first one that responds. */
-static void list_nodes(const struct cli_member *member, const json_t *members,
+/* A client learns of the other nodes from the first one that responds. The node may have left the
+ * address that its files have. */
+static void list_nodes(const struct cli_member *member, const json_t *status,
                        struct cli_files_site *site)
 {
+    const json_t *members = json_object_get(json_object_get(status, "site"), "nodes");
+    const char *host = cli_json_string(json_object_get(status, "address"), "host");
     struct invitation_token token = {.site.address_count = 1};
 
-    memcpy(token.site.addresses[0].host, member->node.host, SITE_HOST_MAX);
+    (void)snprintf(token.site.addresses[0].host, SITE_HOST_MAX, "%s",
+                   host[0] != '\0' ? host : member->node.host);
     token.site.addresses[0].port = member->node.native_port;
     for (size_t at = 0; at < json_array_size(members); at++) {
         const json_t *node = json_array_get(members, at);
@@ -164,7 +170,7 @@ static int complete_site(const struct cli_machine *machine, const void *input, v
         const json_t *map = json_object_get(status, "site");
 
         site->id = strtoull(cli_json_string(map, "site_id"), NULL, 16);
-        list_nodes(member, json_object_get(map, "nodes"), site);
+        list_nodes(member, status, site);
         json_decref(status);
         code = cli_running_connect(machine, &m);
     }
@@ -286,9 +292,11 @@ static int write_client_files(const struct cli_setup *setup, bool is_last)
 int cli_setup_activate(struct cli_setup *setup)
 {
     const struct cli_machine *machine = &setup->machine;
-    bool needs_restart = false;
+    bool needs_restart = false, is_waiting = false;
     int code = write_client_files(setup, false);
 
+    if (code == CLI_OK)
+        code = cli_address_save_peers(machine, setup->peers);
     if (code == CLI_OK)
         code = write_member(setup, &needs_restart);
     if (code == CLI_OK)
@@ -308,6 +316,10 @@ int cli_setup_activate(struct cli_setup *setup)
     }
     if (code == CLI_OK)
         code = cli_machine_activate(machine, CLI_MACHINE_NODE_UNIT, false);
+    if (code == CLI_OK && setup->may_have_moved)
+        code = cli_address_wait(machine, setup->peers, &is_waiting);
+    if (is_waiting)
+        return code;
     if (code == CLI_OK)
         code = cli_machine_run(machine, complete_site, &setup->member, &setup->site,
                                sizeof setup->site);

@@ -23,7 +23,9 @@ struct cli_setup {
     struct cli_clone clone;         /* Likewise; zeroed unless it has a member. */
     struct cli_member member;       /* What the node is to be. */
     struct cli_files_site site;     /* Its CA may be known before the node runs. */
+    const char *peers;              /* Borrowed: the value of --peer, or NULL. */
     bool has_new_keys;              /* keys/ has changed, so a running node must restart. */
+    bool may_have_moved;            /* It is a member, for which `join` got no token. */
     bool is_serving;                /* cli_setup_activate() has seen the node serve. */
 };
 
@@ -44,7 +46,8 @@ int cli_setup_activate(struct cli_setup *setup);
 /* ---- The kinds of `millrace join` that set up a machine -------------------------------------- */
 
 /** For a node, an arbiter or a replacement. Without a token, write a member's files again. */
-int cli_join_node(const struct invitation_token *token, const struct cli_machine_options *options);
+int cli_join_node(const struct invitation_token *token, const struct cli_machine_options *options,
+                  const char *peers);
 /** Whether this machine has a member's file or its keys. It needs no privileges. */
 bool cli_join_node_is_member(const struct cli_machine_options *options);
 int cli_join_gateway(const struct invitation_token *token,

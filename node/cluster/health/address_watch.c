@@ -8,10 +8,16 @@
 #include "node/cluster/health/peer_reports.h"
 #include "node/cluster/health/trust.h"
 #include "node/cluster/membership/address_book.h"
+#include "storage/base/backoff.h"
 #include "storage/base/log_line.h"
 #include "storage/base/metric.h"
 
-enum { PERIOD_MS = 2000, LINE_MS = 60000, PATH_SIZE = OPTIONS_PATH_MAX + 16 };
+enum {
+    FIRST_PERIOD_MS = 250,
+    PERIOD_MS = 2000,
+    LINE_MS = 60000,
+    PATH_SIZE = OPTIONS_PATH_MAX + 16
+};
 
 /* The I/O of one period. It belongs to a job in the pool while `is_surveying`. */
 struct survey {
@@ -33,6 +39,7 @@ struct address_watch {
     /* Worker 0's. */
     uint64_t map_version; /* That of the map from which the book has its peers. */
     uint64_t due_ms;      /* When the next period begins. */
+    uint64_t period_ms;   /* It is shorter after a link has come up. */
     bool is_surveying;
     struct survey survey;
 
@@ -291,7 +298,8 @@ void address_watch_tick(struct worker *worker, uint64_t now_ms)
     follow_links(worker, now_ms);
     if (now_ms < watch->due_ms)
         return;
-    watch->due_ms = now_ms + PERIOD_MS;
+    watch->period_ms = backoff_next(watch->period_ms, FIRST_PERIOD_MS, PERIOD_MS);
+    watch->due_ms = now_ms + watch->period_ms;
     note_reports(worker->node);
     send_addresses(worker);
     if (!watch->is_surveying)
@@ -301,36 +309,40 @@ void address_watch_tick(struct worker *worker, uint64_t now_ms)
 void address_watch_link_up(struct worker *worker)
 {
     if (worker->node->addresses != NULL && worker->number == 0)
-        worker->node->addresses->due_ms = 0;
+        worker->node->addresses->due_ms = worker->node->addresses->period_ms = 0;
 }
 
-/* The peer's restart history precedes its addresses on each connection. A peer of another recovery
- * generation is followed, since it can learn of the recovery only from a node that reaches it. */
-static bool is_stale_copy(const struct node *node, uint64_t server)
+/* A peer's restart history is checked only after its grace period, and until then it is not
+ * followed. One of another recovery generation is, since it can learn of the recovery only from a
+ * node that reaches it. */
+static bool may_follow(const struct node *node, uint64_t server)
 {
     struct restart_history_view view = restart_history_view(node->witness, server);
 
-    return view.standing == RESTART_DIVERGED && view.generation.number == trust_generation(node);
+    if (view.standing != RESTART_DIVERGED || view.generation.number != trust_generation(node))
+        return view.standing != RESTART_AWAY && view.standing != RESTART_STARTING;
+    log_every(LINE_MS, LOG_WARN,
+              "ignored the address of node %" PRIu64 ", whose data directory has another history",
+              server);
+    return false;
 }
 
 void address_watch_receive(struct worker *worker, uint64_t from, const struct buf *payload)
 {
+    struct slice bytes = {(const char *)payload->bytes, payload->size};
     struct address_watch *watch;
-    bool is_stale;
+    bool follows;
     enum err err;
 
     if (worker->node->addresses == NULL)
         return;
-    is_stale = is_stale_copy(worker->node, from);
+    follows = may_follow(worker->node, from);
     watch = lock(worker->node);
     watch->heard_ms = worker_now_ms();
-    err = is_stale
-              ? err_set(ERR_INVALID, "its data directory has another history")
-              : address_book_receive(&watch->book, from,
-                                     (struct slice){(const char *)payload->bytes, payload->size});
+    err = follows ? address_book_receive(&watch->book, from, bytes) : ERR_OK;
     unlock(watch);
     if (err != ERR_OK)
-        log_every(LINE_MS, LOG_WARN, "ignored the address of node %" PRIu64 ": %s", from,
+        log_every(LINE_MS, LOG_WARN, "ignored a frame from node %" PRIu64 ": %s", from,
                   err_detail());
 }
 
