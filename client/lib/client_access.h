@@ -27,7 +27,8 @@ enum millrace_code client_access_get(struct millrace *m, struct slice name, acce
 enum millrace_code client_access_find(struct millrace *m, const struct slice *names, uint32_t count,
                                       access_list_visit visit, void *ctx);
 
-/** Give a client another token, with a NUL after it. With `lifetime_s` 0 it never expires. Errors as client_access(). */
+/** Give a client another token, with a NUL after it. With `lifetime_s` 0 it never expires.
+ * Errors as client_access(). */
 enum millrace_code client_access_token(struct millrace *m, const char *name, uint32_t lifetime_s,
                                        char ret_token[CLIENT_ACCESS_TOKEN]);
 

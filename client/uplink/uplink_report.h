@@ -9,8 +9,8 @@
  *                 of this uplink
  *                 of its database, if it sends all tables of that
  *
- * BUDGET      A report is sent only if it has news, and a number in a text is news once an hour. All
- *             reports together take at most UPLINK_REPORT_BYTES_PER_S, after a burst, however
+ * BUDGET      A report is sent only if it has news, and a number in a text is news once an hour.
+ *             All reports together take at most UPLINK_REPORT_BYTES_PER_S, after a burst, however
  *             often the problems change or the link breaks.
  * Thread      One at a time. It reads no clock.
  */

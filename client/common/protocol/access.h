@@ -238,7 +238,7 @@ struct access_order {
     uint64_t limits[ACCESS_LIMITS]; /* To set or enroll; else 0. */
     struct slice tag;               /* For ACCESS_SET of a writer, "NAME=VALUE" or empty. */
     /* For ACCESS_FIND, 1 to ACCESS_PAGE_MAX names as strings. To enroll, 1 to ACCESS_BATCH_MAX,
-     * each followed by the hash of a token. For ACCESS_NOTE, up to ACCESS_PAGE_MAX notes. Else empty. */
+     * each followed by the hash of a token. For ACCESS_NOTE, up to ACCESS_PAGE_MAX notes. */
     struct slice batch;
     uint32_t lifetime_s; /* To add a token or enroll: it expires after this long; 0: never. */
     uint32_t time_s;     /* The meta leader sets its token time, if access_op_is_dated(). */

@@ -7,7 +7,7 @@
  * It has the uplink's lag, and a *summary* of the site's version and problems if that has changed.
  *
  * BYTES    See "Fleet" in docs/internals/protocol.md.
- * Memory   Decoded structures borrow from the bytes. Their texts are bounded, but may have any bytes.
+ * Memory   Decoded structures borrow from the bytes. Their texts are bounded, but not checked.
  * Thread   Any.
  */
 #ifndef CLIENT_COMMON_PROTOCOL_FLEET_WIRE_H

@@ -22,8 +22,8 @@ static void move_to(struct token_clock *clock, int64_t time_ms)
         clock->jumped_s = token_clock_now_s(clock);
 }
 
-/* A record is old by the time a node applies it, so it is only a lower bound. But one that goes back
- * is the leader's correction. */
+/* A record is old by the time a node applies it, so it is only a lower bound. But one that goes
+ * back is the leader's correction. */
 static void follow_record(struct token_clock *clock, uint32_t recorded_s)
 {
     int64_t recorded_ms = (int64_t)recorded_s * 1000;

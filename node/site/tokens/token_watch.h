@@ -5,9 +5,9 @@
  *         '---> token_sweep.h <-- the allowances <----------------------------------------'
  *                    '--ACCESS_NOTE--> the meta leader --> every node's clients
  *
- * CONNECTIONS  The ports check all of theirs again when `access_changes` grows. Each worker makes it
- *              grow when a token that it has seated expires, and every ten minutes, which counts as
- *              a use of the tokens of open connections.
+ * CONNECTIONS  The ports check all of theirs again when `access_changes` grows. Each worker makes
+ *              it grow when a token that it has seated expires, and every ten minutes, which counts
+ *              as a use of the tokens of open connections.
  * QUORUM       Each node refuses an expired token by itself. Only the records need a meta leader.
  * Errors       A batch that fails is found again by the next pass. A restart loses the uses that a
  *              node has not sent yet.

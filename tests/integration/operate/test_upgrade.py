@@ -13,7 +13,8 @@ REFUSED = 1  # Exit code of a program that cannot run with these files.
 LEVEL = 10
 # What it says then, by the level that it speaks.
 # Releases that know the charter read it first. It has its new version once the node has the site map.
-REFUSAL = r"(meta.mrc|charter): (written in version \d+, this program|unsupported format version \d+; this release) read"
+REFUSAL = (r"(meta.mrc|charter): (written in version \d+, this program|unsupported format version \d+; this release) "
+           "reads")
 
 
 def change(node, programs):
