@@ -8,7 +8,7 @@
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 
-enum { POLL_MS = 1000, REPEAT_LOG_MS = 600000 };
+enum { POLL_MS = 1000, OLD_SITE_POLL_MS = 30000, REPEAT_LOG_MS = 600000 };
 
 struct gateway_directory {
     const struct gateway_host *host;
@@ -37,23 +37,15 @@ static void note_result(struct gateway_directory *self, enum err err, bool is_ca
     pthread_mutex_unlock(&self->mutex);
 }
 
-/* Returns whether the client can be used again. Other sources report an unreachable site. */
-static bool poll_site(struct gateway_directory *self)
+static void disconnect(struct gateway_directory *self)
 {
-    struct known_site *known;
-    uint64_t digest;
-    enum err err;
+    (void)millrace_close(self->client);
+    self->client = NULL;
+}
 
-    if (self->client == NULL &&
-        local_site_open(self->site, &(struct millrace_options){0}, &self->client) != ERR_OK)
-        return false;
-    known = self->client->known;
-    if (known == NULL)
-        return true;
-    digest = site_directory_digest(&known->directory);
-    err = known_site_update(self->client);
-    if (err == ERR_UNAVAILABLE)
-        return false;
+/* `err` is the result of the update: ERR_OK or ERR_IO. */
+static void check_file(struct gateway_directory *self, struct known_site *known, enum err err)
+{
     if (err == ERR_OK && known_site_create(known) != ERR_OK)
         err = err_wrap(ERR_IO, "cannot save the site's present members");
     self->has_stale_clients |= self->lacked_file && known->has_new_ca;
@@ -61,26 +53,42 @@ static bool poll_site(struct gateway_directory *self)
         err = err_set(ERR_IO, "it could not create %s at its start, so it may trust an old CA",
                       known->path);
     note_result(self, err, known->is_ca_unsaved || self->has_stale_clients);
+}
+
+/* Returns the milliseconds until the next poll. Other sources report an unreachable site. */
+static uint64_t poll_site(struct gateway_directory *self)
+{
+    struct known_site *known;
+    uint64_t digest;
+    enum err err;
+
+    if (self->client == NULL &&
+        local_site_open(self->site, &(struct millrace_options){0}, &self->client) != ERR_OK)
+        return POLL_MS;
+    known = self->client->known;
+    if (known == NULL)
+        return POLL_MS;
+    digest = site_directory_digest(&known->directory);
+    err = known_site_update(self->client);
+    if (err != ERR_OK && err != ERR_IO) {
+        disconnect(self);
+        return err == ERR_VERSION ? OLD_SITE_POLL_MS : POLL_MS;
+    }
+    check_file(self, known, err);
     if (site_directory_digest(&known->directory) != digest)
         log_info("learned the site's members%s: %s", known->has_new_ca ? " and its new CA" : "",
                  known->directory.nodes);
-    return !known->has_new_ca;
-}
-
-static void disconnect(struct gateway_directory *self)
-{
-    (void)millrace_close(self->client);
-    self->client = NULL;
+    if (known->has_new_ca)
+        disconnect(self);
+    return POLL_MS;
 }
 
 static void run(void *arg)
 {
     struct gateway_directory *self = arg;
 
-    do {
-        if (!poll_site(self))
-            disconnect(self);
-    } while (gateway_thread_sleep(&self->thread, POLL_MS * NS_PER_MS));
+    while (gateway_thread_sleep(&self->thread, poll_site(self) * NS_PER_MS))
+        continue;
     disconnect(self);
 }
 

@@ -69,8 +69,7 @@ static void learn_new_ca(const char *command, struct millrace *m, struct slice p
     const struct known_site *known = m->known;
 
     for (int i = 0; i < LEARN_POLLS && known != NULL && !known->is_read_only; i++) {
-        cli_learn(command, m);
-        if (known->has_new_ca || known->is_ca_unsaved || slice_is(pem, known->directory.ca))
+        if (!cli_learn(command, m) || known->has_new_ca || slice_is(pem, known->directory.ca))
             return;
         cli_sleep_ms(POLL_MS);
     }

@@ -127,7 +127,7 @@ int cli_site_socket_open(const char *command, const struct millrace_options *opt
     int code = got == MILLRACE_OK ? CLI_OK : cli_failed(command, NULL, got);
 
     if (got == MILLRACE_OK)
-        cli_learn(command, *ret);
+        (void)cli_learn(command, *ret);
     if (got == MILLRACE_DENIED)
         suggest(options->nodes);
     return code;

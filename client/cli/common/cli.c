@@ -79,15 +79,18 @@ int cli_open(const char *command, const struct millrace_options *options, struct
 
     if (code != MILLRACE_OK)
         return cli_failed(command, NULL, code);
-    cli_learn(command, *ret);
+    (void)cli_learn(command, *ret);
     return CLI_OK;
 }
 
 /* If the site does not respond, the command itself is about to find that out. */
-void cli_learn(const char *command, struct millrace *m)
+bool cli_learn(const char *command, struct millrace *m)
 {
-    if (known_site_update(m) == ERR_IO)
+    enum err err = known_site_update(m);
+
+    if (err == ERR_IO)
         cli_error(command, 0, "warning: %s", err_detail());
+    return err == ERR_OK;
 }
 
 bool cli_number(const char *text, uint64_t min, uint64_t max, uint64_t *ret_number)
