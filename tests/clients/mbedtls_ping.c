@@ -1,5 +1,5 @@
 /*
- * mbedtls_ping.c - connects as a device with Mbed TLS does, and exits with 0 if the handshake succeeds.
+ * mbedtls_ping.c - connects as a device with Mbed TLS does. It exits with 0 after a handshake.
  *
  *     mbedtls_ping CA_FILE ADDRESS PORT EXPECTED_NAME
  */

@@ -36,7 +36,7 @@ static enum err add_network(struct browser_names *names, struct slice entry)
     return ERR_OK;
 }
 
-/* A browser takes a name that ends in a number for an address, so this one is a mistyped address. */
+/* A browser takes a name that ends in a number for an address, so this is a mistyped address. */
 static bool ends_in_number(struct slice name)
 {
     size_t at = name.size;

@@ -10,7 +10,7 @@
 
 /* ---- Reading ------------------------------------------------------------------------------- */
 
-/* Without a callback, OpenSSL would ask at the terminal. */
+/* Without a callback, OpenSSL would prompt at the terminal. */
 static int no_passphrase_cb(char *out, int capacity, int writing, void *arg)
 {
     (void)out;

@@ -12,7 +12,7 @@
  *
  * DATES    Everything is valid from 1970 to 9999, unless a node's certificate is given a period.
  * BYTES    The same inputs give the same certificate, byte for byte, in every run and release,
- *          because a browser ties its exception to those bytes. test_site_ca.c holds releases to it.
+ *          because a browser ties its exception to those bytes. A unit test pins them.
  * PIN      The hash of the CA's key (key_pair.h).
  * Errors   ERR_NO_MEMORY; ERR_CORRUPT for a malformed record; ERR_DENIED if it was encrypted with
  *          another site key.
@@ -63,7 +63,7 @@ MUST_CHECK enum err site_ca_list_formers(struct slice record, struct site_ca_for
 MUST_CHECK enum err site_ca_check_key(const struct site_key *key, struct slice record);
 /** Append the self-signed certificate as PEM, for clients to trust. */
 MUST_CHECK enum err site_ca_put_pem(struct slice record, struct bytes *out);
-/** Append another form of that certificate, which is valid only for TLS servers with these names. */
+/** Append another form of that certificate, valid only for TLS servers with these names. */
 MUST_CHECK enum err site_ca_put_browser_pem(const struct site_key *key, struct slice record,
                                             const struct browser_names *names, struct bytes *out);
 

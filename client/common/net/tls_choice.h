@@ -2,7 +2,7 @@
  * tls_choice.h - the further certificates of a managed node, and which one a client gets.
  *
  * A browser checks every name of a certificate against the constraints of its CA, and not only the
- * one that it has asked for. So it cannot use the node's own certificate, which has all the names
+ * one that it has requested. So it cannot use the node's own certificate, which has all the names
  * of the machine, and gets a *narrow* one for the same key. The first line that applies counts:
  *
  *    The client sends                     and gets                                on

@@ -89,13 +89,14 @@ static enum err add_narrow(struct narrowing *narrowing, struct slice name)
     return err;
 }
 
+/* A name that the list repeats counts at its last place. */
 static enum err add_permitted(struct narrowing *narrowing, const char *list)
 {
     enum err err = ERR_OK;
     struct slice name;
 
     while (err == ERR_OK && name_list_next(&list, &name))
-        if (browser_names_permit(&narrowing->permitted, name))
+        if (browser_names_permit(&narrowing->permitted, name) && !name_list_has(list, name))
             err = add_narrow(narrowing, name);
     return err;
 }

@@ -38,7 +38,7 @@ struct authority_choice_request {
 
 /** Append all that the choice depends on, besides the CA and the request. */
 void authority_choice_put_inputs(const struct authority *authority, struct bytes *out);
-/** Make the choice, which is NULL if the settings ask for none, and fill in a zeroed report. The
+/** Make the choice, which is NULL if the settings define none, and fill in a zeroed report. The
  * site must have its CA. The errors of site_ca_issue(). */
 MUST_CHECK enum err authority_choice_make(const struct authority *authority,
                                           const struct authority_choice_request *request,

@@ -62,8 +62,8 @@ static bool lists(const struct yaml_node *value, struct slice name)
     return false;
 }
 
-/* Documents refer to a secret as {secret: NAME}, and two tls settings list such names. This needs no
- * schema, so it also works for a document that this release cannot apply. */
+/* Documents refer to a secret as {secret: NAME}, and two tls settings list such names. This needs
+ * no schema, so it also works for a document that this release cannot apply. */
 static bool uses(struct slice text, struct slice secret)
 {
     struct yaml_tree tree = {.name = ""};

@@ -478,7 +478,7 @@ static void tick(struct part *part, uint64_t now_ms)
         documents_changed(&keeper->service);
 }
 
-/* The first client must already get the certificate that the stored settings ask for. */
+/* The first client must already get the certificate that the stored settings define. */
 static void configure_authority(struct node *node)
 {
     struct live_settings *snapshot = live_settings_take(node);
