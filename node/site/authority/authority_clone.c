@@ -6,11 +6,33 @@
  * problem until an operator has run `millrace join`.
  */
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "client/common/net/clone_probe.h"
 #include "client/common/net/hardware.h"
 #include "node/site/authority/authority_internal.h"
 #include "storage/base/log_line.h"
+
+/* A copy that has started while the original was down has put its own address into its map. Then
+ * only member.yaml still has that of the original. */
+static bool find_original(const struct authority *authority, char ret_host[OPTIONS_NAME_MAX])
+{
+    const struct node *node = authority->node;
+    const struct options *options = &node->options;
+    const struct options_node *listed = &options->cluster.nodes[0];
+    struct clone_probe probe = {.listen_host = options->listen.host,
+                                .native_port = options->listen.native_port};
+    struct site_node own = {0};
+
+    memcpy(probe.key, authority->keyring.node_hash, sizeof probe.key);
+    if (members_node(&node->members, node->server, &own) && strcmp(own.host, listed->host) != 0 &&
+        clone_probe_finds(&probe, own.host, own.native_port)) {
+        (void)snprintf(ret_host, OPTIONS_NAME_MAX, "%s", own.host);
+        return true;
+    }
+    memcpy(ret_host, listed->host, sizeof listed->host);
+    return clone_probe_finds(&probe, listed->host, listed->native_port);
+}
 
 enum err authority_clone_check(struct authority *authority)
 {
@@ -18,18 +40,17 @@ enum err authority_clone_check(struct authority *authority)
     const struct options *options = &node->options;
     const struct hardware hardware = hardware_read("");
     enum hardware_match match = hardware_compare(&hardware, options->node.data_dir);
-    struct clone_probe probe = {.listen_host = options->listen.host,
-                                .native_port = options->listen.native_port};
-    struct site_node own;
+    char host[OPTIONS_NAME_MAX];
 
-    memcpy(probe.key, authority->keyring.node_hash, sizeof probe.key);
-    if (match != HARDWARE_SAME && members_node(&node->members, node->server, &own) &&
-        clone_probe_finds(&probe, own.host, own.native_port))
+    if (match != HARDWARE_SAME && find_original(authority, host)) {
+        /* systemd must not retry, or the copy would start as soon as the original restarts. */
+        atomic_store(&authority->node->barred, true);
         return err_set(
             ERR_INVALID,
             "%s is a copy of the disk of node %" PRIu64 ", which is running at %s. Run "
             "millrace join TOKEN --set-aside, or millrace init --set-aside for a new site",
-            options->node.data_dir, node->server, own.host);
+            options->node.data_dir, node->server, host);
+    }
     if (match == HARDWARE_UNRECORDED &&
         hardware_record(&hardware, options->node.data_dir) != ERR_OK)
         log_warn("failed to record this machine's hardware; the next start retries: %s",
