@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
@@ -23,6 +24,7 @@
 #include "client/cli/offline/cli_copy.h"
 #include "client/cli/offline/cli_offline.h"
 #include "client/cli/offline/cli_part.h"
+#include "client/cli/offline/cli_revocations.h"
 #include "client/cli/offline/cli_target.h"
 #include "replication/restart/restart_report.h"
 #include "storage/base/rand.h"
@@ -42,6 +44,10 @@ static const char usage[] =
     "\n"
     "Restore a managed site onto one node, then run millrace init there, and join the others.\n"
     "\n"
+    "A backup has the tokens, roles and CA of its time. If a newer backup or a data directory of\n"
+    "the same site lies beside BACKUP or DATA_DIR, its revocations, restrictions and CA stay in\n"
+    "force. A site of several nodes needs --nodes for that.\n"
+    "\n"
     "The third form brings back shards of which no replica survived millrace node recover. "
     "DATA_DIR\n"
     "is that of the node that millrace status names, which must be stopped.\n"
@@ -56,6 +62,10 @@ static const char usage[] =
     "  --own-shards    with --nodes: the backups need to have only the shards of this node\n"
     "  --shards N,...  the lost shards\n"
     "  --empty         with --shards, in place of BACKUP: continue without their rows\n"
+    "  --revocations-from DIR\n"
+    "                  also look for later revocations in this backup or data directory\n"
+    "  --ignore-revocations\n"
+    "                  look nowhere: all clients, the CA and the uplinks are those of the backup\n"
     "  --json          print the result of the verification as JSON\n"
     "\n"
     "Examples\n"
@@ -79,11 +89,35 @@ struct restore {
     struct cli_part *parts; /* Owned. */
     struct cli_part own;    /* With --shards: the node's directory. */
     struct cli_copy copy;
+    struct cli_revocations revocations;
     struct site_recovery recovery;
     struct restart_report history;
 };
 
 /* ---- The backups --------------------------------------------------------------------------- */
+
+/* A shell expands a pattern for the parts of a backup to its files if it is a whole one. This cuts
+ * such an argument to the backup, and drops repeats. Returns the number that is left. */
+static int fold_backups(char **dirs, int count)
+{
+    int kept = 0;
+
+    for (int i = 0; i < count; i++) {
+        char copy[PATH_MAX], *parent;
+        int same = 0;
+
+        (void)snprintf(copy, sizeof copy, "%s", dirs[i]);
+        parent = dirname(copy);
+        if (count > 1 && access(dirs[i], F_OK) == 0 && !cli_part_has_name(dirs[i], "log") &&
+            cli_part_has_name(parent, "log") && cli_part_has_name(parent, "lock"))
+            memcpy(dirs[i], parent, strlen(parent) + 1);
+        while (same < kept && strcmp(dirs[same], dirs[i]) != 0)
+            same++;
+        if (same == kept)
+            dirs[kept++] = dirs[i];
+    }
+    return kept;
+}
 
 static enum err open_parts(struct restore *restore, char **dirs)
 {
@@ -263,6 +297,22 @@ static void warn_of_servers(const struct restore *restore)
                   "the webhooks");
 }
 
+/* Without a map, the backup does not say how many nodes the site had. */
+static enum err prepare_revocations(struct restore *restore)
+{
+    struct cli_revocations *revocations = &restore->revocations;
+    bool shares = restore->nodes.count > 0;
+
+    revocations->backup = shares ? best_part(restore, 0) : &restore->parts[0];
+    revocations->copy = &restore->copy;
+    revocations->to = restore->to;
+    revocations->is_replicated = !shares && restore->parts[0].map.node_count != 1;
+    if (revocations->is_replicated && revocations->from != NULL)
+        return err_set(ERR_INVALID,
+                       "--revocations-from needs --nodes, unless the site has one node");
+    return ERR_OK;
+}
+
 static enum err restore_site(struct restore *restore)
 {
     bool shares = restore->nodes.count > 0;
@@ -274,11 +324,15 @@ static enum err restore_site(struct restore *restore)
     if (err == ERR_OK)
         err = shares ? choose_share(restore) : choose_all(restore);
     if (err == ERR_OK)
+        err = prepare_revocations(restore);
+    if (err == ERR_OK)
         err = cli_target_begin(restore->to, &target);
     if (err != ERR_OK)
         return err;
     warn_of_servers(restore);
     err = cli_copy_run(&restore->copy, find_fixed_settings(restore), target.partial);
+    if (err == ERR_OK)
+        err = cli_revocations_apply(&restore->revocations, target.partial);
     if (err == ERR_OK && shares)
         err = leave_command(restore, target.partial);
     return cli_target_end(&target, err, false);
@@ -419,7 +473,11 @@ static int check_usage(const struct restore *restore, int argc)
 
     if (restore->arbiter != 0 && (nodes->count != 3 || !cli_numbers_has(nodes, restore->arbiter)))
         return cli_usage("restore", "--arbiter must be one of exactly three --nodes");
+    if (restore->revocations.ignores && restore->revocations.from != NULL)
+        return cli_usage("restore", "--ignore-revocations conflicts with --revocations-from");
     if (restore->shards.count > 0) {
+        if (restore->revocations.ignores || restore->revocations.from != NULL)
+            return cli_usage("restore", "--shards restores no clients, so it has no revocations");
         if (restore->node != 0 || restore->cluster[0] != '\0' || nodes->count > 0 ||
             restore->own_shards)
             return cli_usage("restore", "--shards restores into an existing node, and takes "
@@ -478,6 +536,8 @@ int cli_restore(int argc, char **argv)
         {"own-shards", .flag = &restore.own_shards},
         {"shards", .parse = cli_numbers_parse_shards, .ctx = &restore.shards},
         {"empty", .flag = &restore.empty},
+        {"revocations-from", .text = &restore.revocations.from},
+        {"ignore-revocations", .flag = &restore.revocations.ignores},
         {"json", .flag = &restore.json},
         {0},
     };
@@ -485,12 +545,15 @@ int cli_restore(int argc, char **argv)
 
     restore.cluster = "";
     code = cli_option_parse("restore", usage, options, &argc, &argv);
+    if (code == CLI_OK && argc > 0) {
+        restore.to = argv[argc - 1];
+        argc = fold_backups(argv, argc - 1) + 1;
+    }
     if (code == CLI_OK)
         code = check_usage(&restore, argc);
     if (code != CLI_OK)
         return code;
     restore.part_count = (uint32_t)argc - 1;
-    restore.to = argv[argc - 1];
     code = run(&restore, argv);
     free(restore.parts);
     return code;

@@ -1,0 +1,179 @@
+#include "client/cli/offline/cli_revocations.h"
+
+#include <time.h>
+
+#include "client/cli/common/cli.h"
+#include "client/cli/common/cli_time.h"
+#include "client/cli/offline/cli_carry.h"
+#include "client/cli/offline/cli_later.h"
+#include "client/common/net/site_ca.h"
+#include "replication/log/log.h"
+#include "replication/raft/group_message.h"
+#include "storage/base/clk.h"
+
+struct job {
+    const struct cli_revocations *options;
+    struct cli_state state; /* The backup's, and then that of the restored site. */
+    struct cli_later later;
+    struct cli_carry carry;
+    struct restore_record record;
+};
+
+static bool has_credentials(const struct cli_state *state)
+{
+    return state->access.count > 0 ||
+           documents_find(&state->documents, slice_from_text(SITE_CA_DOCUMENT)) != NULL;
+}
+
+/* Without a map, a site has no ID, and cannot be told from another one of its name. */
+static enum err find_later(struct job *job)
+{
+    const struct cli_revocations *options = job->options;
+
+    job->later = (struct cli_later){.part = options->backup, .backup = &job->state};
+    if (!options->ignores && options->backup->map.version != 0) {
+        cli_later_search(&job->later, options->backup->dir);
+        cli_later_search(&job->later, options->to);
+    }
+    return options->from != NULL ? cli_later_take(&job->later, options->from) : ERR_OK;
+}
+
+static enum err plan(struct job *job)
+{
+    const struct cli_state *later = job->later.dir[0] != '\0' ? &job->later.state : &job->state;
+    uint64_t now_s = (uint64_t)time(NULL);
+    enum err err;
+
+    job->record.known_s =
+        later != &job->state ? (uint64_t)cli_state_written_s(job->later.dir) : job->record.backup_s;
+    job->record.restored_s = now_s > job->record.known_s ? now_s : job->record.known_s;
+    if (!has_credentials(&job->state) && !has_credentials(later))
+        return ERR_OK;
+    err = later != &job->state ? cli_carry_clients(&job->carry, &job->state, later) : ERR_OK;
+    return err == ERR_OK ? cli_carry_documents(&job->carry, &job->state, later, &job->record) : err;
+}
+
+/* ---- The log --------------------------------------------------------------------------------- */
+
+static enum err write_entry(struct log *log, struct site_log_end at, uint8_t kind,
+                            struct slice body)
+{
+    struct entry_header header = {.kind = kind, .size = (uint32_t)(sizeof header + body.size)};
+    struct log_record record = {.kind = LOG_ENTRY,
+                                .type = GROUP_COMMAND,
+                                .index = at.index,
+                                .term = at.term,
+                                .payload = buf_new(header.size)};
+    enum err err;
+
+    if (record.payload == NULL)
+        return err_set(ERR_NO_MEMORY, "an entry of %zu bytes", body.size);
+    entry_stamp(&header);
+    memcpy(record.payload->bytes, &header, sizeof header);
+    memcpy(record.payload->bytes + sizeof header, body.data, body.size);
+    record.payload->size = header.size;
+    err = log_write(log, (struct log_record *const[]){&record}, 1);
+    buf_unref(record.payload);
+    return err;
+}
+
+static enum err append(struct job *job, const char *dir)
+{
+    struct reader entries = reader_on(job->carry.entries.data, job->carry.entries.size);
+    struct log *log;
+    enum err err = cli_copy_log_open(job->options->copy, dir, &log);
+
+    if (err != ERR_OK)
+        return err;
+    while (err == ERR_OK && reader_left(&entries) > 0) {
+        uint8_t kind = reader_u8(&entries);
+
+        job->state.end.index++;
+        err = write_entry(log, job->state.end, kind, reader_slice(&entries, ENTRY_SIZE_MAX));
+    }
+    if (err == ERR_OK)
+        err = log_finish(log);
+    log_close(log);
+    return err;
+}
+
+/* ---- The report ------------------------------------------------------------------------------ */
+
+static void print_names(const char *what, const struct cli_carry_names *names)
+{
+    char more[32] = "";
+
+    if (names->count > CLI_CARRY_NAMES_MAX)
+        (void)snprintf(more, sizeof more, ", and %u more", names->count - CLI_CARRY_NAMES_MAX);
+    if (names->count > 0)
+        cli_error("restore", 0, "%s: %.*s%s", what, (int)names->text.size,
+                  bytes_text(&names->text).data, more);
+}
+
+static void print_backup(const struct cli_state *state, uint64_t written_s)
+{
+    struct cli_carry_names admins = {0};
+    char date[CLI_TIME_SIZE];
+
+    cli_time_format((int64_t)written_s * NS_PER_S, date);
+    cli_error("restore", 0, "the backup was written at %s", date);
+    for (const struct access_client *client = access_next(&state->access, NULL); client != NULL;
+         client = access_next(&state->access, client))
+        if ((client->roles & ACCESS_ADMIN) != 0)
+            cli_carry_add_name(&admins, client->name);
+    print_names("its admins are", &admins);
+    if (admins.count == 0 && has_credentials(state))
+        cli_error("restore", 0, "it has no admins, apart from the admin socket");
+    bytes_fini(&admins.text);
+}
+
+static void print_result(const struct job *job)
+{
+    static const char *const effects[CLI_CARRY_EFFECTS] = {
+        [CLI_CARRY_DROPPED] = "clients that were dropped since",
+        [CLI_CARRY_REVOKED] = "clients whose tokens were revoked since",
+        [CLI_CARRY_RESTRICTED] = "clients that were restricted since",
+        [CLI_CARRY_DOCUMENT] = "documents that were replaced or dropped since"};
+    bool is_carried = job->later.dir[0] != '\0' && !job->options->is_replicated;
+    char date[CLI_TIME_SIZE];
+
+    if (job->later.dir[0] != '\0')
+        cli_error("restore", 0,
+                  is_carried ? "%s has a later state of the site, whose revocations stay in force"
+                             : "warning: %s has a later state of the site, but only a restore with "
+                               "--nodes can keep its revocations in force",
+                  job->later.dir);
+    for (size_t i = 0; i < CLI_CARRY_EFFECTS; i++)
+        print_names(effects[i], &job->carry.names[i]);
+    cli_time_format((int64_t)(is_carried ? job->record.known_s : job->record.backup_s) * NS_PER_S,
+                    date);
+    cli_error("restore", 0,
+              "warning: any token, role or CA that was revoked after %s is valid again; check "
+              "millrace role list, and revoke it again",
+              date);
+}
+
+enum err cli_revocations_apply(const struct cli_revocations *revocations, const char *dir)
+{
+    struct job job = {.options = revocations};
+    bool has_meta = revocations->copy->from[0] != NULL, had_credentials;
+    enum err err = cli_state_load(has_meta ? dir : revocations->backup->dir, false, &job.state);
+
+    if (err != ERR_OK)
+        return err;
+    job.record.backup_s = (uint64_t)cli_state_written_s(revocations->backup->dir);
+    had_credentials = has_credentials(&job.state);
+    print_backup(&job.state, job.record.backup_s);
+    if (has_meta)
+        err = find_later(&job);
+    if (err == ERR_OK && has_meta)
+        err = plan(&job);
+    if (err == ERR_OK && job.carry.entries.size > 0 && !revocations->is_replicated)
+        err = append(&job, dir);
+    if (err == ERR_OK && has_meta && (had_credentials || job.carry.entries.size > 0))
+        print_result(&job);
+    cli_carry_fini(&job.carry);
+    cli_state_fini(&job.later.state);
+    cli_state_fini(&job.state);
+    return err;
+}
