@@ -4,6 +4,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "client/common/protocol/gateway_mark.h"
 #include "client/common/protocol/invitation_token.h"
 
 static char golden[1024];
@@ -75,6 +76,31 @@ Test(invitation, a_record_has_the_second_format_only_while_it_has_premises)
     invitation_put(&invitation, &out);
     cr_assert(slice_equal(bytes_text(&out), read_golden(GOLDEN_DIR "/invitation_v1.bin")));
     bytes_fini(&out);
+}
+
+static uint64_t node_of(const char *client, struct slice body)
+{
+    struct document mark = {.body = buf_new(16)};
+    uint64_t node;
+
+    (void)gateway_mark_name(slice_from_text(client), mark.name);
+    memcpy(mark.body->bytes, body.data, body.size);
+    mark.body->size = (uint32_t)body.size;
+    node = gateway_mark_node(&mark);
+    buf_unref(mark.body);
+    return node;
+}
+
+Test(invitation, a_gateways_mark_names_its_node_and_an_empty_one_goes_by_the_clients_name)
+{
+    const struct slice empty = {"", 0}, none = {"\0\0\0\0\0\0\0\0", 8};
+
+    cr_assert_eq(node_of("gateway-4", read_golden(GOLDEN_DIR "/gateway_mark_v1.bin")), 4);
+    cr_assert_eq(node_of("gateway-4", none), 0);
+    cr_assert_eq(node_of("gateway-4", empty), 4);
+    cr_assert_eq(node_of("gateway-00010203-1", empty), 0);
+    cr_assert_eq(node_of("hall-4", empty), 0);
+    cr_assert_eq(node_of("hall", empty), 0);
 }
 
 Test(invitation, members_that_do_not_fit_together_are_refused)
