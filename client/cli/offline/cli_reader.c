@@ -2,8 +2,8 @@
  * cli_reader.c - `millrace export --backup`: queries one database of a backup, without a node.
  *
  * Each shard's store is opened on a dry disk, and applies the entries that its segments lack, as it
- * does when a restored node starts. Every seal is treated as failed, so those rows stay in the head,
- * while the deletes and cutoffs that it carries take effect. Queries then use the nodes' own scans.
+ * does when a restored node starts. Every seal is treated as failed, so those rows stay in the
+ * head, while its deletes and cutoffs take effect. Queries then use the nodes' own scans.
  *
  * INVARIANTS  Nothing is written, and no socket is opened. The result has all shards, or fails.
  * Memory      The entries of the log that are not sealed, and SCAN_BYTES for a scan.

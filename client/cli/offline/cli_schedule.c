@@ -142,7 +142,7 @@ static enum err send_text(const struct run *run, const char *text, struct bytes 
     return err_restore(&note);
 }
 
-/* `text` is the path of a good backup, or the error of a failed one. The caller frees the result. */
+/* `text` is the path of a good backup, or the error of a failed one. The caller frees the JSON. */
 static enum err request(const struct run *run, const char *op, const char *text, json_t **ret_json)
 {
     json_t *message = json_pack(

@@ -26,7 +26,7 @@ struct cli_schema {
  * ERR_CORRUPT, ERR_VERSION, ERR_IO, ERR_NO_MEMORY. */
 MUST_CHECK enum err cli_schema_load(struct cli_schema *schema, const struct disk *disk,
                                     const char *dir);
-/** The same for the bytes of that file, which have passed cli_part_check_meta(). It takes them over. */
+/** The same for the file's bytes, after cli_part_check_meta(). The schema takes them over. */
 MUST_CHECK enum err cli_schema_decode(struct cli_schema *schema, uint8_t *bytes, size_t size);
 /** Apply the next entry. `command` may be NULL. ERR_CORRUPT, ERR_VERSION, ERR_NO_MEMORY. */
 MUST_CHECK enum err cli_schema_apply(struct cli_schema *schema, struct buf *command);

@@ -1,6 +1,6 @@
 /*
- * backup_wire.h - the words of CONFIG_BACKUP, with which `millrace backup --scheduled` asks the
- * meta leader whether its node should take a backup, and reports the result.
+ * backup_wire.h - the words of CONFIG_BACKUP, with which `millrace backup --scheduled` learns from
+ * the meta leader whether its node should take a backup, and reports the result.
  *
  *    poll, force, lost --> a plan: idle, or a backup to take
  *    good, failed      --> an empty object, once the site has stored the result

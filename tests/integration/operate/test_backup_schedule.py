@@ -6,8 +6,6 @@ import re
 import shutil
 import tempfile
 
-import pytest
-
 from harness import BIN, ROOT, cannot_run, millrace, must, run, wait_until
 from harness.cluster import Cluster
 from harness.disks import MIB, SMALL_LOG, SmallDisk
@@ -133,7 +131,8 @@ def test_a_backup_is_late_if_its_timer_never_runs_or_its_node_is_down(make_clust
     assert "no good one" in wait_problem(second, "backup", "node 3 backup")["cause"]
     wait_until(lambda: "\nmillrace_backup_age_seconds " in second.get("/metrics")[1], "another node has no age")
     assert 0 <= second.metric("millrace_backup_age_seconds") < 600
-    assert "h ago on node 1, none on node 2, none on node 3\n" in second.run("status").stdout
+    wait_until(lambda: "h ago on node 1, none on node 2, none on node 3\n" in second.run("status").stdout,
+               lambda: second.run("status").stdout)
     cluster.retired.append(cluster.nodes.pop(2))
 
 

@@ -148,11 +148,14 @@ Test(cli_fsck_log, a_log_that_is_not_there_is_a_fault)
     mem_disk_free(disk);
 }
 
+enum { LIST_SIZE = 256 };
+
 static enum err list_entry(void *arg, uint32_t group, uint64_t index, struct buf *command)
 {
     char *list = arg;
 
-    (void)sprintf(list + strlen(list), "%u:%u%s ", group, (unsigned)index, command ? "" : "!");
+    (void)snprintf(list + strlen(list), LIST_SIZE - strlen(list), "%u:%u%s ", group,
+                   (unsigned)index, command ? "" : "!");
     return ERR_OK;
 }
 
@@ -178,7 +181,7 @@ Test(cli_fsck_log, passes_on_only_the_entries_that_no_later_leader_has_replaced)
     struct cli_fsck_log log;
     struct dry_disk dry;
     struct log *written;
-    char list[256] = "";
+    char list[LIST_SIZE] = "";
 
     cr_assert_eq(log_open(&options, no_replay, NULL, &written), ERR_OK, "%s", err_detail());
     for (size_t i = 0; i < sizeof later / sizeof *later; i++)
