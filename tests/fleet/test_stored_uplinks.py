@@ -185,18 +185,22 @@ def test_a_restored_center_keeps_its_uplinks_and_a_new_invitation_adds_no_second
         assert "hq-c" not in site.admin("config", "list")
 
 
-def test_a_restored_site_says_that_its_uplink_needs_a_new_invitation(site):
+def test_a_restored_uplink_needs_a_new_invitation_and_keeps_its_tables(site):
     with site.own:
         site.connect()
+        site.edit(lambda text: text + "tables: [pump]\n")
         site.wait_equal()
         site.wait_sent()
     restore(site, "plant-7b")
     shown = site.run("uplink", "status")
     assert shown.returncode == 1 and "invite --replace" in shown.stdout
     assert "dropping the token of uplinks/hq" in site.node.log.read_text()
+    site.write("recipe sugar=3 2")
     site.write("pump v=2 2")
     with site.own:
-        must(site.join(site.invitation("--replace")))
+        token = site.invitation("--replace")
+        assert [must(site.join(token)).endswith("Nothing was changed.\n") for _ in range(2)] == [False, True]
+        assert "under another name" in refusal(site.join(token, "--name", "other"))
         site.center.wait_rows("pump v=1 1", "pump v=2 2")
         site.admin("uplink", "status")
 

@@ -48,11 +48,13 @@ def seeds(golden):
     for name in ("meta_v2", "meta_v3", "meta_v3_clients", "meta_v4", "meta_v5", "meta_v6", "meta_v7", "meta_v8",
                  "meta_v9", "meta_v10"):
         yield "meta", name, (golden / f"{name}.bin").read_bytes()
+        yield "cli_state", name, (golden / f"{name}.bin").read_bytes()
         yield "backup", name, (golden / f"{name}.bin").read_bytes()
     yield "backup", "schedule", (golden / "backups_v1.json").read_bytes()
     for name in ("rollup_change_v1", "rollup_state_v1", "rollup_state_v2"):
         yield "rollup", name, (golden / f"{name}.bin").read_bytes()
     yield "invitation", "record", b"\0" + (golden / "invitation_v1.bin").read_bytes()
+    yield "invitation", "premises", b"\0" + (golden / "invitation_v2.bin").read_bytes()
     yield "invitation", "create", b"\1\1" + (golden / "invitation_v1.bin").read_bytes()
     yield "invitation", "token", b"\2" + (golden / "invitation_token_v1.txt").read_bytes()
     yield "site_map", "map", b"\0" + (golden / "site_map_v1.bin").read_bytes()

@@ -7,8 +7,10 @@
  *                a new CA (site_ca.h), or nothing if a restored site is to keep its own
  *    first.map   the site map with which a node joins, which tells it whom to trust at first
  *
- * Each file is one line: its contents and their CRC-32C in hexadecimal. Each has a second copy, and
- * loading repairs one from the other (storage/disk/twin.h).
+ * The folder also has the record of the machine (hardware.h), which is erased with the keys.
+ *
+ * Each of those four is one line: its contents and their CRC-32C in hexadecimal. Each has a second
+ * copy, and loading repairs one from the other (storage/disk/twin.h).
  *
  * ORDER    site.key is written last, so it marks a complete folder. Every function can be repeated
  *          after a crash.
