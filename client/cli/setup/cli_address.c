@@ -59,11 +59,13 @@ int cli_address_save_peers(const struct cli_machine *machine, const char *peers)
 
 /* ---- Waiting --------------------------------------------------------------------------------- */
 
+/* Whether the address needs nothing more from the peers, of which a single node has none. */
 static bool is_recorded(const json_t *status)
 {
     const json_t *address = json_object_get(status, "address");
 
-    return strcmp(cli_json_string(address, "host"), cli_json_string(address, "mapped")) == 0;
+    return json_array_size(json_object_get(status, "nodes")) <= 1 ||
+           strcmp(cli_json_string(address, "host"), cli_json_string(address, "mapped")) == 0;
 }
 
 /* How long the present state may last before the wait ends. */
@@ -75,7 +77,7 @@ static uint64_t patience_ms(const struct cli_machine *machine, const char *peers
 
     if (status == NULL)
         return timeout_ms;
-    if (count == 1 || (is_recorded(status) && (down == 0 || cli_json_flag(status, "ready"))))
+    if (is_recorded(status) && (down == 0 || cli_json_flag(status, "ready")))
         return 0;
     if (cli_json_flag(status, "ready"))
         return RECORD_MS;

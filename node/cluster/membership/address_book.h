@@ -14,7 +14,7 @@
  * CONFIRM  An address is confirmed while the peer states it, and has proved its key there. Only a
  *          confirmed address is relayed, or enters the site map. So nobody can make the map name a
  *          wrong address for another node, and a translated address in the map stays.
- * STAY     A link that is up is given up only for the peer's own new statement, or a new address in
+ * STAY     A link that is up is closed only for the peer's own new statement, or a new address in
  *          the map. So a second process with the peer's key does not displace the first.
  * BYTES    See "Addresses" in docs/internals/protocol.md.
  * Memory   A book holds no pointers. A zeroed one with `self` set is empty.

@@ -126,7 +126,7 @@ Test(own_address, takes_the_only_address_of_other_hardware_until_its_interface_a
 
 Test(own_address, prefers_the_address_from_which_it_reaches_a_peer)
 {
-    strcpy(facts.source, "10.0.3.9");
+    (void)snprintf(facts.source, sizeof facts.source, "10.0.3.9");
     cr_assert_str_eq(boot(HOME, HOME, "eth0 eth1=10.0.2.9 eth2=10.0.3.9"), "10.0.3.9");
     facts.source[0] = '\0';
     cr_assert_eq(run("eth0 eth1=10.0.2.9 eth2=10.0.3.9", 600), 0);
