@@ -29,11 +29,11 @@ static bool read_saved(const struct known_site *known, struct site_directory *re
         site_directory_get((struct slice){(const char *)text, size}, ret_saved) == ERR_OK;
 
     free(text);
-    return is_valid && ret_saved->invitation == known->directory.invitation;
+    return is_valid && site_directory_adopt(ret_saved, &known->directory);
 }
 
-enum err known_site_load(const char *path, const char *invitation, const char *ca_path,
-                         struct known_site **ret_known)
+enum err known_site_load(const char *path, const char *invitation, const char *addresses,
+                         const char *ca_path, struct known_site **ret_known)
 {
     struct known_site *known = calloc(1, sizeof *known);
     struct site_directory saved;
@@ -44,7 +44,7 @@ enum err known_site_load(const char *path, const char *invitation, const char *c
         return err_set(ERR_NO_MEMORY, "%s", path);
     if (snprintf(known->path, sizeof known->path, "%s", path) >= (int)sizeof known->path ||
         disk_read_all(disk_system(), ca_path, SITE_DIRECTORY_TEXT_MAX, &ca, &size) != ERR_OK ||
-        site_directory_init(&known->directory, slice_from_text(invitation),
+        site_directory_init(&known->directory, invitation, addresses,
                             (struct slice){(const char *)ca, size}) != ERR_OK) {
         free(known);
         known = NULL;

@@ -37,13 +37,13 @@ struct known_site {
 /**
  * Load the file `path`. One that is missing, malformed or from another invitation is ignored.
  *
- * invitation   As for site_directory_init().
+ * invitation   As for site_directory_init(), and so is `addresses`.
  * ca_path      The file with the CA that the invitation gave.
  * ret_known    The caller frees it with free(). NULL: that file does not have a managed site's CA.
  * Errors       ERR_NO_MEMORY
  */
-MUST_CHECK enum err known_site_load(const char *path, const char *invitation, const char *ca_path,
-                                    struct known_site **ret_known);
+MUST_CHECK enum err known_site_load(const char *path, const char *invitation, const char *addresses,
+                                    const char *ca_path, struct known_site **ret_known);
 
 /** Create the file from the invitation, unless it exists. ERR_IO, ERR_DISK_FULL, ERR_BUSY. */
 MUST_CHECK enum err known_site_create(struct known_site *known);

@@ -23,7 +23,7 @@ static const struct {
     [LOGIN_TOKEN] = {"MILLRACE_TOKEN", "token"},
 };
 
-/* The client file, and the values that only it has given. */
+/* The client file, and its values, whether or not they are in effect. */
 struct file {
     char path[LOGIN_PATH_MAX];
     const char *values[LOGIN_NAMES];
@@ -110,8 +110,10 @@ static enum err take_line(struct login *login, char *line, struct file *file, un
         for (size_t i = 0; i < LOGIN_NAMES; i++) {
             if (strcmp(name, names[i].name) != 0)
                 continue;
+            if (file->values[i] == NULL)
+                file->values[i] = trim(equals + 1);
             if (login->values[i] == NULL)
-                login->values[i] = file->values[i] = trim(equals + 1);
+                login->values[i] = file->values[i];
             return ERR_OK;
         }
     }
@@ -164,7 +166,7 @@ static bool may_write_beside(const char *path)
 /* The file has been cut into lines, so its text is now the first one, which names the invitation. */
 static enum err take_known(struct login *login, const struct file *file)
 {
-    const char *ca = login->values[LOGIN_TLS_CA];
+    const char *ca = login->values[LOGIN_TLS_CA], *nodes = file->values[LOGIN_NODE];
     char path[LOGIN_PATH_MAX + sizeof KNOWN_SITE_SUFFIX];
     struct known_site *known = NULL;
     enum err err;
@@ -173,10 +175,10 @@ static enum err take_known(struct login *login, const struct file *file)
         !text_starts_with(login->text, LOGIN_JOINED))
         return ERR_OK;
     (void)snprintf(path, sizeof path, "%s" KNOWN_SITE_SUFFIX, file->path);
-    err = known_site_load(path, login->text, ca, &known);
+    err = known_site_load(path, login->text, nodes != NULL ? nodes : "", ca, &known);
     if (known != NULL) {
         known->is_read_only = !may_write_beside(file->path);
-        login_use_known(login, known, login->values[LOGIN_NODE] == file->values[LOGIN_NODE]);
+        login_use_known(login, known, login->values[LOGIN_NODE] == nodes);
     }
     return err;
 }

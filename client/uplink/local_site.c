@@ -166,7 +166,8 @@ struct local_site *local_site_copy(const struct local_site *site)
 enum err local_site_load_known(const struct local_site *site, struct known_site **ret_known)
 {
     if (site->learned != NULL)
-        return known_site_load(site->learned, site->invitation, site->login.tls_ca, ret_known);
+        return known_site_load(site->learned, site->invitation, site->nodes, site->login.tls_ca,
+                               ret_known);
     *ret_known = NULL;
     return ERR_OK;
 }

@@ -33,7 +33,8 @@ enum err uplink_stored_read(struct yaml_config *yaml, const struct documents *li
             return yaml_config_error(yaml);
         config.target.token = memcpy(token, secret->body->bytes, secret->body->size);
     }
-    err = center_directory_new(document.invitation, document.ca, &config.target.directory);
+    err = center_directory_new(document.invitation, document.to, document.ca,
+                               &config.target.directory);
     if (err != ERR_OK) {
         uplink_stored_erase(&config);
         return err;

@@ -32,17 +32,28 @@ static enum err set_ca(struct site_directory *directory, struct slice pem)
     return ca_chain_read_ca(pem, directory->ca, sizeof directory->ca, &directory->ca_id);
 }
 
-enum err site_directory_init(struct site_directory *directory, struct slice invitation,
-                             struct slice ca)
+enum err site_directory_init(struct site_directory *directory, const char *invitation,
+                             const char *addresses, struct slice ca)
 {
     enum err err;
 
     *directory = (struct site_directory){0};
     err = set_ca(directory, ca);
-    if (err == ERR_OK)
-        directory->invitation =
-            hash_pair(key_hash(invitation.data, invitation.size), hash_text(directory->ca));
-    return err;
+    if (err != ERR_OK)
+        return err;
+    directory->invitation = hash_pair(hash_text(invitation), hash_text(directory->ca));
+    directory->addresses = hash_text(addresses);
+    return ERR_OK;
+}
+
+bool site_directory_adopt(struct site_directory *saved, const struct site_directory *known)
+{
+    if (saved->addresses != known->addresses) {
+        saved->addresses = known->addresses;
+        saved->origin = saved->version = 0;
+        saved->nodes[0] = '\0';
+    }
+    return saved->invitation == known->invitation;
 }
 
 /* ---- The node ------------------------------------------------------------------------------ */
@@ -110,7 +121,7 @@ bool site_directory_is_behind(const struct site_directory *directory,
 
 bool site_directory_learn(struct site_directory *known, const struct site_directory *offered)
 {
-    uint64_t invitation = known->invitation;
+    uint64_t invitation = known->invitation, addresses = known->addresses;
     bool is_news = strcmp(known->ca, offered->ca) != 0
                        ? has_former(offered, known->ca_id) && !has_former(known, offered->ca_id)
                        : !site_directory_is_behind(offered, known) &&
@@ -119,6 +130,7 @@ bool site_directory_learn(struct site_directory *known, const struct site_direct
     if (is_news) {
         *known = *offered;
         known->invitation = invitation;
+        known->addresses = addresses;
     }
     return is_news;
 }
@@ -141,7 +153,8 @@ static void put_numbers(const char *name, const uint64_t *numbers, uint32_t coun
 void site_directory_put(const struct site_directory *directory, struct bytes *out)
 {
     bytes_put_text(out, HEADING);
-    put_numbers("# invitation", &directory->invitation, 1, out);
+    put_numbers("# invitation", (const uint64_t[]){directory->invitation, directory->addresses}, 2,
+                out);
     put_numbers("# map", (const uint64_t[]){directory->origin, directory->version}, 2, out);
     put_numbers("# former-cas", directory->formers.ids, directory->formers.count, out);
     bytes_put_text(out, "# nodes ");
@@ -206,12 +219,14 @@ static bool get_nodes(const char **at, struct site_directory *directory)
 
 static bool get_text(const char *at, struct site_directory *directory)
 {
-    uint64_t map[2];
+    uint64_t invitation[2], map[2];
     int count;
 
-    if (!skip(&at, HEADING) || get_numbers(&at, "# invitation", &directory->invitation, 1) != 1 ||
+    if (!skip(&at, HEADING) || get_numbers(&at, "# invitation", invitation, 2) != 2 ||
         get_numbers(&at, "# map", map, 2) != 2)
         return false;
+    directory->invitation = invitation[0];
+    directory->addresses = invitation[1];
     directory->origin = map[0];
     directory->version = map[1];
     count = get_numbers(&at, "# former-cas", directory->formers.ids, SITE_CA_CROSS_KEPT);

@@ -11,13 +11,14 @@
  * The same text is sent and saved. It is also a valid PEM file, so TLS can use it as it is:
  *
  *    # Millrace directory 1
- *    # invitation 89c1f0e2a7b3d451
+ *    # invitation 89c1f0e2a7b3d451 07aa5c3e91d0b6f3
  *    ...
  *    -----BEGIN CERTIFICATE-----
  *
  * INVARIANTS  1. The caller offers only what a node has sent that was verified with the known CA.
  *             2. A CA gives way only to one of its successors, so a lagging node changes nothing.
- *             3. A saved directory counts only for the invitation that it began with.
+ *             3. A saved directory counts only for the invitation that it began with, and its
+ *                members only until somebody edits the invitation's addresses.
  *             4. There are at most SITE_DIRECTORY_NODES_MAX addresses, and none is a path.
  * BYTES       See "Directory" in docs/internals/protocol.md.
  * Memory      A directory holds no pointers, and is copied by assignment. It takes about 5 KiB.
@@ -37,8 +38,8 @@ enum {
 };
 
 struct site_directory {
-    /* A hash of the client's invitation and of its CA; 0 in a node's response. */
-    uint64_t invitation;
+    /* Hashes of the client's invitation with its CA, and of its addresses; 0 from a node. */
+    uint64_t invitation, addresses;
     /* The version of the site map. A restore or a recovery may reuse versions, so those of
      * different origins are not compared. Both are 0 until something is learned. */
     uint64_t origin, version;
@@ -50,8 +51,11 @@ struct site_directory {
 
 /** Begin with what an invitation gave. `invitation` is any text that tells it from others.
  * ERR_INVALID: `ca` is not the CA of a managed site, so there is nothing to learn. */
-MUST_CHECK enum err site_directory_init(struct site_directory *directory, struct slice invitation,
-                                        struct slice ca);
+MUST_CHECK enum err site_directory_init(struct site_directory *directory, const char *invitation,
+                                        const char *addresses, struct slice ca);
+/** Whether a saved directory belongs to the invitation of `known`. If the addresses have been
+ * edited since, the client is meant to go elsewhere, so `saved` loses its members. */
+bool site_directory_adopt(struct site_directory *saved, const struct site_directory *known);
 
 /** On a node: describe the site by its CA's record, without members. The errors of site_ca.h. */
 MUST_CHECK enum err site_directory_describe(struct site_directory *directory, struct slice record);

@@ -13,15 +13,14 @@ struct center_directory {
     uint64_t restored;           /* A hash of the last text that was restored. */
 };
 
-enum err center_directory_new(const char *invitation, const char *ca,
+enum err center_directory_new(const char *invitation, const char *to, const char *ca,
                               struct center_directory **ret_center)
 {
     struct center_directory *center = calloc(1, sizeof *center);
 
     if (center == NULL)
         return err_set(ERR_NO_MEMORY, "the members of a center");
-    if (site_directory_init(&center->saved, slice_from_text(invitation), slice_from_text(ca)) ==
-        ERR_OK) {
+    if (site_directory_init(&center->saved, invitation, to, slice_from_text(ca)) == ERR_OK) {
         center->present = center->saved;
         pthread_mutex_init(&center->mutex, NULL);
     } else {
@@ -78,7 +77,7 @@ void center_directory_restore(struct center_directory *center, struct slice text
 
     pthread_mutex_lock(&center->mutex);
     if (hash != center->restored && site_directory_get(text, &stored) == ERR_OK &&
-        stored.invitation == center->present.invitation) {
+        site_directory_adopt(&stored, &center->present)) {
         if (!site_directory_is_behind(&stored, &center->present) &&
             (is_saved(center) || site_directory_is_behind(&center->present, &stored)))
             center->present = stored;

@@ -31,11 +31,13 @@ static enum err check_invitation(const struct document *uplink,
         return err_set(ERR_NO_MEMORY, "an uplink");
     is_same = uplink != NULL &&
               uplink_document_parse(yaml, uplink->name, document_body(uplink), &parsed) == ERR_OK &&
-              site_directory_init(&invited, slice_from_text(parsed.invitation),
+              site_directory_init(&invited, parsed.invitation, parsed.to,
                                   slice_from_text(parsed.ca)) == ERR_OK &&
-              invited.invitation == learned->invitation;
+              invited.invitation == learned->invitation && invited.addresses == learned->addresses;
     yaml_config_free(yaml);
-    return is_same ? ERR_OK : err_set(ERR_NOT_FOUND, "the uplink was dropped, or has joined again");
+    return is_same ? ERR_OK
+                   : err_set(ERR_NOT_FOUND,
+                             "the uplink was dropped, or has another invitation or address");
 }
 
 static bool is_news(const struct document *saved, const struct site_directory *learned)
@@ -43,7 +45,7 @@ static bool is_news(const struct document *saved, const struct site_directory *l
     struct site_directory old;
 
     return saved == NULL || site_directory_get(document_body(saved), &old) != ERR_OK ||
-           old.invitation != learned->invitation ||
+           !site_directory_adopt(&old, learned) ||
            (site_directory_digest(&old) != site_directory_digest(learned) &&
             !site_directory_is_behind(learned, &old));
 }

@@ -5,7 +5,8 @@
  * That goes into the site's own document site/center-NAME, and not into uplinks/NAME. So it has no
  * history, `config undo` does not revert it, and gateways need not restart the uplink.
  *
- * INVARIANTS  Only a gateway may save one, and only for the uplink's present invitation. A gateway
+ * INVARIANTS  Only a gateway may save one, and only for the uplink's present invitation and
+ *             addresses. A gateway
  *             that is behind another one changes nothing.
  * Limits      One for each uplink. Those of dropped uplinks go with the next change.
  * Thread      Worker 0.
@@ -17,7 +18,7 @@
 #include "node/cluster/meta/meta_service.h"
 
 /** As meta_service.serve(), for CONFIG_CENTER. ERR_DENIED; ERR_NOT_FOUND: there is no such uplink,
- * or it has another invitation; ERR_INVALID; those of meta_service_commit(). */
+ * or those differ; ERR_INVALID; those of meta_service_commit(). */
 MUST_CHECK enum err config_centers_save(struct meta *meta, struct slice client,
                                         const struct config_request *config,
                                         struct order_request *request);

@@ -38,7 +38,7 @@ static void write_ca(uint32_t ca)
 static void load(struct known_site **known)
 {
     free(*known);
-    cr_assert_eq(known_site_load(LEARNED, HEADING, "ca.crt", known), ERR_OK);
+    cr_assert_eq(known_site_load(LEARNED, HEADING, "first:7400", "ca.crt", known), ERR_OK);
 }
 
 static enum err learn(struct known_site *known, uint32_t ca, uint32_t version)
@@ -116,6 +116,15 @@ Test(known_site, what_the_user_names_stays_as_it_is)
     write_file("client.conf", "# Mine." VALUES);
     log_in(NULL);
     cr_assert_null(login.known);
+}
+
+Test(known_site, edited_addresses_replace_the_members_but_not_the_ca)
+{
+    cr_assert_eq(learn(first, 1, 2), ERR_OK);
+    write_file("client.conf", HEADING "\nnode = other:7400\ntls-ca = ca.crt\n");
+    log_in(NULL);
+    cr_assert_str_eq(login.values[LOGIN_TLS_CA], LEARNED);
+    cr_assert_str_eq(login.learned_nodes, "");
 }
 
 Test(known_site, a_new_invitation_or_a_replaced_ca_overrides_it)

@@ -19,8 +19,7 @@ static void setup(void)
 {
     rotating_site_init(&site, CAS);
     offered = rotating_site_directory(&site, 0, 1);
-    cr_assert_eq(site_directory_init(&known, slice_from_text("a"), slice_from_text(offered.ca)),
-                 ERR_OK);
+    cr_assert_eq(site_directory_init(&known, "a", "b", slice_from_text(offered.ca)), ERR_OK);
 }
 
 static void teardown(void)
@@ -70,8 +69,7 @@ Test(site_directory, a_fresh_invitation_takes_neither_an_earlier_ca_nor_another_
     struct site_directory later = rotating_site_directory(&site, 2, 1);
     struct rotating_site other;
 
-    cr_assert_eq(site_directory_init(&known, slice_from_text("a"), slice_from_text(later.ca)),
-                 ERR_OK);
+    cr_assert_eq(site_directory_init(&known, "a", "b", slice_from_text(later.ca)), ERR_OK);
     cr_assert_not(site_directory_learn(&known, &offered));
     rotating_site_init(&other, 2);
     offered = rotating_site_directory(&other, 1, 9);
@@ -162,10 +160,10 @@ Test(site_directory, the_golden_file_belongs_to_its_invitation_and_its_record)
     cr_assert_eq(offered.version, 3);
     cr_assert_eq(round_trip(&offered), ERR_OK);
     cr_assert(slice_equal(bytes_text(&text), (struct slice){(char *)golden, size}));
-    cr_assert_eq(
-        site_directory_init(&known, slice_from_text("5f0c11d2"), slice_from_text(offered.ca)),
-        ERR_OK);
+    cr_assert_eq(site_directory_init(&known, "5f0c11d2", "hq:7400", slice_from_text(offered.ca)),
+                 ERR_OK);
     cr_assert_eq(known.invitation, offered.invitation);
+    cr_assert_eq(known.addresses, offered.addresses);
 
     cr_assert_eq(site_ca_check_key(&site.key, (struct slice){(char *)record, record_size}), ERR_OK);
     cr_assert_eq(site_directory_describe(&known, (struct slice){(char *)record, record_size}),

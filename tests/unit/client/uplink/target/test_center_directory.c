@@ -16,7 +16,7 @@ static struct center_directory *invite(const char *invitation)
     struct site_directory first = rotating_site_directory(&site, 0, 1);
     struct center_directory *center;
 
-    cr_assert_eq(center_directory_new(invitation, first.ca, &center), ERR_OK);
+    cr_assert_eq(center_directory_new(invitation, "hq:7400", first.ca, &center), ERR_OK);
     return center;
 }
 
