@@ -60,6 +60,8 @@ def seeds(golden):
     yield "site_map", "map", b"\0" + (golden / "site_map_v1.bin").read_bytes()
     yield "site_map", "keys", b"\0" + (golden / "site_map_v2.bin").read_bytes()
     yield "identity", "site_ca", (golden / "site_ca_v1.bin").read_bytes()
+    yield "identity", "site_ca_v2", (golden / "site_ca_v2.bin").read_bytes()
+    yield "site_directory", "directory", (golden / "directory_v1.txt").read_bytes()
     yield "map_file", "map", (golden / "site_map_v1.bin").read_bytes()
     for name in ("report_v1", "cutoffs_v1"):
         yield "reports", name, (golden / f"{name}.bin").read_bytes()
