@@ -4,7 +4,7 @@ add_folders(node_core
     settings worker
     cluster/membership cluster/health cluster/repair/state cluster/replica cluster/meta cluster/shard
     cluster/routing cluster/repair
-    site/authority
+    site/authority site/audit
     write/ingest write/decode write/mqtt
     query/core query/executor query/metric_names query/remote_storage
     query/influxql/parse query/influxql/output query/influxql/plan query/influxql/run query/influxql

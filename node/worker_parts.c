@@ -8,6 +8,9 @@
 #include "node/query/executor/rollup_runner.h"
 #include "node/query/executor/schema_lookup.h"
 #include "node/rules/schedule/ruler.h"
+#include "node/site/audit/audit.h"
+#include "node/site/audit/audit_logins.h"
+#include "node/site/audit/audit_readers.h"
 #include "node/site/authority/authority.h"
 #include "node/site/config/config_service.h"
 #include "node/site/fleet/fleet_service.h"
@@ -26,7 +29,8 @@ static enum err (*const openers[])(struct worker *worker) = {
     authority_open_part,   query_open,           database_list_open,  schema_lookup_open,
     query_task_open,       ingest_open,          rollup_runner_open,  ruler_open,
     mqtt_session_open_all, mqtt_subscriber_open, config_service_open, invitations_open,
-    token_watch_open,      fleet_service_open,   PORT_TABLE(PORT_ROW)};
+    token_watch_open,      fleet_service_open,   audit_open,          audit_logins_open,
+    audit_readers_open,    PORT_TABLE(PORT_ROW)};
 
 enum err worker_open_parts(struct worker *worker)
 {

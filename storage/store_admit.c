@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/base/audit_key.h"
 #include "storage/base/check.h"
 #include "storage/base/dead_letter_key.h"
 #include "storage/catalog/catalog.h"
@@ -295,9 +296,11 @@ static enum err check_quota(struct store *store, struct quota *quota, struct sli
 
 static bool fits_reserve(const struct store *store, struct slice key)
 {
-    return dead_letter_key_is_table(key) &&
-           catalog_database_series(store->catalog, database_map_name(key)) <
-               DEAD_LETTER_KEY_RESERVE;
+    /* The audit trail has two series for each node, and no client can add any. */
+    return audit_key_is_trail(key) ||
+           (dead_letter_key_is_table(key) &&
+            catalog_database_series(store->catalog, database_map_name(key)) <
+                DEAD_LETTER_KEY_RESERVE);
 }
 
 /* Find the id of key `at`, or give the key the next id. */

@@ -4,6 +4,8 @@
 
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/policy.h"
+#include "node/worker/gate_audit.h"
+#include "storage/base/audit_key.h"
 #include "storage/base/dead_letter_key.h"
 #include "storage/base/metric.h"
 
@@ -44,6 +46,9 @@ static bool allows(const struct worker *worker, const struct access_key *key, un
 bool gate_allows(const struct worker *worker, const struct access_key *key, unsigned roles,
                  struct slice database)
 {
+    if (gate_audit_is_trail(&worker->schema, database))
+        return allows(worker, key, roles, slice_from_text(AUDIT_KEY_STORAGE)) &&
+               gate_audit_allows(worker, key);
     return allows(worker, key, roles, database) ||
            (is_for_dead_letters(worker, database) &&
             allows(worker, key, roles, policy_owner(database)));

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/base/audit_key.h"
 #include "storage/block/block_reader.h"
 #include "storage/catalog/database_map.h"
 #include "storage/segment/segment.h"
@@ -164,8 +165,10 @@ static enum err put_databases(const struct databases *databases, scan_batch_cb t
     struct columns columns = {0};
     enum err err = ERR_OK;
 
-    for (uint32_t i = 0; i < databases->map.count && err == ERR_OK; i++)
-        err = put_database(&columns, databases->map.names[i], &databases->figures[i]);
+    for (uint32_t i = 0; i < databases->map.count && err == ERR_OK; i++) {
+        if (!audit_key_is_storage(databases->map.names[i]))
+            err = put_database(&columns, databases->map.names[i], &databases->figures[i]);
+    }
     if (err == ERR_OK && columns.rows > 0)
         err = take(arg, &columns);
     columns_fini(&columns);

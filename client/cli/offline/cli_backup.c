@@ -24,6 +24,8 @@
 #include "client/cli/offline/cli_part.h"
 #include "client/cli/offline/cli_schedule.h"
 #include "client/cli/offline/cli_target.h"
+#include "client/common/protocol/frame.h"
+#include "client/lib/client.h"
 #include "storage/base/types.h"
 
 /* ---- What the site has acknowledged ---------------------------------------------------------- */
@@ -83,6 +85,7 @@ struct backup {
     struct cli_part part;
     struct cli_acked acked;
     struct cli_copy copy;
+    const char *unannounced; /* The destination, until the site has been told of it. */
 };
 
 /* Remember the failure that err_detail() describes, and that has been printed. */
@@ -147,6 +150,19 @@ static enum err take_site(struct backup *backup, const char *text)
     return ERR_OK;
 }
 
+/* The copy reads the node's files directly, so the site learns of it only from this. A backup must
+ * not fail for lack of an audit entry, and older nodes reject the request. */
+static void announce(struct backup *backup, struct millrace *m)
+{
+    struct bytes path = {0};
+
+    if (backup->unannounced == NULL)
+        return;
+    bytes_put_text(&path, backup->unannounced);
+    backup->unannounced = NULL;
+    (void)(client_order(m, FRAME_BACKUP, &path) == ERR_OK);
+}
+
 /* Ask the leaders for everything that was acknowledged before the call. It takes a second, and up
  * to ten while a shard has no leader. ERR_CANCELED: the reason is printed. */
 static enum err ask_leaders(struct backup *backup)
@@ -168,6 +184,8 @@ static enum err ask_leaders(struct backup *backup)
                                  : give_up_call(backup, cli_failed("backup", m, got), m);
         free(text);
     }
+    if (err == ERR_OK)
+        announce(backup, m);
     millrace_close(m);
     if (err != ERR_OK || is_complete(backup))
         return err;
@@ -343,8 +361,10 @@ static enum err try_copy(struct backup *backup, const char *to)
 
 static enum err copy_with_retries(struct backup *backup, const char *to)
 {
-    enum err err = try_copy(backup, to);
+    enum err err;
 
+    backup->unannounced = to;
+    err = try_copy(backup, to);
     /* A running node may have changed too much meanwhile. */
     for (unsigned i = 1; i < TRIES_MAX && err == ERR_UNAVAILABLE && backup->runs; i++) {
         cli_sleep_ms(1000);

@@ -16,6 +16,7 @@
 #include "client/lib/client_config.h"
 #include "client/lib/client_policy.h"
 #include "client/uplink/uplink_record.h"
+#include "storage/base/audit_key.h"
 
 enum { SITE_TIMEOUT_MS = 10000, PAUSE_MS = 100 };
 
@@ -97,7 +98,8 @@ static enum err check_database(struct joiner *joiner)
 
     if (err == ERR_OK)
         err = cli_uplink_stored_has_database(joiner->m, joiner->storage.text, &exists);
-    if (err == ERR_OK && !exists)
+    /* The audit trail is in no list of databases. */
+    if (err == ERR_OK && !exists && !audit_key_is_storage(policy_storage_name(&joiner->storage)))
         return err_set(ERR_NOT_FOUND,
                        "this site has no database %s; correct --db, or run millrace db create",
                        joiner->database);

@@ -30,7 +30,8 @@ static const char *remedy_of(const struct flow *flow)
         [FLOW_ROLLUP] = "remove the cause, or drop the continuous query",
         [FLOW_RULE] = "correct the rule, or the data that it reads",
         [FLOW_WEBHOOK] = "check the receiver, and test it with millrace webhook test",
-        [FLOW_ALERTMANAGER] = "check the Alertmanager and its URL; the site keeps retrying"};
+        [FLOW_ALERTMANAGER] = "check the Alertmanager and its URL; the site keeps retrying",
+        [FLOW_AUDIT] = "give all shards a quorum and disk space; keep this node's disk until then"};
 
     return flow->remedy[0] != '\0' ? flow->remedy : usual[flow->kind];
 }

@@ -7,6 +7,7 @@
 
 #include "client/common/net/conn.h"
 #include "client/common/net/networks.h"
+#include "client/common/net/refusal.h"
 #include "client/common/net/tls_choice.h"
 #include "client/common/net/tls_loop.h"
 #include "client/common/net/tls_stream.h"
@@ -358,6 +359,8 @@ static enum err greet(struct conn_tls *of)
         struct err_note note;
 
         err_save(&note, err);
+        if (of->side != TLS_TO_NODE)
+            refusal_note(of->conn);
         (void)send_unasked(of); /* Why we do not get together. */
         return err_restore(&note);
     }

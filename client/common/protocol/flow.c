@@ -38,7 +38,8 @@ const char *flow_kind_name(enum flow_kind kind)
         [FLOW_COAP] = "coap",       [FLOW_UPLINK] = "uplink",
         [FLOW_PORT] = "port",       [FLOW_BROKER] = "broker",
         [FLOW_ROLLUP] = "rollup",   [FLOW_RULE] = "rule",
-        [FLOW_WEBHOOK] = "webhook", [FLOW_ALERTMANAGER] = "alertmanager"};
+        [FLOW_WEBHOOK] = "webhook", [FLOW_ALERTMANAGER] = "alertmanager",
+        [FLOW_AUDIT] = "audit"};
 
     CHECK(kind < FLOW_KINDS);
     return names[kind];

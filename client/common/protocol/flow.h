@@ -42,6 +42,7 @@ enum flow_kind {
     FLOW_RULE = 9,
     FLOW_WEBHOOK = 10,
     FLOW_ALERTMANAGER = 11,
+    FLOW_AUDIT = 12,
     FLOW_KINDS
 };
 

@@ -156,6 +156,9 @@ enum frame_type {
     FRAME_DIRECTORY = 188,    /* u64: the digest of the client's directory */
     FRAME_DIRECTORY_OK = 189, /* the site's members and CA; empty if the client has them */
 
+    FRAME_BACKUP = 192,    /* for the audit trail: the destination of a backup that begins */
+    FRAME_BACKUP_OK = 193, /* empty */
+
     FRAME_FLEET = 202,       /* a service call: u64, the ID after which the page begins */
     FRAME_FLEET_OK = 203,    /* a page of the sites that send to this one, as JSON */
     FRAME_SITE_REPORT = 204, /* an uplink's report on its site (fleet_wire.h); no response */

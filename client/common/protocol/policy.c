@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "storage/base/audit_key.h"
 #include "storage/base/bytes.h"
 #include "storage/text/quote.h"
 
@@ -27,6 +28,19 @@ bool policy_join(struct slice database, struct slice policy, struct policy_stora
     return true;
 }
 
+struct slice policy_unalias(struct policy_list list, struct slice name)
+{
+    struct slice alias = slice_from_text(AUDIT_KEY_ALIAS);
+    struct slice storage = slice_from_text(AUDIT_KEY_STORAGE);
+    bool is_refusals = slice_is(name, AUDIT_KEY_ALIAS AUDIT_KEY_REFUSALS);
+    struct policy_state state;
+
+    if ((!is_refusals && !slice_equal(name, alias)) || list.find(&list, alias, &state) ||
+        list.find(&list, name, &state) || !list.find(&list, storage, &state))
+        return name;
+    return is_refusals ? slice_from_text(AUDIT_KEY_STORAGE AUDIT_KEY_REFUSALS) : storage;
+}
+
 static bool is_first(struct policy_list list, struct slice database, struct slice policy)
 {
     struct policy_state state;
@@ -41,6 +55,7 @@ bool policy_find(struct policy_list list, struct slice database, struct slice po
     struct policy_storage whole;
     struct policy_state state;
 
+    database = policy_unalias(list, database);
     if (is_first(list, database, policy))
         return policy_join(database, no_policy, ret_storage);
     if (policy.size == 0 || !policy_join(database, policy, &whole) ||
@@ -54,8 +69,10 @@ enum err policy_resolve(struct policy_list list, struct slice name,
                         struct policy_storage *ret_storage)
 {
     struct policy_state state = {0};
-    struct slice owner = policy_owner(name);
+    struct slice owner;
 
+    name = policy_unalias(list, name);
+    owner = policy_owner(name);
     if (!list.find(&list, name, &state) && owner.size > 0 &&
         is_first(list, owner, policy_suffix(name)))
         name = owner;

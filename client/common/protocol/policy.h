@@ -65,6 +65,10 @@ MUST_CHECK enum err policy_resolve(struct policy_list list, struct slice name,
 bool policy_find(struct policy_list list, struct slice database, struct slice policy,
                  struct policy_storage *ret_storage);
 
+/** The name that `name` stands for: that of the audit trail (storage/base/audit_key.h) if it is an
+ * alias of that which no database hides, and otherwise itself. */
+struct slice policy_unalias(struct policy_list list, struct slice name);
+
 /** Write "database/policy", or the database alone if `policy` is empty. False: it is too long. */
 bool policy_join(struct slice database, struct slice policy, struct policy_storage *ret_storage);
 

@@ -72,6 +72,8 @@ bool http_access_allows(struct http_conn *conn, unsigned roles, struct slice dat
                     "%s", err_detail());
     else if (err != ERR_OK)
         http_refuse(conn, HTTP_STATUS_SERVICE_UNAVAILABLE, "%s", err_detail());
+    if (err == ERR_DENIED && handlers->denied != NULL)
+        handlers->denied(handlers->ctx, &conn->conn, key, roles, conn->request.route->path);
     return err == ERR_OK;
 }
 

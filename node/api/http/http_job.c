@@ -131,6 +131,8 @@ void http_job_start(struct http_conn *conn, struct job *job, const struct http_j
         .job = job,
         .bytes = reply->bytes,
         .key = conn->request.key,
+        .conn = &conn->conn,
+        .port = "http",
         .consistency = reply->consistency,
         .timeout_ms = reply->timeout_ms,
         .wake = pump,

@@ -67,6 +67,10 @@ struct http_handlers {
      * everybody may do everything. */
     enum err (*judge)(void *ctx, const struct access_key *key, unsigned roles,
                       struct slice database, struct allowance **seat);
+    /* judge() has denied a request to this path, for which it needed `roles`, with err_detail().
+     * May be NULL. */
+    void (*denied)(void *ctx, const struct conn *conn, const struct access_key *key, unsigned roles,
+                   const char *path);
     /* Gives the seat back, when the connection ends. */
     void (*leave)(struct allowance *seat);
     /* A client writes, and has shown this key, even if none is needed. It is called at most once a

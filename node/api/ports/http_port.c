@@ -11,6 +11,8 @@
 #include "node/query/executor/database_list.h"
 #include "node/query/executor/query_memory.h"
 #include "node/query/executor/query_task.h"
+#include "node/site/audit/audit.h"
+#include "node/site/audit/audit_tally.h"
 #include "node/worker/gate.h"
 #include "node/worker/names_budget.h"
 #include "node/worker/open_writers.h"
@@ -49,6 +51,37 @@ static enum err http_check_access(void *ctx, const struct access_key *key, unsig
     enum err err = gate_seat(ctx, key, seat);
 
     return err != ERR_OK ? err : gate_check(ctx, key, roles, database);
+}
+
+/* Of the requests of a known client, only those that need an admin are actions. */
+static void note_denial(struct worker *worker, const struct audit_peer *peer,
+                        const struct access_key *key, unsigned roles, const char *path)
+{
+    const struct access_client *client = access_find(&worker->access, key);
+    struct audit_origin origin = audit_origin_of(peer, client != NULL ? client->name : "");
+    struct audit_action action = {.name = "http request"};
+
+    AUDIT_APPEND(action.object, slice_from_text(path));
+    if (client == NULL)
+        audit_tally_count(&origin);
+    else if (roles == ACCESS_ADMIN && audit_is_on(worker))
+        audit_note(worker, &origin, &action, ERR_DENIED, err_detail());
+}
+
+static void http_denied(void *ctx, const struct conn *conn, const struct access_key *key,
+                        unsigned roles, const char *path)
+{
+    struct audit_peer peer = audit_origin_peer(conn, "http");
+
+    note_denial(ctx, &peer, key, roles, path);
+}
+
+static void admin_denied(void *ctx, const struct conn *conn, const struct access_key *key,
+                         unsigned roles, const char *path)
+{
+    struct audit_peer peer = audit_origin_peer(conn, "admin");
+
+    note_denial(ctx, &peer, key, roles, path);
 }
 
 static void http_writes(void *ctx, const struct conn *conn, const struct access_key *key)
@@ -112,6 +145,7 @@ static struct http_handlers handlers_for(struct worker *worker, bool admin)
         .ctx = worker,
         .ready = http_ready,
         .judge = worker_options(worker)->access.required ? http_check_access : NULL,
+        .denied = admin ? admin_denied : http_denied,
         .leave = allowance_leave,
         .writes = http_writes,
         .metrics = http_metrics,

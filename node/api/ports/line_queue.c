@@ -7,6 +7,7 @@
 
 #include "client/common/formats/line_protocol.h"
 #include "node/query/executor/database_list.h"
+#include "node/site/audit/audit_tally.h"
 #include "node/worker/gate.h"
 #include "node/worker/memory.h"
 #include "node/worker/open_writers.h"
@@ -249,6 +250,11 @@ bool line_queue_admits(const struct line_queue *queue, const struct sockaddr_sto
     struct in6_addr address = networks_address(from);
 
     if (!networks_have(&queue->allowed, &address)) {
+        struct audit_peer peer = {.port = line_source_transport(queue->transport),
+                                  .address = address};
+        struct audit_origin origin = audit_origin_of(&peer, "");
+
+        audit_tally_count(&origin);
         line_source_forbid(queue->transport, &address);
         return false;
     }

@@ -12,10 +12,13 @@
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "client/common/protocol/service_call.h"
+#include "node/api/ports/native_audit.h"
 #include "node/api/ports/native_internal.h"
 #include "node/api/ports/native_lease.h"
+#include "node/site/audit/audit_request.h"
 #include "node/worker/gate.h"
 #include "node/worker/open_writers.h"
+#include "storage/base/audit_key.h"
 #include "storage/block/keyed_rows.h"
 #include "storage/block/mark_request.h"
 #include "storage/block/removal.h"
@@ -49,6 +52,7 @@ static const struct {
     {FRAME_INFLUXQL, ACCESS_READER | ACCESS_WRITER}, /* The task judges each statement. */
     {FRAME_INFLUXQL_MORE, ACCESS_READER | ACCESS_WRITER},
     {FRAME_STATUS, ACCESS_READER},
+    {FRAME_BACKUP, ACCESS_READER},                 /* A backup needs no more than the status. */
     {FRAME_CONFIG, ACCESS_READER | ACCESS_WRITER}, /* check_config() checks the operation. */
     {FRAME_DATABASE, ACCESS_READER}, /* native_access_allows() checks the operation. */
 };
@@ -133,6 +137,15 @@ static enum err check_type(const struct native_conn *conn, uint16_t type)
     return native_access_judge(conn, ACCESS_ADMIN, no_database);
 }
 
+bool native_access_may_act(uint16_t type)
+{
+    for (size_t i = 0; i < sizeof needs / sizeof *needs; i++) {
+        if (needs[i].type == type)
+            return (needs[i].roles & ~ACCESS_BOUND) == ACCESS_ADMIN || audit_request_knows(type);
+    }
+    return true;
+}
+
 static void note_writer(struct native_conn *conn, uint16_t type)
 {
     const struct worker *worker = conn->server->worker;
@@ -142,9 +155,11 @@ static void note_writer(struct native_conn *conn, uint16_t type)
         open_writers_note(worker, "native", &conn->frames.conn, &conn->credential);
 }
 
-bool native_access_wants(void *frames, const struct frame_header *header)
+/* `payload` is NULL before it has been read. */
+static bool admits(struct native_conn *conn, const struct frame_header *header,
+                   const struct buf *payload)
 {
-    struct native_conn *conn = frames;
+    struct frame_conn *frames = &conn->frames;
     enum err err = ERR_OK;
 
     if (!conn->greeted && header->type != FRAME_HELLO)
@@ -155,13 +170,24 @@ bool native_access_wants(void *frames, const struct frame_header *header)
         return false;
     if (is_stranger(conn))
         err = take_seat(conn);
+    /* A small request is checked with its payload, so that a denial can name its object. */
+    if (err == ERR_OK && payload == NULL && !is_stranger(conn) &&
+        header->size <= NATIVE_STRANGER_PAYLOAD && native_access_may_act(header->type))
+        return true;
     if (err == ERR_OK)
         err = check_type(conn, header->type);
+    if (err == ERR_DENIED)
+        native_audit_deny(conn, header->type, payload);
     if (err == ERR_OK)
         note_writer(conn, header->type);
     if (err != ERR_OK)
         native_refuse(conn, header->request, err, err == ERR_DENIED ? 0 : NATIVE_RETRY_MS);
     return err == ERR_OK;
+}
+
+bool native_access_wants(void *frames, const struct frame_header *header)
+{
+    return admits(frames, header, NULL);
 }
 
 /* Replace a producer with one that only this client can name. */
@@ -279,14 +305,19 @@ enum err native_access_sign_mark(const struct native_conn *conn, const struct bu
     return out->failed ? err_set(ERR_NO_MEMORY, "a mark") : ERR_OK;
 }
 
+bool native_access_is_privileged(const struct native_conn *conn)
+{
+    const struct access_client *client = access_find(&conn->server->worker->access, &conn->key);
+
+    return conn->admin || (client != NULL && (client->roles & ACCESS_ADMIN) != 0);
+}
+
 enum err native_access_sign_call(const struct native_conn *conn, const struct buf *payload,
                                  struct bytes *out)
 {
-    const struct access_client *client = access_find(&conn->server->worker->access, &conn->key);
-    struct service_call call = {
-        .client = slice_from_text(conn->name),
-        .is_privileged = conn->admin || (client != NULL && (client->roles & ACCESS_ADMIN) != 0),
-        .payload = {(const char *)payload->bytes, payload->size}};
+    struct service_call call = {.client = slice_from_text(conn->name),
+                                .is_privileged = native_access_is_privileged(conn),
+                                .payload = {(const char *)payload->bytes, payload->size}};
 
     bytes_clear(out);
     service_call_put(&call, out);
@@ -306,7 +337,7 @@ bool native_access_allows(struct native_conn *conn, const struct frame_header *h
 {
     enum err err = ERR_OK;
 
-    if (!native_access_wants(&conn->frames, header))
+    if (!admits(conn, header, payload))
         return false;
     if (header->type == FRAME_DELETE)
         err = check_delete(conn, payload);
@@ -320,6 +351,8 @@ bool native_access_allows(struct native_conn *conn, const struct frame_header *h
         err = check_config(conn, payload);
     else if (header->type == FRAME_LEASE)
         err = native_lease_check(conn, payload);
+    if (err == ERR_DENIED)
+        native_audit_deny(conn, header->type, payload);
     if (err != ERR_OK)
         native_refuse(conn, header->request, err,
                       err == ERR_DENIED || err == ERR_INVALID ? 0 : NATIVE_RETRY_MS);
@@ -391,6 +424,8 @@ enum err native_access_entry(const struct native_conn *conn, struct entry_header
 
     if (header.tag != 0) /* Replicas of an older release would reject the entry. */
         return err_set(ERR_INVALID, "entry: flags or reserved bytes are not zero");
+    if (header.producer == 0 && header.sequence == AUDIT_KEY_SEQUENCE)
+        return audit_key_refuse(ERR_DENIED);
     if (conn->name[0] == '\0')
         return ERR_OK;
     err = own_producer(conn, &header.producer);

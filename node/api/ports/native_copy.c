@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/common/protocol/level.h"
+#include "node/api/ports/native_audit.h"
 #include "node/cluster/routing/router.h"
 
 enum { TIMEOUT_MS = 16000 };
@@ -12,6 +13,7 @@ struct native_copy {
     struct piece_request request; /* This comes first, so that freeing it frees the whole struct. */
     struct native_conn *conn;
     uint64_t number;
+    struct native_audited *audited; /* Owned: its audit entry, or NULL. */
 };
 
 static void copy_done(struct route *route)
@@ -20,6 +22,7 @@ static void copy_done(struct route *route)
     struct native_conn *conn = copy->conn;
     uint32_t size = copy->request.piece.length;
 
+    native_audit_end(copy->audited, &route->answer);
     if (!conn->gone && route->answer.code == ERR_OK)
         frame_conn_send(&conn->frames, FRAME_COPY_OK, copy->number, copy->request.bytes);
     else if (!conn->gone)
@@ -71,7 +74,8 @@ void native_copy_serve(struct native_conn *conn, uint64_t number, const struct b
                     .timeout_ms = TIMEOUT_MS,
                     .piece = piece},
         .conn = conn,
-        .number = number};
+        .number = number,
+        .audited = native_audit_take(conn)};
     native_request_begins(conn, piece.length);
     router_piece(worker, &copy->request);
 }

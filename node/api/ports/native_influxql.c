@@ -116,8 +116,12 @@ static enum err new_promql(const struct native_conn *conn, const struct statemen
 static enum err start(struct native_conn *conn, const struct statement *statement)
 {
     struct worker *worker = conn->server->worker;
-    struct job_task with = {
-        .key = conn->key, .consistency = statement->consistency, .wake = pump, .ctx = conn};
+    struct job_task with = {.key = conn->key,
+                            .conn = &conn->frames.conn,
+                            .port = "native",
+                            .consistency = statement->consistency,
+                            .wake = pump,
+                            .ctx = conn};
     enum err err = statement->language == STATEMENT_PROMQL ? new_promql(conn, statement, &with)
                                                            : new_influxql(statement, &with);
 

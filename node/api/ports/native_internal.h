@@ -36,6 +36,7 @@ enum { NATIVE_STRANGER_PAYLOAD = 4096, NATIVE_STRANGER_OUT = 64 * 1024 };
 
 struct ingest;
 struct message_topology;
+struct native_audited;
 struct native_query;
 struct query;
 struct removal;
@@ -70,6 +71,7 @@ struct native_conn {
     uint64_t inflight; /* Bytes of writes and declarations that are not answered. */
     bool gone;         /* The socket is closed. */
     struct native_query *queries;
+    struct native_audited *audited; /* Owned: the audit entry of the request being handled. */
     struct native_influxql influxql;
     struct native_conn *next_due, **due_at; /* In the server's list `due`; due_at NULL: not. */
     char *database;         /* Owned: where its messages go; NULL: none was named. */
@@ -186,6 +188,10 @@ bool native_access_wants(void *frames, const struct frame_header *header);
  * the producer in the fence of a delete the client's own. */
 bool native_access_allows(struct native_conn *conn, const struct frame_header *header,
                           struct buf *payload);
+/** Whether frames of this type may be actions for the audit trail, as all are that need an admin. */
+bool native_access_may_act(uint16_t type);
+/** As `is_privileged` in struct service_call. */
+bool native_access_is_privileged(const struct native_conn *conn);
 /** Replace `out` with a MARK request that names the connection's client, whatever it claims itself.
  * ERR_INVALID, ERR_NO_MEMORY. */
 MUST_CHECK enum err native_access_sign_mark(const struct native_conn *conn,

@@ -10,6 +10,7 @@
 #include "client/common/net/networks.h"
 #include "client/common/protocol/join_wire.h"
 #include "node/api/ports/native_internal.h"
+#include "node/site/audit/audit_tally.h"
 #include "node/site/invitations/invitations.h"
 
 struct screening {
@@ -27,6 +28,12 @@ static void screened(struct worker *worker, void *arg)
     struct native_conn *conn = screening->conn;
     enum err err = err_restore(&screening->result);
 
+    if (err != ERR_OK && err != ERR_UNAVAILABLE) {
+        struct audit_peer peer = {.port = "native", .address = screening->source};
+        struct audit_origin origin = audit_origin_of(&peer, "");
+
+        audit_tally_count(&origin);
+    }
     if (!conn->gone && err == ERR_OK)
         native_forward(conn, &screening->header, screening->payload);
     else if (!conn->gone)

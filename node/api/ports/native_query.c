@@ -8,6 +8,7 @@
 #include "node/api/ports/native_internal.h"
 #include "node/cluster/routing/query.h"
 #include "node/query/executor/database_list.h"
+#include "storage/base/audit_key.h"
 
 struct native_query {
     struct native_query *next;
@@ -88,6 +89,9 @@ static enum err resolve(const struct native_conn *conn, struct message_query *me
               ? policy_resolve(schema_map_policies(&worker->schema), name, &storage)
               : database_list_resolve(worker, name, &storage);
     if (err != ERR_OK || slice_equal(policy_storage_name(&storage), name))
+        return err;
+    if (audit_key_is_storage(policy_storage_name(&storage)) &&
+        (err = native_access_judge(conn, ACCESS_READER, policy_storage_name(&storage))) != ERR_OK)
         return err;
     query.database = storage.text;
     message_put_query(&query, message->shard, message->timeout_ms, &bytes);

@@ -12,6 +12,7 @@
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "client/common/protocol/service_call.h"
+#include "node/api/ports/native_audit.h"
 #include "node/api/ports/native_copy.h"
 #include "node/api/ports/native_internal.h"
 #include "node/api/ports/ports.h"
@@ -44,6 +45,7 @@ static void send_error(struct native_conn *conn, uint64_t number, const struct a
     struct answer told = *answer;
     struct bytes bytes = {0};
 
+    native_audit_refused(conn, number, answer);
     told.leader = native_topology_hint(conn, answer->leader, write != NULL);
     peer_encode_answer(&told, conn->level < level ? conn->level : level,
                        write != NULL ? write->ids : NULL, write != NULL ? write->id_count : 0,
@@ -239,6 +241,8 @@ static void hello(struct native_conn *conn, const struct frame_header *header,
         conn->level = level_of(message.agent);
         err = native_access_greet(conn);
     }
+    if (err == ERR_DENIED)
+        native_audit_deny(conn, FRAME_HELLO, NULL);
     if (err != ERR_OK) {
         native_refuse(conn, header->request, err, 0);
         return;
@@ -254,6 +258,8 @@ static void authenticate(struct native_conn *conn, uint64_t number, const struct
 {
     enum err err = native_access_token(conn, payload);
 
+    if (err == ERR_DENIED)
+        native_audit_deny(conn, FRAME_AUTH, NULL);
     if (err == ERR_OK)
         frame_conn_send(&conn->frames, FRAME_AUTH_OK, number, NULL);
     else
@@ -426,6 +432,7 @@ struct native_order {
     uint64_t number;
     uint32_t size;
     uint16_t answer;
+    struct native_audited *audited; /* Owned: its audit entry, or NULL. */
 };
 
 static void order_done(struct route *route)
@@ -433,16 +440,19 @@ static void order_done(struct route *route)
     struct native_order *order = (struct native_order *)route;
     struct native_conn *conn = order->conn;
     uint32_t size = order->size;
+    bool responds;
 
     /* A leader of an older release has no registry, for which the response is empty. */
     if (order->request.frame == FRAME_REGISTRY && route->answer.code == ERR_VERSION)
         route->answer.code = ERR_OK;
-    if (!conn->gone && route->answer.code == ERR_OK) {
+    responds = native_audit_order_done(conn, order->number, order->audited, &order->request) &&
+               !conn->gone;
+    if (responds && route->answer.code == ERR_OK) {
         struct bytes bytes = order->request.answer;
 
         order->request.answer = (struct bytes){0};
         frame_conn_send_bytes(&conn->frames, order->answer, order->number, &bytes);
-    } else if (!conn->gone) {
+    } else if (responds) {
         send_error(conn, order->number, &route->answer, NULL);
     }
     router_free_order(&order->request);
@@ -468,6 +478,7 @@ static void serve_order(struct native_conn *conn, const struct frame_header *hea
         return;
     }
     order->conn = conn;
+    order->audited = native_audit_take(conn);
     order->request.at = at;
     order->number = header->request;
     order->request.route =
@@ -608,6 +619,9 @@ static void serve_node(struct native_conn *conn, const struct frame_header *head
     case FRAME_COPY:
         native_copy_serve(conn, header->request, payload);
         break;
+    case FRAME_BACKUP: /* Its audit entry is all that it is for. */
+        frame_conn_send(&conn->frames, FRAME_BACKUP_OK, header->request, NULL);
+        break;
     case FRAME_CONFIRM:
         confirm_clock(conn, header->request);
         break;
@@ -624,14 +638,8 @@ static void serve_node(struct native_conn *conn, const struct frame_header *head
     }
 }
 
-static void conn_frame(struct frame_conn *frames, const struct frame_header *header,
-                       struct buf *payload)
+static void serve(struct native_conn *conn, const struct frame_header *header, struct buf *payload)
 {
-    struct native_conn *conn = (struct native_conn *)frames;
-
-    /* Once more, since rights may have ended while the payload came. */
-    if (!native_access_allows(conn, header, payload))
-        return;
     switch (header->type) {
     case FRAME_HELLO:
         hello(conn, header, payload);
@@ -640,7 +648,7 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
         authenticate(conn, header->request, payload);
         break;
     case FRAME_PING:
-        frame_conn_send(frames, FRAME_PONG, header->request, payload);
+        frame_conn_send(&conn->frames, FRAME_PONG, header->request, payload);
         break;
     case FRAME_TOPOLOGY:
         native_topology_send(conn, header->request);
@@ -694,6 +702,16 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
     default:
         serve_node(conn, header, payload);
     }
+}
+
+static void conn_frame(struct frame_conn *frames, const struct frame_header *header,
+                       struct buf *payload)
+{
+    struct native_conn *conn = (struct native_conn *)frames;
+
+    /* Once more, since rights may have ended while the payload came. */
+    if (native_access_allows(conn, header, payload))
+        native_audit_serve(conn, header, payload, serve);
 }
 
 /* ---- Listening ----------------------------------------------------------------------------- */

@@ -19,6 +19,7 @@
 #include "node/cluster/replica/replica.h"
 #include "node/rules/schedule/notifier_flows.h"
 #include "node/rules/schedule/ruler_flows.h"
+#include "node/site/audit/audit.h"
 #include "node/site/config/config_backups.h"
 #include "node/site/config/config_gateways.h"
 #include "node/site/config/config_problems.h"
@@ -69,12 +70,12 @@ static void add_counted_flow(void *site, uint64_t process, const struct flow *fl
     problem_flow_add(&origin, flow);
 }
 
-/* Every node has ports of its own. Its other flows work for the whole site. */
+/* Every node has ports and audit entries of its own. Its other flows work for the whole site. */
 static void add_own_flow(void *node, const struct flow *flow)
 {
     struct problem_origin origin = *(const struct problem_origin *)node;
 
-    origin.server = flow->kind == FLOW_PORT ? origin.server : 0;
+    origin.server = flow->kind == FLOW_PORT || flow->kind == FLOW_AUDIT ? origin.server : 0;
     status_hold_note(&hold, flow);
     problem_flow_add(&origin, flow);
 }
@@ -140,6 +141,7 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
                           : 0,
                       worker_now_ms());
     port_flows_each(add_own_flow, &own);
+    audit_flows(worker, add_own_flow, &own);
     mqtt_flows(worker, add_own_flow, &own);
     ruler_flows(add_own_flow, &own);
     notifier_flows(add_own_flow, &own);

@@ -11,8 +11,10 @@
 #include "client/common/protocol/service_call.h"
 #include "node/cluster/meta/meta_internal.h"
 #include "node/cluster/meta/meta_registry.h"
+#include "node/worker/gate_audit.h"
 #include "node/worker/names_budget.h"
 #include "node/worker/quota_status.h"
+#include "storage/base/audit_key.h"
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
 
@@ -140,6 +142,17 @@ static bool has_dead_letters(const struct meta *meta, struct slice database)
     return dead_letter_key_is_policy(database) && meta->state.level >= LEVEL_DEAD_LETTERS;
 }
 
+/* The audit trail has fixed names, and is created on demand. */
+static enum err check_audit(const struct meta *meta, const struct message_declare *message)
+{
+    bool is_own = meta->state.level >= LEVEL_AUDIT && message->count > 0;
+
+    for (uint32_t i = 0; i < message->count && is_own; i++)
+        is_own = audit_key_has_field(message->table_key, message->fields[i].name,
+                                     message->fields[i].type);
+    return is_own ? ERR_OK : audit_key_refuse(ERR_INVALID);
+}
+
 static enum err check_declare(const struct meta *meta, const struct message_declare *message)
 {
     struct slice database;
@@ -151,7 +164,9 @@ static enum err check_declare(const struct meta *meta, const struct message_decl
             "invalid table key of %zu bytes: expected two names, and no NUL in the database name",
             message->table_key.size);
     database = database_of(message->table_key);
-    if (!has_dead_letters(meta, database))
+    if (gate_audit_is_trail(&meta->state.map, database))
+        err = check_audit(meta, message);
+    else if (!has_dead_letters(meta, database))
         err = check_database(meta, database);
     else if (!schema_map_has_database(&meta->state.map, database) &&
              !meta_has_name(meta, policy_owner(database)))
@@ -280,7 +295,9 @@ static enum err propose_declare(struct meta *meta, struct slice database,
 {
     enum err err = ERR_OK;
 
-    if (has_dead_letters(meta, database))
+    if (audit_key_is_storage(database))
+        err = meta_create_audit(meta, database);
+    else if (has_dead_letters(meta, database))
         err = meta_create_dead_letters(meta, database);
     else if (schema_map_database(&meta->state.map, database) == NULL)
         err = meta_create_default(meta, database);
@@ -311,7 +328,7 @@ void meta_declare(struct meta *meta, struct declare_request *request)
             err = err_set(ERR_NO_MEMORY, "%u types", message->count);
         else
             known = fill_lookup(meta, message, request) || fill_types(meta, message, request);
-        is_exempt = is_for_dead_letters(meta, message);
+        is_exempt = is_for_dead_letters(meta, message) || audit_key_is_trail(message->table_key);
         cost = known || is_exempt ? 0 : cost_of_new_names(meta, message);
         database = database_of(message->table_key); /* Borrowed from the request. */
     }

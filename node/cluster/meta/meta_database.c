@@ -19,6 +19,8 @@
 #include "client/common/protocol/policy_order.h"
 #include "node/cluster/meta/meta_internal.h"
 #include "node/rollups/state/rollup_list.h"
+#include "node/worker/gate_audit.h"
+#include "storage/base/audit_key.h"
 
 /* Wait this long after a drop before the name may be used again. A shard that learns of the drop
  * later would erase rows of the new database together with the old ones. While every node has every
@@ -67,6 +69,12 @@ static enum err check_state(const struct meta *meta, const struct message_databa
                                                            : err;
 }
 
+/* The audit trail takes none of the places for databases. */
+static bool is_audit(const struct meta *meta, struct slice name)
+{
+    return meta->state.level >= LEVEL_AUDIT && audit_key_is_storage(name);
+}
+
 /* Below level 5 dropped databases count too, as they do on the replicas of older releases. */
 enum err meta_check_room(const struct meta *meta, struct slice name)
 {
@@ -82,8 +90,9 @@ enum err meta_check_room(const struct meta *meta, struct slice name)
                        (int)SCHEMA_DATABASES_MAX);
     }
     for (uint32_t i = 0; i < map->database_count; i++)
-        count += schema_map_is_listed(&map->databases[i]);
-    if (count < SCHEMA_DATABASES_MAX)
+        count += schema_map_is_listed(&map->databases[i]) &&
+                 !is_audit(meta, slice_from_text(map->databases[i].name));
+    if (count < SCHEMA_DATABASES_MAX || is_audit(meta, name))
         return ERR_OK;
     return err_set(ERR_LIMIT,
                    "the site has reached its limit of %d databases and retention policies: drop "
@@ -218,6 +227,27 @@ enum err meta_create_dead_letters(struct meta *meta, struct slice name)
     return err != ERR_OK ? err : propose(meta, &message, &index);
 }
 
+/* Refusals have a size limit of their own, so that a flood of them evicts no other entry. Neither
+ * has a retention, which a wrong clock could trigger. */
+enum err meta_create_audit(struct meta *meta, struct slice name)
+{
+    uint64_t bytes = (uint64_t)AUDIT_KEY_REFUSALS_BYTES * meta->replica->worker->node->shards;
+    struct message_database message = {
+        .op = DATABASE_CREATE, .name = slice_from_text(AUDIT_KEY_STORAGE), .sets_retention = true};
+    uint64_t index;
+    enum err err = ERR_OK;
+
+    if (!schema_map_has_database(&meta->state.map, message.name))
+        err = propose(meta, &message, &index);
+    if (err != ERR_OK || slice_equal(name, message.name) ||
+        schema_map_has_database(&meta->state.map, name))
+        return err;
+    message.name = name;
+    message.sets_bytes = true;
+    message.retention_bytes = policy_mark(bytes);
+    return propose(meta, &message, &index);
+}
+
 void meta_database(struct meta *meta, struct order_request *request)
 {
     struct message_database message;
@@ -233,6 +263,8 @@ void meta_database(struct meta *meta, struct order_request *request)
         respond_list(meta, request, message.with_policies);
         return;
     }
+    if (err == ERR_OK && gate_audit_is_trail(&meta->state.map, message.name))
+        err = audit_key_refuse(ERR_DENIED);
     if (err == ERR_OK)
         err = check_state(meta, &message);
     if (err == ERR_OK)

@@ -110,6 +110,8 @@ MUST_CHECK enum err meta_create_default(struct meta *meta, struct slice name);
 /** Propose the policy for a database's dead letters, unless it exists, and the database as a write
  * would. ERR_UNAVAILABLE: it was just dropped; ERR_LIMIT. */
 MUST_CHECK enum err meta_create_dead_letters(struct meta *meta, struct slice name);
+/** Propose a database of the audit trail by its storage name, unless it exists. */
+MUST_CHECK enum err meta_create_audit(struct meta *meta, struct slice name);
 /** Apply an ENTRY_DATABASE: change the map, tell the workers, and note the answer for the
  * request. */
 MUST_CHECK enum err meta_apply_database(struct meta *meta, uint64_t index, const void *body,

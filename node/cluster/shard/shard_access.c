@@ -7,6 +7,7 @@
 #include "node/cluster/shard/shard_internal.h"
 #include "node/cluster/shard/shard_memory.h"
 #include "node/worker/gate.h"
+#include "storage/base/audit_key.h"
 #include "storage/base/clk.h"
 #include "storage/block/block_reader.h"
 #include "storage/block/entry.h"
@@ -53,17 +54,42 @@ static enum err check_tag(struct tag tag, const char *series, size_t size)
                    (int)tag.name.size, tag.name.data, (int)tag.value.size, tag.value.data);
 }
 
+/* A forwarded write has no identity, so its header shows whether a node has made it. */
+static enum err check_audit(const struct write_request *request, const struct block_view *view,
+                            const struct block *block)
+{
+    struct entry_header header;
+    struct slice key;
+    bool has_trail = false;
+    size_t at = 0;
+
+    for (uint32_t s = 0; s < block_sections(block); s++) {
+        const struct block_section *section = block_section(block, s);
+
+        has_trail |=
+            audit_key_is_trail((struct slice){section->table_key, section->table_key_size});
+    }
+    while (view->header.fresh > 0 && block_view_next_key(view, &at, &key.data, &key.size))
+        has_trail |= audit_key_is_trail(key);
+    if (!has_trail)
+        return ERR_OK;
+    memcpy(&header, request->entry->bytes, sizeof header);
+    return header.producer == 0 && header.sequence == AUDIT_KEY_SEQUENCE
+               ? ERR_OK
+               : audit_key_refuse(ERR_DENIED);
+}
+
 enum err shard_check_access(const struct worker *worker, const struct write_request *request,
                             const struct block_view *view, const struct block *block)
 {
-    enum err err = ERR_OK;
+    enum err err = block != NULL ? check_audit(request, view, block) : ERR_OK;
     const char *key;
     size_t at = 0, size;
     struct tag tag;
     bool is_bound;
 
     if (!request->limited)
-        return ERR_OK;
+        return err;
     is_bound = access_bound_tag(&worker->access, &request->key, &tag);
     /* That covers series that are named by id: admission holds each to its section's table. */
     for (uint32_t s = 0; s < block_sections(block) && err == ERR_OK; s++) {

@@ -11,6 +11,7 @@
 #include "client/common/protocol/message.h"
 #include "node/cluster/shard/shard_internal.h"
 #include "node/worker/discards.h"
+#include "storage/base/audit_key.h"
 #include "storage/base/clk.h"
 #include "storage/base/fault.h"
 #include "storage/base/log_line.h"
@@ -315,6 +316,8 @@ static enum err check_delete(const struct shard *shard, struct slice bytes, uint
 
     if (err != ERR_OK)
         return err;
+    if (audit_key_is_trail(tombstone.table_key))
+        return audit_key_refuse(ERR_DENIED);
     if (tombstone_is_pruning(&tombstone) && !FAULT("rule.pruning"))
         *flags |= REMOVAL_PRUNING;
     if ((*flags & REMOVAL_LOCAL) != 0 || tombstone_form(&tombstone) == TOMBSTONE_RANGES)

@@ -121,6 +121,18 @@ struct job_lookup {
     bool keeps_time; /* Do not restart the clock of limits.query_time. */
 };
 
+/** A statement that changes something, for the audit trail. A job announces it in a step before its
+ * first command, and the texts must stay valid until the job is freed. */
+struct job_action {
+    uint32_t number; /* Higher for each statement; 0: there is none. */
+    const char *title;
+    char object[NAME_SIZE_MAX + 1];
+    struct slice text, params;
+    bool is_routine; /* It is not recorded if it needs no command, unless it is denied. */
+    uint32_t ended;  /* The number of the last one that has ended, with `outcome`. */
+    struct err_note outcome;
+};
+
 /** What a task and its job share. It outlives the job. */
 struct job_env {
     /* Set by the task: */
@@ -148,6 +160,7 @@ struct job_env {
     uint32_t request_count;
     struct job_command command;
     struct job_write write;
+    struct job_action action;
     /* The job changes data, so it continues even if nobody reads the response. Set in its first
      * step. */
     bool changes;

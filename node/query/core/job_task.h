@@ -8,6 +8,7 @@
 
 #include "client/common/protocol/access.h"
 
+struct conn;
 struct ingest;
 struct job;
 
@@ -24,6 +25,10 @@ struct job_task {
     struct job *job; /* The task takes ownership. It may outlive the port's request. */
     uint64_t bytes;  /* The memory that the job has allocated outside its account. */
     struct access_key key;
+    /* For the audit trail: the client's connection, borrowed for the call, and the static name of
+     * its port. NULL for the site's own jobs. */
+    const struct conn *conn;
+    const char *port;
     uint32_t consistency; /* enum query_consistency */
     uint32_t timeout_ms;  /* If not 0, it lowers limits.query_time. */
     struct job_fence fence;

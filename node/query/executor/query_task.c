@@ -7,14 +7,17 @@
 #include "node/cluster/meta/meta.h"
 #include "node/cluster/routing/erase.h"
 #include "node/cluster/routing/router.h"
+#include "node/query/executor/query_audit.h"
 #include "node/query/executor/query_memory.h"
 #include "node/query/executor/query_requests.h"
 #include "node/query/executor/query_turn.h"
 #include "node/query/executor/schema_lookup.h"
 #include "node/worker/gate.h"
+#include "node/worker/gate_audit.h"
 #include "node/worker/memory.h"
 #include "node/worker/query_pool.h"
 #include "node/write/decode/decode_rows.h"
+#include "storage/base/audit_key.h"
 #include "storage/base/clk.h"
 #include "storage/base/metric.h"
 #include "storage/base/probe.h"
@@ -103,6 +106,7 @@ struct query_task {
     bool changes;      /* The worker's copy of env.changes. True until the first step ends. */
     bool is_freed;     /* The port has freed it, but it may still await a callback. */
     struct query_turn turn;
+    struct query_audit audit;
     struct erase *erase;          /* In flight. */
     struct ingest_request *write; /* In flight. */
     struct bytes response;        /* The response to the last command. */
@@ -358,6 +362,9 @@ static enum err authorize_lookup(struct query_task *task)
 
         database.data = reader_string(&permissions, SIZE_MAX, &database.size);
         err = gate_check(worker, key, roles, database);
+        if (err == ERR_OK && (roles & ACCESS_READER) == 0 &&
+            gate_audit_is_trail(&worker->schema, database))
+            err = audit_key_refuse(ERR_DENIED);
     }
     if (err != ERR_OK || key->kind == ACCESS_TRUSTED)
         return err;
@@ -407,6 +414,7 @@ static void destroy(struct query_task *task)
         erase_leave(task->erase);
     if (task->write != NULL)
         ingest_abandon(task->write);
+    query_audit_fini(&task->audit);
     free_job(task);
     query_requests_fini(&task->requests);
     leave_turn(task);
@@ -491,6 +499,7 @@ static void command_done(void *ctx, const struct err_note *outcome)
 
     task->erase = NULL;
     task->env.command.outcome = *outcome;
+    query_audit_command_done(&task->audit, &task->env.command);
     start_clock(task);
     task->requests.deadline_ms += LATE_MS; /* A pause may follow. */
     resume(task, ERR_OK);
@@ -511,16 +520,12 @@ static void changed(struct route *route)
     router_free_order(&command->request);
 }
 
-static enum err start_command(struct query_task *task)
+static enum err send_command(struct query_task *task)
 {
     const struct job_command *command = &task->env.command;
     struct message_fence fence = {task->with.fence.producer, task->with.fence.epoch, 0};
     struct task_command *own;
-    enum err err = authorize_command(task->worker, &task->with.key, command);
 
-    if (err != ERR_OK)
-        return err;
-    move(task, COMMANDING);
     if (command->change == NULL && command->frame == 0)
         return erase_start(task->worker, command->tombstone, command->is_local, fence, command_done,
                            task, &task->erase);
@@ -538,6 +543,29 @@ static enum err start_command(struct query_task *task)
         bytes_put(&own->request.message, command->message.data, command->message.size);
     router_order(task->worker, &own->request);
     return ERR_OK;
+}
+
+static void recorded(void *ctx, struct audit_record *record, enum err err)
+{
+    struct query_task *task = ctx;
+
+    if (err == ERR_OK) {
+        query_audit_ready(&task->audit, record);
+        err = task->is_freed ? ERR_CANCELED : send_command(task);
+    }
+    if (err != ERR_OK)
+        resume(task, err);
+}
+
+static enum err start_command(struct query_task *task)
+{
+    enum err err = authorize_command(task->worker, &task->with.key, &task->env.command);
+
+    if (err != ERR_OK)
+        return err;
+    move(task, COMMANDING);
+    err = query_audit_command(&task->audit, &task->env.command, recorded, task);
+    return err == ERR_END ? ERR_OK : err == ERR_OK ? send_command(task) : err;
 }
 
 /* Retry after a transient error, since writing the same rows twice does no harm. A fenced job
@@ -649,6 +677,7 @@ static void stepped(struct pool_job *step)
     struct query_task *task = CONTAINER_OF(step, struct query_task, step);
     enum err err;
 
+    query_audit_stepped(&task->audit, &task->env, task->with.job != NULL, &task->error);
     if (task->is_freed) {
         destroy(task);
         return;
@@ -852,6 +881,7 @@ enum err query_task_new(void *ctx, const struct job_task *with, struct query_tas
     worker->requests++;
     metric_add(METRIC_QUERY_OPEN, 1);
     PROBE(query_taken, with->bytes);
+    query_audit_init(&task->audit, worker, with);
     if (!worker_options(worker)->access.required)
         task->with.key.kind = ACCESS_TRUSTED;
     task->env.schema = &task->schema;

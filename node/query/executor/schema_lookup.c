@@ -8,6 +8,7 @@
 #include "node/query/executor/metric_index.h"
 #include "node/worker/memory.h"
 #include "node/worker/worker.h"
+#include "storage/base/audit_key.h"
 #include "storage/base/clk.h"
 #include "storage/base/metric.h"
 
@@ -95,8 +96,11 @@ static void forget_lists(struct schema_lookups *lookups)
 static enum err copy_tables(struct schema_lookups *lookups, struct schema_lookup *lookup,
                             const struct meta_state *state)
 {
+    struct slice database = slice_from_text(lookup->wanted.database);
     enum err err;
 
+    if (policy_unalias(schema_map_policies(&state->map), database).data != database.data)
+        lookup->wanted.database = AUDIT_KEY_STORAGE;
     if (lookup->wanted.metrics.size > 0)
         return metric_index_list(&lookups->metrics, &state->map, &lookup->wanted, &lookup->tables);
     if (lookups->lists_applied != state->applied)

@@ -1,9 +1,11 @@
 #include "node/query/influxql/influxql.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "node/query/influxql/parse/influxql_params.h"
+#include "node/query/influxql/plan/influxql_from.h"
 #include "node/query/influxql/plan/influxql_needs.h"
 #include "node/query/influxql/plan/influxql_unknown.h"
 #include "node/query/influxql/run/influxql_run.h"
@@ -11,6 +13,7 @@
 #include "node/rollups/compute/influxql_frozen.h"
 #include "node/rollups/compute/influxql_impact.h"
 #include "storage/base/check.h"
+#include "storage/base/utf8.h"
 
 enum {
     STALE_MS = 1000,   /* A replica that lags by this much causes a warning. */
@@ -53,7 +56,8 @@ struct influxql {
     struct influxql_params *params;
     struct influxql_place place;
     struct influxql_response response;
-    uint32_t count; /* Number of statements. */
+    uint32_t count;   /* Number of statements. */
+    bool has_refused; /* One of them is not supported, and may have a password. */
     enum phase phase;
     /* Those of all statements for the first lookup, and then those of the current one. */
     struct bytes permissions;
@@ -111,6 +115,48 @@ static void drop_statement(struct influxql *query, struct job_env *env)
     query->charged = 0;
 }
 
+static enum err add_table(void *ctx, const char *database, const char *policy, const char *table)
+{
+    struct job_action *action = ctx;
+    size_t size = strlen(action->object);
+
+    (void)policy;
+    (void)snprintf(action->object + size, sizeof action->object - size, "%s%s%s%s",
+                   size > 0 ? ", " : "", database, table != NULL ? ": " : "",
+                   table != NULL ? table : "");
+    return ERR_OK;
+}
+
+static bool is_separator(char c)
+{
+    return c == ';' || ascii_is_blank(c);
+}
+
+/* Announce the statement that was read from `start` to `end`, if it is an action, and is later than
+ * the last one. SELECT INTO is a write like any other. */
+static enum err announce(const struct influxql *query, uint32_t number, const struct token *start,
+                         const struct token *end, struct job_action *action)
+{
+    const struct influxql_statement *statement = &query->statement;
+    struct slice text = {start->text.data, (size_t)(end->text.data - start->text.data)};
+
+    if (statement->kind < INFLUXQL_CREATE_DATABASE || statement->explains ||
+        number <= action->number)
+        return ERR_OK;
+    while (text.size > 0 && is_separator(text.data[0]))
+        text = (struct slice){text.data + 1, text.size - 1};
+    while (text.size > 0 && is_separator(text.data[text.size - 1]))
+        text.size--;
+    action->number = number;
+    action->title = statement->title;
+    action->text = text;
+    action->params = slice_contains(text, "$") && !query->has_refused ? query->request.params
+                                                                      : (struct slice){0};
+    action->is_routine = statement->kind == INFLUXQL_CREATE_DATABASE;
+    action->object[0] = '\0';
+    return influxql_from_each(statement, add_table, action);
+}
+
 /* `selects` tells whether the last statement is a SELECT. Its plan decides the rest. */
 static enum err find_place(struct influxql *query, struct job_env *env, bool selects)
 {
@@ -134,8 +180,8 @@ static enum err find_place(struct influxql *query, struct job_env *env, bool sel
  * runs. The trees are discarded, so that only one is in memory at a time. */
 static enum err check(struct influxql *query, struct job_env *env)
 {
-    struct token token = query->start;
-    bool refused = false, selects = false;
+    struct token token = query->start, start = token;
+    bool selects = false;
     enum err err = influxql_params_new(query->request.params, &query->params);
 
     if (err == ERR_OK)
@@ -149,12 +195,20 @@ static enum err check(struct influxql *query, struct job_env *env)
         query->count++;
         env->changes = env->changes || influxql_statement_changes(&query->statement);
         selects = query->statement.kind == INFLUXQL_SELECT;
-        refused = refused || query->statement.kind == INFLUXQL_REFUSED;
+        query->has_refused |= query->statement.kind == INFLUXQL_REFUSED;
+        /* The first action is announced now, since the whole request may be denied. */
+        if (env->action.number == 0)
+            err = announce(query, query->count, &start, &token, &env->action);
         drop_statement(query, env);
+        start = token;
+        if (err != ERR_OK)
+            return err;
     }
+    if (query->has_refused)
+        env->action.params = (struct slice){0};
     /* The end of an unsupported statement is a guess, since a pattern may contain a semicolon.
      * Syntax errors after it are therefore ignored; nothing after it runs anyway. */
-    if (err == ERR_NO_MEMORY || (err != ERR_END && !refused))
+    if (err == ERR_NO_MEMORY || (err != ERR_END && !query->has_refused))
         return err_wrap(err == ERR_NO_MEMORY ? err : ERR_INVALID, "error parsing query");
     if (env->changes && query->request.read_only != NULL)
         return err_set(ERR_DENIED, "%s", query->request.read_only);
@@ -173,6 +227,9 @@ static enum err begin_statement(struct influxql *query, struct job_env *env, enu
 
     query->end = query->start;
     err = read_statement(query, &query->end);
+    if (err == ERR_OK)
+        err =
+            announce(query, query->response.results + 1, &query->start, &query->end, &env->action);
     if (err == ERR_OK)
         err = job_memory_charge(&env->memory, statement->tree.size, "the statement");
     if (err != ERR_OK)
@@ -210,6 +267,11 @@ static void end_statement(struct influxql *query, struct job_env *env, enum err 
                                " s may be missing",
                                env->stale_ms / 1000 + 1);
     DCHECK(query->response.results < query->count);
+    if (env->action.number == query->response.results + 1) {
+        env->action.ended = env->action.number;
+        env->action.outcome.code = code;
+        (void)snprintf(env->action.outcome.detail, sizeof env->action.outcome.detail, "%s", error);
+    }
     influxql_response_result(&query->response, code, error);
     drop_statement(query, env);
     bytes_clear(&query->permissions);

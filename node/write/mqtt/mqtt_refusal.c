@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "node/site/audit/audit_tally.h"
 #include "node/worker/port_flows.h"
 
 static const char *remedy_for(const struct mqtt_session *session, enum mqtt_reason reason)
@@ -24,6 +25,8 @@ void mqtt_refusal_warn(const struct mqtt_session *session, enum mqtt_reason reas
 
     if (reason == MQTT_UNAVAILABLE)
         return;
+    if (reason == MQTT_BAD_PASSWORD || reason == MQTT_NOT_AUTHORIZED)
+        audit_tally_refuse(&session->conn, "mqtt");
     (void)uv_ip_name((struct sockaddr *)&from, address, sizeof address);
     is_named = strcmp(name, address) != 0 && strstr(name, "mrt_") == NULL;
     mqtt_stats_printable(slice_from_text(err_detail()), cause, sizeof cause);

@@ -10,6 +10,9 @@
 #include "node/query/executor/rollup_runner.h"
 #include "node/query/executor/schema_lookup.h"
 #include "node/rules/schedule/ruler.h"
+#include "node/site/audit/audit.h"
+#include "node/site/audit/audit_logins.h"
+#include "node/site/audit/audit_readers.h"
 #include "node/site/authority/authority.h"
 #include "node/site/config/config_service.h"
 #include "node/site/fleet/fleet_service.h"
@@ -52,6 +55,9 @@ FAKE(config_service_open)
 FAKE(invitations_open)
 FAKE(token_watch_open)
 FAKE(fleet_service_open)
+FAKE(audit_open)
+FAKE(audit_logins_open)
+FAKE(audit_readers_open)
 PORT_TABLE(FAKE)
 
 #define NAME(open) #open " "

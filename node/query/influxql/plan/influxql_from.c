@@ -138,7 +138,9 @@ static enum err select_policies(struct search *search, const struct influxql_sou
 {
     const struct influxql_job *with = search->with;
     const struct influxql_site *site = with->site;
-    struct slice d = slice_from_text(or_else(source->database, with->statement->database));
+    struct slice d =
+        policy_unalias(influxql_site_policies(site),
+                       slice_from_text(or_else(source->database, with->statement->database)));
     const char *policy = or_else(source->policy, with->policy);
     const struct job_database *database = NULL;
     bool deletes = with->statement->kind == INFLUXQL_DELETE, unknown = false;

@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #include "node/rollups/state/rollup_list.h"
+#include "storage/base/audit_key.h"
 #include "storage/base/clk.h"
 
 enum { DURATION_SIZE = 48 };
@@ -23,11 +24,14 @@ static void begin(struct influxql_response *response, struct slice name, const c
 }
 
 /* Whether SHOW DATABASES lists a record. A policy is listed under its full name if its database is
- * not listed, so that nothing is hidden. */
+ * not listed, so that nothing is hidden. The audit trail is not listed, since programs copy, query
+ * or drop all that is. */
 static bool is_listed(const struct influxql_site *site, const struct job_database *database)
 {
     struct slice owner = policy_owner(database->info.name);
 
+    if (audit_key_is_storage(database->info.name))
+        return false;
     if (database->is_policy && influxql_site_allows(site, ACCESS_ROLES, owner))
         return influxql_site_find(site, owner) == NULL;
     return influxql_site_allows(site, ACCESS_ROLES, database->info.name);
@@ -103,7 +107,8 @@ static enum err show_policies(const struct influxql_site *site, const char *name
 {
     static const char *const columns[] = {"name",     "duration", "shardGroupDuration",
                                           "replicaN", "default",  NULL};
-    const struct job_database *own = influxql_site_find(site, slice_from_text(name));
+    const struct job_database *own = influxql_site_find(
+        site, policy_unalias(influxql_site_policies(site), slice_from_text(name)));
     const struct policy_state *state;
 
     if (name[0] == '\0')

@@ -25,6 +25,7 @@
 #include "node/cluster/routing/peer.h"
 #include "node/cluster/routing/query.h"
 #include "node/cluster/routing/router.h"
+#include "node/site/audit/audit.h"
 #include "node/write/ingest/ingest.h"
 #include "storage/base/buf.h"
 #include "tests/support/entries.h"
@@ -55,6 +56,30 @@ enum err recovery_command(struct node *of, const struct recovery_request *reques
 {
     (void)of;
     return request->force ? ERR_OK : err_set(ERR_INVALID, "the site works");
+}
+
+bool audit_is_on(const struct worker *of)
+{
+    (void)of;
+    return false;
+}
+
+void audit_begin(struct worker *of, const struct audit_origin *origin,
+                 const struct audit_action *action, audit_ready_cb ready, void *ctx)
+{
+    (void)of, (void)origin, (void)action;
+    ready(ctx, NULL, ERR_OK);
+}
+
+void audit_end(struct worker *of, struct audit_record *record, enum err code, const char *error)
+{
+    (void)of, (void)record, (void)code, (void)error;
+}
+
+void audit_note(struct worker *of, const struct audit_origin *origin,
+                const struct audit_action *action, enum err code, const char *error)
+{
+    (void)of, (void)origin, (void)action, (void)code, (void)error;
 }
 
 uint64_t worker_now_ms(void)
