@@ -42,6 +42,8 @@ static const struct {
     {FRAME_DIRECTORY, ACCESS_ANY},
     {FRAME_CLAIM, ACCESS_WRITER | ACCESS_BOUND},
     {FRAME_REGISTRY, ACCESS_ANY}, /* native_uplink_check_registry() checks the operation. */
+    {FRAME_SITE_REPORT, ACCESS_WRITER | ACCESS_BOUND},
+    {FRAME_FLEET, ACCESS_ANY}, /* It needs an admin, but changes nothing. */
     {FRAME_DELETE, ACCESS_ADMIN | ACCESS_BOUND},
     {FRAME_USE, 0}, /* Judged with its database. */
     {FRAME_RESOLVE, ACCESS_ANY},
@@ -349,6 +351,10 @@ bool native_access_allows(struct native_conn *conn, const struct frame_header *h
         err = judge_mark(conn, payload);
     else if (header->type == FRAME_CONFIG)
         err = check_config(conn, payload);
+    else if (header->type == FRAME_FLEET)
+        err = native_access_judge(conn, ACCESS_ADMIN, no_database);
+    else if (header->type == FRAME_ACCESS && payload->size > 0 && payload->bytes[0] == ACCESS_NOTE)
+        err = err_set(ERR_INVALID, "only the nodes can record the use of tokens");
     else if (header->type == FRAME_LEASE)
         err = native_lease_check(conn, payload);
     if (err == ERR_DENIED)

@@ -9,6 +9,7 @@
  *    native_query.c      queries
  *    native_influxql.c   InfluxQL statements
  *    native_uplink.c     uplinks of other sites, and what a client with a bound tag may request
+ *    native_fleet.c      their contact and their reports; it has a header of its own
  *    native_join.c       requests of machines that have an invitation
  *    native_access.c     authentication, and who may send which frame
  *
@@ -25,6 +26,7 @@
 #define NODE_API_PORTS_NATIVE_INTERNAL_H
 
 #include "node/api/ports/frame_conn.h"
+#include "node/api/ports/native_fleet.h"
 #include "node/site/authority/authority_directory.h"
 #include "node/worker/worker.h"
 #include "node/write/ingest/prompt_writers.h"
@@ -79,10 +81,12 @@ struct native_conn {
     struct native_run *run; /* That the next message may join; NULL between reads. */
     uint64_t warn_ms;       /* From when on a row that begins no run is reported again. */
     struct prompt_writer writer;
-    uint64_t push_ms;          /* From when on it is sent topologies unasked; 0: never. */
-    uint64_t nodes_digest;     /* The server's, at the greeting or the last of those. */
-    uint64_t directory_number; /* Of its DIRECTORY request; 0: there was none. */
-    uint64_t directory_digest; /* Of the directory that it has. */
+    struct native_source *source;     /* Owned: the uplink that it has claimed; NULL: none. */
+    char release[FLEET_WORD_MAX + 1]; /* That of the client's library; "": unknown. */
+    uint64_t push_ms;                 /* From when on it is sent topologies unasked; 0: never. */
+    uint64_t nodes_digest;            /* The server's, at the greeting or the last of those. */
+    uint64_t directory_number;        /* Of its DIRECTORY request; 0: there was none. */
+    uint64_t directory_digest;        /* Of the directory that it has. */
 };
 
 struct native_port {
@@ -97,6 +101,7 @@ struct native_server {
     struct ingest *ingest;
     struct native_port clients; /* listen.native_port. */
     struct native_port admin;   /* listen.admin_socket; open in worker 0 alone. */
+    struct native_fleet fleet;
     bool closing;
     struct native_conn *conns; /* The newest first. */
     struct native_conn *due;   /* Those with answers to send. A turn does not look at the others. */

@@ -151,6 +151,7 @@ static void conn_closed(struct frame_conn *frames, const char *why)
     conn->gone = true;
     native_query_abandon_all(conn);
     native_influxql_end(conn);
+    native_fleet_leave(conn);
     free_if_unused(conn);
 }
 
@@ -250,6 +251,7 @@ static void hello(struct native_conn *conn, const struct frame_header *header,
     conn->greeted = true;
     conn->is_outbox = slice_starts_with(message.agent, "outbox ");
     native_topology_greet(conn, message.agent);
+    native_fleet_greet(conn, message.agent);
     message_put_hello_ok(&answer, &bytes);
     frame_conn_send_bytes(&conn->frames, FRAME_HELLO_OK, header->request, &bytes);
 }
@@ -450,6 +452,8 @@ static void order_done(struct route *route)
     if (responds && route->answer.code == ERR_OK) {
         struct bytes bytes = order->request.answer;
 
+        if (order->request.frame == FRAME_REGISTRY)
+            native_fleet_registered(conn, bytes_text(&order->request.message), bytes_text(&bytes));
         order->request.answer = (struct bytes){0};
         frame_conn_send_bytes(&conn->frames, order->answer, order->number, &bytes);
     } else if (responds) {
@@ -616,6 +620,10 @@ static void serve_node(struct native_conn *conn, const struct frame_header *head
         if (!relay(conn, header, payload))
             scrub(conn, header->request);
         break;
+    case FRAME_SITE_REPORT:
+        native_fleet_report(conn, header->request,
+                            (struct slice){(const char *)payload->bytes, payload->size});
+        break;
     case FRAME_COPY:
         native_copy_serve(conn, header->request, payload);
         break;
@@ -669,6 +677,7 @@ static void serve(struct native_conn *conn, const struct frame_header *header, s
     case FRAME_CONFIG:
     case FRAME_CA:
     case FRAME_INVITE:
+    case FRAME_FLEET:
         native_forward(conn, header, payload);
         break;
     case FRAME_JOIN:
@@ -709,6 +718,7 @@ static void conn_frame(struct frame_conn *frames, const struct frame_header *hea
 {
     struct native_conn *conn = (struct native_conn *)frames;
 
+    native_fleet_heard(conn);
     /* Once more, since rights may have ended while the payload came. */
     if (native_access_allows(conn, header, payload))
         native_audit_serve(conn, header, payload, serve);
@@ -804,6 +814,7 @@ static void tick(struct part *part, uint64_t now_ms)
     if (server->admin.accept_later && server->admin.listener.open)
         accept_one(&server->admin);
     walk_conns(server, now_ms);
+    native_fleet_tick(server, now_ms);
 }
 
 static void reconfigure(struct part *part)
