@@ -1,7 +1,7 @@
 ---
 namespace: millrace
 name: edge
-version: 2.4.1
+version: 2.5.0
 readme: README.md
 authors:
   - The Millrace maintainers

@@ -17,6 +17,9 @@
           0.2.0 or later, and has caught up.
         quiet: true
 
+    - name: Keep the key that a restore needs
+      ansible.builtin.import_role: {name: managed, tasks_from: export, rolespec_validate: false}
+
     - name: Name the backup
       ansible.builtin.set_fact:
         millrace_backup_name: "{{ now(utc=true, fmt='%Y-%m-%dT%H%M%SZ') }}"

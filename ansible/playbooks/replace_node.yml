@@ -32,7 +32,9 @@
     is_source: "{{ not is_new and (millrace_running | length > 0 and not millrace_is_joining or not millrace_plan.has_map) }}"
     is_new: "{{ inventory_hostname == millrace_replace }}"
     # Once the new machine has data, this is a second run, which only waits for it.
-    is_empty: "{{ not hostvars[millrace_replace].millrace_common_look.machine.has_data }}"
+    is_empty: >-
+      {{ millrace_replace in millrace_plan.empty if millrace_is_managed
+         else not hostvars[millrace_replace].millrace_common_look.machine.has_data }}
     wanted: "{{ millrace_nodes | selectattr('name', 'eq', millrace_replace) | first }}"
     serial_file: "{{ millrace_site_dir }}/node-{{ wanted.id }}.serial"
   tasks:
@@ -79,7 +81,7 @@
         mode: "0600"
       delegate_to: localhost
       become: false
-      when: is_empty and is_new and serial_file is file
+      when: is_empty and is_new and not millrace_is_managed and serial_file is file
 
     - name: The others refuse it
       ansible.builtin.include_role: {name: pki}
@@ -94,4 +96,21 @@
     millrace_pki_renew: "{{ not millrace_machine.has_data }}"
     millrace_service_rejoin: "{{ not millrace_machine.has_data and not millrace_plan.has_map }}"
     millrace_cluster_timeout: 14400  # It fetches all data of the site.
-  roles: [disk, install, clock, tuning, firewall, backup, pki, config, service, cluster, gateway]
+  roles: [disk, install, clock, tuning, firewall, backup, pki, config, service, managed]
+  tasks:
+    - name: Take the place of the dead node in a managed site
+      ansible.builtin.import_role: {name: managed, tasks_from: join, rolespec_validate: false}
+      vars:
+        join_kind: replacement
+      when: inventory_hostname in millrace_plan.empty and not ansible_check_mode
+
+    - name: Wait for its data
+      ansible.builtin.import_role: {name: cluster}
+
+    - name: Gateway
+      ansible.builtin.import_role: {name: gateway}
+
+    - name: Limit its gateway like the others
+      ansible.builtin.import_role: {name: access, tasks_from: managed, rolespec_validate: false}
+      vars:
+        millrace_access_here: true

@@ -84,5 +84,5 @@
     - name: Gateway
       ansible.builtin.include_role: {name: gateway, tasks_from: release}
       when:
-        - millrace_gateway | default({}) | length > 0 or millrace_uplinks | default([]) | length > 0
+        - millrace_gateway | default({}) | length > 0 or millrace_uplinks | default([]) | length > 0 or millrace_plan.is_managed
         - rolling_mates is defined and rolling_failures | length == 0

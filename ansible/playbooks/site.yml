@@ -23,6 +23,7 @@
     - {role: pki, tags: node}
     - {role: config, tags: node}
     - {role: service, tags: node, when: not millrace_is_joining}
+    - {role: managed, tags: [node, gateway]}
     - {role: cluster, tags: node, when: not millrace_is_joining}
     - {role: access, tags: clients}
   tasks:
@@ -31,7 +32,7 @@
         map_within: "{{ millrace_cluster_timeout }}"
       tags: node
       when:
-        - millrace_can_grow and not millrace_plan.has_map and not ansible_check_mode
+        - millrace_can_grow and not millrace_is_managed and not millrace_plan.has_map and not ansible_check_mode
         - not millrace_is_joining and (millrace_plan.is_new or millrace_plan.joining | length > 0)
 
 - name: Members and gateways
@@ -61,6 +62,13 @@
   tags: stored
   roles:
     - {role: stored, when: "inventory_hostname == millrace_plan.first | default('')"}
+  tasks:
+    - name: Backups, monitoring and uplinks of a managed site
+      ansible.builtin.include_role:
+        name: managed
+        tasks_from: services
+        apply: {tags: stored}
+      when: inventory_hostname == millrace_plan.first | default('') and millrace_plan.is_managed
 
 # It follows the restarts too, since it connects to the nodes with their new TLS settings.
 - name: Servers for BI tools

@@ -1,7 +1,7 @@
 ---
-# A site is a group named site_NAME. Its nodes need an address that does not change, and an id from 1 on that stays
-# with the place in the site: a machine that replaces a dead one gets the id of the dead one. To add a node, list
-# it with a new id. To remove one, give it `millrace_state: absent`.
+# A site is a group named site_NAME. Its nodes have consecutive ids from 1 on, which stay with the place in the site:
+# a machine that replaces a dead one gets the id of the dead one. To add a node, list it with the next id. To remove
+# one, give it `millrace_state: absent`.
 millrace:
   children:
     site_harbour:

@@ -25,6 +25,10 @@ options:
     type: list
     elements: int
     required: true
+  all_parts:
+    description: Each node gets all parts, since they overlap and any may have the latest rows of a shard.
+    type: bool
+    default: false
 """
 
 EXAMPLES = """
@@ -88,21 +92,23 @@ def parts_by_node(parts: list[Part], node_ids: list[int]) -> dict[str, list[Part
     return {str(number): [parts[at] for at in sorted(needed or {len(parts) - 1})] for number, needed in needs.items()}
 
 
-def inspect(path: str, node_ids: list[int]) -> dict[str, Any]:
+def inspect(path: str, node_ids: list[int], all_parts: bool = False) -> dict[str, Any]:
     paths = sorted(glob.glob(f"{glob.escape(path)}/part-*.tar.gz")) if os.path.isdir(path) else [path]
     if not paths:
         raise tarfile.ReadError("it has no files part-NN.tar.gz")
     parts = list(map(read_part, paths))
+    needed = parts_by_node(parts, node_ids)
     return {"node_ids": numbers(parts[0]["charter"], "nodes"), "has_map": parts[0]["has_map"],
-            "parts_by_node": parts_by_node(parts, node_ids)}
+            "parts_by_node": dict.fromkeys(needed, parts) if all_parts else needed}
 
 
 def main() -> None:
     module = AnsibleModule({"path": {"type": "path", "required": True},
-                            "node_ids": {"type": "list", "elements": "int", "required": True}},
+                            "node_ids": {"type": "list", "elements": "int", "required": True},
+                            "all_parts": {"type": "bool", "default": False}},
                            supports_check_mode=True)
     try:
-        module.exit_json(changed=False, **inspect(module.params["path"], module.params["node_ids"]))
+        module.exit_json(changed=False, **inspect(**module.params))
     except (OSError, EOFError, zlib.error, tarfile.TarError) as error:
         module.fail_json(msg=f"{module.params['path']} is not a complete backup: {error}")
 

@@ -1,5 +1,6 @@
 #!/usr/bin/python
 """What the roles need to know of a machine and its node, in one round trip."""
+import hashlib
 import http.client
 import json
 import os
@@ -47,7 +48,9 @@ machine:
     The installed release, system, architecture, memory and free space; whether it is a container, has data, and is
     noted for a restart; how many seconds its clock is ahead of the controller's, with the way to the host; its
     IP addresses; whether its firewall admits any client network; in C(flash), C(SD) or C(eMMC) if the data is on such a
-    device, and otherwise an empty string; whether its configuration names a setting of the write budget.
+    device, and otherwise an empty string; whether its configuration names a setting of the write budget. For a managed
+    site, C(site_key) is the SHA-256 of its key, C(member) is the node's keys/member.json, and C(restoring) says that
+    a restore is unfinished. C(edited) lists the configuration files that are neither the package's nor Ansible's.
   returned: success
   type: dict
 stored:
@@ -70,6 +73,7 @@ site:
 
 DATA = "/var/lib/millrace"
 CONFIG = "/etc/millrace/millraced.yaml"
+GATEWAY_CONFIG = "/etc/millrace/gateway.yaml"
 MEMBER = "/etc/millrace/member.yaml"
 FIREWALL = "/etc/nftables-millrace.conf"
 SOCKET = "/run/millrace/admin.sock"
@@ -112,6 +116,23 @@ def device_of(path: str) -> str:
     return output("findmnt", "--noheadings", "--nofsroot", "--output", "SOURCE", "--target", path).rpartition("\n")[2]
 
 
+def edited_files() -> list[str]:
+    packaged = output("dpkg-query", "-Wf", "${Conffiles}\n", "millrace", "millrace-gateway")
+    return [path for path in (CONFIG, GATEWAY_CONFIG)
+            if (text := read(path)) and not text.startswith("# Written by Ansible")
+            and f"{path} {hashlib.md5(text.encode(), usedforsecurity=False).hexdigest()}" not in packaged]
+
+
+def look_at_keys(data: str) -> dict[str, Any]:
+    key = read(f"{data}/keys/site.key")
+    try:
+        member = json.loads(read(f"{data}/keys/member.json"))
+    except ValueError:
+        member = {}
+    return {"site_key": hashlib.sha256(key.strip().encode()).hexdigest() if key else "", "member": member,
+            "founding": os.path.exists(f"{data}/keys/founder"), "restoring": os.path.exists(f"{data}/.restoring")}
+
+
 def look_at_machine(controller_time: int, data_device: str) -> dict[str, Any]:
     data = DATA if os.path.isdir(DATA) else "/var/lib"
     system = platform.freedesktop_os_release()
@@ -132,6 +153,10 @@ def look_at_machine(controller_time: int, data_device: str) -> dict[str, Any]:
         "names_mqtt": bool(re.search(r"^mqtt\b", read(CONFIG), re.M)),
         "has_data": os.path.isdir(DATA) and bool(set(os.listdir(DATA)) - {"lost+found"}),
         "is_managed": os.path.exists(MEMBER),
+        **look_at_keys(DATA),
+        "has_limits": os.path.exists("/etc/systemd/system/millraced.service.d/site.conf"),
+        "edited": edited_files(),
+        "is_provisioned": read(CONFIG).startswith("# Written by Ansible"),
         "restart_noted": os.path.exists("/run/millrace/restart"),
         "lead_s": int(time.time()) - controller_time,
         "addresses": output("hostname", "--all-ip-addresses").split(),

@@ -25,10 +25,18 @@ options:
   restores:
     description: >-
       Describes the site that a backup will make, instead of the one that the hosts have now. It says whether the backup
-      has a site map, or only a charter.
+      has a site map, or only a charter, or is that of a conversion to a managed site.
     type: str
     default: ""
-    choices: ["", charter, map]
+    choices: ["", charter, map, conversion]
+  managed:
+    description: Whether the inventory asks for a managed site.
+    type: bool
+    default: false
+  key_file:
+    description: Where the controller keeps the site.key of the site.
+    type: path
+    default: ""
 """
 
 EXAMPLES = """
@@ -42,6 +50,10 @@ EXAMPLES = """
 RETURN = """
 errors: {description: Why the site cannot become what the inventory describes., returned: always, type: list}
 is_new: {description: No host that responds has data., returned: always, type: bool}
+is_managed: {description: "The site is managed, or will be founded as such.", returned: always, type: bool}
+is_converted: {description: A host has a managed node or is getting one., returned: for a managed site, type: bool}
+cluster: {description: The cluster.id of the site., returned: always, type: str}
+empty: {description: The members of a managed site that have lost their keys., returned: always, type: list}
 has_map: {description: "The site has a site map, so its members can change.", returned: always, type: bool}
 founders: {description: The node ids of a site without a map., returned: always, type: list}
 hosts: {description: "The present hosts, and leaving ones whose node runs.", returned: always, type: list}

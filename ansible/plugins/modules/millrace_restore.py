@@ -6,10 +6,15 @@
     ready/    the same directory afterwards
 
 The step erase needs ready/. BACKUP_DIR is never erased, even if it is inside the data directory.
+
+A managed site is restored on one host, and nothing is erased: the old files of each host move to former-N in its data
+directory. From the first move until the site is founded again, the file .restoring there says how far the host has got.
 """
+import itertools
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -31,10 +36,23 @@ options:
       C(begin) checks the space and creates a folder for each part. C(prepare) verifies the backup,
       builds the new data directory, and starts a node with it in a network namespace of its own. C(cancel) removes the
       work of both. C(erase) removes the old data, and C(install) moves the new data into its place. C(discard)
-      removes the old data of a node that gets no new data.
+      removes the old data of a node that gets no new data. A managed site has C(prepare) without the trial node,
+      C(set_aside) and C(place) instead of C(erase) and C(install), and C(finish) after C(millrace init).
     type: str
     required: true
-    choices: [begin, prepare, cancel, erase, install, discard]
+    choices: [begin, prepare, cancel, erase, install, discard, set_aside, place, finish]
+  managed:
+    description: Whether the restored site is a managed one.
+    type: bool
+    default: false
+  founds:
+    description: For C(set_aside), whether this host has prepared the new data.
+    type: bool
+    default: false
+  site_key:
+    description: For C(prepare) of a managed site, the text of its site.key.
+    type: str
+    default: ""
   backup_dir:
     description: The folder in which the new data is prepared.
     type: path
@@ -73,9 +91,15 @@ unpack_to:
   description: The folders into which the parts must be unpacked between C(begin) and C(prepare).
   returned: success
   type: list
+cluster:
+  description: The cluster.id of a restored managed site, from C(place).
+  returned: success
+  type: str
 """
 
 DATA = pathlib.Path("/var/lib/millrace")
+MEMBERSHIP_FILES = (pathlib.Path("/etc/millrace/member.yaml"), pathlib.Path("/var/lib/millrace-membership/site"))
+CONFIG = pathlib.Path("/etc/millrace/millraced.yaml")
 FILES_OF_A_NODE = {"charter", "meta.mrc", "shard-0"}
 MIB = 1 << 20
 START_SECONDS_MAX = 1800
@@ -86,10 +110,11 @@ class Refusal(Exception):
     """Its text tells the operator what is wrong."""
 
 
-def run(*command: str | pathlib.Path) -> None:
+def run(*command: str | pathlib.Path) -> str:
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     if done.returncode:
         raise Refusal(f"'{command[0]} {command[1]}' failed: {done.stdout[-2000:].strip()}")
+    return done.stdout
 
 
 def nearest_existing(path: pathlib.Path) -> pathlib.Path:
@@ -163,6 +188,9 @@ class Restore:
                       for folder, _, _ in os.walk(path) if os.path.ismount(folder)):
             raise Refusal(f"Another file system is mounted at {mount}, and would be erased. Unmount it.")
 
+    def bytes_freed(self) -> int:
+        return sum(map(bytes_freed_by, self.old_data()))
+
     def check_space(self, archive_bytes: int, data_bytes: int, reserve_mib: int) -> None:
         work, data = nearest_existing(self.backup_dir), nearest_existing(self.data)
         # Ansible uploads the archive into the home folder of the user who logs in, and removes it after unpacking.
@@ -171,7 +199,7 @@ class Restore:
         if home.stat().st_dev != work.stat().st_dev:
             needs.append((home, archive_bytes - reserve_mib * MIB, "Free some space."))
         if data.stat().st_dev != work.stat().st_dev:
-            needs.append((data, data_bytes - sum(map(bytes_freed_by, self.old_data())), "Use a larger disk."))
+            needs.append((data, data_bytes - self.bytes_freed(), "Use a larger disk."))
         for folder, size, advice in needs:
             needed, free = -(-size // MIB) + reserve_mib, shutil.disk_usage(folder).free // MIB
             if free < needed:
@@ -235,21 +263,143 @@ class Restore:
         self.cancel()
 
 
+def site_id_of(data: pathlib.Path) -> list[str]:
+    charter = data / "charter"
+    return re.findall(r" site_id=(\w+)", charter.read_text(errors="replace")) if charter.is_file() else []
+
+
+class ManagedRestore(Restore):
+    """The phases in .restoring are: moving (the old files), copying, placing, founding."""
+
+    def __init__(self, data: pathlib.Path, backup_dir: pathlib.Path) -> None:
+        super().__init__(data, backup_dir)
+        self.note, self.cluster = self.data / ".restoring", self.work / "cluster"
+        self.warnings: list[str] = []
+
+    def old_data(self) -> list[pathlib.Path]:
+        return [path for path in super().old_data() if not path.name.startswith((".", "former"))]
+
+    def check_erasable(self) -> None:
+        if self.backup_dir == self.data:
+            raise Refusal(f"millrace_backup_dir must not be the data directory {self.data} itself.")
+
+    def bytes_freed(self) -> int:
+        return 0
+
+    def phase(self) -> str:
+        return self.note.read_text() if self.note.exists() else ""
+
+    def enter(self, phase: str) -> None:
+        run("sync", "--file-system", self.data)
+        new = self.note.with_suffix(".new")
+        new.unlink(missing_ok=True)
+        with open(new, "x", encoding="ascii") as file:
+            file.write(phase)
+        run("sync", new)
+        new.replace(self.note)
+        run("sync", self.data)
+
+    def prepare_managed(self, node_id: int, name: str, site_key: str) -> None:
+        """The new cluster.id has the time, since it must differ from that of any backup."""
+        cluster = f"{name[:48]}-{time.strftime('%Y%m%d%H%M%S', time.gmtime())}"
+        for part in self.parts():
+            run("millrace", "fsck", part)
+        knows_later = (site_id_of(self.data) == site_id_of(self.parts()[0]) != [] and (self.data / "keys").exists()
+                       and "--revocations-from" in run("millrace", "restore", "--help"))
+        said = run("millrace", "restore", "--id", str(node_id), "--cluster", cluster, "--nodes", str(node_id),
+                   *[f"--revocations-from={self.data}"] * knows_later, *self.parts(), self.trial)
+        self.warnings.append(" ".join(said.split()))
+        shutil.rmtree(self.backup)
+        if site_key:
+            self.check_key(cluster, site_key)
+        self.cluster.write_text(cluster)
+        self.trial.rename(self.ready)
+        run("sync", "--file-system", self.work)
+        self.note.unlink(missing_ok=True)  # What an interrupted restore has placed is old data now.
+
+    def check_key(self, cluster: str, site_key: str) -> None:
+        """`millrace init` refuses a wrong key. The old node still has the ports, so this needs its own network."""
+        with tempfile.TemporaryDirectory(dir="/run") as name:
+            config, key = pathlib.Path(name, "millraced.yaml"), pathlib.Path(name, "site.key")
+            config.write_text(json.dumps({"node": {"data_dir": str(self.trial)},
+                                          "listen": {"admin_host": "0.0.0.0", "admin_socket": f"{name}/socket"}}))
+            key.write_text(site_key.strip() + "\n")
+            run("unshare", "--net", "millrace", "init", "--name", cluster, "--host", "127.0.0.1", "--site-key", key,
+                "--config", config, "--no-start")
+        shutil.rmtree(self.trial / "keys")
+
+    def set_aside(self, founds: bool) -> None:
+        """The node must be stopped."""
+        if founds:
+            self.check_ready()
+            if self.phase() not in ("", "moving"):
+                return
+            self.data.mkdir(mode=0o700, exist_ok=True)
+            self.enter("moving")
+        partial = self.data / "former.partial"
+        if self.old_data() or partial.exists() or any(path.exists() for path in MEMBERSHIP_FILES):
+            folders = (self.data / f"former-{number}" for number in itertools.count(1))
+            former = next(folder for folder in folders if not folder.exists())
+            partial.mkdir(mode=0o700, parents=True, exist_ok=True)
+            for path in self.old_data():
+                path.rename(partial / path.name)
+            if CONFIG.exists():
+                shutil.copy2(CONFIG, f"{CONFIG}.{former.name}")
+            for path in filter(pathlib.Path.exists, MEMBERSHIP_FILES):
+                path.rename(f"{path}.{former.name}")
+            partial.rename(former)
+            run("sync", "--file-system", self.data)
+            self.warnings.append(f"The earlier files of the node are in {former}. Delete them when you are sure.")
+        if founds:
+            self.enter("copying")
+
+    def place(self, owner: str) -> str:
+        partial = self.data / "partial"
+        if self.phase() == "copying":
+            self.check_ready()
+            run("rm", "-rf", "--one-file-system", partial)
+            run("chown", "-R", f"{owner}:{owner}", self.ready)
+            run("chown", f"{owner}:{owner}", self.data)
+            links = ["--link"] if self.ready.stat().st_dev == self.data.stat().st_dev else []
+            run("cp", "--archive", *links, "-T", self.ready, partial)
+            self.enter("placing")
+        if self.phase() == "placing":
+            for path in sorted(partial.glob("*"), key=lambda path: path.name != "log"):
+                path.rename(self.data / path.name)
+            run("rm", "-df", partial)
+            self.enter("founding")
+        if self.phase() != "founding":
+            raise Refusal(f"The old files in {self.data} have not been set aside. Run the playbook again.")
+        return self.cluster.read_text()
+
+    def finish(self) -> None:
+        self.note.unlink(missing_ok=True)
+        run("sync", self.data)
+        self.cancel()
+
+
 def main() -> None:
     module = AnsibleModule(
         {"step": {"type": "str", "required": True,
-                  "choices": ["begin", "prepare", "cancel", "erase", "install", "discard"]},
+                  "choices": ["begin", "prepare", "cancel", "erase", "install", "discard", "set_aside", "place",
+                              "finish"]},
+         "managed": {"type": "bool", "default": False}, "founds": {"type": "bool", "default": False},
+         "site_key": {"type": "str", "default": "", "no_log": True},
          "parts": {"type": "int", "default": 1}, "node_ids": {"type": "list", "elements": "int"},
          "backup_dir": {"type": "path", "required": True}, "archive_bytes": {"type": "int"},
          "data_bytes": {"type": "int"}, "reserve_mib": {"type": "int"}, "settings": {"type": "dict"}},
         required_if=[("step", "begin", ["archive_bytes", "data_bytes", "reserve_mib"]),
                      ("step", "prepare", ["settings"])])
     given = module.params
-    restore = Restore(DATA, pathlib.Path(given["backup_dir"]))
+    managed, cluster = ManagedRestore(DATA, pathlib.Path(given["backup_dir"])), ""
+    restore = managed if given["managed"] else Restore(DATA, managed.backup_dir)
     try:
         match given["step"]:
             case "begin":
                 restore.begin(given["archive_bytes"], given["data_bytes"], given["reserve_mib"], given["parts"])
+            case "prepare" if given["managed"]:
+                settings = given["settings"]
+                managed.prepare_managed(settings["node"]["id"], settings["cluster"]["id"], given["site_key"])
             case "prepare":
                 restore.prepare(given["settings"], given["node_ids"])
             case "cancel":
@@ -260,9 +410,16 @@ def main() -> None:
                 restore.discard()
             case "install":
                 restore.install("millrace")
+            case "set_aside":
+                managed.set_aside(given["founds"])
+            case "place":
+                cluster = managed.place("millrace")
+            case "finish":
+                managed.finish()
     except (Refusal, OSError) as error:
         module.fail_json(msg=str(error))
-    module.exit_json(changed=True, unpack_to=list(map(str, restore.parts())))
+    module.exit_json(changed=True, unpack_to=list(map(str, restore.parts())), cluster=cluster,
+                     warnings=managed.warnings)
 
 
 if __name__ == "__main__":

@@ -5,7 +5,8 @@ argument_specs:
     description: >-
       A token is written to C(site_NAME/CLIENT.token) in C(millrace_pki_dir), and nowhere else. Clients that the
       inventory does not name stay as they are. Roles need level 2, so this ends an upgrade from the first release.
-      It leaves an upgrade from a later one open.
+      It leaves an upgrade from a later one open. In a managed site, it undoes nothing that an admin has revoked or
+      restricted.
     options:
       millrace_clients:
         type: list

@@ -16,14 +16,15 @@ millrace_access_devices: >-
   {%- set brokers = millrace_mqtt_brokers | default([]) or stored['mqtt.brokers'] | default(stored.mqtt.brokers) | default([]) -%}
   {{ ([{'name': 'mqtt', 'roles': ['writer'], 'token': false}] if brokers else [])
      + ([{'name': 'gateway', 'roles': ['reader', 'writer'] if scrapes_site or has_opcua or has_uplinks else ['writer']}]
-        if has_uplinks or gateways else []) }}
+        if (has_uplinks or gateways) and not millrace_is_managed | default(false) else []) }}
 # A client for each site whose uplinks name this site as their center, with the databases and policies that they fill.
 millrace_access_sites: >-
   {%- set clients = [] -%}
   {%- for group in groups | select('match', '^site_') -%}
   {%- set targets = [] -%}
   {%- for uplink in groups[group] | map('extract', hostvars) | map(attribute='millrace_uplinks', default=[]) | flatten
-      if uplink.center | default('') == millrace_site_group and uplink.database is defined -%}
+      if uplink.center | default('') == millrace_site_group and uplink.database is defined
+      and uplink.state | default('') != 'absent' -%}
   {%- set _ = targets.append(uplink.into | default(uplink.database) | string) -%}
   {%- endfor -%}
   {%- set label = group[5:] | replace('_', '-') -%}

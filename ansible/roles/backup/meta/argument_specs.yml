@@ -6,8 +6,9 @@ argument_specs:
     options:
       millrace_backup_dir: &dir
         type: path
-        default: /var/backups/millrace
-        description: Where the node keeps backups. On the file system of the data, segments are hard links.
+        description: >-
+          Where root keeps backups on the node. On the file system of the data, segments are hard links. Without it,
+          C(/var/backups/millrace), or in a managed site C(/var/backups/millrace-ansible).
       millrace_backup_schedule:
         type: str
         default: ""
@@ -15,7 +16,7 @@ argument_specs:
       millrace_backup_keep:
         type: int
         default: 2
-        description: How many backups of the timer stay.
+        description: How many backups of the timer, or of C(millrace_backup_every), stay.
       millrace_backup_local:
         type: bool
         default: false
@@ -43,16 +44,21 @@ argument_specs:
       millrace_backup_dir: *dir
       millrace_backup_reserve_mib: *reserve
       millrace_restore_from:
-        type: path
+        type: str
         required: true
-        description: The archive on the controller, or the folder of a backup in parts.
+        description: >-
+          The archive on the controller, or the folder of a backup in parts. For a managed site also the directory of a
+          backup on the controller, or C(scheduled) for the newest scheduled backup on its hosts.
+      millrace_restore_without_key:
+        type: bool
+        description: Restore a managed site although the controller lacks its C(site.key). It loses its CA and secrets.
   erase:
     short_description: Stops the node and erases its data, once C(unpack) has succeeded
     options:
       millrace_backup_dir: *dir
       millrace_restore_erase:
         type: bool
-        description: Permits erasing the data that the machine has.
+        description: Permits erasing the data that the machine has. A managed site only sets it aside.
   restore:
     short_description: Moves the prepared data into the node's empty data directory
     options:

@@ -1,4 +1,5 @@
 ---
+# With the parameter `scheduled`, it fetches that existing backup instead of making one.
 - name: Folder on the controller
   ansible.builtin.file:
     path: "{{ millrace_backup_to }}/{{ millrace_site_group }}"
@@ -11,9 +12,11 @@
   when: not ansible_check_mode
   vars:
     folder: "{{ millrace_backup_dir }}/.millrace-outgoing"
-    parts: "{{ millrace_plan.backup_parts | map(attribute='host') | list }}"
-    is_part: "{{ parts | length > 1 and inventory_hostname in parts }}"
-    shards: "{{ millrace_plan.backup_parts[parts.index(inventory_hostname)].shards if is_part else [] }}"
+    # A conversion copies each stopped node, since any of them may be the one with the last rows of a shard.
+    converts: "{{ millrace_common_converts | default(false) }}"
+    parts: "{{ millrace_mates if converts else millrace_plan.backup_parts | map(attribute='host') | list }}"
+    is_part: "{{ parts | length > 1 and inventory_hostname in parts and scheduled is not defined }}"
+    shards: "{{ millrace_plan.backup_parts[parts.index(inventory_hostname)].shards if is_part and not converts else [] }}"
     archive: >-
       {{ millrace_backup_name | default(now(utc=true, fmt='%Y-%m-%dT%H%M%SZ'))
          ~ ('/part-%02d' % (parts.index(inventory_hostname) + 1) if is_part else '') }}.tar.gz
@@ -33,9 +36,13 @@
         install -d -m 0711 {{ folder | quote }}
         chmod go+x {{ millrace_backup_dir | quote }}
         cd {{ folder | quote }}
-        needed=$(du --total --summarize --block-size=1M {% for shard in shards or ['*'] %} /var/lib/millrace/shard-{{ shard }}{% endfor %} |
+        {% if scheduled is defined %}
+        needed=$(du --summarize --block-size=1M {{ scheduled | quote }} | cut -f 1)
+        {% else %}
+        needed=$(du --total --summarize --block-size=1M 2>/dev/null {% for shard in shards or ['*'] %} /var/lib/millrace/shard-{{ shard }}{% endfor %} |
           sed -n '$s/\s.*//p')
         [ "$(stat --format %d .)" = "$(stat --format %d /var/lib/millrace/)" ] || needed=$((2 * needed))
+        {% endif %}
         free=$(($(df --block-size=1M --output=avail . | sed 1d)))
         if [ "$free" -lt $((needed + {{ millrace_backup_reserve_mib }})) ]; then
           echo "The backup needs $needed MiB and leaves {{ millrace_backup_reserve_mib }} MiB free, but $PWD has $free MiB." \
@@ -43,8 +50,13 @@
           exit 1
         fi
         umask 077
-        millrace backup --node {{ millrace_socket }} {{ '--shards=' ~ shards | join(',') if is_part else '' }} /var/lib/millrace copy
+        {% if scheduled is defined %}
+        runuser -u millrace -- tar -c --use-compress-program 'gzip -1' -C {{ scheduled | quote }} . >backup.tar.gz
+        {% else %}
+        millrace backup --node {{ millrace_socket }} \
+          {{ '--local' if converts else '--shards=' ~ shards | join(',') if is_part else '' }} /var/lib/millrace copy
         tar -c --use-compress-program 'gzip -1' -f backup.tar.gz -C copy .
+        {% endif %}
         chown {{ millrace_backup_user.stdout }} backup.tar.gz
       register: millrace_backup_made
       changed_when: true

@@ -8,12 +8,18 @@ argument_specs:
         type: str
         required: true
         description: The release that runs on all nodes, as 0.5.0.
+      millrace_managed:
+        type: bool
+        default: false
+        description: >-
+          A new site is founded with C(millrace init), and then has its own CA. Otherwise the controller signs its
+          certificates. A site with data keeps its kind until the playbook C(convert) changes it.
       millrace_node_id:
         type: int
         required: true
         description: >-
           The node's id in its site, from 1 to 65535. A machine that replaces a dead one gets the id of the dead one. The
-          id of a removed node is never used again.
+          id of a removed node is never used again. A managed site numbers its new nodes consecutively.
       millrace_state:
         type: str
         default: present
@@ -47,7 +53,7 @@ argument_specs:
       millrace_pki_dir:
         type: path
         description: >-
-          The folder on the controller with the authority's key and the tokens of clients. Keep a copy in a safe place.
+          The folder on the controller with the keys of the sites and the tokens of clients. Keep a copy in a safe place.
           Without it, C(.pki) beside the inventory.
       millrace_tls_mode:
         type: str

@@ -4,7 +4,11 @@
     site: "{{ millrace_site }}"
     can_grow: "{{ millrace_can_grow }}"
     hosts: "{{ millrace_nodes }}"
-    restores: "{{ backup if millrace_preflight_restores | default(false) else '' }}"
+    managed: "{{ millrace_managed }}"
+    key_file: "{{ millrace_site_dir }}/site.key"
+    restores: >-
+      {{ 'conversion' if millrace_common_converts | default(false) else
+         backup if millrace_preflight_restores | default(false) else '' }}
   vars:
     backup: "{{ 'map' if millrace_backup_archive.has_map | default(false) else 'charter' }}"
   register: millrace_plan

@@ -15,3 +15,4 @@ millrace_rule_files: []
 millrace_webhook_files: []
 millrace_rules: {}
 millrace_alertmanager: {}
+millrace_overwrite_edits: false

@@ -10,6 +10,12 @@ argument_specs:
         type: dict
         default: {}
         description: "Any settings of Millrace, by section, as in C({storage: {head_bytes_max: 128MiB}})."
+      millrace_overwrite_edits:
+        type: bool
+        default: false
+        description: >-
+          Replace a C(millraced.yaml) or C(gateway.yaml) that was edited by hand on a managed node. Set it for one run,
+          with C(-e).
       millrace_log_writes_per_day:
         type: raw
         default: ""

@@ -17,8 +17,7 @@
 - name: See whether the configuration needs a restart
   ansible.builtin.shell:
     cmd: |
-      new=$(mktemp)
-      trap 'rm -f "$new"' EXIT
+      {{ millrace_new_config }}
       cat >"$new"
       cmp -s "$new" /etc/millrace/millraced.yaml || millraced --explain-change /etc/millrace/millraced.yaml "$new"
     stdin: "{{ lookup('ansible.builtin.template', 'millraced.yaml.j2') }}"
@@ -59,3 +58,4 @@
     owner: root
     group: root
     mode: "0644"
+  when: not millrace_is_managed

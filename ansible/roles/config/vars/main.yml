@@ -1,13 +1,14 @@
 ---
 millrace_config_all: >-
-  {{ millrace_config_base | combine(millrace_config_secure if millrace_has_tls else {},
+  {{ millrace_config_base | combine(millrace_config_managed if millrace_is_managed else
+                                    millrace_config_secure if millrace_has_tls else {},
                                     millrace_config_budget if millrace_config_supports_budget else {},
                                     millrace_config_mqtt if millrace_version is version('0.6', '>=') else {},
                                     millrace_config_rules if millrace_version is version('0.6', '>=') else {},
                                     millrace_config_quotas if millrace_version is version('0.7', '>=') else {},
                                     millrace_config_rejected if millrace_version is version('0.7', '>=') else {},
                                     millrace_config_otlp if millrace_version is version('0.8', '>=') else {},
-                                    {'cluster': {'join': true}} if millrace_config_joins else {},
+                                    {'cluster': {'join': true}} if millrace_config_joins and not millrace_is_managed else {},
                                     millrace_settings, recursive=true) }}
 millrace_config_base:
   node:
@@ -27,6 +28,11 @@ millrace_config_nodes: |
      or (node.id in millrace_plan.founders if millrace_plan.founders and not millrace_is_joining else not node.absent) %}
   - {id: {{ node.id }}, host: "{{ node.host }}"}
   {% endfor %}
+# As in the package: member.yaml replaces the section cluster, and opens the ports to the network.
+millrace_config_managed:
+  listen: {host: 127.0.0.1}
+  cluster:
+    nodes: [{id: "{{ millrace_node_id | int }}", host: 127.0.0.1}]
 millrace_config_secure:
   tls:
     cert: /etc/millrace/tls/node.crt
@@ -37,13 +43,15 @@ millrace_config_secure:
   access:
     required: "{{ millrace_tls_mode == 'demand' }}"
 
-# A budget slows writers that wait, so there is none unless the inventory asks for it.
+# A budget slows writers that wait, so there is none unless the inventory asks for it. On flash, millrace init
+# sets one unless the configuration declines it.
 millrace_config_supports_budget: "{{ millrace_version is version('0.6', '>=') }}"
 millrace_config_budget: >-
   {%- set automatic = '5GB' if millrace_machine.flash else '' -%}
   {%- set per_day = automatic if millrace_log_writes_per_day == 'auto' else millrace_log_writes_per_day -%}
   {%- set burst = {} if millrace_log_writes_burst == '' else {'writes_burst': millrace_log_writes_burst} -%}
-  {{ {} if per_day in ['', 0, '0'] else {'log': dict(burst, writes_per_day=per_day)} }}
+  {%- set declines = {'log': {'writes_per_day': 0}} if millrace_is_managed else {} -%}
+  {{ {} if per_day == '' else declines if per_day in [0, '0'] else {'log': dict(burst, writes_per_day=per_day)} }}
 
 millrace_config_quotas: >-
   {%- set section = dict({'names_percent': millrace_quota_names_percent | int,
@@ -93,9 +101,11 @@ millrace_config_has_webhooks: "{{ millrace_webhook_files | length > 0 and millra
 # Runs before the new file, $0, takes its place: so an interrupted run cannot forget a restart. A release that cannot
 # explain a change is restarted.
 millrace_config_judge: |
-  millraced --config "$0" --check || exit
+  {{ millrace_new_config }}
+  cp "$0" "$new"
+  millraced --config "$new" --check || exit
   [ -e /var/lib/millrace/log ] || exit 0
-  millraced --explain-change /etc/millrace/millraced.yaml "$0"
+  millraced --explain-change /etc/millrace/millraced.yaml "$new"
   case $? in
   0) ;;
   4) exit 1 ;;

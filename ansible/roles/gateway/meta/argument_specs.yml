@@ -29,7 +29,8 @@ argument_specs:
         description: >-
           The uplinks of the site, with the keys that they have in C(gateway.yaml), and two more. C(center) is the group
           of a site in this inventory; the addresses, the tag and the credentials then follow from it. C(token) is the
-          token or password for any other target, and belongs into a vault.
+          token or password for any other target, and belongs into a vault. A managed site stores the uplinks that have a
+          C(center), and removes one only if its entry has C(state=absent).
   release:
     short_description: Brings a gateway that is enabled to the release of the host's node
     options: *options

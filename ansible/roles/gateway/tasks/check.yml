@@ -36,6 +36,13 @@
     quiet: true
   when: millrace_uplinks | length > 0
 
+- name: The centers of a managed site have TLS
+  ansible.builtin.assert:
+    that: hostvars[groups[item][0]].millrace_tls_mode | default('demand') == 'demand'
+    fail_msg: The uplinks of a managed site need a center that requires TLS. Remove millrace_tls_mode from {{ item }}.
+    quiet: true
+  loop: "{{ millrace_uplinks | map(attribute='center', default='') | select('in', groups) | list if millrace_is_managed else [] }}"
+
 - name: Each OPC UA server has a name, and keeps its password out of gateway.yaml
   ansible.builtin.assert:
     that:

@@ -5,10 +5,11 @@
   vars:
     millrace_install_package: millrace-gateway
     millrace_install_version: "{{ millrace_installed }}"
+  when: not millrace_is_managed  # The role managed has done that.
 
 - name: Set it up
   # In check mode, neither the package's group nor the token may exist yet.
-  when: not ansible_check_mode or millrace_install_missing.stdout | length == 0
+  when: not ansible_check_mode or millrace_install_missing.stdout | default('') | length == 0
   block:
     - name: Token of the gateway
       ansible.builtin.copy:
@@ -18,11 +19,11 @@
         group: millrace-gateway
         mode: "0640"
       diff: false
-      when: millrace_has_tls and (millrace_gateway_token is file or not ansible_check_mode)
+      when: millrace_has_tls and not millrace_is_managed and (millrace_gateway_token is file or not ansible_check_mode)
 
     - name: Credentials of the uplinks
       ansible.builtin.include_tasks: uplinks.yml
-      when: millrace_uplinks | length > 0
+      when: millrace_gateway_listed | length > 0
 
     - name: Credentials for OPC UA servers
       ansible.builtin.include_tasks: opcua.yml
@@ -36,6 +37,9 @@
         group: root
         mode: "0644"
         validate: millrace-gateway --config %s --check
+      when: >-
+        not millrace_is_managed or '/etc/millrace/gateway.yaml' not in millrace_machine.edited
+        or millrace_gateway | length > 0 or millrace_gateway_listed | length > 0 or millrace_gateway_metrics_port | int > 0
 
     - name: Start the gateway
       ansible.builtin.import_tasks: start.yml

@@ -7,7 +7,7 @@
     set -e
     saved=/var/cache/millrace/gateway.started
     program="{{ millrace_site }} $(dpkg-query --show millrace-gateway)"
-    now="$program $(cd /etc/millrace; sha256sum gateway.yaml gateway.token tls/ca.crt $(ls opcua* 2>/dev/null) 2>&1 || true)"
+    now="$program $(cd /etc/millrace; sha256sum gateway.yaml gateway.token tls/ca.crt $(ls opcua* uplink-*.crt 2>/dev/null) 2>&1 || true)"
     step=restart lost=
     if systemctl is-enabled --quiet millrace-gateway && systemctl is-active --quiet millrace-gateway; then
       case "$(cat $saved 2>/dev/null)" in

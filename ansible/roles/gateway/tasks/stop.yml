@@ -1,8 +1,10 @@
 ---
-# A gateway that was set up by hand is left alone.
+# A gateway that was set up by hand is left alone, unless stops_any is set.
 - name: Stop and disable the gateway
   ansible.builtin.shell: |
+    {% if not stops_any | default(false) %}
     grep -qs '^# Written by Ansible' /etc/millrace/gateway.yaml || exit 0
+    {% endif %}
     systemctl is-enabled millrace-gateway || exit 0
     {% if not ansible_check_mode %}
     systemctl reset-failed millrace-gateway

@@ -23,3 +23,14 @@
   when: item.source is file or item.token | string | length > 0
   no_log: true
   diff: false
+
+- name: CAs of managed centers
+  ansible.builtin.copy:
+    src: "{{ item.ca }}"
+    dest: /etc/millrace/uplink-{{ item.name }}.crt
+    owner: root
+    group: root
+    mode: "0644"
+  loop: "{{ millrace_gateway_uplinks | selectattr('ca') | list }}"
+  loop_control:
+    label: "{{ item.name }}"

@@ -1,21 +1,26 @@
 ---
 millrace_gateway_supported: "{{ (millrace_installed or millrace_version) is version('0.6', '>=') }}"
-millrace_gateway_is_wanted: "{{ millrace_gateway | length > 0 or millrace_uplinks | length > 0 }}"
+millrace_gateway_is_wanted: >-
+  {{ millrace_gateway | length > 0 or millrace_uplinks | length > 0 or millrace_monitoring | default(false) | bool }}
+# A managed site stores the uplinks to its centers. Only the others are listed in gateway.yaml.
+millrace_gateway_listed: >-
+  {{ (millrace_uplinks | rejectattr('center', 'defined') if millrace_is_managed else millrace_uplinks)
+     | reject('in', millrace_uplinks | selectattr('state', 'defined') | selectattr('state', 'eq', 'absent') | list) | list }}
 millrace_gateway_token: "{{ millrace_site_dir }}/gateway.token"
 millrace_gateway_all: >-
-  {{ {'site': {'nodes': millrace_gateway_nodes}}
+  {{ ({'log_level': 'info'} if millrace_is_managed else {'site': {'nodes': millrace_gateway_nodes}})
      | combine({'metrics': {'host': '::' if '[' in millrace_gateway_nodes | join else '0.0.0.0',
                             'port': millrace_gateway_metrics_port | int}}
                if millrace_gateway_metrics_port | int and (millrace_installed or millrace_version) is version('0.7', '>=')
                else {})
      | combine({'site': {'tls_ca': '/etc/millrace/tls/ca.crt', 'token_file': '/etc/millrace/gateway.token'}}
-               if millrace_has_tls else {}, millrace_gateway, recursive=true)
+               if millrace_has_tls and not millrace_is_managed else {}, millrace_gateway, recursive=true)
      | combine({'opcua': millrace_gateway_opcua,
                 'opcua_identity': millrace_gateway.opcua_identity
                                   | default({'cert': '/etc/millrace/opcua.der', 'key': '/etc/millrace/opcua.key'})}
                if millrace_gateway_opcua else {})
      | combine({'uplinks': millrace_gateway.uplinks | default([]) + millrace_gateway_uplinks | map(attribute='config') | list}
-               if millrace_uplinks else {})
+               if millrace_gateway_listed else {})
      | combine({'scrape': millrace_gateway_scrape} if millrace_gateway.scrape is defined else {}) }}
 # The job millrace gets the nodes of the site, unless it lists its own targets.
 millrace_gateway_scrape: >-
@@ -49,13 +54,13 @@ millrace_gateway_nodes: >-
   {{ (millrace_nodes | rejectattr('absent') | map(attribute='host') | map('regex_replace', '^(.*:.*)$', '[\1]')
       | map('regex_replace', '$', ':7400') | list)[:16] }}
 # For each uplink: its keys in gateway.yaml, and its secret, which is either given or in a file of the controller.
-# All sites of an inventory have one CA, so the site's own ca.crt also verifies the center.
+# Sites that are not managed share one CA, so the site's own ca.crt verifies such a center. `ca` is that of a managed one.
 millrace_gateway_uplinks: >-
   {%- set all = [] -%}
-  {%- for uplink in millrace_uplinks -%}
+  {%- for uplink in millrace_gateway_listed -%}
   {%- set token_file = '/etc/millrace/uplink-' ~ uplink.name ~ '.token' -%}
   {%- set one = {'name': uplink.name, 'config': {'token_file': token_file} if uplink.token is defined else {},
-                 'token': uplink.token | default(''), 'source': ''} -%}
+                 'token': uplink.token | default(''), 'source': '', 'ca': ''} -%}
   {%- if uplink.center is defined -%}
   {%- set hosts = groups[uplink.center] | map('extract', hostvars) | list -%}
   {%- set addresses = [] -%}
@@ -68,8 +73,12 @@ millrace_gateway_uplinks: >-
   {%- set _ = one.config.update(tls_ca='/etc/millrace/tls/ca.crt', token_file=token_file) -%}
   {%- set _ = one.update(source=millrace_pki_dir ~ '/' ~ uplink.center ~ '/uplink-' ~ millrace_site_label ~ '.token') -%}
   {%- endif -%}
+  {%- if (millrace_pki_dir ~ '/' ~ uplink.center ~ '/site.key') is file -%}
+  {%- set _ = one.config.update(tls_ca='/etc/millrace/uplink-' ~ uplink.name ~ '.crt') -%}
+  {%- set _ = one.update(ca=millrace_pki_dir ~ '/' ~ uplink.center ~ '/ca.crt') -%}
   {%- endif -%}
-  {%- set _ = one.config.update(uplink | dict2items | rejectattr('key', 'in', ['center', 'token']) | items2dict) -%}
+  {%- endif -%}
+  {%- set _ = one.config.update(uplink | dict2items | rejectattr('key', 'in', ['center', 'token', 'state']) | items2dict) -%}
   {%- set _ = all.append(one) -%}
   {%- endfor -%}
   {{ all }}

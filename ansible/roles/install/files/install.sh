@@ -1,5 +1,5 @@
 #!/bin/sh
-# install.sh PACKAGE VERSION install|check: installs a package of /var/cache/millrace, and what the roles need.
+# install.sh PACKAGE VERSION install|check [EXTRA...]: installs a package of /var/cache/millrace, and the extra ones.
 #
 # It prints nothing if all is there. Debian's packages come from debian.tar where the machine has that, and else from
 # its own sources. Of the package's files this one and that of the release before stay.
@@ -12,9 +12,11 @@ version_of() {
 }
 
 former=$(version_of "$package")
+shift 3
+extras=$*
 set --
 [ "$former" = "$version" ] || set -- "$cache/${package}_$version.deb"
-for name in chrony nftables openssl; do
+for name in $extras; do
     [ -n "$(version_of "$name")" ] || set -- "$@" "$name"
 done
 [ $# -gt 0 ] || exit 0

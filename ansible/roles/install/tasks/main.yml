@@ -1,7 +1,7 @@
 ---
 - name: What is missing
   ansible.builtin.command:
-    cmd: /bin/sh -s {{ millrace_install_package }} {{ millrace_install_version }} check
+    cmd: /bin/sh -s {{ millrace_install_package }} {{ millrace_install_version }} check {{ millrace_install_extras }}
     stdin: "{{ lookup('ansible.builtin.file', 'install.sh') }}"
   register: millrace_install_missing
   changed_when: millrace_install_missing.stdout | length > 0

@@ -2,8 +2,10 @@
 # A site that was stopped has only now shown its map.
 - name: The site can become what the inventory describes
   ansible.builtin.assert:
-    that: millrace_plan.errors | length == 0
-    fail_msg: "{{ millrace_plan.errors | join(' ') }}"
+    that: millrace_plan.errors | length == 0 and millrace_plan.empty | length == 0
+    fail_msg: >-
+      {{ millrace_plan.errors | join(' ')
+         or millrace_plan.empty | join(', ') ~ ' has no data, but its site has. Run the playbook replace_node.' }}
     quiet: true
 
 - name: Postpone adding and removing nodes
@@ -18,6 +20,12 @@
   ansible.builtin.include_role: {name: service}
   when: millrace_is_joining and not millrace_members_postponed
 
+- name: Join the data nodes of a managed site
+  ansible.builtin.include_tasks: join.yml
+  vars:
+    joiners: "{{ millrace_plan.additions }}"
+  when: millrace_is_managed and not millrace_members_postponed and millrace_plan.additions | length > 0
+
 - name: The new nodes run
   ansible.builtin.command: millrace node status
   register: millrace_members_started
@@ -25,7 +33,7 @@
   retries: "{{ millrace_cluster_timeout | default(120) }}"
   delay: 1
   changed_when: false
-  when: millrace_is_joining and not millrace_members_postponed and not ansible_check_mode
+  when: millrace_is_joining and not millrace_is_managed and not millrace_members_postponed and not ansible_check_mode
 
 - name: No host has failed
   ansible.builtin.import_role: {name: common, tasks_from: together, rolespec_validate: false}
@@ -33,7 +41,7 @@
 - name: Add data nodes, and update addresses and zones
   ansible.builtin.include_tasks: request.yml
   vars:
-    requests: "{{ millrace_plan.updates + ([] if millrace_members_postponed else millrace_plan.additions) }}"
+    requests: "{{ millrace_plan.updates + ([] if millrace_members_postponed or millrace_is_managed else millrace_plan.additions) }}"
   when: millrace_is_first
 
 - name: The new data nodes serve
@@ -48,8 +56,21 @@
 - name: Set the placement, remove nodes, and add an arbiter
   ansible.builtin.include_tasks: request.yml
   vars:
-    requests: "{{ millrace_members_set + ([] if millrace_members_postponed else millrace_plan.removals + millrace_plan.arbiters) }}"
+    arbiters: "{{ [] if millrace_is_managed else millrace_plan.arbiters }}"
+    requests: "{{ millrace_members_set + ([] if millrace_members_postponed else millrace_plan.removals + arbiters) }}"
   when: inventory_hostname == millrace_plan.first_staying
+
+- name: Join the arbiter of a managed site
+  ansible.builtin.include_tasks: join.yml
+  vars:
+    joiners: "{{ millrace_plan.arbiters }}"
+  when: millrace_is_managed and not millrace_members_postponed and millrace_plan.arbiters | length > 0
+
+- name: Set the zone of the arbiter
+  ansible.builtin.include_tasks: request.yml
+  vars:
+    requests: "{{ millrace_plan.updates }}"
+  when: millrace_is_managed and millrace_is_first and millrace_nodes | selectattr('arbiter') | list | length > 0
 
 # In steps of a minute, since an idle SSH connection may not last for hours.
 - name: Wait until all replicas are in place
@@ -61,11 +82,11 @@
   changed_when: false
   when:
     - inventory_hostname == millrace_plan.first_staying and not millrace_plan.down and not ansible_check_mode
-    - millrace_members_move or millrace_members_requested is changed
+    - millrace_members_move or millrace_members_requested is changed or millrace_is_managed
 
 - name: The replicas have moved
   ansible.builtin.import_role: {name: common, tasks_from: together, rolespec_validate: false}
 
 - name: See which nodes were retired
   ansible.builtin.include_role: {name: common, tasks_from: look, rolespec_validate: false}
-  when: millrace_plan.leaving | length > 0 and not ansible_check_mode
+  when: millrace_nodes | selectattr('absent') | list | length > 0 and not ansible_check_mode

@@ -2,13 +2,15 @@
 # Once a site has a map, a node that loses its disk must not found another site.
 - name: Founders get cluster.join
   ansible.builtin.include_role: {name: config}
-  when: millrace_plan.has_map and millrace_stored | length > 0 and not millrace_stored.join and inventory_hostname in millrace_mates
+  when:
+    - millrace_plan.has_map and not millrace_is_managed
+    - millrace_stored | length > 0 and not millrace_stored.join and inventory_hostname in millrace_mates
 
 - name: Settings that need a site map
   ansible.builtin.debug:
     msg: Site {{ millrace_site }} is below feature level 6, so zones and the variables of the role members have no effect yet.
   when:
-    - millrace_is_first and not millrace_plan.has_map and not ansible_check_mode
+    - millrace_is_first and not millrace_plan.has_map and not ansible_check_mode and not millrace_is_managed
     - millrace_members_set | length > 0 or millrace_nodes | selectattr('zone') | list | length > 0
 
 - name: Changes of a site that does not run yet

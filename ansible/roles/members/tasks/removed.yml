@@ -3,7 +3,7 @@
   # The machine may have been given to another site since.
   when:
     - inventory_hostname in millrace_plan.retired or inventory_hostname not in millrace_mates + millrace_plan.members
-    - millrace_state == 'absent' and millrace_stored.site | default('') == millrace_site
+    - millrace_state == 'absent' and millrace_stored.site | default('') == millrace_plan.cluster
     - millrace_stored.node_id == millrace_node_id | int
   block:
     - name: Stop and disable the node
@@ -19,6 +19,8 @@
 
     - name: Stop its gateway
       ansible.builtin.import_tasks: ../../gateway/tasks/stop.yml
+      vars:
+        stops_any: "{{ millrace_is_managed }}"
 
     - name: Erase its data
       millrace_restore:
@@ -41,4 +43,4 @@
 
 - name: The other nodes reject them
   ansible.builtin.include_role: {name: pki, tasks_from: deny, rolespec_validate: false}
-  when: millrace_has_tls and inventory_hostname in millrace_mates and not millrace_blank
+  when: millrace_has_tls and not millrace_is_managed and inventory_hostname in millrace_mates and not millrace_blank

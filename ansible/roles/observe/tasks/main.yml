@@ -22,7 +22,16 @@
         owner: root
         group: root
         mode: "0644"
-      when: millrace_observe_secure | length > 0
+      when: millrace_observe_secure | length > millrace_observe_managed | length
+
+    - name: CA of each managed site
+      ansible.builtin.copy:
+        src: "{{ millrace_observe_pki }}/{{ item }}/ca.crt"
+        dest: /etc/prometheus/millrace-{{ item }}.crt
+        owner: root
+        group: root
+        mode: "0644"
+      loop: "{{ millrace_observe_managed }}"
 
     - name: Token for each site
       ansible.builtin.copy:

@@ -10,3 +10,10 @@ millrace_observe_secure: >-
   {%- set _ = sites.append(site) -%}
   {%- endfor -%}
   {{ sites }}
+# A managed site has a CA of its own.
+millrace_observe_managed: >-
+  {%- set sites = [] -%}
+  {%- for site in millrace_observe_secure if (millrace_observe_pki ~ '/' ~ site ~ '/site.key') is file -%}
+  {%- set _ = sites.append(site) -%}
+  {%- endfor -%}
+  {{ sites }}

@@ -10,8 +10,7 @@ argument_specs:
     options: &options
       millrace_domain:
         type: str
-        required: true
-        description: The trust domain, the first part of all identities. It is never changed.
+        description: The trust domain, the first part of all identities. It is never changed. A managed site needs none.
       millrace_pki_passphrase:
         type: str
         default: ""

@@ -16,4 +16,4 @@
   ansible.builtin.import_tasks: signer.yml
   vars:
     folder: "{{ millrace_pki_dir }}"
-  when: millrace_has_tls and (millrace_pki_dir ~ '/ca.crt') is file
+  when: millrace_has_tls and not millrace_is_managed and (millrace_pki_dir ~ '/ca.crt') is file

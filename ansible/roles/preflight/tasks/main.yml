@@ -21,6 +21,31 @@
     fail_msg: "{{ millrace_plan.errors | join(' ') }}"
     quiet: true
 
+- name: The variables fit a managed site
+  ansible.builtin.assert:
+    that:
+      - millrace_version is version('0.8', '>=') and millrace_tls_mode == 'demand'
+      - "'tls' not in millrace_settings | default({}) and not millrace_pki_deny | default([])"
+      - (millrace_gateway | default({})).scrape | default([]) | selectattr('job', 'eq', 'millrace')
+        | rejectattr('targets', 'defined') | list == []
+    fail_msg: >-
+      A managed site needs release 0.8.0 or later, and always requires TLS. Remove millrace_tls_mode and
+      millrace_pki_deny, move the section tls from millrace_settings to millrace_stored_settings, and replace the scrape
+      job millrace with 'millrace_monitoring: true'.
+    quiet: true
+  when: millrace_is_managed
+
+- name: Only a managed site has the variables for one
+  ansible.builtin.assert:
+    that:
+      - not millrace_monitoring | default(false) | bool and millrace_backup_every | default('0') | string == '0'
+      - not millrace_browser_names | default([]) and not millrace_server_certificates | default({})
+    fail_msg: >-
+      Site {{ millrace_site }} is not managed, so millrace_monitoring, millrace_backup_every, millrace_browser_names and
+      millrace_server_certificates would have no effect. Set them only for managed sites, or convert this one.
+    quiet: true
+  when: not millrace_is_managed
+
 # The firewalls of the other nodes would block the address that this one really has.
 - name: A running node keeps an address that its machine has
   ansible.builtin.assert:
@@ -84,12 +109,14 @@
     quiet: true
   vars:
     mode: "{{ millrace_running.tls.mode | default(millrace_stored.tls_mode | default('')) }}"
-  when: not millrace_preflight_restores or millrace_running | length > 0
+  when: not millrace_is_managed and (not millrace_preflight_restores or millrace_running | length > 0)
 
 # Empty nodes could form a new site beside the old one. A node that still waits for them tells them what it has.
 - name: A machine that replaces a member is brought in by the playbook for it
   ansible.builtin.assert:
-    that: millrace_machine.has_data or millrace_is_joining or states | reject('eq', 'waiting') | list | length == 0
+    that: >-
+      (inventory_hostname not in millrace_plan.empty if millrace_is_managed else
+       millrace_machine.has_data or millrace_is_joining or states | reject('eq', 'waiting') | list | length == 0)
     fail_msg: >-
       {{ inventory_hostname }} has no data, but its site has. Run the playbook replace_node with
       -e millrace_replace={{ inventory_hostname }}.

@@ -6,7 +6,7 @@
     owner: root
     group: root
     mode: "0755"
-  when: not millrace_blank
+  when: not millrace_blank and (not millrace_is_managed or millrace_service_limits | length > 0)
 
 - name: Limits
   ansible.builtin.copy:
@@ -25,7 +25,13 @@
   register: millrace_service_file
   when:
     - not millrace_blank
+    - not millrace_is_managed or millrace_service_limits | length > 0 or millrace_machine.has_limits
     - millrace_plan.down | length == 0 or millrace_running | length == 0  # New limits need a restart.
+
+- name: Have systemd read the limits
+  ansible.builtin.systemd:
+    daemon_reload: true
+  when: millrace_service_file.changed and millrace_is_managed and millrace_service_limits | length > 0
 
 - name: Reload what has changed
   ansible.builtin.meta: flush_handlers
@@ -41,4 +47,5 @@
     state: started
     daemon_reload: "{{ millrace_service_file.changed }}"
     no_block: true
-  when: not millrace_blank
+  # Without its keys, a managed node would found a site of its own.
+  when: not millrace_blank and (not millrace_is_managed or millrace_machine.is_managed and millrace_machine.site_key != '')

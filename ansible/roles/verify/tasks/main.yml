@@ -9,13 +9,20 @@
   ansible.builtin.import_role:
     name: config
     tasks_from: compare
+  when: is_provisioned
+  vars: &provisioned
+    # The inventory does not describe the settings and the firewall of a machine that was set up by hand.
+    is_provisioned: "{{ millrace_machine.is_provisioned or not millrace_is_managed }}"
 
 - name: Package, units, firewall  # noqa: risky-shell-pipe
   ansible.builtin.shell: |
     dpkg --verify millrace | sed -En "s,.* (/usr/(bin|lib)/.*),\1 is not that of the package.,p"
     systemctl is-enabled --quiet millraced || echo "The node does not start with the machine."
     ! systemctl is-failed --quiet millrace-backup || echo "The last backup has failed."
+    {% if is_provisioned %}
     nft list table inet millrace >/dev/null || echo "The firewall is not loaded."
+    {% endif %}
+  vars: *provisioned
   register: millrace_verify_machine
   changed_when: false
   check_mode: false
@@ -34,14 +41,16 @@
          + fails | map(attribute='check') | zip(fails | map(attribute='detail')) | map('join', ': ') | list }}
     millrace_verify_warnings: >-
       {{ warns | map(attribute='check') | zip(warns | map(attribute='detail')) | map('join', ': ') | list
-         + ([expiry] if expires and millrace_verify_certificate_days | int <= days | int < 180 else []) }}
+         + ([expiry] if expires and millrace_verify_certificate_days | int <= days | int < 180 else [])
+         + (['The controller lacks site.key, which a restore needs. Run the playbook backup.'] if lacks_key else []) }}
   vars:
     doctor: "{{ millrace_verify_doctor.stdout | default('[]', true) | from_json }}"
     fails: "{{ doctor | selectattr('result', 'eq', 'fail') | list }}"
     warns: "{{ doctor | selectattr('result', 'eq', 'warn') | list }}"
     pending: "{{ millrace_plan.updates + millrace_plan.additions + millrace_plan.removals + millrace_plan.arbiters }}"
     runs: "{{ millrace_running.version | default('nothing') }}"
-    expires: "{{ millrace_running.tls.expires_unix_s is defined }}"
+    expires: "{{ millrace_running.tls.expires_unix_s is defined and not millrace_is_managed }}"
+    lacks_key: "{{ millrace_is_managed and (millrace_site_dir ~ '/site.key') is not file }}"
     days: "{{ (millrace_running.tls.expires_unix_s | default(0) - now().timestamp() | int) // 86400 }}"
     expiry: >-
       The certificate {{ 'has expired' if days | int < 0 else 'expires in %s days' % days }}. Renew it with the playbook

@@ -16,6 +16,8 @@ millrace_mates: "{{ millrace_plan.hosts }}"
 millrace_is_joining: "{{ inventory_hostname in millrace_plan.joining }}"
 # What is done once for a site is done on this host.
 millrace_is_first: "{{ inventory_hostname == millrace_plan.first }}"
+millrace_is_managed: "{{ millrace_plan.is_managed }}"
+millrace_own_address: "{{ (millrace_nodes | selectattr('name', 'eq', inventory_hostname) | first).host }}"
 # On the controller. The group names it, since a restored site has another name.
 millrace_site_dir: "{{ millrace_pki_dir }}/{{ millrace_site_group }}"
 # The value of the site's tag at a center. It too follows from the group.
@@ -39,3 +41,10 @@ millrace_blank: "{{ ansible_check_mode and millrace_installed == '' }}"
 millrace_note_restart: >-
   if [ -d /run/millrace ] && [ ! -e /run/millrace/restart ]; then
   cp -p /etc/millrace/millraced.yaml /etc/millrace/millraced.yaml.former && touch /run/millrace/restart; fi
+
+# Makes the file $new for a trial configuration. A managed node also reads the member.yaml beside its configuration.
+millrace_new_config: |
+  folder=$(mktemp -d)
+  trap 'rm -rf "$folder"' EXIT
+  new=$folder/millraced.yaml
+  {{ 'ln -s /etc/millrace/member.yaml "$folder"' if millrace_is_managed else '' }}

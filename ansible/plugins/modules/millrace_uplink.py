@@ -1,0 +1,148 @@
+#!/usr/bin/python
+"""A stored uplink of a managed site.
+
+The inventory decides the keys that it names, and the others stay. So a run does not lift a restriction that an admin
+has added to the document, such as `tables`.
+"""
+import json
+import re
+import subprocess
+from typing import Any
+
+from ansible.module_utils.basic import AnsibleModule  # type: ignore
+
+DOCUMENTATION = """
+module: millrace_uplink
+short_description: Stores an uplink and its token in a managed site
+description: >-
+  Run it on one node of a site. It does not connect to the center. An uplink that C(millrace join) has made keeps its
+  center and its token.
+author: The Millrace maintainers
+options:
+  name:
+    description: The name of the uplink.
+    type: str
+    required: true
+  state:
+    description: With C(absent), the uplink and its position are removed.
+    type: str
+    default: present
+    choices: [present, absent]
+  settings:
+    description: Keys of the document, such as C(database) and C(tables). A value of C(null) removes one.
+    type: dict
+    default: {}
+  center:
+    description: The keys C(to), C(center), C(ca) and C(tag) of the document.
+    type: dict
+    default: {}
+  token:
+    description: The token of the site's client at the center.
+    type: str
+    default: ""
+  socket:
+    description: The node's admin socket.
+    type: path
+    default: /run/millrace/admin.sock
+"""
+
+EXAMPLES = """
+- name: Remove an uplink
+  millrace.edge.millrace_uplink:
+    name: hq
+    state: absent
+"""
+
+# A stored uplink ignores deletes by default. An entry of millrace_uplinks means the same in both kinds of site.
+DEFAULTS = {"deletes": "forward-except-pruning"}
+
+
+class Refusal(Exception):
+    """Its text tells the operator what is wrong."""
+
+
+def split_keys(document: str) -> dict[str, str]:
+    """The text of each top-level key, with its continuation lines. Hosts need not have a YAML parser."""
+    before, *blocks = re.split(r"^(?=\w+:)", document, flags=re.M)
+    if re.search(r"^(?!#|---)\s*[^#\s]", before, re.M):
+        raise Refusal("The stored uplink does not have each key on a line of its own. Store it in that form.")
+    return {block.partition(":")[0]: block.rstrip("\n") + "\n" for block in blocks}
+
+
+def merge(document: str, values: dict[str, Any]) -> str:
+    blocks = split_keys(document)
+    for key, value in values.items():
+        blocks[key] = "" if value is None else f"{key}: {json.dumps(value, ensure_ascii=False)}\n"
+    return "".join(blocks.values())
+
+
+class Uplink:
+    def __init__(self, name: str, socket: str, check_mode: bool = False) -> None:
+        self.name, self.socket, self.check_mode = name, socket, check_mode
+        self.document, self.secret = f"uplinks/{name}", f"uplink-{name}"
+        self.versions = {words[0]: words[1] for line in self.admin("config", "list").splitlines()
+                         if len(words := line.split()) > 1}
+
+    def admin(self, *words: str, stdin: str = "") -> str:
+        done = subprocess.run(["millrace", *words, "--node", self.socket], input=stdin, capture_output=True,
+                              encoding="utf-8", check=False)
+        if done.returncode:
+            raise Refusal(done.stderr.strip())
+        return done.stdout
+
+    def put(self, name: str, text: str, *options: str) -> bool:
+        report = self.admin("config", "put", name, "-", "--json", *options, *["--dry-run"] * self.check_mode,
+                            stdin=text)
+        return bool(json.loads(report)["changed"])
+
+    def provide_database(self, target: str) -> bool:
+        """An uplink without its database is a problem of the site. Names with an underscore are the site's own."""
+        name = target.partition("/")[0]
+        if name.startswith("_") or name in (row["name"] for row in json.loads(self.admin("db", "list", "--json"))):
+            return False
+        if not self.check_mode:
+            self.admin("db", "create", name, "--if-not-exists")
+        return True
+
+    def store(self, settings: dict[str, Any], center: dict[str, Any], token: str) -> bool:
+        exists, has_secret = self.document in self.versions, f"secrets/{self.secret}" in self.versions
+        old = self.admin("config", "get", self.document) if exists else ""
+        values = dict(settings) if exists else DEFAULTS | settings
+        changed = self.provide_database(str(settings["database"]))
+        if not ("invitation" in split_keys(old) and has_secret):
+            if self.check_mode and not has_secret:
+                return True
+            if not token:
+                raise Refusal(f"The center has not issued a token for the uplink {self.name}. Run the playbook site "
+                              "for the center, and then for this site again.")
+            changed |= self.put(f"secrets/{self.secret}", token)
+            values |= center | {"token": {"secret": self.secret}, "invitation": None}
+        if split_keys(new := merge(old, values)) == split_keys(old):
+            return changed
+        return self.put(self.document, new, f"--base={self.versions.get(self.document, 0)}") or changed
+
+    def remove(self) -> bool:
+        if self.document in self.versions and not self.check_mode:
+            self.admin("uplink", "remove", self.name)
+        return self.document in self.versions
+
+
+def main() -> None:
+    module = AnsibleModule({"name": {"type": "str", "required": True},
+                            "state": {"type": "str", "default": "present", "choices": ["present", "absent"]},
+                            "settings": {"type": "dict", "default": {}}, "center": {"type": "dict", "default": {}},
+                            "token": {"type": "str", "default": "", "no_log": True},
+                            "socket": {"type": "path", "default": "/run/millrace/admin.sock"}},
+                           supports_check_mode=True)
+    given = module.params
+    try:
+        uplink = Uplink(given["name"], given["socket"], module.check_mode)
+        changed = (uplink.remove() if given["state"] == "absent"
+                   else uplink.store(given["settings"], given["center"], given["token"]))
+    except (Refusal, OSError) as error:
+        module.fail_json(msg=str(error))
+    module.exit_json(changed=changed)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,20 @@
+---
+# Parameter: joiners, as the arguments of `millrace cluster` that would add them. The site numbers them in the order in
+# which they join, so they take turns. The loop is over positions, so that all sites take each turn together.
+- name: Next node
+  ansible.builtin.include_tasks: ../../managed/tasks/join.yml
+  loop: "{{ range(joiners | length) | list }}"
+  loop_control:
+    loop_var: turn
+  vars:
+    join_kind: "{{ 'arbiter' if millrace_arbiter | bool else 'node' }}"
+  when: joiners[turn][1] | int == millrace_node_id | int and not ansible_check_mode
+
+- name: Nodes that would join
+  ansible.builtin.debug:
+    msg: "{{ inventory_hostname }} would join site {{ millrace_site }}."
+  changed_when: true
+  when: ansible_check_mode and millrace_node_id | string in joiners | map(attribute=1)
+
+- name: See the new members
+  ansible.builtin.import_tasks: ../../common/tasks/look.yml
