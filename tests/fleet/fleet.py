@@ -35,6 +35,10 @@ def warnings(output: str) -> list[str]:
     return re.findall(r"\[WARNING\]: (?!running playbook inside collection).{0,80}", output)
 
 
+def site_of(host: str) -> str:
+    return host.partition("n")[0]
+
+
 class Fleet:
     """Sites are called s1, s2 and so on. What `sites` and `hosts` hold is the inventory of the next playbook."""
 
@@ -45,7 +49,8 @@ class Fleet:
         self.hosts: dict[str, dict[str, Any]] = {}
         for name in hosts:
             self.list_host(name)
-        self.sites: dict[str, dict[str, Any]] = {name[:2]: {"millrace_version": TODAY} for name in self.hosts}
+        self.sites: dict[str, dict[str, Any]] = {site_of(name): {"millrace_version": TODAY} for name in self.hosts}
+        self.watchers = self.hosts_of("s1n1")  # The hosts that run Prometheus.
         self.inventory.mkdir()
         LOGS.mkdir(exist_ok=True)
         if not (lab.folder / "ansible/collections").exists():
@@ -78,7 +83,7 @@ class Fleet:
                 env={**os.environ, "ANSIBLE_HOME": str(self.lab.folder / "ansible"), "LC_ALL": "C.UTF-8",
                      "ANSIBLE_SSH_CONTROL_PATH_DIR": "/run/ansible", "ANSIBLE_PIPELINING": "1"},
                 cwd=self.lab.folder if "." in name else ROOT / "ansible",
-                stdin=subprocess.DEVNULL, stdout=output, stderr=output, timeout=5 * TIMEOUT, check=False).returncode
+                stdin=subprocess.DEVNULL, stdout=output, stderr=output, timeout=10 * TIMEOUT, check=False).returncode
         print(f"\n  {log.name} {' '.join(options)}: {time.monotonic() - started:.0f} s", end=" ")
         text = log.read_text()
         assert (code != 0) == fails, "".join(re.findall(r"^(?:fatal|failed|ERROR).*\n(?: .*\n)*", text, re.M)[:3])
@@ -95,7 +100,7 @@ class Fleet:
                              "millrace_firewall_clients": [f"{NETWORK}.0.0/16"],
                              "millrace_clients": [DEVICE]}},
             "millrace": {"children": sites},
-            "prometheus": {"hosts": {name: {} for name in self.hosts_of("s1n1")}}}))
+            "prometheus": {"hosts": {name: {} for name in self.watchers}}}))
 
     def file(self, host: str, path: str) -> pathlib.Path:
         return self.lab.folder / host / "root" / path.lstrip("/")
@@ -104,6 +109,14 @@ class Fleet:
         """When each daemon was started, by a clock that all hosts share."""
         return {host: int(self.lab.ssh(host, "systemctl show --value -p ExecMainStartTimestampMonotonic millraced"))
                 for host in self.hosts_of(site)}
+
+    def leaks(self, output: str) -> list[str]:
+        """Which of a playbook's output and the journals of the running hosts have a key, a token or an invitation."""
+        keys = [path.read_text().strip() for path in self.pki.glob("*/site.key")]
+        secret = re.compile("|".join([*keys, PASSPHRASE, "PRIVATE KEY", r"mr[tj]_\w{16}"]))
+        texts = {host: self.lab.ssh(host, "sudo journalctl --all") for host, variables in self.hosts.items()
+                 if "millrace_state" not in variables}
+        return [name for name, text in {"output": output, **texts}.items() if secret.search(text)]
 
     def expire_certificate(self, host: str) -> None:
         """Replaces the node's certificate with one that differs only in having expired an hour ago."""
@@ -122,12 +135,17 @@ class Fleet:
     def token(self, site: str, client: str = "device") -> str:
         return (self.pki / f"site_{site}/{client}.token").read_text().strip()
 
+    def ca(self, site: str) -> pathlib.Path:
+        """What the clients of a site trust."""
+        own = self.pki / f"site_{site}/ca.crt"
+        return own if own.exists() else self.pki / "trusted.crt"
+
     def _login(self, site: str) -> dict[str, str]:
         """The environment of a device. It speaks TLS as soon as it has a token."""
         login = {"MILLRACE_CONFIG": "",
                  "MILLRACE_NODE": ",".join(f"{self.lab.addresses()[host]}:7400" for host in self.hosts_of(site))}
         if (self.pki / f"site_{site}/device.token").exists():
-            login.update(MILLRACE_TLS_CA=str(self.pki / "trusted.crt"), MILLRACE_TOKEN=self.token(site))
+            login.update(MILLRACE_TLS_CA=str(self.ca(site)), MILLRACE_TOKEN=self.token(site))
         return login
 
     def command(self, site: str, *arguments: str, data: str = "") -> str:
@@ -143,9 +161,9 @@ class Fleet:
         return [node["version"] for node in self.nodes(site)]
 
     def certificate(self, host: str, trusted: str = "") -> dict[str, Any]:
-        """What the node shows on the wire. It has to be valid for its address, by `trusted` or else trusted.crt."""
+        """What the node shows on the wire. It has to be valid for its address, by `trusted` or its site's CA."""
         address = self.lab.addresses()[host]
-        context = ssl.create_default_context(cadata=trusted or (self.pki / "trusted.crt").read_text())
+        context = ssl.create_default_context(cadata=trusted or self.ca(site_of(host)).read_text())
         with context.wrap_socket(socket.create_connection((address, 7401), TIMEOUT),
                                  server_hostname=address) as connection:
             return dict(connection.getpeercert() or {})

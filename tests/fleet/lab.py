@@ -246,6 +246,17 @@ class Lab:
         shutil.rmtree(self.folder / host)
         self._mount(host)
 
+    def move(self, host: str, address: str) -> None:
+        """Gives a host that is off another address in its network. The old one is gone."""
+        old = self.addresses()[host]
+        run("ip", "-n", host, "addr", "del", f"{old}/24", "dev", "eth0")
+        run("ip", "-n", host, "addr", "add", f"{address}/24", "dev", "eth0")
+        run("ip", "-n", host, "route", "replace", "default", "via", f"{address.rpartition('.')[0]}.1")
+        for name in ("hosts", "known_hosts"):
+            path = self.folder / name
+            path.write_text(path.read_text().replace(f"{old} ", f"{address} "))
+        self._write_ssh_config()
+
     # ---- Parts of a host ----
 
     def _connect(self, host: str, site: int) -> None:

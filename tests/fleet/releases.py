@@ -1,7 +1,8 @@
 #!/usr/bin/python3
-"""releases.py FOLDER: the packages that were just built, three other releases made of them, and Debian's bundle.
+"""releases.py FOLDER [--short]: the packages that were just built, other releases made of them, and Debian's bundle.
 
     FIRST    the daemon of the first release, which had no package; only where it is built
+    OLDER    the programs and units of 0.8.1; only where they are built, and not with --short
     NEXT     today's daemon and gateway under another number
     BROKEN   a daemon that does not start
 """
@@ -20,6 +21,7 @@ from harness.releases import FIRST, build_folder, is_built
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FIRST_DAEMON = build_folder(FIRST) / "bin/millraced"
 PACKAGES = ROOT / os.environ.get("MILLRACE_PACKAGES", "build/packages")
+OLDER = "0.8.1"
 DAEMON = "usr/bin/millraced"
 
 TODAY = re.findall(r"project\(millrace VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[0]
@@ -40,6 +42,21 @@ def make_first(tree: pathlib.Path) -> None:
     (tree.parent / "debian/control").touch()
     needs = run("dpkg-shlibdeps", "-O", tree / DAEMON, cwd=tree.parent).strip().partition("=")[2]
     edit(tree / "DEBIAN/control", "^Depends: ", f"Depends: {needs}, ")
+
+
+def make_older(tree: pathlib.Path) -> None:
+    """Each program and unit of the package is that of the older release, and units that it lacked are gone."""
+    built = build_folder(OLDER)
+    for program in (tree / "usr/bin").iterdir():
+        if (built / "bin" / program.name).exists():
+            run("strip", "-o", program, built / "bin" / program.name)
+    for unit in (tree / "usr/lib/systemd/system").iterdir():
+        if source := next((built / "source/node/package").rglob(f"{unit.name}*"), None):
+            text = source.read_text().replace("@CMAKE_INSTALL_PREFIX@", "/usr")
+            unit.write_text(text.replace("@config@", "/etc/millrace"))
+        else:
+            unit.unlink()
+    edit(tree / "DEBIAN/control", re.escape(f"(= {TODAY})"), f"(= {OLDER})")
 
 
 def make_next(tree: pathlib.Path) -> None:
@@ -69,6 +86,9 @@ def main() -> None:
     package = folder / f"millrace_{TODAY}_{arch}.deb"
     if is_built(FIRST):
         repack(package, FIRST, make_first)
+    if is_built(OLDER) and "--short" not in sys.argv:
+        for name in ("millrace", "millrace-gateway"):
+            repack(folder / f"{name}_{TODAY}_{arch}.deb", OLDER, make_older)
     repack(package, NEXT, make_next)
     repack(folder / f"millrace-gateway_{TODAY}_{arch}.deb", NEXT, lambda tree: None)
     repack(package, BROKEN, make_broken)

@@ -17,11 +17,13 @@ class ActionModule(ActionBase):
         return dict(task_vars["look"])
 """
 MACHINE = {"installed": "", "system": "debian 12", "arch": "amd64", "memory_mib": 1000, "free_mib": 10000,
-           "has_data": False, "lead_s": 0, "addresses": ["192.0.2.1"], "admits_clients": False, "flash": ""}
+           "has_data": False, "lead_s": 0, "addresses": ["192.0.2.1"], "admits_clients": False, "flash": "",
+           "edited": []}
 DEVICE = {"name": "device", "roles": ["writer"]}
 RUNNING = {"server": 1, "state": "serving", "nodes": [{"server": 1, "host": "192.0.2.1"}]}
 UPLINK = {"name": "hq", "database": "plant"}
 PLC = {"name": "line-1", "url": "opc.tcp://192.0.2.21", "user": "u", "password": "three-eels"}
+MEMBER = {"is_managed": True, "site_key": "5e1f", "has_data": True}
 RESTORES = {"millrace_preflight_restores": True}
 
 
@@ -37,7 +39,12 @@ def signed_by(issuer):
 # Name: the variables of the site, and a part of the error, or None if all checks pass.
 CASES = {
     "plain": ({}, None),
-    "managed": (look(is_managed=True), "belongs to a site that millrace init has made"),
+    "managed": ({"millrace_managed": True}, None),
+    "backups_of_a_managed_site": ({"millrace_backup_every": "12h"}, "is not managed, so"),
+    "managed_without_tls": ({"millrace_managed": True, "millrace_tls_mode": "none"}, "always requires TLS"),
+    "managed_with_lost_disk": (look(is_managed=True), "Run the playbook replace_node"),
+    "managed_and_edited": (look(**MEMBER, edited=["/etc/millrace/millraced.yaml"]), "was edited by hand"),
+    "managed_with_own_gateway": (look(**MEMBER, edited=["/etc/millrace/gateway.yaml"]), None),
     "ubuntu": (look(system="ubuntu 24.04"), None),
     "old_ubuntu": (look(system="ubuntu 22.04"), "needs Debian 12, Ubuntu 24.04 or later"),
     "other_system": (look(system="fedora 40"), "needs Debian 12, Ubuntu 24.04 or later"),
@@ -102,6 +109,8 @@ BUDGETS = {
     "automatic_on_a_card": ({**SD, **AUTO}, {"writes_per_day": "5GB", "writes_burst": 0}, False),
     "automatic_before_budgets": ({**SD, **AUTO, "millrace_version": "0.5.0"}, {}, True),
     "declined": ({**SD, **AUTO, "millrace_log_writes_per_day": 0}, {}, False),
+    "declined_when_managed": ({**SD, "millrace_managed": True, "millrace_log_writes_per_day": 0},
+                              {"writes_per_day": 0}, False),
     "size": ({**look(installed=TODAY), "millrace_log_writes_per_day": "2GB",
               "millrace_settings": {"log": {"bytes_max": "1GiB"}}},
              {"writes_per_day": "2GB", "bytes_max": "1GiB"}, False),

@@ -1,5 +1,6 @@
 """What the playbooks decide from an inventory and the state of its hosts. No host is needed."""
 import importlib.util
+import itertools
 
 import pytest
 
@@ -144,3 +145,80 @@ def test_a_backup_has_each_shard_once():
     assert parts([[1, 2, 3], [1, 2, 4]], down=(1, 2)) == [("n4", [1]), ("n3", [0])]
     assert parts([[1], [2]], down=(2,)) == []
     assert plan(hosts(without_map(1, 2, 3), 1, 2, 3))["backup_parts"] == [{"host": "n1", "shards": []}]
+
+
+# ---- Managed sites ----
+
+KEY = "5e1f"
+
+
+def member(number, *ids, key=KEY, **site):
+    """Without `ids`, its node is stopped."""
+    look = with_map(*ids, **site) if ids else stopped(1)
+    return {**look, "node": look["node"] if ids else {},
+            "machine": {"has_data": True, "is_managed": True, "site_key": key,
+                        "member": {"id": number, "cluster": "c"}}}
+
+
+def managed(site, kept_key="", restores="", wanted=True):
+    return membership.plan_of("harbour", site, True, restores, wanted, kept_key)
+
+
+def refusal(site, **options):
+    return " ".join(managed(site, **options)["errors"])
+
+
+def test_only_a_new_site_takes_its_kind_from_the_inventory():
+    old, made_by_hand = hosts(THREE, 1, 2, 3), [host(1, member(1, 1))]
+    assert managed(hosts(EMPTY, 1))["is_managed"] and not managed(hosts(EMPTY, 1), wanted=False)["is_managed"]
+    assert managed(made_by_hand, wanted=False)["is_managed"] and refusal(made_by_hand, wanted=False) == ""
+    assert not managed(old)["is_managed"] and "Run the playbook convert" in refusal(old)
+    assert managed(hosts(EMPTY, 1), KEY, "map", wanted=False)["is_managed"]
+
+
+def test_the_lowest_id_founds_a_managed_site_and_the_others_join():
+    result = managed([*hosts(EMPTY, 4, 5), host(6, arbiter=True)])
+    assert result["is_new"] and (result["errors"], result["members"], result["joining"]) == ([], ["n4"], ["n5", "n6"])
+
+
+@pytest.mark.parametrize("looks", itertools.product(["empty", "down", "stopped", "running"], repeat=3), ids="-".join)
+@pytest.mark.parametrize("kept_key", ["", KEY])
+def test_a_site_is_founded_only_if_nothing_can_know_an_earlier_one(looks, kept_key):
+    site = [host(number, {"empty": EMPTY, "down": DOWN, "stopped": member(number),
+                          "running": member(number, 1, 2, 3)}[look])
+            for number, look in enumerate(looks, 1)]
+    result = managed(site, kept_key)
+    assert (result["is_new"] and not result["errors"]) == (set(looks) == {"empty"} and not kept_key)
+    if "running" in looks:
+        assert result["joining"] == [] and result["first"] == f"n{looks.index('running') + 1}"
+        assert result["empty"] == [f"n{number}" for number, look in enumerate(looks, 1) if look == "empty"]
+
+
+@pytest.mark.parametrize("site, kept_key, error", [
+    ([host(1, member(1, 1))], "other", "is not that of its hosts"),
+    ([host(1, member(1, 1)), host(2, member(2, key="other"))], "", "belong to different sites"),
+    ([host(1, member(2, 1, 2)), host(2, member(1, 1, 2))], KEY, "n1 is node 2 of its site"),
+    ([host(1, member(1, 1)), host(2, THREE)], KEY, "n2 has data of a site that is not managed"),
+    ([host(1, member(1, 1, retired=[2])), host(4)], KEY, "set millrace_node_id to 3 for n4"),
+    ([host(1), host(2, arbiter=True), host(3)], "", "2 for n3, 3 for n2"),
+    ([host(1, {"machine": {"restoring": True}})], "", "was interrupted on n1")])
+def test_hosts_that_do_not_fit_a_managed_site_are_refused(site, kept_key, error):
+    assert error in refusal(site, kept_key=kept_key)
+
+
+def test_a_conversion_needs_every_old_node_and_resumes_only_while_they_are_stopped():
+    def old(number, runs=False):
+        look = with_map(1, 2, 4) if runs else stopped(1, 2, 4, join=True)
+        return {**look, "stored": {**look["stored"], "node_id": number, "site": "harbour", "tls_mode": "demand"}}
+
+    def error(*looks, kept_key=""):
+        return refusal([host(number, look) for number, look in enumerate(looks, 1)], kept_key=kept_key,
+                       restores="conversion")
+
+    assert error(old(1, True), old(2, True), old(4, True)) == error(old(1), old(2), old(4)) == ""
+    assert "needs each member" in error(old(1), old(2)) and "needs each member" in error(old(1), old(2), EMPTY)
+    assert "n3 cannot be reached" in error(old(1), old(2), DOWN)
+    assert "of an earlier site" in error(old(1), old(2), old(4), kept_key=KEY)
+    assert error(member(1, 1), old(2), EMPTY, kept_key=KEY) == ""
+    assert "n2 runs the former site again" in error(member(1, 1), old(2, True), old(4))
+    assert "it is not n1" in error(old(1), member(2), old(4))

@@ -10,7 +10,6 @@ import time
 
 import pytest
 
-from fleet import Fleet
 from harness import TIMEOUT, releases, wait_until
 from lab import run
 from releases import DAEMON, ROOT, TODAY, edit, repack
@@ -111,15 +110,6 @@ def test_the_transcript_of_the_manual_ends_with_a_stored_mqtt_message(lab, three
             "millrace:millrace 700", "root:millrace 640", "root:root 644", "root:root 600"]
         assert must(lab, host, "sudo find /var/lib/millrace ! -user millrace") == ""
     assert "run it with sudo" in refusal(lab, three[0], "millrace init --name plant-7")
-
-
-@pytest.mark.long
-def test_ansible_refuses_a_managed_site(lab, three):
-    fleet = Fleet(lab, three)
-    for playbook in ("site", "rotate_certs"):
-        output = fleet.play(playbook, fails=True)
-        assert "belongs to a site that millrace init has made" in output
-        assert set(re.findall(r" changed=(\d+) ", output)) == {"0"}
 
 
 @pytest.mark.long

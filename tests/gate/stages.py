@@ -139,7 +139,8 @@ ARMHF_UNIT = [ctest(f"armhf-unit-{number}", build("armhf", "unit_tests"), f"-L u
 FLEET_RELEASES = (*FIRST_AND_PREVIOUS, release("0.6.0"))
 FLEET = [fleet(f"fleet-{name}", f"-k '{files}'", PACKAGES, wants=FLEET_RELEASES) for name, files in (
     ("playbooks", "test_playbooks.py"), ("growth", "test_growth.py"), ("uplinks", "uplinks.py"),
-    ("others", "not (test_playbooks.py or test_growth.py or uplinks.py)"))]
+    ("years", "TestFleet"), ("others", "not (test_playbooks.py or test_growth.py or uplinks.py or test_years.py)"))]
+FLEET.append(fleet("fleet-older-sites", "-k TestOlderSites", PACKAGES, wants=(release("0.8.1"),)))
 FOR_CLIENTS = "test arrow browser clients devices prometheus python targets webhooks"
 BROWSER_FILES = [f"tests/clients/test_{name}.py" for name in ("wall_display", "dashboards", "web_ui")]
 CLIENTS = clusters("clients", "checked", "tests/clients", "not older_release", purposes=FOR_CLIENTS)

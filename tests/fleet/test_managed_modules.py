@@ -1,0 +1,147 @@
+"""The modules for managed sites, on loopback. They need root, but no host."""
+import contextlib
+import getpass
+import importlib.util
+import json
+import pathlib
+import shutil
+
+import pytest
+
+from harness.stored_uplink import clusters, site_with_center
+from lab import run
+from releases import ROOT
+from test_modules import backup, load, programs, restore  # noqa: F401
+
+access, uplink = load("access"), load("uplink")
+spec = importlib.util.spec_from_file_location("keeper", ROOT / "ansible/plugins/action/millrace_member.py")
+keeper = importlib.util.module_from_spec(spec)
+spec.loader.exec_module(keeper)
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    with clusters(tmp_path_factory) as new_cluster:
+        yield site_with_center(new_cluster)
+
+
+def socket_of(end):
+    return end.environment["MILLRACE_NODE"]
+
+
+def apply(end, folder, *clients):
+    """As the role does it. Returns whether anything has changed, and what the run says."""
+    record = folder / "clients.json"
+    job = access.Access(socket_of(end), [path.stem for path in folder.glob("*.token")],
+                        json.loads(record.read_text()) if record.exists() else {})
+    errors = job.run(list(clients))
+    return keeper.save(folder, job.files, False) or job.changed, " ".join(job.warnings + errors)
+
+
+def grants(end):
+    return {client["name"]: (access.grant_of(client), client["tokens"])
+            for client in json.loads(end.admin("role", "list", "--json"))["clients"]}
+
+
+def test_a_site_key_is_never_replaced_or_removed(tmp_path):
+    folder = tmp_path / "pki/site_a"
+    assert keeper.save(folder, {"site.key": "a\n"}, True) and not folder.exists()
+    assert keeper.save(folder, {"site.key": "a\n"}, False) and not keeper.save(folder, {"site.key": "a\n"}, False)
+    for files in ({"ca.crt": "other", "site.key": "b\n"}, {"site.key": None}, {"../site_b": "text"}):
+        with pytest.raises(ValueError):
+            keeper.save(folder, files, False)
+    assert {path.name: (path.read_text(), path.stat().st_mode & 0o777) for path in folder.iterdir()} == {
+        "site.key": ("a\n", 0o600)}
+    assert folder.stat().st_mode & 0o777 == folder.parent.stat().st_mode & 0o777 == 0o700
+
+
+@pytest.mark.parametrize("command", ["role drop {}", "token drop {}", "role set {} reader --db a",
+                                     "role set {} reader,writer --db a --db b --connections 1", "role set {} reader"])
+def test_a_run_keeps_what_an_admin_has_taken_away(site, tmp_path, command):
+    name = tmp_path.name[-20:]
+    client = {"name": name, "roles": ["reader", "writer"], "databases": ["a", "b"]}
+    assert apply(site, tmp_path, client) == (True, "") and apply(site, tmp_path, client) == (False, "")
+    token = (tmp_path / f"{name}.token").read_text()
+    site.admin(*command.format(name).split())
+    before = grants(site)
+    for wanted in (client, {**client, "databases": ["a", "b", "c"]}):
+        changed, said = apply(site, tmp_path, wanted)
+        assert not changed and name in said and grants(site) == before
+    assert apply(site, tmp_path, {**client, "roles": []}) == apply(site, tmp_path, client) == (True, "")
+    assert grants(site)[name] == (access.grant_of(client), 1) and (tmp_path / f"{name}.token").read_text() != token
+
+
+def test_the_inventory_changes_its_own_grants_and_limits_the_gateways(site, tmp_path):
+    narrow = {"name": "gateway", "roles": ["writer"], "databases": ["a"], "limits": {"connections": 3}}
+    site.admin("role", "set", "gateway-7", "reader,writer")
+    for wanted in (narrow, {"name": "gateway", "roles": ["reader", "writer"]}):
+        assert apply(site, tmp_path, wanted) == (True, "")
+        assert grants(site)["gateway-7"] == (access.grant_of(wanted), 0)
+
+
+def test_an_uplink_sends_and_keeps_the_keys_that_the_inventory_does_not_name(site, tmp_path):
+    center = site.center
+    center.admin("db", "create", "fleet")
+    apply(center, tmp_path, {"name": "uplink-plant-7", "roles": ["writer"], "tag": "site=plant-7"})
+    node, = json.loads(center.admin("cluster", "nodes", "--json"))["nodes"]
+    target = {"to": "{host}:{native_port}".format(**node), "center": "spiffe://millrace/site/hq",
+              "ca": center.admin("ca", "show"), "tag": "site=plant-7"}
+
+    def store(token=(tmp_path / "uplink-plant-7.token").read_text().strip(), **settings):
+        return uplink.Uplink("hq", socket_of(site)).store(
+            {"database": "plant", "into": "fleet", "every": "200ms", **settings}, target, token)
+
+    with pytest.raises(uplink.Refusal, match="has not issued a token"):
+        store(token="")
+    assert store() and not store()
+    with site.own:
+        center.wait_rows("pump v=1 1")
+    site.edit(lambda text: text + "tables:\n  - pump\n")
+    assert not store() and store(every="1s") and "tables:\n  - pump\n" in site.admin("config", "get", "uplinks/hq")
+    assert store(tables=None) and "tables" not in site.admin("config", "get", "uplinks/hq")
+    assert uplink.Uplink("hq", socket_of(site)).remove() and not uplink.Uplink("hq", socket_of(site)).remove()
+
+
+def test_an_interrupted_restore_is_completed_and_erases_nothing(backup, tmp_path, monkeypatch):  # noqa: F811
+    """It is killed before each command and each rename in turn."""
+    class Killed(Exception):
+        pass
+
+    def dying(function):
+        def call(*arguments):
+            if next(steps, None) is None:
+                raise Killed
+            return function(*arguments)
+        return call
+
+    def files(folder):
+        return {path.relative_to(folder): path.stat().st_size for path in folder.rglob("*") if path.is_file()}
+
+    def complete(job):
+        job.set_aside(founds=True)
+        return job.place(getpass.getuser())
+
+    first = restore.ManagedRestore(tmp_path / "first/data", tmp_path / "first/work")
+    (first.data / "shard-0").mkdir(parents=True)
+    for name in ("shard-0/rows", "charter"):
+        (first.data / name).write_text("old")
+    first.begin(0, 0, 0)
+    shutil.copytree(backup, first.parts()[0], dirs_exist_ok=True)
+    first.prepare_managed(1, "old", "")
+    expected = files(first.ready) | {pathlib.Path(".restoring"): len("founding")} | {
+        "former-1" / path: size for path, size in files(first.data).items()}
+    monkeypatch.setattr(restore, "MEMBERSHIP_FILES", ())
+    monkeypatch.setattr(restore, "CONFIG", tmp_path / "none")
+    command = restore.run
+    monkeypatch.setattr(restore, "run", lambda *words: "" if words[0] == "sync" else command(*words))
+    for count in range(1000):
+        run("cp", "-al", tmp_path / "first", tmp_path / str(count))
+        job, steps = restore.ManagedRestore(tmp_path / f"{count}/data", tmp_path / f"{count}/work"), iter(range(count))
+        with monkeypatch.context() as patch, contextlib.suppress(Killed):
+            patch.setattr(restore, "run", dying(restore.run))
+            patch.setattr(pathlib.Path, "rename", dying(pathlib.Path.rename))
+            complete(job)
+        assert complete(job).startswith("old-") and files(job.data) == expected
+        if next(steps, None) is not None:
+            break
+    assert 20 < count < 999
