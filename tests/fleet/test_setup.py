@@ -153,10 +153,16 @@ def test_a_new_machine_replaces_a_node_once_its_firewall_is_open(lab, three):
 
 @pytest.mark.long
 def test_a_node_moves_to_another_address(lab, three):
-    old = lab.addresses()["s8n3"]
-    must(lab, "s8n3", f"sudo ip address add {old}0/24 dev eth0")
-    assert "Any one node can fail" in must(lab, "s8n3", f"sudo millrace join --host {old}0")
-    assert json.loads(must(lab, "s8n1", "sudo millrace cluster nodes --json"))["nodes"][2]["host"] == f"{old}0"
+    def has_moved_to(address):
+        nodes = json.loads(attempt(lab, "s8n1", "sudo millrace cluster nodes --json").stdout or "{}").get("nodes")
+        return nodes and nodes[2]["host"] == address
+
+    first = lab.addresses()["s8n3"]
+    for old, new in (first, f"{first}0"), (f"{first}0", first):  # ssh knows only the first address.
+        run("ip", "-n", "s8n3", "address", "del", f"{old}/24", "dev", "eth0")
+        run("ip", "-n", "s8n3", "address", "add", f"{new}/24", "dev", "eth0")
+        wait_until(lambda: has_moved_to(new), f"the site map lacks {new}")
+        wait_until(lambda: attempt(lab, "s8n1", "sudo millrace cluster check").returncode == 0, "node 3 stays out")
 
 
 def make_older(tree):
