@@ -16,8 +16,8 @@
 #include "client/gateway/gateway_stored.h"
 #include "storage/base/thread.h"
 
-/* The directory comes first, because the clients of the others use its file. CoAP is next, because its port is what fails. The monitor comes last, because it reads the
- * metrics of all others. */
+/* The directory comes first, because the clients of the others use its file. CoAP is next, because
+ * its port is what fails. The monitor comes last, because it reads the metrics of all others. */
 static const struct gateway_source_ops *const kinds[] = {
     &gateway_directory_ops, &gateway_coap_ops,   &gateway_modbus_ops,
     &gateway_opcua_ops,     &gateway_stored_ops, &gateway_monitor_ops};

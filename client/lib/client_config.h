@@ -18,8 +18,8 @@
 MUST_CHECK enum err client_config_read(struct millrace *m, const char *prefix, bool with_history,
                                        struct config_listing *ret_listing);
 
-/** For a gateway: get the stored uplinks, their tokens and their centers. On success, the caller frees the listing
- * with config_wire_erase_listing(). */
+/** For a gateway: get the stored uplinks, their tokens and their centers. On success, the caller
+ * frees the listing with config_wire_erase_listing(). */
 MUST_CHECK enum err client_config_uplinks(struct millrace *m, struct config_listing *ret_listing);
 
 /** For a gateway: save the directory of an uplink's center. ERR_INVALID: the leader's release is

@@ -163,7 +163,8 @@ static bool may_write_beside(const char *path)
            (status.st_mode & S_IWUSR) != 0 && access(folder, W_OK) == 0;
 }
 
-/* The file has been cut into lines, so its text is now the first one, which names the invitation. */
+/* The file has been cut into lines, so its text is now the first one, which names the
+ * invitation. */
 static enum err take_known(struct login *login, const struct file *file)
 {
     const char *ca = login->values[LOGIN_TLS_CA], *nodes = file->values[LOGIN_NODE];

@@ -80,7 +80,8 @@ static const char *concatenate(struct yaml_config *yaml, struct slice start, con
     return text;
 }
 
-/* The packaged gateway may not write to /etc. The CLI reads its file too, without its environment. */
+/* The packaged gateway may not write to /etc. The CLI reads its file too, without its
+ * environment. */
 static const char *choose_learned(struct yaml_config *yaml, struct slice folder)
 {
     static const char name[] = "/gateway-site" KNOWN_SITE_SUFFIX;

@@ -33,7 +33,8 @@ static inline void rotating_site_fini(struct rotating_site *site)
         bytes_fini(&site->records[i]);
 }
 
-/** What a node sends that has CA number `ca`. In each version, the one member has another address. */
+/** What a node sends that has CA number `ca`. In each version, the one member has another
+ * address. */
 static inline struct site_directory rotating_site_directory(const struct rotating_site *site,
                                                             uint32_t ca, uint32_t version)
 {

@@ -37,7 +37,8 @@ int cli_end(const char *command, int code);
 /** Connect, or print why that failed. Returns an exit code. */
 int cli_open(const char *command, const struct millrace_options *options, struct millrace **ret);
 /** Save the site's present members and CA beside the client file, if `millrace join` has written
- * that. cli_open() does so too. A failure to save is a warning. False: it has failed, or the site cannot tell. */
+ * that. cli_open() does so too. A failure to save is a warning. False: it has failed, or the site
+ * cannot tell. */
 bool cli_learn(const char *command, struct millrace *m);
 /** Print the error of the last call on `m`. Returns the exit code for it. */
 int cli_failed(const char *command, const struct millrace *m, enum millrace_code code);

@@ -40,8 +40,8 @@ void ca_chain_offer(struct ssl_st *session, struct stack_st_X509 *older);
 /** The ID of a CA is a hash of its subject, which includes a part of its pin. It is never 0. */
 uint64_t ca_chain_id(const struct X509_name_st *subject);
 
-/** Check that untrusted PEM text has exactly one certificate, that of a managed site's CA, and write
- * it in canonical form, with a NUL. On failure `ret_pem` is undefined. ERR_INVALID. */
+/** Check that untrusted PEM text has exactly one certificate, that of a managed site's CA, and
+ * write it in canonical form, with a NUL. On failure `ret_pem` is undefined. ERR_INVALID. */
 MUST_CHECK enum err ca_chain_read_ca(struct slice pem, char *ret_pem, size_t size,
                                      uint64_t *ret_id);
 

@@ -17,8 +17,8 @@
 
 struct center_directory;
 
-/** Begin with the uplink's invitation, addresses and CA. The result is NULL if the center has a CA of its own.
- * ERR_NO_MEMORY. */
+/** Begin with the uplink's invitation, addresses and CA. The result is NULL if the center has a CA
+ * of its own. ERR_NO_MEMORY. */
 MUST_CHECK enum err center_directory_new(const char *invitation, const char *to, const char *ca,
                                          struct center_directory **ret_center);
 void center_directory_free(struct center_directory *center); /* NULL is allowed. */

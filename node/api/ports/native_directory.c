@@ -2,7 +2,7 @@
  * native_directory.c - tells clients of the site's present members and CA.
  *
  * The node responds from its own state, so this works without a quorum. An uplink may pay for each
- * byte, so it asks once for each connection, and gets a further response after each change.
+ * byte, so it sends one request for each connection, and gets a further response after each change.
  */
 #include "node/api/ports/native_internal.h"
 

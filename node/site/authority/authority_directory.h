@@ -1,8 +1,8 @@
 /*
- * authority_directory.h - the text with which a managed node tells clients of its site's members and
- * CA (client/common/net/site_directory.h).
+ * authority_directory.h - the text with which a managed node tells clients of its site's members
+ * and CA (client/common/net/site_directory.h).
  *
- * Decoding the CA is slow, and gateways ask every second, so each user keeps the text until the CA
+ * Decoding the CA is slow, and gateways poll every second, so each user keeps the text until the CA
  * or the site map changes.
  *
  * Thread   Any, with one structure for each. See also authority.h.

@@ -143,7 +143,7 @@ Test(known_site, a_new_invitation_or_a_replaced_ca_overrides_it)
 }
 
 /* The second process may be connected to the holder of a stolen CA, who can claim any successor. */
-Test(known_site, a_connection_of_a_replaced_ca_teaches_nothing)
+Test(known_site, a_connection_of_a_replaced_ca_changes_nothing)
 {
     cr_assert_eq(learn(first, 1, 2), ERR_OK);
     cr_assert_eq(learn(first, 2, 3), ERR_OK);
