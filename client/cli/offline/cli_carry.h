@@ -1,7 +1,7 @@
 /*
  * cli_carry.h - the entries that carry a site's later revocations into the state of its backup.
  *
- *    clients               each keeps the tokens, roles, databases and limits that both states allow
+ *    clients               the tokens, roles, databases and limits that both states allow
  *    the CA, secrets, uplinks, and the settings of the sections access and tls   the later ones
  *    webhooks              those that still exist
  *    invitations           none

@@ -1,5 +1,5 @@
 /*
- * cli_later.h - finds the newest state of a site that is at hand when one of its backups is restored.
+ * cli_later.h - finds the newest state of a site that is at hand for a restore.
  *
  * It may be a newer backup, or the data directory of a node, which may have been set aside or may
  * even be running. Two states are compared by their logs, never by a clock.
@@ -27,8 +27,8 @@ struct cli_later {
 /** Consider a directory that the operator has named. ERR_INVALID: it is of another site; the errors
  * of cli_part_open() and cli_state_load(). */
 MUST_CHECK enum err cli_later_take(struct cli_later *later, const char *dir);
-/** Consider the directories beside `path`, which need not exist, and those that a node has set aside
- * in them. One of this site that cannot be read is skipped, with a warning. */
+/** Consider the directories beside `path`, which need not exist, and those that a node has set
+ * aside in them. One of this site that cannot be read is skipped, with a warning. */
 void cli_later_search(struct cli_later *later, const char *path);
 
 #endif

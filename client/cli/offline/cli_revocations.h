@@ -3,8 +3,8 @@
  *
  *    the newest state at hand (cli_later.h) --> entries (cli_carry.h) --> the end of the new log
  *
- * The restored node applies these entries with the rest of its log. Replicas must have the same log,
- * so they are added only where the meta group has no other replica.
+ * The restored node applies these entries with the rest of its log. Replicas must have the same
+ * log, so they are added only where the meta group has no other replica.
  *
  * Thread   The main thread.
  */

@@ -25,7 +25,8 @@ struct cli_state {
 };
 
 /** Read a directory. If its node may be running, or its disk has failed, `may_be_cut` accepts as
- * much of the log as can be read. ERR_NOT_FOUND, ERR_CORRUPT, ERR_VERSION, ERR_IO, ERR_NO_MEMORY. */
+ * much of the log as can be read. ERR_NOT_FOUND, ERR_CORRUPT, ERR_VERSION, ERR_IO,
+ * ERR_NO_MEMORY. */
 MUST_CHECK enum err cli_state_load(const char *dir, bool may_be_cut, struct cli_state *ret_state);
 void cli_state_fini(struct cli_state *state);
 /** The Unix time at which a directory's log was last written; 0 if that is unknown. */

@@ -16,7 +16,7 @@
 struct cli_use {
     const char *option; /* NULL ends the table. */
     unsigned paths;     /* A bit for each of the command's paths that applies the option. */
-    /* For the other paths: returns CLI_OK if what the option asks for is already the case, and
+    /* For the other paths: returns CLI_OK if what the option requests is already the case, and
      * otherwise an exit code, after a message. NULL: the option is a usage error there. */
     int (*verify)(const void *ctx);
 };

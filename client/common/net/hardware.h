@@ -2,8 +2,8 @@
  * hardware.h - tells whether a node's disk is still in the machine on which it was set up.
  *
  * A copy of a disk has the original's keys, and also its /etc/machine-id. So a machine is known by
- * what is not on its disk: the serial number of its board, and the permanent addresses of its
- * network interfaces. Their hashes are kept in the file keys/hardware, one on each line.
+ * what is not on its disk: the serial number in its firmware, and the permanent addresses of
+ * its network interfaces. Their hashes are kept in the file keys/hardware, one on each line.
  *
  * One of them in common is enough, since interfaces are added and replaced. A container has none of
  * its own, so nothing is ever concluded about it.

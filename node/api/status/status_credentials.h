@@ -1,6 +1,6 @@
 /*
- * status_credentials.h - the problems that may have given access back: a restore, and a disk that is
- * in another machine.
+ * status_credentials.h - the problems that may have given access back: a restore, and a disk that
+ * is in another machine.
  *
  * Thread   Worker 0.
  */

@@ -1,8 +1,8 @@
 /*
  * authority_clone.c - keeps a copy of a node's disk from starting as a second site.
  *
- * A disk that is found in other hardware is a copy, or the spare machine of an unattended site. Only
- * the original can tell them apart, by responding. If it does not, the node serves, and lists a
+ * A disk in other hardware is a copy, or has moved to the spare machine of an unattended site. Only
+ * the original can tell these apart, by responding. If it does not, the node serves, and lists a
  * problem until an operator has run `millrace join`.
  */
 #include <inttypes.h>

@@ -3,10 +3,11 @@
  *
  *    raise the level --> one entry: the node's key and address, and the CA --> remove the file
  *
- * The site may be new, have rows, or come from a backup. A backup holds credentials that the original
- * site may still use, so the same entry ends them: invitations, and the tokens of uplinks and of the
- * nodes' gateways. The uplinks and clients themselves stay, because they have restrictions. It also
- * drops the records of revocations, since a restored site gives out the ids of retired nodes again.
+ * The site may be new, have rows, or come from a backup. A backup holds credentials that the
+ * original site may still use, so the same entry ends them: invitations, and the tokens of uplinks
+ * and of the nodes' gateways. The uplinks and clients themselves stay, because they have
+ * restrictions. It also drops the records of revocations, since a restored site gives out the ids
+ * of retired nodes again.
  */
 #include <inttypes.h>
 #include <stdlib.h>

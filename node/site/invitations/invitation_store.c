@@ -38,7 +38,7 @@ enum err invitation_store_now(const struct invitations *invitations, int64_t *re
     return ERR_OK;
 }
 
-/* Otherwise an admin who is about to be removed, or the thief of a token, could keep a way back in. */
+/* Otherwise an admin who is about to be removed, or a token's thief, could keep a way back in. */
 static bool inviter_is_admin(const struct invitations *invitations,
                              const struct invitation *invitation)
 {

@@ -265,8 +265,8 @@ class Trial:
         for machine in filter(Machine.is_up, self.machines.nodes):
             machine.kill()
         self.name, self.first, self.second, self.backups = self.new_path("site").name, self.new_machine(), None, []
-        result = millrace("restore", "--id", 1, "--cluster", self.name, "--nodes", 1, *["--ignore-revocations"] * ignores,
-                          *sorted(path.iterdir()), self.first.dir)
+        result = millrace("restore", "--id", 1, "--cluster", self.name, "--nodes", 1, *sorted(path.iterdir()),
+                          self.first.dir, *["--ignore-revocations"] * ignores)
         must(result)
         admins = re.search(r"its admins are: (.*)", result.stderr)
         assert set(admins[1].split(", ") if admins else []) == {
