@@ -134,7 +134,7 @@ struct millrace_value {
 MILLRACE_API enum millrace_code millrace_open(const struct millrace_options *options,
                                               struct millrace **ret);
 /** How site and program know each other: PEM files, read again when they change. NULL: as the
- * environment or a file says (docs/operate/tls.md); "": none. With tls_ca, who vouches for the
+ * environment or a file says (docs/operate/own-ca.md); "": none. With tls_ca, who vouches for the
  * nodes, TLS is spoken and nothing else. */
 struct millrace_login {
     size_t size; /* sizeof(struct millrace_login): later versions have more members. */

@@ -1,4 +1,4 @@
-"""One site gets every kind of problem, and every reader must show each: docs/operate/problems.md."""
+"""One site gets every kind of problem, and every reader must show each: docs/operate/monitoring.md."""
 import json
 import re
 import signal
@@ -122,4 +122,5 @@ def test_every_reader_shows_every_kind(make_cluster, browser, tmp_path):
 
     source = (ROOT / "client/common/monitoring/problem.c").read_text()
     assert site.kinds == set(re.findall(r'\[PROBLEM_\w+\] = "(\w+)"', source))
-    assert all(f"| `{kind}` |" in (ROOT / "docs/operate/problems.md").read_text() for kind in site.kinds)
+    pages = "".join((ROOT / "docs" / page).read_text() for page in ("operate/monitoring.md", "reference/status.md"))
+    assert all(f"| `{kind}` |" in pages for kind in site.kinds)

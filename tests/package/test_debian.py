@@ -111,8 +111,8 @@ def test_python_package_writes_and_queries_and_leaves_nothing_behind(tree: pathl
 
 def test_manual_leads_to_a_secured_site_of_three(tree: pathlib.Path) -> None:
     """The blocks of docs/operate/own-ca.md. The nodes share a tree, so their folders are numbered."""
-    ca, request, sign, place, settings, ready, admin, use = re.findall(
-        r"^```(?:sh|yaml)\n(.*?)^```",
+    ca, request, sign, place, _, settings, ready, admin, use, *_ = re.findall(
+        r"^```(?:sh|sh run|yaml)\n(.*?)^```",
         (ROOT / "docs/operate/own-ca.md").read_text().replace("10.0.0.", "127.0.0."),
         re.MULTILINE | re.DOTALL)
     settings = settings.replace("id: 1, data_dir: /var/lib/millrace", "id: $N, data_dir: /var/lib/millrace/$N")

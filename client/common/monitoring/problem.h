@@ -1,5 +1,5 @@
 /*
- * problem.h - the site's list of problems, as JSON. docs/operate/problems.md has its members.
+ * problem.h - the site's list of problems, as JSON. docs/operate/monitoring.md has its members.
  *
  *    a node's status ---- problem_status.h ----.
  *                                               +--> findings --> config_ledger.h --> the list

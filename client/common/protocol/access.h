@@ -51,7 +51,7 @@ enum {
     ACCESS_TAG_TEXT_MAX = 2 * ACCESS_TAG_MAX + 1,
 };
 
-/* Bits: a client may have several roles. docs/operate/authentication.md has their permissions. */
+/* Bits: a client may have several roles. docs/operate/security.md has their permissions. */
 enum access_role { ACCESS_READER = 1, ACCESS_WRITER = 2, ACCESS_ADMIN = 4, ACCESS_ROLES = 7 };
 /* Bits only for access_judge() and access_allows(). */
 enum { ACCESS_BOUND = 8, ACCESS_ANY = ACCESS_ROLES | ACCESS_BOUND };

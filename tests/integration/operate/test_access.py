@@ -1,4 +1,4 @@
-"""Authorization: the permission table in docs/operate/authentication.md, databases, tokens, rate limits."""
+"""Authorization: the permission table in docs/operate/security.md, databases, tokens, rate limits."""
 import base64
 import contextlib
 import http.client
@@ -19,7 +19,7 @@ from harness.messages import STORED, Device
 from harness.target import Target
 from harness.tls import Pki, ask, configure, connect, settings, uri
 
-PAGE = ROOT / "docs/operate/authentication.md"
+PAGE = ROOT / "docs/operate/security.md"
 ROLES = ["reader", "writer", "admin"]
 RATES = ["rows-per-second", "bytes-per-second", "series-per-minute"]
 INVALID, BUSY, DENIED = 5, 8, 19  # Codes.

@@ -1,4 +1,4 @@
-"""Managed sites (docs/operate/managed-tls.md): founding, certificates, peers' keys, revocation and restore."""
+"""Managed sites (docs/operate/security.md): founding, certificates, peers' keys, revocation and restore."""
 import json
 import os
 import pathlib
@@ -48,7 +48,7 @@ def curl(node, ca, *arguments):
 
 def example(site, node, words, **variables):
     """Run the example on the manual's page that has these words, on this node. Returns its output."""
-    page = (ROOT / "docs/operate/managed-tls.md").read_text()
+    page = (ROOT / "docs/operate/security.md").read_text()
     code, = (code for code in re.findall(r"^```sh\n(.*?)^```$", page, re.DOTALL | re.MULTILINE) if words in code)
     code = code.replace("sudo ", "").replace("10.0.0.1:7401", f"127.0.0.1:{node.http}")
     result = run("bash", "-euc", f"cd '{site.dir}'\n{code}", environment={
@@ -132,7 +132,7 @@ def test_a_node_with_rows_becomes_managed_and_never_opens_or_founds_otherwise(tm
         assert status["tls"]["managed"] and status["tls"]["mode"] == "demand" and status["tls"]["problems"] == []
         wait_until(lambda: not list(node.dir.glob("keys/founder*")), "the founder's file stays")
         token = site.new_token("me")
-        assert curl(node, site.ca) == "401" and '"default"' in example(site, node, "ca show", TOKEN=token)
+        assert (curl(node, site.ca), curl(node, site.ca, "-H", f"Authorization: Bearer {token}")) == ("401", "200")
         assert "cluster invite" in node.run("cluster", "add", 2, "127.0.0.2").stderr
         assert node.stop() == 0
 

@@ -1,4 +1,4 @@
-"""Losses and acknowledgments through restarts and failovers: docs/operate/problems.md."""
+"""Losses and acknowledgments through restarts and failovers: docs/operate/monitoring.md."""
 import signal
 
 import pytest

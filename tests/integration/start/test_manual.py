@@ -3,7 +3,8 @@
 All blocks "```sh run" of a page are run in order by one shell, which starts in an empty folder. A
 block "```text" right after one is what it prints; ... in it stands for any text. The page has a
 network of its own, with all ports free and the addresses 10.0.0.1 to 10.0.0.3, so that nothing has
-to be replaced in it. Unless it starts a site itself, one of three nodes is up.
+to be replaced in it. Unless it starts a site itself, one of three nodes is up. If its examples
+use `sudo`, that is instead a managed site of one node, on which `sudo millrace` is an admin.
 """
 import gzip
 import os
@@ -21,6 +22,15 @@ EXAMPLE = re.compile(r"^```sh run\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?", re.D
 PAGES = [page for page in [ROOT / "README.md", *sorted(ROOT.glob("docs/*/*.md"))]
          if EXAMPLE.search(page.read_text())]
 SITE = "millrace local up --dir site --mqtt-port 1883"
+MANAGED_SITE = """
+mkdir etc
+echo "{node: {data_dir: $PWD/data}}" >etc/millraced.yaml
+millrace init --name plant-7 --host 10.0.0.1 --config etc/millraced.yaml --no-start
+millraced --config etc/millraced.yaml 2>node.log &
+until test -S data/admin.sock; do sleep 0.1; done
+millrace init --config etc/millraced.yaml --no-start
+sudo() { MILLRACE_CONFIG=$PWD/etc/client.conf "$@"; }
+"""
 
 # With the page's last process its network and all that it has started go away.
 ALONE = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc",
@@ -55,8 +65,8 @@ def test_manual_examples_do_what_the_page_says(page, tmp_path):
     examples = EXAMPLE.findall(page.read_text())
     script = "".join(f"{code}\necho '--- next'\n" for code, _ in examples)
     script = script.replace("/usr/share/millrace/embedded", str(ROOT / "client/embedded"))
-    starts_a_site = "millrace local up" in script
-    said = run_alone(f"{'' if starts_a_site else SITE}\necho '--- next'\n{script}"
+    site = "" if "millrace local up" in script else MANAGED_SITE if "sudo millrace" in script else SITE
+    said = run_alone(f"{site}\necho '--- next'\n{script}"
                      "! test -e site || millrace local down --dir site >&2\n", tmp_path)
     for (code, promised), printed in zip(examples, said.split("--- next\n")[1:], strict=False):
         assert not promised or matches(printed, promised), f"{code}\nprinted\n{printed}"

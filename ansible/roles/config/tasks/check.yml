@@ -35,7 +35,7 @@
       {{ inventory_hostname }} keeps its data on {{ millrace_machine.flash }}, which frequent small writes wear out.
       {{ 'Set' if millrace_config_supports_budget else 'Upgrade to 0.6.0 or later, and set' }}
       millrace_log_writes_per_day to auto or to a size such as 5GB, or set it to 0 to do without a write budget. See
-      docs/operate/flash.md.
+      docs/operate/sizing.md.
   when:
     - millrace_machine.flash != '' and not millrace_is_managed
     - millrace_log_writes_per_day not in [0, '0']
