@@ -51,16 +51,16 @@ struct native_audited *native_audit_take(struct native_conn *conn)
     return request;
 }
 
-void native_audit_end(struct native_audited *request, const struct answer *answer)
+void native_audit_end(struct native_audited *request, const struct answer *result)
 {
     if (request != NULL)
-        finish(request, answer->code, answer->code == ERR_OK ? "" : answer->text);
+        finish(request, result->code, result->code == ERR_OK ? "" : result->text);
 }
 
-void native_audit_refused(struct native_conn *conn, uint64_t number, const struct answer *answer)
+void native_audit_refused(struct native_conn *conn, uint64_t number, const struct answer *result)
 {
     if (conn->audited != NULL && conn->audited->header.request == number)
-        finish(native_audit_take(conn), answer->code, answer->text);
+        finish(native_audit_take(conn), result->code, result->text);
 }
 
 static void ready(void *ctx, struct audit_record *record, enum err err)
@@ -193,19 +193,19 @@ static void hide_trail(struct bytes *databases)
 bool native_audit_order_done(struct native_conn *conn, uint64_t number,
                              struct native_audited *request, struct order_request *order)
 {
-    const struct answer *answer = &order->route.answer;
+    const struct answer *result = &order->route.answer;
 
-    if (request != NULL && answer->code == ERR_OK)
+    if (request != NULL && result->code == ERR_OK)
         finish(request, audit_request_result(request->name, bytes_text(&order->answer)), "");
     else
-        native_audit_end(request, answer);
-    if (order->frame == FRAME_DATABASE && answer->code == ERR_OK)
+        native_audit_end(request, result);
+    if (order->frame == FRAME_DATABASE && result->code == ERR_OK)
         hide_trail(&order->answer);
     if (order->frame != FRAME_JOIN || !audit_is_on(conn->server->worker))
         return true;
-    if (answer->code == ERR_DENIED)
+    if (result->code == ERR_DENIED)
         native_audit_deny(conn, FRAME_JOIN, NULL);
-    if (answer->code == ERR_OK)
+    if (result->code == ERR_OK)
         record_join(conn, number, &order->answer);
-    return answer->code != ERR_OK;
+    return result->code != ERR_OK;
 }

@@ -21,12 +21,12 @@ typedef void (*native_audit_handler)(struct native_conn *conn, const struct fram
 void native_audit_serve(struct native_conn *conn, const struct frame_header *header,
                         struct buf *payload, native_audit_handler handler);
 /** An error is being sent. If that is for the request whose handler runs, it is its outcome. */
-void native_audit_refused(struct native_conn *conn, uint64_t number, const struct answer *answer);
+void native_audit_refused(struct native_conn *conn, uint64_t number, const struct answer *result);
 
 /** Take the entry of the request whose handler runs, for one of the next two. May be NULL. */
 struct native_audited *native_audit_take(struct native_conn *conn);
 /** Record the outcome of a request, which may be NULL. */
-void native_audit_end(struct native_audited *request, const struct answer *answer);
+void native_audit_end(struct native_audited *request, const struct answer *result);
 /** Record the outcome of a forwarded request, and remove the trail from a list of databases. The
  * connection may be gone. False: this sends the response later. Anybody can send a JOIN, so one
  * gets its entry only when it has succeeded, and its response waits for that. */

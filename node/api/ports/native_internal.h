@@ -193,7 +193,7 @@ bool native_access_wants(void *frames, const struct frame_header *header);
  * the producer in the fence of a delete the client's own. */
 bool native_access_allows(struct native_conn *conn, const struct frame_header *header,
                           struct buf *payload);
-/** Whether frames of this type may be actions for the audit trail, as all are that need an admin. */
+/** Whether frames of this type may be actions for the audit trail. All that need an admin are. */
 bool native_access_may_act(uint16_t type);
 /** As `is_privileged` in struct service_call. */
 bool native_access_is_privileged(const struct native_conn *conn);

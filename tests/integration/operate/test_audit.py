@@ -161,7 +161,7 @@ def test_no_admin_can_change_it(site, name):
         assert done.returncode == 1, (command, done)
     for path, body, more in (
             ("/write", row.encode(), {}),
-            ("/api/v1/write", prometheus_wire.write_message([(prometheus_wire.labels("up"), [(1, prometheus_wire.bits(1))])]),
+            ("/api/v1/write", prometheus_wire.write_message([(prometheus_wire.labels("up"), [(1, 0)])]),
              {"Content-Type": "application/x-protobuf", "Content-Encoding": "snappy"}),
             ("/v1/metrics", json.dumps(otlp_wire.request([otlp_wire.metric(
                 "up", "gauge", [otlp_wire.point(1, asDouble=1)])])).encode(), {"Content-Type": "application/json"})):
