@@ -69,11 +69,12 @@ struct gateway_uplink {
     struct trouble site_trouble, target_trouble;
     struct uplink_report report;
     uint64_t tick_ns, policy_ns, report_ns;
-    uint64_t failing_ns;            /* Since when the target has failed under this lease, or 0. */
-    uint64_t claimed_page;          /* The last page before this claim. */
-    bool has_succeeded;             /* The target has worked under this lease. */
-    bool reopen;                    /* The site must be opened again. */
-    bool offered;                   /* The lease was released because either end fails. */
+    uint64_t failing_ns;   /* Since when the target has failed under this lease, or 0. */
+    uint64_t claimed_page; /* The last page before this claim. */
+    bool was_brief;        /* The last claim ended before its site's status was polled twice. */
+    bool has_succeeded;    /* The target has worked under this lease. */
+    bool reopen;           /* The site must be opened again. */
+    bool offered;          /* The lease was released because either end fails. */
     uint64_t rows, deletes, errors; /* `rows` and `deletes` count only earlier senders. */
     char verified[MARK_TEXT_MAX + 1], renamed[MARK_TEXT_MAX + 1];
 };
@@ -375,6 +376,15 @@ static void report_to_center(struct gateway_uplink *uplink, bool can_read_site)
     free(text);
 }
 
+/* Each claim is a contact, so the center would see no fault in an uplink that fails right after
+ * it. After a brief claim, the next one therefore begins with a report. */
+static void begin_reports(struct gateway_uplink *uplink)
+{
+    uplink_report_reset(&uplink->report);
+    uplink->report_ns = clk_now_ns() + (uplink->was_brief ? 0 : MS(FIRST_REPORT_MS));
+    report_to_center(uplink, true);
+}
+
 static void tick(struct gateway_uplink *uplink)
 {
     struct uplink_status status;
@@ -394,10 +404,11 @@ static enum err send_while_claimed(struct gateway_uplink *uplink)
     const struct target_state *target = &uplink->target->state;
     uint64_t wake_ns, end_ns;
     enum err err = uplink_sender_claim(uplink->sender);
+    bool has_claimed = err == ERR_OK;
 
     uplink->claimed_page = target->settled;
-    uplink->report_ns = clk_now_ns() + MS(FIRST_REPORT_MS);
-    uplink_report_reset(&uplink->report);
+    if (has_claimed)
+        begin_reports(uplink);
     while (err == ERR_OK && may_send(uplink)) {
         err = uplink_sender_step(uplink->sender, &wake_ns);
         if (err == ERR_OK && wake_ns != 0)
@@ -406,6 +417,8 @@ static enum err send_while_claimed(struct gateway_uplink *uplink)
         if (err == ERR_OK && clk_now_ns() >= uplink->tick_ns)
             tick(uplink);
     }
+    uplink->was_brief =
+        clk_now_ns() - uplink->target->claimed_ns < MS(UPLINK_REPORT_POLL_MS) && has_claimed;
     end_ns = clk_now_ns() + MS(DRAIN_MS);
     while (err == ERR_OK && target->settled < target->written && clk_now_ns() < end_ns)
         err = target_wait(uplink->target, end_ns);

@@ -26,8 +26,7 @@ def test_the_fleet_is_listed_with_the_worst_sites_first(browser, make_cluster):
                                        ReportingSite(node, agent=b"libmillrace 0.10.0 level 9"))
             site.claim(name)
             assert not payload or site.send(payload) is None
-        wait_site(center, MARKUP, lambda each: each["problems"])
-        wait_site(center, "quarry", lambda each: each["version"])
+            wait_site(center, name, lambda each: each["version"] and (not payload or each["problems"] is not None))
         wait_site(center, "ship-7", lambda each: each["state"] == "silent")
         browser.click("#show-fleet")
         browser.see("#sites", "it is full in 4.2 days")

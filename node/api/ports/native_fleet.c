@@ -26,6 +26,99 @@ struct native_source {
     enum { UNSENT, IN_FLIGHT, DELIVERED } summary_state;
 };
 
+/* ---- The meta leader ----------------------------------------------------------------------- */
+
+struct contacts_request {
+    struct order_request request; /* First, so that router_free_order() frees all of it. */
+    struct native_fleet *fleet;   /* NULL: the request is not that of a round. */
+};
+
+static void end_round(struct native_fleet *fleet, bool has_arrived, const struct bytes *response)
+{
+    struct reader reader = reader_on(response->data, response->size);
+    uint64_t epoch = has_arrived ? reader_u64(&reader) : fleet->epoch;
+
+    for (struct native_source *source = fleet->sources; source != NULL; source = source->next) {
+        if (source->summary_state == IN_FLIGHT)
+            source->summary_state = has_arrived ? DELIVERED : UNSENT;
+        else if (epoch != fleet->epoch)
+            source->summary_state = UNSENT;
+    }
+    fleet->epoch = epoch;
+    fleet->is_in_flight = false;
+}
+
+static void contacts_done(struct route *route)
+{
+    struct contacts_request *contacts = (struct contacts_request *)route;
+
+    if (contacts->fleet != NULL)
+        end_round(contacts->fleet, route->answer.code == ERR_OK, &contacts->request.answer);
+    router_free_order(&contacts->request);
+}
+
+static bool may_send(const struct worker *worker)
+{
+    return worker->phase == WORKER_RUNNING && node_level(worker->node) >= LEVEL_FLEET;
+}
+
+/* This frees the payload. */
+static void send_contacts(struct worker *worker, struct native_fleet *fleet, struct bytes *payload)
+{
+    struct contacts_request *contacts = payload->failed ? NULL : calloc(1, sizeof *contacts);
+
+    if (contacts != NULL) {
+        contacts->fleet = fleet;
+        contacts->request.route =
+            (struct route){.kind = ROUTE_ORDER, .origin = worker, .done = contacts_done};
+        contacts->request.frame = FRAME_CONTACTS;
+        service_call_put(&(struct service_call){.payload = bytes_text(payload)},
+                         &contacts->request.message);
+        router_order(worker, &contacts->request);
+    } else if (fleet != NULL) {
+        end_round(fleet, false, payload);
+    }
+    bytes_fini(payload);
+}
+
+static void put_contact(struct native_source *source, uint64_t quiet_ms, struct bytes *out)
+{
+    struct fleet_contact contact = {
+        .id = source->id,
+        .nonce = source->nonce,
+        .quiet_s = (uint32_t)(quiet_ms / 1000),
+        .release = slice_from_text(source->conn->release),
+        .reporting = source->has_report                  ? FLEET_REPORTED
+                     : source->conn->level < LEVEL_FLEET ? FLEET_TOO_OLD
+                                                         : FLEET_NOT_YET,
+        .report = {.lag_s = source->lag_s, .backlog_rows = source->backlog_rows}};
+
+    if (source->summary_state == UNSENT && out->size < SUMMARIES_BYTES) {
+        contact.report.summary = bytes_text(&source->summary);
+        source->summary_state = IN_FLIGHT;
+    }
+    fleet_wire_put_contact(&contact, out);
+}
+
+void native_fleet_tick(struct native_server *server, uint64_t now_ms)
+{
+    struct native_fleet *fleet = &server->fleet;
+    struct bytes payload = {0};
+
+    if (fleet->sources == NULL || fleet->is_in_flight || now_ms < fleet->round_ms ||
+        !may_send(server->worker))
+        return;
+    for (struct native_source *source = fleet->sources; source != NULL; source = source->next) {
+        uint64_t quiet_ms = now_ms > source->heard_ms ? now_ms - source->heard_ms : 0;
+
+        if (quiet_ms < ALIVE_MS)
+            put_contact(source, quiet_ms, &payload);
+    }
+    fleet->round_ms = now_ms + ROUND_MS;
+    fleet->is_in_flight = true;
+    send_contacts(server->worker, fleet, &payload);
+}
+
 /* ---- Connections --------------------------------------------------------------------------- */
 
 void native_fleet_greet(struct native_conn *conn, struct slice agent)
@@ -44,9 +137,15 @@ void native_fleet_greet(struct native_conn *conn, struct slice agent)
 void native_fleet_leave(struct native_conn *conn)
 {
     struct native_source *source = conn->source;
+    struct bytes payload = {0};
 
     if (source == NULL)
         return;
+    /* The report of an uplink that fails at once would never see a round. */
+    if (source->has_report && source->summary_state == UNSENT && may_send(conn->server->worker)) {
+        put_contact(source, worker_now_ms() - source->heard_ms, &payload);
+        send_contacts(conn->server->worker, NULL, &payload);
+    }
     *source->at = source->next;
     if (source->next != NULL)
         source->next->at = source->at;
@@ -119,80 +218,4 @@ void native_fleet_report(struct native_conn *conn, uint64_t number, struct slice
     bytes_fini(&source->summary);
     bytes_put(&source->summary, report.summary.data, report.summary.size);
     source->summary_state = UNSENT;
-}
-
-/* ---- The meta leader ----------------------------------------------------------------------- */
-
-struct contacts_request {
-    struct order_request request; /* First, so that router_free_order() frees all of it. */
-    struct native_fleet *fleet;
-};
-
-static void contacts_done(struct route *route)
-{
-    struct contacts_request *contacts = (struct contacts_request *)route;
-    struct native_fleet *fleet = contacts->fleet;
-    struct reader reader = reader_on(contacts->request.answer.data, contacts->request.answer.size);
-    bool has_arrived = route->answer.code == ERR_OK;
-    uint64_t epoch = has_arrived ? reader_u64(&reader) : fleet->epoch;
-
-    for (struct native_source *source = fleet->sources; source != NULL; source = source->next) {
-        if (source->summary_state == IN_FLIGHT)
-            source->summary_state = has_arrived ? DELIVERED : UNSENT;
-        else if (epoch != fleet->epoch)
-            source->summary_state = UNSENT;
-    }
-    fleet->epoch = epoch;
-    fleet->is_in_flight = false;
-    router_free_order(&contacts->request);
-}
-
-static void put_contact(struct native_source *source, uint64_t quiet_ms, struct bytes *out)
-{
-    struct fleet_contact contact = {
-        .id = source->id,
-        .nonce = source->nonce,
-        .quiet_s = (uint32_t)(quiet_ms / 1000),
-        .release = slice_from_text(source->conn->release),
-        .reporting = source->has_report                  ? FLEET_REPORTED
-                     : source->conn->level < LEVEL_FLEET ? FLEET_TOO_OLD
-                                                         : FLEET_NOT_YET,
-        .report = {.lag_s = source->lag_s, .backlog_rows = source->backlog_rows}};
-
-    if (source->summary_state == UNSENT && out->size < SUMMARIES_BYTES) {
-        contact.report.summary = bytes_text(&source->summary);
-        source->summary_state = IN_FLIGHT;
-    }
-    fleet_wire_put_contact(&contact, out);
-}
-
-void native_fleet_tick(struct native_server *server, uint64_t now_ms)
-{
-    struct native_fleet *fleet = &server->fleet;
-    struct contacts_request *contacts;
-    struct bytes payload = {0};
-
-    if (fleet->sources == NULL || fleet->is_in_flight || now_ms < fleet->round_ms ||
-        server->worker->phase != WORKER_RUNNING || node_level(server->worker->node) < LEVEL_FLEET)
-        return;
-    fleet->round_ms = now_ms + ROUND_MS;
-    contacts = calloc(1, sizeof *contacts);
-    if (contacts == NULL)
-        return; /* The next round tries again. */
-    for (struct native_source *source = fleet->sources; source != NULL; source = source->next) {
-        uint64_t quiet_ms = now_ms > source->heard_ms ? now_ms - source->heard_ms : 0;
-
-        if (quiet_ms < ALIVE_MS)
-            put_contact(source, quiet_ms, &payload);
-    }
-    contacts->fleet = fleet;
-    contacts->request.route =
-        (struct route){.kind = ROUTE_ORDER, .origin = server->worker, .done = contacts_done};
-    contacts->request.frame = FRAME_CONTACTS;
-    service_call_put(&(struct service_call){.payload = bytes_text(&payload)},
-                     &contacts->request.message);
-    contacts->request.message.failed |= payload.failed;
-    bytes_fini(&payload);
-    fleet->is_in_flight = true;
-    router_order(server->worker, &contacts->request);
 }

@@ -6,7 +6,8 @@
  * only for itself. Any frame proves that it is alive, and an idle uplink of any release pings. So
  * contact costs the link nothing, and the uplink never waits for the meta leader.
  *
- * LIMITS   Each worker sends one request every two seconds, with at most 1 MiB of summaries.
+ * LIMITS   Each worker sends one request every two seconds, with at most 1 MiB of summaries. A
+ *          connection that ends before its summary was sent adds one.
  * Memory   Such a connection keeps its last summary, since a new leader needs it again.
  * Thread   The worker's.
  */

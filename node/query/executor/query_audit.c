@@ -100,7 +100,8 @@ enum err query_audit_command(struct query_audit *audit, const struct job_command
                                              : FRAME_DELETE;
     struct audit_origin origin;
 
-    if (audit->peer.port == NULL || audit->has_begun || frame == FRAME_RULES)
+    if (audit->peer.port == NULL || audit->has_begun || frame == FRAME_RULES ||
+        frame == FRAME_FLEET)
         return ERR_OK;
     if (audit->action == NULL) {
         audit->action = malloc(sizeof *audit->action);

@@ -61,6 +61,15 @@ def test_a_site_reports_its_problems_and_is_missed_across_failovers(make_cluster
     assert json.loads(center.admin("fleet", "--json")) == {"sites": []}
 
 
+def test_an_uplink_that_fails_right_after_each_claim_says_so(make_cluster):
+    center = Center(make_cluster(nodes=1, shards=1, workers=1))
+    site = Site(make_cluster(nodes=1, shards=1, workers=1), center)
+    site.write("pump v=1 1")
+    center.admin("db", "drop", "fleet", "--yes")
+    with site.gateway():
+        wait_site(center, "ship-7", lambda each: any("dropped" in one["cause"] for one in each["problems"] or []))
+
+
 def test_a_site_speaks_only_for_itself_and_its_text_stays_text(make_cluster):
     cluster = make_cluster(nodes=1, shards=1, settings="access: {required: true}\n")
     node = cluster.nodes[0]
@@ -97,6 +106,9 @@ def test_a_site_speaks_only_for_itself_and_its_text_stays_text(make_cluster):
     assert len(json.loads(get("/page/fleet", admin)[1])["sites"]) == 2
     assert get("/page/fleet?after=x", admin)[0] == 400
     center.admin("config", "set", "fleet.patience=1s")
+    trail = wait_until(lambda: "fleet.patience" in "".join(rows := center.export(database="_audit")) and rows,
+                       "the change is not audited")
+    assert not [row for row in trail if "request 202" in row and "denied" not in row], "a view is audited"
     wait_until(lambda: len(silent(node)) == 2, lambda: listed(node))
     for path in "/page/status", "/metrics":
         assert "site_silent" in get(path, reader)[1] and "ship-" not in get(path, reader)[1]

@@ -26,11 +26,11 @@ async function readFleet(signal) {
 
 function siteProblems(site) {
   if (site.state == 'refused') return detail('This site refuses the uplink. millrace uplink status says why.');
-  if (!site.problems) return make('span', {}, 'not reported');
+  if (!site.problems) return 'not reported';
   if (!site.problems.length) return 'none';
   const line = ({kind, subject, cause, remedy, severity, acknowledged}) => make('p', {},
     make('b', {class: acknowledged ? 'plain' : severity == 'warning' ? 'warn' : 'bad'},
-      subject || kind.replaceAll('_', ' ')), ' ', cause || 'See the status at the site.',
+      subject || kind.replaceAll('_', ' ')), ': ', cause || 'see the status at the site',
     make('span', {}, ` (${acknowledged ? 'acknowledged' : severity})${remedy && ` Remedy: ${remedy}.`}`));
   return make('div', {class: 'detail'}, ...site.problems.map(line),
     ...site.problems_omitted ? [make('p', {}, `and ${site.problems_omitted} more`)] : []);

@@ -251,7 +251,7 @@ Test(meta, a_file_of_another_version_is_named)
     cr_assert_eq(twin_save(node.disk, directory, "meta.mrc", bytes.data, bytes.size), ERR_OK);
     bytes_fini(&bytes);
     cr_assert_eq(meta_open(&replica, false, &meta), ERR_VERSION);
-    cr_assert_not_null(strstr(err_detail(), "/meta.mrc: unsupported format version 10"), "%s",
+    cr_assert_not_null(strstr(err_detail(), "/meta.mrc: unsupported format version 11"), "%s",
                        err_detail());
     remove_files();
 }
