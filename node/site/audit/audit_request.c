@@ -248,7 +248,7 @@ static bool of_invite(struct request request, struct audit_action *action)
     if (invite.op == INVITATION_OWN_GATEWAY)
         AUDIT_FORMAT(action->object, "gateway-%" PRIu64, invite.node);
     if (invite.op != INVITATION_CREATE)
-        return invite.op != INVITATION_LIST;
+        return invite.op != INVITATION_LIST && invite.op != INVITATION_CHECK_GATEWAY;
     AUDIT_FORMAT(action->object, "%s", invitation_id(invitation->secret_hash).text);
     DETAIL(action, "%s, uses %" PRIu32, invitation_kind_name(invitation->kind),
            invitation->uses_max);
@@ -292,7 +292,7 @@ static bool of_ca(struct request request, struct audit_action *action)
     NAME_OP(action, names, ca.op);
     if (ca.op == CA_REVOKE)
         AUDIT_FORMAT(action->object, "node %" PRIu64, ca.node);
-    return ca.op != CA_SHOW;
+    return ca.op != CA_SHOW && ca.op != CA_SHOW_BROWSER;
 }
 
 static bool of_change(struct request request, struct audit_action *action)
