@@ -30,7 +30,10 @@ int cli_setup_open(struct cli_setup *setup, const char *command,
 int cli_setup_check(const struct cli_setup *setup, bool sets_aside)
 {
     const struct cli_machine *machine = &setup->machine;
-    int code = setup->directory.is_running ? CLI_OK : cli_machine_check_ports(machine);
+    /* An earlier run has checked a founder's ports, and its node may have opened them just now. */
+    bool may_listen = setup->directory.is_running ||
+                      (setup->directory.keys == KEYRING_FOUNDER && machine->has_member_file);
+    int code = may_listen ? CLI_OK : cli_machine_check_ports(machine);
 
     if (setup->directory.is_running && sets_aside && machine->options.no_start)
         return CLI_MACHINE_FAIL(machine, "a node is running in %s; stop it first",

@@ -164,6 +164,7 @@ def test_init_is_repeated_while_the_restored_node_of_a_larger_site_starts(machin
     command = ("init", "--name", "q", "--site-key", a.dir / "keys/site.key")
     must(restored.set_up(*command))
     restored.start()
+    wait_until(lambda: "stores opened" in restored.log.read_text(), restored.tail)
     wait_until(lambda: "is serving" in must(restored.set_up(*command)), restored.tail)
 
 
