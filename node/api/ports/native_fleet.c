@@ -121,7 +121,7 @@ void native_fleet_tick(struct native_server *server, uint64_t now_ms)
 
 /* ---- Connections --------------------------------------------------------------------------- */
 
-void native_fleet_greet(struct native_conn *conn, struct slice agent)
+void native_fleet_handshake(struct native_conn *conn, struct slice agent)
 {
     static const char library[] = "libmillrace ";
     size_t size = 0;

@@ -28,7 +28,7 @@ struct native_fleet {
 };
 
 /** Keep the release that a client's agent string names. */
-void native_fleet_greet(struct native_conn *conn, struct slice agent);
+void native_fleet_handshake(struct native_conn *conn, struct slice agent);
 /** The meta leader has responded to this FRAME_REGISTRY of an open connection. */
 void native_fleet_registered(struct native_conn *conn, struct slice request, struct slice response);
 /** A frame has arrived on a connection. */

@@ -251,7 +251,7 @@ static void hello(struct native_conn *conn, const struct frame_header *header,
     conn->greeted = true;
     conn->is_outbox = slice_starts_with(message.agent, "outbox ");
     native_topology_greet(conn, message.agent);
-    native_fleet_greet(conn, message.agent);
+    native_fleet_handshake(conn, message.agent);
     message_put_hello_ok(&answer, &bytes);
     frame_conn_send_bytes(&conn->frames, FRAME_HELLO_OK, header->request, &bytes);
 }
