@@ -9,6 +9,7 @@
 #include "client/common/protocol/lease_wire.h"
 #include "client/lib/call.h"
 #include "client/lib/client.h"
+#include "client/lib/known_site.h"
 #include "storage/base/log_line.h"
 
 static const struct local_site site;
@@ -60,12 +61,21 @@ static void take_turn(void)
     boot_ns += NS_PER_S;
 }
 
-enum millrace_code millrace_open_as(const struct millrace_options *options,
-                                    const struct millrace_login *login, struct millrace **ret)
+enum err known_site_load(const char *path, const char *invitation, const char *addresses,
+                         const char *ca_path, struct known_site **ret_known)
+{
+    (void)path, (void)invitation, (void)addresses, (void)ca_path;
+    *ret_known = NULL;
+    return ERR_OK;
+}
+
+enum millrace_code client_open_known(const struct millrace_options *options,
+                                     const struct millrace_login *login, struct known_site *known,
+                                     const char *fallback, struct millrace **ret)
 {
     static struct io io = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
-    (void)options, (void)login;
+    (void)options, (void)login, (void)known, (void)fallback;
     take_turn();
     if (refuses_open)
         return (enum millrace_code)err_set(ERR_UNAVAILABLE, "no node responds");

@@ -7,6 +7,7 @@
 
 #include "client/lib/batch_sender.h"
 #include "client/lib/client.h"
+#include "client/lib/known_site.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
 
@@ -64,12 +65,21 @@ uint64_t clk_now_ns(void)
     return 0;
 }
 
-enum millrace_code millrace_open_as(const struct millrace_options *options,
-                                    const struct millrace_login *login, struct millrace **ret)
+enum err known_site_load(const char *path, const char *invitation, const char *addresses,
+                         const char *ca_path, struct known_site **ret_known)
+{
+    (void)path, (void)invitation, (void)addresses, (void)ca_path;
+    *ret_known = NULL;
+    return ERR_OK;
+}
+
+enum millrace_code client_open_known(const struct millrace_options *options,
+                                     const struct millrace_login *login, struct known_site *known,
+                                     const char *fallback, struct millrace **ret)
 {
     struct played *played;
 
-    (void)login;
+    (void)login, (void)known, (void)fallback;
     if (is_closing && failures_at_close > 0 && --failures_at_close == 0)
         refuses_open = false;
     if (refuses_open)

@@ -10,11 +10,11 @@
 
 static enum err outcome;
 
-enum millrace_code millrace_open_as(const struct millrace_options *options,
-                                    const struct millrace_login *login, struct millrace **ret)
+enum err local_site_open(const struct local_site *site, const struct millrace_options *options,
+                         struct millrace **ret)
 {
-    (void)options, (void)login, (void)ret;
-    return MILLRACE_OK;
+    (void)site, (void)options, (void)ret;
+    return ERR_OK;
 }
 
 enum millrace_code millrace_close(struct millrace *m)
