@@ -78,4 +78,5 @@
 
 - name: The other hosts join it
   ansible.builtin.import_playbook: site.yml
-  when: not ansible_check_mode
+  vars:
+    site_hosts: "{{ '!all' if ansible_check_mode else 'millrace' }}"

@@ -19,16 +19,22 @@
     millrace_preflight_restores: true
   roles: [common]
   tasks:
-    - name: Note it
-      ansible.builtin.set_fact:
-        restore_is_managed: "{{ millrace_is_managed }}"
+    - name: One site is named
+      ansible.builtin.assert:
+        that: ansible_play_hosts_all is subset(groups[millrace_site_group])
+        fail_msg: Name one site with --limit.
+        quiet: true
+
+    - name: Note its kind
+      ansible.builtin.group_by:
+        key: restore_{{ 'managed' if millrace_is_managed else 'in_place' }}
+      changed_when: false
 
 - name: A site that is not managed
   ansible.builtin.import_playbook: restore_in_place.yml
-  when: not restore_is_managed | default(true)
 
 - name: A managed site
-  hosts: millrace
+  hosts: "{{ groups.restore_managed | default('!all') }}"
   become: true
   gather_facts: false
   any_errors_fatal: true
@@ -38,9 +44,9 @@
     millrace_preflight_restores: true
   tasks:
     - name: Restore it on its first host
-      ansible.builtin.include_tasks: tasks/restore.yml
-      when: restore_is_managed | default(false)
+      ansible.builtin.import_tasks: tasks/restore.yml
 
 - name: The other hosts join it
   ansible.builtin.import_playbook: site.yml
-  when: restore_is_managed | default(false) and not ansible_check_mode
+  vars:
+    site_hosts: "{{ '!all' if ansible_check_mode else groups.restore_managed | default('!all') }}"

@@ -1,7 +1,7 @@
 ---
 # The part of restore.yml for a site that is not managed: each host gets its share of the backup.
 - name: Checks and packages
-  hosts: millrace
+  hosts: "{{ 'millrace' if 'restore_in_place' in groups else '!all' }}"
   become: true
   gather_facts: false
   any_errors_fatal: true
@@ -12,12 +12,10 @@
     - name: Check before anything changes
       ansible.builtin.import_tasks: tasks/checks.yml
 
-    - name: One site, one archive
+    - name: An archive is named
       ansible.builtin.assert:
-        that:
-          - ansible_play_hosts_all is subset(groups[millrace_site_group])
-          - millrace_restore_from | default('') is abs and millrace_restore_from is exists
-        fail_msg: Name one site with --limit, and the whole path of an archive or a folder of parts with -e millrace_restore_from=FILE.
+        that: millrace_restore_from | default('') is abs and millrace_restore_from is exists
+        fail_msg: Name the whole path of an archive or a folder of parts with -e millrace_restore_from=FILE.
         quiet: true
 
     - name: The site has a new name
@@ -31,7 +29,7 @@
   roles: [disk, install]
 
 - name: Trial on every host
-  hosts: millrace
+  hosts: "{{ 'millrace' if 'restore_in_place' in groups else '!all' }}"
   become: true
   gather_facts: false
   vars:
@@ -52,7 +50,7 @@
       ansible.builtin.import_role: {name: backup, tasks_from: unpack}
 
 - name: Machines
-  hosts: millrace
+  hosts: "{{ 'millrace' if 'restore_in_place' in groups else '!all' }}"
   become: true
   gather_facts: false
   any_errors_fatal: true
@@ -68,7 +66,7 @@
       ansible.builtin.import_role: {name: backup, tasks_from: erase}
 
 - name: Nodes
-  hosts: "{{ '!all' if ansible_check_mode else 'millrace' }}"
+  hosts: "{{ 'millrace' if 'restore_in_place' in groups and not ansible_check_mode else '!all' }}"
   become: true
   gather_facts: false
   any_errors_fatal: true
@@ -90,7 +88,7 @@
 
 # Each shard of a backup with a site map starts on one node, and the site makes the other copies.
 - name: Replicas, zones and the arbiter
-  hosts: "{{ '!all' if ansible_check_mode else 'millrace' }}"
+  hosts: "{{ 'millrace' if 'restore_in_place' in groups and not ansible_check_mode else '!all' }}"
   become: true
   gather_facts: false
   force_handlers: true

@@ -9,7 +9,7 @@
 # configuration that it ran with. The nodes before it go back to that release too. Other sites go on. The run fails in
 # the end, and says what became of each site.
 - name: Look at all nodes before the first is touched
-  hosts: millrace
+  hosts: "{{ site_hosts | default('millrace') }}"
   become: true
   gather_facts: false
   roles: [common]
@@ -66,7 +66,7 @@
       when: rolling_outcome == '' and rolling_failures | intersect(['back', 'lost']) | length > 0
 
 - name: Outcome
-  hosts: millrace
+  hosts: "{{ site_hosts | default('millrace') }}"
   gather_facts: false
   tasks:
     - name: What became of the site

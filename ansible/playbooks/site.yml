@@ -2,8 +2,9 @@
 # From bare machines to sites that run. It may be run again at any time: it changes what differs from the inventory.
 # While a host is down, it does on the others what needs no restart.
 # --tags takes a part of it: machine, node, clients, gateway, stored, sql, observe.
+# A playbook that ends with this one can narrow it with site_hosts.
 - name: Machines and nodes
-  hosts: millrace
+  hosts: "{{ site_hosts | default('millrace') }}"
   become: true
   gather_facts: false
   force_handlers: true
@@ -36,7 +37,7 @@
         - not millrace_is_joining and (millrace_plan.is_new or millrace_plan.joining | length > 0)
 
 - name: Members and gateways
-  hosts: millrace
+  hosts: "{{ site_hosts | default('millrace') }}"
   become: true
   gather_facts: false
   force_handlers: true
@@ -56,7 +57,7 @@
 
 # It follows the restarts, since a change is checked against the files that the nodes run with.
 - name: Stored settings and documents
-  hosts: millrace
+  hosts: "{{ site_hosts | default('millrace') }}"
   become: true
   gather_facts: false
   tags: stored
@@ -72,7 +73,7 @@
 
 # It follows the restarts too, since it connects to the nodes with their new TLS settings.
 - name: Servers for BI tools
-  hosts: millrace
+  hosts: "{{ site_hosts | default('millrace') }}"
   become: true
   gather_facts: false
   tags: sql

@@ -13,7 +13,7 @@ from lab import run
 from releases import ROOT
 from test_modules import backup, load, programs, restore  # noqa: F401
 
-access, uplink = load("access"), load("uplink")
+access, member, uplink = load("access"), load("member"), load("uplink")
 spec = importlib.util.spec_from_file_location("keeper", ROOT / "ansible/plugins/action/millrace_member.py")
 keeper = importlib.util.module_from_spec(spec)
 spec.loader.exec_module(keeper)
@@ -55,6 +55,18 @@ def test_a_site_key_is_never_replaced_or_removed(tmp_path):
     assert folder.stat().st_mode & 0o777 == folder.parent.stat().st_mode & 0o777 == 0o700
 
 
+def test_a_node_that_no_peer_has_followed_is_told_where_they_are(monkeypatch, tmp_path):
+    status = {"server": 1, "ready": False, "nodes": [{"server": 1, "host": "192.0.2.7"}],
+              "address": {"host": "192.0.2.7", "mapped": "192.0.2.1"}}
+    commands = []
+    (tmp_path / "member.yaml").touch()
+    monkeypatch.setattr(member, "ETC", tmp_path)
+    monkeypatch.setattr(member, "node_status", lambda: status)
+    monkeypatch.setattr(member, "millrace", lambda *words, stdin="": commands.append(words) or "--peer")
+    member.Member({"host": "192.0.2.7", "peers": ["192.0.2.8", "192.0.2.9"], "timeout": 5}).refresh()
+    assert commands[-1] == ("join", "--host=192.0.2.7", "--peer=192.0.2.8,192.0.2.9", "--timeout=5s")
+
+
 @pytest.mark.parametrize("command", ["role drop {}", "token drop {}", "role set {} reader --db a",
                                      "role set {} reader,writer --db a --db b --connections 1", "role set {} reader"])
 def test_a_run_keeps_what_an_admin_has_taken_away(site, tmp_path, command):
@@ -79,6 +91,7 @@ def test_the_inventory_changes_its_own_grants_and_limits_the_gateways(site, tmp_
         assert grants(site)["gateway-7"] == (access.grant_of(wanted), 0)
 
 
+@pytest.mark.long
 def test_an_uplink_sends_and_keeps_the_keys_that_the_inventory_does_not_name(site, tmp_path):
     center = site.center
     center.admin("db", "create", "fleet")
@@ -102,6 +115,7 @@ def test_an_uplink_sends_and_keeps_the_keys_that_the_inventory_does_not_name(sit
     assert uplink.Uplink("hq", socket_of(site)).remove() and not uplink.Uplink("hq", socket_of(site)).remove()
 
 
+@pytest.mark.long
 def test_an_interrupted_restore_is_completed_and_erases_nothing(backup, tmp_path, monkeypatch):  # noqa: F811
     """It is killed before each command and each rename in turn."""
     class Killed(Exception):
@@ -145,3 +159,22 @@ def test_an_interrupted_restore_is_completed_and_erases_nothing(backup, tmp_path
         if next(steps, None) is not None:
             break
     assert 20 < count < 999
+
+
+@pytest.mark.long
+def test_a_restore_checks_the_key_and_learns_later_revocations_from_the_running_node(site, tmp_path):
+    data, job = site.node.dir, restore.ManagedRestore(site.node.dir, tmp_path / "work")
+    site.admin("token", "add", "thief", "--role", "admin")
+    site.admin("backup", str(data), str(tmp_path / "backup"))
+    site.admin("role", "drop", "thief")
+
+    def prepare(key_of):
+        job.begin(0, 0, 0)
+        shutil.copytree(tmp_path / "backup", job.parts()[0], dirs_exist_ok=True)
+        job.prepare_managed(1, "plant-7", (key_of.node.dir / "keys/site.key").read_text())
+
+    with pytest.raises(restore.Refusal, match="is not that of the restored site"):
+        prepare(site.center)
+    assert not job.ready.exists()
+    prepare(site)
+    assert (job.ready / "log").is_dir() and not (job.ready / "keys").exists() and str(data) in job.warnings[-1]

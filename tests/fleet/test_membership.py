@@ -206,6 +206,11 @@ def test_hosts_that_do_not_fit_a_managed_site_are_refused(site, kept_key, error)
     assert error in refusal(site, kept_key=kept_key)
 
 
+def test_a_host_whose_files_were_set_aside_joins():
+    result = managed([host(1, member(1, 1)), host(2, {"machine": {"has_data": True}})], KEY)
+    assert (result["errors"], result["joining"]) == ([], ["n2"])
+
+
 def test_a_conversion_needs_every_old_node_and_resumes_only_while_they_are_stopped():
     def old(number, runs=False):
         look = with_map(1, 2, 4) if runs else stopped(1, 2, 4, join=True)

@@ -2,13 +2,10 @@
 - name: Check before anything changes
   ansible.builtin.import_tasks: checks.yml
 
-- name: One site, one backup
+- name: A backup is named
   ansible.builtin.assert:
-    that:
-      - ansible_play_hosts_all is subset(groups[millrace_site_group])
-      - source == 'scheduled' or source is abs and source is exists
-    fail_msg: >-
-      Name one site with --limit, and a backup with -e millrace_restore_from=PATH or -e millrace_restore_from=scheduled.
+    that: source == 'scheduled' or source is abs and source is exists
+    fail_msg: Name a backup with -e millrace_restore_from=PATH or -e millrace_restore_from=scheduled.
     quiet: true
   vars:
     source: "{{ millrace_restore_from | default('') }}"

@@ -33,7 +33,10 @@ def write(path: pathlib.Path, text: str) -> None:
             file.flush()
             os.fsync(file.fileno())
         # Unlike a rename, a link fails if another run has saved a key meanwhile.
-        (os.link if path.name == SITE_KEY else os.replace)(f"{staging}/file", path)
+        if path.name == SITE_KEY:
+            os.link(f"{staging}/file", path)
+        else:
+            os.replace(f"{staging}/file", path)
     sync(path.parent)
     sync(path.parent.parent)
 
@@ -52,8 +55,12 @@ def save(folder: pathlib.Path, files: dict[str, str | None], check_mode: bool) -
             raise ValueError(f"{path} is the key of another site, whose backups need it. Move {folder} to a safe "
                              "place, and run the playbook again.")
         changed = True
-        if not check_mode:
-            path.unlink() if text is None else write(path, text)
+        if check_mode:
+            continue
+        if text is None:
+            path.unlink()
+        else:
+            write(path, text)
     return changed
 
 

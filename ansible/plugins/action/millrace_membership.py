@@ -141,6 +141,9 @@ class Site:
                 f"lists {listed(sorted(host['id'] for host in self.present))}{' with an arbiter' if arbiters else ''}. "
                 f"Changing the nodes needs feature level 6. {advice}, then run this again."]
 
+    def _cannot_join(self, host: Host) -> bool:
+        return has_data(host) and not seen(host, "stored").get("join")
+
     def _member_errors(self) -> list[str]:
         errors = []
         for number in sorted(self.member_ids - {host["id"] for host in self.hosts}):
@@ -153,8 +156,7 @@ class Site:
                 errors.append(f"{host['name']} has the id {host['id']}, which was removed from site {self.name}, and "
                               "ids are never reused. Give it 'millrace_state: absent', or a new millrace_node_id and "
                               "an empty data directory.")
-            elif own_site not in (None, self.map.get("site_id")) or (
-                    host in self.joining and has_data(host) and not seen(host, "stored").get("join")):
+            elif own_site not in (None, self.map.get("site_id")) or host in self.joining and self._cannot_join(host):
                 errors.append(f"{host['name']} has data that does not belong to the other nodes of site {self.name}. A "
                               "new node needs an empty /var/lib/millrace.")
             elif node and node["arbiter"] != host["arbiter"]:
@@ -260,6 +262,9 @@ class ManagedSite(Site):
                     "was founded before. Start its hosts, or run the playbook restore. To found a new site instead, "
                     "move its folder in millrace_pki_dir to a safe place."]
         return super()._founding_errors()
+
+    def _cannot_join(self, host: Host) -> bool:
+        return has_node(host)
 
     def _key_errors(self) -> list[str]:
         errors = []

@@ -101,7 +101,7 @@ class Access:
 
     def grant(self, name: str, wanted: Grant) -> None:
         present = grant_of(self.known[name]) if name in self.known else None
-        if present not in (None, wanted, self.applied.get(name)) and present and not covers(present, wanted):
+        if present and present != self.applied.get(name) and not covers(present, wanted):
             if not covers(wanted, present):
                 raise Refusal(f"The client {name} was changed on the site, and neither it nor the inventory is the "
                               "stricter one. Make them equal, in the inventory or with 'millrace role set'.")
@@ -140,7 +140,10 @@ class Access:
         errors = []
         for client in {client["name"]: client for client in gateways + gone + clients}.values():
             try:
-                self.provide(client) if client["roles"] else self.drop(client["name"])
+                if client["roles"]:
+                    self.provide(client)
+                else:
+                    self.drop(client["name"])
             except Refusal as refusal:
                 errors.append(str(refusal))
         self.files["clients.json"] = json.dumps(self.applied, indent=2, sort_keys=True) + "\n"

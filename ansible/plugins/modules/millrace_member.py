@@ -138,7 +138,7 @@ class Member:
         if kind != "replacement" and (wanted := next_id(json.loads(admin("cluster", "nodes", "--json")))) != number:
             raise Refusal(f"The site would give this host the ID {wanted}, not {number}. Look for a host that has "
                           "failed to join before it.")
-        options = {"node": [], "arbiter": ["--arbiter"], "replacement": [f"--replace={number}"]}[kind]
+        options = {"arbiter": ["--arbiter"], "replacement": [f"--replace={number}"]}.get(kind, [])
         self.files["invitation"] = admin("cluster", "invite", f"--expires={INVITATION_PERIOD}", *options)
 
     def join(self) -> None:
@@ -158,9 +158,10 @@ class Member:
             self.warnings.append(f"Node {status['server']} serves, but its site is not complete yet: {refusal}")
 
     def has_moved(self, status: dict[str, Any]) -> bool:
-        """A node can follow its machine to a new address, so its site map counts, and not member.yaml."""
-        return any(node["server"] == status["server"] and node["host"].lower() != self.given["host"].lower()
-                   for node in status.get("nodes", []))
+        """A node follows its machine by itself, but only the site map shows that its peers have learned of that."""
+        listed = [node["host"] for node in status.get("nodes", []) if node["server"] == status["server"]]
+        known = [status["address"]["mapped"]] if status.get("address") else listed
+        return any(host and host.lower() != self.given["host"].lower() for host in known)
 
     def reasons_to_join(self, status: dict[str, Any]) -> list[str]:
         reasons = {

@@ -39,7 +39,8 @@
         {% if scheduled is defined %}
         needed=$(du --summarize --block-size=1M {{ scheduled | quote }} | cut -f 1)
         {% else %}
-        needed=$(du --total --summarize --block-size=1M 2>/dev/null {% for shard in shards or ['*'] %} /var/lib/millrace/shard-{{ shard }}{% endfor %} |
+        needed=$(du --total --summarize --block-size=1M 2>/dev/null \
+          {% for shard in shards or ['*'] %} /var/lib/millrace/shard-{{ shard }}{% endfor %} |
           sed -n '$s/\s.*//p')
         [ "$(stat --format %d .)" = "$(stat --format %d /var/lib/millrace/)" ] || needed=$((2 * needed))
         {% endif %}

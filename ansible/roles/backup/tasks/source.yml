@@ -1,9 +1,12 @@
 ---
 # Turns millrace_restore_from into millrace_backup_source, an archive or a folder of parts on the controller.
+# Other sites may share the folder. A site that was restored has the time after its name.
 - name: Newest scheduled backup of the host
   ansible.builtin.shell: |
     set -o pipefail
-    for backup in {{ millrace_backup_scheduled_dir | default('/var/backups/millrace') | quote }}/*-node*/[0-9]*; do
+    cd {{ millrace_backup_scheduled_dir | default('/var/backups/millrace') | quote }} || exit 0
+    site={{ millrace_site | quote }} cluster={{ millrace_machine.member.cluster | default(millrace_site) | quote }}
+    for backup in "$PWD"/{"$cluster","$site","$site"-??????????????}-????????-node*/[0-9]*; do
       [ ! -d "$backup/log" ] || echo "$(basename "$backup" | cut -d - -f 2-4) $backup"
     done | sort | tail -n 1
   args: {executable: /bin/bash}
@@ -15,7 +18,8 @@
 - name: Bring the newest one to the controller
   when: millrace_restore_from == 'scheduled'
   vars:
-    newest: "{{ ansible_play_hosts | map('extract', hostvars, ['millrace_backup_newest', 'stdout']) | zip(ansible_play_hosts) | max }}"
+    newest: >-
+      {{ ansible_play_hosts | map('extract', hostvars, ['millrace_backup_newest', 'stdout']) | zip(ansible_play_hosts) | max | list }}
     archive: "{{ millrace_backup_to }}/{{ millrace_site_group }}/{{ newest[0].split(' ')[0] }}.tar.gz"
   block:
     - name: There is one

@@ -2,7 +2,7 @@
 # Otherwise the package gives the folder to the node's user, and root must not keep its backups there.
 - name: Folder of backups
   ansible.builtin.command:
-    cmd: mkdir -p -m 0700 /var/backups/millrace
+    cmd: install -d -m 0700 /var/backups/millrace
     creates: /var/backups/millrace
   when: millrace_install_package == 'millrace' and not millrace_is_managed
 
