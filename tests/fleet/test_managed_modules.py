@@ -67,6 +67,14 @@ def test_a_node_that_no_peer_has_followed_is_told_where_they_are(monkeypatch, tm
     assert commands[-1] == ("join", "--host=192.0.2.7", "--peer=192.0.2.8,192.0.2.9", "--timeout=5s")
 
 
+@pytest.mark.parametrize("kind, node_id, refusal", [("node", 3, "the ID 2, not 3"), ("arbiter", 2, "two data nodes"),
+                                                    ("replacement", 1, "cannot be replaced")])
+def test_an_invitation_is_for_one_kind_and_id(site, monkeypatch, kind, node_id, refusal):
+    monkeypatch.setattr(member, "SOCKET", socket_of(site))
+    with pytest.raises(member.Refusal, match=refusal):
+        member.Member({"kind": kind, "node_id": node_id, "timeout": 5}).invite()
+
+
 @pytest.mark.parametrize("command", ["role drop {}", "token drop {}", "role set {} reader --db a",
                                      "role set {} reader,writer --db a --db b --connections 1", "role set {} reader"])
 def test_a_run_keeps_what_an_admin_has_taken_away(site, tmp_path, command):

@@ -138,7 +138,7 @@ class Member:
         if kind != "replacement" and (wanted := next_id(json.loads(admin("cluster", "nodes", "--json")))) != number:
             raise Refusal(f"The site would give this host the ID {wanted}, not {number}. Look for a host that has "
                           "failed to join before it.")
-        options = {"arbiter": ["--arbiter"], "replacement": [f"--replace={number}"]}.get(kind, [])
+        options = {"arbiter": ["--arbiter"], "replacement": ["--replace", str(number)]}.get(kind, [])
         self.files["invitation"] = admin("cluster", "invite", f"--expires={INVITATION_PERIOD}", *options)
 
     def join(self) -> None:
