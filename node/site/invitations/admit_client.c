@@ -70,14 +70,28 @@ static uint64_t digest_of(uint8_t roles, struct slice databases, struct slice ta
     return key_hash(parts, sizeof parts) | 1;
 }
 
+static uint64_t digest_of_none(void)
+{
+    return digest_of(0, slice_from_text(""), slice_from_text(""));
+}
+
 uint64_t admit_client_permissions(const struct invitations *invitations,
                                   const struct invitation *invitation)
 {
     const struct access_client *client = find_client(invitations, invitation->client);
 
     return client == NULL
-               ? digest_of(0, slice_from_text(""), slice_from_text(""))
+               ? digest_of_none()
                : digest_of(client->roles, client->databases, slice_from_text(client->tag));
+}
+
+bool admit_client_is_overtaken(const struct invitations *invitations,
+                               const struct invitation *invitation)
+{
+    bool is_for_new = !invitation->replaces || invitation->premises.permissions == digest_of_none();
+
+    return is_for_new && invitation->client[0] != '\0' &&
+           find_client(invitations, invitation->client) != NULL;
 }
 
 /* An invitation that is older than a restriction or a drop of its client would undo that. */

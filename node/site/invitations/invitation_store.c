@@ -61,7 +61,10 @@ enum invitation_state invitation_store_state(const struct invitations *invitatio
 
     if (invitation->state != INVITATION_OPEN)
         return invitation->state;
-    if (!inviter_is_admin(invitations, invitation))
+    /* After a drop, the site looks as if the client had never existed, and a spare invitation would
+     * bring it back. So that invitation ends while the client is there. */
+    if (!inviter_is_admin(invitations, invitation) ||
+        admit_client_is_overtaken(invitations, invitation))
         return INVITATION_CANCELED;
     if (document->version <= invitations->set_back_version)
         return INVITATION_EXPIRED;

@@ -101,6 +101,9 @@ void admit_client_add(const struct invitations *invitations, const struct invita
 /** A digest of the permissions of the client that an invitation would replace. Never 0. */
 uint64_t admit_client_permissions(const struct invitations *invitations,
                                   const struct invitation *invitation);
+/** Whether an invitation was made for a new client, and a client of that name now exists. */
+bool admit_client_is_overtaken(const struct invitations *invitations,
+                               const struct invitation *invitation);
 /** Revoke the tokens of the gateway on a node's machine, if it has any. */
 void admit_client_end_gateway(const struct invitations *invitations, uint64_t node,
                               struct invitation_change *change);

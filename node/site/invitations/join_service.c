@@ -9,7 +9,7 @@
 #include "storage/base/log_line.h"
 #include "storage/base/metric.h"
 
-#define GET_ANOTHER "; get a new one with millrace cluster invite"
+#define GET_ANOTHER "; get a new one with millrace cluster invite, or uplink invite"
 
 /* A request, and what the site knows of it. It is erased after use. */
 struct attempt {

@@ -146,6 +146,17 @@ def test_a_laptop_joins_through_any_node_and_can_repeat_that(center, tmp_path):
             assert secret not in stored
 
 
+@pytest.mark.parametrize("options", [[], ["--replace"]], ids=["new", "replace"])
+def test_a_spare_invitation_does_not_bring_back_a_dropped_client(center, tmp_path, options):
+    node, name = center.nodes[0], f"spare{len(options)}"
+    used, spare = (invite(node, "--client", name, "--role", "admin", *options) for _ in range(2))
+    must(as_client(tmp_path / "first.conf", "join", used))
+    assert listed(node, spare)["state"] == "canceled"
+    must(node.run("role", "drop", name))
+    refused(as_client(tmp_path / "second.conf", "join", spare), "canceled")
+    assert name not in clients(node)
+
+
 def test_a_wrong_token_is_named_and_changes_nothing(center, tmp_path):
     node = center.nodes[0]
     token = invite(node, "--client", "careful", "--role", "reader")
