@@ -264,7 +264,8 @@ static void add_address(json_t *list, const json_t *status)
     } else if (strcmp(state, "external") == 0) {
         problem.remedy = "if the address has changed, run sudo millrace join --host ADDRESS on it";
         (void)problem_add(list, problem,
-                          "%s is not an address of its machine, and no peer has connected", host);
+                          "%s is not an address of its machine, and no peer has connected there",
+                          host);
     } else {
         (void)snprintf(remedy, sizeof remedy,
                        "open its peer port, or run millrace cluster add %" PRId64

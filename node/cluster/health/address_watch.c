@@ -393,7 +393,7 @@ bool address_watch_update_map(const struct node *node, struct site_map *map)
 bool address_watch_status(const struct node *node, struct address_watch_status *ret_status)
 {
     struct address_watch *watch;
-    bool is_cut_off, is_unproven;
+    bool is_cut_off, is_unproven, is_mistyped;
 
     if (node->addresses == NULL)
         return false;
@@ -405,8 +405,11 @@ bool address_watch_status(const struct node *node, struct address_watch_status *
         (watch->heard_ms == 0 || worker_now_ms() - watch->heard_ms > 3 * (uint64_t)PERIOD_MS);
     is_unproven = (watch->own.state == OWN_ADDRESS_EXTERNAL && watch->heard_ms == 0) ||
                   strcmp(watch->own.host, ret_status->mapped) != 0;
+    /* Peers may still connect at the former address, so the links alone do not show a typo. */
+    is_mistyped = watch->book.count > 0 && watch->own.state == OWN_ADDRESS_EXTERNAL &&
+                  strcmp(watch->own.host, ret_status->mapped) != 0;
     unlock(watch);
     ret_status->is_at_fault =
-        ret_status->own.state == OWN_ADDRESS_GONE || (is_cut_off && is_unproven);
+        ret_status->own.state == OWN_ADDRESS_GONE || is_mistyped || (is_cut_off && is_unproven);
     return true;
 }

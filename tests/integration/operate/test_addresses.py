@@ -154,6 +154,16 @@ def test_a_single_node_follows_its_address_unless_it_is_external_or_a_name(site)
         assert refused.returncode == 2 and "--peer" in refused.stderr, refused
 
 
+def test_a_mistyped_address_is_a_problem_although_peers_connect_at_the_former_one(site):
+    a, b = site.found(2)
+    assert b.stop() == 0
+    must(b.set_up("join", "--host", "127.0.8.1"))
+    b.boot()
+    wait_success(lambda: b.run("write", "-", data="pump v=1 1"))
+    wait_problem(a, "127.0.8.1 is not an address of its machine")
+    assert hosts(a)[2] == b.address
+
+
 @pytest.mark.extra
 def test_a_copy_of_a_disk_does_not_take_the_place_of_its_node(site):
     a, b, c = site.found(3)
