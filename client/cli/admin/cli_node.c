@@ -292,7 +292,12 @@ static int recover(const struct request *request)
         .state = "serving", .era = era_of(node) + 1, .timeout_ns = request->goal.timeout_ns};
     json_decref(node);
     millrace_close(m);
-    return code == CLI_OK ? wait_for(&wait) : code;
+    if (code != CLI_OK)
+        return code;
+    cli_error("node", 0,
+              "warning: a token or a role that was revoked while the surviving nodes were down or "
+              "lagging is valid again; check millrace role list and millrace config show");
+    return wait_for(&wait);
 }
 
 static const struct {

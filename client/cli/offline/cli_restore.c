@@ -63,7 +63,8 @@ static const char usage[] =
     "  --shards N,...  the lost shards\n"
     "  --empty         with --shards, in place of BACKUP: continue without their rows\n"
     "  --revocations-from DIR\n"
-    "                  also look for later revocations in this backup or data directory\n"
+    "                  also look for later revocations in this backup or data directory;\n"
+    "                  it can be repeated\n"
     "  --ignore-revocations\n"
     "                  look nowhere: all clients, the CA and the uplinks are those of the backup\n"
     "  --json          print the result of the verification as JSON\n"
@@ -307,7 +308,7 @@ static enum err prepare_revocations(struct restore *restore)
     revocations->copy = &restore->copy;
     revocations->to = restore->to;
     revocations->is_replicated = !shares && restore->parts[0].map.node_count != 1;
-    if (revocations->is_replicated && revocations->from != NULL)
+    if (revocations->is_replicated && revocations->from_count > 0)
         return err_set(ERR_INVALID,
                        "--revocations-from needs --nodes, unless the site has one node");
     return ERR_OK;
@@ -473,10 +474,10 @@ static int check_usage(const struct restore *restore, int argc)
 
     if (restore->arbiter != 0 && (nodes->count != 3 || !cli_numbers_has(nodes, restore->arbiter)))
         return cli_usage("restore", "--arbiter must be one of exactly three --nodes");
-    if (restore->revocations.ignores && restore->revocations.from != NULL)
+    if (restore->revocations.ignores && restore->revocations.from_count > 0)
         return cli_usage("restore", "--ignore-revocations conflicts with --revocations-from");
     if (restore->shards.count > 0) {
-        if (restore->revocations.ignores || restore->revocations.from != NULL)
+        if (restore->revocations.ignores || restore->revocations.from_count > 0)
             return cli_usage("restore", "--shards restores no clients, so it has no revocations");
         if (restore->node != 0 || restore->cluster[0] != '\0' || nodes->count > 0 ||
             restore->own_shards)
@@ -525,6 +526,17 @@ static int parse_id(const struct cli_option *option, char *value)
     return CLI_OK;
 }
 
+static int parse_revocations_from(const struct cli_option *option, char *value)
+{
+    struct cli_revocations *revocations = option->ctx;
+
+    if (revocations->from_count == CLI_REVOCATIONS_FROM_MAX)
+        return cli_usage("restore", "--revocations-from can be given at most %d times",
+                         (int)CLI_REVOCATIONS_FROM_MAX);
+    revocations->from[revocations->from_count++] = value;
+    return CLI_OK;
+}
+
 int cli_restore(int argc, char **argv)
 {
     static struct restore restore; /* It is large, and there is only one in a process. */
@@ -536,7 +548,7 @@ int cli_restore(int argc, char **argv)
         {"own-shards", .flag = &restore.own_shards},
         {"shards", .parse = cli_numbers_parse_shards, .ctx = &restore.shards},
         {"empty", .flag = &restore.empty},
-        {"revocations-from", .text = &restore.revocations.from},
+        {"revocations-from", .parse = parse_revocations_from, .ctx = &restore.revocations},
         {"ignore-revocations", .flag = &restore.revocations.ignores},
         {"json", .flag = &restore.json},
         {0},

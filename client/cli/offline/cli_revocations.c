@@ -29,13 +29,33 @@ static bool has_credentials(const struct cli_state *state)
 static enum err find_later(struct job *job)
 {
     const struct cli_revocations *options = job->options;
+    enum err err = ERR_OK;
 
     job->later = (struct cli_later){.part = options->backup, .backup = &job->state};
     if (!options->ignores && options->backup->map.version != 0) {
         cli_later_search(&job->later, options->backup->dir);
         cli_later_search(&job->later, options->to);
     }
-    return options->from != NULL ? cli_later_take(&job->later, options->from) : ERR_OK;
+    for (size_t i = 0; i < options->from_count && err == ERR_OK; i++)
+        err = cli_later_take(&job->later, options->from[i]);
+    return err;
+}
+
+/* After a recovery, the newest state can lack a revocation that a lost node has. So the clients are
+ * also narrowed by each state that the operator has named. */
+static enum err carry_named(struct job *job)
+{
+    enum err err = ERR_OK;
+
+    for (size_t i = 0; i < job->options->from_count && err == ERR_OK; i++) {
+        struct cli_later named = {.part = job->options->backup, .backup = &job->state};
+
+        err = cli_later_take(&named, job->options->from[i]);
+        if (err == ERR_OK && named.dir[0] != '\0')
+            err = cli_carry_clients(&job->carry, &job->state, &named.state);
+        cli_state_fini(&named.state);
+    }
+    return err;
 }
 
 static enum err plan(struct job *job)
@@ -50,6 +70,8 @@ static enum err plan(struct job *job)
     if (!has_credentials(&job->state) && !has_credentials(later))
         return ERR_OK;
     err = later != &job->state ? cli_carry_clients(&job->carry, &job->state, later) : ERR_OK;
+    if (err == ERR_OK)
+        err = carry_named(job);
     return err == ERR_OK ? cli_carry_documents(&job->carry, &job->state, later, &job->record) : err;
 }
 

@@ -14,14 +14,17 @@
 #include "client/cli/offline/cli_copy.h"
 #include "client/cli/offline/cli_part.h"
 
+enum { CLI_REVOCATIONS_FROM_MAX = 32 }; /* The nodes of a site. */
+
 /** All pointers are borrowed. */
 struct cli_revocations {
-    const struct cli_part *backup; /* The one with the site's metadata. */
-    const struct cli_copy *copy;   /* What was copied. */
-    const char *to;                /* DATA_DIR. */
-    const char *from;              /* --revocations-from; NULL: it is not given. */
-    bool ignores;                  /* --ignore-revocations */
-    bool is_replicated;            /* Other nodes get the same replica of the meta group. */
+    const struct cli_part *backup;              /* The one with the site's metadata. */
+    const struct cli_copy *copy;                /* What was copied. */
+    const char *to;                             /* DATA_DIR. */
+    const char *from[CLI_REVOCATIONS_FROM_MAX]; /* Each --revocations-from. */
+    size_t from_count;
+    bool ignores;       /* --ignore-revocations */
+    bool is_replicated; /* Other nodes get the same replica of the meta group. */
 };
 
 /** Complete the finished copy in `dir`. Print the backup's date, what was carried forward, and the

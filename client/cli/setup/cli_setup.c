@@ -246,7 +246,8 @@ static int choose_token(const struct cli_setup *setup, struct own_gateway *gatew
     if (code == CLI_OK)
         code = cli_machine_run(machine, register_gateway, gateway, NULL, 0);
     if (code == CLI_OK && is_own)
-        printf("The token of the client gateway-%" PRIu64 " had ended, so it has a new one.\n",
+        printf("The token of the client gateway-%" PRIu64 " had ended, so it has a new one. "
+               "A dropped client returns without its restrictions; check millrace role list.\n",
                gateway->node);
     return code;
 }

@@ -441,7 +441,9 @@ def test_a_lost_majority_is_recovered_and_revoked_and_a_disk_is_replaced(site):
     assert refused.returncode == 1 and "node recover --lost 2" in refused.stderr
     second.kill()
     site.retired.append(site.nodes.pop())
-    wait_success(lambda: first.run("node", "recover", "--lost", 2))
+    recovered = wait_until(lambda: (done := first.run("node", "recover", "--lost", 2)).returncode == 0 and done,
+                           first.tail)
+    assert "is valid again" in recovered.stderr
     wait_serving(first)
     result = json.loads(wait_success(lambda: first.run("cluster", "revoke", 2, "--json")))
     assert result["certificate"] != site.ca.read_text() and "t v=1 1" in rows(first)

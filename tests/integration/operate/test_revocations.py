@@ -11,11 +11,12 @@ import itertools
 import json
 import random
 import re
+import shutil
 import ssl
 
 import pytest
 
-from harness import SEED, millrace, must, wait_until
+from harness import SEED, millrace, must, wait_success, wait_until
 from harness.machines import Machine, Machines, token_in
 from harness.problems import wait_problem
 
@@ -342,3 +343,28 @@ def test_no_sequence_of_commands_gives_back_what_was_revoked(tmp_path):
             print(command)
             getattr(trial, command)()
             trial.check()
+
+
+def test_a_restore_keeps_the_revocations_of_every_state_that_is_named(tmp_path):
+    """Two copies of one site go separate ways, as a lost node and a recovered one do."""
+    with Machines(tmp_path) as site:
+        node = site.add()
+        node.complete("init", "--name", "p", "--shards", 1, "--host", "127.0.0.1")
+        for name in "first", "second", "kept":
+            must(node.run("token", "add", name, "--role", "reader"))
+        assert node.stop() == 0
+        for name in "backup", "first", "second":
+            (tmp_path / "apart" / name).mkdir(parents=True)
+        backup, first, second = (tmp_path / "apart" / name / "data" for name in ("backup", "first", "second"))
+        shutil.copytree(node.dir, backup, ignore=shutil.ignore_patterns("admin.sock"))
+        for state in first, second:
+            node.boot()
+            wait_success(lambda: node.run("role", "drop", state.parent.name))
+            assert node.stop() == 0
+            node.dir.rename(state)
+            shutil.copytree(backup, node.dir)
+        (tmp_path / "apart/new").mkdir()
+        result = millrace("restore", "--id", 1, "--cluster", "q", "--nodes", 1, "--revocations-from", first,
+                          "--revocations-from", second, backup, tmp_path / "apart/new/data")
+        must(result)
+        assert set(re.search(r"dropped since: (.*)", result.stderr)[1].split(", ")) == {"first", "second"}
