@@ -87,6 +87,10 @@ def test_a_run_keeps_what_an_admin_has_taken_away(site, tmp_path, command):
     for wanted in (client, {**client, "databases": ["a", "b", "c"]}):
         changed, said = apply(site, tmp_path, wanted)
         assert not changed and name in said and grants(site) == before
+    if "drop" in command:  # Nor does a rotation of its token admit the client again.
+        (tmp_path / f"{name}.token").unlink()
+        changed, said = apply(site, tmp_path, client)
+        assert not changed and name in said and grants(site) == before
     assert apply(site, tmp_path, {**client, "roles": []}) == apply(site, tmp_path, client) == (True, "")
     assert grants(site)[name] == (access.grant_of(client), 1) and (tmp_path / f"{name}.token").read_text() != token
 
@@ -100,7 +104,7 @@ def test_the_inventory_changes_its_own_grants_and_limits_the_gateways(site, tmp_
 
 
 @pytest.mark.long
-def test_an_uplink_sends_and_keeps_the_keys_that_the_inventory_does_not_name(site, tmp_path):
+def test_an_uplink_sends_and_keeps_what_an_admin_has_changed(site, tmp_path):
     center = site.center
     center.admin("db", "create", "fleet")
     apply(center, tmp_path, {"name": "uplink-plant-7", "roles": ["writer"], "tag": "site=plant-7"})
@@ -108,9 +112,22 @@ def test_an_uplink_sends_and_keeps_the_keys_that_the_inventory_does_not_name(sit
     target = {"to": "{host}:{native_port}".format(**node), "center": "spiffe://millrace/site/hq",
               "ca": center.admin("ca", "show"), "tag": "site=plant-7"}
 
-    def store(token=(tmp_path / "uplink-plant-7.token").read_text().strip(), **settings):
-        return uplink.Uplink("hq", socket_of(site)).store(
-            {"database": "plant", "into": "fleet", "every": "200ms", **settings}, target, token)
+    def job():
+        record = tmp_path / "uplink-hq.json"
+        return uplink.Uplink("hq", socket_of(site), json.loads(record.read_text()) if record.exists() else {})
+
+    def store(token=(tmp_path / "uplink-plant-7.token").read_text().strip(), warning="", **settings):
+        running = job()
+        changed = running.store({"database": "plant", "into": "fleet", "every": "200ms", **settings}, target, token)
+        keeper.save(tmp_path, running.files, False)
+        assert [warning in text for text in running.warnings] == [True] * bool(warning)
+        return changed
+
+    def remove():
+        running = job()
+        changed = running.remove()
+        keeper.save(tmp_path, running.files, False)
+        return changed
 
     with pytest.raises(uplink.Refusal, match="has not issued a token"):
         store(token="")
@@ -120,7 +137,15 @@ def test_an_uplink_sends_and_keeps_the_keys_that_the_inventory_does_not_name(sit
     site.edit(lambda text: text + "tables:\n  - pump\n")
     assert not store() and store(every="1s") and "tables:\n  - pump\n" in site.admin("config", "get", "uplinks/hq")
     assert store(tables=None) and "tables" not in site.admin("config", "get", "uplinks/hq")
-    assert uplink.Uplink("hq", socket_of(site)).remove() and not uplink.Uplink("hq", socket_of(site)).remove()
+    assert store(deletes="forward")
+    site.edit(lambda text: text.replace('deletes: "forward"', "deletes: ignore"))
+    assert not store(deletes="forward", warning="deletes") and "ignore" in site.admin("config", "get", "uplinks/hq")
+    site.admin("config", "drop", "secrets/uplink-hq", "--force")  # As a restore does.
+    with pytest.raises(uplink.Refusal, match="other values"):
+        store(deletes="forward")
+    site.admin("uplink", "remove", "hq")
+    assert not store(warning="has removed") and "uplinks/hq" not in site.admin("config", "list")
+    assert not remove() and store() and remove()
 
 
 @pytest.mark.long

@@ -1,7 +1,7 @@
 """Runs the module of the task's name, and saves the `files` of its result in `folder` on the controller.
 
 Those files are keys and tokens. With no_log, a task would hide its errors too, so this plugin hides only the module's
-raw output, and takes the files out of the result before Ansible prints it. millrace_access.py is a link to this file.
+raw output, and takes the files out of the result before Ansible prints it. The plugins of other modules link to it.
 
 Invariants: a file is complete or absent, has the mode 0600 from its creation, and is on disk when the task ends. An
 existing site.key is never replaced or removed.

@@ -118,7 +118,9 @@ class Access:
     def provide(self, client: dict[str, Any]) -> None:
         name, has_token = client["name"], client.get("token") is not False
         tokens = self.known[name]["tokens"] if name in self.known else 0
-        if (name in self.issued and not tokens) if has_token else (name in self.applied and name not in self.known):
+        # A token's file is deleted to rotate it, so its absence does not show that the client is new.
+        was_provided = name in self.applied or has_token and name in self.issued
+        if was_provided and (not tokens if has_token else name not in self.known):
             self.warnings.append(f"The site has revoked the client {name}, or was restored without it. To admit it "
                                  "again, run the playbook once with 'roles: []' for it, and then with its roles.")
             return

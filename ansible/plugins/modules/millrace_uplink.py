@@ -1,8 +1,8 @@
 #!/usr/bin/python
 """A stored uplink of a managed site.
 
-The inventory decides the keys that it names, and the others stay. So a run does not lift a restriction that an admin
-has added to the document, such as `tables`.
+An admin may have restricted or removed the uplink on the site. So a run applies only what has changed in the inventory
+since the last one, which the controller remembers, and warns of other differences.
 """
 import json
 import re
@@ -19,6 +19,14 @@ description: >-
   center and its token.
 author: The Millrace maintainers
 options:
+  folder:
+    description: The site's folder on the controller, which gets the file C(uplink-NAME.json).
+    type: path
+    required: true
+  applied:
+    description: The contents of that file, which are the settings of the last run.
+    type: dict
+    default: {}
   name:
     description: The name of the uplink.
     type: str
@@ -49,6 +57,7 @@ options:
 EXAMPLES = """
 - name: Remove an uplink
   millrace.edge.millrace_uplink:
+    folder: /srv/inventory/.pki/site_harbour
     name: hq
     state: absent
 """
@@ -77,8 +86,11 @@ def merge(document: str, values: dict[str, Any]) -> str:
 
 
 class Uplink:
-    def __init__(self, name: str, socket: str, check_mode: bool = False) -> None:
-        self.name, self.socket, self.check_mode = name, socket, check_mode
+    def __init__(self, name: str, socket: str, applied: dict[str, Any], check_mode: bool = False) -> None:
+        self.name, self.socket, self.applied, self.check_mode = name, socket, applied, check_mode
+        self.record = f"uplink-{name}.json"
+        self.files: dict[str, str | None] = {}
+        self.warnings: list[str] = []
         self.document, self.secret = f"uplinks/{name}", f"uplink-{name}"
         self.versions = {words[0]: words[1] for line in self.admin("config", "list").splitlines()
                          if len(words := line.split()) > 1}
@@ -104,11 +116,33 @@ class Uplink:
             self.admin("db", "create", name, "--if-not-exists")
         return True
 
+    def edited_keys(self, document: str, settings: dict[str, Any]) -> list[str]:
+        """The keys whose values have changed on the site, but not in the inventory."""
+        return [key for key, value in settings.items() if key in self.applied and self.applied[key] == value
+                and split_keys(merge(document, {key: value})) != split_keys(document)]
+
     def store(self, settings: dict[str, Any], center: dict[str, Any], token: str) -> bool:
         exists, has_secret = self.document in self.versions, f"secrets/{self.secret}" in self.versions
+        if self.applied and not exists:
+            self.warnings.append(f"The site has removed the uplink {self.name}, or was restored without it. To store "
+                                 "it again, run the playbook once with 'state: absent' for it, and then without.")
+            return False
         old = self.admin("config", "get", self.document) if exists else ""
-        values = dict(settings) if exists else DEFAULTS | settings
-        changed = self.provide_database(str(settings["database"]))
+        edited = self.edited_keys(old, settings)
+        if edited:
+            text = (f"The uplink {self.name} has other values on the site than in the inventory: {', '.join(edited)}. "
+                    f"Make them equal, in the inventory or with 'millrace config put {self.document}'.")
+            if not has_secret:  # The document of a restored site may predate a restriction, so it must not send yet.
+                raise Refusal(text)
+            self.warnings.append(text)
+        changed = self.apply(old, {key: value for key, value in settings.items() if key not in edited}, center, token)
+        self.files[self.record] = json.dumps(settings, indent=2, sort_keys=True) + "\n"
+        return changed
+
+    def apply(self, old: str, settings: dict[str, Any], center: dict[str, Any], token: str) -> bool:
+        has_secret = f"secrets/{self.secret}" in self.versions
+        values = dict(settings) if old else DEFAULTS | settings
+        changed = "database" in settings and self.provide_database(str(settings["database"]))
         if not ("invitation" in split_keys(old) and has_secret):
             if self.check_mode and not has_secret:
                 return True
@@ -124,6 +158,7 @@ class Uplink:
     def remove(self) -> bool:
         if self.document in self.versions and not self.check_mode:
             self.admin("uplink", "remove", self.name)
+        self.files[self.record] = None
         return self.document in self.versions
 
 
@@ -131,17 +166,18 @@ def main() -> None:
     module = AnsibleModule({"name": {"type": "str", "required": True},
                             "state": {"type": "str", "default": "present", "choices": ["present", "absent"]},
                             "settings": {"type": "dict", "default": {}}, "center": {"type": "dict", "default": {}},
+                            "applied": {"type": "dict", "default": {}},
                             "token": {"type": "str", "default": "", "no_log": True},
                             "socket": {"type": "path", "default": "/run/millrace/admin.sock"}},
                            supports_check_mode=True)
     given = module.params
     try:
-        uplink = Uplink(given["name"], given["socket"], module.check_mode)
+        uplink = Uplink(given["name"], given["socket"], given["applied"], module.check_mode)
         changed = (uplink.remove() if given["state"] == "absent"
                    else uplink.store(given["settings"], given["center"], given["token"]))
     except (Refusal, OSError) as error:
         module.fail_json(msg=str(error))
-    module.exit_json(changed=changed)
+    module.exit_json(changed=changed, files=uplink.files, warnings=uplink.warnings)
 
 
 if __name__ == "__main__":

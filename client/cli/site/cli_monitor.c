@@ -135,9 +135,11 @@ static int turn_on(struct millrace *m, const struct wish *wish)
     (void)fflush(stdout);
     return has_gateway
                ? CLI_OK
-               : cli_error("monitor", CLI_CONFIG_INCOMPLETE,
-                           "no gateway runs, so nothing is scraped yet; install the package "
-                           "millrace-gateway on each node, and run sudo millrace join");
+               : cli_error(
+                     "monitor", CLI_CONFIG_INCOMPLETE,
+                     "no gateway runs, so nothing is scraped yet; install the package "
+                     "millrace-gateway on each node, and run sudo millrace join. If one runs, "
+                     "its client needs the roles reader and writer; see millrace role list");
 }
 
 static int turn_off(struct millrace *m)

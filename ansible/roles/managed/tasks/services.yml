@@ -16,6 +16,10 @@
     millrace_nodes | selectattr('absent') | list | length > 0
     or 'gateway' in millrace_clients | default([]) | map(attribute='name')
 
+- name: Uplinks
+  ansible.builtin.import_tasks: uplinks.yml
+
+# This comes last, since it fails if an admin has shut out all gateways.
 - name: Self-monitoring
   ansible.builtin.command: millrace monitor {{ 'on' if millrace_monitoring | bool else 'off' }} --node {{ millrace_socket }}
   register: millrace_managed_monitor
@@ -25,6 +29,3 @@
   delay: 2
   changed_when: "' already ' not in millrace_managed_monitor.stdout"
   when: millrace_monitoring is defined and not ansible_check_mode
-
-- name: Uplinks
-  ansible.builtin.import_tasks: uplinks.yml
