@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "client/cli/admin/cli_cluster.h"
+#include "client/cli/common/cli_changes.h"
 #include "client/cli/common/cli_size.h"
 #include "client/cli/site/cli_config_settings.h"
 #include "client/lib/client_config.h"
@@ -303,8 +304,10 @@ int cli_running_move(const struct cli_machine *machine, const struct site_node *
     const json_t *own = cli_json_find(members_of(status), "id", (int64_t)node->id);
 
     change.flags = cli_json_flag(own, "arbiter") ? SITE_ARBITER : 0;
-    if (own != NULL && strcmp(cli_json_string(own, "host"), node->host) != 0)
+    if (own != NULL && strcmp(cli_json_string(own, "host"), node->host) != 0) {
+        cli_changes_note();
         code = cli_cluster_change_send(machine->command, &options, &change, &outcome);
+    }
     json_decref(status);
     return code;
 }
@@ -322,6 +325,7 @@ static enum err add_name(struct millrace *m, const struct document *stored, cons
 
     if (err == ERR_OK && json_object_get(map, "site.name") == NULL &&
         (err = cli_config_settings_add(map, "site.name", NULL, slice_from_text(name))) == ERR_OK) {
+        cli_changes_note();
         cli_config_settings_write(map, &text);
         edit.edit.body = bytes_text(&text);
         err = text.failed ? err_set(ERR_NO_MEMORY, "no memory for the settings")

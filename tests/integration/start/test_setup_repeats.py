@@ -176,7 +176,8 @@ def test_a_single_node_that_has_cluster_join_is_converted(machines):
     wait_until(lambda: (a.dir / "sitemap").exists(), "the site has no map")
     assert a.stop() == 0
     a.config.write_text(a.config.read_text().replace("shards: 1,", "shards: 1, join: true,"))
-    assert "Node 1 of p is serving" in a.complete("init", "--name", "p", "--yes")
+    said = a.complete("init", "--name", "p", "--yes")  # Its last run stores the site's name.
+    assert "Node 1 of p is serving" in said and not said.endswith(UNCHANGED)
 
 
 def test_a_restore_finds_later_revocations_where_it_is_told_to(machines, tmp_path):
