@@ -1,7 +1,9 @@
 #include "client/lib/client_config.h"
 
+#include "client/common/protocol/level.h"
 #include "client/lib/call.h"
 #include "client/lib/client.h"
+#include "client/lib/status.h"
 
 static enum err on_response(void *ctx, uint16_t type, const uint8_t *payload, size_t size)
 {
@@ -11,6 +13,21 @@ static enum err on_response(void *ctx, uint16_t type, const uint8_t *payload, si
         return err_set(ERR_INVALID, "unexpected response of type %u to CONFIG", (unsigned)type);
     bytes_put(response, payload, size);
     return response->failed ? err_set(ERR_NO_MEMORY, "the site's documents") : ERR_END;
+}
+
+/* An older leader takes a setting of this release for a typo. */
+static enum err explain_unknown_setting(struct millrace *m)
+{
+    struct err_note refusal;
+
+    err_save(&refusal, ERR_INVALID);
+    if (status_refresh_level(m->io) != ERR_OK ||
+        atomic_load_explicit(&m->io->site_level, memory_order_relaxed) >= LEVEL)
+        return err_restore(&refusal);
+    return err_set(ERR_INVALID,
+                   "%s; if it is new in this release, upgrade all nodes, then run millrace cluster "
+                   "finalize",
+                   refusal.detail);
 }
 
 static enum err send_request(struct millrace *m, const struct config_request *request,
@@ -29,6 +46,8 @@ static enum err send_request(struct millrace *m, const struct config_request *re
     if (call_is_unknown_frame(err))
         return err_set(ERR_VERSION, "a node runs a release before 0.8.0; upgrade all nodes, then "
                                     "run millrace cluster finalize");
+    if (err == ERR_INVALID && strstr(err_detail(), "unknown setting") != NULL)
+        return explain_unknown_setting(m);
     return err;
 }
 

@@ -25,12 +25,9 @@ int cli_local(int argc, char **argv);
 /** Parse roles such as "writer,reader" into their bits. 0: a word is no role. */
 uint8_t cli_role_parse(const char *text);
 
-/** The row of --expires in a table of options. It stores an int64_t of nanoseconds. */
-#define CLI_EXPIRES_OPTION(lifetime_ns)                                              \
-    {                                                                                \
-        "expires", .duration_ns = (lifetime_ns), .min = NS_PER_S,                    \
-                   .max = ACCESS_LIFETIME_MAX_S * (uint64_t)NS_PER_S,                \
-                   .complaint = "expected a duration of 1s to 20 years, such as 90d" \
-    }
+struct cli_option;
+
+/** Parse the value of --expires into the int64_t of nanoseconds at option->ctx. */
+int cli_token_parse_lifetime(const struct cli_option *option, char *value);
 
 #endif

@@ -381,7 +381,7 @@ int cli_role(int argc, char **argv)
         {"series-per-minute", .parse = parse_limit, .ctx = &arguments.limits[ACCESS_SERIES]},
         {"connections", .parse = parse_limit, .ctx = &arguments.limits[ACCESS_CONNECTIONS]},
         {"existing", .parse = parse_existing, .ctx = &arguments.existing},
-        CLI_EXPIRES_OPTION(&arguments.lifetime_ns),
+        {"expires", .parse = cli_token_parse_lifetime, .ctx = &arguments.lifetime_ns},
         {"json", .flag = &arguments.json},
         {0},
     };

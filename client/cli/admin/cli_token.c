@@ -1,6 +1,7 @@
 /*
  * cli_token.c - `millrace token`: secrets for clients that have no certificate.
  */
+#include <ctype.h>
 #include <string.h>
 
 #include "client/cli/admin/cli_admin.h"
@@ -44,9 +45,11 @@ static void note_roles(void *ctx, const struct access_info *client)
     *roles = client->roles;
 }
 
-/* Setting the roles of an existing client would lift its restrictions. */
-static int create_client(struct millrace *m, struct slice name, uint8_t roles)
+/* Setting the roles of an existing client would lift its restrictions. A site that cannot list the
+ * dates of tokens would refuse one that expires, and leave the new client without a token. */
+static int create_client(struct millrace *m, struct slice name, uint8_t roles, bool expires)
 {
+    const struct access_order dates = {.op = ACCESS_DATES, .name = name};
     const struct access_order set = {.op = ACCESS_SET, .name = name, .roles = roles};
     struct bytes response = {0};
     uint8_t existing = 0;
@@ -56,6 +59,8 @@ static int create_client(struct millrace *m, struct slice name, uint8_t roles)
         return cli_error("token", CLI_FAILED,
                          "the client exists with other roles; omit --role, or change them with "
                          "millrace role set");
+    if (got == MILLRACE_OK && existing == 0 && expires)
+        got = client_access(m, &dates, &response);
     if (got == MILLRACE_OK && existing == 0)
         got = client_access(m, &set, &response);
     bytes_fini(&response);
@@ -74,7 +79,7 @@ static int add_or_drop(const struct millrace_options *connect, const char *name,
 
     if (code != CLI_OK)
         return code;
-    if (roles != 0 && (code = create_client(m, drop.name, roles)) != CLI_OK) {
+    if (roles != 0 && (code = create_client(m, drop.name, roles, lifetime_s != 0)) != CLI_OK) {
         millrace_close(m);
         return code;
     }
@@ -100,6 +105,19 @@ static int list(const struct millrace_options *connect, const char *pattern, boo
     return code;
 }
 
+/* A bare number would mean seconds, but people think of days. */
+int cli_token_parse_lifetime(const struct cli_option *option, char *value)
+{
+    int64_t ns;
+
+    if (!cli_option_duration(value, &ns) || !isalpha((unsigned char)value[strlen(value) - 1]) ||
+        ns < NS_PER_S || (uint64_t)ns > ACCESS_LIFETIME_MAX_S * (uint64_t)NS_PER_S)
+        return cli_option_refuse(
+            option, value, "expected a duration of 1s to 20 years with its unit, such as 90d");
+    *(int64_t *)option->ctx = ns;
+    return CLI_OK;
+}
+
 int cli_token(int argc, char **argv)
 {
     struct millrace_options connect = {.timeout_ms = 10000};
@@ -111,7 +129,7 @@ int cli_token(int argc, char **argv)
         CLI_SITE_OPTIONS(&connect, "a token has the permissions of its client; restrict them with "
                                    "millrace role set NAME ROLE --db DB"),
         {"role", .text = &role},
-        CLI_EXPIRES_OPTION(&lifetime_ns),
+        {"expires", .parse = cli_token_parse_lifetime, .ctx = &lifetime_ns},
         {"json", .flag = &as_json},
         {0},
     };

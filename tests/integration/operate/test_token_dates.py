@@ -4,8 +4,9 @@ import json
 import socket
 import time
 
-from harness import BIN, frames, mqtt, must, releases, wait_success, wait_until
+from harness import BIN, frames, millrace, mqtt, must, releases, wait_success, wait_until
 from harness.clocks import DAY, YEAR, Clocks
+from harness.machines import Machines
 from harness.problems import listed, wait_problem
 from harness.waiting import COMMAND_PAUSE, TIMEOUT
 
@@ -137,9 +138,11 @@ def test_a_token_of_an_older_release_has_no_creation_time(make_cluster):
     cluster.bin = BIN
 
     def check_refusals():
-        for command in ["list"], ["add", "meter", "--expires", "1d"]:
+        for command in ["list"], ["add", "meter", "--expires", "1d"], ["add", "x", "--role=reader", "--expires=1d"]:
             wait_until(lambda: "require feature level 10" in node.run("token", *command).stderr,
                        lambda: node.run("token", *command), pause_max=COMMAND_PAUSE)
+        assert "finalize" in node.run("config", "set", "backup.every=24h").stderr
+        assert node.run("token", "add", "x").returncode == 1, "a client was left behind"
 
     check_refusals()
     assert node.stop() == 0
@@ -152,3 +155,17 @@ def test_a_token_of_an_older_release_has_no_creation_time(make_cluster):
     wait_login(node, token, 200)
     assert wait_token(node, "meter", lambda token: token["last_use_unix_s"])["created_unix_s"] is None
     assert admin(node, "role", "list", "--json") == roles
+
+
+def test_an_older_leader_makes_the_cli_advise_an_upgrade(tmp_path):
+    with Machines(tmp_path) as machines:
+        machine = machines.add()
+        machine.bin = releases.programs(releases.PREVIOUS)
+        machine.complete("init", "--name", "p")
+        assert "upgrade all nodes" in machine.sudo("ca", "show", "--browser").stderr
+
+
+def test_a_lifetime_needs_a_unit():
+    for command in ["token", "add", "meter"], ["role", "enroll", "-", "reader"]:
+        done = millrace(*command, "--expires", "90")
+        assert done.returncode == 2 and "with its unit" in done.stderr
