@@ -142,7 +142,23 @@ enum millrace_code millrace_database_alter(struct millrace *m, const char *name,
     return change(m, DATABASE_ALTER, name, retention_ns, retention_bytes, series_max);
 }
 
-/* The dead letters of a database are among its rows, although they have a policy of their own. */
+/* True also if the site does not respond. */
+static bool may_exist(struct millrace *m, struct slice storage)
+{
+    static const struct message_database list = {.op = DATABASE_LIST, .name = {"", 0}};
+    struct message_database_info info;
+    struct bytes answer = {0};
+    bool repeated = false, found = ask(m, &list, m->timeout_ns, &repeated, &answer) != ERR_OK;
+    size_t at = 0;
+
+    while (!found && message_get_database_info(answer.data, answer.size, &at, &info) == ERR_OK)
+        found = slice_equal(info.name, storage);
+    bytes_fini(&answer);
+    return found;
+}
+
+/* The dead letters of a database are among its rows, although they have a policy of their own.
+ * Most have none, and the audit trail would record a needless drop as a failure. */
 enum millrace_code millrace_database_drop(struct millrace *m, const char *name)
 {
     enum millrace_code code = change(m, DATABASE_DROP, name, NULL, NULL, NULL);
@@ -150,7 +166,8 @@ enum millrace_code millrace_database_drop(struct millrace *m, const char *name)
 
     if (code != MILLRACE_OK ||
         atomic_load_explicit(&m->io->site_level, memory_order_relaxed) < LEVEL_DEAD_LETTERS ||
-        dead_letter_policy(slice_from_text(name), &letters) != ERR_OK)
+        dead_letter_policy(slice_from_text(name), &letters) != ERR_OK ||
+        !may_exist(m, policy_storage_name(&letters)))
         return code;
     code = change(m, DATABASE_DROP, letters.text, NULL, NULL, NULL);
     if (code == MILLRACE_OK || code == MILLRACE_NOT_FOUND)

@@ -46,7 +46,7 @@ static bool allows(const struct worker *worker, const struct access_key *key, un
 bool gate_allows(const struct worker *worker, const struct access_key *key, unsigned roles,
                  struct slice database)
 {
-    if (gate_audit_is_trail(&worker->schema, database))
+    if (gate_audit_is_trail(&worker->schema, node_level(worker->node), database))
         return allows(worker, key, roles, slice_from_text(AUDIT_KEY_STORAGE)) &&
                gate_audit_allows(worker, key);
     return allows(worker, key, roles, database) ||

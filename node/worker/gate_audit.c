@@ -2,6 +2,7 @@
 
 #include <pthread.h>
 
+#include "client/common/protocol/level.h"
 #include "storage/base/audit_key.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -15,10 +16,21 @@ void gate_audit_grant(struct gate_audit_grant grant)
     (void)pthread_mutex_unlock(&lock);
 }
 
-/* A database of the site's own keeps the alias even after a drop, so that it can be recreated. */
-bool gate_audit_is_trail(const struct schema_map *map, struct slice name)
+const char *gate_audit_conflict(const struct schema_map *map, uint32_t level)
 {
-    if (name.size == 0 || name.data[0] != '_')
+    for (uint32_t i = 0; level < LEVEL_AUDIT && i < map->database_count; i++) {
+        const struct schema_database *database = &map->databases[i];
+
+        if (schema_map_is_listed(database) && audit_key_is_storage(slice_from_text(database->name)))
+            return database->name;
+    }
+    return NULL;
+}
+
+/* A database of the site's own keeps the alias even after a drop, so that it can be recreated. */
+bool gate_audit_is_trail(const struct schema_map *map, uint32_t level, struct slice name)
+{
+    if (name.size == 0 || name.data[0] != '_' || gate_audit_conflict(map, level) != NULL)
         return false;
     return audit_key_is_storage(name) ||
            (audit_key_is_within(name, AUDIT_KEY_ALIAS) &&
@@ -29,7 +41,8 @@ bool gate_audit_is_trail(const struct schema_map *map, struct slice name)
 
 static bool is_granted(const struct worker *worker, const char *client)
 {
-    bool has_alias = gate_audit_is_trail(&worker->schema, slice_from_text(AUDIT_KEY_ALIAS));
+    bool has_alias = gate_audit_is_trail(&worker->schema, node_level(worker->node),
+                                         slice_from_text(AUDIT_KEY_ALIAS));
     bool found = false;
     struct reader reader;
 

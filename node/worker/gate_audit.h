@@ -18,8 +18,13 @@ struct gate_audit_grant {
 /** Replace the grant, which this takes over. Any thread. */
 void gate_audit_grant(struct gate_audit_grant grant);
 
+/** A database that users created under the trail's storage name with an earlier release, or NULL.
+ * It stays an ordinary database, and keeps the site below LEVEL_AUDIT. The name borrows from `map`.
+ * Any thread that owns `map`. */
+const char *gate_audit_conflict(const struct schema_map *map, uint32_t level);
+
 /** Whether a name that a client gives stands for the trail. Any thread that owns `map`. */
-bool gate_audit_is_trail(const struct schema_map *map, struct slice name);
+bool gate_audit_is_trail(const struct schema_map *map, uint32_t level, struct slice name);
 
 /** Whether a key that has a role for the trail may use it. Otherwise this sets a detail. */
 bool gate_audit_allows(const struct worker *worker, const struct access_key *key);

@@ -7,6 +7,7 @@
 #include "node/site/audit/audit.h"
 #include "node/site/audit/audit_request.h"
 #include "node/site/audit/audit_tally.h"
+#include "node/worker/gate_audit.h"
 #include "storage/base/audit_key.h"
 
 enum { REQUEST_BYTES = 4096 }; /* What a waiting request counts in addition to its payload. */
@@ -194,14 +195,16 @@ bool native_audit_order_done(struct native_conn *conn, uint64_t number,
                              struct native_audited *request, struct order_request *order)
 {
     const struct answer *result = &order->route.answer;
+    const struct worker *worker = conn->server->worker;
 
     if (request != NULL && result->code == ERR_OK)
         finish(request, audit_request_result(request->name, bytes_text(&order->answer)), "");
     else
         native_audit_end(request, result);
-    if (order->frame == FRAME_DATABASE && result->code == ERR_OK)
+    if (order->frame == FRAME_DATABASE && result->code == ERR_OK &&
+        gate_audit_conflict(&worker->schema, node_level(worker->node)) == NULL)
         hide_trail(&order->answer);
-    if (order->frame != FRAME_JOIN || !audit_is_on(conn->server->worker))
+    if (order->frame != FRAME_JOIN || !audit_is_on(worker))
         return true;
     if (result->code == ERR_DENIED)
         native_audit_deny(conn, FRAME_JOIN, NULL);

@@ -164,7 +164,7 @@ static enum err check_declare(const struct meta *meta, const struct message_decl
             "invalid table key of %zu bytes: expected two names, and no NUL in the database name",
             message->table_key.size);
     database = database_of(message->table_key);
-    if (gate_audit_is_trail(&meta->state.map, database))
+    if (gate_audit_is_trail(&meta->state.map, meta->state.level, database))
         err = check_audit(meta, message);
     else if (!has_dead_letters(meta, database))
         err = check_database(meta, database);
@@ -295,7 +295,7 @@ static enum err propose_declare(struct meta *meta, struct slice database,
 {
     enum err err = ERR_OK;
 
-    if (audit_key_is_storage(database))
+    if (audit_key_is_storage(database) && meta->state.level >= LEVEL_AUDIT)
         err = meta_create_audit(meta, database);
     else if (has_dead_letters(meta, database))
         err = meta_create_dead_letters(meta, database);

@@ -235,9 +235,12 @@ enum err meta_create_audit(struct meta *meta, struct slice name)
     struct message_database message = {
         .op = DATABASE_CREATE, .name = slice_from_text(AUDIT_KEY_STORAGE), .sets_retention = true};
     uint64_t index;
-    enum err err = ERR_OK;
+    /* Users may just have dropped a database of either name. */
+    enum err err = check_settled(meta, &message);
 
-    if (!schema_map_has_database(&meta->state.map, message.name))
+    if (err == ERR_OK)
+        err = check_settled(meta, &(struct message_database){.op = DATABASE_CREATE, .name = name});
+    if (err == ERR_OK && !schema_map_has_database(&meta->state.map, message.name))
         err = propose(meta, &message, &index);
     if (err != ERR_OK || slice_equal(name, message.name) ||
         schema_map_has_database(&meta->state.map, name))
@@ -263,7 +266,7 @@ void meta_database(struct meta *meta, struct order_request *request)
         respond_list(meta, request, message.with_policies);
         return;
     }
-    if (err == ERR_OK && gate_audit_is_trail(&meta->state.map, message.name))
+    if (err == ERR_OK && gate_audit_is_trail(&meta->state.map, meta->state.level, message.name))
         err = audit_key_refuse(ERR_DENIED);
     if (err == ERR_OK)
         err = check_state(meta, &message);

@@ -17,10 +17,14 @@
 
 #include "client/common/protocol/level.h"
 #include "node/cluster/meta/meta_internal.h"
+#include "node/worker/gate_audit.h"
 #include "storage/base/log_line.h"
+#include "storage/text/quote.h"
 
 /* How long all nodes have to speak a level before it is raised without an order. */
 #define SETTLED_MS (UINT64_C(24) * 60 * 60 * 1000)
+
+enum { REMINDER_MS = 60 * 60 * 1000 }; /* Between warnings that the level cannot rise. */
 
 /* Find the lowest level that a node of the site speaks, and that node. 0: it is not connected. */
 static uint32_t spoken(const struct meta *meta, uint64_t *ret_server)
@@ -40,6 +44,19 @@ static uint32_t spoken(const struct meta *meta, uint64_t *ret_server)
         }
     }
     return lowest;
+}
+
+/* The audit trail would take over a database that users have created under its name. */
+static enum err check_names(const struct meta *meta, uint32_t level)
+{
+    const char *name = gate_audit_conflict(&meta->state.map, meta->state.level);
+
+    if (level < LEVEL_AUDIT || name == NULL)
+        return ERR_OK;
+    return err_set(ERR_VERSION,
+                   "feature level %d reserves the name of the database \"%s\" for the audit trail: "
+                   "export the database, drop it, and then run millrace cluster finalize",
+                   (int)LEVEL_AUDIT, quote(slice_from_text(name)).text);
 }
 
 static enum err propose_level(struct meta *meta, uint32_t level, uint64_t *ret_index)
@@ -73,7 +90,9 @@ void meta_finalize(struct meta *meta, struct order_request *request)
                       "node %" PRIu64 " supports feature level %" PRIu32
                       "; %d is required: upgrade it first",
                       server, level, (int)LEVEL);
-    else if (level > meta->state.level)
+    else
+        err = check_names(meta, level);
+    if (err == ERR_OK && level > meta->state.level)
         err = propose_level(meta, level, &request->wait_index);
     if (err != ERR_OK || level <= meta->state.level) {
         bytes_put_u32(&request->answer, meta->state.level);
@@ -93,8 +112,9 @@ static bool is_new_site(const struct meta *meta)
 enum err meta_level_check_settled(struct meta *meta)
 {
     uint64_t server;
+    uint32_t level = is_new_site(meta) ? spoken(meta, &server) : 0;
 
-    if (is_new_site(meta) && spoken(meta, &server) > meta->state.level)
+    if (level > meta->state.level && check_names(meta, level) == ERR_OK)
         return err_set(ERR_BUSY, "the new site is raising its feature level; retry");
     return ERR_OK;
 }
@@ -110,6 +130,12 @@ void meta_level_tick(struct meta *meta, uint64_t now_ms)
     if (level == 0 || meta->state.level >= LEVEL)
         return; /* A node that is away may come back with either release. */
     if (level <= meta->state.level) {
+        meta->settling_ms = 0;
+        return;
+    }
+    if (check_names(meta, level) != ERR_OK) {
+        log_every(REMINDER_MS, LOG_WARN, "the site remains at feature level %" PRIu32 ": %s",
+                  meta->state.level, err_detail());
         meta->settling_ms = 0;
         return;
     }

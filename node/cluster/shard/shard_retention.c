@@ -11,6 +11,7 @@
 #include "client/common/protocol/message.h"
 #include "node/cluster/shard/shard_internal.h"
 #include "node/worker/discards.h"
+#include "node/worker/gate_audit.h"
 #include "storage/base/audit_key.h"
 #include "storage/base/clk.h"
 #include "storage/base/fault.h"
@@ -281,7 +282,10 @@ enum err shard_check_database(const struct shard *shard, struct slice table_key)
         return ERR_OK;
     if (database->dropped && !shard->worker->access_current) /* It may be made again. */
         return err_set(ERR_BUSY, "this node has not yet loaded the list of databases");
-    if (database->dropped)
+    /* Users may have dropped a database of the trail's name. The drop has freed its field types, so
+     * the trail's first block declares them, which creates the trail. */
+    if (database->dropped &&
+        !(audit_key_is_storage(name) && node_level(shard->worker->node) >= LEVEL_AUDIT))
         return err_set(ERR_NOT_FOUND,
                        "database \"%s\" was dropped; recreate it with millrace db create",
                        database->name);
@@ -316,7 +320,8 @@ static enum err check_delete(const struct shard *shard, struct slice bytes, uint
 
     if (err != ERR_OK)
         return err;
-    if (audit_key_is_trail(tombstone.table_key))
+    if (audit_key_is_trail(tombstone.table_key) &&
+        gate_audit_conflict(&shard->worker->schema, level) == NULL)
         return audit_key_refuse(ERR_DENIED);
     if (tombstone_is_pruning(&tombstone) && !FAULT("rule.pruning"))
         *flags |= REMOVAL_PRUNING;

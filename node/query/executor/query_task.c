@@ -363,7 +363,7 @@ static enum err authorize_lookup(struct query_task *task)
         database.data = reader_string(&permissions, SIZE_MAX, &database.size);
         err = gate_check(worker, key, roles, database);
         if (err == ERR_OK && (roles & ACCESS_READER) == 0 &&
-            gate_audit_is_trail(&worker->schema, database))
+            gate_audit_is_trail(&worker->schema, node_level(worker->node), database))
             err = audit_key_refuse(ERR_DENIED);
     }
     if (err != ERR_OK || key->kind == ACCESS_TRUSTED)

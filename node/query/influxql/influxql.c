@@ -326,7 +326,7 @@ static enum err run_statement(struct influxql *query, struct job_env *env, enum 
         err = err_set(ERR_INVALID, "%s is not supported", statement->title);
     } else {
         query->response.is_short = true;
-        err = influxql_show(statement, &query->site, &query->response);
+        err = influxql_show(statement, &query->site, env->level, &query->response);
         *next = JOB_DONE;
     }
     if (err == ERR_OK && *next == JOB_DONE)

@@ -6,6 +6,7 @@
 #include "client/common/protocol/level.h"
 #include "node/query/influxql/plan/influxql_from.h"
 #include "node/rollups/compute/influxql_round_internal.h"
+#include "storage/base/audit_key.h"
 #include "storage/base/clk.h"
 #include "storage/text/encoding.h"
 #include "storage/text/quote.h"
@@ -196,6 +197,8 @@ static enum err prepare_new(struct continuous *continuous, struct rollup *rollup
         err = influxql_from_target(with, &target);
     if (err != ERR_OK || source == NULL)
         return err;
+    if (audit_key_is_storage(target->info.name) && with->env->level >= LEVEL_AUDIT)
+        return audit_key_refuse(ERR_DENIED);
     rollup->source = source->info.name;
     rollup->target = target->info.name;
     (void)snprintf(continuous->source, sizeof continuous->source, "%s", rollup->source.data);

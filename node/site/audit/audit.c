@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/common/protocol/level.h"
+#include "node/site/audit/audit_request.h"
 #include "node/site/audit/audit_spool.h"
 #include "node/site/audit/audit_tally.h"
 #include "node/site/audit/audit_writer.h"
@@ -23,7 +24,7 @@ enum {
 enum record_state {
     RECORD_WAITING, /* Its action waits for ready(). */
     RECORD_ACTING,  /* The caller has it, until audit_end(). */
-    RECORD_RETRIED, /* It has ended with a transient error, so the request may come again. */
+    RECORD_RETRIED, /* It has ended, but may come again: after a transient error, or as a poll. */
     RECORD_ENDED,
 };
 
@@ -155,7 +156,7 @@ static void release(struct audit *audit, struct waiter *waiter, struct audit_rec
     worker_call(audit->worker, waiter->worker, call_ready, waiter);
 }
 
-/* The record of the same request, if that has just ended with a transient error. Both entries were
+/* The record of the same request, if that has just ended and may come again. Both entries were
  * zeroed before their texts were set. */
 static struct audit_record *find_retried(struct audit *audit, const struct audit_entry *entry)
 {
@@ -201,6 +202,8 @@ static bool set_outcome(struct audit_record *record)
     bool is_uncertain = code == ERR_UNAVAILABLE || code == ERR_TIMEOUT || code == ERR_CANCELED;
     bool is_transient = is_uncertain || code == ERR_BUSY || code == ERR_NOT_LEADER;
 
+    if (entry->outcome == AUDIT_OK)
+        return true; /* The client is polling, and the first request has decided the outcome. */
     record->may_have_run |= is_uncertain;
     /* The entry of a request that keeps being repeated is written only once. */
     if (is_transient && entry->error[0] != '\0')
@@ -213,7 +216,7 @@ static bool set_outcome(struct audit_record *record)
     if (code != ERR_OK)
         AUDIT_APPEND(entry->error, slice_from_text(record->outcome.detail));
     change(record);
-    return is_transient;
+    return is_transient || (code == ERR_OK && audit_request_is_polled(entry->action.name));
 }
 
 static void take_end(struct worker *worker, void *arg)

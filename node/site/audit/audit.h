@@ -6,7 +6,7 @@
  * AHEAD    ready() is called once a quorum has stored the entry with the outcome "unknown". If that
  *          fails or is slow, the node's own disk suffices. If that fails too, the action still goes
  *          ahead, since it may be the one that repairs the site, and the status reports it.
- * RETRIES  A request that is repeated after a transient error continues its entry.
+ * RETRIES  A request that is repeated after a transient error, or as a poll, continues its entry.
  * LIMITS   A node keeps AUDIT_WAITING_MAX entries that are not stored. Further actions get ERR_BUSY
  *          while the trail makes progress. Otherwise they go ahead, and are reported as a loss.
  * Thread   The worker that is passed, unless a function says otherwise. Worker 0 owns the entries.

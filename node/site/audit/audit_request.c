@@ -17,6 +17,8 @@
 #include "storage/block/mark_request.h"
 #include "storage/block/removal.h"
 
+#define REVOKE_NODE "revoke node"
+
 #define NAME(slice) (int)(slice).size, (slice).size > 0 ? (slice).data : ""
 
 /* Add an item to the detail, after a comma unless it is the first. */
@@ -284,7 +286,7 @@ void audit_request_join(struct slice response, struct audit_action *ret_action)
 
 static bool of_ca(struct request request, struct audit_action *action)
 {
-    static const char *const names[] = {[CA_ROTATE] = "rotate ca", [CA_REVOKE] = "revoke node"};
+    static const char *const names[] = {[CA_ROTATE] = "rotate ca", [CA_REVOKE] = REVOKE_NODE};
     struct ca_request ca;
 
     if (ca_wire_get_request(request.payload, &ca) != ERR_OK)
@@ -321,12 +323,26 @@ static bool of_change(struct request request, struct audit_action *action)
     return (change.flags & SITE_DRY_RUN) == 0;
 }
 
-/* A URL or a list may hold a secret, so only plain values are recorded. */
+/* Whether a setting has only folders, addresses or names. */
+static bool is_public(const char *path)
+{
+    static const char *const prefixes[] = {"backup.",          "fleet.",      "mqtt.host",
+                                           "otlp.promote",     "prometheus.", "tls.names",
+                                           "tls.browser_names"};
+
+    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
+        if (text_starts_with(path, prefixes[i]))
+            return true;
+    }
+    return false;
+}
+
+/* A URL or a list may hold a secret, so other settings are recorded only with plain values. */
 static void add_setting(uint32_t key, struct slice value, struct audit_action *action)
 {
     bool is_plain = value.size > 0;
 
-    for (size_t i = 0; i < value.size; i++)
+    for (size_t i = 0; i < value.size && !is_public(stored_settings_path(key)); i++)
         is_plain &= strchr("/[{@:", value.data[i]) == NULL;
     DETAIL(action, "%s%s%.*s", stored_settings_path(key), is_plain ? ": " : "",
            is_plain ? (int)value.size : 0, value.data);
@@ -465,6 +481,11 @@ enum err audit_request_result(const char *name, struct slice response)
                    outcome.result == CONFIG_CONFLICT
                ? ERR_SEQUENCE
                : ERR_OK;
+}
+
+bool audit_request_is_polled(const char *name)
+{
+    return strcmp(name, REVOKE_NODE) == 0;
 }
 
 const char *audit_request_error(uint16_t type, enum err code, const char *detail)

@@ -28,6 +28,10 @@ bool audit_request_describe(const struct worker *worker, uint16_t type, struct s
 /** How a request with this action's name has ended, if it got a response instead of an error. */
 enum err audit_request_result(const char *name, struct slice response);
 
+/** Whether a client repeats the action of this name after its success, to follow its progress. Such
+ * a repeat changes nothing. */
+bool audit_request_is_polled(const char *name);
+
 /** The text to record for a request's error. That for a document might quote a secret from it. */
 const char *audit_request_error(uint16_t type, enum err code, const char *detail);
 

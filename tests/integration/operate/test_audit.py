@@ -8,9 +8,10 @@ import urllib.parse
 
 import pytest
 
-from harness import frames, mqtt, must, otlp_wire, prometheus_wire, wait_until
+from harness import BIN, frames, mqtt, must, otlp_wire, prometheus_wire, releases, wait_until
 from harness.clocks import YEAR, Clocks
 from harness.disks import Disks
+from harness.machines import Machines, token_in
 from harness.problems import wait_problem
 from harness.programs import wait_success
 from harness.stored_uplink import clusters, site_with_center
@@ -103,6 +104,16 @@ def test_each_action_has_its_client_source_and_outcome_on_every_node(site, tmp_p
     wait_event(first, object="/page/dashboards", client="reader", outcome="denied")
 
 
+def test_a_drop_is_one_entry_and_only_public_settings_have_values(site):
+    node = site.nodes[0]
+    admin(node, "db", "create", "brief")
+    admin(node, "db", "drop", "brief", "--yes")
+    admin(node, "config", "set", "backup.to=/var/backups/plant", "rules.external_url=https://host/hunter2")
+    admin(node, "config", "unset", "backup.to", "rules.external_url")
+    wait_event(node, detail='store settings, rules.external_url, backup.to: "/var/backups/plant"', outcome="ok")
+    assert [row["object"] for row in events(node, action="drop database") if "brief" in row["object"]] == ["brief"]
+
+
 def test_routine_requests_and_secrets_leave_no_trace(site):
     node, token = site.nodes[0], site.tokens["admin"]
     before = len(events(node))
@@ -154,6 +165,8 @@ def test_no_admin_can_change_it(site, name):
             "GROUP BY time(1s) END"):
         code, text = query(node, token, statement, name)
         assert code == 403 and "audit trail" in text, statement
+    assert "audit trail" in query(node, token, f'CREATE CONTINUOUS QUERY q ON plant BEGIN SELECT last(t) INTO "{name}"'
+                                               "..events FROM oven GROUP BY time(1s) END")[1]
     for command in (["db", "drop", name, "--yes"], ["db", "alter", name, "--retention", "1h"], ["db", "create", name],
                     ["db", "create", f"{name}/other"], ["delete", "--table", "events", "--all", "--db", name, "--yes"],
                     ["write", "--db", name], ["write", "--db", f"{name}/refusals"]):
@@ -272,6 +285,49 @@ def test_a_database_of_that_name_stays_its_users_and_an_open_site_has_no_trail(m
     admin(node, "db", "drop", "_audit", "--yes")
     wait_event(node, STORAGE, action="drop database", object="_audit", outcome="ok")
     assert [row["action"] for row in events(node, STORAGE)][:3] == ["create database", "configure", "drop database"]
+
+
+def test_a_database_with_the_storage_name_stays_usable_and_prevents_finalizing(make_cluster):
+    cluster = make_cluster(nodes=1, shards=1, workers=1, settings=REQUIRED,
+                           programs=releases.programs(releases.PREVIOUS))
+    node = cluster.nodes[0]
+    node.start()
+    admin(node, "write", "--db", STORAGE, data="events action=1 1\n")
+    token = new_token(node, "ann", "reader,writer")
+    assert node.stop() == 0
+    cluster.bin = node.bin = BIN
+    node.start()
+
+    remedy = "export the database, drop it"
+    wait_until(lambda: remedy in node.run("cluster", "finalize").stderr, node.tail, pause_max=COMMAND_PAUSE)
+    wait_until(lambda: remedy in node.tail(), node.tail)
+    wait_success(lambda: as_client(node, token, "write", "--db", STORAGE, data="events action=2,other=3 2\n"))
+    admin(node, "query", "--db", STORAGE, "DELETE FROM events WHERE time = 1")
+    assert must(as_client(node, token, "export", "--db", STORAGE)).endswith("events action=2,other=3 2\n")
+    assert STORAGE in admin(node, "db", "list") and STORAGE in query(node, token, "SHOW DATABASES")[1]
+
+    admin(node, "db", "drop", STORAGE, "--yes")
+    admin(node, "cluster", "finalize")
+    admin(node, "role", "set", "bob", "reader")
+    wait_event(node, object="bob", outcome="ok")
+    assert [row["action"] for row in events(node)] == ["set role"]
+
+
+def test_a_revocation_is_one_entry_although_the_command_polls(tmp_path):
+    with Machines(tmp_path) as machines:
+        first = machines.add()
+        token = token_in(first.complete("init", "--name", "p", "--nodes", 3))
+        for _ in range(2):
+            machines.add().complete("join", token)
+        must(first.sudo("cluster", "wait"))
+        assert machines.nodes.pop().stop() == 0
+        must(first.sudo("cluster", "revoke", 3, "--timeout", "1m"))
+
+        def outcomes():
+            return first.sudo("query", "--db", "_audit", "--format", "csv",
+                              "SELECT outcome FROM events WHERE action = 'revoke node'").stdout.splitlines()[1:]
+
+        wait_until(lambda: [row.split(",")[-1] for row in outcomes()] == ["ok"], outcomes, pause_max=COMMAND_PAUSE)
 
 
 def test_a_gateway_reads_it_only_for_a_stored_uplink(tmp_path_factory):

@@ -15,7 +15,7 @@
 /** Write the series of a SHOW that needs no job. The caller ends the result. ERR_INVALID or
  * ERR_NOT_FOUND for the database. */
 MUST_CHECK enum err influxql_show(const struct influxql_statement *statement,
-                                  const struct influxql_site *site,
+                                  const struct influxql_site *site, uint32_t level,
                                   struct influxql_response *response);
 
 /** The influxql_job_cb for SHOW statements that read tables. The errors are those of
