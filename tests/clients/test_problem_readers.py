@@ -8,6 +8,7 @@ from harness import ROOT, must, total, wait_success, wait_until
 from harness.clocks import DAY, YEAR, Clocks
 from harness.disks import SMALL_LOG, Disks
 from harness.problems import add_udp_port, listed, lose_a_row, wait_healthy, wait_problem
+from harness.reporting_site import ReportingSite
 from harness.tls import Pki, configure, settings
 
 
@@ -15,7 +16,7 @@ class TroubledSite:
     def __init__(self, cluster, browser, directory):
         self.cluster, self.browser, self.kinds = cluster, browser, set()
         self.disks, self.clocks, self.pki = Disks(cluster), Clocks(cluster), Pki(directory / "pki")
-        self.node = cluster.nodes[0]
+        self.node, self.headers = cluster.nodes[0], {}
         for node in cluster.nodes:
             self.pki.node(node.number)
             configure(node, settings(self.pki, node, "accept"))
@@ -26,6 +27,18 @@ class TroubledSite:
             disk, clock = self.disks.environment(node), self.clocks.environment(node)
             node.start(environment=disk | clock | {"LD_PRELOAD": f"{disk['LD_PRELOAD']}:{clock['LD_PRELOAD']}",
                                                    "MILLRACE_FAULT": "mend.piece:broken:1"})
+
+    def get(self, path):
+        return self.node.request(self.node.admin, path, headers=self.headers)[1]
+
+    def require_a_token(self, *options):
+        """From now on, all readers over HTTP use a new token of an admin."""
+        token = wait_success(lambda: self.node.run("token", "add", "operator", "--role", "admin", *options)).strip()
+        wait_success(lambda: self.node.run("config", "set", "--force", "access.required=true"))
+        self.headers = {"Authorization": f"Bearer {token}"}
+        self.browser.open(self.node, "/#health")
+        self.browser.see("#login", "Authentication required")
+        self.browser.press(token, self.browser.keys.ENTER)
 
     def check(self, kind, text, severity, code):
         """All readers show the problem, and the status has this exit code."""
@@ -44,9 +57,10 @@ class TroubledSite:
                     if each["detail"].startswith(f"{subject}: ") and problem["remedy"] in each["detail"]}
 
         wait_until(status_shows, lambda: node.run("status"))
-        wait_until(lambda: name in [each["id"] for each in node.status()["problems"]], "the node's status lacks it")
+        wait_until(lambda: name in [each["id"] for each in json.loads(self.get("/status"))["problems"]],
+                   "the node's status lacks it")
         sample = f'millrace_problem{{id="{name}",kind="{kind}",severity="{severity}",subject="{subject}",'
-        wait_until(lambda: sample in node.get("/metrics")[1], f"no {sample}")
+        wait_until(lambda: sample in self.get("/metrics"), f"no {sample}")
         self.browser.see("#problems .error" if severity == "critical" else "#problems .warn", f"ID {name}")
         blocks = kind in ("not_ready", "corrupt_file") or severity == "critical" and not kind.startswith("flow_")
         assert wait_until(doctor_results, "the doctor lacks it") == {"fail" if blocks else "warn"}
@@ -102,6 +116,12 @@ def test_every_reader_shows_every_kind(make_cluster, browser, tmp_path):
     site.check("clock", "node 3 clock", "warning", 0)
     site.clocks.set(third, 0)
 
+    wait_success(lambda: first.run("db", "create", "fleet", "--if-not-exists"))
+    with ReportingSite(first) as gone:
+        gone.claim("ship-7")
+    wait_success(lambda: first.run("config", "set", "fleet.patience=1s", "backup.every=1s", f"backup.to={tmp_path}"))
+    site.check("site_silent", "ship-7", "critical", 1)
+    site.check("backup", "no node has a backup", "critical", 1)
     rules.write_text("groups: [")
     second.process.send_signal(signal.SIGHUP)
     site.check("flow_stopped", "node 2 rules", "critical", 1)
@@ -119,6 +139,9 @@ def test_every_reader_shows_every_kind(make_cluster, browser, tmp_path):
     site.check("not_ready", "", "warning", 1)
     for node in cluster.nodes:
         site.disks.set(node)
+    cluster.wait_ready()
+    site.require_a_token("--expires", "7d")
+    site.check("token", "client operator", "warning", 1)
 
     source = (ROOT / "client/common/monitoring/problem.c").read_text()
     assert site.kinds == set(re.findall(r'\[PROBLEM_\w+\] = "(\w+)"', source))

@@ -1,4 +1,4 @@
-"""Every duration option accepts a number alone and a number with a unit.
+"""Every duration option accepts a number with a unit, and most also a number alone.
 
 Each command line ends with --help, so the option is parsed but the command does not run.
 """
@@ -33,6 +33,7 @@ OPTIONS = [
     "millrace-loadgen --warmup",
 ]
 RETENTION = "millrace db set d --retention"
+LIFETIMES = ["millrace role --expires", "millrace token --expires"]
 
 
 def parse(line):
@@ -54,10 +55,15 @@ def test_a_retention_needs_a_unit_because_a_wrong_guess_would_erase_data():
     assert [parse(f"{RETENTION} {value}").returncode for value in ("30d", "0", "90")] == [0, 0, 2]
 
 
+@pytest.mark.parametrize("option", LIFETIMES)
+def test_a_lifetime_needs_a_unit_because_a_wrong_guess_would_lock_devices_out(option):
+    assert [parse(f"{option} {value}").returncode for value in ("90d", "30s", "90")] == [0, 0, 2]
+
+
 def test_no_option_is_missing_from_the_list():
     commands = re.findall(r"^  millrace ([a-z]+)  ", parse("millrace").stdout, re.M)
     found = set()
     for command in ["millraced", "millrace-gateway", "millrace-loadgen", *(f"millrace {name}" for name in commands)]:
         names = re.findall(r"^ +(--[a-z-]+) (?:DURATION|SECONDS|MS)\b", parse(command).stdout, re.M)
         found |= {f"{command} {name}" for name in names}
-    assert found == {re.sub(r" (set d|set|wait|up) ", " ", option) for option in [*OPTIONS, RETENTION]}
+    assert found == {re.sub(r" (set d|set|wait|up) ", " ", option) for option in [*OPTIONS, *LIFETIMES, RETENTION]}
