@@ -215,8 +215,9 @@ class Report:
         return [
             "## A quiet site",
             """200 devices each post one line a second, measured for seven seconds on the most expensive node. The
-            [write budget](../operate/sizing.md#flash-storage) is 5 GB a day, with an empty bucket. Daily writes are extrapolated from
-            the median second, which leaves out seals and the zeros with which a new node fills its log files.""",
+            [write budget](../operate/sizing.md#flash-storage) is 5 GB a day, with an empty bucket. Daily writes are
+            extrapolated from the median second, which leaves out seals and the zeros with which a new node fills its
+            log files.""",
             [["Figure", "Without a budget", "With a budget"],
              ["Written a day", self.daily_writes(SITE), self.daily_writes(BUDGET)],
              row("Share of a core", "CPU, % of a core", "%"),

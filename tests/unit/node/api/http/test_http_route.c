@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "node/api/http/http_dashboards.h"
+#include "node/api/http/http_fleet.h"
 #include "node/api/http/http_internal.h"
 #include "node/api/http/http_otlp.h"
 #include "node/api/http/http_promql.h"
@@ -76,6 +77,11 @@ void http_dashboards_body(struct http_conn *of, const char *text, size_t size)
 }
 
 void http_dashboards_end(struct http_conn *of)
+{
+    (void)of;
+}
+
+void http_fleet_end(struct http_conn *of)
 {
     (void)of;
 }
