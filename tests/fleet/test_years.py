@@ -82,6 +82,7 @@ class TestFleet:
         output = fleet.play("site", "-vvv", "--diff", fails=True)
         del fleet.sites["s19"], fleet.hosts["s19n1"]
         assert re.findall(r"(\w+) : ok=\d+ changed=\d+ (?!unreachable=0 failed=0)", output) == ["s19n1"]
+        fleet.play("observe")  # Prometheus had a job for the site that has just left the inventory.
         assert fleet.leaks(output) == [] and (fleet.pki / "site_s11/browser-ca.crt").exists()
         assert len({path.read_text() for path in fleet.pki.glob("*/site.key")}) == 3
         assert fleet.site_map(LARGE)["nodes"][2]["zone"] == "hall-b"
