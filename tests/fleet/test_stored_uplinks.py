@@ -215,5 +215,5 @@ def test_replace_takes_over_no_client_but_the_uplink_of_that_name(new_cluster):
             assert "is no uplink" in said and "--replace" not in said
     site = Managed(new_cluster(), center)
     with site.own:
-        assert "is no uplink" in refusal(site.join(early))
+        assert "canceled" in refusal(site.join(early))
     assert "site=boss" not in center.admin("role", "list")

@@ -225,9 +225,9 @@ def test_a_name_is_taken_over_only_with_replace_and_only_when_the_token_is_used(
     token = invite(node, "--client", "ship-7", "--role", "admin")
     must(node.run("role", "set", "ship-7", "reader", "--connections", "9"))
     old = must(node.run("token", "add", "ship-7")).strip()
-    refused(driver(token, own_token()), "--replace")
+    refused(driver(token, own_token()), "canceled")
     refused(node.run("cluster", "invite", "--client", "ship-7", "--role", "admin"), "--replace")
-    assert listed(node, token)["state"] == "open"
+    assert listed(node, token)["state"] == "canceled"
 
     def read_as(secret):
         return millrace("db", "list", "--node", center.natives(), "--token", secret)
