@@ -208,21 +208,25 @@ def test_refusals_are_counted_on_every_port_and_a_flood_adds_few_rows(site):
     assert as_client(node, wrong, "db", "list").returncode != 0
     assert node.get("/status")[0] == 401
     mqtt.Client(node.native + 4, user="x", password=wrong).close()
-    socket.create_connection(("127.0.0.1", node.native + 5)).close()
-    with socket.socket(type=socket.SOCK_DGRAM) as device:
-        device.sendto(b"pump v=1\n", ("127.0.0.1", node.native + 6))
     for _ in range(150):
         assert query(node, wrong, "DROP DATABASE plant")[0] == 401
         assert query(node, site.tokens["reader"], "DROP DATABASE plant")[0] == 403
-    assert node.stop() == 0  # This ends the minute.
-    node.start()
-    site.wait_ready()
-    counted = [row for row in logins(site.nodes[0]) if row["node"] == "2"]
+    # A new row is stored at once, together with the present counts of all others.
+    socket.create_connection(("127.0.0.1", node.native + 5)).close()
+    with socket.socket(type=socket.SOCK_DGRAM) as device:
+        device.sendto(b"pump v=1\n", ("127.0.0.1", node.native + 6))
+
+    def complete_counts():
+        rows = [row for row in logins(site.nodes[0]) if row["node"] == "2"]
+        return {"tcp", "udp"} <= {row["port"] for row in rows} and rows
+
+    counted = wait_until(complete_counts, lambda: logins(site.nodes[0]))
     assert {row["port"] for row in counted} == {"native", "http", "admin", "mqtt", "tcp", "udp"}
     assert {row["source"] for row in counted} == {"127.0.0.1"} and len(counted) < 20
     assert sum(int(row["refused"]) for row in counted if (row["port"], row["client"]) == ("http", "")) >= 150
-    added = len(events(site.nodes[0])) - before
-    assert added <= 100 and added + sum(int(row["refused"]) for row in counted if row["client"] == "reader") == 150
+    expected = 150 - sum(int(row["refused"]) for row in counted if row["client"] == "reader")
+    wait_until(lambda: len(events(site.nodes[0])) - before == expected, lambda: f"not {expected} new events")
+    assert expected <= 100
 
 
 def test_a_full_disk_allows_a_drop_whose_entry_survives_a_crash(make_cluster):
