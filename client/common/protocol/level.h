@@ -98,6 +98,8 @@ enum {
     LEVEL_BACKUPS = 10,     /* Backups can be scheduled, and the site records their results. */
     LEVEL_FLEET = 10,       /* An uplink reports its site's version and problems to the center. */
     LEVEL_BROWSERS = 10,    /* Certificates that a browser may trust, and a company's own. */
+    LEVEL_FORGETTING = 10,  /* The catalog forgets series, tables and databases without rows. */
+    LEVEL_SPANS = 10,       /* Small days are merged under a retention, too. */
 
     LEVEL = 10, /* The highest level that this program supports. */
 };
