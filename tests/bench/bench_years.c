@@ -1,11 +1,14 @@
 /*
  * Adds years of history to the shard of a stopped node, for bench_years.py:
  *
- *     bench.years SHARD_DIR DAYS
+ *     bench.years SHARD_DIR DAYS SPAN_DAYS
  *
- * Each database gets one segment for each of the DAYS days before its first segment, with one row
- * of its first series. Writing that many segments through a node would take too long, so this
- * program writes them directly and syncs nothing.
+ * The first series of each database gets a row for each hour of the DAYS days before its first
+ * segment. The integer field "v" is the number of that hour since 1970. The days of each past span
+ * of SPAN_DAYS share a segment, as after compaction.
+ *
+ * A node needs minutes to seal and merge that many days, so this program writes the segments
+ * directly and syncs nothing.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +18,10 @@
 #include "storage/compaction/manifest.h"
 #include "storage/segment/segment_writer.h"
 
-enum { DATABASES_MAX = 64 };
+enum { DATABASES_MAX = 64, HOURS_PER_DAY = 24 };
+
+#define DAY_NS  SEAL_WINDOW_DEFAULT_NS
+#define HOUR_NS (DAY_NS / HOURS_PER_DAY)
 
 static struct disk disk;
 
@@ -39,46 +45,72 @@ static enum err no_sync_dir(void *ctx, const char *path)
     return ERR_OK;
 }
 
-static void add_day(struct manifest *manifest, const char *dir, const struct segment *model,
-                    int64_t days_before)
+/* Add a segment with the days from `first` up to `end`, as if sealed at log index `index`. */
+static void add_days(struct manifest *manifest, const char *dir, const struct segment *model,
+                     int64_t first, int64_t end, uint64_t index)
 {
-    static const struct segment_field field = {{"old", 3}, FIELD_INT};
+    static const struct segment_field field = {{"v", 1}, FIELD_INT};
     const struct segment_table table = {segment_table(model, 0)->number, 1, &field};
-    int64_t time_ns = segment_info(model)->window_first_ns - days_before * SEAL_WINDOW_DEFAULT_NS;
-    const uint64_t row[] = {(uint64_t)time_ns, 1, 1};
-    struct segment_info info = {.number = manifest->next_segment++,
-                                .first_index = manifest->sealed_index,
-                                .last_index = manifest->sealed_index};
+    struct segment_info info = {
+        .number = manifest->next_segment++, .first_index = index, .last_index = index};
     struct segment_writer *writer;
 
     must(
         segment_writer_new(&disk, dir, manifest->shard, &info, COLUMN_CODEC_DICTIONARIES, &writer));
     must(segment_writer_table(writer, &table));
-    must(segment_writer_series(writer, segment_group(model, 0)->series_min, 1));
-    must(segment_writer_rows(writer, row, (const char *[]){NULL}, 1));
+    must(segment_writer_series(writer, segment_group(model, 0)->series_min,
+                               (uint64_t)(end - first) * HOURS_PER_DAY));
+    for (int64_t hour = first * HOURS_PER_DAY; hour < end * HOURS_PER_DAY; hour++) {
+        const uint64_t row[] = {(uint64_t)(hour * HOUR_NS), 1, (uint64_t)hour};
+
+        must(segment_writer_rows(writer, row, (const char *[]){NULL}, 1));
+    }
     must(segment_writer_end_table(writer));
     must(segment_writer_finish(writer, &info));
     segment_writer_free(writer);
-    info.clean_index = info.last_index;
+    info.clean_index = manifest->sealed_index;
     info.database = segment_info(model)->database;
-    info.window_first_ns = info.bound_ns = time_ns;
-    info.window_last_ns = time_ns + SEAL_WINDOW_DEFAULT_NS - 1;
+    info.window_first_ns = first * DAY_NS;
+    info.window_last_ns = end * DAY_NS - 1;
+    info.bound_ns = info.time_max_ns;
     must(manifest_add(manifest, &info));
+}
+
+/* The history is spread over the log indexes before the models, so that log order follows time. */
+static void add_history(struct manifest *manifest, const char *dir, struct segment *const *models,
+                        int64_t days, int64_t span_days)
+{
+    int64_t today = manifest->segments[0].window_first_ns / DAY_NS;
+    uint64_t indexes = manifest->segments[0].last_index - 1;
+
+    for (int64_t first = today - days, end; first < today; first = end) {
+        uint64_t index = 1 + indexes * (uint64_t)(first - today + days) / (uint64_t)days;
+
+        end = (first / span_days + 1) * span_days;
+        if (end > today)
+            end = first + 1;
+        for (uint32_t i = 0; i < DATABASES_MAX; i++)
+            if (models[i] != NULL)
+                add_days(manifest, dir, models[i], first, end, index);
+    }
 }
 
 int main(int argc, char **argv)
 {
     struct segment *models[DATABASES_MAX] = {0};
+    int64_t days = argc == 4 ? strtol(argv[2], NULL, 10) : 0;
+    int64_t span_days = argc == 4 ? strtol(argv[3], NULL, 10) : 0;
     struct manifest manifest;
 
-    if (argc != 3) {
-        (void)fprintf(stderr, "usage: bench.years SHARD_DIR DAYS\n");
+    if (days < 1 || span_days < 1) {
+        (void)fprintf(stderr, "usage: bench.years SHARD_DIR DAYS SPAN_DAYS\n");
         return 2;
     }
     disk = *disk_system();
     disk.sync = no_sync;
     disk.sync_dir = no_sync_dir;
     must(manifest_load_any(&disk, argv[1], &manifest));
+    CHECK(manifest.segment_count > 0);
     for (uint32_t i = 0; i < manifest.segment_count; i++) {
         const struct segment_info *info = &manifest.segments[i];
 
@@ -86,10 +118,7 @@ int main(int argc, char **argv)
         if (models[info->database] == NULL)
             must(segment_open(&disk, argv[1], manifest.shard, info, &models[info->database]));
     }
-    for (long day = strtol(argv[2], NULL, 10); day > 0; day--)
-        for (uint32_t i = 0; i < DATABASES_MAX; i++)
-            if (models[i] != NULL)
-                add_day(&manifest, argv[1], models[i], day);
+    add_history(&manifest, argv[1], models, days, span_days);
     must(manifest_save(&manifest, &disk, argv[1]));
     for (uint32_t i = 0; i < DATABASES_MAX; i++)
         segment_unref(models[i]);

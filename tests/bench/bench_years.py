@@ -1,106 +1,49 @@
-"""Ten years of days in ten databases, at 1024 descriptors: bench_years BIN [--days N] [--memory SIZE]
+"""What age costs a site: bench_years BIN [--only NAME...] [--span-days N]
 
-One node with four shards gets 146,000 segments of one row each (600 MB of disk), from bench.years in BIN.
-It is timed while it starts, answers, idles, seals, scrubs and drops. A wrong answer fails the program.
+Sites are aged with generated data, and each load is compared with the same load on a young site. Times are CPU times.
+The program fails if a result is wrong or a target is missed.
 """
 import argparse
-import contextlib
-import os
 import pathlib
-import random
-import re
-import subprocess
+import sys
 import tempfile
-import time
-from typing import Any, Iterator
+from typing import Callable, Iterator
 
-from harness import Cluster
+import years_history
+from years_measure import HEADER, Row
 
-SHARDS, DATABASES = 4, 10
-
-
-@contextlib.contextmanager
-def step(node: Any, what: str) -> Iterator[None]:
-    start, cpu_s = time.monotonic(), node.status()["cpu_s"] if node.is_up() else 0
-    yield
-    seconds = time.monotonic() - start
-    proc = pathlib.Path(f"/proc/{node.process.pid}")
-    peak, now = (int(kib) >> 10 for kib in re.findall(r"Vm(?:HWM|RSS):\s*(\d+)", (proc / "status").read_text()))
-    print(f"{what:28} {seconds:6.2f} s, CPU {node.status()['cpu_s'] - cpu_s:5.2f} s, {now:4} MiB, "
-          f"peak {peak:4} MiB, {len(os.listdir(proc / 'fd')):4} descriptors", flush=True)
+# The parts that follow those of years_history. Each gets the programs and a directory of its own.
+PARTS: dict[str, Callable[[pathlib.Path, pathlib.Path], Iterator[Row]]] = {}
 
 
-def seal_today(cluster: Any) -> None:
-    """Rows of all databases in all shards, and more until those are sealed."""
-    node = cluster.nodes[0]
-
-    def write(database: int, size: int) -> None:
-        text = "".join(f'm,k={k} old=0i,s="{random.randbytes(size).hex()}"\n' for k in range(64))
-        answer = node.post(f"/write?db=db{database}", text.encode())
-        assert answer[0] == 204, answer
-
-    for database in range(DATABASES):
-        write(database, 1)
-    written = cluster.wait_equal()
-    while any(now["sealed"] < then["applied"] for now, then in zip(node.status()["shards"], written)):
-        write(0, 4000)
-        time.sleep(0.2)
+def measure(arguments: argparse.Namespace, directory: pathlib.Path) -> Iterator[Row]:
+    if set(arguments.only) & set(years_history.GROUPS):
+        yield from years_history.rows(arguments.bin, directory / "history",
+                                      arguments.generator or arguments.bin / "bench.years", arguments.span_days,
+                                      arguments.only)
+    for name, part in PARTS.items():
+        if name in arguments.only:
+            yield from part(arguments.bin, directory / name)
 
 
-def old_rows(cluster: Any, database: int, *more: str) -> int:
-    result = cluster.run("query", "--db", f"db{database}", "--table", "m", "--field", "old", "--agg", "sum",
-                         "--format", "csv", *more)
-    assert result.returncode == 0, result.stderr
-    return int(result.stdout.split()[-1].split(",")[-1])
-
-
-def measure(cluster: Any, days: int) -> None:
-    node = cluster.nodes[0]
-    with step(node, "start"), open(node.log, "ab") as log:
-        node.process = subprocess.Popen(
-            ["prlimit", "--nofile=1024", node.bin / "millraced", "--config", node.config], stderr=log)
-        cluster.wait_ready()
-    with step(node, "query of a week"):
-        assert old_rows(cluster, 0, "--from", "-7d") == 7 * SHARDS - SHARDS
-    with step(node, "query of all years"):
-        assert old_rows(cluster, 0) == days * SHARDS
-    with step(node, "the same in each database"):
-        assert all(old_rows(cluster, database) == days * SHARDS for database in range(DATABASES))
-    with step(node, "idle"):
-        time.sleep(5)
-    with step(node, "write and seal"):
-        seal_today(cluster)
-    print(sum(shard["segments"] for shard in node.status()["shards"]), "segments")
-    for command in ("db list", "scrub", "db drop db9"):
-        with step(node, command):
-            result = cluster.run(*command.split(), timeout=900)
-            assert result.returncode == 0, result
-    assert node.status()["scrub"]["found"] == 0, node.tail()
-
-
-def main() -> None:
+def main() -> int:
+    names = [*years_history.GROUPS, *PARTS]
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("bin", help="directory with the programs")
-    parser.add_argument("--days", type=int, default=3650)
-    parser.add_argument("--memory", default="256MiB", help="memory.limit")
+    parser.add_argument("bin", type=pathlib.Path, help="directory with the programs")
+    parser.add_argument("--only", nargs="+", choices=names, default=names, help="the loads to run")
+    parser.add_argument("--generator", type=pathlib.Path, help="the program bench.years, if it is not in BIN")
+    parser.add_argument("--span-days", type=int, default=years_history.SPAN_DAYS,
+                        help="days in each past segment; 1 is the layout of days that are too large to merge")
     arguments = parser.parse_args()
 
+    missed = 0
+    print(HEADER)
     with tempfile.TemporaryDirectory(prefix="millrace-years.") as directory:
-        cluster = Cluster(directory, nodes=1, shards=SHARDS, workers=2,
-                          settings=f"storage: {{seal_bytes: 64KiB}}\nmemory: {{limit: {arguments.memory}}}\n",
-                          programs=arguments.bin)
-        try:
-            cluster.start()
-            seal_today(cluster)
-            assert cluster.nodes[0].stop() == 0
-            for shard in cluster.nodes[0].dir.glob("shard-*"):
-                subprocess.run([cluster.bin / "bench.years", shard, str(arguments.days)], check=True)
-            os.sync()
-            measure(cluster, arguments.days)
-        finally:
-            cluster.close()
-    print(f"load average {os.getloadavg()[0]:.1f}")
+        for row in measure(arguments, pathlib.Path(directory)):
+            print(row.text(), flush=True)
+            missed += not row.is_met()
+    return 1 if missed else 0
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())
