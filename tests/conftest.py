@@ -30,8 +30,12 @@ def pytest_collection_modifyitems(config, items):
 
 @pytest.hookimpl(tryfirst=True, hookwrapper=True)
 def pytest_runtest_makereport(item):
-    outcome = yield
-    setattr(item, "report_" + outcome.get_result().when, outcome.get_result())
+    report = (yield).get_result()
+    setattr(item, "report_" + report.when, report)
+    # A whole run leaves 18 GB otherwise, and nodes on a nearly full disk list a problem that no test expects.
+    has_passed = hasattr(item, "report_call") and item.report_call.passed
+    if report.when == "teardown" and report.passed and has_passed and "tmp_path" in item.funcargs:
+        shutil.rmtree(item.funcargs["tmp_path"], ignore_errors=True)
 
 
 @pytest.fixture

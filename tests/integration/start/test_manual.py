@@ -30,6 +30,7 @@ millraced --config etc/millraced.yaml 2>node.log &
 until test -S data/admin.sock; do sleep 0.1; done
 millrace init --config etc/millraced.yaml --no-start
 sudo() { MILLRACE_CONFIG=$PWD/etc/client.conf "$@"; }
+until sudo millrace status >/dev/null; do sleep 0.2; done
 """
 
 # With the page's last process its network and all that it has started go away.
