@@ -93,17 +93,9 @@ class SecuredSite:
         return wait_until(attempt, "the site has no leaders").returncode == 0
 
     def load(self, who, *arguments):
-        """The summary of a load whose rows were all read back.
-
-        The generator also compares the shards' totals with its own rows. Those include the audit trail, which stores
-        the refusals of other tests whenever a minute ends, so that one finding is allowed here.
-        """
-        load = self.cluster.load("--verify", "--json", "-", "--series", "20", *self.flags(who), *arguments,
-                                 environment=self.environment)
-        text = load.communicate(timeout=2 * TIMEOUT)[0]
-        assert load.returncode == ("duplicate rows: the shards applied" in text), text
-        assert re.search(r"acknowledged (\d+), read back \1, lost 0, doubled \d+, invented 0", text), text
-        return json.JSONDecoder().raw_decode(text, text.index("\n{") + 1)[0]
+        """The summary of a verified load."""
+        return self.cluster.load("--verify", "--json", "-", "--series", "20", *self.flags(who), *arguments,
+                                 environment=self.environment).summary()
 
     def device(self, who):
         return Device(self.node, self.context(who), self.tokens.get(who))

@@ -75,9 +75,6 @@ def test_each_device_logs_in_with_its_own_token_over_tls(tmp_path):
         wait_serving(node)
         site.save_ca()
         reader, first, second = site.new_token("r", "reader"), *(site.new_token(name, "writer") for name in "ab")
-        # The outcome of an action is stored just after it, and --verify would count that row.
-        wait_until(lambda: "unknown" not in site.admin("query", "--db", "_audit", "SELECT outcome FROM events"),
-                   "an action has no outcome")
         running = load(first, second)
         wait_until(lambda: node.run("export", "--table", "load_idle").stdout.count("temp=") >= 2
                    or running.poll() is not None, "the devices write nothing")
