@@ -12,7 +12,10 @@
 
 #define MINUTE_NS (60 * (int64_t)NS_PER_S)
 
-enum { SPACING_MS = 1000 };
+enum {
+    SPACING_MS = 1000,
+    STOP_PAUSE_MS_MAX = 400, /* The writer's pause after three failures in a row. */
+};
 
 struct audit_logins {
     struct part part;
@@ -114,13 +117,25 @@ static void tick(struct part *part, uint64_t now_ms)
     bool is_on = audit_is_on(logins->writer.worker);
 
     audit_tally_enable(is_on);
-    if (is_on && logins->writer.worker->phase == WORKER_RUNNING)
-        write_counts(logins, now_ms, false);
+    if (is_on)
+        write_counts(logins, now_ms, logins->writer.worker->phase != WORKER_RUNNING);
 }
 
 static void drain(struct part *part)
 {
     write_counts(CONTAINER_OF(part, struct audit_logins, part), worker_now_ms(), true);
+}
+
+/* When the node stops, an earlier copy may be in flight, and the shard's leader may change. So it
+ * waits for the last counts, unless their writes keep failing. */
+static bool has_writes(struct part *part)
+{
+    const struct audit_logins *logins = CONTAINER_OF(part, struct audit_logins, part);
+    bool has_counts = audit_tally_lock()->count > 0;
+
+    audit_tally_unlock();
+    return (has_counts || logins->unstored.count > 0) && audit_is_on(logins->writer.worker) &&
+           logins->writer.pause_ms <= STOP_PAUSE_MS_MAX;
 }
 
 static void free_logins(struct part *part)
@@ -131,7 +146,8 @@ static void free_logins(struct part *part)
 
 enum err audit_logins_open(struct worker *worker)
 {
-    static const struct part_ops ops = {.tick = tick, .drain = drain, .free = free_logins};
+    static const struct part_ops ops = {
+        .tick = tick, .drain = drain, .has_writes = has_writes, .free = free_logins};
     struct audit_logins *logins;
 
     if (worker->number != 0)

@@ -208,19 +208,16 @@ def test_refusals_are_counted_on_every_port_and_a_flood_adds_few_rows(site):
     assert as_client(node, wrong, "db", "list").returncode != 0
     assert node.get("/status")[0] == 401
     mqtt.Client(node.native + 4, user="x", password=wrong).close()
-    for _ in range(150):
-        assert query(node, wrong, "DROP DATABASE plant")[0] == 401
-        assert query(node, site.tokens["reader"], "DROP DATABASE plant")[0] == 403
-    # A new row is stored at once, together with the present counts of all others.
     socket.create_connection(("127.0.0.1", node.native + 5)).close()
     with socket.socket(type=socket.SOCK_DGRAM) as device:
         device.sendto(b"pump v=1\n", ("127.0.0.1", node.native + 6))
-
-    def complete_counts():
-        rows = [row for row in logins(site.nodes[0]) if row["node"] == "2"]
-        return {"tcp", "udp"} <= {row["port"] for row in rows} and rows
-
-    counted = wait_until(complete_counts, lambda: logins(site.nodes[0]))
+    for _ in range(150):
+        assert query(node, wrong, "DROP DATABASE plant")[0] == 401
+        assert query(node, site.tokens["reader"], "DROP DATABASE plant")[0] == 403
+    assert node.stop() == 0  # This ends the minute.
+    node.start()
+    site.wait_ready()
+    counted = [row for row in logins(site.nodes[0]) if row["node"] == "2"]
     assert {row["port"] for row in counted} == {"native", "http", "admin", "mqtt", "tcp", "udp"}
     assert {row["source"] for row in counted} == {"127.0.0.1"} and len(counted) < 20
     assert sum(int(row["refused"]) for row in counted if (row["port"], row["client"]) == ("http", "")) >= 150
@@ -353,3 +350,13 @@ def test_a_gateway_reads_it_only_for_a_stored_uplink(tmp_path_factory):
             must(gateway_reads())
             site.admin("config", "drop", "uplinks/hq")
             wait_until(lambda: "only an admin" in gateway_reads().stderr, "the gateway still reads the trail")
+
+
+def test_the_trail_does_not_count_as_rows_that_clients_wrote(make_cluster):
+    """millrace-loadgen --verify compares the shards' totals with its own rows."""
+    node = make_cluster(nodes=1, shards=1, settings=REQUIRED).start().nodes[0]
+    admin(node, "db", "create", "plant")
+    wait_event(node, action="create database", outcome="ok")
+    admin(node, "write", "--db", "plant", "-", data="pump v=1\n")
+    assert wait_until(lambda: json.loads(admin(node, "status", "--json"))["nodes"][0]["shards"][0]["rows"],
+                      "the row is not counted") == 1
