@@ -222,6 +222,10 @@ const struct segment_group *segment_group(const struct segment *segment, uint32_
 /** The table of a group. Borrowed while the segment is held. */
 const struct segment_table *segment_table(const struct segment *segment, uint32_t group);
 
+/** Whether the segment may have a series in a range of IDs, which includes both ends. The segment
+ * need not be held. This is true of any range until it has been held once. Any thread. */
+bool segment_may_have_series(const struct segment *segment, uint32_t id_min, uint32_t id_max);
+
 /** Read `size` bytes of the file. It is opened if need be: the errors of segment_open(). */
 MUST_CHECK enum err segment_read(const struct segment *segment, uint64_t offset, void *ret_bytes,
                                  size_t size);

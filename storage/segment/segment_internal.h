@@ -33,6 +33,9 @@ struct segment {
     atomic_bool corrupt;
     bool salvage; /* Ignore wrong checksums in the header, footer and directory. */
     bool once;    /* The file is opened with FILE_ONCE. */
+    /* No series is outside these IDs. They narrow when the directory is first read, and outlast it.
+     * Each is true by itself, so they need no ordering. */
+    _Atomic uint32_t series_min, series_max;
     _Atomic uint32_t refs;
     uint32_t shard;
     char path[];

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 #include "storage/segment/segment.h"
 #include "storage/segment/segment_format.h"
 #include "storage/segment/segment_internal.h"
@@ -77,6 +78,24 @@ static enum err hold_file(struct segment *segment, struct open_file **ret_open)
     return err == ERR_OK ? take_file(segment, file, ret_open) : err;
 }
 
+static void note_series(struct segment *segment, const struct segment_directory *directory)
+{
+    uint32_t id_min = UINT32_MAX, id_max = 0;
+
+    for (uint32_t i = 0; i < segment->info.groups; i++) {
+        id_min = min_u32(id_min, directory->groups[i].series_min);
+        id_max = max_u32(id_max, directory->groups[i].series_max);
+    }
+    atomic_store_explicit(&segment->series_min, id_min, memory_order_relaxed);
+    atomic_store_explicit(&segment->series_max, id_max, memory_order_relaxed);
+}
+
+bool segment_may_have_series(const struct segment *segment, uint32_t id_min, uint32_t id_max)
+{
+    return id_max >= atomic_load_explicit(&segment->series_min, memory_order_relaxed) &&
+           id_min <= atomic_load_explicit(&segment->series_max, memory_order_relaxed);
+}
+
 static enum err hold_directory(struct segment *segment)
 {
     struct segment_cache_item *directory = NULL;
@@ -91,7 +110,8 @@ static enum err hold_directory(struct segment *segment)
     err = segment_read_directory(segment, open->file, &directory);
     segment_cache_release(&open->item);
     if (err == ERR_OK)
-        (void)segment_cache_put(&segment->directory, directory);
+        note_series(segment,
+                    (struct segment_directory *)segment_cache_put(&segment->directory, directory));
     return err == ERR_END ? err_set(ERR_CORRUPT, "the file was truncated") : err;
 }
 
@@ -124,6 +144,8 @@ static enum err new_at(const struct disk *disk, const char *path, uint32_t shard
     if (segment == NULL)
         return err_set(ERR_NO_MEMORY, "a segment");
     atomic_init(&segment->refs, 1);
+    atomic_init(&segment->series_min, 0);
+    atomic_init(&segment->series_max, UINT32_MAX);
     atomic_init(&segment->clean_index, info->clean_index);
     segment->disk = disk;
     segment->info = *info;
