@@ -65,6 +65,17 @@ struct store_sweep {
     bool job_out;
 };
 
+/** What the leader knows about series that can be forgotten: store_forgetting.h. */
+struct store_forgetting {
+    uint32_t kept_below; /* Series with lower ids are not forgotten. It depends only on the log. */
+    uint64_t index;      /* Of the last command that forgot series. */
+    /* Owned: the positions of retired series that no segment names. Blocks clear their series. NULL:
+     * there is no search and no result. */
+    struct buf *absent;
+    bool job_out;
+    bool in_flight; /* A command was created, and is not applied yet. */
+};
+
 /** The last query for changes of some reader: store_marks.h. */
 struct store_reader {
     bool is_used;
@@ -122,6 +133,7 @@ struct store {
     struct store_quota quota;
     struct store_retiring retiring;
     struct store_sweep sweep;
+    struct store_forgetting forgetting;
     struct marks marks;
     enum marks_verdict marks_verdict;               /* What store_marks_verdict() returns. */
     struct store_reader readers[STORE_READERS_MAX]; /* Not replicated. */

@@ -2,60 +2,85 @@
 
 #include <stdatomic.h>
 #include <stdbool.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/base/buf.h"
 #include "storage/base/bytes.h"
 #include "storage/base/check.h"
-#include "storage/base/key_index.h"
-#include "storage/block/key_map.h"
 #include "storage/catalog/catalog_order.h"
 #include "storage/catalog/catalog_run.h"
 #include "storage/catalog/catalog_young.h"
 #include "storage/catalog/database_map.h"
+#include "storage/catalog/table_list.h"
 
-enum {
-    TABLES_CHUNK = 1 << 10, /* Tables in a chunk. */
-    TABLES_CHUNKS = CATALOG_TABLES_MAX / TABLES_CHUNK,
-};
 static_assert(CATALOG_KEY_ROOM >= KEY_SIZE_MAX + 10,
               "a run writes a value's size before it checks the room");
 static_assert(CATALOG_RUN_NONE == CATALOG_NONE, "a run's table may be none");
 static_assert((int)CATALOG_BATCH <= (int)CATALOG_RUN_BATCH, "a run is asked for a batch");
 static_assert(CATALOG_YOUNG_NONE == CATALOG_NONE, "both kinds of parts are asked");
 
-struct table {
-    /* The id of its first series, or of the first one in the run that brought the table. */
-    uint32_t first;
-    uint32_t key_size;
-    char *key; /* Owned. */
-    uint32_t database;
-    uint32_t hash; /* Of the key, for views: they may not read `table_index`. */
-};
-
-/* Databases are numbered in the order of their first tables. */
 struct database {
-    struct slice name; /* Borrowed from the key of `table`. */
-    uint32_t table;    /* The number of its first table. */
-    uint32_t series;
+    struct slice name; /* Owned. Empty: the number is free. */
+    uint32_t tables, series;
 };
 
-/* The directory of tables has its full size from the start (the system maps what is used), so a
- * view can read it while the worker adds chunks. */
 struct catalog {
     uint32_t count;
-    uint32_t tables;
-    /* The table of the newest series. The next series is usually in it, too. */
+    uint32_t table_end; /* The number of the next new table. */
+    /* The position of the newest series' table. The next series is usually in it, too. */
     uint32_t last_table;
     struct catalog_parts *parts; /* Owned, counted. */
     struct catalog_part young;   /* The last of the parts. */
-    struct table *table_chunks[TABLES_CHUNKS];
-    struct key_index table_index;
-    struct database *databases; /* Owned. */
+    struct database *databases;  /* Owned: by number. */
     uint32_t database_count, database_capacity;
     struct catalog_orders *orders; /* Owned. */
 };
+
+/* ---- Sets of positions ----------------------------------------------------------------------- */
+
+static bool set_has(const struct buf *set, uint32_t position)
+{
+    return set != NULL && position / 8 < set->size &&
+           (set->bytes[position / 8] >> position % 8 & 1) != 0;
+}
+
+static void set_add(struct buf *set, uint32_t position)
+{
+    set->bytes[position / 8] |= (uint8_t)(1u << position % 8);
+}
+
+static enum err set_new(uint32_t positions, struct buf **ret_set)
+{
+    struct buf *set = buf_new(positions / 8 + 1);
+
+    if (set == NULL)
+        return err_set(ERR_NO_MEMORY, "a bit for each of %u series", positions);
+    set->size = positions / 8 + 1;
+    memset(set->bytes, 0, set->size);
+    *ret_set = set;
+    return ERR_OK;
+}
+
+/* Remove the `gone_count` positions of `gone` from all `count`, and move the others down. */
+static enum err set_squeeze(const struct buf *set, uint32_t count, const struct buf *gone,
+                            uint32_t gone_count, struct buf **ret_set)
+{
+    struct buf *squeezed = NULL;
+
+    for (uint32_t from = 0, to = 0; set != NULL && from < count; from++) {
+        if (set_has(gone, from))
+            continue;
+        if (set_has(set, from)) {
+            if (squeezed == NULL && set_new(count - gone_count, &squeezed) != ERR_OK)
+                return ERR_NO_MEMORY;
+            set_add(squeezed, to);
+        }
+        to++;
+    }
+    *ret_set = squeezed;
+    return ERR_OK;
+}
 
 /* ---- The list of parts --------------------------------------------------------------------- */
 
@@ -64,12 +89,16 @@ struct catalog {
 struct catalog_parts {
     atomic_uint references;
     uint32_t count;
-    uint64_t generation;         /* No other list in the process has the same. */
+    uint64_t generation;       /* No other list in the process has the same. */
+    struct table_list *tables; /* Counted. */
+    struct buf *forgotten;     /* Counted: the positions of pending series. NULL: there are none. */
+    uint32_t pending;          /* How many they are. */
     struct catalog_part parts[]; /* Owned, each counted. */
 };
 
-/* An empty list with room for `count` parts, and one reference. NULL: no memory. */
-static struct catalog_parts *parts_new(uint32_t count)
+/* A list without parts, with room for `count`, and one reference. It shares the tables and the
+ * pending series of `like`, unless that is NULL. NULL: no memory. */
+static struct catalog_parts *parts_new(uint32_t count, const struct catalog_parts *like)
 {
     static _Atomic uint64_t generations;
     struct catalog_parts *parts = calloc(1, sizeof *parts + count * sizeof parts->parts[0]);
@@ -78,6 +107,11 @@ static struct catalog_parts *parts_new(uint32_t count)
         return NULL;
     atomic_init(&parts->references, 1);
     parts->generation = atomic_fetch_add_explicit(&generations, 1, memory_order_relaxed);
+    if (like != NULL) {
+        parts->tables = table_list_ref(like->tables);
+        parts->forgotten = like->forgotten != NULL ? buf_ref(like->forgotten) : NULL;
+        parts->pending = like->pending;
+    }
     return parts;
 }
 
@@ -98,7 +132,15 @@ static void parts_unref(struct catalog_parts *parts)
         catalog_run_unref(parts->parts[i].run);
         catalog_young_unref(parts->parts[i].young);
     }
+    table_list_unref(parts->tables);
+    buf_unref(parts->forgotten);
     free(parts);
+}
+
+/* Only for a part that takes no more series, or on the worker. */
+static uint32_t size_of(const struct catalog_part *part)
+{
+    return part->run != NULL ? part->run->header.count : catalog_young_count(part->young);
 }
 
 /* Append a part, whose ids follow those of the previous one, and take a reference to it. */
@@ -107,17 +149,29 @@ static void parts_put(struct catalog_parts *parts, const struct catalog_part *pa
     struct catalog_part *copy = &parts->parts[parts->count++];
 
     copy->first = part->first;
-    if (part->run != NULL)
+    copy->position = parts->count > 1 ? copy[-1].position + size_of(&copy[-1]) : 0;
+    if (part->run != NULL) {
         copy->run = catalog_run_ref(part->run);
+        copy->ids = part->run->ids;
+    }
     if (part->young != NULL)
         copy->young = catalog_young_ref(part->young);
 }
 
-/* Each id is in exactly one part, and new series have a part to go to. */
+/* A copy of a list, with room for one more part. NULL: no memory. */
+static struct catalog_parts *parts_copy(const struct catalog_parts *from)
+{
+    struct catalog_parts *parts = parts_new(from->count + 1, from);
+
+    for (uint32_t i = 0; parts != NULL && i < from->count; i++)
+        parts_put(parts, &from->parts[i]);
+    return parts;
+}
+
+/* Each id is in at most one part, and new series have a part to go to. */
 static void parts_check(const struct catalog_parts *parts)
 {
     CHECK(parts->count > 0);
-    CHECK(parts->parts[0].first == 0);
     for (uint32_t i = 1; i < parts->count; i++)
         CHECK(parts->parts[i - 1].first < parts->parts[i].first);
     CHECK(parts->parts[parts->count - 1].young != NULL);
@@ -134,28 +188,74 @@ static void take_parts(struct catalog *catalog, struct catalog_parts *parts)
     CHECK(catalog->young.first <= catalog->count);
 }
 
-/* The part of an id: the newest one that does not start after it. */
+/* The part of an id: the newest one that does not start after it. NULL: all do. */
 static const struct catalog_part *part_of(const struct catalog_parts *parts, uint32_t id)
 {
-    uint32_t at = parts->count - 1;
-
-    while (parts->parts[at].first > id)
-        at--;
-    return &parts->parts[at];
+    for (uint32_t at = parts->count; at-- > 0;)
+        if (parts->parts[at].first <= id)
+            return &parts->parts[at];
+    return NULL;
 }
 
-static uint32_t find_in(const struct catalog_part *part, struct slice key, uint64_t hash)
+uint32_t catalog_part_slot(const struct catalog_part *part, uint32_t id)
 {
-    uint32_t at = part->run != NULL ? catalog_run_find(part->run, key, hash)
-                                    : catalog_young_find(part->young, key, hash);
-
-    return at == CATALOG_NONE ? CATALOG_NONE : part->first + at;
+    DCHECK(id >= part->first);
+    return part->ids != NULL ? catalog_run_seek(part->run, id) : id - part->first;
 }
 
-static uint32_t table_of(const struct catalog_part *part, uint32_t id)
+/* Find the part and the slot of an id that has been assigned. NULL: it has no position. */
+static inline const struct catalog_part *locate(const struct catalog_parts *parts, uint32_t id,
+                                                uint32_t *ret_slot)
 {
-    return part->run != NULL ? catalog_run_table(part->run, id - part->first)
-                             : catalog_young_table(part->young, id - part->first);
+    const struct catalog_part *part = part_of(parts, id);
+    uint32_t slot;
+
+    if (part == NULL)
+        return NULL;
+    *ret_slot = slot = catalog_part_slot(part, id);
+    if (part == &parts->parts[parts->count - 1])
+        return part;
+    return slot < part[1].position - part->position && catalog_part_id(part, slot) == id ? part
+                                                                                         : NULL;
+}
+
+static uint32_t position_of(const struct catalog_parts *parts, uint32_t id)
+{
+    uint32_t slot = 0;
+    const struct catalog_part *part = locate(parts, id, &slot);
+
+    return part != NULL ? part->position + slot : CATALOG_NONE;
+}
+
+/* The id in a slot that a search has found. CATALOG_NONE: none was found, or it is forgotten. */
+static uint32_t found_id(const struct catalog_parts *parts, const struct catalog_part *part,
+                         uint32_t slot)
+{
+    if (slot == CATALOG_NONE || set_has(parts->forgotten, part->position + slot))
+        return CATALOG_NONE;
+    return catalog_part_id(part, slot);
+}
+
+static uint32_t find_in(const struct catalog_parts *parts, const struct catalog_part *part,
+                        struct slice key, uint64_t hash)
+{
+    return found_id(parts, part,
+                    part->run != NULL ? catalog_run_find(part->run, key, hash)
+                                      : catalog_young_find(part->young, key, hash));
+}
+
+static uint32_t table_in(const struct catalog_part *part, uint32_t slot)
+{
+    return part->run != NULL ? catalog_run_table(part->run, slot)
+                             : catalog_young_table(part->young, slot);
+}
+
+static uint32_t table_of(const struct catalog_parts *parts, uint32_t id)
+{
+    uint32_t slot = 0;
+    const struct catalog_part *part = locate(parts, id, &slot);
+
+    return part != NULL ? table_in(part, slot) : CATALOG_NONE;
 }
 
 /* ---- Lifetime ------------------------------------------------------------------------------ */
@@ -163,12 +263,13 @@ static uint32_t table_of(const struct catalog_part *part, uint32_t id)
 enum err catalog_new(struct catalog **ret_catalog)
 {
     struct catalog *catalog = calloc(1, sizeof *catalog);
-    struct catalog_parts *parts = parts_new(1);
+    struct catalog_parts *parts = parts_new(1, NULL);
 
     if (catalog == NULL || parts == NULL || catalog_order_cache_new(&catalog->orders) != ERR_OK ||
+        table_list_new(&parts->tables) != ERR_OK ||
         catalog_young_new(&parts->parts[0].young) != ERR_OK) {
         catalog_order_cache_free(catalog != NULL ? catalog->orders : NULL);
-        free(parts);
+        parts_unref(parts);
         free(catalog);
         return err_set(ERR_NO_MEMORY, "catalog");
     }
@@ -179,20 +280,12 @@ enum err catalog_new(struct catalog **ret_catalog)
     return ERR_OK;
 }
 
-static struct table *table_at(const struct catalog *catalog, uint32_t table)
-{
-    return &catalog->table_chunks[table / TABLES_CHUNK][table % TABLES_CHUNK];
-}
-
 void catalog_free(struct catalog *catalog)
 {
     if (catalog == NULL)
         return;
-    for (uint32_t table = 0; table < catalog->tables; table++)
-        free(table_at(catalog, table)->key);
-    for (size_t i = 0; i < TABLES_CHUNKS; i++)
-        free(catalog->table_chunks[i]);
-    key_index_fini(&catalog->table_index);
+    for (uint32_t i = 0; i < catalog->database_count; i++)
+        free((void *)(uintptr_t)catalog->databases[i].name.data);
     catalog_order_cache_free(catalog->orders);
     free(catalog->databases);
     parts_unref(catalog->parts);
@@ -209,9 +302,33 @@ uint32_t catalog_total(const struct catalog *catalog)
     return catalog->young.first + catalog_young_count(catalog->young.young);
 }
 
+uint32_t catalog_series(const struct catalog *catalog)
+{
+    return catalog->young.position + size_of(&catalog->young) - catalog->parts->pending;
+}
+
 uint32_t catalog_tables(const struct catalog *catalog)
 {
-    return catalog->tables;
+    return catalog->parts->tables->count;
+}
+
+bool catalog_has_holes(const struct catalog *catalog)
+{
+    return catalog->young.position != catalog->young.first || catalog->parts->pending > 0;
+}
+
+uint32_t catalog_position(const struct catalog *catalog, uint32_t id)
+{
+    if (id >= catalog_total(catalog))
+        return CATALOG_NONE;
+    return catalog->young.position == catalog->young.first ? id : position_of(catalog->parts, id);
+}
+
+bool catalog_knows(const struct catalog *catalog, uint32_t id)
+{
+    uint32_t position = catalog_position(catalog, id);
+
+    return position != CATALOG_NONE && !set_has(catalog->parts->forgotten, position);
 }
 
 uint64_t catalog_new_bytes(const struct catalog *catalog)
@@ -227,19 +344,21 @@ uint64_t catalog_new_bytes(const struct catalog *catalog)
 
 /* ---- Finding ------------------------------------------------------------------------------- */
 
-/* The oldest part is the largest, so it is searched first. A key is in one part only. */
+/* The oldest part is the largest, so it is searched first. Only one part has a key with an id
+ * that is not forgotten. */
 uint32_t catalog_find(const struct catalog *catalog, const void *key, size_t size, uint64_t hash)
 {
     const struct catalog_parts *parts = catalog->parts;
     uint32_t id = CATALOG_NONE;
 
     for (uint32_t i = 0; i < parts->count && id == CATALOG_NONE; i++)
-        id = find_in(&parts->parts[i], (struct slice){key, size}, hash);
+        id = find_in(parts, &parts->parts[i], (struct slice){key, size}, hash);
     return id;
 }
 
-static void find_batch_in(const struct catalog_part *part, const struct slice *keys,
-                          const uint64_t *hashes, uint32_t count, uint32_t *ids)
+static void find_batch_in(const struct catalog_parts *parts, const struct catalog_part *part,
+                          const struct slice *keys, const uint64_t *hashes, uint32_t count,
+                          uint32_t *ids)
 {
     uint32_t found[CATALOG_BATCH];
 
@@ -251,8 +370,7 @@ static void find_batch_in(const struct catalog_part *part, const struct slice *k
             continue;
         if (part->young != NULL)
             found[i] = catalog_young_find(part->young, keys[i], hashes[i]);
-        if (found[i] != CATALOG_NONE)
-            ids[i] = part->first + found[i];
+        ids[i] = found_id(parts, part, found[i]);
     }
 }
 
@@ -269,58 +387,70 @@ void catalog_find_batch(const struct catalog *catalog, const struct slice *keys,
                 catalog_young_prefetch(parts->parts[part].young, hashes[i]);
     }
     for (uint32_t part = 0; part < parts->count; part++)
-        find_batch_in(&parts->parts[part], keys, hashes, count, ret_ids);
-}
-
-static struct slice table_key(const struct catalog *catalog, uint32_t number)
-{
-    const struct table *table = table_at(catalog, number);
-
-    return (struct slice){table->key, table->key_size};
-}
-
-static struct slice table_key_of(const void *owner, uint32_t number)
-{
-    return table_key(owner, number);
+        find_batch_in(parts, &parts->parts[part], keys, hashes, count, ret_ids);
 }
 
 uint32_t catalog_find_new(const struct catalog *catalog, struct slice key, uint64_t hash)
 {
-    return find_in(&catalog->young, key, hash);
+    return find_in(catalog->parts, &catalog->young, key, hash);
 }
 
 bool catalog_has(const struct catalog *catalog, uint32_t id, struct slice key)
 {
-    const struct catalog_part *part;
+    uint32_t slot = 0;
+    const struct catalog_part *part =
+        id < catalog_total(catalog) ? locate(catalog->parts, id, &slot) : NULL;
 
-    if (id >= catalog_total(catalog))
+    if (part == NULL || set_has(catalog->parts->forgotten, part->position + slot))
         return false;
-    part = part_of(catalog->parts, id);
     if (part->young != NULL)
-        return slice_equal(catalog_young_key(part->young, id - part->first), key);
-    return catalog_run_has(part->run, id - part->first, key);
+        return slice_equal(catalog_young_key(part->young, slot), key);
+    return catalog_run_has(part->run, slot, key);
 }
 
 uint32_t catalog_find_table(const struct catalog *catalog, struct slice key)
 {
-    return key_index_find(&catalog->table_index, catalog, table_key_of, key,
-                          key_hash(key.data, key.size));
+    const struct table_list *tables = catalog->parts->tables;
+    uint32_t at = table_list_find(tables, key);
+
+    return at != CATALOG_NONE ? table_list_at(tables, at)->number : CATALOG_NONE;
 }
 
 uint32_t catalog_table(const struct catalog *catalog, uint32_t id)
 {
     CHECK(id < catalog_total(catalog));
-    return catalog->tables == 1 ? 0 : table_of(part_of(catalog->parts, id), id);
+    if (catalog->table_end == 1 && catalog->young.position == catalog->young.first)
+        return 0;
+    return table_of(catalog->parts, id);
+}
+
+/* The entry of any table number, or NULL. */
+static struct table_entry *entry_of(const struct table_list *tables, uint32_t count,
+                                    uint32_t number)
+{
+    uint32_t at = table_list_position(tables, count, number);
+
+    return at != CATALOG_NONE ? table_list_at(tables, at) : NULL;
+}
+
+uint32_t catalog_database(const struct catalog *catalog, uint32_t id)
+{
+    const struct table_list *tables = catalog->parts->tables;
+    const struct table_entry *table = entry_of(tables, tables->count, catalog_table(catalog, id));
+
+    return table != NULL ? table->database : CATALOG_NONE;
 }
 
 /* ---- Tables and databases ------------------------------------------------------------------ */
 
-/* The number of a database; database_count if it is not there. */
+/* The number of a database; with an empty name, the lowest free one. Otherwise database_count. */
 static uint32_t find_database(const struct catalog *catalog, struct slice name)
 {
     uint32_t at = 0;
 
-    while (at < catalog->database_count && !slice_equal(catalog->databases[at].name, name))
+    while (at < catalog->database_count &&
+           (catalog->databases[at].name.size != name.size ||
+            (name.size > 0 && !slice_equal(catalog->databases[at].name, name))))
         at++;
     return at;
 }
@@ -332,60 +462,89 @@ uint32_t catalog_database_series(const struct catalog *catalog, struct slice nam
     return at < catalog->database_count ? catalog->databases[at].series : 0;
 }
 
-/* Find the database of the new table `table`. If this is its first table, add the database. */
-static uint32_t place_database(struct catalog *catalog, uint32_t table)
+static bool is_named(const struct catalog *catalog, uint32_t database, struct slice name)
 {
-    const struct table *own = table_at(catalog, table);
-    struct slice name = database_map_name((struct slice){own->key, own->key_size});
-    uint32_t at = table > 0 ? table_at(catalog, table - 1)->database : 0;
-
-    /* Tables of one database often follow each other. */
-    if (table == 0 || !slice_equal(catalog->databases[at].name, name))
-        at = find_database(catalog, name);
-    if (at == catalog->database_count)
-        catalog->databases[catalog->database_count++] = (struct database){name, table, 0};
-    return at;
+    return database < catalog->database_count && catalog->databases[database].tables > 0 &&
+           slice_equal(catalog->databases[database].name, name);
 }
 
-static enum err add_table(struct catalog *catalog, struct slice key, uint32_t first)
+/* The number that a database has, or would get. */
+static uint32_t number_database(const struct catalog *catalog, const struct table_list *tables,
+                                struct slice name)
 {
-    struct table **chunk = &catalog->table_chunks[catalog->tables / TABLES_CHUNK];
+    uint32_t at = tables->count > 0 ? table_list_at(tables, tables->count - 1)->database : 0;
+
+    if (is_named(catalog, at, name)) /* Tables of one database often follow each other. */
+        return at;
+    at = find_database(catalog, name);
+    return at < catalog->database_count ? at : find_database(catalog, (struct slice){"", 0});
+}
+
+/* Count a table of a database. Its first one gives it its name. */
+static enum err enter_database(struct catalog *catalog, uint32_t number, struct slice name)
+{
     char *copy;
 
-    if (catalog->tables >= CATALOG_TABLES_MAX)
-        return err_set(ERR_LIMIT, "the shard has reached the limit of %u tables", catalog->tables);
-    if (*chunk == NULL)
-        *chunk = malloc(TABLES_CHUNK * sizeof(struct table));
-    copy = malloc(key.size + 1);
-    if (*chunk == NULL || copy == NULL ||
-        !ARRAY_GROW(catalog->databases, catalog->database_capacity, catalog->database_count, 8) ||
-        key_index_reserve(&catalog->table_index, 1) != ERR_OK) {
-        free(copy);
-        return err_set(ERR_NO_MEMORY, "catalog of %u tables", catalog->tables);
+    if (is_named(catalog, number, name)) {
+        catalog->databases[number].tables++;
+        return ERR_OK;
     }
-    memcpy(copy, key.data, key.size);
-    *table_at(catalog, catalog->tables) =
-        (struct table){first, (uint32_t)key.size, copy, 0, (uint32_t)key_hash(key.data, key.size)};
-    table_at(catalog, catalog->tables)->database = place_database(catalog, catalog->tables);
-    key_index_add(&catalog->table_index, key_hash(key.data, key.size), catalog->tables);
-    catalog->tables++;
+    copy = malloc(name.size + 1);
+    if (copy == NULL ||
+        (number >= catalog->database_capacity &&
+         !ARRAY_RESERVE_ZEROED(catalog->databases, catalog->database_capacity, 2 * number + 8))) {
+        free(copy);
+        return err_set(ERR_NO_MEMORY, "catalog of %u databases", number + 1);
+    }
+    CHECK(catalog->databases[number].tables == 0);
+    catalog->databases[number] =
+        (struct database){{memcpy(copy, name.data, name.size), name.size}, 1, 0};
+    if (catalog->database_count <= number)
+        catalog->database_count = number + 1;
     return ERR_OK;
 }
 
+static void leave_database(struct catalog *catalog, uint32_t number)
+{
+    struct database *database = &catalog->databases[number];
+
+    CHECK(database->tables > 0);
+    if (--database->tables > 0)
+        return;
+    CHECK(database->series == 0);
+    free((void *)(uintptr_t)database->name.data);
+    *database = (struct database){.tables = 0};
+    while (catalog->database_count > 0 &&
+           catalog->databases[catalog->database_count - 1].tables == 0)
+        catalog->database_count--;
+}
+
+/* Append a table that has no series yet. */
+static enum err add_table(struct catalog *catalog, struct table_list *tables,
+                          const struct table_entry *table)
+{
+    enum err err = table_list_append(tables, table);
+
+    if (err != ERR_OK)
+        return err;
+    err = enter_database(catalog, table->database, database_map_name(table->key));
+    if (err != ERR_OK)
+        table_list_pop(tables);
+    else if (catalog->table_end <= table->number)
+        catalog->table_end = table->number + 1;
+    return err;
+}
+
+/* Take back the newest table, which is tentative. */
 static void remove_table(struct catalog *catalog)
 {
-    uint32_t table = catalog->tables - 1;
-    struct slice key;
+    struct table_list *tables = catalog->parts->tables;
+    const struct table_entry *table = table_list_at(tables, tables->count - 1);
 
-    CHECK(catalog->tables > 0);
-    key = table_key(catalog, table);
-    key_index_remove(&catalog->table_index, key_hash(key.data, key.size), table);
-    if (catalog->databases[table_at(catalog, table)->database].table == table)
-        catalog->database_count--;
-    free(table_at(catalog, table)->key);
-    catalog->tables--;
-    if (catalog->last_table == table)
-        catalog->last_table = CATALOG_NONE;
+    catalog->table_end = table->number;
+    catalog->last_table = CATALOG_NONE;
+    leave_database(catalog, table->database);
+    table_list_pop(tables);
 }
 
 /* ---- Adding -------------------------------------------------------------------------------- */
@@ -393,30 +552,36 @@ static void remove_table(struct catalog *catalog)
 enum err catalog_add(struct catalog *catalog, struct slice key, size_t table_key_size,
                      uint64_t hash)
 {
+    struct table_list *tables = catalog->parts->tables;
     struct slice name = {key.data, table_key_size};
     uint32_t total = catalog_total(catalog);
-    uint32_t table = catalog->last_table;
-    bool is_new = false;
-    enum err err = ERR_OK;
+    uint32_t at = catalog->last_table;
+    struct table_entry *table;
+    enum err err;
 
     CHECK(table_key_size <= key.size);
     if (total >= CATALOG_SERIES_MAX)
         return err_set(ERR_LIMIT, "the shard has reached the limit of %u series", total);
-    if (table == CATALOG_NONE || !slice_equal(table_key(catalog, table), name)) {
-        table = catalog_find_table(catalog, name);
-        is_new = table == CATALOG_NONE;
-    }
-    if (is_new) {
-        table = catalog->tables;
-        err = add_table(catalog, name, total);
+    if (at == CATALOG_NONE || !slice_equal(table_list_at(tables, at)->key, name))
+        at = table_list_find(tables, name);
+    if (at == CATALOG_NONE) {
+        uint32_t database = number_database(catalog, tables, database_map_name(name));
+
+        at = tables->count;
+        err = add_table(
+            catalog, tables,
+            &(struct table_entry){
+                .key = name, .number = catalog->table_end, .database = database, .first = total});
         if (err != ERR_OK)
             return err;
     }
-    err = catalog_young_add(catalog->young.young, key, table, hash);
+    table = table_list_at(tables, at);
+    err = catalog_young_add(catalog->young.young, key, table->number, hash);
     if (err == ERR_OK) {
-        catalog->last_table = table;
-        catalog->databases[table_at(catalog, table)->database].series++;
-    } else if (is_new) {
+        catalog->last_table = at;
+        table->series++;
+        catalog->databases[table->database].series++;
+    } else if (table->series == 0) {
         remove_table(catalog);
     }
     return err;
@@ -430,17 +595,19 @@ void catalog_confirm(struct catalog *catalog)
 
 void catalog_forget(struct catalog *catalog, uint32_t total)
 {
+    const struct table_list *tables = catalog->parts->tables;
+
     CHECK(total >= catalog->count);
     while (catalog_total(catalog) > total) {
-        uint32_t id = catalog_total(catalog) - 1;
-        uint32_t table = catalog_table(catalog, id);
-        struct database *database = &catalog->databases[table_at(catalog, table)->database];
+        uint32_t number = catalog_table(catalog, catalog_total(catalog) - 1);
+        struct table_entry *table = entry_of(tables, tables->count, number);
 
+        CHECK(table != NULL);
+        CHECK(table->series > 0);
         catalog_young_remove(catalog->young.young);
-        CHECK(database->series > 0);
-        database->series--;
-        if (table_at(catalog, table)->first == id) {
-            CHECK(table == catalog->tables - 1);
+        catalog->databases[table->database].series--;
+        if (--table->series == 0) {
+            CHECK(number == catalog->table_end - 1);
             remove_table(catalog);
         }
     }
@@ -448,15 +615,36 @@ void catalog_forget(struct catalog *catalog, uint32_t total)
 
 /* ---- Views --------------------------------------------------------------------------------- */
 
+static struct catalog_view view_below(const struct catalog *catalog, uint32_t count)
+{
+    const struct table_list *tables = catalog->parts->tables;
+    struct catalog_view view = {.catalog = catalog,
+                                .parts = parts_ref(catalog->parts),
+                                .count = count,
+                                .series = catalog->young.position + (count - catalog->young.first),
+                                .tables = tables->count,
+                                .table_end = catalog->table_end};
+
+    /* Tables of later series are the newest ones: leave them out. */
+    while (view.tables > 0 && table_list_at(tables, view.tables - 1)->first >= count)
+        view.table_end = table_list_at(tables, --view.tables)->number;
+    return view;
+}
+
 struct catalog_view catalog_view(const struct catalog *catalog)
 {
-    struct catalog_view view = {catalog, catalog->parts, catalog->count, catalog->tables};
+    return view_below(catalog, catalog->count);
+}
 
-    (void)parts_ref(view.parts);
-    /* Tables of tentative series are the newest ones: leave them out. */
-    while (view.tables > 0 && table_at(catalog, view.tables - 1)->first >= view.count)
-        view.tables--;
-    return view;
+struct catalog_view catalog_view_tentative(const struct catalog *catalog)
+{
+    return view_below(catalog, catalog_total(catalog));
+}
+
+struct catalog_view catalog_view_share(const struct catalog_view *view)
+{
+    (void)parts_ref(view->parts);
+    return *view;
 }
 
 void catalog_view_fini(struct catalog_view *view)
@@ -465,43 +653,103 @@ void catalog_view_fini(struct catalog_view *view)
     *view = (struct catalog_view){0};
 }
 
+uint32_t catalog_view_find_position(const struct catalog_view *view, uint32_t id)
+{
+    return position_of(view->parts, id);
+}
+
+uint32_t catalog_view_find_id(const struct catalog_view *view, uint32_t position)
+{
+    const struct catalog_part *part = &view->parts->parts[view->parts->count - 1];
+
+    CHECK(position < view->series);
+    while (part->position > position)
+        part--;
+    return catalog_part_id(part, position - part->position);
+}
+
+uint32_t catalog_view_seek(const struct catalog_view *view, uint32_t id)
+{
+    const struct catalog_part *part = part_of(view->parts, id);
+    uint32_t slot, size;
+
+    if (part == NULL)
+        return 0;
+    slot = catalog_part_slot(part, id);
+    size = catalog_view_part_size(view, (uint32_t)(part - view->parts->parts));
+    return part->position + (slot < size ? slot : size);
+}
+
+uint32_t catalog_view_layout(const struct catalog_view *view)
+{
+    return view->count - view->series; /* Positions only shift when holes are added. */
+}
+
+bool catalog_view_is_forgotten(const struct catalog_view *view, uint32_t position)
+{
+    return set_has(view->parts->forgotten, position);
+}
+
+uint32_t catalog_view_pending(const struct catalog_view *view)
+{
+    return view->parts->pending;
+}
+
 struct slice catalog_view_key(const struct catalog_view *view, uint32_t id, char *room)
 {
     const struct catalog_part *part;
+    uint32_t slot = 0;
 
     CHECK(id < view->count);
-    part = part_of(view->parts, id);
-    if (part->young != NULL)
-        return catalog_young_key(part->young, id - part->first);
-    return (struct slice){room, catalog_run_key(part->run, id - part->first, room)};
+    part = locate(view->parts, id, &slot);
+    if (part != NULL && part->young != NULL)
+        return catalog_young_key(part->young, slot);
+    return (struct slice){room, part != NULL ? catalog_run_key(part->run, slot, room) : 0};
 }
 
 uint32_t catalog_view_table(const struct catalog_view *view, uint32_t id)
 {
     CHECK(id < view->count);
-    return view->tables == 1 ? 0 : table_of(part_of(view->parts, id), id);
+    return view->table_end == 1 && view->series == view->count ? 0 : table_of(view->parts, id);
+}
+
+uint32_t catalog_view_table_position(const struct catalog_view *view, uint32_t table)
+{
+    if (view->tables == view->table_end)
+        return table < view->tables ? table : CATALOG_NONE;
+    return table_list_position(view->parts->tables, view->tables, table);
+}
+
+uint32_t catalog_view_table_number(const struct catalog_view *view, uint32_t position)
+{
+    CHECK(position < view->tables);
+    return table_list_at(view->parts->tables, position)->number;
 }
 
 struct slice catalog_view_table_key(const struct catalog_view *view, uint32_t table)
 {
-    CHECK(table < view->tables);
-    return table_key(view->catalog, table);
+    const struct table_entry *entry = entry_of(view->parts->tables, view->tables, table);
+
+    return entry != NULL ? entry->key : (struct slice){"", 0};
 }
 
 uint32_t catalog_view_database(const struct catalog_view *view, uint32_t table)
 {
-    CHECK(table < view->tables);
-    return table_at(view->catalog, table)->database;
+    const struct table_entry *entry = entry_of(view->parts->tables, view->tables, table);
+
+    return entry != NULL ? entry->database : CATALOG_NONE;
 }
 
 uint32_t catalog_view_find_table(const struct catalog_view *view, struct slice key)
 {
     uint32_t hash = (uint32_t)key_hash(key.data, key.size);
 
-    for (uint32_t table = 0; table < view->tables; table++)
-        if (table_at(view->catalog, table)->hash == hash &&
-            slice_equal(table_key(view->catalog, table), key))
-            return table;
+    for (uint32_t at = 0; at < view->tables; at++) {
+        const struct table_entry *table = table_list_at(view->parts->tables, at);
+
+        if (table->hash == hash && slice_equal(table->key, key))
+            return table->number;
+    }
     return CATALOG_NONE;
 }
 
@@ -519,6 +767,125 @@ const struct catalog_part *catalog_view_parts(const struct catalog_view *view, u
 {
     *ret_count = view->parts->count;
     return view->parts->parts;
+}
+
+uint32_t catalog_view_part_size(const struct catalog_view *view, uint32_t at)
+{
+    const struct catalog_part *part = &view->parts->parts[at];
+
+    return (at + 1 < view->parts->count ? part[1].position : view->series) - part->position;
+}
+
+/* ---- Forgetting ------------------------------------------------------------------------------ */
+
+uint32_t catalog_frozen(const struct catalog *catalog)
+{
+    return catalog->young.first;
+}
+
+/* Add the series at some positions to `forgotten`, and count them by the position of their
+ * table. */
+static enum err count_dropped(struct catalog_parts *parts, const struct buf *positions,
+                              uint32_t *dropped)
+{
+    const struct table_list *tables = parts->tables;
+    const struct catalog_part *part = parts->parts;
+
+    for (uint32_t i = 0; i < positions->size; i++) {
+        for (uint32_t bits = positions->bytes[i]; bits != 0; bits &= bits - 1) {
+            uint32_t position = 8 * i + (uint32_t)__builtin_ctz(bits), at;
+
+            CHECK(position < parts->parts[parts->count - 1].position);
+            CHECK(!set_has(parts->forgotten, position));
+            while (part[1].position <= position)
+                part++;
+            at = table_list_position(tables, tables->count,
+                                     table_in(part, position - part->position));
+            if (at == CATALOG_NONE || ++dropped[at] > table_list_at(tables, at)->series)
+                return err_set(ERR_CORRUPT, "the catalog is corrupt at series %u",
+                               catalog_part_id(part, position - part->position));
+            set_add(parts->forgotten, position);
+            parts->pending++;
+        }
+    }
+    return ERR_OK;
+}
+
+/* Give the parts a list of their own, without the tables that lose all of their series. */
+static enum err keep_tables(struct catalog_parts *parts, const uint32_t *dropped)
+{
+    struct table_list *old = parts->tables, *kept = NULL;
+    enum err err = table_list_new(&kept);
+
+    for (uint32_t at = 0; at < old->count && err == ERR_OK; at++) {
+        struct table_entry table = *table_list_at(old, at);
+
+        table.series -= dropped[at];
+        if (table.series > 0)
+            err = table_list_append(kept, &table);
+    }
+    parts->tables = kept;
+    table_list_unref(old);
+    return err;
+}
+
+/* Give the parts a set of pending series that no view shares. */
+static enum err own_forgotten(struct catalog_parts *parts)
+{
+    struct buf *shared = parts->forgotten;
+    enum err err = set_new(parts->parts[parts->count - 1].position, &parts->forgotten);
+
+    if (err != ERR_OK || shared == NULL)
+        return err;
+    for (uint32_t i = 0; i < shared->size && i < parts->forgotten->size; i++)
+        parts->forgotten->bytes[i] = shared->bytes[i];
+    buf_unref(shared);
+    return ERR_OK;
+}
+
+enum err catalog_drop(struct catalog *catalog, const struct buf *positions)
+{
+    const struct table_list *tables = catalog->parts->tables;
+    uint32_t *dropped = calloc((size_t)tables->count + 1, sizeof *dropped);
+    struct catalog_parts *parts = parts_copy(catalog->parts);
+    enum err err = ERR_NO_MEMORY;
+
+    CHECK(catalog_total(catalog) == catalog->count);
+    if (dropped == NULL || parts == NULL)
+        (void)err_set(err, "forgetting series of %u tables", tables->count);
+    else
+        err = own_forgotten(parts);
+    if (err == ERR_OK)
+        err = count_dropped(parts, positions, dropped);
+    if (err == ERR_OK)
+        err = keep_tables(parts, dropped);
+    for (uint32_t at = 0; at < tables->count && err == ERR_OK; at++) {
+        const struct table_entry *table = table_list_at(tables, at);
+
+        catalog->databases[table->database].series -= dropped[at];
+        if (dropped[at] == table->series)
+            leave_database(catalog, table->database);
+    }
+    free(dropped);
+    if (err != ERR_OK) {
+        parts_unref(parts);
+        return err;
+    }
+    catalog->last_table = CATALOG_NONE;
+    take_parts(catalog, parts);
+    return ERR_OK;
+}
+
+enum err catalog_view_squeeze(const struct catalog_view *view, struct buf *positions,
+                              struct buf **ret_positions)
+{
+    const struct catalog_parts *parts = view->parts;
+
+    if (parts->pending > 0)
+        return set_squeeze(positions, view->series, parts->forgotten, parts->pending,
+                           ret_positions);
+    *ret_positions = positions != NULL ? buf_ref(positions) : NULL;
+    return ERR_OK;
 }
 
 /* ---- Seals --------------------------------------------------------------------------------- */
@@ -555,7 +922,7 @@ enum err catalog_freeze(struct catalog *catalog, struct catalog_view *ret_view)
     if (err == ERR_OK)
         err = copy_tentative(catalog, fresh.young);
     if (err == ERR_OK)
-        parts = parts_new(catalog->parts->count + 1);
+        parts = parts_new(catalog->parts->count + 1, catalog->parts);
     if (parts == NULL) {
         catalog_young_unref(fresh.young);
         return err != ERR_OK ? err : err_set(ERR_NO_MEMORY, "parts of a catalog");
@@ -564,181 +931,218 @@ enum err catalog_freeze(struct catalog *catalog, struct catalog_view *ret_view)
         catalog_young_remove(catalog->young.young);
     for (uint32_t i = 0; i < catalog->parts->count; i++)
         parts_put(parts, &catalog->parts->parts[i]);
-    parts->parts[parts->count++] = fresh;
+    parts_put(parts, &fresh);
+    catalog_young_unref(fresh.young);
     take_parts(catalog, parts);
     CHECK(catalog_total(catalog) == total);
     *ret_view = catalog_view(catalog);
     return ERR_OK;
 }
 
-enum err catalog_adopt(struct catalog *catalog, struct catalog_run *run)
+static bool is_replaced(const struct catalog_part *part, const struct catalog_change *change)
 {
-    struct catalog_parts *parts = parts_new(catalog->parts->count + 1);
-    struct catalog_part part = {.first = run->header.first, .run = run};
-    uint32_t end = run->header.first + run->header.count;
-    bool placed = false;
+    return part->first >= change->first && part->first < change->end;
+}
 
-    if (parts == NULL)
-        return err_set(ERR_NO_MEMORY, "parts of a catalog");
-    CHECK(end <= catalog->young.first);
-    for (uint32_t i = 0; i < catalog->parts->count; i++) {
-        const struct catalog_part *old = &catalog->parts->parts[i];
+/* Set the positions of the series that the change removes. */
+static void find_gone(const struct catalog_parts *old, const struct catalog_change *change,
+                      struct buf *gone)
+{
+    const struct catalog_run *run = change->run;
+    uint32_t next = 0, count = run != NULL ? run->header.count : 0;
 
-        if (!placed && old->first >= part.first) {
-            CHECK(old->first == part.first);
-            parts_put(parts, &part);
-            placed = true;
+    for (const struct catalog_part *part = old->parts; part < old->parts + old->count; part++) {
+        uint32_t size = is_replaced(part, change) ? size_of(part) : 0;
+
+        for (uint32_t slot = 0; slot < size; slot++) {
+            if (next < count && catalog_run_id(run, next) == catalog_part_id(part, slot)) {
+                next++;
+                continue;
+            }
+            CHECK(set_has(old->forgotten, part->position + slot));
+            set_add(gone, part->position + slot);
         }
-        if (old->first < part.first || old->first >= end)
-            parts_put(parts, old);
     }
-    take_parts(catalog, parts);
+    CHECK(next == count);
+}
+
+/* Convert the pending series of the new parts, and another set, to the positions of these parts. */
+static enum err shift_positions(const struct catalog *catalog, const struct catalog_change *change,
+                                struct catalog_parts *parts, struct buf **positions)
+{
+    uint32_t count = catalog->young.position + size_of(&catalog->young);
+    uint32_t gone_count = catalog->young.position - parts->parts[parts->count - 1].position;
+    struct buf *gone = NULL, *forgotten = NULL, *shifted = NULL;
+    enum err err;
+
+    if (gone_count == 0)
+        return ERR_OK;
+    CHECK(positions != NULL);
+    err = set_new(count, &gone);
+    if (err != ERR_OK)
+        return err;
+    find_gone(catalog->parts, change, gone);
+    if (gone_count < parts->pending)
+        err = set_squeeze(parts->forgotten, count, gone, gone_count, &forgotten);
+    if (err == ERR_OK)
+        err = set_squeeze(*positions, count, gone, gone_count, &shifted);
+    buf_unref(gone);
+    buf_unref(parts->forgotten);
+    parts->forgotten = forgotten;
+    parts->pending -= gone_count;
+    if (err != ERR_OK)
+        return err;
+    buf_unref(*positions);
+    *positions = shifted;
     return ERR_OK;
 }
 
-static enum err load_tables(struct catalog *catalog, const struct catalog_run *run)
+enum err catalog_replace(struct catalog *catalog, const struct catalog_change *change,
+                         struct buf **positions)
 {
-    for (uint32_t i = 0; i < run->header.tables; i++) {
-        const struct catalog_run_table *table = &run->tables[i];
-        bool is_good = table->number < catalog->tables
-                           ? slice_equal(table_key(catalog, table->number), table->key)
-                           : table->number == catalog->tables &&
-                                 catalog_find_table(catalog, table->key) == CATALOG_NONE;
-        enum err err = ERR_OK;
+    struct catalog_parts *parts;
+    bool placed = change->run == NULL;
+    enum err err;
 
-        if (!is_good)
-            return err_set(ERR_CORRUPT, "table %u is not the one before the run, or skips some",
-                           table->number);
-        if (table->number == catalog->tables)
-            err = add_table(catalog, table->key, run->header.first);
+    if (change->first == change->end)
+        return ERR_OK;
+    CHECK(change->end <= catalog->young.first);
+    parts = parts_new(catalog->parts->count + 1, catalog->parts);
+    if (parts == NULL)
+        return err_set(ERR_NO_MEMORY, "parts of a catalog");
+    for (uint32_t i = 0; i < catalog->parts->count; i++) {
+        const struct catalog_part *old = &catalog->parts->parts[i];
+
+        if (!placed && old->first >= change->first) {
+            CHECK(old->first == change->first);
+            parts_put(parts, &(struct catalog_part){.first = change->first, .run = change->run});
+            placed = true;
+        }
+        if (!is_replaced(old, change))
+            parts_put(parts, old);
+    }
+    err = shift_positions(catalog, change, parts, positions);
+    if (err == ERR_OK)
+        take_parts(catalog, parts);
+    else
+        parts_unref(parts);
+    return err;
+}
+
+enum err catalog_adopt(struct catalog *catalog, struct catalog_run *run)
+{
+    return catalog_replace(
+        catalog, &(struct catalog_change){run->header.first, catalog_run_end(&run->header), run},
+        NULL);
+}
+
+/* ---- Loading --------------------------------------------------------------------------------- */
+
+/* Append a table that no earlier run has. */
+static enum err load_table(struct catalog *catalog, struct table_list *tables,
+                           const struct catalog_run *run, const struct catalog_run_table *table)
+{
+    struct slice name = database_map_name(table->key);
+    struct table_entry entry = {.key = table->key,
+                                .number = table->number,
+                                .database = table->database,
+                                .first = run->header.first};
+    bool fits;
+
+    if (run->header.version == CATALOG_RUN_VERSION) {
+        entry.database = number_database(catalog, tables, name);
+        fits = table->number == catalog->table_end;
+    } else {
+        fits = is_named(catalog, entry.database, name) ||
+               (entry.database < CATALOG_TABLES_MAX &&
+                find_database(catalog, name) == catalog->database_count &&
+                (entry.database >= catalog->database_count ||
+                 catalog->databases[entry.database].tables == 0));
+    }
+    if (!fits || name.size == 0 || table->number == CATALOG_NONE ||
+        table_list_find(tables, table->key) != CATALOG_NONE ||
+        catalog_find_table(catalog, table->key) != CATALOG_NONE)
+        return err_set(ERR_CORRUPT, "table %u is not the one before the run, or skips some",
+                       table->number);
+    return add_table(catalog, tables, &entry);
+}
+
+/* Merge the catalog's tables with those of a run. A table that is new to the catalog may have a low
+ * number, if its series in the earlier runs were forgotten. */
+static enum err load_tables(struct catalog *catalog, const struct catalog_run *run,
+                            struct table_list *tables)
+{
+    const struct table_list *old = catalog->parts->tables;
+    uint32_t at = 0;
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i < run->header.tables && err == ERR_OK; i++) {
+        const struct catalog_run_table *table = &run->tables[i];
+        struct table_entry *entry = NULL;
+
+        while (err == ERR_OK && at < old->count && table_list_at(old, at)->number <= table->number)
+            err = table_list_append(tables, entry = table_list_at(old, at++));
+        if (err == ERR_OK && (entry == NULL || entry->number != table->number))
+            err = load_table(catalog, tables, run, table);
         if (err != ERR_OK)
             return err;
-        catalog->databases[table_at(catalog, table->number)->database].series += table->series;
+        entry = table_list_at(tables, tables->count - 1);
+        if (!slice_equal(entry->key, table->key) ||
+            (table->database != CATALOG_NONE && table->database != entry->database))
+            return err_set(ERR_CORRUPT, "table %u is not the one before the run", table->number);
+        entry->series += table->series;
+        catalog->databases[entry->database].series += table->series;
     }
-    return ERR_OK;
+    while (err == ERR_OK && at < old->count)
+        err = table_list_append(tables, table_list_at(old, at++));
+    return err;
 }
 
 enum err catalog_load(struct catalog *catalog, struct catalog_run *run)
 {
-    struct catalog_part part = {.first = run->header.first, .run = run};
+    const struct catalog_run_header *header = &run->header;
+    struct catalog_part young = {.first = catalog_run_end(header), .young = catalog->young.young};
     struct catalog_parts *parts;
     enum err err;
 
     CHECK(catalog_total(catalog) == catalog->young.first);
-    if (run->header.first != catalog->count)
-        return err_set(ERR_CORRUPT, "it begins with series %u, not %u", run->header.first,
+    if (header->first < catalog->count ||
+        (header->version == CATALOG_RUN_VERSION && header->first != catalog_series(catalog)))
+        return err_set(ERR_CORRUPT, "it begins with series %u, not %u", header->first,
                        catalog->count);
-    err = load_tables(catalog, run);
-    if (err != ERR_OK)
-        return err;
-    parts = parts_new(catalog->parts->count + 1);
+    parts = parts_new(catalog->parts->count + 1, NULL);
     if (parts == NULL)
         return err_set(ERR_NO_MEMORY, "parts of a catalog");
+    err = table_list_new(&parts->tables);
+    if (err == ERR_OK)
+        err = load_tables(catalog, run, parts->tables);
+    if (err != ERR_OK) {
+        parts_unref(parts);
+        return err;
+    }
     for (uint32_t i = 0; i + 1 < catalog->parts->count; i++)
         parts_put(parts, &catalog->parts->parts[i]);
-    parts_put(parts, &part);
-    parts_put(parts, &catalog->young);
-    catalog->count += run->header.count;
-    parts->parts[parts->count - 1].first = catalog->count;
+    parts_put(parts, &(struct catalog_part){.first = header->first, .run = run});
+    parts_put(parts, &young);
+    catalog->count = young.first;
+    catalog->last_table = CATALOG_NONE;
     take_parts(catalog, parts);
     return ERR_OK;
 }
 
-/* ---- The widest label ------------------------------------------------------------------------ */
-
-/* How many of the newest keys in memory are looked at, and how many of their labels. */
-enum { KEYS_MAX = 256, NAMES_MAX = 64 };
-
-/* The labels of some keys, and their values. */
-struct sample {
-    struct block_arena arena;
-    struct key_map names;
-    struct key_map values[NAMES_MAX]; /* For each name, its values. */
-};
-
-static void take(struct slice name, uint32_t values, struct catalog_label *widest)
+enum err catalog_load_end(struct catalog *catalog, uint32_t count, uint32_t table_end)
 {
-    if (values <= widest->values)
-        return;
-    widest->values = values;
-    (void)snprintf(widest->name, sizeof widest->name, "%.*s", (int)name.size, name.data);
-}
+    struct catalog_parts *parts;
 
-/* Find the number of a text, or give it the next one. KEY_MAP_NONE: no memory. */
-static uint32_t number_of(struct sample *sample, struct key_map *map, struct slice text)
-{
-    uint64_t hash = key_hash(text.data, text.size);
-    uint32_t number = key_map_find(map, hash, text.data, text.size);
-
-    if (number == KEY_MAP_NONE && key_map_add(map, &sample->arena, hash, text.data, text.size))
-        number = map->count - 1;
-    return number;
-}
-
-static bool is_of(struct slice name, struct slice database)
-{
-    return database.size == 0 || slice_equal(name, database);
-}
-
-static void take_key(struct sample *sample, struct slice key, struct slice database)
-{
-    struct key_parts parts;
-
-    if (key_parse(key.data, key.size, &parts) != 0 || !is_of(parts.database, database))
-        return;
-    for (size_t i = 0; i < parts.tag_count; i++) {
-        uint32_t name = number_of(sample, &sample->names, parts.tags[i].name);
-
-        if (name < NAMES_MAX)
-            (void)number_of(sample, &sample->values[name], parts.tags[i].value);
-    }
-}
-
-static void take_keys(const struct catalog_view *view, uint32_t first, uint32_t end,
-                      struct slice database, struct catalog_label *widest)
-{
-    struct sample sample = {0};
-    char room[CATALOG_KEY_ROOM];
-
-    first = end - first > KEYS_MAX ? end - KEYS_MAX : first;
-    for (uint32_t id = first; id < end; id++)
-        take_key(&sample, catalog_view_key(view, id, room), database);
-    for (uint32_t i = 0; i < sample.names.count && i < NAMES_MAX; i++)
-        take(sample.names.keys[i], sample.values[i].count, widest);
-    block_arena_fini(&sample.arena);
-}
-
-/* A run has one list of values for each name, for all tables. */
-static void take_run(const struct catalog_run *run, struct slice database,
-                     struct catalog_label *widest)
-{
-    for (uint32_t i = 0; i < run->header.shapes; i++) {
-        const struct catalog_run_shape *shape = &run->shapes[i];
-
-        if (!is_of(database_map_name(run->tables[shape->table].key), database))
-            continue;
-        for (uint32_t tag = 0; tag < shape->tags; tag++) {
-            const struct catalog_run_name *name = &run->names[shape->names[tag]];
-
-            take(name->name, name->values.count, widest);
-        }
-    }
-}
-
-struct catalog_label catalog_label_widest(const struct catalog_view *view, struct slice database)
-{
-    struct catalog_label widest = {.values = 0};
-    uint32_t count = 0;
-    const struct catalog_part *parts = catalog_view_parts(view, &count);
-
-    for (uint32_t i = 0; i < count; i++) {
-        const struct catalog_run *run = parts[i].run;
-        uint32_t end = i + 1 < count ? parts[i + 1].first : view->count;
-
-        if (run != NULL)
-            take_run(run, database, &widest);
-        else
-            take_keys(view, parts[i].first, end, database, &widest);
-    }
-    return widest;
+    CHECK(catalog_total(catalog) == catalog->young.first);
+    if (count < catalog->count || table_end < catalog->table_end)
+        return err_set(ERR_CORRUPT, "the catalog has series from %u on, or tables from %u on",
+                       count, table_end);
+    parts = parts_copy(catalog->parts);
+    if (parts == NULL)
+        return err_set(ERR_NO_MEMORY, "parts of a catalog");
+    parts->parts[parts->count - 1].first = catalog->count = count;
+    catalog->table_end = table_end;
+    take_parts(catalog, parts);
+    return ERR_OK;
 }

@@ -16,7 +16,8 @@ enum {
     NAME_SIZE_MIN = 6,
     TABLE_SIZE_MIN = 5,
     SHAPE_SIZE_MIN = 2,
-    POSTINGS_SIZE = 1, /* Bytes of postings that are kept for each series. */
+    SERIES_A_STRETCH = 8, /* `id_starts` has at most one element for so many series. */
+    POSTINGS_SIZE = 1,    /* Bytes of postings that are kept for each series. */
 };
 
 /* ---- Opening ------------------------------------------------------------------------------- */
@@ -26,9 +27,10 @@ enum err catalog_run_check(const struct catalog_run_header *header, uint64_t siz
     if (header->magic != CATALOG_RUN_MAGIC ||
         header->crc != crc32c(0, (const uint8_t *)header + 8, sizeof *header - 8))
         return err_set(ERR_CORRUPT, "offset 0: the catalog header is missing or corrupt");
-    if (header->version != CATALOG_RUN_VERSION)
-        return err_set(ERR_VERSION, "unsupported format version %u; this release reads version %d",
-                       header->version, CATALOG_RUN_VERSION);
+    if (header->version < CATALOG_RUN_VERSION || header->version > CATALOG_RUN_VERSION_HOLES)
+        return err_set(ERR_VERSION,
+                       "unsupported format version %u; this release reads versions %d to %d",
+                       header->version, CATALOG_RUN_VERSION, CATALOG_RUN_VERSION_HOLES);
     if (header->shard != shard)
         return err_set(ERR_CORRUPT, "offset 12: the file belongs to shard %u", header->shard);
     if (header->size != size)
@@ -54,9 +56,12 @@ static enum err check_sections(const struct catalog_run_header *header)
 {
     uint64_t groups = ((uint64_t)header->count + CATALOG_GROUP - 1) / CATALOG_GROUP;
     uint64_t table = 4 * ((uint64_t)header->buckets + 1) + 5 * (uint64_t)header->count;
+    uint64_t ids = header->holes > 0 ? 4 * (uint64_t)header->count : 0;
 
-    if (header->count == 0 || header->buckets == 0 || header->first > UINT32_MAX - header->count ||
-        header->words_at < sizeof *header || header->groups_at < header->words_at ||
+    if (header->count == 0 || header->buckets == 0 ||
+        (uint64_t)header->first + header->count + header->holes > UINT32_MAX ||
+        (header->version == CATALOG_RUN_VERSION && header->holes > 0) ||
+        header->words_at < sizeof *header + ids || header->groups_at < header->words_at ||
         header->places_at < header->groups_at || header->table_at < header->places_at ||
         header->size < header->table_at ||
         header->table_at - header->places_at != 8 * (groups + 1) ||
@@ -103,14 +108,17 @@ static bool get_table(struct catalog_run *run, struct reader *reader, uint32_t a
 {
     struct catalog_run_table *table = &run->tables[at];
     uint64_t number = reader_varint(reader);
-    uint64_t series;
+    uint64_t series, database = CATALOG_RUN_NONE;
     struct reader key;
     size_t size;
 
     table->key = reader_slice(reader, KEY_SIZE_MAX);
     series = reader_varint(reader);
-    if (reader->bad || number > UINT32_MAX || series > run->header.count)
+    if (run->header.version >= CATALOG_RUN_VERSION_HOLES)
+        database = reader_varint(reader);
+    if (reader->bad || number > UINT32_MAX || series > run->header.count || database > UINT32_MAX)
         return false;
+    table->database = (uint32_t)database;
     table->number = (uint32_t)number;
     table->series = (uint32_t)series;
     key = reader_on(table->key.data, table->key.size);
@@ -178,6 +186,32 @@ static enum err get_words(struct catalog_run *run)
     return ERR_OK;
 }
 
+/* Check that the ids ascend within the range, and index them. */
+static enum err get_ids(struct catalog_run *run)
+{
+    const struct catalog_run_header *header = &run->header;
+    uint32_t last = header->count + header->holes - 1, stretch = 0;
+
+    run->ids = (const void *)(run->bytes + sizeof *header);
+    while (run->id_shift < 31 && last >> run->id_shift > header->count / SERIES_A_STRETCH)
+        run->id_shift++;
+    run->id_starts = malloc(((size_t)(last >> run->id_shift) + 2) * sizeof *run->id_starts);
+    if (run->id_starts == NULL)
+        return err_set(ERR_NO_MEMORY, "an index of %u series", header->count);
+    for (uint32_t at = 0; at < header->count; at++) {
+        uint32_t id = run->ids[at];
+
+        if (id < header->first || id - header->first > last || (at > 0 && id <= run->ids[at - 1]))
+            return err_set(ERR_CORRUPT, "offset %" PRIu64 ": a series id is out of order",
+                           sizeof *header + 4 * (uint64_t)at);
+        while (stretch <= (id - header->first) >> run->id_shift)
+            run->id_starts[stretch++] = at;
+    }
+    while (stretch <= (last >> run->id_shift) + 1)
+        run->id_starts[stretch++] = header->count;
+    return ERR_OK;
+}
+
 static void free_bytes(const struct disk *disk, const uint8_t *bytes, uint64_t size)
 {
     if (disk != NULL)
@@ -197,6 +231,8 @@ static enum err set_up(struct catalog_run *run, uint64_t size, uint32_t shard)
     err = catalog_run_check(header, size, shard);
     if (err == ERR_OK)
         err = check_sections(header);
+    if (err == ERR_OK && header->holes > 0)
+        err = get_ids(run);
     if (err != ERR_OK)
         return err;
     run->groups = run->bytes + header->groups_at;
@@ -252,7 +288,38 @@ void catalog_run_unref(struct catalog_run *run)
     free(run->tables);
     free(run->shapes);
     free(run->shape_names);
+    free(run->id_starts);
     free(run);
+}
+
+/* ---- IDs ------------------------------------------------------------------------------------- */
+
+uint32_t catalog_run_seek(const struct catalog_run *run, uint32_t id)
+{
+    const uint32_t *starts;
+    uint32_t low, high;
+
+    if (id < run->header.first)
+        return 0;
+    if (id >= catalog_run_end(&run->header))
+        return run->header.count;
+    if (run->ids == NULL)
+        return id - run->header.first;
+    starts = &run->id_starts[(id - run->header.first) >> run->id_shift];
+    low = starts[0];
+    high = starts[1];
+    /* Series tend to come and go together, so most stretches have no hole before the id. */
+    if (low < high && id - run->ids[low] < high - low && run->ids[low + (id - run->ids[low])] == id)
+        return low + (id - run->ids[low]);
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+
+        if (run->ids[middle] < id)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
 }
 
 /* ---- Groups -------------------------------------------------------------------------------- */

@@ -2,14 +2,15 @@
  * catalog_run.h - a part of a shard's series that does not change any more: a mapped file with a
  * dictionary of names and values, the keys coded with it, and a hash table.
  *
- *     header (128) | values | names, tables, shapes | groups | their places | hash table
+ *     header (128) | ids | values | names, tables, shapes | groups | their places | hash table
  *
  *     series -> group of 64: columns  | shape | 1st tag | 2nd tag | ...    packed ranks, a few bits
  *               shape 3 = table 0, tags (2, 5, 7)      tag 5 = "host", its values: sorted, ranks
  *
  *     hash   -> bucket of about 12 -> tags (8 bits of hash), series      verified by its key
  *
- * NUMBERS   A series is its position in the run, from 0; its id is `first` plus that.
+ * NUMBERS   A series is its slot in the run, from 0; its id is `first` plus that. Only a run whose
+ *           range of ids has holes lists its ids.
  * COLUMNS   A key's tags are in the order of their names. The columns of a group are the first,
  *           second, ... tag of each key. A series with fewer tags has 0 in the other columns.
  * TRUST     The file's checksum is verified before it is opened as a run. Even if the bytes
@@ -33,9 +34,10 @@
 
 enum {
     CATALOG_RUN_VERSION = 3,
-    CATALOG_GROUP = 64,      /* Series of a group. */
-    CATALOG_BUCKET = 12,     /* Series of a bucket, on average. */
-    CATALOG_COLUMN_SIZE = 5, /* Bytes of a column's head in a group. */
+    CATALOG_RUN_VERSION_HOLES = 4, /* Only once the shard has forgotten a series. */
+    CATALOG_GROUP = 64,            /* Series of a group. */
+    CATALOG_BUCKET = 12,           /* Series of a bucket, on average. */
+    CATALOG_COLUMN_SIZE = 5,       /* Bytes of a column's head in a group. */
     CATALOG_RUN_TAGS = TAG_COUNT_MAX,
     CATALOG_RUN_BATCH = 32, /* Keys that are looked for at once: more than a core can fetch. */
 };
@@ -46,7 +48,7 @@ struct catalog_run_header {
     uint16_t version;   /*  8 */
     uint16_t zero16;    /* 10 */
     uint32_t shard;     /* 12 */
-    uint32_t first;     /* 16: id of the first series */
+    uint32_t first;     /* 16: the first id of its range */
     uint32_t count;     /* 20: series, at least 1 */
     uint64_t size;      /* 24: bytes of the file */
     uint32_t body_crc;  /* 32: CRC-32C of bytes 128 to the end */
@@ -54,7 +56,7 @@ struct catalog_run_header {
     uint32_t tables;    /* 40 */
     uint32_t shapes;    /* 44 */
     uint32_t buckets;   /* 48 */
-    uint32_t zero32;    /* 52 */
+    uint32_t holes;     /* 52: forgotten ids in its range; 0 in version 3 */
     uint64_t words_at;  /* 56: names, tables, shapes */
     uint64_t groups_at; /* 64 */
     uint64_t places_at; /* 72: u64 offset of each group and of the end, from groups_at */
@@ -75,8 +77,9 @@ struct catalog_run_name {
 };
 
 struct catalog_run_table {
-    uint32_t number; /* The table's number in the shard: catalog.h. */
-    uint32_t series; /* How many of the run's series it has. */
+    uint32_t number;   /* The table's number in the shard: catalog.h. */
+    uint32_t series;   /* How many of the run's series it has. */
+    uint32_t database; /* Its number. CATALOG_RUN_NONE in version 3, where the order implies it. */
     struct slice key;
 };
 
@@ -105,6 +108,10 @@ struct catalog_run {
     const uint8_t *entries;       /* Borrowed from `bytes`: the buckets. */
     uint64_t groups_size;         /* Bytes of all groups. */
     struct label_index *postings; /* Owned. */
+    const uint32_t *ids; /* Borrowed from `bytes`: the id of each series. NULL without holes. */
+    /** Owned, with `ids`: for each stretch of 2^id_shift ids, how many series come before it. */
+    uint32_t *id_starts;
+    uint32_t id_shift;
 };
 
 /** One group of series, as columns. Column 0 has their shapes, column 1 their first tags. */
@@ -140,6 +147,21 @@ MUST_CHECK enum err catalog_run_check(const struct catalog_run_header *header, u
 
 /** Verify the checksums again, before the run's contents go into another file. ERR_CORRUPT. */
 MUST_CHECK enum err catalog_run_verify(const struct catalog_run *run);
+
+/** The id after the range of a run. */
+static inline uint32_t catalog_run_end(const struct catalog_run_header *header)
+{
+    return header->first + header->count + header->holes;
+}
+
+/** The id of series `at`. */
+static inline uint32_t catalog_run_id(const struct catalog_run *run, uint32_t at)
+{
+    return run->ids != NULL ? run->ids[at] : run->header.first + at;
+}
+
+/** The first series whose id is at least `id`; header.count if there is none. */
+uint32_t catalog_run_seek(const struct catalog_run *run, uint32_t id);
 
 /** The series of a key, or CATALOG_RUN_NONE. `hash` is key_hash() of it. */
 uint32_t catalog_run_find(const struct catalog_run *run, struct slice key, uint64_t hash);

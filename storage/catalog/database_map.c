@@ -9,7 +9,8 @@
 void database_map_fini(struct database_map *map)
 {
     for (uint32_t i = 0; i < map->count; i++)
-        free((char *)(uintptr_t)map->names[i].data);
+        if (map->names[i].size > 0)
+            free((char *)(uintptr_t)map->names[i].data);
     free(map->names);
     free(map->of_table);
     *map = (struct database_map){0};
@@ -25,24 +26,25 @@ struct slice database_map_name(struct slice table_key)
 
 uint32_t database_map_find(const struct database_map *map, struct slice name)
 {
-    for (uint32_t i = 0; i < map->count; i++)
+    for (uint32_t i = 0; i < map->count && name.size > 0; i++)
         if (slice_equal(map->names[i], name))
             return i;
     return DATABASE_NONE;
 }
 
-static enum err add_name(struct database_map *map, struct slice name)
+static enum err add_name(struct database_map *map, uint32_t number, struct slice name)
 {
     char *copy = malloc(name.size + 1);
 
-    if (copy != NULL && !ARRAY_GROW(map->names, map->capacity, map->count, 8)) {
+    while (copy != NULL && map->count <= number &&
+           ARRAY_GROW(map->names, map->capacity, map->count, 8))
+        map->names[map->count++] = (struct slice){"", 0};
+    if (copy == NULL || map->count <= number) {
         free(copy);
-        copy = NULL;
+        return err_set(ERR_NO_MEMORY, "%u databases", number + 1);
     }
-    if (copy == NULL)
-        return err_set(ERR_NO_MEMORY, "%u databases", map->count + 1);
-    memcpy(copy, name.data, name.size);
-    map->names[map->count++] = (struct slice){copy, name.size};
+    map->names[number] = (struct slice){memcpy(copy, name.data, name.size), name.size};
+    map->version++;
     return ERR_OK;
 }
 
@@ -63,21 +65,43 @@ static enum err make_room(struct database_map *map, uint32_t tables)
     return ERR_OK;
 }
 
-enum err database_map_extend(struct database_map *map, const struct catalog_view *view)
+static enum err add_tables(struct database_map *map, const struct catalog_view *view)
 {
     enum err err = make_room(map, view->tables);
 
     while (err == ERR_OK && map->tables < view->tables) {
-        struct slice name = database_map_name(catalog_view_table_key(view, map->tables));
-        uint32_t number = catalog_view_database(view, map->tables);
+        uint32_t table = catalog_view_table_number(view, map->tables);
+        struct slice name = database_map_name(catalog_view_table_key(view, table));
+        uint32_t number = catalog_view_database(view, table);
 
         if (name.size == 0)
-            return err_set(ERR_CORRUPT, "table %u has no canonical key", map->tables);
-        CHECK(number <= map->count); /* A new database has the next number. */
-        if (number == map->count)
-            err = add_name(map, name);
-        if (err == ERR_OK)
+            return err_set(ERR_CORRUPT, "table %u has no canonical key", table);
+        if (number >= map->count || map->names[number].size == 0)
+            err = add_name(map, number, name);
+        if (err == ERR_OK) {
             map->of_table[map->tables++] = number;
+            map->table_end = table + 1;
+        }
     }
+    if (err == ERR_OK)
+        map->table_end = view->table_end;
     return err;
+}
+
+enum err database_map_extend(struct database_map *map, const struct catalog_view *view)
+{
+    struct database_map fresh = {.version = map->version + 1};
+    enum err err;
+
+    /* The difference is the number of tables that were forgotten. */
+    if (map->table_end - map->tables == view->table_end - view->tables)
+        return add_tables(map, view);
+    err = add_tables(&fresh, view);
+    if (err != ERR_OK) {
+        database_map_fini(&fresh);
+        return err;
+    }
+    database_map_fini(map);
+    *map = fresh;
+    return ERR_OK;
 }
