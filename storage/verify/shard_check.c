@@ -21,6 +21,8 @@ struct shard {
     struct manifest manifest;
     struct database_map databases;
     struct shard_check found;
+    uint64_t *listed; /* Owned: the numbers in the file names of the manifest's segments. */
+    uint32_t listed_count;
     bool data; /* There are files that a manifest should name. */
 };
 
@@ -53,15 +55,8 @@ static bool is_named(const struct shard *shard, const char *name)
         if (strcmp(name, run) == 0)
             return true;
     }
-    for (uint32_t i = 0; i < shard->manifest.segment_count; i++) {
-        uint64_t number = shard->manifest.segments[i].number;
-
-        if ((number == in_name || number % SEGMENT_NAME_WRAP == in_name) &&
-            segment_name_on_disk(shard->disk, shard->dir, number, own) == ERR_OK &&
-            strcmp(name, own) == 0)
-            return true;
-    }
-    return false;
+    segment_name(in_name, own);
+    return strcmp(name, own) == 0 && compactions_have(shard->listed, shard->listed_count, in_name);
 }
 
 static void look_at(void *arg, const char *name)
@@ -163,6 +158,7 @@ static enum err check_segment(struct shard *shard, const struct segment_info *in
 
     if (err != ERR_OK)
         return failed(shard, err, shard->dir);
+    shard->listed[shard->listed_count++] = strtoull(name, NULL, 10);
     path_of(shard, name, path);
     err = segment_open_at(shard->disk, path, shard->manifest.shard, info, &segment);
     if (err != ERR_OK)
@@ -181,8 +177,12 @@ static enum err check_files(struct shard *shard)
 {
     struct catalog_folder folder = {0};
     bool has_series;
-    enum err err = catalog_folder_load(shard->disk, shard->dir, &shard->manifest, &folder);
+    enum err err;
 
+    shard->listed = malloc(((size_t)shard->manifest.segment_count + 1) * sizeof *shard->listed);
+    if (shard->listed == NULL)
+        return err_set(ERR_NO_MEMORY, "%" PRIu32 " segments", shard->manifest.segment_count);
+    err = catalog_folder_load(shard->disk, shard->dir, &shard->manifest, &folder);
     has_series = err == ERR_OK;
     if (err != ERR_OK) {
         err = failed(shard, err, NULL);
@@ -193,6 +193,7 @@ static enum err check_files(struct shard *shard)
     }
     for (uint32_t i = 0; i < shard->manifest.segment_count && err == ERR_OK; i++)
         err = check_segment(shard, &shard->manifest.segments[i], has_series ? &folder.view : NULL);
+    compactions_sort(shard->listed, shard->listed_count);
     catalog_folder_close(&folder);
     return err;
 }
@@ -208,6 +209,7 @@ enum err shard_check_run(const struct disk *disk, const char *dir, uint32_t shar
         if (err == ERR_OK)
             err = disk->list(disk->ctx, dir, look_at, &shard);
     }
+    free(shard.listed);
     manifest_fini(&shard.manifest);
     database_map_fini(&shard.databases);
     if (err == ERR_OK)

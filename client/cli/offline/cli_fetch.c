@@ -14,7 +14,7 @@
 #include "replication/log/log.h"
 #include "storage/base/clk.h"
 #include "storage/compaction/manifest.h"
-#include "storage/store_damage.h"
+#include "storage/store_file_set.h"
 
 enum {
     PAUSE_MS = 100,
@@ -30,9 +30,8 @@ struct fetch {
     uint64_t index;
     char dir[PATH_MAX];
     struct log *log;
-    bool gained;              /* This round has fetched a file. */
-    struct store_file *files; /* The files of this round's manifest. */
-    uint32_t file_count;
+    bool gained;                 /* This round has fetched a file. */
+    struct store_file_set files; /* The files of this round's manifest. */
 };
 
 /* ---- Pieces -------------------------------------------------------------------------------- */
@@ -114,13 +113,10 @@ static enum err fetch_file(struct fetch *fetch, const struct store_file *file)
 static void remove_if_superseded(void *arg, const char *name)
 {
     const struct fetch *fetch = arg;
-    char own[STORE_FILE_NAME_SIZE], path[FILE_PATH_SIZE];
+    char path[FILE_PATH_SIZE];
 
-    for (uint32_t i = 0; i < fetch->file_count; i++) {
-        store_file_name(&fetch->files[i], own);
-        if (strcmp(own, name) == 0)
-            return;
-    }
+    if (store_file_set_find(&fetch->files, name) != NULL)
+        return;
     (void)snprintf(path, sizeof path, "%s/%s", fetch->dir, name);
     (void)remove(path); /* A file that the manifest does not name only takes up space. */
 }
@@ -128,14 +124,13 @@ static void remove_if_superseded(void *arg, const char *name)
 static enum err fetch_files(struct fetch *fetch, const struct manifest *manifest)
 {
     const struct disk *disk = disk_system();
-    enum err err = store_files_of(manifest, &fetch->files, &fetch->file_count);
+    enum err err = store_file_set_put_all(&fetch->files, manifest);
 
-    if (err != ERR_OK)
-        return err;
-    err = disk->list(disk->ctx, fetch->dir, remove_if_superseded, fetch);
-    for (uint32_t i = 0; i < fetch->file_count && err == ERR_OK; i++)
-        err = fetch_file(fetch, &fetch->files[i]);
-    free(fetch->files);
+    if (err == ERR_OK)
+        err = disk->list(disk->ctx, fetch->dir, remove_if_superseded, fetch);
+    for (uint32_t i = 0; i < fetch->files.count && err == ERR_OK; i++)
+        err = fetch_file(fetch, &fetch->files.items[i].file);
+    store_file_set_fini(&fetch->files);
     return err == ERR_OK ? manifest_save(manifest, disk, fetch->dir) : err;
 }
 

@@ -6,8 +6,6 @@
  */
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "node/cluster/membership/placement.h"
 #include "node/cluster/repair/rejoin_internal.h"
@@ -22,19 +20,14 @@ enum {
     DOUBLED_MAX = 16, /* After this many doublings, the rate no longer limits anything. */
 };
 
-struct file_set {
-    struct store_file *files; /* Owned. */
-    uint32_t count;
-};
-
 struct round {
     struct rejoin_thread *thread;
     struct rejoin_work *work;
     uint32_t shard;
     uint64_t leader;
     char dir[PATH_SIZE];
-    struct file_set wanted; /* The files of the leader's manifest. */
-    struct file_set own;    /* Those of the manifest in the folder. */
+    struct store_file_set wanted; /* The files of the leader's manifest. */
+    struct store_file_set own;    /* Those of the manifest in the folder. */
 };
 
 static void path_of(const struct round *round, const struct store_file *file,
@@ -44,14 +37,6 @@ static void path_of(const struct round *round, const struct store_file *file,
 
     store_file_name(file, name);
     (void)snprintf(ret_path, FILE_PATH_SIZE, "%s/%s", round->dir, name);
-}
-
-static const struct store_file *find(struct file_set set, const struct store_file *file)
-{
-    for (uint32_t i = 0; i < set.count; i++)
-        if (store_file_is(&set.files[i], file))
-            return &set.files[i];
-    return NULL;
 }
 
 /* ---- What is here --------------------------------------------------------------------------- */
@@ -70,30 +55,21 @@ static enum err read_own(struct round *round)
         return err == ERR_NO_MEMORY || err == ERR_NO_FILES ? err : ERR_OK;
     err = store_rename_wrapped(round->thread->node->disk, round->dir, &manifest);
     if (err == ERR_OK)
-        err = store_files_of(&manifest, &round->own.files, &round->own.count);
+        err = store_file_set_put_all(&round->own, &manifest);
     manifest_fini(&manifest);
     return err;
 }
 
-static enum err remember(struct rejoin_work *work, const struct store_file *file)
-{
-    if (!ARRAY_GROW(work->files, work->file_capacity, work->file_count, 64))
-        return err_set(ERR_NO_MEMORY, "a list of %" PRIu32 " files", work->file_count);
-    work->files[work->file_count++] = *file;
-    return ERR_OK;
-}
-
 /* Whether a file needs neither fetching nor verifying. If so, its size is set to that of the local
  * copy. The files of the node's own manifest are left to the scrub. */
-static bool is_known(const struct round *round, struct store_file *file)
+static bool is_known(const struct round *round, struct store_file_item *item)
 {
-    const struct store_file *known =
-        find((struct file_set){round->work->files, round->work->file_count}, file);
+    const struct store_file *known = store_file_set_find_same(&round->work->files, item);
 
     if (known == NULL)
-        known = find(round->own, file);
+        known = store_file_set_find_same(&round->own, item);
     if (known != NULL)
-        store_file_resize(file, known->size);
+        store_file_resize(&item->file, known->size);
     return known != NULL;
 }
 
@@ -104,16 +80,16 @@ static enum err survey(struct round *round, uint64_t *ret_total, uint64_t *ret_m
 
     *ret_total = *ret_missing = 0;
     for (uint32_t i = 0; i < round->wanted.count && err == ERR_OK; i++) {
-        struct store_file *file = &round->wanted.files[i];
+        struct store_file *file = &round->wanted.items[i].file;
         char path[FILE_PATH_SIZE];
 
         if (rejoin_is_stopping(round->thread->rejoin))
             return err_set(ERR_CANCELED, "the node is shutting down");
         path_of(round, file, path);
-        if (!is_known(round, file)) {
+        if (!is_known(round, &round->wanted.items[i])) {
             if (store_verify_contents(round->thread->node->disk, path, round->shard, file) ==
                 ERR_OK)
-                err = remember(round->work, file);
+                err = store_file_set_put(&round->work->files, file);
             else
                 *ret_missing += file->size;
         }
@@ -124,54 +100,32 @@ static enum err survey(struct round *round, uint64_t *ret_total, uint64_t *ret_m
 
 /* ---- Superseded files ----------------------------------------------------------------------- */
 
-struct pruning {
-    const struct round *round;
-    char (*kept)[STORE_FILE_NAME_SIZE]; /* Owned, sorted. */
-    size_t count;
-};
-
-static int compare_names(const void *a, const void *b)
+static void remove_if_superseded(void *arg, const char *name)
 {
-    return strcmp(a, b);
-}
-
-static void remove_unless_kept(void *arg, const char *name)
-{
-    const struct pruning *pruning = arg;
-    const struct disk *disk = pruning->round->thread->node->disk;
+    const struct round *round = arg;
+    const struct disk *disk = round->thread->node->disk;
     char path[FILE_PATH_SIZE];
 
     if (name[0] < '0' || name[0] > '9' || /* The names of data files begin with a number. */
-        bsearch(name, pruning->kept, pruning->count, sizeof *pruning->kept, compare_names) != NULL)
+        store_file_set_find(&round->wanted, name) != NULL ||
+        store_file_set_find(&round->own, name) != NULL)
         return;
-    (void)snprintf(path, sizeof path, "%s/%s", pruning->round->dir, name);
+    (void)snprintf(path, sizeof path, "%s/%s", round->dir, name);
     (void)disk->remove(disk->ctx, path); /* If this fails, opening the store removes the file. */
 }
 
 static enum err prune(struct round *round)
 {
     const struct disk *disk = round->thread->node->disk;
-    struct rejoin_work *work = round->work;
-    struct pruning pruning = {.round = round};
-    uint32_t remembered = 0;
-    enum err err;
+    struct store_file_set verified = round->work->files;
+    enum err err = ERR_OK;
 
-    for (uint32_t i = 0; i < work->file_count; i++)
-        if (find(round->wanted, &work->files[i]) != NULL)
-            work->files[remembered++] = work->files[i];
-    work->file_count = remembered;
-
-    pruning.kept = calloc((size_t)round->wanted.count + round->own.count + 1, sizeof *pruning.kept);
-    if (pruning.kept == NULL)
-        return err_set(ERR_NO_MEMORY, "the names of %" PRIu32 " files", round->wanted.count);
-    for (uint32_t i = 0; i < round->wanted.count; i++)
-        store_file_name(&round->wanted.files[i], pruning.kept[pruning.count++]);
-    for (uint32_t i = 0; i < round->own.count; i++)
-        store_file_name(&round->own.files[i], pruning.kept[pruning.count++]);
-    qsort(pruning.kept, pruning.count, sizeof *pruning.kept, compare_names);
-    err = disk->list(disk->ctx, round->dir, remove_unless_kept, &pruning);
-    free(pruning.kept);
-    return err;
+    round->work->files = (struct store_file_set){0};
+    for (uint32_t i = 0; i < verified.count && err == ERR_OK; i++)
+        if (store_file_set_find_same(&round->wanted, &verified.items[i]) != NULL)
+            err = store_file_set_put(&round->work->files, &verified.items[i].file);
+    store_file_set_fini(&verified);
+    return err == ERR_OK ? disk->list(disk->ctx, round->dir, remove_if_superseded, round) : err;
 }
 
 /* ---- Fetching ------------------------------------------------------------------------------- */
@@ -215,7 +169,7 @@ static enum err fetch_file(struct round *round, struct store_file *file, uint64_
         err = err_set(ERR_IO, "injected before %s", path);
     if (err == ERR_OK)
         err = node->disk->rename(node->disk->ctx, aside, path);
-    return err == ERR_OK ? remember(round->work, file) : err;
+    return err == ERR_OK ? store_file_set_put(&round->work->files, file) : err;
 }
 
 /* A copy ends only if it outruns the source's seals and compactions. So double its rate whenever a
@@ -245,10 +199,10 @@ static enum err fetch_missing(struct round *round)
     round->work->missing_bytes = missing;
     done = total - missing;
     for (uint32_t i = 0; i < round->wanted.count && err == ERR_OK; i++) {
-        struct store_file *file = &round->wanted.files[i];
+        struct store_file *file = &round->wanted.items[i].file;
         uint64_t size = file->size;
 
-        if (is_known(round, file))
+        if (is_known(round, &round->wanted.items[i]))
             continue;
         rejoin_say(round->thread->rejoin, group_of_shard(round->shard),
                    "copying file %" PRIu32 " of %" PRIu32, i + 1, round->wanted.count);
@@ -280,7 +234,7 @@ enum err rejoin_files_fetch(struct rejoin_thread *thread, struct manifest *manif
     if (err == ERR_OK)
         err = node->disk->sync_dir(node->disk->ctx, node->options.node.data_dir);
     if (err == ERR_OK)
-        err = store_files_of(manifest, &round.wanted.files, &round.wanted.count);
+        err = store_file_set_put_all(&round.wanted, manifest);
     if (err == ERR_OK)
         err = read_own(&round);
     if (err == ERR_OK)
@@ -289,9 +243,9 @@ enum err rejoin_files_fetch(struct rejoin_thread *thread, struct manifest *manif
         err = fetch_missing(&round);
     /* Segments from here or from a third node may be compressed to other sizes. */
     for (uint32_t i = 0; i < manifest->segment_count && err == ERR_OK; i++)
-        manifest->segments[i].size = round.wanted.files[manifest->catalog.count + i].size;
-    free(round.wanted.files);
-    free(round.own.files);
+        manifest->segments[i].size = round.wanted.items[manifest->catalog.count + i].file.size;
+    store_file_set_fini(&round.wanted);
+    store_file_set_fini(&round.own);
     return err;
 }
 

@@ -13,6 +13,7 @@
 #include "node/cluster/repair/rejoin_thread.h"
 #include "node/cluster/repair/state/rejoin_state.h"
 #include "storage/base/thread.h"
+#include "storage/store_file_set.h"
 
 struct manifest;
 
@@ -26,13 +27,12 @@ struct rejoin_work {
     uint64_t retry_ms;  /* When the next round is due. */
     uint64_t tend_ms;   /* When to retry a deletion or a change to the list; 0: none has failed. */
     struct rejoin_entry staged; /* What the group is to start with; REJOIN_READY: it is complete. */
-    struct store_file *files;   /* Owned. The files in the folder that were verified. */
-    uint32_t file_count, file_capacity;
-    uint32_t fetched;       /* Files fetched in all rounds. */
-    bool gained;            /* The last round has fetched a file. */
-    uint64_t missing_bytes; /* What the last such round had to fetch. */
-    uint32_t long_rounds;   /* Rounds that fetched all their files, but took long. */
-    uint32_t doubled;       /* How often the rate was doubled. */
+    struct store_file_set files; /* The files in the folder that were verified. */
+    uint32_t fetched;            /* Files fetched in all rounds. */
+    bool gained;                 /* The last round has fetched a file. */
+    uint64_t missing_bytes;      /* What the last such round had to fetch. */
+    uint32_t long_rounds;        /* Rounds that fetched all their files, but took long. */
+    uint32_t doubled;            /* How often the rate was doubled. */
 };
 
 struct rejoin_thread {

@@ -81,7 +81,7 @@ static bool is_stopped(struct rejoin_thread *thread, uint32_t group)
 static void forget_work(struct rejoin_work *work)
 {
     bytes_fini(&work->staged.configuration);
-    free(work->files);
+    store_file_set_fini(&work->files);
     *work = (struct rejoin_work){0};
 }
 

@@ -183,7 +183,7 @@ static void tear_down(void)
     cr_assert_eq(atomic_load(&freed_count), atomic_load(&asked_count));
     fetcher_fini(&thread.fetcher);
     bytes_fini(&state->staged.configuration);
-    free(state->files);
+    store_file_set_fini(&state->files);
     bytes_fini(&offered);
     bytes_fini(&sent);
     contents_fini(&good);
@@ -274,9 +274,7 @@ Test(rejoin_stage, what_an_earlier_start_has_fetched_is_not_fetched_again)
     cr_assert_neq(stage(), ERR_OK);
     others[LEADER].spoils = false;
     cr_assert_eq(stage(), ERR_OK, "%s", err_detail());
-    free(state->files);
-    state->files = NULL;
-    state->file_count = state->file_capacity = 0;
+    store_file_set_fini(&state->files);
     cr_assert_eq(node.disk->remove(node.disk->ctx, DIR "/manifest.mrm"), ERR_OK);
     cr_assert_eq(node.disk->remove(node.disk->ctx, DIR "/manifest.mrm.copy"), ERR_OK);
     mem_disk_flip(here.disk, DIR "/00000002.mrs", 100, 4); /* One is seen to be bad. */
@@ -504,7 +502,7 @@ Test(rejoin_stage, an_error_at_any_call_of_the_disk_is_told_and_mended_by_the_ne
         here.disk = mem_disk_new();
         here.options.disk = node.disk = mem_disk_table(here.disk);
         cr_assert_eq(node.disk->make_dir(node.disk->ctx, "data"), ERR_OK);
-        free(state->files);
+        store_file_set_fini(&state->files);
         bytes_fini(&state->staged.configuration);
         *state = (struct rejoin_work){0};
         listed[GROUP].state = REJOIN_LOST;
