@@ -341,7 +341,7 @@ static void plan_reclaims(const struct store *store, const struct compact_rules 
             .size_limit = rules->size_limit(rules->ctx, store->databases.names[database]),
             .bytes_max = rules->bytes_max,
             .compactions = compactions + *planned,
-            .capacity = SEAL_COMPACTIONS_MAX - *planned,
+            .capacity = SEAL_COMPACTIONS_PLAIN_MAX - *planned,
         };
         uint64_t bytes = 0;
 

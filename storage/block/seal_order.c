@@ -70,6 +70,15 @@ static void put_end(const struct seal_content *content, struct bytes *out)
         put_delete(&content->deletion, out);
     if (content->upgrades)
         bytes_put_u8(out, UPGRADE_VERSION);
+    if (content->extended)
+        bytes_put_u32(out, content->empty_count);
+    for (uint32_t i = 0; i < content->empty_count; i++)
+        bytes_put_u64(out, content->empties[i]);
+}
+
+static uint32_t compactions_max(bool extended)
+{
+    return extended ? SEAL_COMPACTIONS_MAX : SEAL_COMPACTIONS_PLAIN_MAX;
 }
 
 struct buf *seal_order_entry(uint32_t shard, uint64_t upto, const struct seal_content *content)
@@ -79,7 +88,9 @@ struct buf *seal_order_entry(uint32_t shard, uint64_t upto, const struct seal_co
     struct buf *entry = NULL;
 
     CHECK(content->database_count <= SEAL_DATABASES_MAX);
-    CHECK(content->compaction_count <= SEAL_COMPACTIONS_MAX);
+    CHECK(content->compaction_count <= compactions_max(content->extended));
+    CHECK(content->empty_count <= (content->extended ? SEAL_EMPTIES_MAX : 0));
+    CHECK(content->upgrades || !content->extended);
     CHECK(content->clean_count <= SEAL_CLEANS_MAX);
     (void)bytes_add(&bytes, sizeof header);
     bytes_put_u64(&bytes, upto);
@@ -168,7 +179,8 @@ static struct reader read_list(struct reader *reader)
 
 static void check_delete(struct seal_delete *deletion, struct reader *reader)
 {
-    if (reader_left(reader) <= 1) /* A single byte is the version of segments. */
+    /* The version of segments is not a valid set of flags, so the first byte tells them apart. */
+    if (reader_left(reader) == 0 || reader->at[0] == UPGRADE_VERSION)
         return;
     deletion->on = true;
     deletion->flags = reader_u8(reader);
@@ -177,6 +189,19 @@ static void check_delete(struct seal_delete *deletion, struct reader *reader)
     deletion->receipt.index = reader_u64(reader);
     deletion->receipt.time_ns = (int64_t)reader_u64(reader);
     reader->bad |= deletion->flags > (REMOVAL_PRUNING | REMOVAL_LOCAL);
+}
+
+static void check_empties(struct seal_order *order, struct reader *reader)
+{
+    order->extended = !reader->bad && reader_left(reader) > 0;
+    if (!order->extended)
+        return;
+    order->empties_left = reader_u32(reader);
+    order->empties = *reader;
+    if (order->empties_left > SEAL_EMPTIES_MAX)
+        reader->bad = true;
+    else
+        (void)reader_take(reader, order->empties_left * sizeof(uint64_t));
 }
 
 static void check_lists(struct seal_order *order, struct reader *reader)
@@ -194,6 +219,7 @@ static void check_lists(struct seal_order *order, struct reader *reader)
     order->upgrades = reader_left(reader) > 0;
     if (order->upgrades && reader_u8(reader) != UPGRADE_VERSION)
         reader->bad = true;
+    check_empties(order, reader);
     has_any = order->deletion.on || order->upgrades;
     rest = *order;
     while (seal_order_cuts(&rest, &cuts) || seal_order_loss(&rest, &loss))
@@ -213,7 +239,7 @@ static enum err check_compactions(struct seal_order *order, struct reader *reade
     check_cleans(order, reader);
     check_flags(order, reader);
     check_lists(order, reader);
-    if (reader_done(reader))
+    if (reader_done(reader) && order->compactions_left <= compactions_max(order->extended))
         return ERR_OK;
     return err_set(ERR_INVALID,
                    "a seal with %u compactions and %u clean segments ends too early or too late",
@@ -287,6 +313,15 @@ bool seal_order_clean(struct seal_order *order, struct seal_clean *ret_clean)
         return false;
     order->cleans_left--;
     *ret_clean = read_clean(&order->cleans);
+    return true;
+}
+
+bool seal_order_empty(struct seal_order *order, uint64_t *ret_number)
+{
+    if (order->empties_left == 0)
+        return false;
+    order->empties_left--;
+    *ret_number = reader_u64(&order->empties);
     return true;
 }
 

@@ -10,6 +10,7 @@
  *     from level 6 on, unless both are empty: string cuts, string losses; all before is there then
  *     from level 7 on, with a delete: u8 flags, i64 time, u64 source, u64 index, i64 time; likewise
  *     from level 7 on: u8 4, the version of segments; all before is there then, except a delete
+ *     from level 10 on, after the version: u32 empty segments | for each: u64 number
  *
  * A replica may depend only on the log of its shard, so the order has everything else that a seal
  * needs.
@@ -27,9 +28,14 @@
  * DELETE       Marks get a removal (removal.h) with these flags and this time, not the tombstone. A
  *              delete from an uplink has a receipt, and no tombstone if it has matched no row.
  * VERSION      The segments and compactions of this command and of all later ones have version 4.
+ * EXTENDED     The command has the list of empty segments, even if that has no element. Its seal
+ *              shares windows among the databases that have rows (seal_parts.h), and it may have
+ *              more than SEAL_COMPACTIONS_PLAIN_MAX compactions.
+ * EMPTY        Segments without a visible row: deletes hide them all, or a compaction left none.
+ *              They are dropped as expired ones are, without being rewritten.
  *
- * A compaction or a clean segment that does not match the segments of the shard is skipped, on all
- * replicas alike.
+ * A compaction, a clean segment or an empty segment that does not match the segments of the shard
+ * is skipped, on all replicas alike.
  */
 #ifndef STORAGE_BLOCK_SEAL_ORDER_H
 #define STORAGE_BLOCK_SEAL_ORDER_H
@@ -45,9 +51,11 @@
 
 enum {
     SEAL_DATABASES_MAX = 4096,
-    SEAL_COMPACTIONS_MAX = 16,
+    SEAL_COMPACTIONS_MAX = 128,
+    SEAL_COMPACTIONS_PLAIN_MAX = 16, /* In a command that is not EXTENDED. */
     SEAL_INPUTS_MAX = 64,
     SEAL_CLEANS_MAX = 256,
+    SEAL_EMPTIES_MAX = 4096,    /* Eleven years of daily segments. */
     SEAL_CUTS_PER_DATABASE = 8, /* Each one can cost a file for every window of time. */
 };
 
@@ -116,6 +124,9 @@ struct seal_content {
     struct slice cuts, losses; /* From seal_order_put_cuts() and seal_order_put_loss(). */
     struct seal_delete deletion;
     bool upgrades; /* The command has the VERSION, above. */
+    bool extended; /* It is EXTENDED, above. This requires `upgrades`. */
+    const uint64_t *empties;
+    uint32_t empty_count; /* At most SEAL_EMPTIES_MAX; 0 unless `extended`. */
 };
 
 /** An order that is being read. Borrows the entry's bytes. */
@@ -133,7 +144,10 @@ struct seal_order {
     struct reader cleans;       /* At the next clean segment. */
     struct reader cuts, losses; /* At the next of each. */
     struct seal_delete deletion;
-    bool upgrades; /* The command has the VERSION, above. */
+    bool upgrades;         /* The command has the VERSION, above. */
+    bool extended;         /* It is EXTENDED, above. */
+    uint32_t empties_left; /* Empty segments that seal_order_empty() has not returned yet. */
+    struct reader empties; /* At the next empty segment. */
 };
 
 void seal_order_put_cuts(const struct seal_cuts *cuts, struct bytes *out);
@@ -151,6 +165,8 @@ bool seal_order_next(struct seal_order *order, struct seal_database *ret_databas
 bool seal_order_compaction(struct seal_order *order, struct seal_compaction *ret_compaction);
 /** The next clean segment of an order; false after the last. */
 bool seal_order_clean(struct seal_order *order, struct seal_clean *ret_clean);
+/** The number of the next empty segment of an order; false after the last. */
+bool seal_order_empty(struct seal_order *order, uint64_t *ret_number);
 /** The cuts of the next database that has any; false after the last. */
 bool seal_order_cuts(struct seal_order *order, struct seal_cuts *ret_cuts);
 /** The next loss of an order; false after the last. */

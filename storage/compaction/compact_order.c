@@ -9,44 +9,72 @@
 
 /* ---- Compactions --------------------------------------------------------------------------- */
 
-static enum err line_up(const struct manifest *manifest, const struct segment_info ***ret_infos,
-                        struct compact_segment **ret_segments, uint32_t *ret_count)
+/* The line-up, kept current while the compactions of one order are noted. */
+struct line_up {
+    struct segment_info *infos;       /* Owned, in log order. */
+    struct compact_segment *segments; /* Owned: the same, for compact_plan_allows(). */
+    uint32_t count;
+};
+
+static void line_up_set(struct line_up *line_up, uint32_t at, const struct segment_info *info)
+{
+    line_up->infos[at] = *info;
+    line_up->segments[at] = (struct compact_segment){.number = info->number,
+                                                     .database = info->database,
+                                                     .last_index = info->last_index,
+                                                     .window_first_ns = info->window_first_ns,
+                                                     .window_last_ns = info->window_last_ns};
+}
+
+static enum err line_up_init(struct line_up *line_up, const struct manifest *manifest)
 {
     const struct segment_info **infos = NULL;
-    struct compact_segment *segments;
     uint32_t count = 0;
     enum err err = manifest_line_up(manifest, &infos, &count);
 
     if (err != ERR_OK)
         return err;
-    segments = calloc((size_t)count + 1, sizeof *segments);
-    if (segments == NULL) {
-        free(infos);
-        return err_set(ERR_NO_MEMORY, "%u segments", count);
+    line_up->infos = malloc(((size_t)count + 1) * sizeof *line_up->infos);
+    line_up->segments = malloc(((size_t)count + 1) * sizeof *line_up->segments);
+    if (line_up->infos == NULL || line_up->segments == NULL)
+        err = err_set(ERR_NO_MEMORY, "%u segments", count);
+    for (uint32_t i = 0; i < count && err == ERR_OK; i++)
+        line_up_set(line_up, line_up->count++, infos[i]);
+    free(infos);
+    return err;
+}
+
+/* Replace the inputs at these places by their output, which has the highest number. */
+static void line_up_merge(struct line_up *line_up, const uint32_t *at, uint32_t count,
+                          const struct segment_info *output)
+{
+    uint32_t kept = at[0], place = at[0], next = 0, rest;
+
+    for (; place < line_up->count && line_up->infos[place].last_index <= output->last_index;
+         place++) {
+        if (next < count && place == at[next])
+            next++;
+        else
+            line_up_set(line_up, kept++, &line_up->infos[place]);
     }
-    for (uint32_t i = 0; i < count; i++)
-        segments[i] = (struct compact_segment){.number = infos[i]->number,
-                                               .database = infos[i]->database,
-                                               .last_index = infos[i]->last_index,
-                                               .window_first_ns = infos[i]->window_first_ns,
-                                               .window_last_ns = infos[i]->window_last_ns};
-    *ret_infos = infos;
-    *ret_segments = segments;
-    *ret_count = count;
-    return ERR_OK;
+    line_up_set(line_up, kept++, output);
+    rest = line_up->count - place;
+    memmove(line_up->infos + kept, line_up->infos + place, rest * sizeof *line_up->infos);
+    memmove(line_up->segments + kept, line_up->segments + place, rest * sizeof *line_up->segments);
+    line_up->count = kept + rest;
 }
 
 /* What the manifest says of a merged segment that is not made yet: the times and log indexes of its
  * inputs together. */
-static struct segment_info combine(const struct segment_info *const *infos, const uint32_t *at,
+static struct segment_info combine(const struct segment_info *infos, const uint32_t *at,
                                    uint32_t count)
 {
-    struct segment_info info = *infos[at[0]];
+    struct segment_info info = infos[at[0]];
 
     info.size = info.rows = info.points = info.hash = 0;
     info.groups = 0;
     for (uint32_t i = 1; i < count; i++) {
-        const struct segment_info *input = infos[at[i]];
+        const struct segment_info *input = &infos[at[i]];
 
         if (input->first_index < info.first_index)
             info.first_index = input->first_index;
@@ -64,47 +92,42 @@ static struct segment_info combine(const struct segment_info *const *infos, cons
     return info;
 }
 
-static enum err take_one(struct manifest *manifest, const struct seal_compaction *order,
-                         uint64_t index, const struct seal_rule *rules)
+static enum err take_one(struct manifest *manifest, struct line_up *line_up,
+                         const struct seal_compaction *order, uint64_t index,
+                         const struct seal_rule *rules)
 {
-    const struct segment_info **infos = NULL;
-    struct compact_segment *segments = NULL;
-    uint32_t at[SEAL_INPUTS_MAX], count = 0;
-    enum err err = line_up(manifest, &infos, &segments, &count);
+    struct compaction compaction = {.input_count = order->count};
+    uint32_t at[SEAL_INPUTS_MAX];
 
-    if (err == ERR_OK && !compact_plan_allows(segments, count, order, at)) {
+    if (!compact_plan_allows(line_up->segments, line_up->count, order, at)) {
         log_debug("shard=%u skipped a compaction of %u segments starting with %" PRIu64
                   ", requested at log index %" PRIu64 ": its inputs no longer exist",
                   manifest->shard, order->count, order->inputs[0], index);
-    } else if (err == ERR_OK) {
-        struct compaction compaction = {.info = combine(infos, at, order->count),
-                                        .input_count = order->count};
-
-        compaction.info.number = manifest->next_segment;
-        compaction.info.clean_index = index;
-        compaction.cutoff_ns = rules[compaction.info.database].cutoff_ns;
-        compaction.inputs = malloc(order->count * sizeof *compaction.inputs);
-        if (compaction.inputs == NULL) {
-            err = err_set(ERR_NO_MEMORY, "a compaction of %u segments", order->count);
-        } else {
-            memcpy(compaction.inputs, order->inputs, order->count * sizeof *compaction.inputs);
-            err = compactions_add(&manifest->compactions, &compaction);
-        }
-        manifest->next_segment += err == ERR_OK;
+        return ERR_OK;
     }
-    free(infos);
-    free(segments);
-    return err;
+    compaction.info = combine(line_up->infos, at, order->count);
+    compaction.info.number = manifest->next_segment++;
+    compaction.info.clean_index = index;
+    compaction.cutoff_ns = rules[compaction.info.database].cutoff_ns;
+    compaction.inputs = malloc(order->count * sizeof *compaction.inputs);
+    if (compaction.inputs == NULL)
+        return err_set(ERR_NO_MEMORY, "a compaction of %u segments", order->count);
+    memcpy(compaction.inputs, order->inputs, order->count * sizeof *compaction.inputs);
+    line_up_merge(line_up, at, order->count, &compaction.info);
+    return compactions_add(&manifest->compactions, &compaction);
 }
 
 enum err compact_order_take(struct manifest *manifest, struct seal_order order, uint64_t index,
                             const struct seal_rule *rules)
 {
     struct seal_compaction compaction;
-    enum err err = ERR_OK;
+    struct line_up line_up = {0};
+    enum err err = order.compactions_left > 0 ? line_up_init(&line_up, manifest) : ERR_OK;
 
     while (err == ERR_OK && seal_order_compaction(&order, &compaction))
-        err = take_one(manifest, &compaction, index, rules);
+        err = take_one(manifest, &line_up, &compaction, index, rules);
+    free(line_up.infos);
+    free(line_up.segments);
     return err;
 }
 
@@ -160,21 +183,30 @@ struct dead {
     uint32_t count;
 };
 
-static enum err find_dead(const struct manifest *manifest, const struct seal_rule *rules,
-                          struct dead *dead)
+static enum err find_dead(const struct manifest *manifest, struct seal_order order,
+                          const struct seal_rule *rules, struct dead *dead)
 {
+    uint64_t *empties = malloc(((size_t)order.empties_left + 1) * sizeof *empties);
     const struct segment_info **infos = NULL;
-    uint32_t count = 0;
-    enum err err = manifest_line_up(manifest, &infos, &count);
+    uint32_t count = 0, empty_count = 0;
+    enum err err;
 
+    if (empties == NULL)
+        return err_set(ERR_NO_MEMORY, "%u empty segments", order.empties_left);
+    while (seal_order_empty(&order, &empties[empty_count]))
+        empty_count++;
+    compactions_sort(empties, empty_count);
+    err = manifest_line_up(manifest, &infos, &count);
     for (uint32_t i = 0; i < count; i++) {
         const struct seal_rule *rule = &rules[infos[i]->database];
 
-        if (rule->gone || infos[i]->bound_ns < rule->cutoff_ns)
+        if (rule->gone || infos[i]->bound_ns < rule->cutoff_ns ||
+            compactions_have(empties, empty_count, infos[i]->number))
             dead->numbers[dead->count++] = infos[i]->number;
     }
     compactions_sort(dead->numbers, dead->count);
     free(infos);
+    free(empties);
     return err;
 }
 
@@ -189,13 +221,15 @@ static void drop_compactions(struct compactions *list, struct dead *dead)
             continue;
         for (uint32_t n = 0; n < compaction->input_count; n++)
             dead->numbers[dead->count++] = compaction->inputs[n];
-        compactions_sort(dead->numbers, dead->count);
+        if (compaction->input_count > 0)
+            compactions_sort(dead->numbers, dead->count);
         compactions_remove(list, compaction->info.number);
     }
 }
 
-enum err compact_order_drop(struct manifest *manifest, const struct seal_rule *rules,
-                            uint64_t **ret_dropped, uint32_t *ret_count)
+enum err compact_order_drop(struct manifest *manifest, struct seal_order order,
+                            const struct seal_rule *rules, uint64_t **ret_dropped,
+                            uint32_t *ret_count)
 {
     size_t most = (size_t)manifest->segment_count + manifest->compactions.count;
     struct dead dead = {.numbers = malloc((most + 1) * sizeof *dead.numbers)};
@@ -203,7 +237,7 @@ enum err compact_order_drop(struct manifest *manifest, const struct seal_rule *r
     uint32_t count = 0;
     enum err err = dead.numbers == NULL || dropped == NULL
                        ? err_set(ERR_NO_MEMORY, "%zu segments", most)
-                       : find_dead(manifest, rules, &dead);
+                       : find_dead(manifest, order, rules, &dead);
 
     if (err != ERR_OK) {
         free(dead.numbers);

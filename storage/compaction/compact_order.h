@@ -38,13 +38,15 @@ MUST_CHECK enum err compact_order_clean(struct manifest *manifest, struct seal_o
                                         uint32_t *ret_count);
 
 /**
- * Remove the segments without rows to keep from the manifest. The inputs of a merged segment that
- * is not made yet are removed together, once none of them has rows to keep.
+ * Remove the segments without rows to keep from the manifest: those that the rules drop, and the
+ * order's empty segments, as far as they are in the line-up. The inputs of a merged segment that is
+ * not made yet are removed together, once none of them has rows to keep.
  *
  * ret_dropped  the numbers of removed segments that have files, ascending: free() it
  * Errors       ERR_NO_MEMORY
  */
-MUST_CHECK enum err compact_order_drop(struct manifest *manifest, const struct seal_rule *rules,
-                                       uint64_t **ret_dropped, uint32_t *ret_count);
+MUST_CHECK enum err compact_order_drop(struct manifest *manifest, struct seal_order order,
+                                       const struct seal_rule *rules, uint64_t **ret_dropped,
+                                       uint32_t *ret_count);
 
 #endif

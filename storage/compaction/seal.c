@@ -88,6 +88,7 @@ struct rules {
     bool *tables;            /* Owned: the result of rules_tables(). */
     struct tombstone *tombstones;
     uint32_t tombstone_count;
+    bool shares_windows; /* SHARED in seal_parts.h. */
 };
 
 static void rules_fini(struct rules *rules)
@@ -114,6 +115,7 @@ static enum err rules_init(const struct seal_job *job, struct rules *rules)
     enum err err = seal_order_read(job->order, &order);
 
     CHECK(err == ERR_OK); /* The order was read before, when it was applied. */
+    rules->shares_windows = order.extended;
     err = database_map_extend(&rules->databases, &job->series);
     if (err != ERR_OK)
         return err;
@@ -286,7 +288,7 @@ static enum err write_segments(struct seal_job *job, const struct rules *rules,
     struct seal_part *parts = NULL;
     uint32_t count = 0;
     enum err err = seal_parts_find(job->blocks, job->block_count, &job->series, &rules->databases,
-                                   rules->rules, &parts, &count);
+                                   rules->rules, rules->shares_windows, &parts, &count);
 
     for (uint32_t i = 0; i < count && err == ERR_OK; i++)
         err = write_part(job, rules, &parts[i], manifest);
@@ -405,7 +407,7 @@ static enum err change_segments(struct seal_job *job, struct manifest *manifest)
         manifest->compactions.upgraded_from = manifest->next_segment;
     err = rules_init(job, &rules);
     if (err == ERR_OK)
-        err = compact_order_drop(manifest, rules.rules, &job->dropped, &job->dropped_count);
+        err = compact_order_drop(manifest, order, rules.rules, &job->dropped, &job->dropped_count);
     if (err == ERR_OK)
         err = take_cleans(job, &order, manifest);
     if (err == ERR_OK)
@@ -507,6 +509,8 @@ bool seal_drops_rows(const struct seal_job *job)
         struct seal_order order;
 
         CHECK(seal_order_read(job->order, &order) == ERR_OK); /* It was, when it was applied. */
+        if (order.empties_left > 0)
+            return true;
         while (seal_order_next(&order, &database))
             if (database.drop != 0 || database.cutoff_ns != INT64_MIN)
                 return true;

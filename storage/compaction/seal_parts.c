@@ -11,7 +11,7 @@
 
 /* The newest windows of one database. */
 struct windows {
-    int64_t *numbers; /* Ascending, at most `most`. */
+    int64_t *numbers; /* Owned, ascending, at most `most`. NULL: no block has the database. */
     uint32_t count;
     bool older; /* There are rows from before the first window. */
 };
@@ -21,9 +21,10 @@ struct finder {
     const struct database_map *databases;
     const struct seal_rule *rules;
     struct windows *windows; /* Owned: one for each database. */
-    int64_t *room;           /* Owned: the numbers of all windows. */
     uint32_t most;           /* How many windows a database may have. */
     uint32_t *seen;          /* By database: 1 + the place of the last block that has rows of it. */
+    uint32_t *present;       /* Owned: the databases of the current block that are not gone. */
+    uint32_t present_count;
     struct huge_scratch times; /* Times of a section. */
 };
 
@@ -112,7 +113,7 @@ static enum err note_sections(struct finder *finder, const struct block_view *vi
 
         if (database == DATABASE_NONE)
             err = err_set(ERR_CORRUPT, "section %u is of no database of the catalog", s);
-        else if (!finder->rules[database].gone)
+        else if (finder->windows[database].numbers != NULL)
             err = note_times(finder, database, block, s);
     }
     block_free(block);
@@ -120,36 +121,49 @@ static enum err note_sections(struct finder *finder, const struct block_view *vi
 }
 
 /* Whether all times of the block are in one window of each of its databases. */
-static bool is_simple(const struct finder *finder, const struct head_block *block, uint32_t stamp)
+static bool is_simple(const struct finder *finder, const struct head_block *block)
 {
-    for (uint32_t i = 0; i < finder->databases->count; i++) {
-        const struct seal_rule *rule = &finder->rules[i];
+    for (uint32_t i = 0; i < finder->present_count; i++) {
+        const struct seal_rule *rule = &finder->rules[finder->present[i]];
 
-        if (finder->seen[i] == stamp && !rule->gone &&
-            (block->time_min_ns < rule->cutoff_ns ||
-             floor_divide(block->time_min_ns, rule->window_ns) !=
-                 floor_divide(block->time_max_ns, rule->window_ns)))
+        if (block->time_min_ns < rule->cutoff_ns ||
+            floor_divide(block->time_min_ns, rule->window_ns) !=
+                floor_divide(block->time_max_ns, rule->window_ns))
             return false;
     }
     return true;
 }
 
+static enum err see(struct finder *finder, uint32_t database, uint32_t stamp)
+{
+    struct windows *windows = &finder->windows[database];
+
+    if (finder->seen[database] == stamp || finder->rules[database].gone)
+        return ERR_OK;
+    finder->seen[database] = stamp;
+    finder->present[finder->present_count++] = database;
+    if (windows->numbers == NULL)
+        windows->numbers = malloc(finder->most * sizeof *windows->numbers);
+    return windows->numbers == NULL ? err_set(ERR_NO_MEMORY, "windows of a database") : ERR_OK;
+}
+
 static enum err see_databases(struct finder *finder, const struct block_view *view, uint32_t stamp)
 {
     uint32_t places = view->header.known + view->header.fresh;
+    enum err err = ERR_OK;
 
-    if (finder->databases->count == 1) { /* The common case. */
-        finder->seen[0] = stamp;
-        return ERR_OK;
-    }
-    for (uint32_t place = 0; place < places; place++) {
+    finder->present_count = 0;
+    if (finder->databases->count == 1) /* The common case. */
+        return see(finder, 0, stamp);
+    for (uint32_t place = 0; place < places && err == ERR_OK; place++) {
         uint32_t id = block_view_id(view, place);
 
         if (id >= finder->series->count)
             return err_set(ERR_CORRUPT, "series %u of %u", id, finder->series->count);
-        finder->seen[finder->databases->of_table[catalog_view_table(finder->series, id)]] = stamp;
+        err =
+            see(finder, finder->databases->of_table[catalog_view_table(finder->series, id)], stamp);
     }
-    return ERR_OK;
+    return err;
 }
 
 static enum err note_block(struct finder *finder, const struct head_block *block, uint32_t stamp)
@@ -160,15 +174,44 @@ static enum err note_block(struct finder *finder, const struct head_block *block
 
     if (err == ERR_OK)
         err = see_databases(finder, &view, stamp);
-    if (err == ERR_OK && !is_simple(finder, block, stamp))
+    if (err == ERR_OK && !is_simple(finder, block))
         return note_sections(finder, &view);
-    for (uint32_t i = 0; err == ERR_OK && i < finder->databases->count; i++)
-        if (finder->seen[i] == stamp && !finder->rules[i].gone)
-            note(finder, i, block->time_min_ns);
+    for (uint32_t i = 0; err == ERR_OK && i < finder->present_count; i++)
+        note(finder, finder->present[i], block->time_min_ns);
     return err;
 }
 
 /* ---- Parts --------------------------------------------------------------------------------- */
+
+/* The windows beyond the newest of each database, if each may have `most`. */
+static uint32_t count_further(const struct finder *finder, uint32_t most)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < finder->databases->count; i++)
+        if (finder->windows[i].count > 0)
+            count += min_u32(finder->windows[i].count, most) - 1;
+    return count;
+}
+
+/* SHARED in seal_parts.h. A single window in excess stays, since it needs a part anyway. */
+static void share_windows(struct finder *finder)
+{
+    uint32_t most = finder->most;
+
+    while (count_further(finder, most) > SEAL_PARTS_MAX)
+        most--;
+    for (uint32_t i = 0; i < finder->databases->count; i++) {
+        struct windows *windows = &finder->windows[i];
+
+        if (windows->count + windows->older <= most + 1)
+            continue;
+        memmove(windows->numbers, windows->numbers + windows->count - most,
+                most * sizeof *windows->numbers);
+        windows->count = most;
+        windows->older = true;
+    }
+}
 
 static uint32_t list_parts(const struct finder *finder, struct seal_part *parts)
 {
@@ -190,39 +233,39 @@ static uint32_t list_parts(const struct finder *finder, struct seal_part *parts)
     return count;
 }
 
-static enum err finder_init(struct finder *finder)
+static enum err finder_init(struct finder *finder, bool shared)
 {
     uint32_t count = finder->databases->count;
 
-    finder->most = count == 0 ? 1 : SEAL_PARTS_MAX / count;
-    finder->most = finder->most < 1 ? 1 : finder->most;
-    finder->most = finder->most > SEAL_WINDOWS_MAX ? SEAL_WINDOWS_MAX : finder->most;
+    finder->most = SEAL_WINDOWS_MAX;
+    if (!shared && count > 0)
+        finder->most = min_u32(max_u32(SEAL_PARTS_MAX / count, 1), SEAL_WINDOWS_MAX);
     finder->windows = calloc((size_t)count + 1, sizeof *finder->windows);
-    finder->room = malloc(((size_t)count + 1) * finder->most * sizeof *finder->room);
     finder->seen = calloc((size_t)count + 1, sizeof *finder->seen);
-    if (finder->windows == NULL || finder->room == NULL || finder->seen == NULL)
+    finder->present = malloc(((size_t)count + 1) * sizeof *finder->present);
+    if (finder->windows == NULL || finder->seen == NULL || finder->present == NULL)
         return err_set(ERR_NO_MEMORY, "windows of %u databases", count);
-    for (uint32_t i = 0; i < count; i++)
-        finder->windows[i].numbers = finder->room + (size_t)i * finder->most;
     return ERR_OK;
 }
 
 static void finder_fini(struct finder *finder)
 {
+    for (uint32_t i = 0; finder->windows != NULL && i < finder->databases->count; i++)
+        free(finder->windows[i].numbers);
     free(finder->windows);
-    free(finder->room);
+    free(finder->present);
     free(finder->seen);
     huge_scratch_fini(&finder->times);
 }
 
 enum err seal_parts_find(const struct head_block *blocks, uint32_t count,
                          const struct catalog_view *series, const struct database_map *databases,
-                         const struct seal_rule *rules, struct seal_part **ret_parts,
+                         const struct seal_rule *rules, bool shared, struct seal_part **ret_parts,
                          uint32_t *ret_count)
 {
     struct finder finder = {.series = series, .databases = databases, .rules = rules};
     struct seal_part *parts = NULL;
-    enum err err = finder_init(&finder);
+    enum err err = finder_init(&finder, shared);
 
     for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
         if (blocks[i].rows == 0)
@@ -231,8 +274,12 @@ enum err seal_parts_find(const struct head_block *blocks, uint32_t count,
         if (err != ERR_OK)
             err = err_wrap(err, "block of log index %" PRIu64, blocks[i].index);
     }
+    if (err == ERR_OK && shared)
+        share_windows(&finder);
     if (err == ERR_OK) {
-        parts = malloc(((size_t)databases->count + 1) * (finder.most + 1) * sizeof *parts);
+        size_t most = count_further(&finder, finder.most) + 2 * (size_t)databases->count;
+
+        parts = malloc((most + 1) * sizeof *parts);
         if (parts == NULL)
             err = err_set(ERR_NO_MEMORY, "parts of a seal");
     }

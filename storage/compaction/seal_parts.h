@@ -8,6 +8,9 @@
  *
  * BOUNDED   A seal with rows from thousands of years must not make thousands of files. So only the
  *           newest windows of a database get their own segments; all older rows share one.
+ * SHARED    Each database with rows has its newest window, and they share SEAL_PARTS_MAX further
+ *           ones: those that need few leave the rest to the others. A seal command from before
+ *           level 10 divides SEAL_PARTS_MAX by all databases of the shard instead.
  * EMPTY     Parts are found from the series and times of whole blocks, so a part may turn out to
  *           have no rows. The seal then makes no file for it.
  *
@@ -45,13 +48,14 @@ struct seal_part {
  * Find the parts of blocks, by (database, time).
  *
  * databases   has all tables of `series`; rules has one for each database
+ * shared      SHARED, above
  * ret_parts   free() it
  * Errors      ERR_CORRUPT: a block is damaged, names its log index; ERR_NO_MEMORY
  */
 MUST_CHECK enum err seal_parts_find(const struct head_block *blocks, uint32_t count,
                                     const struct catalog_view *series,
                                     const struct database_map *databases,
-                                    const struct seal_rule *rules, struct seal_part **ret_parts,
-                                    uint32_t *ret_count);
+                                    const struct seal_rule *rules, bool shared,
+                                    struct seal_part **ret_parts, uint32_t *ret_count);
 
 #endif

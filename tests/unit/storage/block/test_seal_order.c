@@ -1,4 +1,5 @@
 #include <criterion/criterion.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "storage/block/entry.h"
@@ -147,6 +148,72 @@ Test(seal_order, ends_with_the_version_of_segments_with_or_without_a_delete)
         cr_assert_eq(seal_order_read(entry, &order), ERR_INVALID);
         buf_unref(entry);
     }
+}
+
+static struct buf *extended_entry(bool deletes)
+{
+    static const uint64_t empties[] = {7, 300};
+
+    return seal_order_entry(0, 1,
+                            &(struct seal_content){.deletion = {.on = deletes},
+                                                   .upgrades = true,
+                                                   .extended = true,
+                                                   .empties = empties,
+                                                   .empty_count = 2});
+}
+
+Test(seal_order, has_empty_segments_after_the_version)
+{
+    static const char end[] = "\4\2\0\0\0\7\0\0\0\0\0\0\0\x2c\1\0\0\0\0\0\0";
+
+    for (int deletes = 0; deletes < 2; deletes++) {
+        struct buf *entry = extended_entry(deletes);
+        uint32_t size = entry->size, at = size - (uint32_t)(sizeof end - 1);
+        struct seal_order order;
+        uint64_t number;
+
+        cr_assert_arr_eq(entry->bytes + at, end, sizeof end - 1);
+        for (entry->size = at + 2; entry->size < size; entry->size++)
+            cr_assert_eq(seal_order_read(entry, &order), ERR_INVALID, "%u bytes", entry->size);
+        cr_assert_eq(seal_order_read(entry, &order), ERR_OK, "%s", err_detail());
+        cr_assert(order.upgrades && order.extended && order.deletion.on == deletes);
+        cr_assert(seal_order_empty(&order, &number) && number == 7);
+        cr_assert(seal_order_empty(&order, &number) && number == 300);
+        cr_assert_not(seal_order_empty(&order, &number));
+        entry->bytes[at + 4] = 0x20; /* So many would overflow a size of 32 bits. */
+        cr_assert_eq(seal_order_read(entry, &order), ERR_INVALID);
+        buf_unref(entry);
+    }
+}
+
+Test(seal_order, is_extended_as_the_golden_one)
+{
+    FILE *file = fopen(GOLDEN_DIR "/seal_extended_v1.bin", "rb");
+    struct buf *entry = extended_entry(true);
+    size_t size = entry->size - sizeof(struct entry_header);
+    uint8_t golden[128];
+
+    cr_assert_not_null(file);
+    cr_assert_eq(fread(golden, 1, sizeof golden, file), size);
+    cr_assert_eq(fclose(file), 0);
+    cr_assert_arr_eq(entry->bytes + sizeof(struct entry_header), golden, size);
+    buf_unref(entry);
+}
+
+Test(seal_order, has_many_compactions_only_if_it_is_extended)
+{
+    static struct seal_compaction many[SEAL_COMPACTIONS_PLAIN_MAX + 1];
+    struct seal_content content = {.compactions = many, .upgrades = true, .extended = true};
+    struct seal_order order;
+    struct buf *entry;
+
+    for (; content.compaction_count <= SEAL_COMPACTIONS_PLAIN_MAX; content.compaction_count++)
+        many[content.compaction_count] = (struct seal_compaction){1, {content.compaction_count}};
+    entry = seal_order_entry(0, 1, &content);
+    cr_assert_eq(seal_order_read(entry, &order), ERR_OK, "%s", err_detail());
+    entry->size -= 4;
+    cr_assert_eq(seal_order_read(entry, &order), ERR_INVALID);
+    buf_unref(entry);
 }
 
 Test(seal_order, has_flags_only_if_some_are_set)

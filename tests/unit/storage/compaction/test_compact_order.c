@@ -77,7 +77,8 @@ static uint32_t drop(uint64_t numbers[SEGMENTS])
     uint64_t *dropped = NULL;
     uint32_t count = 0;
 
-    cr_assert_eq(compact_order_drop(&manifest, rules, &dropped, &count), ERR_OK);
+    cr_assert_eq(compact_order_drop(&manifest, (struct seal_order){0}, rules, &dropped, &count),
+                 ERR_OK);
     cr_assert_leq(count, SEGMENTS);
     memcpy(numbers, dropped, count * sizeof *numbers);
     free(dropped);

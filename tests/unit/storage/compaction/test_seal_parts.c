@@ -17,6 +17,7 @@ enum { WIDTH = 100 };
 static struct catalog *catalog;
 static struct head head;
 static struct database_map databases;
+static bool shared = true;
 
 static void set_up(void)
 {
@@ -79,8 +80,9 @@ static uint32_t find(const struct seal_rule *rules, struct seal_part **ret_parts
     uint32_t parts = 0;
 
     cr_assert_eq(database_map_extend(&databases, &view), ERR_OK);
-    cr_assert_eq(seal_parts_find(blocks, count, &view, &databases, rules, ret_parts, &parts),
-                 ERR_OK, "%s", err_detail());
+    cr_assert_eq(
+        seal_parts_find(blocks, count, &view, &databases, rules, shared, ret_parts, &parts), ERR_OK,
+        "%s", err_detail());
     catalog_view_fini(&view);
     return parts;
 }
@@ -162,6 +164,61 @@ Test(seal_parts, are_bounded_for_scattered_times)
     free(parts);
     free(tables);
     free(times_ns);
+}
+
+/* Database 0 has rows in `windows` windows, and the next `active` ones in one. The others have no
+ * rows. Returns the parts of database 0. */
+static uint32_t parts_of_first(uint32_t windows, uint32_t active, uint32_t count)
+{
+    struct seal_rule *rules = calloc(count, sizeof *rules);
+    struct seal_part *parts;
+    uint32_t found;
+
+    for (uint32_t i = 0; i < count; i++) {
+        char table[32];
+
+        (void)snprintf(table, sizeof table, "d%u/t", i);
+        (void)id_of(table);
+        rules[i] = (struct seal_rule){WIDTH, INT64_MIN, false};
+        for (int64_t w = 0; w < (i == 0 ? windows : i <= active); w++)
+            add((const char *[]){table}, &(int64_t){w * WIDTH}, 1);
+    }
+    found = find(rules, &parts) - active;
+    cr_assert_eq(parts[0].from_ns, found < windows ? INT64_MIN : 0);
+    free(parts);
+    free(rules);
+    return found;
+}
+
+Test(seal_parts, are_not_limited_by_databases_with_few_rows_or_none)
+{
+    cr_assert_eq(parts_of_first(15, 150, 300), 15);
+}
+
+Test(seal_parts, of_an_older_command_are_divided_among_all_databases)
+{
+    shared = false;
+    cr_assert_eq(parts_of_first(15, 0, 11), SEAL_PARTS_MAX / 11 + 1);
+}
+
+Test(seal_parts, are_bounded_if_many_databases_have_many_windows)
+{
+    enum { DATABASES = 16, WINDOWS = 30, OWN = SEAL_PARTS_MAX / DATABASES + 1 };
+    struct seal_rule rules[DATABASES];
+    struct seal_part *parts;
+
+    for (uint32_t i = 0; i < DATABASES; i++) {
+        char table[32];
+
+        (void)snprintf(table, sizeof table, "d%u/t", i);
+        rules[i] = (struct seal_rule){WIDTH, INT64_MIN, false};
+        for (int64_t w = 0; w < WINDOWS; w++)
+            add((const char *[]){table}, &(int64_t){w * WIDTH}, 1);
+    }
+    cr_assert_eq(find(rules, &parts), DATABASES * (OWN + 1));
+    expect(&parts[0], 0, INT64_MIN, (WINDOWS - OWN) * WIDTH - 1);
+    expect(&parts[OWN], 0, (WINDOWS - 1) * WIDTH, WINDOWS * WIDTH - 1);
+    free(parts);
 }
 
 /* Every row is of exactly one part, every part has a row, and no order of blocks changes that. */
