@@ -90,6 +90,8 @@ static enum err load_databases(struct store *store)
     if (err == ERR_OK)
         err = cutoffs_copy(&manifest->cutoffs, &store->cutoffs);
     if (err == ERR_OK)
+        err = store_databases_changed(store);
+    if (err == ERR_OK)
         err = store_retired_load(store, manifest->retired);
     if (err == ERR_OK)
         err = marks_load(&store->marks, &manifest->marks);
@@ -247,6 +249,8 @@ void store_close(struct store *store)
     free(store->spans);
     compactions_fini(&store->compactions);
     database_map_fini(&store->databases);
+    free(store->usages);
+    key_index_fini(&store->places);
     bytes_fini(&store->cutoffs);
     store_retired_fini(store);
     store_quota_fini(store);

@@ -231,6 +231,10 @@ uint64_t store_bytes_after(const struct store *store, uint32_t number, int64_t t
 MUST_CHECK enum err store_cutoff_for(const struct store *store, uint32_t number, uint64_t bytes,
                                      int64_t now_ns, int64_t *ret_cutoff_ns);
 
+/** A counter that advances whenever the segments, cutoffs, tombstones or compactions change, or
+ * what is known about a segment. Work that has found nothing to do can wait until it does. */
+uint64_t store_changes(const struct store *store);
+
 /** The id of an applied key, or BLOCK_ID_NONE. */
 uint32_t store_find_series(const struct store *store, const void *key, size_t size, uint64_t hash);
 

@@ -114,18 +114,59 @@ enum err store_manifest(struct store *store, struct bytes *out, uint64_t *ret_in
     return out->failed ? err_set(ERR_NO_MEMORY, "%s: its manifest", store->dir) : ERR_OK;
 }
 
-/* Whether the manifest names the file. Call it under the sealer's lock. */
-static bool counts(const struct manifest *manifest, const struct store_file *file, bool any_size)
+/* Seals and compactions do not update `store->places`, so a place may be past the end. */
+static struct slice number_at(const void *owner, uint32_t place)
 {
+    const struct manifest *manifest = owner;
+
+    if (place >= manifest->segment_count)
+        return (struct slice){"", 0};
+    return (struct slice){(const char *)&manifest->segments[place].number, sizeof(uint64_t)};
+}
+
+/* Without memory the index stays empty, which only costs time. */
+static void index_places(struct store *store)
+{
+    const struct manifest *manifest = &store->sealer.manifest;
+
+    key_index_fini(&store->places);
+    if (key_index_reserve(&store->places, manifest->segment_count) != ERR_OK)
+        return;
+    for (uint32_t i = 0; i < manifest->segment_count; i++)
+        key_index_add(&store->places, key_hash(&manifest->segments[i].number, sizeof(uint64_t)), i);
+}
+
+/* The manifest's record of a segment, or NULL. A node that copies the shard requests every file by
+ * its number, so the search uses an index. That is rebuilt when it has missed a listed segment.
+ * Call it under the sealer's lock. */
+static struct segment_info *find_listed(struct store *store, uint64_t number)
+{
+    const struct manifest *manifest = &store->sealer.manifest;
+    struct slice key = {(const char *)&number, sizeof number};
+    uint32_t place =
+        key_index_find(&store->places, manifest, number_at, key, key_hash(key.data, key.size));
+
+    if (place != KEY_INDEX_NONE)
+        return &manifest->segments[place];
+    for (place = 0; place < manifest->segment_count; place++) {
+        if (manifest->segments[place].number == number) {
+            index_places(store);
+            return &manifest->segments[place];
+        }
+    }
+    return NULL;
+}
+
+/* Whether the manifest names the file. Call it under the sealer's lock. */
+static bool counts(struct store *store, const struct store_file *file, bool any_size)
+{
+    const struct manifest *manifest = &store->sealer.manifest;
     struct store_file own;
 
     if (file->kind == STORE_FILE_SEGMENT) {
-        for (uint32_t i = 0; i < manifest->segment_count; i++)
-            if (manifest->segments[i].number == file->number) {
-                own = file_of_segment(&manifest->segments[i]);
-                return store_file_is(&own, file) && (any_size || own.size == file->size);
-            }
-        return false;
+        const struct segment_info *info = find_listed(store, file->number);
+
+        return info != NULL && info->hash == file->hash && (any_size || info->size == file->size);
     }
     for (uint32_t i = 0; i < manifest->catalog.count; i++) {
         own = file_of_run(&manifest->catalog.files[i]);
@@ -150,7 +191,7 @@ bool store_has_file(struct store *store, const struct store_file *file)
     bool has;
 
     (void)pthread_mutex_lock(&store->sealer.lock);
-    has = counts(&store->sealer.manifest, file, false);
+    has = counts(store, file, false);
     (void)pthread_mutex_unlock(&store->sealer.lock);
     return has;
 }
@@ -200,16 +241,15 @@ enum err store_verify_contents(const struct disk *disk, const char *path, uint32
 enum err store_note_size(struct store *store, const struct store_file *file)
 {
     struct sealer *sealer = &store->sealer;
+    struct segment_info *info;
     enum err err = ERR_OK;
 
     CHECK(file->kind == STORE_FILE_SEGMENT);
     (void)pthread_mutex_lock(&sealer->lock);
-    for (uint32_t i = 0; i < sealer->manifest.segment_count; i++) {
-        struct segment_info *info = &sealer->manifest.segments[i];
+    info = find_listed(store, file->number);
+    if (info != NULL) {
         uint64_t before = info->size;
 
-        if (info->number != file->number)
-            continue;
         info->size = file->size;
         err = manifest_save(&sealer->manifest, sealer->disk, sealer->dir);
         if (err != ERR_OK)
@@ -231,7 +271,7 @@ enum err store_install(struct store *store, const struct store_file *file, const
      * afterwards. So either the manifest does not name it here any more, or the seal removes the
      * new file. */
     (void)pthread_mutex_lock(&store->sealer.lock);
-    if (counts(&store->sealer.manifest, file, true) || is_awaited(&store->sealer.manifest, file))
+    if (counts(store, file, true) || is_awaited(&store->sealer.manifest, file))
         err = disk->rename(disk->ctx, path, to);
     else
         err = err_set(ERR_NOT_FOUND, "%s: the file is no longer in use", to);
@@ -250,25 +290,20 @@ enum err store_install(struct store *store, const struct store_file *file, const
 
 enum err store_facts(struct store *store, uint64_t number, struct segment_info *ret_info)
 {
-    const struct manifest *manifest = &store->sealer.manifest;
+    const struct segment_info *info;
     const struct compaction *made;
-    bool found = false;
 
     (void)pthread_mutex_lock(&store->sealer.lock);
-    made = compactions_find(&manifest->compactions, number);
-    if (made != NULL && made->input_count == 0) {
-        *ret_info = made->info;
-        found = true;
-    }
-    for (uint32_t i = 0; i < manifest->segment_count; i++)
-        if (manifest->segments[i].number == number) {
-            *ret_info = manifest->segments[i];
-            found = true;
-        }
+    info = find_listed(store, number);
+    made = compactions_find(&store->sealer.manifest.compactions, number);
+    if (info == NULL && made != NULL && made->input_count == 0)
+        info = &made->info;
+    if (info != NULL)
+        *ret_info = *info;
     (void)pthread_mutex_unlock(&store->sealer.lock);
-    return found ? ERR_OK
-                 : err_set(ERR_NOT_FOUND, "%s: segment %" PRIu64 " is not in use", store->dir,
-                           number);
+    return info != NULL ? ERR_OK
+                        : err_set(ERR_NOT_FOUND, "%s: segment %" PRIu64 " is not in use",
+                                  store->dir, number);
 }
 
 /* List the ordered segments that a segment becomes part of. Call it under the sealer's lock. */
@@ -378,22 +413,29 @@ bool store_next_damaged(const struct store *store, uint32_t *at, struct store_fi
     return false;
 }
 
-static int find_segment(const struct store *store, uint64_t number)
+static int compare_to_segment(const void *info, const void *segment)
 {
-    for (uint32_t i = 0; i < store->segment_count; i++)
-        if (segment_info(store->segments[i])->number == number)
-            return (int)i;
-    return -1;
+    return manifest_compare(info, segment_info(*(struct segment *const *)segment));
+}
+
+/* The slot of a segment in the store's list, or NULL. */
+static struct segment **find_segment(const struct store *store, const struct segment_info *info)
+{
+    if (store->segment_count == 0)
+        return NULL;
+    return bsearch(info, store->segments, store->segment_count, sizeof(struct segment *),
+                   compare_to_segment);
 }
 
 void store_blame(struct store *store, const struct store_file *file)
 {
-    int at = file->kind == STORE_FILE_SEGMENT ? find_segment(store, file->number) : -1;
+    struct segment **slot =
+        file->kind == STORE_FILE_SEGMENT ? find_segment(store, &file->segment) : NULL;
 
     if (file->kind == STORE_FILE_CATALOG)
         store->catalog_damaged = true;
-    else if (at >= 0)
-        segment_set_damaged(store->segments[at]);
+    else if (slot != NULL)
+        segment_set_damaged(*slot);
 }
 
 void store_catalog_mended(struct store *store)
@@ -403,16 +445,18 @@ void store_catalog_mended(struct store *store)
 
 bool store_take_segment(struct store *store, struct segment *segment)
 {
-    int at = find_segment(store, segment_info(segment)->number);
+    struct segment **slot = find_segment(store, segment_info(segment));
 
-    if (at < 0) {
+    if (slot == NULL) {
         segment_unref(segment);
         return false;
     }
-    segment_set_clean_index(segment, segment_clean_index(store->segments[at]));
-    store->segment_bytes += segment_info(segment)->size - segment_info(store->segments[at])->size;
-    segment_unref(store->segments[at]);
-    store->segments[at] = segment;
+    segment_set_clean_index(segment, segment_clean_index(*slot));
+    store->segment_bytes += segment_info(segment)->size - segment_info(*slot)->size;
+    store_databases_remove(store, segment_info(*slot));
+    store_databases_add(store, segment_info(segment));
+    segment_unref(*slot);
+    *slot = segment;
     return true;
 }
 

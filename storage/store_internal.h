@@ -4,6 +4,7 @@
 #ifndef STORAGE_STORE_INTERNAL_H
 #define STORAGE_STORE_INTERNAL_H
 
+#include "storage/base/key_index.h"
 #include "storage/block/block_newest.h"
 #include "storage/catalog/catalog.h"
 #include "storage/catalog/database_map.h"
@@ -124,11 +125,19 @@ struct store {
     struct store_span *spans; /* Owned; NULL after `segments` has changed: store_next_segment(). */
     struct compactions compactions; /* Segments that were ordered and are not made here yet. */
     struct database_map databases;  /* The databases of the applied series. */
-    struct bytes cutoffs;           /* As of applied_index: cutoffs.h. */
-    int64_t cutoff_max_ns;          /* The latest cutoff of all databases. */
-    int64_t refused_before_ns;      /* What store_refused_before() returns. */
-    struct store_limit limit;       /* What store_limit() returns. */
-    struct bytes tombstones;        /* Deletes that hide rows in segments: tombstone.h. */
+    struct store_usage *usages;     /* Owned, by database number: store_databases.c. */
+    uint32_t usage_capacity;
+    uint64_t changes; /* Counts the changes for store_changes() that are not seals. */
+    /* The last search for segments to check against deletes found none, at these values of
+     * store_changes() and of the erase index. */
+    uint64_t proved_changes, proved_index;
+    /* From a segment's number to its place in the manifest. Under the sealer's lock. */
+    struct key_index places;
+    struct bytes cutoffs;      /* As of applied_index: cutoffs.h. */
+    int64_t cutoff_max_ns;     /* The latest cutoff of all databases. */
+    int64_t refused_before_ns; /* What store_refused_before() returns. */
+    struct store_limit limit;  /* What store_limit() returns. */
+    struct bytes tombstones;   /* Deletes that hide rows in segments: tombstone.h. */
     struct store_retired retired;
     struct store_quota quota;
     struct store_retiring retiring;
@@ -238,6 +247,12 @@ uint32_t store_next_segment(struct store *store, uint32_t at, int64_t from_ns, i
 /** Whether a query needs rows of the segment. Questions about series only need the catalog. */
 bool store_needs(const struct store *store, const struct query *query,
                  const struct segment_info *info);
+
+/** Call this after `databases` or `cutoffs` has changed. ERR_NO_MEMORY. */
+MUST_CHECK enum err store_databases_changed(struct store *store);
+/** Keep the sums of a database right when `segments` gains or loses one of its segments. */
+void store_databases_add(struct store *store, const struct segment_info *info);
+void store_databases_remove(struct store *store, const struct segment_info *info);
 
 /** Whether all rows of the segment are gone, and its file only waits for the seal that drops it. */
 bool store_is_gone(const struct store *store, const struct segment_info *info);

@@ -125,6 +125,8 @@ enum err store_proof_begin(struct store *store, uint64_t erase_index, struct pro
     CHECK(erase_index <= store->applied_index);
     if (store->compacting || store->tombstones.size == 0 || clk_now_ns() < store->compact_retry_ns)
         return ERR_OK;
+    if (store->proved_changes == store_changes(store) && store->proved_index == erase_index)
+        return ERR_OK;
     job = calloc(1, sizeof *job);
     if (job == NULL)
         return err_set(ERR_NO_MEMORY, "a proof");
@@ -132,6 +134,10 @@ enum err store_proof_begin(struct store *store, uint64_t erase_index, struct pro
     job->cancel = store->options.cancel;
     job->upto = erase_index;
     err = fill(store, job);
+    if (err == ERR_OK && job->count == 0) {
+        store->proved_changes = store_changes(store);
+        store->proved_index = erase_index;
+    }
     if (err != ERR_OK || job->count == 0) {
         proof_job_free(job);
         return err;
@@ -145,6 +151,7 @@ void store_proof_done(struct store *store, struct proof_job *job, bool failed)
 {
     CHECK(store->compacting);
     store->compacting = false;
+    store->changes++;
     if (failed)
         store->compact_retry_ns = clk_now_ns() + COMPACT_RETRY_S * (uint64_t)NS_PER_S;
     for (uint32_t i = 0; i < job->count; i++)

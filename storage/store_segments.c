@@ -212,6 +212,7 @@ uint32_t store_next_segment(struct store *store, uint32_t at, int64_t from_ns, i
 struct segment *store_count_segment(struct store *store, struct segment *segment)
 {
     forget_spans(store);
+    store_databases_add(store, segment_info(segment));
     store->segment_bytes += segment_info(segment)->size;
     store->segment_rows += segment_info(segment)->rows;
     return segment;
@@ -220,6 +221,7 @@ struct segment *store_count_segment(struct store *store, struct segment *segment
 void store_drop_segment(struct store *store, struct segment *segment, const char *point)
 {
     forget_spans(store);
+    store_databases_remove(store, segment_info(segment));
     store->segment_bytes -= segment_info(segment)->size;
     store->segment_rows -= segment_info(segment)->rows;
     if (!FAULT(point))

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/base/check.h"
 #include "storage/block/seal_order.h"
 #include "storage/block/tombstone.h"
 
@@ -19,6 +20,8 @@ void schema_map_fini(struct schema_map *map)
     for (uint32_t i = 0; i < map->database_count; i++)
         free_database(&map->databases[i]);
     free(map->databases);
+    key_index_fini(&map->names);
+    free(map->live);
     *map = (struct schema_map){0};
 }
 
@@ -69,16 +72,17 @@ void schema_map_forget_deleted(struct schema_map *map, const struct tombstone *t
 
 /* ---- Databases ----------------------------------------------------------------------------- */
 
+static struct slice name_at(const void *map, uint32_t place)
+{
+    return slice_from_text(((const struct schema_map *)map)->databases[place].name);
+}
+
 static struct schema_database *find_database(const struct schema_map *map, struct slice name)
 {
-    for (uint32_t i = 0; i < map->database_count; i++) {
-        struct schema_database *database = &map->databases[i];
+    uint32_t place =
+        key_index_find(&map->names, map, name_at, name, key_hash(name.data, name.size));
 
-        if (strlen(database->name) == name.size &&
-            memcmp(database->name, name.data, name.size) == 0)
-            return database;
-    }
-    return NULL;
+    return place == KEY_INDEX_NONE ? NULL : &map->databases[place];
 }
 
 const struct schema_database *schema_map_database(const struct schema_map *map, struct slice name)
@@ -135,22 +139,46 @@ static struct schema_database *evict(struct schema_map *map)
             oldest = database;
     }
     if (oldest != NULL) {
+        key_index_remove(&map->names, key_hash(oldest->name, strlen(oldest->name)),
+                         (uint32_t)(oldest - map->databases));
         free_database(oldest);
-        map->dropped_count--;
     }
     return oldest;
 }
 
-/* NULL: there is no memory. */
+/* A new place counts as dropped, like an evicted one. NULL: there is no memory. */
 static struct schema_database *add_place(struct schema_map *map)
 {
     struct schema_database *databases =
         realloc(map->databases, (map->database_count + 1) * sizeof *databases);
+    uint32_t *live = realloc(map->live, (map->database_count + 1) * sizeof *live);
 
-    if (databases == NULL)
+    map->databases = databases != NULL ? databases : map->databases;
+    map->live = live != NULL ? live : map->live;
+    if (databases == NULL || live == NULL || key_index_reserve(&map->names, 1) != ERR_OK)
         return NULL;
-    map->databases = databases;
+    map->dropped_count++;
     return &databases[map->database_count++];
+}
+
+static void set_dropped(struct schema_map *map, struct schema_database *database, bool dropped)
+{
+    uint32_t place = (uint32_t)(database - map->databases), count = schema_map_live_count(map);
+    uint32_t at = 0;
+
+    if (database->dropped == dropped)
+        return;
+    database->dropped = dropped;
+    if (!dropped) {
+        map->live[count] = place;
+        map->dropped_count--;
+        return;
+    }
+    while (at < count && map->live[at] != place)
+        at++;
+    CHECK(at < count);
+    memmove(map->live + at, map->live + at + 1, (count - at - 1) * sizeof *map->live);
+    map->dropped_count++;
 }
 
 static enum err append_database(struct schema_map *map, struct slice name,
@@ -165,7 +193,9 @@ static enum err append_database(struct schema_map *map, struct slice name,
         free(copy);
         return err_set(err, "no room for a database beside %u others", map->database_count);
     }
-    *database = (struct schema_database){.name = copy};
+    *database = (struct schema_database){.name = copy, .dropped = true};
+    key_index_add(&map->names, key_hash(copy, strlen(copy)), (uint32_t)(database - map->databases));
+    set_dropped(map, database, false);
     *ret_database = database;
     return ERR_OK;
 }
@@ -184,13 +214,11 @@ enum err schema_map_set_database(struct schema_map *map, struct slice name,
         free(own->cutoffs_ns);
         own->cutoffs_ns = NULL;
     }
-    map->dropped_count += database->dropped;
-    map->dropped_count -= own->dropped;
+    set_dropped(map, own, database->dropped);
     own->retention_ns = database->retention_ns;
     own->retention_bytes = database->retention_bytes;
     own->series_max = database->series_max;
     own->drop = database->drop;
-    own->dropped = database->dropped;
     own->is_policy = database->is_policy;
     own->dropped_ms = database->dropped_ms;
     own->altered = database->altered;

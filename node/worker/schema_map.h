@@ -19,6 +19,7 @@
 #include "node/worker/field_types.h"
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
+#include "storage/base/key_index.h"
 #include "storage/base/types.h"
 
 /* Anything longer is probably a wrong unit. */
@@ -58,6 +59,9 @@ struct schema_map {
     struct schema_database *databases; /* Owned. Databases keep their places. */
     uint32_t database_count;
     uint32_t dropped_count;
+    struct key_index names; /* From the name of a database to its place. */
+    /* Owned: the places of the databases that are not dropped, so that timers can skip the rest. */
+    uint32_t *live;
     uint64_t drop_max;    /* The highest `drop` of all databases. */
     uint64_t altered_max; /* The same of `altered`. */
     uint64_t forgets;     /* How often types were forgotten. */
@@ -86,6 +90,18 @@ void schema_map_forget_deleted(struct schema_map *map, const struct tombstone *t
 const struct schema_database *schema_map_database(const struct schema_map *map, struct slice name);
 /** Whether the database exists and is not dropped. */
 bool schema_map_has_database(const struct schema_map *map, struct slice name);
+
+/** How many databases are not dropped. */
+static inline uint32_t schema_map_live_count(const struct schema_map *map)
+{
+    return map->database_count - map->dropped_count;
+}
+/** One of those, borrowed until the next database is set. */
+static inline const struct schema_database *schema_map_live(const struct schema_map *map,
+                                                            uint32_t at)
+{
+    return &map->databases[map->live[at]];
+}
 
 /** Whether statements can name the database: it has not been dropped, or only its first policy. */
 static inline bool schema_map_is_listed(const struct schema_database *database)

@@ -22,8 +22,8 @@ uint64_t remote_cutoffs_digest(const struct schema_map *schema, uint32_t shard)
 {
     uint64_t digest = 0;
 
-    for (uint32_t i = 0; i < schema->database_count; i++) {
-        const struct schema_database *database = &schema->databases[i];
+    for (uint32_t i = 0; i < schema_map_live_count(schema); i++) {
+        const struct schema_database *database = schema_map_live(schema, i);
 
         if (has_cutoff(database, shard)) {
             uint64_t words[] = {key_hash(database->name, strlen(database->name)), database->drop,

@@ -92,6 +92,27 @@ Test(schema_map, databases_are_kept_once_and_bounded)
     cr_assert_null(schema_map_database(&map, text("db9")));
     cr_assert(schema_map_database(&map, text("db7"))->dropped);
     cr_assert_eq(map.dropped_count, 1);
+    cr_assert(schema_map_has_database(&map, text("one more")));
+    cr_assert_str_eq(schema_map_live(&map, SCHEMA_RECORDS_MAX - 2)->name, "one more");
+    schema_map_fini(&map);
+}
+
+Test(schema_map, the_live_databases_are_listed_without_the_dropped_ones)
+{
+    const struct schema_database dropped = {.drop = 9, .dropped = true}, again = {.drop = 9};
+    struct schema_map map = {0};
+
+    cr_assert_eq(schema_map_set_database(&map, text("gone"), &dropped), ERR_OK);
+    cr_assert_eq(schema_map_add_database(&map, text("a")), ERR_OK);
+    cr_assert_eq(schema_map_add_database(&map, text("b")), ERR_OK);
+    cr_assert_eq(schema_map_set_database(&map, text("a"), &dropped), ERR_OK);
+    cr_assert_eq(schema_map_set_database(&map, text("a"), &dropped), ERR_OK);
+    cr_assert_eq(schema_map_live_count(&map), 1);
+    cr_assert_str_eq(schema_map_live(&map, 0)->name, "b");
+
+    cr_assert_eq(schema_map_set_database(&map, text("a"), &again), ERR_OK);
+    cr_assert_eq(schema_map_live_count(&map), 2);
+    cr_assert_str_eq(schema_map_live(&map, 1)->name, "a");
     schema_map_fini(&map);
 }
 
