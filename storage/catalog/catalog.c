@@ -10,9 +10,9 @@
 #include "storage/base/check.h"
 #include "storage/catalog/catalog_order.h"
 #include "storage/catalog/catalog_run.h"
+#include "storage/catalog/catalog_tables.h"
 #include "storage/catalog/catalog_young.h"
 #include "storage/catalog/database_map.h"
-#include "storage/catalog/table_list.h"
 
 static_assert(CATALOG_KEY_ROOM >= KEY_SIZE_MAX + 10,
               "a run writes a value's size before it checks the room");
@@ -89,10 +89,10 @@ static enum err set_squeeze(const struct buf *set, uint32_t count, const struct 
 struct catalog_parts {
     atomic_uint references;
     uint32_t count;
-    uint64_t generation;       /* No other list in the process has the same. */
-    struct table_list *tables; /* Counted. */
-    struct buf *forgotten;     /* Counted: the positions of pending series. NULL: there are none. */
-    uint32_t pending;          /* How many they are. */
+    uint64_t generation;           /* No other list in the process has the same. */
+    struct catalog_tables *tables; /* Counted. */
+    struct buf *forgotten; /* Counted: the positions of pending series. NULL: there are none. */
+    uint32_t pending;      /* How many they are. */
     struct catalog_part parts[]; /* Owned, each counted. */
 };
 
@@ -108,7 +108,7 @@ static struct catalog_parts *parts_new(uint32_t count, const struct catalog_part
     atomic_init(&parts->references, 1);
     parts->generation = atomic_fetch_add_explicit(&generations, 1, memory_order_relaxed);
     if (like != NULL) {
-        parts->tables = table_list_ref(like->tables);
+        parts->tables = catalog_tables_ref(like->tables);
         parts->forgotten = like->forgotten != NULL ? buf_ref(like->forgotten) : NULL;
         parts->pending = like->pending;
     }
@@ -132,7 +132,7 @@ static void parts_unref(struct catalog_parts *parts)
         catalog_run_unref(parts->parts[i].run);
         catalog_young_unref(parts->parts[i].young);
     }
-    table_list_unref(parts->tables);
+    catalog_tables_unref(parts->tables);
     buf_unref(parts->forgotten);
     free(parts);
 }
@@ -266,7 +266,7 @@ enum err catalog_new(struct catalog **ret_catalog)
     struct catalog_parts *parts = parts_new(1, NULL);
 
     if (catalog == NULL || parts == NULL || catalog_order_cache_new(&catalog->orders) != ERR_OK ||
-        table_list_new(&parts->tables) != ERR_OK ||
+        catalog_tables_new(&parts->tables) != ERR_OK ||
         catalog_young_new(&parts->parts[0].young) != ERR_OK) {
         catalog_order_cache_free(catalog != NULL ? catalog->orders : NULL);
         parts_unref(parts);
@@ -410,10 +410,10 @@ bool catalog_has(const struct catalog *catalog, uint32_t id, struct slice key)
 
 uint32_t catalog_find_table(const struct catalog *catalog, struct slice key)
 {
-    const struct table_list *tables = catalog->parts->tables;
-    uint32_t at = table_list_find(tables, key);
+    const struct catalog_tables *tables = catalog->parts->tables;
+    uint32_t at = catalog_tables_find(tables, key);
 
-    return at != CATALOG_NONE ? table_list_at(tables, at)->number : CATALOG_NONE;
+    return at != CATALOG_NONE ? catalog_tables_at(tables, at)->number : CATALOG_NONE;
 }
 
 uint32_t catalog_table(const struct catalog *catalog, uint32_t id)
@@ -425,17 +425,17 @@ uint32_t catalog_table(const struct catalog *catalog, uint32_t id)
 }
 
 /* The entry of any table number, or NULL. */
-static struct table_entry *entry_of(const struct table_list *tables, uint32_t count,
+static struct table_entry *entry_of(const struct catalog_tables *tables, uint32_t count,
                                     uint32_t number)
 {
-    uint32_t at = table_list_position(tables, count, number);
+    uint32_t at = catalog_tables_position(tables, count, number);
 
-    return at != CATALOG_NONE ? table_list_at(tables, at) : NULL;
+    return at != CATALOG_NONE ? catalog_tables_at(tables, at) : NULL;
 }
 
 uint32_t catalog_database(const struct catalog *catalog, uint32_t id)
 {
-    const struct table_list *tables = catalog->parts->tables;
+    const struct catalog_tables *tables = catalog->parts->tables;
     const struct table_entry *table = entry_of(tables, tables->count, catalog_table(catalog, id));
 
     return table != NULL ? table->database : CATALOG_NONE;
@@ -469,10 +469,10 @@ static bool is_named(const struct catalog *catalog, uint32_t database, struct sl
 }
 
 /* The number that a database has, or would get. */
-static uint32_t number_database(const struct catalog *catalog, const struct table_list *tables,
+static uint32_t number_database(const struct catalog *catalog, const struct catalog_tables *tables,
                                 struct slice name)
 {
-    uint32_t at = tables->count > 0 ? table_list_at(tables, tables->count - 1)->database : 0;
+    uint32_t at = tables->count > 0 ? catalog_tables_at(tables, tables->count - 1)->database : 0;
 
     if (is_named(catalog, at, name)) /* Tables of one database often follow each other. */
         return at;
@@ -520,16 +520,16 @@ static void leave_database(struct catalog *catalog, uint32_t number)
 }
 
 /* Append a table that has no series yet. */
-static enum err add_table(struct catalog *catalog, struct table_list *tables,
+static enum err add_table(struct catalog *catalog, struct catalog_tables *tables,
                           const struct table_entry *table)
 {
-    enum err err = table_list_append(tables, table);
+    enum err err = catalog_tables_append(tables, table);
 
     if (err != ERR_OK)
         return err;
     err = enter_database(catalog, table->database, database_map_name(table->key));
     if (err != ERR_OK)
-        table_list_pop(tables);
+        catalog_tables_pop(tables);
     else if (catalog->table_end <= table->number)
         catalog->table_end = table->number + 1;
     return err;
@@ -538,13 +538,13 @@ static enum err add_table(struct catalog *catalog, struct table_list *tables,
 /* Take back the newest table, which is tentative. */
 static void remove_table(struct catalog *catalog)
 {
-    struct table_list *tables = catalog->parts->tables;
-    const struct table_entry *table = table_list_at(tables, tables->count - 1);
+    struct catalog_tables *tables = catalog->parts->tables;
+    const struct table_entry *table = catalog_tables_at(tables, tables->count - 1);
 
     catalog->table_end = table->number;
     catalog->last_table = CATALOG_NONE;
     leave_database(catalog, table->database);
-    table_list_pop(tables);
+    catalog_tables_pop(tables);
 }
 
 /* ---- Adding -------------------------------------------------------------------------------- */
@@ -552,7 +552,7 @@ static void remove_table(struct catalog *catalog)
 enum err catalog_add(struct catalog *catalog, struct slice key, size_t table_key_size,
                      uint64_t hash)
 {
-    struct table_list *tables = catalog->parts->tables;
+    struct catalog_tables *tables = catalog->parts->tables;
     struct slice name = {key.data, table_key_size};
     uint32_t total = catalog_total(catalog);
     uint32_t at = catalog->last_table;
@@ -562,8 +562,8 @@ enum err catalog_add(struct catalog *catalog, struct slice key, size_t table_key
     CHECK(table_key_size <= key.size);
     if (total >= CATALOG_SERIES_MAX)
         return err_set(ERR_LIMIT, "the shard has reached the limit of %u series", total);
-    if (at == CATALOG_NONE || !slice_equal(table_list_at(tables, at)->key, name))
-        at = table_list_find(tables, name);
+    if (at == CATALOG_NONE || !slice_equal(catalog_tables_at(tables, at)->key, name))
+        at = catalog_tables_find(tables, name);
     if (at == CATALOG_NONE) {
         uint32_t database = number_database(catalog, tables, database_map_name(name));
 
@@ -575,7 +575,7 @@ enum err catalog_add(struct catalog *catalog, struct slice key, size_t table_key
         if (err != ERR_OK)
             return err;
     }
-    table = table_list_at(tables, at);
+    table = catalog_tables_at(tables, at);
     err = catalog_young_add(catalog->young.young, key, table->number, hash);
     if (err == ERR_OK) {
         catalog->last_table = at;
@@ -595,7 +595,7 @@ void catalog_confirm(struct catalog *catalog)
 
 void catalog_forget(struct catalog *catalog, uint32_t total)
 {
-    const struct table_list *tables = catalog->parts->tables;
+    const struct catalog_tables *tables = catalog->parts->tables;
 
     CHECK(total >= catalog->count);
     while (catalog_total(catalog) > total) {
@@ -617,7 +617,7 @@ void catalog_forget(struct catalog *catalog, uint32_t total)
 
 static struct catalog_view view_below(const struct catalog *catalog, uint32_t count)
 {
-    const struct table_list *tables = catalog->parts->tables;
+    const struct catalog_tables *tables = catalog->parts->tables;
     struct catalog_view view = {.catalog = catalog,
                                 .parts = parts_ref(catalog->parts),
                                 .count = count,
@@ -626,8 +626,8 @@ static struct catalog_view view_below(const struct catalog *catalog, uint32_t co
                                 .table_end = catalog->table_end};
 
     /* Tables of later series are the newest ones: leave them out. */
-    while (view.tables > 0 && table_list_at(tables, view.tables - 1)->first >= count)
-        view.table_end = table_list_at(tables, --view.tables)->number;
+    while (view.tables > 0 && catalog_tables_at(tables, view.tables - 1)->first >= count)
+        view.table_end = catalog_tables_at(tables, --view.tables)->number;
     return view;
 }
 
@@ -717,13 +717,13 @@ uint32_t catalog_view_table_position(const struct catalog_view *view, uint32_t t
 {
     if (view->tables == view->table_end)
         return table < view->tables ? table : CATALOG_NONE;
-    return table_list_position(view->parts->tables, view->tables, table);
+    return catalog_tables_position(view->parts->tables, view->tables, table);
 }
 
 uint32_t catalog_view_table_number(const struct catalog_view *view, uint32_t position)
 {
     CHECK(position < view->tables);
-    return table_list_at(view->parts->tables, position)->number;
+    return catalog_tables_at(view->parts->tables, position)->number;
 }
 
 struct slice catalog_view_table_key(const struct catalog_view *view, uint32_t table)
@@ -745,7 +745,7 @@ uint32_t catalog_view_find_table(const struct catalog_view *view, struct slice k
     uint32_t hash = (uint32_t)key_hash(key.data, key.size);
 
     for (uint32_t at = 0; at < view->tables; at++) {
-        const struct table_entry *table = table_list_at(view->parts->tables, at);
+        const struct table_entry *table = catalog_tables_at(view->parts->tables, at);
 
         if (table->hash == hash && slice_equal(table->key, key))
             return table->number;
@@ -788,7 +788,7 @@ uint32_t catalog_frozen(const struct catalog *catalog)
 static enum err count_dropped(struct catalog_parts *parts, const struct buf *positions,
                               uint32_t *dropped)
 {
-    const struct table_list *tables = parts->tables;
+    const struct catalog_tables *tables = parts->tables;
     const struct catalog_part *part = parts->parts;
 
     for (uint32_t i = 0; i < positions->size; i++) {
@@ -799,9 +799,9 @@ static enum err count_dropped(struct catalog_parts *parts, const struct buf *pos
             CHECK(!set_has(parts->forgotten, position));
             while (part[1].position <= position)
                 part++;
-            at = table_list_position(tables, tables->count,
-                                     table_in(part, position - part->position));
-            if (at == CATALOG_NONE || ++dropped[at] > table_list_at(tables, at)->series)
+            at = catalog_tables_position(tables, tables->count,
+                                         table_in(part, position - part->position));
+            if (at == CATALOG_NONE || ++dropped[at] > catalog_tables_at(tables, at)->series)
                 return err_set(ERR_CORRUPT, "the catalog is corrupt at series %u",
                                catalog_part_id(part, position - part->position));
             set_add(parts->forgotten, position);
@@ -814,18 +814,18 @@ static enum err count_dropped(struct catalog_parts *parts, const struct buf *pos
 /* Give the parts a list of their own, without the tables that lose all of their series. */
 static enum err keep_tables(struct catalog_parts *parts, const uint32_t *dropped)
 {
-    struct table_list *old = parts->tables, *kept = NULL;
-    enum err err = table_list_new(&kept);
+    struct catalog_tables *old = parts->tables, *kept = NULL;
+    enum err err = catalog_tables_new(&kept);
 
     for (uint32_t at = 0; at < old->count && err == ERR_OK; at++) {
-        struct table_entry table = *table_list_at(old, at);
+        struct table_entry table = *catalog_tables_at(old, at);
 
         table.series -= dropped[at];
         if (table.series > 0)
-            err = table_list_append(kept, &table);
+            err = catalog_tables_append(kept, &table);
     }
     parts->tables = kept;
-    table_list_unref(old);
+    catalog_tables_unref(old);
     return err;
 }
 
@@ -845,7 +845,7 @@ static enum err own_forgotten(struct catalog_parts *parts)
 
 enum err catalog_drop(struct catalog *catalog, const struct buf *positions)
 {
-    const struct table_list *tables = catalog->parts->tables;
+    const struct catalog_tables *tables = catalog->parts->tables;
     uint32_t *dropped = calloc((size_t)tables->count + 1, sizeof *dropped);
     struct catalog_parts *parts = parts_copy(catalog->parts);
     enum err err = ERR_NO_MEMORY;
@@ -860,7 +860,7 @@ enum err catalog_drop(struct catalog *catalog, const struct buf *positions)
     if (err == ERR_OK)
         err = keep_tables(parts, dropped);
     for (uint32_t at = 0; at < tables->count && err == ERR_OK; at++) {
-        const struct table_entry *table = table_list_at(tables, at);
+        const struct table_entry *table = catalog_tables_at(tables, at);
 
         catalog->databases[table->database].series -= dropped[at];
         if (dropped[at] == table->series)
@@ -1039,7 +1039,7 @@ enum err catalog_adopt(struct catalog *catalog, struct catalog_run *run)
 /* ---- Loading --------------------------------------------------------------------------------- */
 
 /* Append a table that no earlier run has. */
-static enum err load_table(struct catalog *catalog, struct table_list *tables,
+static enum err load_table(struct catalog *catalog, struct catalog_tables *tables,
                            const struct catalog_run *run, const struct catalog_run_table *table)
 {
     struct slice name = database_map_name(table->key);
@@ -1060,7 +1060,7 @@ static enum err load_table(struct catalog *catalog, struct table_list *tables,
                  catalog->databases[entry.database].tables == 0));
     }
     if (!fits || name.size == 0 || table->number == CATALOG_NONE ||
-        table_list_find(tables, table->key) != CATALOG_NONE ||
+        catalog_tables_find(tables, table->key) != CATALOG_NONE ||
         catalog_find_table(catalog, table->key) != CATALOG_NONE)
         return err_set(ERR_CORRUPT, "table %u is not the one before the run, or skips some",
                        table->number);
@@ -1070,9 +1070,9 @@ static enum err load_table(struct catalog *catalog, struct table_list *tables,
 /* Merge the catalog's tables with those of a run. A table that is new to the catalog may have a low
  * number, if its series in the earlier runs were forgotten. */
 static enum err load_tables(struct catalog *catalog, const struct catalog_run *run,
-                            struct table_list *tables)
+                            struct catalog_tables *tables)
 {
-    const struct table_list *old = catalog->parts->tables;
+    const struct catalog_tables *old = catalog->parts->tables;
     uint32_t at = 0;
     enum err err = ERR_OK;
 
@@ -1080,13 +1080,14 @@ static enum err load_tables(struct catalog *catalog, const struct catalog_run *r
         const struct catalog_run_table *table = &run->tables[i];
         struct table_entry *entry = NULL;
 
-        while (err == ERR_OK && at < old->count && table_list_at(old, at)->number <= table->number)
-            err = table_list_append(tables, entry = table_list_at(old, at++));
+        while (err == ERR_OK && at < old->count &&
+               catalog_tables_at(old, at)->number <= table->number)
+            err = catalog_tables_append(tables, entry = catalog_tables_at(old, at++));
         if (err == ERR_OK && (entry == NULL || entry->number != table->number))
             err = load_table(catalog, tables, run, table);
         if (err != ERR_OK)
             return err;
-        entry = table_list_at(tables, tables->count - 1);
+        entry = catalog_tables_at(tables, tables->count - 1);
         if (!slice_equal(entry->key, table->key) ||
             (table->database != CATALOG_NONE && table->database != entry->database))
             return err_set(ERR_CORRUPT, "table %u is not the one before the run", table->number);
@@ -1094,7 +1095,7 @@ static enum err load_tables(struct catalog *catalog, const struct catalog_run *r
         catalog->databases[entry->database].series += table->series;
     }
     while (err == ERR_OK && at < old->count)
-        err = table_list_append(tables, table_list_at(old, at++));
+        err = catalog_tables_append(tables, catalog_tables_at(old, at++));
     return err;
 }
 
@@ -1113,7 +1114,7 @@ enum err catalog_load(struct catalog *catalog, struct catalog_run *run)
     parts = parts_new(catalog->parts->count + 1, NULL);
     if (parts == NULL)
         return err_set(ERR_NO_MEMORY, "parts of a catalog");
-    err = table_list_new(&parts->tables);
+    err = catalog_tables_new(&parts->tables);
     if (err == ERR_OK)
         err = load_tables(catalog, run, parts->tables);
     if (err != ERR_OK) {

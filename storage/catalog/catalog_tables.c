@@ -1,4 +1,4 @@
-#include "storage/catalog/table_list.h"
+#include "storage/catalog/catalog_tables.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -7,9 +7,9 @@
 
 static_assert(KEY_INDEX_NONE == CATALOG_NONE, "the result of the index is returned");
 
-enum err table_list_new(struct table_list **ret_list)
+enum err catalog_tables_new(struct catalog_tables **ret_list)
 {
-    struct table_list *list = calloc(1, sizeof *list);
+    struct catalog_tables *list = calloc(1, sizeof *list);
 
     if (list == NULL)
         return err_set(ERR_NO_MEMORY, "the tables of a catalog");
@@ -18,7 +18,7 @@ enum err table_list_new(struct table_list **ret_list)
     return ERR_OK;
 }
 
-struct table_list *table_list_ref(struct table_list *list)
+struct catalog_tables *catalog_tables_ref(struct catalog_tables *list)
 {
     uint32_t before = atomic_fetch_add_explicit(&list->references, 1, memory_order_relaxed);
 
@@ -26,29 +26,29 @@ struct table_list *table_list_ref(struct table_list *list)
     return list;
 }
 
-void table_list_unref(struct table_list *list)
+void catalog_tables_unref(struct catalog_tables *list)
 {
     /* Release, and acquire at the last one: what others read came before it is freed. */
     if (list == NULL || atomic_fetch_sub_explicit(&list->references, 1, memory_order_acq_rel) > 1)
         return;
     for (uint32_t at = 0; at < list->count; at++)
-        free((void *)(uintptr_t)table_list_at(list, at)->key.data);
-    for (size_t i = 0; i < CATALOG_TABLES_MAX / TABLE_LIST_CHUNK; i++)
+        free((void *)(uintptr_t)catalog_tables_at(list, at)->key.data);
+    for (size_t i = 0; i < CATALOG_TABLES_MAX / CATALOG_TABLES_CHUNK; i++)
         free(list->chunks[i]);
     key_index_fini(&list->index);
     free(list);
 }
 
-uint32_t table_list_position(const struct table_list *list, uint32_t count, uint32_t number)
+uint32_t catalog_tables_position(const struct catalog_tables *list, uint32_t count, uint32_t number)
 {
     uint32_t low = 0;
 
     /* Until a lower number is forgotten, a number is its own position. */
-    if (number < count && table_list_at(list, number)->number == number)
+    if (number < count && catalog_tables_at(list, number)->number == number)
         return number;
     while (low < count) {
         uint32_t middle = low + (count - low) / 2;
-        uint32_t found = table_list_at(list, middle)->number;
+        uint32_t found = catalog_tables_at(list, middle)->number;
 
         if (found == number)
             return middle;
@@ -62,32 +62,32 @@ uint32_t table_list_position(const struct table_list *list, uint32_t count, uint
 
 static struct slice key_of(const void *list, uint32_t position)
 {
-    return table_list_at(list, position)->key;
+    return catalog_tables_at(list, position)->key;
 }
 
-uint32_t table_list_find(const struct table_list *list, struct slice key)
+uint32_t catalog_tables_find(const struct catalog_tables *list, struct slice key)
 {
     return key_index_find(&list->index, list, key_of, key, key_hash(key.data, key.size));
 }
 
-enum err table_list_append(struct table_list *list, const struct table_entry *entry)
+enum err catalog_tables_append(struct catalog_tables *list, const struct table_entry *entry)
 {
     uint64_t hash = key_hash(entry->key.data, entry->key.size);
     struct table_entry **chunk, *added;
     char *key;
 
-    CHECK(list->count == 0 || table_list_at(list, list->count - 1)->number < entry->number);
+    CHECK(list->count == 0 || catalog_tables_at(list, list->count - 1)->number < entry->number);
     if (list->count >= CATALOG_TABLES_MAX)
         return err_set(ERR_LIMIT, "the shard has reached the limit of %u tables", list->count);
-    chunk = &list->chunks[list->count / TABLE_LIST_CHUNK];
+    chunk = &list->chunks[list->count / CATALOG_TABLES_CHUNK];
     if (*chunk == NULL)
-        *chunk = malloc(TABLE_LIST_CHUNK * sizeof **chunk);
+        *chunk = malloc(CATALOG_TABLES_CHUNK * sizeof **chunk);
     key = malloc(entry->key.size + 1);
     if (*chunk == NULL || key == NULL || key_index_reserve(&list->index, 1) != ERR_OK) {
         free(key);
         return err_set(ERR_NO_MEMORY, "catalog of %u tables", list->count);
     }
-    added = table_list_at(list, list->count);
+    added = catalog_tables_at(list, list->count);
     *added = *entry;
     added->key.data = memcpy(key, entry->key.data, entry->key.size);
     added->hash = (uint32_t)hash;
@@ -95,12 +95,12 @@ enum err table_list_append(struct table_list *list, const struct table_entry *en
     return ERR_OK;
 }
 
-void table_list_pop(struct table_list *list)
+void catalog_tables_pop(struct catalog_tables *list)
 {
     struct slice key;
 
     CHECK(list->count > 0);
-    key = table_list_at(list, --list->count)->key;
+    key = catalog_tables_at(list, --list->count)->key;
     key_index_remove(&list->index, key_hash(key.data, key.size), list->count);
     free((void *)(uintptr_t)key.data);
 }

@@ -1,5 +1,5 @@
 /*
- * table_list.h - the tables of a catalog, in ascending order of their numbers.
+ * catalog_tables.h - the tables of a catalog, in ascending order of their numbers.
  *
  * Views read a list while the worker appends to it, so its entries never move: they are in chunks,
  * whose directory has its full size from the start. A catalog that forgets tables makes a new list,
@@ -8,15 +8,15 @@
  * Thread   The worker changes a list and finds keys in it. Any thread may read the entries below
  *          the count of its view, except for their `series`, and drop a reference.
  */
-#ifndef STORAGE_CATALOG_TABLE_LIST_H
-#define STORAGE_CATALOG_TABLE_LIST_H
+#ifndef STORAGE_CATALOG_CATALOG_TABLES_H
+#define STORAGE_CATALOG_CATALOG_TABLES_H
 
 #include <stdatomic.h>
 
 #include "storage/base/key_index.h"
 #include "storage/catalog/catalog.h"
 
-enum { TABLE_LIST_CHUNK = 1 << 10 }; /* Entries of a chunk. */
+enum { CATALOG_TABLES_CHUNK = 1 << 10 }; /* Entries of a chunk. */
 
 struct table_entry {
     struct slice key; /* Owned by the list. */
@@ -28,32 +28,35 @@ struct table_entry {
     uint32_t series; /* How many it has, with tentative ones and without forgotten ones. */
 };
 
-struct table_list {
+struct catalog_tables {
     atomic_uint references;
     uint32_t count;
     struct key_index index;
-    struct table_entry *chunks[CATALOG_TABLES_MAX / TABLE_LIST_CHUNK]; /* Owned. */
+    struct table_entry *chunks[CATALOG_TABLES_MAX / CATALOG_TABLES_CHUNK]; /* Owned. */
 };
 
 /** Create an empty list with one reference. ERR_NO_MEMORY. */
-MUST_CHECK enum err table_list_new(struct table_list **ret_list);
-struct table_list *table_list_ref(struct table_list *list);
-void table_list_unref(struct table_list *list); /* NULL is allowed. */
+MUST_CHECK enum err catalog_tables_new(struct catalog_tables **ret_list);
+struct catalog_tables *catalog_tables_ref(struct catalog_tables *list);
+void catalog_tables_unref(struct catalog_tables *list); /* NULL is allowed. */
 
-static inline struct table_entry *table_list_at(const struct table_list *list, uint32_t position)
+static inline struct table_entry *catalog_tables_at(const struct catalog_tables *list,
+                                                    uint32_t position)
 {
-    return &list->chunks[position / TABLE_LIST_CHUNK][position % TABLE_LIST_CHUNK];
+    return &list->chunks[position / CATALOG_TABLES_CHUNK][position % CATALOG_TABLES_CHUNK];
 }
 
 /** The position of a table number among the first `count` entries, or CATALOG_NONE. */
-uint32_t table_list_position(const struct table_list *list, uint32_t count, uint32_t number);
+uint32_t catalog_tables_position(const struct catalog_tables *list, uint32_t count,
+                                 uint32_t number);
 /** The position of a table key, or CATALOG_NONE. */
-uint32_t table_list_find(const struct table_list *list, struct slice key);
+uint32_t catalog_tables_find(const struct catalog_tables *list, struct slice key);
 
 /** Append a copy of an entry and of its key. The key must be new, and the number the highest.
  * `hash` is ignored. ERR_LIMIT, ERR_NO_MEMORY: nothing is changed. */
-MUST_CHECK enum err table_list_append(struct table_list *list, const struct table_entry *entry);
+MUST_CHECK enum err catalog_tables_append(struct catalog_tables *list,
+                                          const struct table_entry *entry);
 /** Remove the last entry, which no view may have. */
-void table_list_pop(struct table_list *list);
+void catalog_tables_pop(struct catalog_tables *list);
 
 #endif
