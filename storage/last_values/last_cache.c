@@ -7,8 +7,11 @@
 #include "storage/base/huge.h"
 
 enum {
-    /* Bytes of a line and, at most, its share of the index. */
-    LINE_ROOM = sizeof(struct last_line) + 19,
+    /* A new filter has at least this many bits for each line, and is rebuilt after twice as many
+     * marks as there were lines. So at most one in 16 of the other series passes it. */
+    FILTER_BITS_PER_LINE = 32,
+    /* Bytes of a line and, at most, its share of the index and of the filter. */
+    LINE_ROOM = sizeof(struct last_line) + 19 + 2 * FILTER_BITS_PER_LINE / 8,
     LOOKS = 64, /* How many series the hand looks at to find one to drop. */
     LINES_MAX = 1 << 24,
 };
@@ -31,7 +34,7 @@ void last_cache_init(struct last_cache *cache, uint64_t bytes_max)
 uint64_t last_cache_bytes(const struct last_cache *cache)
 {
     return cache->begun * sizeof(struct last_line) + cache->text_bytes +
-           key_index_bytes(&cache->ids) + cache->marked_ids / 8 + cache->arena.size;
+           key_index_bytes(&cache->ids) + cache->filter_bits / 8 + cache->arena.size;
 }
 
 /* ---- Fields -------------------------------------------------------------------------------- */
@@ -139,7 +142,7 @@ void last_cache_fini(struct last_cache *cache)
     for (uint32_t i = 0; i < cache->begun; i++)
         free_cells(cache, &cache->lines[i]);
     free(cache->lines);
-    free(cache->marked);
+    free(cache->filter);
     key_index_fini(&cache->ids);
     block_arena_fini(&cache->arena);
     *cache = (struct last_cache){0};
@@ -161,9 +164,8 @@ void last_cache_drop(struct last_cache *cache, uint32_t number)
 {
     uint32_t id = cache->lines[number].id;
 
-    CHECK(id < cache->marked_ids); /* BLOCK_ID_NONE would mean that it was dropped before. */
+    CHECK(id != BLOCK_ID_NONE); /* That would mean that it was dropped before. */
     key_index_remove(&cache->ids, id_hash(id), number);
-    cache->marked[id / 64] &= ~(1ull << id % 64);
     cache->series--;
     while (number != LAST_NO_LINE) {
         uint32_t next = cache->lines[number].next;
@@ -231,20 +233,34 @@ static bool begin(struct last_cache *cache)
     return cache->lines != NULL;
 }
 
-static bool mark(struct last_cache *cache, uint32_t id)
+static void mark(struct last_cache *cache, uint32_t id)
 {
-    if (id >= cache->marked_ids) {
-        uint32_t words = id / 64 + 1 + cache->marked_ids / 128; /* Grow by half. */
-        uint64_t *marked = realloc(cache->marked, words * sizeof *marked);
+    uint32_t bit = id & (cache->filter_bits - 1);
 
-        if (marked == NULL)
-            return false;
-        memset(marked + cache->marked_ids / 64, 0,
-               (words - cache->marked_ids / 64) * sizeof *marked);
-        cache->marked = marked;
-        cache->marked_ids = words > UINT32_MAX / 64 ? UINT32_MAX / 64 * 64 : words * 64;
-    }
-    cache->marked[id / 64] |= 1ull << id % 64;
+    cache->filter[bit / 64] |= UINT64_C(1) << bit % 64;
+    cache->filter_marks++;
+}
+
+/* Make sure that the filter can take another series. False: no memory. */
+static bool reserve_mark(struct last_cache *cache)
+{
+    uint32_t bits = 64;
+    uint64_t *filter;
+
+    if (cache->filter_marks < cache->filter_bits / (FILTER_BITS_PER_LINE / 2))
+        return true;
+    while (bits < cache->begun * FILTER_BITS_PER_LINE)
+        bits *= 2;
+    filter = calloc(bits / 64, sizeof *filter);
+    if (filter == NULL)
+        return false;
+    free(cache->filter);
+    cache->filter = filter;
+    cache->filter_bits = bits;
+    cache->filter_marks = 0;
+    for (uint32_t i = 0; i < cache->begun; i++)
+        if (cache->lines[i].id != BLOCK_ID_NONE)
+            mark(cache, cache->lines[i].id);
     return true;
 }
 
@@ -276,11 +292,12 @@ uint32_t last_cache_add(struct last_cache *cache, uint32_t id)
     line = take_line(cache);
     if (line == LAST_NO_LINE)
         return line;
-    if (key_index_reserve(&cache->ids, 1) != ERR_OK || !mark(cache, id)) {
+    if (key_index_reserve(&cache->ids, 1) != ERR_OK || !reserve_mark(cache)) {
         free_line(cache, line);
         return LAST_NO_LINE;
     }
     cache->lines[line].id = id;
+    mark(cache, id);
     key_index_add(&cache->ids, id_hash(id), line);
     cache->series++;
     return line;

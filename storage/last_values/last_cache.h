@@ -18,6 +18,9 @@
  *           questions end.
  * BOUNDED   Lines and texts share the memory. When it is used up, a hand goes round the lines,
  *           takes credit away on its way, and drops the first series that has none.
+ * FILTER    Each applied block has to find its cached series, and most of its series are not cached.
+ *           A filter with a bit for each value of an ID's lowest bits rules out nearly all of them.
+ *           IDs share bits, so dropping a series clears none; the filter is rebuilt when it fills.
  * FORGET    last_cache_forget() makes all values unknown at once, by beginning a new epoch.
  *
  * Thread    The worker's.
@@ -83,8 +86,9 @@ struct last_cache {
     uint32_t series;
     uint32_t epoch;           /* Counted up by last_cache_forget(). */
     struct key_index ids;     /* Series id to line. */
-    uint64_t *marked;         /* Owned: a bit for each id, 0 if it has no line. */
-    uint32_t marked_ids;      /* Ids that have a bit; higher ones have no line. */
+    uint64_t *filter;         /* Owned: FILTER, above. NULL until the first series comes. */
+    uint32_t filter_bits;     /* Its size: a power of two, or 0. */
+    uint32_t filter_marks;    /* Series that were marked in it, including those dropped since. */
     uint64_t text_bytes;      /* Memory of strings. */
     struct block_arena arena; /* Memory of `names`. */
     struct key_map names;     /* Names of fields, by their numbers. */
@@ -104,7 +108,9 @@ uint32_t last_cache_add_field(struct last_cache *cache, struct slice name);
 /** Whether a series may have a line: a cheap question to ask first. */
 static inline bool last_cache_may_have(const struct last_cache *cache, uint32_t id)
 {
-    return id < cache->marked_ids && (cache->marked[id / 64] >> id % 64 & 1) != 0;
+    uint32_t bit = id & (cache->filter_bits - 1);
+
+    return cache->filter != NULL && (cache->filter[bit / 64] >> bit % 64 & 1) != 0;
 }
 
 /** Begin to fetch what last_cache_find() will look at. */
