@@ -42,9 +42,10 @@ struct store_retired {
 
 /** The search for the series that a delete retires: store_retired.h. */
 struct store_retiring {
-    uint64_t index; /* Of the delete in the log. */
-    uint8_t *ids;   /* Owned: a bit for each series that it has chosen. */
-    uint32_t next;  /* The first id that was not looked at. */
+    uint64_t index;  /* Of the delete in the log. */
+    uint32_t layout; /* That of the catalog when the search began. */
+    uint8_t *ids;    /* Owned: a bit for each position that it has chosen. */
+    uint32_t next;   /* The first position that was not looked at. */
 };
 
 /** The series that may have lost their last row. */
@@ -60,9 +61,7 @@ struct store_suspects {
 struct store_sweep {
     struct store_suspects now, next; /* Of this sweep, and of the one after it. */
     uint32_t first, end;             /* The ids that this sweep has left, without `end`. */
-    /* Owned; NULL between two ranges. A bit for each id of the range that begins at `first`. Blocks
-     * clear those of their series, and the job clears those of series with older rows. */
-    uint8_t *empty;
+    struct sweep_range *range; /* Owned: the series from `first` on; NULL between two ranges. */
     bool job_out;
 };
 
@@ -200,6 +199,8 @@ enum last_answer store_last_look(struct store *store, uint32_t id, uint32_t fiel
 /** Take the retired series of the manifest, after the catalog is loaded. ERR_NO_MEMORY. */
 MUST_CHECK enum err store_retired_load(struct store *store, struct buf *ids);
 void store_retired_fini(struct store *store);
+/** Count the retired series again, after some were forgotten. */
+void store_retired_recount(struct store *store);
 /** Retire all series of a database. Takes a look at each series of the shard. ERR_NO_MEMORY. */
 MUST_CHECK enum err store_retire(struct store *store, struct slice database);
 /** The same for the series that a checked tombstone retires; those of any other become suspects.
@@ -216,6 +217,8 @@ uint32_t store_retired_of(const struct store *store, struct slice database);
 void store_suspect_all(struct store *store);
 void store_suspect_delete(struct store *store, uint64_t index, struct slice tombstone);
 void store_suspect_database(struct store *store, uint64_t index, struct slice name);
+/** Keep the sweep from retiring the series of a block. */
+void store_sweep_spare(struct store *store, const struct block_view *block);
 /** Go on to the next range if all empty series of this one are retired. */
 void store_sweep_settle(struct store *store);
 void store_sweep_fini(struct store *store);

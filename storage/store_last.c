@@ -19,8 +19,9 @@ static bool is_gone(const struct store *store, uint32_t id, int64_t time_ns)
 
     if (time_ns >= store->cutoff_max_ns)
         return false;
-    database = databases->of_table[catalog_table(store->catalog, id)];
-    return time_ns < cutoffs_find(&store->cutoffs, databases->names[database]).before_ns;
+    database = catalog_database(store->catalog, id);
+    return database == CATALOG_NONE ||
+           time_ns < cutoffs_find(&store->cutoffs, databases->names[database]).before_ns;
 }
 
 enum last_answer store_last(struct store *store, uint32_t id, uint32_t field,

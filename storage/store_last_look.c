@@ -58,13 +58,17 @@ static struct look begin(struct store *store, uint32_t id, uint32_t field)
                         .cutoff = {.before_ns = INT64_MIN}};
 
     if (field == LAST_NO_FIELD || store_lacks_catalog(store) ||
-        id >= catalog_count(store->catalog)) {
+        !catalog_knows(store->catalog, id)) {
         look.found = COLUMN_NEWEST_ELSE;
         return look;
     }
     look.field = store->last.names.keys[field];
     if (store->databases.count > 1)
-        look.database = store->databases.of_table[table_of(&look)];
+        look.database = catalog_database(store->catalog, id);
+    if (look.database == CATALOG_NONE) { /* A catalog file is corrupt. */
+        look.found = COLUMN_NEWEST_ELSE;
+        return look;
+    }
     if (store->cutoffs.size > 0)
         look.cutoff = cutoffs_find(&store->cutoffs, store->databases.names[look.database]);
     return look;

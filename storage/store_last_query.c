@@ -79,6 +79,15 @@ static bool renew_set(const struct store *store, const struct query *query, stru
     return same;
 }
 
+/* The cache may still have an expired value of a forgotten series, so such a set is found anew. */
+static bool has_forgotten(const struct store *store, const struct last_set *set)
+{
+    for (uint32_t i = 0; i < set->count && catalog_has_holes(store->catalog); i++)
+        if (!catalog_knows(store->catalog, set->ids[i]))
+            return true;
+    return false;
+}
+
 static const struct last_set *find_set(const struct store *store, const struct query *query)
 {
     struct bytes name = set_name(query);
@@ -87,7 +96,7 @@ static const struct last_set *find_set(const struct store *store, const struct q
     if (!name.failed)
         set = last_sets_find(&store->last_sets, (struct slice){(const char *)name.data, name.size});
     bytes_fini(&name);
-    return set != NULL && renew_set(store, query, set) ? set : NULL;
+    return set != NULL && !has_forgotten(store, set) && renew_set(store, query, set) ? set : NULL;
 }
 
 /* ---- Which values -------------------------------------------------------------------------- */

@@ -71,9 +71,11 @@ static void add_source(struct search *search, struct source source)
 
 static bool is_in_database(const struct search *search, uint32_t table)
 {
-    const struct database_map *databases = &search->store->databases;
+    struct catalog_view view = catalog_view(search->store->catalog);
+    uint32_t database = catalog_view_database(&view, table);
 
-    return table < databases->tables && databases->of_table[table] == search->database;
+    catalog_view_fini(&view);
+    return database == search->database;
 }
 
 static bool has_database(const struct search *search, const struct head_block *block)
@@ -89,8 +91,8 @@ static bool has_database(const struct search *search, const struct head_block *b
     places = view.header.known + view.header.fresh;
     step = 1 + places / search->samples;
     for (uint32_t place = 0; place < places; place += step)
-        if (is_in_database(search,
-                           catalog_table(search->store->catalog, block_view_id(&view, place))))
+        if (catalog_database(search->store->catalog, block_view_id(&view, place)) ==
+            search->database)
             return true;
     return false;
 }
@@ -330,6 +332,8 @@ void store_marks_list_cuts(const struct store *store, struct bytes *out)
         struct store_cuts cuts;
         struct seal_cuts listed = {.database = store->databases.names[database]};
 
+        if (listed.database.size == 0)
+            continue; /* The number is free. */
         find_cuts(store, database, store->frozen_index, SEAL_CUTS_PER_DATABASE, &cuts);
         listed.count = cuts.count;
         memcpy(listed.indexes, cuts.indexes, cuts.count * sizeof *cuts.indexes);

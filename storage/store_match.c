@@ -43,12 +43,14 @@ static bool run_may_match(const struct catalog_run *run, uint32_t table, const s
     return found;
 }
 
-static bool keys_may_match(const struct catalog_view *view, uint32_t first, uint32_t end,
-                           uint32_t table, const struct query *query)
+static bool keys_may_match(const struct catalog_view *view, const struct catalog_part *part,
+                           uint32_t size, uint32_t table, const struct query *query)
 {
-    if (end - first > STORE_MATCH_YOUNG_MAX)
+    if (size > STORE_MATCH_YOUNG_MAX)
         return true;
-    for (uint32_t id = first; id < end; id++) {
+    for (uint32_t slot = 0; slot < size; slot++) {
+        uint32_t id = catalog_part_id(part, slot);
+
         if ((table == CATALOG_NONE || catalog_view_table(view, id) == table) &&
             store_match_tags(view, id, query))
             return true;
@@ -59,10 +61,10 @@ static bool keys_may_match(const struct catalog_view *view, uint32_t first, uint
 /* A query for several tables is taken to be for all tables of the shard. */
 static bool may_match(const struct catalog_view *view, const struct query *query)
 {
-    uint32_t count = 0, table = CATALOG_NONE, end = view->count;
+    uint32_t count = 0, table = CATALOG_NONE;
     const struct catalog_part *parts = catalog_view_parts(view, &count);
 
-    if ((uint64_t)view->count * (query->where_count > 0 ? query->where_count : 1) >
+    if ((uint64_t)view->series * (query->where_count > 0 ? query->where_count : 1) >
         STORE_MATCH_CHECKS_MAX)
         return true;
     if (query->about == QUERY_ROWS && query->tables.names.size == 0 &&
@@ -70,9 +72,11 @@ static bool may_match(const struct catalog_view *view, const struct query *query
         return false;
     if (query->where_count == 0)
         return true;
-    for (; count-- > 0; end = parts[count].first) {
-        if (parts[count].run != NULL ? run_may_match(parts[count].run, table, query)
-                                     : keys_may_match(view, parts[count].first, end, table, query))
+    while (count-- > 0) {
+        if (parts[count].run != NULL
+                ? run_may_match(parts[count].run, table, query)
+                : keys_may_match(view, &parts[count], catalog_view_part_size(view, count), table,
+                                 query))
             return true;
     }
     return false;

@@ -12,9 +12,19 @@
 #include "storage/catalog/catalog_choose.h"
 #include "storage/store_internal.h"
 
-static uint32_t database_of(const struct store *store, uint32_t id)
+/* How many positions the set has to cover. */
+static uint32_t count_positions(const struct store *store)
 {
-    return store->databases.of_table[catalog_table(store->catalog, id)];
+    struct catalog_view view = catalog_view(store->catalog);
+    uint32_t series = view.series;
+
+    catalog_view_fini(&view);
+    return series;
+}
+
+static void set_bit(uint8_t *bits, uint32_t at)
+{
+    bits[at / 8] |= (uint8_t)(1u << at % 8);
 }
 
 /* Copy the set if necessary, so that it has `size` bytes and no snapshot or seal shares it. */
@@ -36,30 +46,72 @@ static enum err own(struct store_retired *retired, uint32_t size)
     return ERR_OK;
 }
 
-static enum err count(struct store *store)
+void store_retired_recount(struct store *store)
 {
     struct store_retired *retired = &store->retired;
-    uint32_t *counts = calloc((size_t)store->databases.count + 1, sizeof *counts);
+    struct catalog_view view = catalog_view(store->catalog);
 
+    retired->total = 0;
+    for (uint32_t i = 0; i < retired->databases; i++)
+        retired->counts[i] = 0;
+    for (uint32_t position = 0; retired->ids != NULL && position < view.series; position++) {
+        uint32_t database;
+
+        if (!retired_has(retired->ids, position) || catalog_view_is_forgotten(&view, position))
+            continue;
+        database = catalog_database(store->catalog, catalog_view_id(&view, position));
+        if (database < retired->databases) /* A corrupt run may name no table. */
+            retired->counts[database]++;
+        retired->total++;
+    }
+    catalog_view_fini(&view);
+}
+
+/* Allocate a count for each database. */
+static enum err reserve_counts(struct store *store)
+{
+    struct store_retired *retired = &store->retired;
+    uint32_t *counts;
+
+    if (retired->databases >= store->databases.count)
+        return ERR_OK;
+    counts = reallocarray(retired->counts, store->databases.count, sizeof *counts);
     if (counts == NULL)
         return err_set(ERR_NO_MEMORY, "retired series of %u databases", store->databases.count);
-    free(retired->counts);
-    *retired = (struct store_retired){retired->ids, counts, store->databases.count, 0};
-    for (uint32_t id = 0; id < catalog_count(store->catalog); id++) {
-        if (retired_has(retired->ids, id)) {
-            counts[database_of(store, id)]++;
-            retired->total++;
-        }
-    }
+    retired->counts = counts;
+    while (retired->databases < store->databases.count)
+        counts[retired->databases++] = 0;
     return ERR_OK;
+}
+
+/* Allocate those, and a bit for each series. */
+static enum err reserve(struct store *store)
+{
+    enum err err = reserve_counts(store);
+
+    return err == ERR_OK ? own(&store->retired, count_positions(store) / 8 + 1) : err;
+}
+
+/* Add 1 or -1 to the counts that include a series. */
+static void count_series(struct store *store, uint32_t id, int change)
+{
+    struct store_retired *retired = &store->retired;
+    uint32_t database = catalog_database(store->catalog, id);
+
+    if (database < retired->databases)
+        retired->counts[database] += (uint32_t)change;
+    retired->total += (uint32_t)change;
 }
 
 enum err store_retired_load(struct store *store, struct buf *ids)
 {
-    if (ids == NULL)
-        return ERR_OK;
+    enum err err = ids != NULL ? reserve_counts(store) : ERR_OK;
+
+    if (ids == NULL || err != ERR_OK)
+        return err;
     store->retired.ids = buf_ref(ids);
-    return count(store);
+    store_retired_recount(store);
+    return ERR_OK;
 }
 
 void store_retired_fini(struct store *store)
@@ -72,18 +124,23 @@ void store_retired_fini(struct store *store)
 enum err store_retire(struct store *store, struct slice database)
 {
     uint32_t number = database_map_find(&store->databases, database);
-    uint32_t series = catalog_count(store->catalog);
-    enum err err;
+    enum err err = number != DATABASE_NONE ? reserve(store) : ERR_OK;
+    struct catalog_view view;
 
-    if (number == DATABASE_NONE)
-        return ERR_OK;
-    err = own(&store->retired, series / 8 + 1);
-    if (err != ERR_OK)
+    if (number == DATABASE_NONE || err != ERR_OK)
         return err;
-    for (uint32_t id = 0; id < series; id++)
-        if (database_of(store, id) == number)
-            store->retired.ids->bytes[id / 8] |= (uint8_t)(1u << id % 8);
-    return count(store);
+    view = catalog_view(store->catalog);
+    for (uint32_t position = 0; position < view.series; position++) {
+        uint32_t id = catalog_view_id(&view, position);
+
+        if (!retired_has(store->retired.ids, position) &&
+            catalog_database(store->catalog, id) == number) {
+            set_bit(store->retired.ids->bytes, position);
+            count_series(store, id, 1);
+        }
+    }
+    catalog_view_fini(&view);
+    return ERR_OK;
 }
 
 static bool retires(struct slice bytes, struct tombstone *tombstone)
@@ -95,39 +152,38 @@ static bool retires(struct slice bytes, struct tombstone *tombstone)
 
 static void note(void *ctx, uint32_t first, uint64_t mask)
 {
-    uint8_t *ids = ctx;
-
-    for (; mask != 0; mask &= mask - 1) {
-        uint32_t id = first + (uint32_t)__builtin_ctzll(mask);
-
-        ids[id / 8] |= (uint8_t)(1u << id % 8);
-    }
+    for (; mask != 0; mask &= mask - 1)
+        set_bit(ctx, first + (uint32_t)__builtin_ctzll(mask));
 }
 
 /* Continue the search for a delete's series. No entry is applied between two calls for one delete,
- * so the series stay the same. */
+ * so the series stay the same. But a seal may end, and change their positions. */
 static enum err search(struct store *store, const struct tombstone *tombstone, uint64_t *left_ns)
 {
     struct store_retiring *retiring = &store->retiring;
-    uint32_t series = catalog_count(store->catalog);
+    struct catalog_view view = catalog_view(store->catalog);
     enum err err = ERR_OK;
 
-    if (retiring->ids == NULL || retiring->index != store->applied_index + 1) {
+    if (retiring->ids == NULL || retiring->index != store->applied_index + 1 ||
+        retiring->layout != catalog_view_layout(&view)) {
         free(retiring->ids);
-        *retiring = (struct store_retiring){store->applied_index + 1, calloc(series / 8 + 1, 1), 0};
+        *retiring = (struct store_retiring){.index = store->applied_index + 1,
+                                            .layout = catalog_view_layout(&view),
+                                            .ids = calloc(view.series / 8 + 1, 1)};
     }
     if (retiring->ids == NULL)
-        return err_set(ERR_NO_MEMORY, "a delete among %u series", series);
-    while (err == ERR_OK && retiring->next<series && * left_ns> 0) {
-        struct catalog_view view = catalog_view(store->catalog);
+        err = err_set(ERR_NO_MEMORY, "a delete among %u series", view.series);
+    while (err == ERR_OK && retiring->next < view.series && *left_ns != 0) {
         uint64_t start_ns = clk_now_ns(), took_ns;
 
         err = catalog_choose(&view, tombstone, *left_ns, note, retiring->ids, &retiring->next);
-        catalog_view_fini(&view);
         took_ns = clk_now_ns() - start_ns;
         *left_ns -= took_ns < *left_ns ? took_ns : *left_ns;
     }
-    return err == ERR_OK && retiring->next < series ? ERR_TIMEOUT : err;
+    if (err == ERR_OK && retiring->next < view.series)
+        err = ERR_TIMEOUT;
+    catalog_view_fini(&view);
+    return err;
 }
 
 enum err store_retired_prepare(struct store *store, const struct buf *entry, uint64_t *left_ns)
@@ -145,25 +201,11 @@ enum err store_retired_prepare(struct store *store, const struct buf *entry, uin
     return search(store, &tombstone, left_ns);
 }
 
-/* Allocate a bit for each series, and a count for each database. */
-static enum err reserve(struct store *store)
-{
-    struct store_retired *retired = &store->retired;
-    uint32_t *counts = realloc(retired->counts, store->databases.count * sizeof *counts);
-
-    if (counts == NULL)
-        return err_set(ERR_NO_MEMORY, "retired series of %u databases", store->databases.count);
-    retired->counts = counts;
-    while (retired->databases < store->databases.count)
-        counts[retired->databases++] = 0;
-    return own(retired, catalog_count(store->catalog) / 8 + 1);
-}
-
 /* Retire the series that have a bit in `ids`. They are all of that database. */
 static enum err retire_chosen(struct store *store, const uint8_t *ids, struct slice database)
 {
     struct store_retired *retired = &store->retired;
-    uint32_t size = catalog_count(store->catalog) / 8 + 1, more = 0;
+    uint32_t size = count_positions(store) / 8 + 1, more = 0;
     uint32_t old_size = retired->ids == NULL ? 0 : retired->ids->size;
     enum err err;
 
@@ -229,7 +271,7 @@ static void spare_written(const struct store *store, const struct retire_command
 static enum err retire_listed(struct store *store, const struct retire_command *command)
 {
     struct store_retired *retired = &store->retired;
-    uint32_t series = catalog_count(store->catalog);
+    uint32_t end = catalog_count(store->catalog);
     uint8_t *bits = malloc(command->size);
     bool reserved = false;
     enum err err = ERR_OK;
@@ -238,15 +280,17 @@ static enum err retire_listed(struct store *store, const struct retire_command *
         return err_set(ERR_NO_MEMORY, "%u bytes for retired series", command->size);
     memcpy(bits, command->bits, command->size);
     spare_written(store, command, bits);
-    for (uint32_t i = 0, id = command->first; i < 8 * command->size && id < series; i++, id++) {
-        if ((bits[i / 8] >> i % 8 & 1) == 0 || retired_has(retired->ids, id))
+    for (uint32_t i = 0, id = command->first; i < 8 * command->size && id < end; i++, id++) {
+        uint32_t position =
+            (bits[i / 8] >> i % 8 & 1) != 0 ? catalog_position(store->catalog, id) : CATALOG_NONE;
+
+        if (position == CATALOG_NONE || retired_has(retired->ids, position))
             continue;
         if (!reserved && (err = reserve(store)) != ERR_OK)
             break;
         reserved = true;
-        retired->ids->bytes[id / 8] |= (uint8_t)(1u << id % 8);
-        retired->counts[database_of(store, id)]++;
-        retired->total++;
+        set_bit(retired->ids->bytes, position);
+        count_series(store, id, 1);
     }
     free(bits);
     return err;
@@ -270,25 +314,28 @@ enum err store_revive(struct store *store, const struct block_view *view)
 {
     struct store_retired *retired = &store->retired;
     uint32_t places = view->header.known + view->header.fresh;
+    struct catalog_view series;
+    enum err err = ERR_OK;
 
-    if (store->sweep.empty != NULL)
-        clear_named(view, store->sweep.first, RETIRE_COMMAND_SERIES / 8, store->sweep.empty);
-    for (uint32_t place = 0; retired->ids != NULL && place < places; place++) {
-        uint32_t id = block_view_id(view, place);
-        enum err err;
+    store_sweep_spare(store, view);
+    if (retired->total == 0)
+        return ERR_OK;
+    series = catalog_view(store->catalog);
+    for (uint32_t place = 0; place < places; place++) {
+        uint32_t id = block_view_id(view, place), position = catalog_view_position(&series, id);
 
-        if (!retired_has(retired->ids, id))
+        if (!retired_has(retired->ids, position))
             continue;
-        err = own(retired, retired->ids->size);
-        if (err != ERR_OK)
-            return err;
-        retired->ids->bytes[id / 8] ^= (uint8_t)(1u << id % 8);
-        DCHECK(retired->counts[database_of(store, id)] > 0);
-        retired->counts[database_of(store, id)]--;
-        if (--retired->total == 0)
-            store_retired_fini(store);
+        DCHECK(!catalog_view_is_forgotten(&series, position));
+        if ((err = own(retired, retired->ids->size)) != ERR_OK)
+            break;
+        retired->ids->bytes[position / 8] ^= (uint8_t)(1u << position % 8);
+        count_series(store, id, -1);
     }
-    return ERR_OK;
+    if (retired->total == 0 && catalog_view_pending(&series) == 0)
+        store_retired_fini(store);
+    catalog_view_fini(&series);
+    return err;
 }
 
 uint32_t store_retired_of(const struct store *store, struct slice database)

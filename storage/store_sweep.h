@@ -3,7 +3,7 @@
  *
  *     a delete or a cutoff is applied: its series are suspects            (every replica)
  *          |
- *     store_sweep_begin(): a snapshot, for the next range of ids          (the leader's worker)
+ *     store_sweep_begin(): a snapshot, for the next range of series       (the leader's worker)
  *     store_sweep_run():   which suspects have no row (scan_alive.h)      (pool, in steps)
  *     store_sweep_done()
  *          |
@@ -16,8 +16,9 @@
  *            suspects.
  * WRITES     Writes continue meanwhile. A series that appears in a block after the snapshot is not
  *            retired.
- * MEMORY     However large the shard is, a range has only the RETIRE_COMMAND_SERIES IDs that one
- *            command spans.
+ * RANGES     A range has up to 262,144 series, however large the shard is and however far apart
+ *            their IDs are, so it may take several commands. It refers to series by their positions
+ *            in the catalog, and starts over if a seal shifts those.
  * Thread     The worker's, except for store_sweep_run().
  */
 #ifndef STORAGE_STORE_SWEEP_H

@@ -239,19 +239,19 @@ enum err catalog_choose(const struct catalog_view *view, const struct tombstone 
                         uint64_t time_ns, catalog_choose_cb chosen, void *ctx, uint32_t *next)
 {
     struct chooser chooser = {.tombstone = tombstone};
-    uint32_t parts, end = view->count;
+    uint32_t parts, end = view->series;
     const struct catalog_part *part = catalog_view_parts(view, &parts);
     uint64_t start_ns;
     enum err err;
 
-    CHECK(*next < view->count);
-    for (part += parts - 1; part->first > *next; part--)
-        end = part->first;
+    CHECK(*next < view->series);
+    for (part += parts - 1; part->position > *next; part--)
+        end = part->position;
     chooser.run = part->run;
     err = part->run == NULL ? ERR_OK : prepare(&chooser);
     start_ns = clk_now_ns();
     while (err == ERR_OK && *next < end) {
-        uint32_t at = *next - part->first, count = CATALOG_GROUP - at % CATALOG_GROUP;
+        uint32_t at = *next - part->position, count = CATALOG_GROUP - at % CATALOG_GROUP;
         uint64_t mask = 0;
 
         if (count > end - *next)
@@ -259,7 +259,8 @@ enum err catalog_choose(const struct catalog_view *view, const struct tombstone 
         if (part->run == NULL) {
             mask = choose_young(part->young, tombstone, at, count);
         } else if (!choose_coded(&chooser, at, count, &mask)) {
-            err = err_set(ERR_CORRUPT, "the catalog is corrupt at series %u", *next);
+            err = err_set(ERR_CORRUPT, "the catalog is corrupt at series %u",
+                          catalog_part_id(part, at));
             break;
         }
         if (mask != 0)

@@ -18,15 +18,15 @@
 #include "storage/block/tombstone.h"
 #include "storage/catalog/catalog.h"
 
-/** Series `first` + n is selected if bit n of `mask` is set. At least one bit is, and IDs ascend
- * from call to call. */
+/** The series at position `first` + n is selected if bit n of `mask` is set. At least one bit is,
+ * and positions ascend from call to call. */
 typedef void (*catalog_choose_cb)(void *ctx, uint32_t first, uint64_t mask);
 
 /**
  * Perform one step of the search. It always examines some series, and stops at the end of a part of
  * the catalog, or after `time_ns`.
  *
- * next     the first ID to examine, below view->count; it is advanced
+ * next     the first position to examine, below view->series; it is advanced
  * Errors   ERR_CORRUPT, ERR_NO_MEMORY
  */
 MUST_CHECK enum err catalog_choose(const struct catalog_view *view,

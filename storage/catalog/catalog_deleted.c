@@ -25,15 +25,15 @@ struct list_node {
 };
 
 struct progress {
-    uint64_t keys_left;      /* How many keys to parse before the next step of the search. */
-    uint32_t known;          /* The lists are complete for the ids below this. */
-    uint32_t id_min, id_max; /* The range of the series that were found. */
+    uint64_t keys_left;   /* How many keys to parse before the next step of the search. */
+    uint32_t known;       /* The lists are complete for the positions below this. */
+    uint32_t first, last; /* The range of the positions that were found. */
 };
 
 struct catalog_deleted {
     const struct catalog_view *view;
     const struct tombstone *tombstones;
-    uint16_t *lists;    /* Owned: for each series ID, the first node of its list. */
+    uint16_t *lists;    /* Owned: for each position, the first node of its list. */
     struct bytes nodes; /* An array of struct list_node. */
     uint32_t sought;    /* The tombstone of the current step. */
     bool full;          /* No more nodes can be added. */
@@ -44,7 +44,7 @@ enum err catalog_deleted_new(const struct catalog_view *view, const struct tombs
                              uint32_t count, struct catalog_deleted **ret_deleted)
 {
     struct catalog_deleted *deleted = calloc(1, sizeof *deleted + count * sizeof(struct progress));
-    uint32_t part_count, keys = view->count;
+    uint32_t part_count, keys = view->series;
     const struct catalog_part *parts = catalog_view_parts(view, &part_count);
 
     if (deleted == NULL)
@@ -52,14 +52,14 @@ enum err catalog_deleted_new(const struct catalog_view *view, const struct tombs
     deleted->view = view;
     deleted->tombstones = tombstones;
     for (uint32_t i = 0; i + 1 < part_count; i++) {
-        uint32_t series = parts[i + 1].first - parts[i].first;
+        uint32_t series = catalog_view_part_size(view, i);
 
         if (parts[i].run != NULL)
             keys -= series - series / SERIES_A_KEY;
     }
     for (uint32_t i = 0; i < count; i++)
         deleted->progress[i] = (struct progress){
-            .keys_left = keys + tombstones[i].choice.size / BYTES_A_KEY, .id_min = UINT32_MAX};
+            .keys_left = keys + tombstones[i].choice.size / BYTES_A_KEY, .first = UINT32_MAX};
     *ret_deleted = deleted;
     return ERR_OK;
 }
@@ -105,11 +105,11 @@ static void note(void *ctx, uint32_t first, uint64_t mask)
     struct progress *progress = &deleted->progress[deleted->sought];
 
     for (; mask != 0; mask &= mask - 1) {
-        uint32_t id = first + (uint32_t)__builtin_ctzll(mask);
+        uint32_t position = first + (uint32_t)__builtin_ctzll(mask);
 
-        deleted->lists[id] = lengthen(deleted, deleted->lists[id]);
-        progress->id_min = id < progress->id_min ? id : progress->id_min;
-        progress->id_max = id;
+        deleted->lists[position] = lengthen(deleted, deleted->lists[position]);
+        progress->first = position < progress->first ? position : progress->first;
+        progress->last = position;
     }
 }
 
@@ -121,9 +121,9 @@ static enum err search(struct catalog_deleted *deleted, uint32_t at)
     if (deleted->nodes.size == 0)
         bytes_put(&deleted->nodes, &(struct list_node){0}, sizeof(struct list_node));
     if (deleted->lists == NULL)
-        deleted->lists = calloc(deleted->view->count, sizeof *deleted->lists);
+        deleted->lists = calloc(deleted->view->series, sizeof *deleted->lists);
     if (deleted->lists == NULL || deleted->nodes.failed)
-        return err_set(ERR_NO_MEMORY, "the deletes of %u series", deleted->view->count);
+        return err_set(ERR_NO_MEMORY, "the deletes of %u series", deleted->view->series);
     deleted->sought = at;
     err = catalog_choose(deleted->view, &deleted->tombstones[at], STEP_NS, note, deleted, &next);
     if (!deleted->full)
@@ -166,12 +166,14 @@ enum err catalog_deleted_has(struct catalog_deleted *deleted, const struct tombs
                              uint32_t id, bool *ret_has)
 {
     uint32_t at = (uint32_t)(tombstone - deleted->tombstones);
+    uint32_t position = catalog_view_position(deleted->view, id);
 
     if (tombstone->rows.size > 0)
         *ret_has = row_set_has_series(tombstone->rows, id, id);
-    else if (id < deleted->progress[at].known)
-        *ret_has = is_listed(deleted, at, deleted->lists[id]);
-    else if (tombstone->condition_count == 0 && tombstone->choice.size == 0)
+    else if (position < deleted->progress[at].known)
+        *ret_has = is_listed(deleted, at, deleted->lists[position]);
+    else if (position == CATALOG_NONE ||
+             (tombstone->condition_count == 0 && tombstone->choice.size == 0))
         *ret_has = true;
     else
         return match_key(deleted, at, id, ret_has);
@@ -182,8 +184,14 @@ bool catalog_deleted_spares(const struct catalog_deleted *deleted,
                             const struct tombstone *tombstone, uint32_t id_min, uint32_t id_max)
 {
     const struct progress *progress = &deleted->progress[tombstone - deleted->tombstones];
+    uint32_t first, last;
 
     if (tombstone->rows.size > 0)
         return !row_set_has_series(tombstone->rows, id_min, id_max);
-    return id_max < progress->known && (id_max < progress->id_min || id_min > progress->id_max);
+    if (progress->known == 0)
+        return false;
+    first = catalog_view_position(deleted->view, id_min);
+    last = catalog_view_position(deleted->view, id_max);
+    return last < progress->known && first <= last &&
+           (last < progress->first || first > progress->last);
 }

@@ -275,7 +275,7 @@ static enum err match_groups(const struct matcher *matcher, uint64_t *masks)
         if (!good)
             return err_set(ERR_CORRUPT,
                            "the catalog is corrupt at series %u, although its checksums match",
-                           run->header.first + at * CATALOG_GROUP);
+                           catalog_run_id(run, at * CATALOG_GROUP));
     }
     if (rest > 0)
         masks[groups - 1] &= (UINT64_C(1) << rest) - 1;

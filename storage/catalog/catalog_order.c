@@ -16,7 +16,7 @@ struct remembered {
     struct catalog_selection selection; /* First, so that a pointer to it leads to the whole. */
     atomic_uint references;
     struct bytes conditions;
-    uint32_t view_count;
+    uint32_t view_series;
     uint64_t generation;
 };
 
@@ -24,8 +24,9 @@ struct catalog_order {
     atomic_uint references;
     struct catalog_sorted sorted;
     struct bytes name; /* Identifies the table and the grouping. */
-    uint32_t id_end;   /* The largest ID plus 1. */
-    uint64_t *has;     /* Owned: a bit for each ID below `id_end`. NULL if it is not cached. */
+    uint32_t layout;   /* That of the views in which its positions are valid. */
+    uint32_t end;      /* The largest position plus 1. */
+    uint64_t *has;     /* Owned: a bit for each position below `end`. NULL if it is not cached. */
     uint64_t used_ns;  /* When it was found last. The mutex guards it. */
     struct remembered *remembered; /* Counted, or NULL. The mutex guards it. */
 };
@@ -81,9 +82,9 @@ const struct catalog_sorted *catalog_order_series(const struct catalog_order *or
     return &order->sorted;
 }
 
-static bool has_id(const struct catalog_order *order, uint32_t id)
+static bool has_position(const struct catalog_order *order, uint32_t position)
 {
-    return id < order->id_end && (order->has[id / 64] >> id % 64 & 1) != 0;
+    return position < order->end && (order->has[position / 64] >> position % 64 & 1) != 0;
 }
 
 static uint64_t selection_bytes(const struct remembered *remembered)
@@ -92,14 +93,14 @@ static uint64_t selection_bytes(const struct remembered *remembered)
         return 0;
     return sizeof *remembered + remembered->conditions.size +
            (uint64_t)remembered->selection.count * sizeof(uint32_t) +
-           (remembered->selection.bits != NULL ? remembered->view_count / 8 : 0);
+           (remembered->selection.bits != NULL ? remembered->view_series / 8 : 0);
 }
 
 /* The size of an order without its selection. */
 static uint64_t order_bytes(const struct catalog_order *order)
 {
     return sizeof *order + order->name.size + (uint64_t)order->sorted.count * 2 * sizeof(uint32_t) +
-           order->id_end / 8;
+           order->end / 8;
 }
 
 static void write_name(const struct query *query, uint32_t table, struct bytes *name)
@@ -222,16 +223,19 @@ static void keep(const struct catalog_view *view, struct catalog_order *order)
 {
     struct catalog_orders *orders = catalog_view_orders(view);
 
-    order->has = calloc(order->id_end / 64 + 1, sizeof *order->has);
+    order->has = calloc(order->end / 64 + 1, sizeof *order->has);
     if (order->has == NULL)
         return;
-    for (uint32_t i = 0; i < order->sorted.count; i++)
-        order->has[order->sorted.ids[i] / 64] |= UINT64_C(1) << order->sorted.ids[i] % 64;
+    for (uint32_t i = 0; i < order->sorted.count; i++) {
+        uint32_t position = catalog_view_position(view, order->sorted.ids[i]);
+
+        order->has[position / 64] |= UINT64_C(1) << position % 64;
+    }
     pthread_mutex_lock(&orders->mutex);
     if (order_bytes(order) <= orders->bytes_max) {
         catalog_order_unref(take_out(orders, &order->name));
         put_first(orders, order_ref(order));
-        (void)fit(orders, 2 * (uint64_t)view->count);
+        (void)fit(orders, 2 * (uint64_t)view->series);
     }
     pthread_mutex_unlock(&orders->mutex);
 }
@@ -261,7 +265,9 @@ static enum err make(struct search *search, const uint32_t *ids, uint32_t count,
         return err;
     }
     atomic_init(&order->references, 1);
-    order->id_end = max_u32(ids[count - 1] + 1, cached != NULL ? cached->id_end : 0);
+    order->layout = catalog_view_layout(search->view);
+    order->end = max_u32(catalog_view_position(search->view, ids[count - 1]) + 1,
+                         cached != NULL ? cached->end : 0);
     order->name = search->name;
     search->name = (struct bytes){0};
     *ret_order = order;
@@ -276,7 +282,7 @@ static enum err extend(struct search *search, const uint32_t *ids, uint32_t coun
     enum err err = ERR_OK;
 
     for (uint32_t i = 0; i < count; i++) {
-        if (!has_id(cached, ids[i]))
+        if (!has_position(cached, catalog_view_position(search->view, ids[i])))
             bytes_put(&missing, &ids[i], sizeof *ids);
     }
     if (missing.failed)
@@ -306,9 +312,13 @@ enum err catalog_order_find(const struct catalog_view *view, const struct query 
     }
     if (caches)
         cached = look_up(catalog_view_orders(view), &search.name);
+    if (cached != NULL && cached->layout != catalog_view_layout(view)) {
+        catalog_order_unref(cached);
+        cached = NULL;
+    }
     /* A scan with a later view may have added series whose keys this view cannot read. */
     if (cached != NULL)
-        caches = cached->id_end <= view->count && cached->sorted.count / SKIPS_PER_KEY <= count;
+        caches = cached->end <= view->series && cached->sorted.count / SKIPS_PER_KEY <= count;
     err = cached != NULL && caches ? extend(&search, ids, count, cached, ret_order)
                                    : make(&search, ids, count, NULL, ret_order);
     if (err == ERR_OK && caches && *ret_order != cached)
@@ -347,7 +357,7 @@ void catalog_order_remember(const struct catalog_view *view, const struct query 
     remembered->selection = *selection;
     *selection = (struct catalog_selection){0};
     atomic_init(&remembered->references, 1);
-    remembered->view_count = view->count;
+    remembered->view_series = view->series;
     remembered->generation = catalog_view_generation(view);
     write_conditions(query, &remembered->conditions);
     if (!remembered->conditions.failed) {
@@ -377,7 +387,7 @@ struct catalog_selection *catalog_order_recall(const struct catalog_view *view,
     order = name.failed || conditions.failed ? NULL : look_up(orders, &name);
     pthread_mutex_lock(&orders->mutex);
     if (order != NULL && order->remembered != NULL &&
-        order->remembered->view_count == view->count &&
+        order->remembered->view_series == view->series &&
         order->remembered->generation == catalog_view_generation(view) &&
         slice_equal(bytes_slice(&order->remembered->conditions), bytes_slice(&conditions))) {
         found = order->remembered;

@@ -7,7 +7,7 @@
  *
  * An order belongs to a table and a way of grouping. It has all series that queries have needed so
  * far, so a caller has to skip those that it did not request. The key of an ID never changes, so an
- * order is never outdated, and only lacks series. Those are merged into a copy that replaces it.
+ * order usually only lacks series. Those are merged into a copy that replaces it. Once series have been forgotten, the positions differ and the order is made anew.
  * What is cached affects the cost of a query, and never its result.
  *
  * Each slice would also have to find the series that satisfy its conditions again. An order
@@ -40,8 +40,8 @@ struct catalog_orders;
 struct catalog_selection {
     uint32_t *ids; /* Owned: ascending. */
     uint32_t count;
-    uint64_t
-        *bits; /* Owned: a bit for each ID that is among them. NULL: the order has no others. */
+    /* Owned: a bit for each position that is among them. NULL: the order has no others. */
+    uint64_t *bits;
 };
 
 struct catalog_order_usage {

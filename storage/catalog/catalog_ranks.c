@@ -21,7 +21,7 @@ bool catalog_ranks_is_narrow(const struct catalog_run *run, uint32_t name, uint3
 static enum err corrupt(const struct catalog_run *run, uint32_t at)
 {
     return err_set(ERR_CORRUPT, "the catalog is corrupt at series %u, although its checksums match",
-                   run->header.first + at);
+                   catalog_run_id(run, at));
 }
 
 /* Get the rank of a series of a group, or CATALOG_RUN_NONE if it lacks the tag. Returns false if

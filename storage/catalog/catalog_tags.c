@@ -48,14 +48,14 @@ static bool get_from_run(const struct catalog_run *run, uint32_t at, const char 
 enum err catalog_tags_get(const struct catalog_view *view, uint32_t id, const char *const *names,
                           uint32_t count, char *buffer, struct slice *values)
 {
-    uint32_t parts = 0;
+    uint32_t parts = 0, position = catalog_view_position(view, id);
     const struct catalog_part *part = catalog_view_parts(view, &parts);
 
-    CHECK(id < view->count);
-    while (--parts > 0 && part[1].first <= id)
+    CHECK(position != CATALOG_NONE);
+    while (--parts > 0 && part[1].position <= position)
         part++;
     if (part->run != NULL &&
-        get_from_run(part->run, id - part->first, names, count, buffer, values))
+        get_from_run(part->run, position - part->position, names, count, buffer, values))
         return ERR_OK;
     if (!get_from_key(catalog_view_key(view, id, buffer), names, count, values))
         return err_set(ERR_CORRUPT, "series %u has no canonical key", id);

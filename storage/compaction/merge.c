@@ -139,13 +139,14 @@ static enum err put_unsorted(struct output *output, const struct merge_series *s
 
 /* ---- Slices -------------------------------------------------------------------------------- */
 
-static enum err put_series(struct output *output, const struct merge_plan *plan, uint32_t id,
+static enum err put_series(struct output *output, const struct merge_plan *plan, uint32_t position,
                            struct merge_series series)
 {
     enum err err = begin_table(output, series.stage->table);
 
     if (err == ERR_OK)
-        err = segment_writer_series(output->writer, id, plan->rows[id]);
+        err = segment_writer_series(output->writer, catalog_view_id(plan->series, position),
+                                    plan->rows[position]);
     if (err != ERR_OK)
         return err;
     if (times_ascend(&series))

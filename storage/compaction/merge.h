@@ -11,6 +11,8 @@
  * Steps 2 and 3 repeat until no series is left. The result depends on the rows alone, not on the
  * memory: all replicas write the same bytes.
  *
+ * FORGOTTEN A replica that lags behind may still have rows of series that the catalog has forgotten.
+ *           They were all hidden, so they are left out, as they were on the leader.
  * MEMORY    `memory` bounds the copied rows. On top come 4 bytes for each series of the shard, one
  *           open source, and one group of the new segment. A series that is too large is cut by
  *           time. Text is planned with its mean size, so a slice of very uneven strings may take
@@ -30,7 +32,7 @@
 
 /** Which rows of the sources go into the segment. */
 struct merge_filter {
-    const bool *tables;       /* Borrowed: by table number, whether to take it. NULL: all. */
+    const bool *tables;       /* Borrowed: by table position, whether to take it. NULL: all. */
     int64_t from_ns, last_ns; /* Rows from the first to the last time, both included. */
     const struct tombstone *tombstones; /* Borrowed: deletes, whose rows are left out. */
     uint32_t tombstone_count;

@@ -53,13 +53,14 @@ static enum err add_field(struct merge_table *table, const struct segment_field 
     return ERR_OK;
 }
 
-static enum err find_table(struct merge_plan *plan, uint32_t number, struct merge_table **ret_table)
+static enum err find_table(struct merge_plan *plan, uint32_t position,
+                           struct merge_table **ret_table)
 {
     struct merge_table **tables;
     struct merge_table *table;
 
-    if (plan->table_at[number] != NONE) {
-        *ret_table = plan->tables[plan->table_at[number]];
+    if (plan->table_at[position] != NONE) {
+        *ret_table = plan->tables[plan->table_at[position]];
         return ERR_OK;
     }
     tables = realloc(plan->tables, (plan->table_count + 1) * sizeof(struct merge_table *));
@@ -70,9 +71,9 @@ static enum err find_table(struct merge_plan *plan, uint32_t number, struct merg
         free(table);
         return err_set(ERR_NO_MEMORY, "%u tables", plan->table_count + 1);
     }
-    table->number = number;
+    table->number = catalog_view_table_number(plan->series, position);
     table->mark = plan->table_count < UINT16_MAX ? (uint16_t)(plan->table_count + 1) : 0;
-    plan->table_at[number] = plan->table_count;
+    plan->table_at[position] = plan->table_count;
     plan->tables[plan->table_count++] = table;
     *ret_table = table;
     return ERR_OK;
@@ -99,14 +100,15 @@ static enum err check_table(struct merge_plan *plan, const struct merge_source *
                             const struct merge_table *table)
 {
     for (uint32_t run = 0; run < source->reader.section.runs; run++) {
-        uint32_t id = source->ids[run];
+        uint32_t id = source->ids[run], position = source->positions[run];
 
-        if (table->mark != 0 && plan->marks[id] == table->mark)
+        if ((table->mark != 0 && plan->marks[position] == table->mark) ||
+            position == merge_plan_forgotten(plan))
             continue;
         if (catalog_view_table(plan->series, id) != table->number)
             return err_set(ERR_CORRUPT, "section %u: series %u is of another table",
                            source->reader.at, id);
-        plan->marks[id] = table->mark;
+        plan->marks[position] = table->mark;
     }
     /* Slices select sections by their keys. */
     if (!slice_equal_short(source->reader.section.table_key,
@@ -116,25 +118,27 @@ static enum err check_table(struct merge_plan *plan, const struct merge_source *
     return ERR_OK;
 }
 
-/* The table number of a series. The catalog is only read until check_table() has seen it. */
-static uint32_t table_number(const struct merge_plan *plan, uint32_t id)
+/* The table number of a run. The catalog is only read until check_table() has seen its series. */
+static uint32_t table_number(const struct merge_plan *plan, const struct merge_source *source,
+                             uint32_t run)
 {
-    uint16_t mark = plan->marks[id];
+    uint16_t mark = plan->marks[source->positions[run]];
 
-    return mark != 0 ? plan->tables[mark - 1]->number : catalog_view_table(plan->series, id);
+    return mark != 0 ? plan->tables[mark - 1]->number
+                     : catalog_view_table(plan->series, source->ids[run]);
 }
 
 /* Count the section's rows that pass the filter, for each series. */
 static enum err count_runs(struct merge_plan *plan, struct merge_source *source, uint32_t *ret_rows)
 {
     const struct section *section = &source->reader.section;
-    const uint32_t *ids = source->ids, *counts = source->counts;
+    const uint32_t *positions = source->positions, *counts = source->counts;
     uint32_t runs = section->runs, *of_series = plan->rows, rows = 0;
     enum err err;
 
-    if (is_whole(plan, section) && !merge_hidden_some(plan, source)) {
+    if (is_whole(plan, section) && !source->has_forgotten && !merge_hidden_some(plan, source)) {
         for (uint32_t run = 0; run < runs; run++)
-            of_series[ids[run]] += counts[run];
+            of_series[positions[run]] += counts[run];
         *ret_rows = section->rows;
         return ERR_OK;
     }
@@ -144,7 +148,9 @@ static enum err count_runs(struct merge_plan *plan, struct merge_source *source,
 
         for (uint32_t end = row + counts[run]; row < end; row++)
             passed += in_filter(plan, source->times_ns[row]) && !merge_hidden_row(source, row);
-        of_series[ids[run]] += passed;
+        if (positions[run] == merge_plan_forgotten(plan))
+            continue;
+        of_series[positions[run]] += passed;
         rows += passed;
     }
     *ret_rows = rows;
@@ -202,15 +208,22 @@ static enum err count_fields(struct merge_table *table, struct merge_source *sou
 static enum err count_section(struct merge_plan *plan, struct merge_source *source)
 {
     struct merge_table *table = NULL;
-    uint32_t number, rows = 0;
+    uint32_t runs = source->reader.section.runs, run = 0, number, position, rows = 0;
     enum err err = merge_plan_runs(plan, source, 0, UINT32_MAX);
 
-    if (err != ERR_OK || source->reader.section.runs == 0)
+    while (err == ERR_OK && run < runs && source->positions[run] == merge_plan_forgotten(plan))
+        run++;
+    if (err != ERR_OK || run == runs)
         return err;
-    number = table_number(plan, source->ids[0]);
-    if (plan->filter.tables != NULL && !plan->filter.tables[number])
+    number = table_number(plan, source, run);
+    position = catalog_view_table_position(plan->series, number);
+    /* section_open() has skipped the groups of forgotten tables. */
+    if (position == CATALOG_NONE)
+        return err_set(ERR_CORRUPT, "section %u: series %u has no table", source->reader.at,
+                       source->ids[run]);
+    if (plan->filter.tables != NULL && !plan->filter.tables[position])
         return ERR_OK;
-    err = find_table(plan, number, &table);
+    err = find_table(plan, position, &table);
     if (err == ERR_OK && plan->series->tables > 1)
         err = check_table(plan, source, table);
     if (err == ERR_OK)
@@ -218,7 +231,7 @@ static enum err count_section(struct merge_plan *plan, struct merge_source *sour
     if (err != ERR_OK || rows == 0)
         return err;
     table->rows += rows;
-    table->runs += source->reader.section.runs;
+    table->runs += runs;
     return count_fields(table, source, rows);
 }
 
@@ -256,7 +269,20 @@ static int compare_tables(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-/* Sort ids by (table number, id): count them by table, then put each at its table's next place. */
+uint32_t merge_plan_place(const struct merge_plan *plan, uint32_t table)
+{
+    return plan->table_at[catalog_view_table_position(plan->series, table)];
+}
+
+uint32_t merge_plan_place_of(const struct merge_plan *plan, uint32_t position)
+{
+    if (plan->table_count == 1)
+        return 0;
+    return merge_plan_place(
+        plan, catalog_view_table(plan->series, catalog_view_id(plan->series, position)));
+}
+
+/* Sort series by (table, id): count them by table, then put each at its table's next place. */
 static enum err order_series(struct merge_plan *plan)
 {
     uint32_t *next = calloc(plan->table_count + 1, sizeof *next);
@@ -265,26 +291,26 @@ static enum err order_series(struct merge_plan *plan)
     if (plan->table_count > 0) /* Deletes may have left no table, and so no array. */
         qsort(plan->tables, plan->table_count, sizeof(struct merge_table *), compare_tables);
     for (uint32_t t = 0; t < plan->table_count; t++)
-        plan->table_at[plan->tables[t]->number] = t;
-    for (uint32_t id = 0; id < plan->series->count; id++)
-        plan->order_count += plan->rows[id] > 0;
+        plan->table_at[catalog_view_table_position(plan->series, plan->tables[t]->number)] = t;
+    for (uint32_t position = 0; position < plan->series->series; position++)
+        plan->order_count += plan->rows[position] > 0;
     plan->order = malloc((plan->order_count + 1) * sizeof *plan->order);
     if (next == NULL || plan->order == NULL) {
         free(next);
         return err_set(ERR_NO_MEMORY, "order of %u series", plan->order_count);
     }
-    for (uint32_t id = 0; id < plan->series->count; id++)
-        if (plan->rows[id] > 0)
-            next[plan->table_at[catalog_view_table(plan->series, id)]]++;
+    for (uint32_t position = 0; position < plan->series->series; position++)
+        if (plan->rows[position] > 0)
+            next[merge_plan_place_of(plan, position)]++;
     for (uint32_t t = 0; t < plan->table_count; t++) {
         uint32_t count = next[t];
 
         next[t] = sum;
         sum += count;
     }
-    for (uint32_t id = 0; id < plan->series->count; id++)
-        if (plan->rows[id] > 0)
-            plan->order[next[plan->table_at[catalog_view_table(plan->series, id)]]++] = id;
+    for (uint32_t position = 0; position < plan->series->series; position++)
+        if (plan->rows[position] > 0)
+            plan->order[next[merge_plan_place_of(plan, position)]++] = position;
     free(next);
     return ERR_OK;
 }
@@ -318,11 +344,11 @@ enum err merge_plan_init(struct merge_plan *plan, const struct snapshot_source *
                                 .filter = *filter,
                                 .memory = memory,
                                 .cancel = cancel};
-    plan->rows = calloc((size_t)series->count + 1, sizeof *plan->rows);
+    plan->rows = calloc((size_t)series->series + 1, sizeof *plan->rows);
     plan->table_at = malloc(((size_t)series->tables + 1) * sizeof *plan->table_at);
-    plan->marks = calloc((size_t)series->count + 1, sizeof *plan->marks);
+    plan->marks = calloc((size_t)series->series + 1, sizeof *plan->marks);
     if (plan->rows == NULL || plan->marks == NULL || plan->table_at == NULL) {
-        err = err_set(ERR_NO_MEMORY, "counting the rows of %u series", series->count);
+        err = err_set(ERR_NO_MEMORY, "counting the rows of %u series", series->series);
     } else {
         memset(plan->table_at, 0xff, series->tables * sizeof *plan->table_at);
         err = catalog_deleted_new(series, filter->tombstones, filter->tombstone_count,
@@ -358,11 +384,6 @@ void merge_plan_fini(struct merge_plan *plan)
     free(plan->table_at);
     free(plan->cuts);
     *plan = (struct merge_plan){0};
-}
-
-struct merge_table *merge_plan_table(const struct merge_plan *plan, uint32_t id)
-{
-    return plan->tables[plan->table_at[catalog_view_table(plan->series, id)]];
 }
 
 /* ---- Cutting a series by time -------------------------------------------------------------- */
@@ -485,9 +506,15 @@ static enum err cut_range(struct merge_plan *plan, uint32_t id, int64_t from_ns,
 
 /* ---- Slices -------------------------------------------------------------------------------- */
 
-static enum err begin_cuts(struct merge_plan *plan, uint32_t id)
+static uint64_t series_row_bytes(const struct merge_plan *plan, uint32_t position)
 {
-    uint64_t rows_max = plan->memory / row_bytes(merge_plan_table(plan, id));
+    return row_bytes(plan->tables[merge_plan_place_of(plan, position)]);
+}
+
+static enum err begin_cuts(struct merge_plan *plan, uint32_t position)
+{
+    uint32_t id = catalog_view_id(plan->series, position);
+    uint64_t rows_max = plan->memory / series_row_bytes(plan, position);
     int64_t from_ns = INT64_MAX;
     int64_t to_ns = INT64_MIN;
 
@@ -502,7 +529,7 @@ static enum err begin_cuts(struct merge_plan *plan, uint32_t id)
     from_ns = from_ns > plan->filter.from_ns ? from_ns : plan->filter.from_ns;
     to_ns = to_ns < plan->filter.last_ns ? to_ns : plan->filter.last_ns;
     plan->cut_count = plan->cut_next = 0;
-    return cut_range(plan, id, from_ns, to_ns, plan->rows[id], rows_max == 0 ? 1 : rows_max);
+    return cut_range(plan, id, from_ns, to_ns, plan->rows[position], rows_max == 0 ? 1 : rows_max);
 }
 
 enum err merge_plan_next(struct merge_plan *plan, struct merge_slice *ret_slice)
@@ -522,19 +549,19 @@ enum err merge_plan_next(struct merge_plan *plan, struct merge_slice *ret_slice)
         return ERR_OK;
     }
     while (slice.end < plan->order_count && bytes < plan->slice_bytes) {
-        uint32_t id = plan->order[slice.end];
-        uint64_t more = plan->rows[id] * row_bytes(merge_plan_table(plan, id));
+        uint32_t position = plan->order[slice.end];
+        uint64_t more = plan->rows[position] * series_row_bytes(plan, position);
 
         if (bytes + more > plan->memory) {
             enum err err;
 
             if (slice.end > slice.first)
                 break;
-            err = begin_cuts(plan, id);
+            err = begin_cuts(plan, position);
             return err == ERR_OK ? merge_plan_next(plan, ret_slice) : err;
         }
         bytes += more;
-        slice.rows += plan->rows[id];
+        slice.rows += plan->rows[position];
         slice.end++;
     }
     if (slice.end == slice.first)

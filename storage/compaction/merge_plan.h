@@ -1,6 +1,10 @@
 /*
  * merge_plan.h - what is in the sources to merge, and how to cut it into slices that fit memory.
  *
+ * Sources and segments name series by ID, but a merge indexes its arrays by their positions in the
+ * catalog (catalog.h), which have no holes. All forgotten series share one more position after the
+ * last, which never gets a row.
+ *
  * Private to merge*.c.
  */
 #ifndef STORAGE_COMPACTION_MERGE_PLAN_H
@@ -25,6 +29,9 @@ struct merge_source {
     struct section_reader reader;
     uint32_t *ids, *counts; /* Owned: series and rows of each run, for up to `runs_max` runs. */
     uint32_t runs_max;
+    const uint32_t *positions; /* Those of `ids`. Borrows `found`, or `ids` if they are equal. */
+    uint32_t *found;           /* Owned: like `ids`, but only used if the catalog has holes. */
+    bool has_forgotten;        /* Some of the runs that were read are of forgotten series. */
     /* What is read of the section. Rows in random order put a part of every block into every slice,
      * and only that part is decoded. */
     struct block_part part;
@@ -43,13 +50,13 @@ struct merge_plan {
     size_t memory;                   /* Bytes for copied rows: merge.h. */
     uint64_t slice_bytes;      /* A slice ends with this many, so that all are of about one size. */
     const atomic_bool *cancel; /* Borrowed: `cancel` in merge.h. */
-    uint32_t *rows;            /* Owned: by series id, how many rows it has. */
-    uint32_t *order;           /* Owned: ids with rows, in the order of (table number, id). */
+    uint32_t *rows;            /* Owned: by position, how many rows it has. */
+    uint32_t *order;           /* Owned: positions with rows, in the order of (table, ID). */
     uint32_t order_count;
-    /* Owned, only while rows are counted: by series id, the `mark` of the table that the catalog
+    /* Owned, only while rows are counted: by position, the `mark` of the table that the catalog
      * has confirmed; 0: none. In random order it would else be asked for every row. */
     uint16_t *marks;
-    uint32_t *table_at;          /* Owned: by table number, its place in `tables`. */
+    uint32_t *table_at;          /* Owned: by table position, its place in `tables`. */
     struct merge_table **tables; /* Owned: those with rows, in the order of their numbers. */
     uint32_t table_count;
     uint32_t next;          /* Where in `order` the next slice begins. */
@@ -77,8 +84,16 @@ MUST_CHECK enum err merge_plan_go_on(const struct merge_plan *plan);
 /** The next slice. ERR_END after the last. */
 MUST_CHECK enum err merge_plan_next(struct merge_plan *plan, struct merge_slice *ret_slice);
 
-/** The table of a series that has rows. */
-struct merge_table *merge_plan_table(const struct merge_plan *plan, uint32_t id);
+/** The position of all forgotten series. */
+static inline uint32_t merge_plan_forgotten(const struct merge_plan *plan)
+{
+    return plan->series->series;
+}
+
+/** The place in `tables` of a table that has one, by its number. */
+uint32_t merge_plan_place(const struct merge_plan *plan, uint32_t table);
+/** The same for the table of the series at a position, which has rows. */
+uint32_t merge_plan_place_of(const struct merge_plan *plan, uint32_t position);
 
 /** The place of a field in the table, or UINT32_MAX. `hint`: where to look first. */
 uint32_t merge_plan_field(const struct merge_table *table, const struct segment_field *field,
@@ -91,7 +106,7 @@ MUST_CHECK enum err merge_plan_open(const struct merge_plan *plan,
                                     const struct snapshot_source *from, bool verify,
                                     struct merge_source *source);
 /** Read at least the current section's runs of the series `id_min` to `id_max` into source->ids,
- * source->counts and source->part. ERR_CORRUPT: the catalog does not know an id. */
+ * `positions`, `counts` and `part`. ERR_CORRUPT: the catalog has never had an id. */
 MUST_CHECK enum err merge_plan_runs(const struct merge_plan *plan, struct merge_source *source,
                                     uint32_t id_min, uint32_t id_max);
 /** Whether the source may have rows of the slice, whose ids are from id_min to id_max. */

@@ -34,7 +34,7 @@ enum err merge_plan_go_on(const struct merge_plan *plan)
 
 static enum err grow_runs(struct merge_source *source, uint32_t runs)
 {
-    uint32_t *ids, *counts;
+    uint32_t *ids, *counts, *found;
 
     if (runs <= source->runs_max)
         return ERR_OK;
@@ -44,10 +44,28 @@ static enum err grow_runs(struct merge_source *source, uint32_t runs)
     counts = realloc(source->counts, runs * sizeof *counts);
     if (counts != NULL)
         source->counts = counts;
-    if (ids == NULL || counts == NULL)
+    found = realloc(source->found, runs * sizeof *found);
+    if (found != NULL)
+        source->found = found;
+    if (ids == NULL || counts == NULL || found == NULL)
         return err_set(ERR_NO_MEMORY, "%u runs", runs);
     source->runs_max = runs;
     return ERR_OK;
+}
+
+static void find_positions(const struct merge_plan *plan, struct merge_source *source)
+{
+    source->positions = source->ids;
+    source->has_forgotten = false;
+    if (plan->series->series == plan->series->count)
+        return;
+    source->positions = source->found;
+    for (uint32_t run = source->part.first_run; run < source->part.end_run; run++) {
+        uint32_t position = catalog_view_find_position(plan->series, source->ids[run]);
+
+        source->has_forgotten |= position == CATALOG_NONE;
+        source->found[run] = position != CATALOG_NONE ? position : merge_plan_forgotten(plan);
+    }
 }
 
 enum err merge_plan_runs(const struct merge_plan *plan, struct merge_source *source,
@@ -66,6 +84,7 @@ enum err merge_plan_runs(const struct merge_plan *plan, struct merge_source *sou
         if (source->ids[run] >= known)
             return err_set(ERR_CORRUPT, "section %u, run %u: series %u of %u", source->reader.at,
                            run, source->ids[run], known);
+    find_positions(plan, source);
     return ERR_OK;
 }
 
@@ -74,6 +93,7 @@ void merge_plan_close(struct merge_source *source)
     section_fini(&source->reader);
     free(source->ids);
     free(source->counts);
+    free(source->found);
     free(source->times_ns);
     free(source->deleted);
     *source = (struct merge_source){0};

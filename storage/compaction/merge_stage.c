@@ -36,10 +36,10 @@ enum {
 /* Series of one stage that follow each other. If they are several, their rows take at most
  * BUCKET_WORDS. */
 struct merge_bucket {
-    uint32_t first_id, last_id;
-    uint32_t series; /* How many there are. */
-    uint32_t start;  /* The first row in the stage. */
-    uint32_t next;   /* Where the next row goes. */
+    uint32_t first, last; /* Their positions in the catalog. */
+    uint32_t series;      /* How many there are. */
+    uint32_t start;       /* The first row in the stage. */
+    uint32_t next;        /* Where the next row goes. */
 };
 
 /* One field of the section, decoded: a value for each row. */
@@ -63,25 +63,21 @@ struct loaded {
 
 /* ---- Making stages ------------------------------------------------------------------------- */
 
-static uint32_t table_of(const struct merge_plan *plan, uint32_t id)
-{
-    return plan->table_at[catalog_view_table(plan->series, id)];
-}
-
 static uint64_t *row_at(const struct merge_stage *stage, uint32_t row)
 {
     return stage->words_of_rows + (size_t)row * stage->words;
 }
 
-static uint32_t rows_of(const struct merge_plan *plan, const struct merge_slice *slice, uint32_t id)
+static uint32_t rows_of(const struct merge_plan *plan, const struct merge_slice *slice,
+                        uint32_t position)
 {
-    return slice->cut ? (uint32_t)slice->rows : plan->rows[id];
+    return slice->cut ? (uint32_t)slice->rows : plan->rows[position];
 }
 
 static struct merge_stage *stage_of(const struct merge_stages *stages,
-                                    const struct merge_plan *plan, uint32_t id)
+                                    const struct merge_plan *plan, uint32_t position)
 {
-    return &stages->stages[table_of(plan, id) - stages->first];
+    return &stages->stages[merge_plan_place_of(plan, position) - stages->first];
 }
 
 static struct slice key_of_table(const void *series, uint32_t number)
@@ -99,8 +95,9 @@ static struct merge_stage *find_stage(const struct merge_stages *stages,
         return stages->stages;
     number = key_index_find(&stages->by_key, plan->series, key_of_table, key,
                             key_hash(key.data, key.size));
-    return number == KEY_INDEX_NONE ? NULL
-                                    : &stages->stages[plan->table_at[number] - stages->first];
+    return number == KEY_INDEX_NONE
+               ? NULL
+               : &stages->stages[merge_plan_place(plan, number) - stages->first];
 }
 
 static void free_stages(struct merge_stages *stages)
@@ -165,31 +162,31 @@ static bool wants_buckets(const struct merge_stage *stage, uint32_t series)
 }
 
 /* Put the next series of a stage into its last bucket, or into a new one. False: no memory. */
-static bool add_to_bucket(struct merge_stages *stages, const struct merge_stage *stage, uint32_t id,
-                          uint32_t rows)
+static bool add_to_bucket(struct merge_stages *stages, const struct merge_stage *stage,
+                          uint32_t position, uint32_t rows)
 {
     struct merge_bucket *last = stage->rows > 0 ? &stages->buckets[stages->bucket_count - 1] : NULL;
 
-    if (last != NULL && id - last->first_id <= UINT16_MAX &&
+    if (last != NULL && position - last->first <= UINT16_MAX &&
         ((uint64_t)stage->rows - last->start + rows) * stage->words <= BUCKET_WORDS) {
-        last->last_id = id;
+        last->last = position;
         last->series++;
         return true;
     }
     if (!ARRAY_GROW(stages->buckets, stages->bucket_capacity, stages->bucket_count, 64))
         return false;
     stages->buckets[stages->bucket_count++] =
-        (struct merge_bucket){id, id, 1, stage->rows, stage->rows};
+        (struct merge_bucket){position, position, 1, stage->rows, stage->rows};
     return true;
 }
 
 static enum err make_stages(const struct merge_plan *plan, const struct merge_slice *slice,
                             struct merge_stages *stages)
 {
-    stages->first = table_of(plan, plan->order[slice->first]);
-    stages->count = table_of(plan, plan->order[slice->end - 1]) - stages->first + 1;
+    stages->first = merge_plan_place_of(plan, plan->order[slice->first]);
+    stages->count = merge_plan_place_of(plan, plan->order[slice->end - 1]) - stages->first + 1;
     stages->stages = calloc(stages->count, sizeof *stages->stages);
-    stages->cursor = malloc(((size_t)plan->series->count + 1) * sizeof *stages->cursor);
+    stages->cursor = malloc(((size_t)plan->series->series + 1) * sizeof *stages->cursor);
     if (stages->stages == NULL || stages->cursor == NULL ||
         key_index_reserve(&stages->by_key, stages->count) != ERR_OK)
         return err_set(ERR_NO_MEMORY, "a slice of %u tables", stages->count);
@@ -206,15 +203,15 @@ static enum err make_stages(const struct merge_plan *plan, const struct merge_sl
         if (stage->texts == NULL)
             return err_set(ERR_NO_MEMORY, "a slice of %u fields", stage->table->field_count);
     }
-    memset(stages->cursor, 0xff, (size_t)plan->series->count * sizeof *stages->cursor);
+    memset(stages->cursor, 0xff, ((size_t)plan->series->series + 1) * sizeof *stages->cursor);
     for (uint32_t i = slice->first; i < slice->end; i++) {
-        uint32_t id = plan->order[i];
-        uint32_t rows = rows_of(plan, slice, id);
-        struct merge_stage *stage = stage_of(stages, plan, id);
+        uint32_t position = plan->order[i];
+        uint32_t rows = rows_of(plan, slice, position);
+        struct merge_stage *stage = stage_of(stages, plan, position);
 
-        if (stage->has_buckets && !add_to_bucket(stages, stage, id, rows))
+        if (stage->has_buckets && !add_to_bucket(stages, stage, position, rows))
             return err_set(ERR_NO_MEMORY, "a slice of %u series", slice->end - slice->first);
-        stages->cursor[id] = stage->has_buckets ? stages->bucket_count - 1 : stage->rows;
+        stages->cursor[position] = stage->has_buckets ? stages->bucket_count - 1 : stage->rows;
         stage->end_bucket = stages->bucket_count;
         stage->rows += rows;
     }
@@ -284,26 +281,26 @@ static void cut_run(const struct merge_slice *slice, struct loaded *loaded, uint
 static void find_runs(const struct merge_stages *stages, struct loaded *loaded)
 {
     const struct merge_source *source = &loaded->source;
-    const uint32_t *ids = source->ids, *counts = source->counts;
+    const uint32_t *positions = source->positions, *counts = source->counts;
     struct piece *piece = loaded->pieces;
     uint32_t *cursor = stages->cursor;
     uint32_t row = source->part.first_row, end_run = source->part.end_run;
 
     for (uint32_t run = source->part.first_run; run < end_run; run++) {
-        uint32_t id = ids[run], count = counts[run], to = cursor[id];
+        uint32_t position = positions[run], count = counts[run], to = cursor[position];
 
         if (to != NONE) {
             *piece++ = (struct piece){row, to, count};
-            cursor[id] = to + count;
+            cursor[position] = to + count;
         }
         row += count;
     }
     loaded->piece_count = (uint32_t)(piece - loaded->pieces);
 }
 
-static bool in_bucket(const struct merge_bucket *bucket, uint32_t id)
+static bool in_bucket(const struct merge_bucket *bucket, uint32_t position)
 {
-    return id - bucket->first_id <= bucket->last_id - bucket->first_id;
+    return position - bucket->first <= bucket->last - bucket->first;
 }
 
 /* Tag the rows of run `first` and of those that follow it in the same bucket. Returns the run after
@@ -311,11 +308,11 @@ static bool in_bucket(const struct merge_bucket *bucket, uint32_t id)
 static uint32_t tag_runs(const struct merge_source *source, uint32_t first,
                          struct merge_bucket bucket, uint16_t *tags, uint32_t *ret_rows)
 {
-    const uint32_t *ids = source->ids, *counts = source->counts;
+    const uint32_t *positions = source->positions, *counts = source->counts;
     uint32_t run = first, end_run = source->part.end_run, rows = 0;
 
-    for (; run < end_run && in_bucket(&bucket, ids[run]); run++) {
-        uint16_t tag = (uint16_t)(ids[run] - bucket.first_id);
+    for (; run < end_run && in_bucket(&bucket, positions[run]); run++) {
+        uint16_t tag = (uint16_t)(positions[run] - bucket.first);
 
         tags[rows++] = tag;
         for (uint32_t more = counts[run] - 1; more > 0; more--)
@@ -333,12 +330,12 @@ static void find_bucket_runs(const struct merge_stages *stages, const struct mer
     uint32_t row = source->part.first_row, number = NONE;
 
     for (uint32_t run = source->part.first_run, rows; run < source->part.end_run; row += rows) {
-        uint32_t id = source->ids[run];
+        uint32_t position = source->positions[run];
 
         /* Usually it is the next bucket, whereas the cursors miss the cache. */
         if (number == NONE || ++number == stage->end_bucket ||
-            !in_bucket(&stages->buckets[number], id))
-            number = stages->cursor[id];
+            !in_bucket(&stages->buckets[number], position))
+            number = stages->cursor[position];
         if (number == NONE) {
             rows = source->counts[run++];
         } else {
@@ -358,17 +355,17 @@ static void cut_runs(const struct merge_slice *slice, const struct merge_stages 
     uint32_t row = source->part.first_row;
 
     for (uint32_t run = source->part.first_run; run < source->part.end_run; run++) {
-        uint32_t id = source->ids[run], end = row + source->counts[run];
+        uint32_t position = source->positions[run], end = row + source->counts[run];
 
-        if (stages->cursor[id] != NONE && stage->has_buckets) {
-            struct merge_bucket *bucket = &stages->buckets[stages->cursor[id]];
+        if (stages->cursor[position] != NONE && stage->has_buckets) {
+            struct merge_bucket *bucket = &stages->buckets[stages->cursor[position]];
             uint32_t to = bucket->next;
 
             cut_run(slice, loaded, row, end, &bucket->next);
             for (; to < bucket->next; to++)
-                stage->tags[to] = (uint16_t)(id - bucket->first_id);
-        } else if (stages->cursor[id] != NONE) {
-            cut_run(slice, loaded, row, end, &stages->cursor[id]);
+                stage->tags[to] = (uint16_t)(position - bucket->first);
+        } else if (stages->cursor[position] != NONE) {
+            cut_run(slice, loaded, row, end, &stages->cursor[position]);
         }
         row = end;
     }
@@ -589,9 +586,11 @@ static enum err copy_fields(struct merge_stage *stage, struct loaded *loaded)
     return ERR_OK;
 }
 
-static bool is_wanted(const struct merge_stages *stages, const uint32_t ids[2], uint32_t id)
+static bool is_wanted(const struct merge_stages *stages, const uint32_t ids[2],
+                      const struct merge_source *source, uint32_t run)
 {
-    return id >= ids[0] && id <= ids[1] && stages->cursor[id] != NONE;
+    return source->ids[run] >= ids[0] && source->ids[run] <= ids[1] &&
+           stages->cursor[source->positions[run]] != NONE;
 }
 
 /* Leave out the runs at both ends that are not of the slice. False: none is left. */
@@ -601,9 +600,9 @@ static bool narrow(const struct merge_stages *stages, const uint32_t ids[2], str
     uint32_t first = source->part.first_run, end = source->part.end_run;
     uint32_t first_row = source->part.first_row, end_row = source->part.end_row;
 
-    while (first < end && !is_wanted(stages, ids, source->ids[first]))
+    while (first < end && !is_wanted(stages, ids, source, first))
         first_row += source->counts[first++];
-    while (first < end && !is_wanted(stages, ids, source->ids[end - 1]))
+    while (first < end && !is_wanted(stages, ids, source, end - 1))
         end_row -= source->counts[--end];
     source->part = (struct block_part){first, end, first_row, end_row};
     return first < end;
@@ -653,15 +652,18 @@ static enum err copy_source(const struct merge_plan *plan, const struct merge_sl
 enum err merge_stage_fill(const struct merge_plan *plan, const struct merge_slice *slice,
                           struct merge_stages *stages)
 {
-    uint32_t ids[2] = {UINT32_MAX, 0}; /* The smallest and the largest id. */
+    uint32_t first = UINT32_MAX, last = 0;
+    uint32_t ids[2]; /* The smallest and the largest id. */
     struct loaded loaded = {0};
     enum err err;
 
     free_stages(stages);
     for (uint32_t i = slice->first; i < slice->end; i++) {
-        ids[0] = plan->order[i] < ids[0] ? plan->order[i] : ids[0];
-        ids[1] = plan->order[i] > ids[1] ? plan->order[i] : ids[1];
+        first = plan->order[i] < first ? plan->order[i] : first;
+        last = plan->order[i] > last ? plan->order[i] : last;
     }
+    ids[0] = catalog_view_id(plan->series, first);
+    ids[1] = catalog_view_id(plan->series, last);
     err = make_stages(plan, slice, stages);
     for (uint32_t i = 0; i < plan->source_count && err == ERR_OK; i++)
         if (merge_plan_has(&plan->sources[i], slice, ids[0], ids[1]) &&
@@ -691,7 +693,7 @@ static void sort_bucket(struct merge_stages *stages, const struct merge_plan *pl
 {
     const uint64_t *from = row_at(stage, bucket->start);
     const uint16_t *tags = stage->tags + bucket->start;
-    uint32_t *next = stages->cursor + bucket->first_id, rows = 0;
+    uint32_t *next = stages->cursor + bucket->first, rows = 0;
 
     stages->sorted_end = at + bucket->series;
     for (; at < stages->sorted_end; at++) {
@@ -708,20 +710,20 @@ static void sort_bucket(struct merge_stages *stages, const struct merge_plan *pl
 struct merge_series merge_stage_take(struct merge_stages *stages, const struct merge_plan *plan,
                                      const struct merge_slice *slice, uint32_t at)
 {
-    uint32_t id = plan->order[at], count = rows_of(plan, slice, id);
-    const struct merge_stage *stage = stage_of(stages, plan, id);
+    uint32_t position = plan->order[at], count = rows_of(plan, slice, position);
+    const struct merge_stage *stage = stage_of(stages, plan, position);
     const uint64_t *rows = stage->has_buckets ? stages->sorted : stage->words_of_rows;
 
     if (stage->has_buckets && at >= stages->sorted_end) {
-        const struct merge_bucket *bucket = &stages->buckets[stages->cursor[id]];
+        const struct merge_bucket *bucket = &stages->buckets[stages->cursor[position]];
 
-        CHECK(bucket->first_id == id);
+        CHECK(bucket->first == position);
         if (bucket->series == 1)
             return (struct merge_series){stage, row_at(stage, bucket->start), count};
         sort_bucket(stages, plan, stage, bucket, at);
     }
-    CHECK(stages->cursor[id] >= count);
-    CHECK(stages->cursor[id] <= stage->rows);
-    return (struct merge_series){stage, rows + (size_t)(stages->cursor[id] - count) * stage->words,
-                                 count};
+    CHECK(stages->cursor[position] >= count);
+    CHECK(stages->cursor[position] <= stage->rows);
+    return (struct merge_series){
+        stage, rows + (size_t)(stages->cursor[position] - count) * stage->words, count};
 }

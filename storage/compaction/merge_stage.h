@@ -34,7 +34,7 @@ struct merge_stage {
     struct bytes *texts; /* Owned: for each field of the table, the bytes of its strings. */
     bool has_buckets;
     uint32_t end_bucket; /* With buckets: the number after that of the last one. */
-    uint16_t *tags;      /* With buckets: for each row its id, minus the first id of its bucket. */
+    uint16_t *tags;      /* With buckets: each row's position, minus the first of its bucket. */
 };
 
 /** A zeroed struct is valid. */
@@ -43,7 +43,7 @@ struct merge_stages {
     struct merge_stage *stages;  /* Owned: for the plan's tables from place `first` on. */
     uint32_t first, count;
     struct key_index by_key; /* The table numbers of the stages, by their table keys. */
-    /* Owned. By id: where the series' next row goes, or the number of its bucket until that is
+    /* Owned. By position: where the series' next row goes, or the number of its bucket until that is
      * sorted. UINT32_MAX: the series is not in the slice. */
     uint32_t *cursor;
     struct merge_bucket *buckets; /* Owned: those of all stages, in the order of the plan. */

@@ -4,6 +4,7 @@
 #include <roaring/roaring.h>
 #include <stdlib.h>
 
+#include "storage/base/integers.h"
 #include "storage/base/shown_name.h"
 #include "storage/block/entry.h"
 #include "storage/segment/segment.h"
@@ -27,7 +28,7 @@ struct extent {
 struct tables {
     const struct snapshot *snapshot;
     int64_t from_ns, last_ns; /* Both inclusive. */
-    struct extent *extents;   /* Owned: by table number. */
+    struct extent *extents;   /* Owned: by table position. */
 };
 
 /* Count a source's values of one table that lie in the time range, assuming that they are spread
@@ -38,12 +39,13 @@ static void add_values(struct tables *tables, const struct snapshot_source *sour
     const struct catalog_view *view = tables->snapshot->series;
     int64_t min_ns = source->time_min_ns > tables->from_ns ? source->time_min_ns : tables->from_ns;
     int64_t max_ns = source->time_max_ns < tables->last_ns ? source->time_max_ns : tables->last_ns;
+    uint32_t position = catalog_view_table_position(view, table);
     struct extent *extent;
 
-    if (min_ns > max_ns || table >= view->tables ||
+    if (min_ns > max_ns || position == CATALOG_NONE ||
         snapshot_is_gone(tables->snapshot, source, catalog_view_table_key(view, table)))
         return;
-    extent = &tables->extents[table];
+    extent = &tables->extents[position];
     if (extent->values == 0 || min_ns < extent->time_min_ns)
         extent->time_min_ns = min_ns;
     if (extent->values == 0 || max_ns > extent->time_max_ns)
@@ -123,17 +125,18 @@ static enum err put_tables(const struct tables *tables, struct slice database, s
     struct columns columns = {0};
     enum err err = ERR_OK;
 
-    for (uint32_t table = 0; table < view->tables && err == ERR_OK; table++) {
+    for (uint32_t at = 0; at < view->tables && err == ERR_OK; at++) {
+        uint32_t table = catalog_view_table_number(view, at);
         struct key_parts parts;
         struct slice key;
 
-        if (tables->extents[table].values == 0)
+        if (tables->extents[at].values == 0)
             continue;
         key = catalog_view_table_key(view, table);
         if (key_parse(key.data, key.size, &parts) != 0)
             err = err_set(ERR_CORRUPT, "table %" PRIu32 " has no canonical key", table);
         else if (slice_equal(parts.database, database))
-            err = put_table(&columns, parts.table, &tables->extents[table]);
+            err = put_table(&columns, parts.table, &tables->extents[at]);
         if (err == ERR_OK && columns.rows == BATCH_ROWS) {
             err = take(arg, &columns);
             columns_clear(&columns);
@@ -179,8 +182,22 @@ enum err scan_changes_tables(const struct snapshot *snapshot, const struct query
 
 /* ---- Series -------------------------------------------------------------------------------- */
 
-static void add_head_series(const struct head_view *head, uint32_t table, roaring_bitmap_t *series)
+/* The sets below have positions in the catalog, since a range of IDs may be mostly holes. */
+static void add_range(const struct catalog_view *view, uint32_t id_min, uint32_t id_max,
+                      roaring_bitmap_t *series)
 {
+    uint32_t first = catalog_view_seek(view, id_min);
+
+    if (id_min <= id_max && first < view->series)
+        roaring_bitmap_add_range(
+            series, first,
+            first + (uint64_t)scan_match_span(view, id_min, min_u32(id_max, view->count - 1)));
+}
+
+static void add_head_series(const struct snapshot *snapshot, uint32_t table,
+                            roaring_bitmap_t *series)
+{
+    const struct head_view *head = &snapshot->head;
     uint32_t singles_left = SINGLE_IDS_MAX;
 
     for (uint32_t i = 0; i < head->count; i++) {
@@ -193,12 +210,17 @@ static void add_head_series(const struct head_view *head, uint32_t table, roarin
         view = block_view_again(block->entry->bytes + sizeof(struct entry_header), block->size);
         places = view.header.known + view.header.fresh;
         if (places > singles_left) {
-            roaring_bitmap_add_range_closed(series, block->series_min, block->series_max);
+            add_range(snapshot->series, block->series_min, block->series_max, series);
             continue;
         }
         singles_left -= places;
-        for (uint32_t place = 0; place < places; place++)
-            roaring_bitmap_add(series, block_view_id(&view, place));
+        for (uint32_t place = 0; place < places; place++) {
+            uint32_t position =
+                catalog_view_position(snapshot->series, block_view_id(&view, place));
+
+            if (position != CATALOG_NONE)
+                roaring_bitmap_add(series, position);
+        }
     }
 }
 
@@ -213,6 +235,8 @@ static enum err match_few(const struct snapshot *snapshot, const struct query *q
     if (ids == NULL)
         return err_set(ERR_NO_MEMORY, "scan: no memory for the ids of %u series", count);
     roaring_bitmap_to_uint32_array(series, ids);
+    for (uint32_t i = 0; i < count; i++)
+        ids[i] = catalog_view_id(snapshot->series, ids[i]);
     err = scan_match_find_among(snapshot->series, ids, count, query, limits, ret_match);
     free(ids);
     return err;
@@ -228,7 +252,8 @@ static enum err match_many(const struct snapshot *snapshot, const struct query *
     if (err != ERR_OK)
         return err;
     for (uint32_t i = 0; i < ret_match->count; i++)
-        if (roaring_bitmap_contains(series, ret_match->ids[i]))
+        if (roaring_bitmap_contains(series,
+                                    catalog_view_position(snapshot->series, ret_match->ids[i])))
             ret_match->ids[kept++] = ret_match->ids[i];
     ret_match->count = kept;
     return ERR_OK;
@@ -237,6 +262,7 @@ static enum err match_many(const struct snapshot *snapshot, const struct query *
 enum err scan_changes_match(const struct snapshot *snapshot, const struct query *query,
                             const struct scan_limits *limits, struct scan_match *ret_match)
 {
+    const struct catalog_view *view = snapshot->series;
     roaring_bitmap_t *series = roaring_bitmap_create();
     uint32_t table = CATALOG_NONE;
     enum err err;
@@ -244,14 +270,13 @@ enum err scan_changes_match(const struct snapshot *snapshot, const struct query 
     if (series == NULL)
         return err_set(ERR_NO_MEMORY, "scan: no memory for a set of series");
     for (uint32_t i = 0; i < snapshot->source_count; i++)
-        roaring_bitmap_add_range_closed(series, snapshot->sources[i].series_min,
-                                        snapshot->sources[i].series_max);
-    if (scan_match_table(snapshot->series, query, &table))
-        add_head_series(&snapshot->head, table, series);
-    if (query->page.series_first > 0)
-        roaring_bitmap_remove_range_closed(series, 0, query->page.series_first - 1);
-    if (query->page.series_last < UINT32_MAX)
-        roaring_bitmap_remove_range_closed(series, query->page.series_last + 1, UINT32_MAX);
+        add_range(view, snapshot->sources[i].series_min, snapshot->sources[i].series_max, series);
+    if (scan_match_table(view, query, &table))
+        add_head_series(snapshot, table, series);
+    roaring_bitmap_remove_range(series, 0, catalog_view_seek(view, query->page.series_first));
+    if (query->page.series_last < view->count)
+        roaring_bitmap_remove_range(series, catalog_view_seek(view, query->page.series_last + 1),
+                                    view->series);
     if (roaring_bitmap_get_cardinality(series) <= SINGLE_IDS_MAX && query->filter.size == 0)
         err = match_few(snapshot, query, limits, series, ret_match);
     else

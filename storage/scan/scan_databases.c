@@ -42,13 +42,14 @@ static enum err count_series(struct databases *databases)
     const struct catalog_view *view = databases->snapshot->series;
     enum err err = ERR_OK;
 
-    for (uint32_t id = 0; id < view->count && err == ERR_OK; id++) {
-        uint32_t table = catalog_view_table(view, id);
+    for (uint32_t position = 0; position < view->series && err == ERR_OK; position++) {
+        uint32_t database =
+            catalog_view_database(view, catalog_view_table(view, catalog_view_id(view, position)));
 
-        if (id % SERIES_A_CHECK == 0)
+        if (position % SERIES_A_CHECK == 0)
             err = scan_check(databases->limits);
-        if (table < databases->map.tables && !retired_has(databases->snapshot->retired, id))
-            databases->figures[databases->map.of_table[table]].series++;
+        if (database != CATALOG_NONE && !retired_has(databases->snapshot->retired, position))
+            databases->figures[database].series++;
     }
     return err;
 }
@@ -166,7 +167,7 @@ static enum err put_databases(const struct databases *databases, scan_batch_cb t
     enum err err = ERR_OK;
 
     for (uint32_t i = 0; i < databases->map.count && err == ERR_OK; i++) {
-        if (!audit_key_is_storage(databases->map.names[i]))
+        if (databases->map.names[i].size > 0 && !audit_key_is_storage(databases->map.names[i]))
             err = put_database(&columns, databases->map.names[i], &databases->figures[i]);
     }
     if (err == ERR_OK && columns.rows > 0)

@@ -181,9 +181,11 @@ static enum err scan_tables(struct finder *finder)
     const struct catalog_view *series = finder->view.series;
     enum err err = catalog_deleted_new(series, finder->tombstone, 1, &finder->deleted);
 
-    for (; err == ERR_OK && finder->table < series->tables; finder->table++) {
-        struct slice table_key = catalog_view_table_key(series, finder->table);
+    for (uint32_t at = 0; err == ERR_OK && at < series->tables; at++) {
+        struct slice table_key;
 
+        finder->table = catalog_view_table_number(series, at);
+        table_key = catalog_view_table_key(series, finder->table);
         if (tombstone_has_table(finder->tombstone, table_key))
             err = scan_table(finder, table_key);
     }

@@ -67,8 +67,8 @@ struct scan_expression {
     struct program *current; /* Its variant: `folded`, or one of `variants`. */
     struct program variants[VARIANTS_MAX];
     uint32_t variant_count, variant_steps;
-    uint8_t *variant_of; /* Owned: by series ID, 1 + its variant; 0: it is not remembered. */
-    uint32_t id_count;   /* The size of `variant_of`. */
+    uint8_t *variant_of;      /* Owned: by position, 1 + the series' variant; 0: not remembered. */
+    struct catalog_view view; /* A borrowed copy, which has the positions of `variant_of`. */
 
     struct level *levels;
     uint32_t depth;                   /* The most values on the stack. */
@@ -378,12 +378,12 @@ static uint8_t find_variant(struct scan_expression *expression)
     return (uint8_t)++expression->variant_count;
 }
 
-/* NULL: the variant of the series is not remembered. */
-static const struct program *variant_of(const struct scan_expression *expression, uint32_t id)
+/* The variant of a series plus 1, or 0 if it is not remembered. */
+static uint8_t variant_of(const struct scan_expression *expression, uint32_t id)
 {
-    uint8_t number = id < expression->id_count ? expression->variant_of[id] : 0;
+    uint32_t position = catalog_view_position(&expression->view, id);
 
-    return number > 0 ? &expression->variants[number - 1] : NULL;
+    return position != CATALOG_NONE ? expression->variant_of[position] : 0;
 }
 
 static enum err fold_series(struct scan_expression *expression, const struct catalog_view *view,
@@ -393,17 +393,19 @@ static enum err fold_series(struct scan_expression *expression, const struct cat
     enum err err = key_parse(key.data, key.size, &expression->parts) == 0
                        ? fold(expression)
                        : err_set(ERR_CORRUPT, "series %u has no canonical key", id);
+    uint32_t position;
 
     if (err != ERR_OK || !expression->has_columns)
         return err;
     if (expression->variant_of == NULL) {
-        expression->variant_of = calloc(view->count, sizeof *expression->variant_of);
+        expression->variant_of = calloc(view->series, sizeof *expression->variant_of);
         if (expression->variant_of == NULL)
             return no_memory();
-        expression->id_count = view->count;
+        expression->view = *view;
     }
-    if (id < expression->id_count)
-        expression->variant_of[id] = find_variant(expression);
+    position = catalog_view_position(&expression->view, id);
+    if (position != CATALOG_NONE)
+        expression->variant_of[position] = find_variant(expression);
     return ERR_OK;
 }
 
@@ -418,14 +420,14 @@ enum err scan_expression_series(struct scan_expression *expression, const struct
     const struct step *last;
 
     if (expression->has_tags && id != expression->id) {
-        enum err err =
-            variant_of(expression, id) == NULL ? fold_series(expression, view, id) : ERR_OK;
+        uint8_t variant = variant_of(expression, id);
+        enum err err = variant == 0 ? fold_series(expression, view, id) : ERR_OK;
 
         expression->id = err == ERR_OK ? id : CATALOG_NONE;
         if (err != ERR_OK)
             return err;
-        if (variant_of(expression, id) != NULL)
-            expression->current = &expression->variants[expression->variant_of[id] - 1];
+        if (variant > 0 || (variant = variant_of(expression, id)) > 0)
+            expression->current = &expression->variants[variant - 1];
     }
     last = &expression->current->steps[expression->current->count - 1];
     *ret_rows = last->op == CONSTANT ? rows_of(last->value) : SCAN_FILTER_SOME;
@@ -434,9 +436,14 @@ enum err scan_expression_series(struct scan_expression *expression, const struct
 
 bool scan_expression_covers(const struct scan_expression *expression, uint32_t id)
 {
+    uint8_t variant;
+
     if (!expression->has_tags || id == CATALOG_NONE)
         return !expression->has_tags;
-    return id == expression->id || variant_of(expression, id) == expression->current;
+    if (id == expression->id)
+        return true;
+    variant = variant_of(expression, id);
+    return variant > 0 && &expression->variants[variant - 1] == expression->current;
 }
 
 /* ---- Rows ---------------------------------------------------------------------------------- */

@@ -15,6 +15,7 @@ enum {
 };
 
 struct selection {
+    const struct catalog_view *view;
     const struct query *query;
     const struct scan_match *match;
     uint64_t series_bits; /* The head_bit() of each matching series. */
@@ -89,7 +90,8 @@ static bool blocks_exceed(const struct selection *selection, const struct head_b
         if (!may_have_rows(selection, block))
             continue;
         series = count_series(selection->match, block->series_min, block->series_max);
-        rows -= (double)block->rows * series / (block->series_max - block->series_min + 1.0);
+        rows -= (double)block->rows * series /
+                scan_match_span(selection->view, block->series_min, block->series_max);
         cost += BLOCK_COST + (uint64_t)block->points +
                 RUN_COST * count_fields(selection->query, block->points / block->rows) *
                     min_u64(block->rows, series);
@@ -172,7 +174,7 @@ static enum err select_segments(const struct selection *selection, const struct 
 enum err scan_head_select(const struct snapshot *snapshot, const struct query *query,
                           const struct scan_match *match, struct bytes *sources)
 {
-    const struct selection selection = {query, match, series_bits_of(match)};
+    const struct selection selection = {snapshot->series, query, match, series_bits_of(match)};
     const struct head_view *head = &snapshot->head;
     uint32_t first = 0;
     enum err err = ERR_OK;

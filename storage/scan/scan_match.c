@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/base/integers.h"
 #include "storage/base/shown_name.h"
 #include "storage/catalog/catalog_match.h"
 #include "storage/catalog/catalog_run.h"
@@ -18,10 +19,16 @@ enum { KEYS_A_CHECK = 16 };    /* Between looks at the clock: a pattern may be s
 struct finder {
     const struct catalog_view *view;
     const struct scan_limits *limits;
-    const bool *tables; /* By number, whether a table is searched. NULL: only match.table is. */
+    const bool *tables; /* By position, whether a table is searched. NULL: only match.table is. */
     struct label_match *conditions;
     struct scan_match match;
     uint32_t capacity;
+    uint32_t tried; /* How many keys were compared with the conditions. */
+};
+
+/* The slots of a part that are searched, without `end`. */
+struct slots {
+    uint32_t first, end;
 };
 
 /* Make room for `more` ids. */
@@ -45,8 +52,8 @@ static enum err reserve(struct finder *finder, uint32_t more)
 
 /* ---- Runs ---------------------------------------------------------------------------------- */
 
-static enum err take_masks(struct finder *finder, uint32_t first, const uint64_t *masks,
-                           uint32_t groups)
+static enum err take_masks(struct finder *finder, const struct catalog_part *part,
+                           const uint64_t *masks, uint32_t groups)
 {
     uint32_t more = 0;
     enum err err;
@@ -59,28 +66,38 @@ static enum err take_masks(struct finder *finder, uint32_t first, const uint64_t
     for (uint32_t at = 0; at < groups; at++)
         for (uint64_t mask = masks[at]; mask != 0; mask &= mask - 1)
             finder->match.ids[finder->match.count++] =
-                first + at * CATALOG_GROUP + (uint32_t)__builtin_ctzll(mask);
+                catalog_part_id(part, at * CATALOG_GROUP + (uint32_t)__builtin_ctzll(mask));
     return ERR_OK;
 }
 
-static enum err take_range(struct finder *finder, uint32_t first, uint32_t count)
+static enum err take_slots(struct finder *finder, const struct catalog_part *part,
+                           struct slots slots)
 {
+    uint32_t count = slots.end - slots.first, first = part->first + slots.first;
     enum err err = reserve(finder, count);
     uint32_t *ids;
 
     if (err != ERR_OK || count == 0)
         return err;
     ids = finder->match.ids + finder->match.count;
-    for (uint32_t i = 0; i < count; i++)
-        ids[i] = first + i;
+    if (part->ids != NULL) {
+        memcpy(ids, part->ids + slots.first, count * sizeof *ids);
+    } else {
+        for (uint32_t i = 0; i < count; i++)
+            ids[i] = first + i;
+    }
     finder->match.count += count;
     return ERR_OK;
 }
 
 static bool is_searched(const struct finder *finder, uint32_t table)
 {
-    return finder->tables == NULL ? table == finder->match.table
-                                  : table < finder->view->tables && finder->tables[table];
+    uint32_t position;
+
+    if (finder->tables == NULL)
+        return table == finder->match.table;
+    position = catalog_view_table_position(finder->view, table);
+    return position != CATALOG_NONE && finder->tables[position];
 }
 
 /* How many series of the run belong to the tables that are searched. */
@@ -94,8 +111,9 @@ static uint32_t count_searched(const struct finder *finder, const struct catalog
 }
 
 /* Add all series of the table that the run has. */
-static enum err take_table(struct finder *finder, const struct catalog_run *run)
+static enum err take_table(struct finder *finder, const struct catalog_part *part)
 {
+    const struct catalog_run *run = part->run;
     uint32_t groups = (run->header.count - 1) / CATALOG_GROUP + 1;
     uint64_t *masks = malloc(groups * sizeof *masks);
     enum err err;
@@ -105,13 +123,27 @@ static enum err take_table(struct finder *finder, const struct catalog_run *run)
                        run->header.count);
     err = catalog_match(run, finder->match.table, finder->conditions, 0, 0, finder->limits, masks);
     if (err == ERR_OK)
-        err = take_masks(finder, run->header.first, masks, groups);
+        err = take_masks(finder, part, masks, groups);
     free(masks);
     return err;
 }
 
-static enum err take_bitmap(struct finder *finder, uint32_t first, const roaring_bitmap_t *series)
+/* The same for a few slots, by looking at each. */
+static enum err take_table_slots(struct finder *finder, const struct catalog_part *part,
+                                 struct slots slots)
 {
+    enum err err = reserve(finder, slots.end - slots.first);
+
+    for (uint32_t slot = slots.first; slot < slots.end && err == ERR_OK; slot++)
+        if (is_searched(finder, catalog_run_table(part->run, slot)))
+            finder->match.ids[finder->match.count++] = catalog_part_id(part, slot);
+    return err;
+}
+
+static enum err take_bitmap(struct finder *finder, const struct catalog_part *part,
+                            const roaring_bitmap_t *series)
+{
+    const struct catalog_part own = *part; /* Stores to `ids` cannot change a copy. */
     uint32_t more = (uint32_t)roaring_bitmap_get_cardinality(series);
     uint32_t *ids;
     enum err err = reserve(finder, more);
@@ -121,7 +153,7 @@ static enum err take_bitmap(struct finder *finder, uint32_t first, const roaring
     ids = finder->match.ids + finder->match.count;
     roaring_bitmap_to_uint32_array(series, ids);
     for (uint32_t i = 0; i < more; i++)
-        ids[i] += first;
+        ids[i] = catalog_part_id(&own, ids[i]);
     finder->match.count += more;
     return ERR_OK;
 }
@@ -145,8 +177,11 @@ static enum err narrow(struct finder *finder, const struct catalog_run *run, uin
     return *series != NULL ? ERR_OK : err_set(ERR_NO_MEMORY, "scan: no memory for postings");
 }
 
-static enum err find_in_run(struct finder *finder, const struct catalog_run *run)
+/* This may also add series outside of the slots. */
+static enum err find_in_run(struct finder *finder, const struct catalog_part *part,
+                            struct slots slots)
 {
+    const struct catalog_run *run = part->run;
     uint32_t count = label_match_count(finder->conditions);
     uint32_t searched = count_searched(finder, run);
     roaring_bitmap_t *series = NULL;
@@ -154,15 +189,19 @@ static enum err find_in_run(struct finder *finder, const struct catalog_run *run
 
     if (searched == 0)
         return ERR_OK;
+    if (count == 0 && searched == run->header.count)
+        return take_slots(finder, part, slots);
     if (count == 0)
-        return searched == run->header.count ? take_range(finder, run->header.first, searched)
-                                             : take_table(finder, run);
+        return slots.end - slots.first < run->header.count &&
+                       slots.end - slots.first <= NARROW_SERIES
+                   ? take_table_slots(finder, part, slots)
+                   : take_table(finder, part);
     for (uint32_t at = 0; at < count && err == ERR_OK; at++) {
         if (series == NULL || !roaring_bitmap_is_empty(series))
             err = narrow(finder, run, at, &series);
     }
     if (err == ERR_OK)
-        err = take_bitmap(finder, run->header.first, series);
+        err = take_bitmap(finder, part, series);
     if (series != NULL)
         roaring_bitmap_free(series);
     return err;
@@ -190,79 +229,86 @@ static enum err satisfies(struct finder *finder, uint32_t id, bool *ret_holds)
     return err;
 }
 
-/* `young` is the part that begins at `first` and has all these ids; NULL: any parts have them. */
-static enum err find_in_keys(struct finder *finder, const struct catalog_young *young,
-                             uint32_t first, uint32_t end)
+/* Add a series of a table that is searched, if it satisfies the conditions. */
+static enum err try_series(struct finder *finder, uint32_t id)
 {
-    uint32_t tried = 0;
+    bool holds = false;
+    enum err err = ++finder->tried % KEYS_A_CHECK == 0 ? scan_check(finder->limits) : ERR_OK;
+
+    if (err == ERR_OK)
+        err = satisfies(finder, id, &holds);
+    if (err == ERR_OK && holds)
+        err = reserve(finder, 1);
+    if (err == ERR_OK && holds)
+        finder->match.ids[finder->match.count++] = id;
+    return err;
+}
+
+static enum err find_in_young(struct finder *finder, const struct catalog_part *part,
+                              struct slots slots)
+{
     enum err err = ERR_OK;
 
-    for (uint32_t id = first; id < end && err == ERR_OK; id++) {
-        bool holds = false;
-
-        if (finder->tables == NULL && young != NULL && finder->view->tables > 1)
-            id = first + catalog_young_next_of(young, finder->match.table, id - first, end - first);
-        if (id == end || !is_searched(finder, catalog_view_table(finder->view, id)))
-            continue;
-        if (++tried % KEYS_A_CHECK == 0)
-            err = scan_check(finder->limits);
-        if (err == ERR_OK)
-            err = satisfies(finder, id, &holds);
-        if (err == ERR_OK && holds)
-            err = reserve(finder, 1);
-        if (err == ERR_OK && holds)
-            finder->match.ids[finder->match.count++] = id;
+    if (finder->tables == NULL && finder->view->tables == 1 &&
+        label_match_count(finder->conditions) == 0 && catalog_view_pending(finder->view) == 0)
+        return take_slots(finder, part, slots);
+    for (uint32_t slot = slots.first; slot < slots.end && err == ERR_OK; slot++) {
+        if (finder->tables == NULL)
+            slot = catalog_young_next_of(part->young, finder->match.table, slot, slots.end);
+        if (slot < slots.end && is_searched(finder, catalog_young_table(part->young, slot)))
+            err = try_series(finder, catalog_part_id(part, slot));
     }
     return err;
 }
 
 /* ---- The search ---------------------------------------------------------------------------- */
 
+/* How many of the `size` series of a part have an ID below `id`. */
+static uint32_t count_below(const struct catalog_part *part, uint32_t size, uint32_t id)
+{
+    return id <= part->first ? 0 : min_u32(catalog_part_slot(part, id), size);
+}
+
 static enum err find(struct finder *finder, const struct query *query)
 {
+    const struct query_page *page = &query->page;
     uint32_t count = 0;
     const struct catalog_part *parts = catalog_view_parts(finder->view, &count);
     enum err err = label_match_new(query->where, query->where_count, &finder->conditions);
 
     for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
-        uint32_t end = i + 1 < count ? parts[i + 1].first : finder->view->count;
+        struct slots slots = {0, catalog_view_part_size(finder->view, i)};
 
-        if (query->page.on &&
-            (end <= query->page.series_first || parts[i].first > query->page.series_last))
+        if (page->on)
+            slots.first = count_below(&parts[i], slots.end, page->series_first);
+        if (page->on && page->series_last < finder->view->count)
+            slots.end = count_below(&parts[i], slots.end, page->series_last + 1);
+        if (slots.first >= slots.end)
             continue;
-        if (parts[i].run != NULL)
-            err = find_in_run(finder, parts[i].run);
-        else
-            err = find_in_keys(finder, parts[i].young, parts[i].first, end);
+        err = parts[i].run != NULL ? find_in_run(finder, &parts[i], slots)
+                                   : find_in_young(finder, &parts[i], slots);
     }
     label_match_free(finder->conditions);
     return err;
 }
 
-/* Find the series of a page that covers few ids and has no conditions, by looking at each id. */
-static enum err find_page(struct finder *finder, const struct query_page *page)
+static enum err take_all(struct finder *finder)
 {
-    uint32_t end =
-        page->series_last < finder->view->count ? page->series_last + 1 : finder->view->count;
-    enum err err = label_match_new(NULL, 0, &finder->conditions);
+    uint32_t count = 0;
+    const struct catalog_part *parts = catalog_view_parts(finder->view, &count);
+    enum err err = ERR_OK;
 
-    if (err == ERR_OK)
-        err = find_in_keys(finder, NULL, page->series_first, end);
-    label_match_free(finder->conditions);
+    for (uint32_t i = 0; i < count && err == ERR_OK; i++)
+        err = take_slots(finder, &parts[i],
+                         (struct slots){0, catalog_view_part_size(finder->view, i)});
     return err;
-}
-
-static bool is_narrow(const struct query *query)
-{
-    return query->page.on && query->where_count == 0 &&
-           query->page.series_first <= query->page.series_last &&
-           query->page.series_last - query->page.series_first < NARROW_SERIES;
 }
 
 static uint32_t find_shown_table(const struct catalog_view *view, struct slice database,
                                  struct slice asked)
 {
-    for (uint32_t table = 0; table < view->tables; table++) {
+    for (uint32_t at = 0; at < view->tables; at++) {
+        uint32_t table = catalog_view_table_number(view, at);
         struct slice key = catalog_view_table_key(view, table);
         struct key_parts parts;
 
@@ -350,11 +396,11 @@ enum err scan_match_find(const struct catalog_view *view, const struct query *qu
     enum err err = scan_check(limits);
 
     if (err == ERR_OK && query == NULL)
-        err = take_range(&finder, 0, view->count);
+        err = take_all(&finder);
     else if (err == ERR_OK && query->tables.ids != NULL)
         err = take_known(&finder, &query->tables);
     else if (err == ERR_OK && scan_match_table(view, query, &finder.match.table))
-        err = is_narrow(query) ? find_page(&finder, &query->page) : find(&finder, query);
+        err = find(&finder, query);
     if (err == ERR_OK && query != NULL && query->page.on)
         keep_page(&finder.match, &query->page);
     if (err == ERR_OK && query != NULL && query->filter.size > 0)
@@ -394,12 +440,9 @@ enum err scan_match_find_among(const struct catalog_view *view, const uint32_t *
 
     if (!scan_match_table(view, query, &finder.match.table))
         count = 0;
-    for (uint32_t i = 0; i < count && ids[i] < view->count && err == ERR_OK; i++) {
-        if (i % KEYS_A_CHECK == 0)
-            err = scan_check(limits);
-        if (err == ERR_OK)
-            err = find_in_keys(&finder, NULL, ids[i], ids[i] + 1);
-    }
+    for (uint32_t i = 0; i < count && ids[i] < view->count && err == ERR_OK; i++)
+        if (is_searched(&finder, catalog_view_table(view, ids[i])))
+            err = try_series(&finder, ids[i]);
     label_match_free(finder.conditions);
     if (err != ERR_OK) {
         scan_match_fini(&finder.match);
@@ -413,11 +456,11 @@ enum err scan_match_find_among(const struct catalog_view *view, const uint32_t *
 
 static_assert(CATALOG_NONE == CATALOG_RUN_NONE, "a match of no table searches all of a run");
 
-/* The name in the key of a table, and its database. Both are empty if the key is corrupt. */
-static struct slice name_of(const struct catalog_view *view, uint32_t table,
+/* The name of the table at a position, and its database. Both are empty if its key is corrupt. */
+static struct slice name_of(const struct catalog_view *view, uint32_t position,
                             struct slice *ret_database)
 {
-    struct slice key = catalog_view_table_key(view, table);
+    struct slice key = catalog_view_table_key(view, catalog_view_table_number(view, position));
     struct reader reader = reader_on(key.data, key.size);
 
     *ret_database = reader_slice(&reader, NAME_SIZE_MAX);
@@ -457,13 +500,15 @@ static enum err sort_by_table(const struct finder *finder, uint32_t *ids, uint32
 
     for (int places = 0; places <= 1; places++) {
         for (uint32_t i = 0; i < match->count && err == ERR_OK; i++) {
-            uint32_t table = catalog_view_table(finder->view, match->ids[i]);
+            uint32_t table = catalog_view_table_position(
+                finder->view, catalog_view_table(finder->view, match->ids[i]));
+            bool is_chosen = table != CATALOG_NONE && finder->tables[table];
 
             if (i % SERIES_A_CHECK == 0)
                 err = scan_check(finder->limits);
-            if (is_searched(finder, table) && places)
+            if (is_chosen && places)
                 ids[ends[table]++] = match->ids[i];
-            else if (is_searched(finder, table))
+            else if (is_chosen)
                 ends[table + 1]++;
         }
         for (uint32_t table = 0; table < finder->view->tables && !places; table++)

@@ -62,6 +62,17 @@ MUST_CHECK enum err scan_match_find_among(const struct catalog_view *view, const
 bool scan_match_table(const struct catalog_view *view, const struct query *query,
                       uint32_t *ret_table);
 
+/** How many series the view has from `id_min` to `id_max`. Estimates use it in place of the
+ * difference, which also counts forgotten IDs. */
+static inline uint32_t scan_match_span(const struct catalog_view *view, uint32_t id_min,
+                                       uint32_t id_max)
+{
+    if (view->series == view->count)
+        return id_max - id_min + 1;
+    return (id_max < view->count ? catalog_view_seek(view, id_max + 1) : view->series) -
+           catalog_view_seek(view, id_min);
+}
+
 /** The place of the first id that is not below `id`. The ids ascend. */
 uint32_t scan_match_lower_bound(const uint32_t *ids, uint32_t count, uint32_t id);
 

@@ -364,7 +364,7 @@ static bool has_unseen(void *arg, const struct scan_decode *decode,
     return unseen != NULL && match->ids[unseen - own->seen] <= source->series_max;
 }
 
-/* Mark all series of a section that has a value for each ID in its range. */
+/* Mark all series of a section that has a value for each series in its range. */
 static void mark_all(struct sightings *own, const struct scan_decode *decode)
 {
     const struct section *section = &decode->reader.section;
@@ -494,7 +494,8 @@ static enum err list_newest(struct evaluation *own, const struct snapshot *snaps
                             const struct query *query, const struct scan_limits *limits)
 {
     enum { NEWEST_MAX = 4096, SERIES_A_VALUE = 16, SERIES_MIN = 8 * NEWEST_MAX };
-    uint32_t count = snapshot->series->count, values = 0;
+    const struct catalog_view *view = snapshot->series;
+    uint32_t count = view->series, values = 0;
     struct query newest = *query;
     enum err err;
 
@@ -507,7 +508,8 @@ static enum err list_newest(struct evaluation *own, const struct snapshot *snaps
     if (err != ERR_OK || values == 0 || values > newest.limit)
         return err != ERR_OK || values == 0 ? err : ERR_END;
     newest = *query;
-    newest.page = (struct query_page){true, 0, count - SERIES_A_VALUE * values, count - 1};
+    newest.page = (struct query_page){
+        true, 0, catalog_view_id(view, count - SERIES_A_VALUE * values), view->count - 1};
     err = scan_regions_init(&own->regions, snapshot, &newest, limits);
     if (err != ERR_OK)
         return err;

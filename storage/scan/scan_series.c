@@ -230,9 +230,9 @@ static enum err add_key(struct search *search, uint32_t id)
 /* This is kept out of the loop over all series, which its large stack frame would slow down. */
 static __attribute__((noinline)) enum err add_tags(struct search *search,
                                                    const struct catalog_run_shape *shape,
-                                                   const struct catalog_group *group, uint32_t id)
+                                                   const struct catalog_group *group, uint32_t id,
+                                                   uint32_t at)
 {
-    uint32_t at = (id - search->run->header.first) % CATALOG_GROUP;
     struct catalog_values_walk walk;
     enum err err = ERR_OK;
 
@@ -251,10 +251,11 @@ static __attribute__((noinline)) enum err add_tags(struct search *search,
     return add_text(search);
 }
 
-static enum err add_coded(struct search *search, const struct catalog_group *group, uint32_t id)
+/* Add series `id`, which is number `at` of its group. */
+static enum err add_coded(struct search *search, const struct catalog_group *group, uint32_t id,
+                          uint32_t at)
 {
     const struct catalog_run *run = search->run;
-    uint32_t at = (id - run->header.first) % CATALOG_GROUP;
     uint32_t number = catalog_group_value(group, 0, at);
     const struct shape_bounds *bounds;
 
@@ -267,7 +268,7 @@ static enum err add_coded(struct search *search, const struct catalog_group *gro
         return no_memory();
     if (compare_ranks(group, at, &bounds->last) > 0 || compare_ranks(group, at, &bounds->after) < 0)
         return ERR_OK;
-    return add_tags(search, &run->shapes[number], group, id);
+    return add_tags(search, &run->shapes[number], group, id, at);
 }
 
 static enum err prepare(struct search *search)
@@ -297,12 +298,13 @@ enum err scan_series_add(const struct catalog_view *view, const struct catalog_p
     enum err err = part->run != NULL ? prepare(&search) : ERR_OK;
 
     for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
-        uint32_t number = (ids[i] - part->first) / CATALOG_GROUP;
+        uint32_t slot = part->ids == NULL ? ids[i] - part->first : catalog_part_slot(part, ids[i]);
+        uint32_t number = slot / CATALOG_GROUP;
 
         if (part->run == NULL)
             err = add_key(&search, ids[i]);
         else if ((i > 0 && number == opened) || catalog_run_group(part->run, number, &group))
-            err = add_coded(&search, &group, ids[i]);
+            err = add_coded(&search, &group, ids[i], slot % CATALOG_GROUP);
         else
             err = corrupt(ids[i]);
         opened = number;

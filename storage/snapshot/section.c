@@ -83,14 +83,18 @@ static enum err open_group(struct section_reader *reader)
     enum err err = reader->parked != NULL && resume_group(reader)
                        ? ERR_OK
                        : segment_cursor_open(&reader->cursor, source->segment, source->group);
+    uint32_t table;
 
     if (err != ERR_OK)
         return err;
-    if (reader->cursor.table->number >= reader->series->tables)
+    table = reader->cursor.table->number;
+    if (table >= reader->series->table_end)
         return err_set(ERR_CORRUPT, "%s: it has table %u of %u", segment_path(source->segment),
-                       reader->cursor.table->number, reader->series->tables);
+                       table, reader->series->table_end);
     reader->table = reader->cursor.table;
-    reader->count = reader->cursor.group->chunks;
+    /* All rows of a forgotten table are hidden, and this replica has yet to erase them. */
+    if (catalog_view_table_position(reader->series, table) != CATALOG_NONE)
+        reader->count = reader->cursor.group->chunks;
     return ERR_OK;
 }
 

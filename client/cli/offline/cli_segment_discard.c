@@ -263,7 +263,7 @@ static void report_loss(const struct discard *discard)
 
     if (cli_segment_catalog(discard->options, discard->path, &folder) &&
         database_map_extend(&databases, &folder.view) == ERR_OK &&
-        segment->database < databases.count)
+        segment->database < databases.count && databases.names[segment->database].size > 0)
         database = databases.names[segment->database];
     cli_time_format(segment->time_min_ns, first);
     cli_time_format(segment->time_max_ns, last);
