@@ -8,7 +8,6 @@
 #include "storage/aggregate/aggregate_order.h"
 #include "storage/aggregate/aggregate_table.h"
 #include "storage/base/check.h"
-#include "storage/base/shown_name.h"
 #include "storage/codec/column_int.h"
 #include "storage/codec/column_time.h"
 
@@ -99,35 +98,10 @@ enum err aggregate_group(struct aggregate *aggregate, const struct slice *tag_va
     return aggregate_table_group(aggregate, ret_group);
 }
 
-static bool is_named(const struct query *query, struct slice name)
-{
-    for (uint32_t i = 0; i < query->group_count; i++)
-        if (shown_name_is(name, slice_from_text(query->group_by[i])))
-            return true;
-    return false;
-}
-
 enum err aggregate_series(struct aggregate *aggregate, const struct key_parts *series,
                           uint32_t *ret_group)
 {
-    const struct query *query = aggregate->query;
-    struct slice values[QUERY_TAGS_MAX];
-
-    if (!query->but) {
-        for (uint32_t i = 0; i < query->group_count; i++)
-            values[i] = key_tag(series, query->group_by[i]);
-        return aggregate_group(aggregate, values, ret_group);
-    }
-    bytes_clear(&aggregate->key);
-    for (size_t i = 0; i < series->tag_count; i++) {
-        const struct tag *tag = &series->tags[i];
-
-        if (tag->name.size == 0 || tag->value.size == 0 || is_named(query, tag->name))
-            continue;
-        bytes_put_string(&aggregate->key, tag->name.data, tag->name.size);
-        bytes_put_string(&aggregate->key, tag->value.data, tag->value.size);
-    }
-    bytes_put_string(&aggregate->key, "", 0);
+    aggregate_table_write_key(aggregate, series);
     return aggregate_table_group(aggregate, ret_group);
 }
 

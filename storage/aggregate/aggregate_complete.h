@@ -8,8 +8,12 @@
 
 #include "storage/aggregate/aggregate.h"
 
-/** Whether a group has a value for each field. The query must list its fields and have no
- * windows. */
-bool aggregate_complete(const struct aggregate *aggregate, uint32_t group);
+/** Whether a group has a value for each field that beats all rows beyond `edge_ns`: later ones for
+ * `first`, and earlier ones for `last`. The query must list its fields and have no windows. */
+bool aggregate_complete(const struct aggregate *aggregate, uint32_t group, int64_t edge_ns);
+
+/** The same for the group of a series, which is not added if it does not exist. */
+bool aggregate_complete_series(struct aggregate *aggregate, const struct key_parts *series,
+                               int64_t edge_ns);
 
 #endif

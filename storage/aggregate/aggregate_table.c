@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "storage/aggregate/aggregate_cell.h"
+#include "storage/base/shown_name.h"
 
 /* ---- Memory -------------------------------------------------------------------------------- */
 
@@ -76,6 +77,38 @@ bool aggregate_table_next_tag(struct reader *key, struct tag *ret_tag)
         return false;
     ret_tag->value = reader_slice(key, TAG_VALUE_SIZE_MAX);
     return true;
+}
+
+static bool is_named(const struct query *query, struct slice name)
+{
+    for (uint32_t i = 0; i < query->group_count; i++)
+        if (shown_name_is(name, slice_from_text(query->group_by[i])))
+            return true;
+    return false;
+}
+
+void aggregate_table_write_key(struct aggregate *aggregate, const struct key_parts *series)
+{
+    const struct query *query = aggregate->query;
+
+    bytes_clear(&aggregate->key);
+    if (!query->but) {
+        for (uint32_t i = 0; i < query->group_count; i++) {
+            struct slice value = key_tag(series, query->group_by[i]);
+
+            bytes_put_string(&aggregate->key, value.data, value.size);
+        }
+        return;
+    }
+    for (size_t i = 0; i < series->tag_count; i++) {
+        const struct tag *tag = &series->tags[i];
+
+        if (tag->name.size == 0 || tag->value.size == 0 || is_named(query, tag->name))
+            continue;
+        bytes_put_string(&aggregate->key, tag->name.data, tag->name.size);
+        bytes_put_string(&aggregate->key, tag->value.data, tag->value.size);
+    }
+    bytes_put_string(&aggregate->key, "", 0);
 }
 
 enum err aggregate_table_group(struct aggregate *aggregate, uint32_t *ret_group)

@@ -75,6 +75,9 @@ int64_t aggregate_table_window(const struct aggregate *aggregate, int64_t time_n
 /** Read the next tag of a key with `but`. False: it has no more. */
 bool aggregate_table_next_tag(struct reader *key, struct tag *ret_tag);
 
+/** Put the key of a series' group into aggregate->key. */
+void aggregate_table_write_key(struct aggregate *aggregate, const struct key_parts *series);
+
 /** Find or add the group whose key is in aggregate->key. ERR_LIMIT, ERR_NO_MEMORY, like all
  * below. */
 MUST_CHECK enum err aggregate_table_group(struct aggregate *aggregate, uint32_t *ret_group);

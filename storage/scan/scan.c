@@ -97,8 +97,8 @@ static enum err run_rows(struct rows_to *to)
     if (!regions->query->last)
         return scan_regions_run(regions, SCAN_BY_SERIES, all_rows, to);
     regions->row_size = 0;
-    scan_last_init(&to->last, &regions->decode, regions->limits->memory_bytes);
-    err = scan_regions_run(regions, SCAN_WHOLE_SERIES, last_rows, to);
+    scan_last_init(&to->last, regions);
+    err = scan_regions_run_series(regions, last_rows, to);
     scan_last_fini(&to->last);
     return err;
 }

@@ -2,6 +2,7 @@
  * scan.h - executes a query on one shard's snapshot.
  *
  *    scan_match     the series that the query is about
+ *    scan_period    for first or last rows: the segments at one end of the time range, then more
  *    scan_regions   regions of series and time, halved until the rows of one fit the memory
  *    scan_decode    the region's blocks, one by one: which of their rows are in it
  *          |
@@ -39,7 +40,7 @@ typedef enum err (*scan_batch_cb)(void *arg, const struct columns *batch);
 /**
  * Add the groups of the snapshot's segments to its sources. Call it once, before scanning rows.
  * After an error, the snapshot can only be freed. Blocks on the disk for directories that are not
- * cached, and holds one directory at a time.
+ * cached, and holds one directory at a time. The segments of a timeline are left to the scan.
  *
  * query    that of store_snapshot(); NULL: all tables
  * Errors   those of segment_hold() and scan_check()

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "storage/base/bytes.h"
+#include "storage/base/check.h"
+#include "storage/base/integers.h"
 #include "storage/base/shown_name.h"
 
 enum {
@@ -14,14 +16,24 @@ enum {
 
 struct scan_last_cell {
     int64_t time_ns;
-    uint64_t bits;                        /* The value. Of a string: its size in the high half. */
-    char *text;                           /* Owned: the bytes of a string. */
-    const struct snapshot_source *source; /* Where the value is from. NULL: there is none yet. */
+    uint64_t bits; /* The value. Of a string: its size in the high half. */
+    char *text;    /* Owned: the bytes of a string. */
+    /* The source_number() of the value's source. 0: there is no value yet. Values of one time are
+     * from one period, so numbers of different periods are never compared. */
+    uint32_t source;
 };
 
-void scan_last_init(struct scan_last *last, struct scan_decode *decode, uint64_t budget)
+void scan_last_init(struct scan_last *last, struct scan_regions *regions)
 {
-    *last = (struct scan_last){.decode = decode, .budget = budget};
+    *last = (struct scan_last){.decode = &regions->decode,
+                               .period = &regions->period,
+                               .budget = regions->limits->memory_bytes};
+}
+
+/* Sources are numbered from 1 in each period. */
+static uint32_t source_number(const struct scan_decode *decode)
+{
+    return (uint32_t)(decode->source - decode->snapshot->sources) + 1;
 }
 
 static void forget(struct scan_last *last)
@@ -34,8 +46,10 @@ static void forget(struct scan_last *last)
         free(cells);
         last->cells[column] = NULL;
     }
+    free(last->lacks);
+    last->lacks = NULL;
     last->used = 0;
-    last->full = false;
+    last->full = last->is_partial = false;
 }
 
 void scan_last_fini(struct scan_last *last)
@@ -108,16 +122,16 @@ static enum err set_text(struct scan_last *last, struct scan_last_cell *cell, co
 static bool is_older(const struct scan_last *last, const struct scan_last_cell *cell,
                      int64_t time_ns)
 {
-    return cell->source != NULL &&
+    return cell->source != 0 &&
            (cell->time_ns > time_ns ||
-            (cell->time_ns == time_ns && cell->source != last->decode->source));
+            (cell->time_ns == time_ns && cell->source != source_number(last->decode)));
 }
 
 /* Replace the known value by one of the current source. */
 static enum err take_value(struct scan_last *last, struct scan_last_cell *cell, int64_t time_ns,
                            uint64_t bits, const char *strings)
 {
-    cell->source = last->decode->source;
+    cell->source = source_number(last->decode);
     cell->time_ns = time_ns;
     if (strings != NULL)
         return set_text(last, cell, strings + (uint32_t)bits, (size_t)(bits >> 32));
@@ -209,7 +223,7 @@ static int64_t oldest_known(const struct scan_last *last)
         const struct scan_last_cell *cells = last->cells[column];
 
         for (uint32_t slot = 0; slot < last->slots; slot++) {
-            if (cells == NULL || cells[slot].source == NULL)
+            if (cells == NULL || cells[slot].source == 0)
                 return INT64_MIN;
             oldest_ns = cells[slot].time_ns < oldest_ns ? cells[slot].time_ns : oldest_ns;
         }
@@ -269,13 +283,12 @@ static bool take_block(struct scan_last *last, const struct snapshot_source *sou
     struct scan_decode *decode = last->decode;
     struct slice table_key = catalog_view_table_key(decode->snapshot->series, decode->match->table);
     uint32_t columns = decode->query->field_count;
-    uint64_t number = (uint64_t)(source - decode->snapshot->sources) + 1;
 
     if (snapshot_is_gone(decode->snapshot, source, table_key))
         return true;
-    if (!is_plain(last) || !block_newest_open(&last->block, number, view))
-        return false;
     decode->source = source;
+    if (!is_plain(last) || !block_newest_open(&last->block, source_number(decode), view))
+        return false;
     for (uint32_t i = 0; i < columns * last->slots; i++)
         if (!look_for(last, table_key, i % columns, i / columns))
             return false;
@@ -290,7 +303,7 @@ static const struct scan_last_cell *cell_at(const struct scan_last *last, uint32
     const struct scan_last_cell *cells =
         column < last->column_capacity ? last->cells[column] : NULL;
 
-    return cells != NULL && cells[slot].source != NULL ? &cells[slot] : NULL;
+    return cells != NULL && cells[slot].source != 0 ? &cells[slot] : NULL;
 }
 
 /* Whether a group of a segment may have a newer value for one of its series. So a series that fell
@@ -304,6 +317,8 @@ static bool may_be_newer(const struct scan_last *last, const struct snapshot_sou
          slot < last->slots && ids[slot] <= source->series_max; slot++) {
         if (columns == 0)
             return true;
+        if (last->lacks != NULL && !last->lacks[slot])
+            continue;
         for (uint32_t column = 0; column < columns; column++) {
             const struct scan_last_cell *cell = cell_at(last, column, slot);
 
@@ -346,15 +361,75 @@ static enum err take_some(void *arg, struct scan_decode *decode)
     return err;
 }
 
+static bool lacks_value(const struct scan_last *last, uint32_t slot)
+{
+    for (uint32_t column = 0; column < last->decode->query->field_count; column++)
+        if (cell_at(last, column, slot) == NULL)
+            return true;
+    return false;
+}
+
+/* Decide for which series the next period is read. ERR_END: for none, or that exceeds the
+ * budget. */
+static enum err end_period(struct scan_last *last, struct timeline_range times,
+                           struct scan_period_ids *ret_ids)
+{
+    const uint32_t *ids = last->decode->match->ids + last->decode->region.lo;
+    struct scan_period_ids lacking = {UINT32_MAX, 0};
+    enum err err = ERR_OK;
+
+    if (oldest_known(last) > INT64_MIN || (last->lacks == NULL && !charge(last, last->slots)))
+        return ERR_END;
+    if (last->lacks == NULL && (last->lacks = malloc(last->slots * sizeof *last->lacks)) == NULL)
+        return no_memory();
+    for (uint32_t slot = 0; slot < last->slots; slot++)
+        last->lacks[slot] = lacks_value(last, slot);
+    if (last->after_period != NULL)
+        err = last->after_period(last->arg, last, times);
+    for (uint32_t slot = 0; slot < last->slots; slot++) {
+        if (last->lacks[slot])
+            lacking = (struct scan_period_ids){min_u32(lacking.min, ids[slot]), ids[slot]};
+        else
+            last->is_partial |= lacks_value(last, slot);
+    }
+    *ret_ids = lacking;
+    return err == ERR_OK && lacking.min > lacking.max ? ERR_END : err;
+}
+
+static enum err read_period(struct scan_last *last, const struct scan_region *whole,
+                            struct timeline_range times)
+{
+    struct scan_region region = *whole;
+
+    region.from_ns = times.from_ns;
+    region.last_ns = times.last_ns;
+    region.only = last->lacks;
+    region.want = true;
+    block_newest_fini(&last->block); /* It knows its block by a source's number. */
+    return scan_decode_backwards(last->decode, &region, needs_source, take_some, last);
+}
+
 enum err scan_last_region(struct scan_last *last, const struct scan_region *region)
 {
-    enum err err;
+    const uint32_t *all = last->decode->match->ids;
+    struct scan_period_ids ids = {all[region->lo], all[region->hi - 1]};
+    struct timeline_range left = {region->from_ns, region->last_ns};
+    enum err err = ERR_OK;
 
+    CHECK(region->only == NULL);
     forget(last);
     last->slots = region->hi - region->lo;
     last->known_ns = INT64_MIN;
-    err = scan_decode_backwards(last->decode, region, needs_source, take_some, last);
-    return last->full ? ERR_OK : err;
+    while (err == ERR_OK) {
+        struct timeline_range times = left;
+
+        err = scan_period_enter(last->period, true, ids, &times);
+        if (err == ERR_OK)
+            err = read_period(last, region, times);
+        if (err == ERR_OK)
+            err = scan_period_leave(times, &left) ? end_period(last, times, &ids) : ERR_END;
+    }
+    return last->full || err == ERR_END ? ERR_OK : err;
 }
 
 /* ---- Handing out --------------------------------------------------------------------------- */
@@ -368,7 +443,7 @@ static bool make_row(const struct scan_last *last, uint32_t slot, struct scan_ch
         const struct scan_last_cell *cells = last->cells[column];
         struct scan_values *values = &chunk->fields[chunk->field_count];
 
-        if (cells == NULL || cells[slot].source == NULL)
+        if (cells == NULL || cells[slot].source == 0)
             continue;
         if (chunk->field_count == 0 || cells[slot].time_ns > chunk->times_ns[0])
             chunk->times_ns[0] = cells[slot].time_ns;
@@ -416,6 +491,7 @@ void scan_last_tell(const struct scan_last *last, struct last_found *found)
     const uint32_t *ids = last->decode->match->ids + last->decode->region.lo;
     struct last_value value;
 
+    found->failed |= last->is_partial;
     for (uint32_t column = 0; column < last->column_capacity && !found->failed; column++)
         for (uint32_t slot = 0; slot < last->slots; slot++)
             if (scan_last_value(last, column, slot, &value))

@@ -4,7 +4,8 @@
  * Only these values are collected, so a region can have many series, and all of their past. Sources
  * are read from the newest to the oldest: of two values with one time, the one found first wins.
  *
- * Sources that are older than the values found for all their series are skipped.
+ * Sources that are older than the values found for all their series are skipped. Older periods
+ * (scan_period.h) are read only for the series that still lack a value.
  *
  * More work is avoided if there are few series:
  *   - A head block is not opened if its directory has none of them.
@@ -18,13 +19,21 @@
 
 #include "storage/block/block_newest.h"
 #include "storage/last_values/last_cache.h"
-#include "storage/scan/scan_decode.h"
-#include "storage/scan/scan_merge.h"
+#include "storage/scan/scan_regions.h"
 
+struct scan_last;
 struct scan_last_cell;
 
+/** Called between two periods, with the times of the one that was read. It may clear `lacks` for
+ * the series whose older values do not matter. */
+typedef enum err (*scan_last_period_cb)(void *arg, struct scan_last *last,
+                                        struct timeline_range times);
+
 struct scan_last {
-    struct scan_decode *decode;    /* Borrowed. */
+    struct scan_decode *decode;       /* Borrowed. */
+    struct scan_period *period;       /* Borrowed. */
+    scan_last_period_cb after_period; /* The caller may set it and its `arg`. */
+    void *arg;
     uint64_t budget;               /* Bytes that may be used. */
     uint64_t used;                 /* Bytes that are used. */
     bool full;                     /* The values did not fit the budget: take a smaller region. */
@@ -33,13 +42,16 @@ struct scan_last {
     struct block_newest block; /* The head block in which values are looked for one by one. */
     uint32_t slots;            /* Series of the region. */
     int64_t known_ns; /* The time of the oldest value once all are found, INT64_MIN before. */
-    uint64_t rows;    /* Rows that were read since `known_ns` was computed. */
+    bool *lacks;     /* Owned: by slot, whether older periods are read. NULL in the first period. */
+    bool is_partial; /* `after_period` has given up a series that lacked a value. */
+    uint64_t rows;   /* Rows that were read since `known_ns` was computed. */
 };
 
-void scan_last_init(struct scan_last *last, struct scan_decode *decode, uint64_t budget);
+void scan_last_init(struct scan_last *last, struct scan_regions *regions);
 void scan_last_fini(struct scan_last *last);
 
-/** Drop the values found before, and go through a region. The errors of scan_decode_region(). */
+/** Drop the values found before, and go through a region of scan_regions_run_series(). The errors
+ * of scan_decode_region(), scan_period_enter() and `after_period`. */
 MUST_CHECK enum err scan_last_region(struct scan_last *last, const struct scan_region *region);
 
 /** Hand out one row for each series of the region that has a value, in order of their ids; its time

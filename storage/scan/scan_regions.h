@@ -12,14 +12,15 @@
 #define STORAGE_SCAN_SCAN_REGIONS_H
 
 #include "storage/scan/scan_merge.h"
+#include "storage/scan/scan_period.h"
 
 struct scan_regions {
     const struct query *query; /* NULL: a digest. */
     const struct scan_limits *limits;
     struct scan_match match;
-    /* What `decode` reads if the snapshot has a view of the head: a shallow copy of the snapshot,
-     * with the selected head blocks among its sources. It owns only the array of sources. */
-    struct snapshot selected;
+    /* It has the sources that `decode` reads, if the snapshot has a view of the head or a
+     * timeline. */
+    struct scan_period period;
     struct scan_decode decode;
     struct scan_collect collect;
     /* Bytes of a collected row: a guess at first, then measured. 0: do not estimate, only try. */
@@ -62,7 +63,14 @@ void scan_regions_fini(struct scan_regions *regions);
 MUST_CHECK enum err scan_regions_run(struct scan_regions *regions, enum scan_order order,
                                      scan_regions_cb work, void *arg);
 
-/** As scan_regions_run(), for a part of the query: one region. */
+/** As scan_regions_run() with SCAN_WHOLE_SERIES, for `work` that enters the periods itself. */
+MUST_CHECK enum err scan_regions_run_series(struct scan_regions *regions, scan_regions_cb work,
+                                            void *arg);
+
+/** The time range of the query, from its database's cutoff on. False: it is empty. */
+bool scan_regions_times(const struct scan_regions *regions, struct timeline_range *ret_times);
+
+/** As scan_regions_run(), for a part of the query: one region within the current period. */
 MUST_CHECK enum err scan_regions_run_part(struct scan_regions *regions,
                                           const struct scan_region *part, enum scan_order order,
                                           scan_regions_cb work, void *arg);

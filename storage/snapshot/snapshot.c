@@ -2,10 +2,13 @@
 
 #include <stdlib.h>
 
+#include "storage/base/check.h"
 #include "storage/block/entry.h"
 #include "storage/catalog/database_map.h"
+#include "storage/query/query.h"
 #include "storage/segment/segment.h"
 #include "storage/snapshot/head_segment.h"
+#include "storage/snapshot/timeline.h"
 
 void snapshot_free(struct snapshot *snapshot)
 {
@@ -21,6 +24,7 @@ void snapshot_free(struct snapshot *snapshot)
     for (uint32_t i = 0; i < snapshot->segment_count; i++)
         segment_unref(snapshot->segments[i]);
     free(snapshot->segments);
+    timeline_unref(snapshot->timeline);
     if (snapshot->series != NULL)
         catalog_view_fini(snapshot->series);
     free(snapshot->series);
@@ -29,6 +33,48 @@ void snapshot_free(struct snapshot *snapshot)
     bytes_fini(&snapshot->hidden);
     free(snapshot->tombstones);
     free(snapshot);
+}
+
+/* Whether a scan may stop before it has seen the whole time range. Without a list of fields it
+ * cannot, because any segment may have a field that no other has. */
+static bool reads_one_end(const struct query *query)
+{
+    if (query->about != QUERY_ROWS || query->changes.on || query->tables.names.size > 0 ||
+        query->computed.size > 0 || query->functions.size > 0 || query->range.on || query->row_set)
+        return false;
+    if (query->agg == QUERY_FIRST || query->agg == QUERY_LAST)
+        return query->every_ns == 0 && query->field_count > 0;
+    if (query->agg != QUERY_RAW)
+        return false;
+    return query->slice.on ? query->limit > 0 : query->last && query->field_count > 0;
+}
+
+bool snapshot_select(struct snapshot *snapshot, struct timeline *timeline,
+                     const struct query *query)
+{
+    struct cutoff cutoff = cutoffs_find(&snapshot->cutoffs, slice_from_text(query->database));
+    struct timeline_range range = {query->from_ns, query->to_ns};
+    struct segment *segment;
+    uint32_t at = 0;
+
+    CHECK(snapshot->segments == NULL);
+    if (reads_one_end(query)) {
+        snapshot->timeline = timeline_ref(timeline);
+        return true;
+    }
+    if (query->to_ns == INT64_MIN)
+        return true;
+    range.last_ns -= query->to_ns != INT64_MAX;
+    snapshot->segments =
+        malloc(((size_t)timeline_count(timeline, range) + 1) * sizeof(struct segment *));
+    while (snapshot->segments != NULL && (segment = timeline_next(timeline, range, &at)) != NULL) {
+        const struct segment_info *info = segment_info(segment);
+
+        if (query_has_indexes(query, info->first_index, info->last_index) &&
+            info->last_index >= cutoff.erased_index && info->bound_ns >= cutoff.before_ns)
+            snapshot->segments[snapshot->segment_count++] = segment_ref(segment);
+    }
+    return snapshot->segments != NULL;
 }
 
 struct snapshot_source snapshot_group(struct segment *segment, uint32_t group)

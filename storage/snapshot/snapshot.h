@@ -7,6 +7,9 @@
  *
  * LOADING   The worker must not wait for the disk, so it only lists the segments. The reader makes
  *           sources of their groups before it scans rows: scan_load().
+ * ENDS      A query for first or last rows needs few of the segments in its time range, but only
+ *           its scan can tell which. Its snapshot lists none, and has their timeline instead:
+ *           scan_period.h.
  * HEAD      A snapshot for a query for rows has only a view of the head. The scan makes sources of
  *           the blocks that it needs, once it knows the query's series: scan_head.h. In any other
  *           snapshot that needs them, all head blocks are sources from the start.
@@ -24,6 +27,9 @@
 #include "storage/snapshot/cutoffs.h"
 #include "storage/snapshot/head.h"
 #include "storage/snapshot/retired.h"
+
+struct query;    /* storage/query/query.h */
+struct timeline; /* storage/snapshot/timeline.h */
 
 /** One block of the head, or one group of a segment: section.h reads it. */
 struct snapshot_source {
@@ -49,6 +55,7 @@ struct snapshot {
     struct head_segment *repacked; /* Counted: copies of the oldest of those blocks, or NULL. */
     struct segment **segments;     /* Owned, each counted, in log order. */
     uint32_t segment_count;
+    struct timeline *timeline;    /* Counted, or NULL. See ENDS, above. */
     bool loaded;                  /* The groups of `segments` are among the sources. */
     struct catalog_view *series;  /* Owned. */
     struct bytes cutoffs;         /* Owned: cutoffs.h. */
@@ -59,6 +66,11 @@ struct snapshot {
 };
 
 void snapshot_free(struct snapshot *snapshot); /* NULL is allowed. */
+
+/** Give a snapshot without segments those that a query needs of its database's timeline, or the
+ * timeline itself. Call this after the cutoffs are set. False: there is no memory. */
+bool snapshot_select(struct snapshot *snapshot, struct timeline *timeline,
+                     const struct query *query);
 
 /** A group of a held segment as a source, which takes over the caller's reference to it. */
 struct snapshot_source snapshot_group(struct segment *segment, uint32_t group);
