@@ -77,6 +77,8 @@ struct shard {
     struct seal_task *seals, **seals_end; /* Changes to the manifest; the first is in the pool. */
     uint64_t pressed_ms; /* When the shard was last sealed to free files of the log. */
     bool seals_next;     /* It is this shard's turn to seal, even if its head is not full. */
+    uint64_t period_ms;  /* When the leader last checked whether the shard is quiet. */
+    struct store_memory period_memory; /* What the store held at that time. */
 
     /* ---- Retention and deletes (shard_retention.c) ---- */
 

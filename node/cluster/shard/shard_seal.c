@@ -1,6 +1,7 @@
 /*
  * When a shard's leader orders a seal: its head is full, memory or the log needs it, there are rows
- * to drop, or it is the shard's turn. shard_manifest.c runs the seal on every replica.
+ * to drop, many series lack an index, or it is the shard's turn. shard_manifest.c runs the seal on
+ * every replica.
  *
  *     heads, if each waits until it is full        if they take turns
  *        /|  /|  all at once: the pool has            /| / | / |   as much in all, evenly spread:
@@ -19,6 +20,10 @@ enum {
     /* The pause between two seals of a shard that only free files of the log. */
     PRESS_AGAIN_MS = 10000,
     SHARDS_MAX = NODE_GROUPS_MAX - 1,
+    /* A query reads so many bytes of new keys in about a millisecond. */
+    UNINDEXED_BYTES = 1 << 20,
+    QUIET_MS = 1000,
+    QUIET_BYTES = 256 * 1024, /* The most by which the head of a quiet shard grows in that time. */
 };
 
 /* Propose a seal if `wanted` is set, or if there is something to drop or merge. */
@@ -57,6 +62,23 @@ static bool holds_the_log(struct shard *shard, const struct store_stats *stats, 
         return false;
     shard->pressed_ms = now_ms;
     return true;
+}
+
+/* Only a seal indexes new series. Until then, each query reads all their keys, and so does each
+ * page of a long result, which takes quadratic time. A busy shard is sealed soon in any case, but a
+ * quiet one would stay like that for hours. The seal waits for a pause in new series, so that a
+ * burst of them causes only one. */
+static bool needs_index(struct shard *shard, uint64_t now_ms)
+{
+    struct store_memory before = shard->period_memory, now;
+
+    if (now_ms - shard->period_ms < QUIET_MS)
+        return false;
+    now = store_memory(shard->store);
+    shard->period_ms = now_ms;
+    shard->period_memory = now;
+    return !now.frozen && now.series_bytes >= UNINDEXED_BYTES &&
+           now.series_bytes == before.series_bytes && now.bytes <= before.bytes + QUIET_BYTES;
 }
 
 uint32_t shard_seal_turn(const struct seal_turn *shards, uint32_t count, uint64_t seal_bytes)
@@ -108,6 +130,7 @@ void shard_seal_tick(struct shard *shard, const struct board_group *board, uint6
     const struct store_stats *stats = &board->store;
     bool wanted = store_wants_seal(shard->store, shard->seals_next) ||
                   shard_memory_wants_seal(shard) || holds_the_log(shard, stats, now_ms) ||
+                  needs_index(shard, now_ms) ||
                   (!stats->sealing &&
                    replica_wants_save(shard->replica, &board->group, stats->sealed_index, now_ms));
 
