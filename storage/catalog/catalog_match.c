@@ -148,6 +148,15 @@ static void make_plan(const struct matcher *matcher, uint32_t at, uint32_t table
     }
 }
 
+/* Whether condition `at` holds for no series of the run, with or without the tag. */
+static bool excludes_all(const struct matcher *matcher, uint32_t at)
+{
+    const struct accepted *accepted = &matcher->accepted[at];
+
+    return !matcher->empty_holds[at] && !accepted->inverse && accepted->lo == accepted->hi;
+}
+
+/* ERR_END: no series matches. */
 static enum err prepare(struct matcher *matcher, uint32_t table)
 {
     const struct catalog_run *run = matcher->run;
@@ -160,6 +169,8 @@ static enum err prepare(struct matcher *matcher, uint32_t table)
                                 &matcher->empty_holds[i]);
         if (err == ERR_OK && matcher->names[i] < run->header.names)
             err = accept(matcher, i, &run->names[matcher->names[i]].values);
+        if (err == ERR_OK && excludes_all(matcher, i))
+            return ERR_END;
     }
     if (err != ERR_OK)
         return err;
@@ -327,9 +338,13 @@ enum err catalog_match(const struct catalog_run *run, uint32_t table, struct lab
 
     CHECK(first + count <= label_match_count(match));
     err = prepare(&matcher, table);
-    if (err == ERR_OK)
+    if (err == ERR_END) {
+        memset(ret_masks, 0, ((run->header.count - 1) / CATALOG_GROUP + 1) * sizeof *ret_masks);
+        err = ERR_OK;
+    } else if (err == ERR_OK) {
         err = is_narrow(&matcher) ? match_narrow(&matcher, table, ret_masks)
                                   : match_groups(&matcher, ret_masks);
+    }
     for (uint32_t i = 0; i < matcher.count; i++)
         free(matcher.accepted[i].bits);
     free(matcher.plans);
