@@ -11,8 +11,6 @@
 #include "storage/store_internal.h"
 
 enum {
-    PLAN_MOST = 4,   /* Compactions in one order: they run one after the other. */
-    HIDDEN_PART = 2, /* A segment is rewritten once half of its time is before the cutoff. */
     /* With more values in a byte, a segment has too few long floats to gain from version 4. */
     CONVERT_POINTS_PER_BYTE = 2,
 };
@@ -30,10 +28,26 @@ bool store_wants_compaction(const struct store *store)
            clk_now_ns() >= store->compact_retry_ns;
 }
 
+/* The place of the first segment whose last log index is at least `index`. */
+static uint32_t first_from(const struct store *store, uint64_t index)
+{
+    uint32_t low = 0, high = store->segment_count;
+
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+
+        if (segment_info(store->segments[middle])->last_index < index)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 /* Take references to all inputs that have files. Compactions are made in the order of their
  * numbers, so all inputs of the next one have been made. */
 static enum err hold_inputs(const struct store *store, const struct compaction *compaction,
-                            struct compact_job *job)
+                            struct compact_output *output)
 {
     uint64_t *parts;
     uint32_t count, found = 0;
@@ -41,22 +55,98 @@ static enum err hold_inputs(const struct store *store, const struct compaction *
 
     if (err != ERR_OK)
         return err;
-    job->inputs = malloc(((size_t)count + 1) * sizeof(struct segment *));
-    if (job->inputs == NULL) {
+    output->inputs = malloc(((size_t)count + 1) * sizeof(struct segment *));
+    if (output->inputs == NULL) {
         free(parts);
         return err_set(ERR_NO_MEMORY, "a compaction of %u segments", count);
     }
-    for (uint32_t s = 0; s < store->segment_count; s++) /* In log order. */
-        if (compactions_have(parts, count, segment_info(store->segments[s])->number))
-            job->inputs[job->input_count++] = segment_ref(store->segments[s]);
+    for (uint32_t s = first_from(store, compaction->info.first_index); s < store->segment_count;
+         s++) {
+        const struct segment_info *info = segment_info(store->segments[s]);
+
+        if (info->last_index > compaction->info.last_index)
+            break;
+        if (compactions_have(parts, count, info->number))
+            output->inputs[output->input_count++] = segment_ref(store->segments[s]);
+    }
     for (uint32_t i = 0; i < count; i++)
         found += compactions_find(&store->compactions, parts[i]) != NULL;
     free(parts);
-    CHECK(found + job->input_count == count); /* A manifest names only inputs that exist. */
+    CHECK(found + output->input_count == count); /* A manifest names only inputs that exist. */
     return ERR_OK;
 }
 
-static enum err new_job(struct store *store, const struct compaction *compaction,
+/* Whether the compaction is a conversion or a span, as far as its inputs show. */
+static bool is_optional(const struct store *store, const struct compact_output *output)
+{
+    if (output->input_count == 1)
+        return output->upgraded &&
+               !compactions_is_upgraded(&store->compactions,
+                                        segment_info(output->inputs[0])->number);
+    for (uint32_t i = 0; i < output->input_count && output->info.window_first_ns != INT64_MIN; i++)
+        if (segment_info(output->inputs[i])->window_last_ns != output->info.window_last_ns ||
+            segment_info(output->inputs[i])->window_first_ns != output->info.window_first_ns)
+            return true;
+    return false;
+}
+
+static enum err add_output(const struct store *store, const struct compaction *compaction,
+                           struct compact_job *job)
+{
+    struct compact_output *output = &job->outputs[job->output_count++];
+    enum err err;
+
+    *output = (struct compact_output){
+        .info = compaction->info,
+        .cutoff_ns = compaction->cutoff_ns,
+        .upgraded = compactions_is_upgraded(&store->compactions, compaction->info.number)};
+    err = hold_inputs(store, compaction, output);
+    job->is_optional |= is_optional(store, output);
+    return err;
+}
+
+/* Whether an input of the compaction is not made yet. */
+static bool waits_for_input(const struct store *store, const struct compaction *compaction)
+{
+    for (uint32_t i = 0; i < compaction->input_count; i++) {
+        const struct compaction *input =
+            compactions_find(&store->compactions, compaction->inputs[i]);
+
+        if (input != NULL && input->input_count > 0)
+            return true;
+    }
+    return false;
+}
+
+/* Add `first`, and up to `most` - 1 of the compactions after it: BATCHES in compact.h. */
+static enum err add_outputs(const struct store *store, const struct compaction *first,
+                            uint32_t most, struct compact_job *job)
+{
+    const struct compaction *end = store->compactions.items + store->compactions.count;
+    uint64_t bytes = 0;
+
+    job->outputs = malloc(most * sizeof *job->outputs);
+    if (job->outputs == NULL)
+        return err_set(ERR_NO_MEMORY, "%u compactions", most);
+    for (const struct compaction *next = first;
+         next < end && job->output_count < most && bytes < COMPACT_BATCH_BYTES; next++) {
+        const struct compact_output *output = &job->outputs[job->output_count];
+        enum err err;
+
+        if (next->input_count == 0)
+            continue;
+        if (next != first && waits_for_input(store, next))
+            break;
+        err = add_output(store, next, job);
+        if (err != ERR_OK)
+            return err;
+        for (uint32_t i = 0; i < output->input_count; i++)
+            bytes += segment_info(output->inputs[i])->size;
+    }
+    return ERR_OK;
+}
+
+static enum err new_job(struct store *store, const struct compaction *first, uint32_t most,
                         struct compact_job **ret_job)
 {
     struct compact_job *job = calloc(1, sizeof *job);
@@ -71,14 +161,8 @@ static enum err new_job(struct store *store, const struct compaction *compaction
     job->shard = store->options.shard;
     job->memory = store->options.compact_memory;
     job->cancel = store->options.cancel;
-    job->number = compaction->info.number;
-    job->info = compaction->info;
-    job->cutoff_ns = compaction->cutoff_ns;
-    job->upgraded = compactions_is_upgraded(&store->compactions, job->number);
-    job->converts = job->upgraded && compaction->input_count == 1 &&
-                    !compactions_is_upgraded(&store->compactions, compaction->inputs[0]);
     job->series = catalog_view(store->catalog);
-    err = hold_inputs(store, compaction, job);
+    err = add_outputs(store, first, most, job);
     if (err == ERR_OK)
         err = cutoffs_copy(&store->tombstones, &job->tombstones);
     if (err != ERR_OK) {
@@ -95,7 +179,7 @@ enum err store_compact_begin(struct store *store, struct compact_job **ret_job)
     const struct compaction *compaction = compactions_next(&store->compactions);
 
     CHECK(compaction != NULL);
-    return new_job(store, compaction, ret_job);
+    return new_job(store, compaction, SEAL_COMPACTIONS_MAX, ret_job);
 }
 
 /* Whether a fetched segment is the ordered one. The clean index may differ: another replica may
@@ -124,20 +208,21 @@ enum err store_compact_fetched(struct store *store, uint64_t number, struct segm
         err = err_set(ERR_INVALID, "%s: segment %" PRIu64 " does not match the planned compaction",
                       store->dir, number);
     else
-        err = new_job(store, compaction, ret_job);
+        err = new_job(store, compaction, 1, ret_job);
     if (err != ERR_OK) {
         segment_unref(segment);
         return err;
     }
-    (*ret_job)->segment = segment;
+    (*ret_job)->outputs[0].segment = segment;
     if (segment != NULL)
-        (*ret_job)->info = *segment_info(segment);
+        (*ret_job)->outputs[0].info = *segment_info(segment);
     return ERR_OK;
 }
 
 bool store_compact_is_stale(const struct store *store, const struct compact_job *job)
 {
-    return store->seals_out > 0 || compactions_find(&store->compactions, job->number) == NULL;
+    return store->seals_out > 0 ||
+           compactions_find(&store->compactions, job->outputs[0].info.number) == NULL;
 }
 
 void store_compact_ready(struct store *store, struct compact_job *job)
@@ -146,7 +231,23 @@ void store_compact_ready(struct store *store, struct compact_job *job)
     job->series = catalog_view(store->catalog);
 }
 
-/* The new segment takes the place of several, or of one, so the array is large enough. */
+/* A new segment takes the place of several, or of one, so the array is large enough. */
+static void insert_segment(struct store *store, struct compact_output *output)
+{
+    uint32_t at = first_from(store, output->info.last_index);
+
+    CHECK(output->input_count > 0);
+    while (at < store->segment_count &&
+           manifest_compare(segment_info(store->segments[at]), &output->info) < 0)
+        at++;
+    memmove(store->segments + at + 1, store->segments + at,
+            (store->segment_count - at) * sizeof(struct segment *));
+    segment_set_clean_index(output->segment, output->info.clean_index);
+    store->segments[at] = store_count_segment(store, output->segment);
+    store->segment_count++;
+    output->segment = NULL;
+}
+
 static void replace_segments(struct store *store, struct compact_job *job)
 {
     uint32_t count = 0;
@@ -159,20 +260,11 @@ static void replace_segments(struct store *store, struct compact_job *job)
         else
             store->segments[count++] = segment;
     }
-    if (job->segment == NULL) {
-        store->segment_count = count;
-        return;
-    }
-    CHECK(count < store->segment_count); /* The new segment has replaced at least one. */
+    CHECK(count + job->replaced_count == store->segment_count);
     store->segment_count = count;
-    while (count > 0 && manifest_compare(segment_info(store->segments[count - 1]), &job->info) > 0)
-        count--;
-    memmove(store->segments + count + 1, store->segments + count,
-            (store->segment_count - count) * sizeof(struct segment *));
-    segment_set_clean_index(job->segment, job->info.clean_index);
-    store->segments[count] = store_count_segment(store, job->segment);
-    store->segment_count++;
-    job->segment = NULL;
+    for (uint32_t i = 0; i < job->output_count; i++)
+        if (job->outputs[i].adopted && job->outputs[i].segment != NULL)
+            insert_segment(store, &job->outputs[i]);
 }
 
 void store_compact_done(struct store *store, struct compact_job *job, bool failed)
@@ -194,18 +286,6 @@ void store_compact_done(struct store *store, struct compact_job *job, bool faile
 
 /* ---- The leader's choice ------------------------------------------------------------------- */
 
-static bool is_mostly_hidden(const struct store *store, const struct segment_info *info)
-{
-    int64_t cutoff_ns;
-
-    if (store->cutoff_max_ns <= info->time_min_ns)
-        return false;
-    cutoff_ns = cutoffs_find(&store->cutoffs, store->databases.names[info->database]).before_ns;
-    return cutoff_ns > info->time_min_ns &&
-           ((uint64_t)cutoff_ns - (uint64_t)info->time_min_ns) >
-               ((uint64_t)info->time_max_ns - (uint64_t)info->time_min_ns) / HIDDEN_PART;
-}
-
 static struct compact_segment describe(const struct store *store, const struct segment_info *info,
                                        bool waits)
 {
@@ -224,9 +304,10 @@ static struct compact_segment describe(const struct store *store, const struct s
     };
 }
 
-/* Segments and compactions in log order, without those that become part of another one. */
-static enum err list_segments(const struct store *store, struct compact_segment **ret_segments,
-                              uint32_t *ret_count)
+/* Segments and compactions in log order, without those that become part of another one. A seal
+ * command that drops empty segments does so first, so those cannot be its inputs. */
+static enum err list_segments(const struct store *store, bool drops_empties,
+                              struct compact_segment **ret_segments, uint32_t *ret_count)
 {
     struct compact_segment *segments =
         calloc((size_t)store->segment_count + store->compactions.count + 1, sizeof *segments);
@@ -241,15 +322,15 @@ static enum err list_segments(const struct store *store, struct compact_segment 
 
         if (compactions_have(inputs, input_count, info->number))
             continue;
-        segments[count] = describe(store, info, false);
+        segments[count] =
+            describe(store, info, drops_empties && segment_proof(store->segments[i]).emptied);
         segments[count].corrupt = segment_is_damaged(store->segments[i]);
-        segments[count++].dead =
-            segment_proof(store->segments[i]).hit || is_mostly_hidden(store, info);
+        segments[count++].dead = segment_proof(store->segments[i]).hit;
     }
     for (uint32_t i = 0; i < store->compactions.count && err == ERR_OK; i++) {
         const struct compaction *compaction = &store->compactions.items[i];
         struct compact_segment own =
-            describe(store, &compaction->info, compaction->input_count > 0);
+            describe(store, &compaction->info, drops_empties || compaction->input_count > 0);
         uint32_t at = count;
 
         if (compactions_have(inputs, input_count, own.number))
@@ -271,24 +352,56 @@ static enum err list_segments(const struct store *store, struct compact_segment 
     return ERR_OK;
 }
 
-/* Fill in what depends on a segment's database. */
-static void find_stretches(const struct store *store, const struct compact_rules *rules,
-                           struct compact_segment *segments, uint32_t count)
-{
-    uint32_t database = DATABASE_NONE;
-    struct store_cuts cuts = {.count = 0};
-    bool permanent = false;
+/* What a plan needs to know about a database. */
+struct planned_database {
+    struct store_cuts cuts;
+    struct compact_retention retention;
+    int64_t cutoff_ns;
+};
 
-    for (uint32_t i = 0; i < count; i++) {
-        if (segments[i].database != database) {
-            database = segments[i].database;
-            store_marks_cuts(store, database, &cuts);
-            permanent = rules->keeps_all != NULL &&
-                        rules->keeps_all(rules->ctx, store->databases.names[database]);
-        }
-        segments[i].permanent = permanent;
-        segments[i].stretch = store_marks_cuts_below(&cuts, segments[i].last_index);
+static struct planned_database *new_database(const struct store *store,
+                                             const struct compact_rules *rules, uint32_t number)
+{
+    struct planned_database *database = calloc(1, sizeof *database);
+    struct slice name = store->databases.names[number];
+
+    if (database == NULL)
+        return NULL;
+    store_marks_cuts(store, number, &database->cuts);
+    if (rules->retention != NULL)
+        database->retention = rules->retention(rules->ctx, name);
+    database->cutoff_ns = store_database_cutoff(store, name).before_ns;
+    return database;
+}
+
+/* Fill in what depends on a segment's database. */
+static enum err describe_databases(const struct store *store, const struct compact_rules *rules,
+                                   struct compact_segment *segments, uint32_t count)
+{
+    struct planned_database **databases =
+        calloc((size_t)store->databases.count + 1, sizeof(struct planned_database *));
+    uint32_t done = 0;
+
+    for (; databases != NULL && done < count; done++) {
+        struct compact_segment *segment = &segments[done];
+        const struct planned_database *database;
+
+        if (databases[segment->database] == NULL)
+            databases[segment->database] = new_database(store, rules, segment->database);
+        database = databases[segment->database];
+        if (database == NULL)
+            break;
+        segment->retention = database->retention;
+        segment->stretch = store_marks_cuts_below(&database->cuts, segment->last_index);
+        if (database->cutoff_ns > segment->time_min_ns)
+            segment->expired_ns = (uint64_t)database->cutoff_ns - (uint64_t)segment->time_min_ns;
     }
+    for (uint32_t i = 0; databases != NULL && i < store->databases.count; i++)
+        free(databases[i]);
+    free(databases);
+    return done == count
+               ? ERR_OK
+               : err_set(ERR_NO_MEMORY, "a plan for %u databases", store->databases.count);
 }
 
 enum err store_replaced_bytes(const struct store *store, uint32_t database, uint64_t size_limit,
@@ -341,7 +454,8 @@ static void plan_reclaims(const struct store *store, const struct compact_rules 
             .size_limit = rules->size_limit(rules->ctx, store->databases.names[database]),
             .bytes_max = rules->bytes_max,
             .compactions = compactions + *planned,
-            .capacity = SEAL_COMPACTIONS_PLAIN_MAX - *planned,
+            .capacity =
+                (rules->extended ? SEAL_COMPACTIONS_MAX : SEAL_COMPACTIONS_PLAIN_MAX) - *planned,
         };
         uint64_t bytes = 0;
 
@@ -368,11 +482,13 @@ enum err store_plan_compactions(const struct store *store, const struct compact_
     /* Plan only once everything that was ordered is made. */
     if (store->seals != NULL || store_has_pending_compaction(store))
         return ERR_OK;
-    err = list_segments(store, &segments, &count);
+    err = list_segments(store, rules->extended, &segments, &count);
     if (err == ERR_OK)
-        find_stretches(store, rules, segments, count);
+        err = describe_databases(store, rules, segments, count);
     if (err == ERR_OK)
-        err = compact_plan(segments, count, rules, PLAN_MOST, ret_compactions, ret_count);
+        err = compact_plan(segments, count, rules,
+                           rules->extended ? SEAL_COMPACTIONS_MAX : COMPACT_LARGE_MAX,
+                           ret_compactions, ret_count);
     if (err == ERR_OK && rules->size_limit != NULL)
         plan_reclaims(store, rules, segments, count, ret_compactions, ret_count);
     free(segments);

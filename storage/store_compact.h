@@ -17,7 +17,7 @@ bool store_has_pending_compaction(const struct store *store);
 /** Whether to begin a compaction: one was ordered and is not made yet, none is out, and none has
  * failed just now. */
 bool store_wants_compaction(const struct store *store);
-/** Take out the next compaction. Then call compact_run() in any thread, store_compact_ready(),
+/** Take out the next compactions. Then call compact_run() in any thread, store_compact_ready(),
  * compact_adopt() in the pool while no seal of the store is there, and store_compact_done().
  * ERR_NO_MEMORY. */
 MUST_CHECK enum err store_compact_begin(struct store *store, struct compact_job **ret_job);
@@ -36,7 +36,7 @@ MUST_CHECK enum err store_compact_fetched(struct store *store, uint64_t number,
 bool store_compact_is_stale(const struct store *store, const struct compact_job *job);
 /** After compact_run(): give the job the series and databases of this moment. */
 void store_compact_ready(struct store *store, struct compact_job *job);
-/** Readers find the new segment from now on. Frees the job. After an error (`failed` true) the
+/** Readers find the new segments from now on. Frees the job. After an error (`failed` true) the
  * inputs stay, and store_wants_compaction() asks for it again some seconds later. */
 void store_compact_done(struct store *store, struct compact_job *job, bool failed);
 

@@ -59,16 +59,22 @@ static uint64_t known_index(const struct segment *segment)
     return index > clean_index ? index : clean_index;
 }
 
+static bool needs_proof(const struct store *store, const struct erased *list, uint32_t count,
+                        const struct segment *segment)
+{
+    return !segment_proof(segment).hit && !segment_is_damaged(segment) &&
+           !store_is_gone(store, segment_info(segment)) &&
+           has_erased(list, count, known_index(segment), segment_info(segment));
+}
+
 static void hold(const struct store *store, const struct erased *list, uint32_t count,
                  const uint64_t *inputs, uint32_t input_count, struct proof_job *job)
 {
     for (uint32_t i = 0; i < store->segment_count && job->count < PROOF_SEGMENTS; i++) {
         struct segment *segment = store->segments[i];
-        const struct segment_info *info = segment_info(segment);
 
-        if (!segment_proof(segment).hit && !segment_is_damaged(segment) &&
-            !compactions_have(inputs, input_count, info->number) && !store_is_gone(store, info) &&
-            has_erased(list, count, known_index(segment), info))
+        if (needs_proof(store, list, count, segment) &&
+            !compactions_have(inputs, input_count, segment_info(segment)->number))
             job->items[job->count++] =
                 (struct proof_item){.segment = segment_ref(segment), .after = known_index(segment)};
     }
@@ -156,8 +162,9 @@ void store_proof_done(struct store *store, struct proof_job *job, bool failed)
         store->compact_retry_ns = clk_now_ns() + COMPACT_RETRY_S * (uint64_t)NS_PER_S;
     for (uint32_t i = 0; i < job->count; i++)
         if (job->items[i].asked)
-            segment_set_proof(job->items[i].segment,
-                              (struct segment_proof){job->upto, job->items[i].hit});
+            segment_set_proof(
+                job->items[i].segment,
+                (struct segment_proof){job->upto, job->items[i].hit, job->items[i].emptied});
     proof_job_free(job);
 }
 
@@ -185,6 +192,50 @@ enum err store_plan_cleans(const struct store *store, struct seal_clean *ret_cle
     free(inputs);
     *ret_count = count;
     return err;
+}
+
+/* Whether some segment has not been compared with the deletes up to a log index yet. */
+static enum err check_unproved(const struct store *store, uint64_t index, bool *ret_unproved)
+{
+    struct erased *list = NULL;
+    uint32_t count = 0;
+    enum err err = list_erased(store, index, &list, &count);
+
+    *ret_unproved = false;
+    for (uint32_t i = 0; i < store->segment_count && count > 0 && !*ret_unproved; i++)
+        *ret_unproved = needs_proof(store, list, count, store->segments[i]);
+    free(list);
+    return err;
+}
+
+enum err store_plan_empties(const struct store *store, uint64_t *ret_numbers, uint32_t *ret_count)
+{
+    uint32_t searched = store->tombstones.size > 0 ? store->segment_count : 0, count = 0;
+    uint64_t index = UINT64_MAX;
+    bool waits = false;
+    enum err err = ERR_OK;
+
+    *ret_count = 0;
+    /* Otherwise they might be listed already, or be inputs of a compaction. */
+    if (store->seals != NULL || compactions_next(&store->compactions) != NULL)
+        return ERR_OK;
+    for (uint32_t i = 0; i < searched && count < SEAL_EMPTIES_MAX; i++) {
+        struct segment_proof proof = segment_proof(store->segments[i]);
+
+        if (!proof.emptied)
+            continue;
+        ret_numbers[count++] = segment_info(store->segments[i])->number;
+        index = proof.index < index ? proof.index : index;
+    }
+    /* Each command rewrites the manifest, so it waits for all segments that a delete empties. */
+    if (count > 0 && count < SEAL_EMPTIES_MAX)
+        err = check_unproved(store, index, &waits);
+    if (err != ERR_OK || waits)
+        return err;
+    for (uint32_t i = 0; i < store->compactions.count && count < SEAL_EMPTIES_MAX; i++)
+        ret_numbers[count++] = store->compactions.items[i].info.number;
+    *ret_count = count;
+    return ERR_OK;
 }
 
 size_t store_proof_backlog(const struct store *store)

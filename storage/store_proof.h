@@ -31,6 +31,11 @@ void store_proof_done(struct store *store, struct proof_job *job, bool failed);
 MUST_CHECK enum err store_plan_cleans(const struct store *store, struct seal_clean *ret_cleans,
                                       uint32_t *ret_count);
 
+/** List the segments without a visible row, for an extended seal command: those that were found
+ * emptied here, and compactions that left no rows. At most SEAL_EMPTIES_MAX. ERR_NO_MEMORY. */
+MUST_CHECK enum err store_plan_empties(const struct store *store, uint64_t *ret_numbers,
+                                       uint32_t *ret_count);
+
 /** Bytes of the deletes that segments still need. */
 size_t store_proof_backlog(const struct store *store);
 

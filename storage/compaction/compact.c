@@ -17,16 +17,27 @@ enum {
     PATH_SIZE = 4096,
 };
 
+/* Release the outputs from `count` on. */
+static void keep_outputs(struct compact_job *job, uint32_t count)
+{
+    while (job->output_count > count) {
+        struct compact_output *output = &job->outputs[--job->output_count];
+
+        for (uint32_t i = 0; i < output->input_count; i++)
+            segment_unref(output->inputs[i]);
+        free(output->inputs);
+        segment_unref(output->segment);
+    }
+}
+
 void compact_job_free(struct compact_job *job)
 {
     if (job == NULL)
         return;
-    for (uint32_t i = 0; i < job->input_count; i++)
-        segment_unref(job->inputs[i]);
-    free(job->inputs);
+    keep_outputs(job, 0);
+    free(job->outputs);
     catalog_view_fini(&job->series);
     bytes_fini(&job->tombstones);
-    segment_unref(job->segment);
     free(job->replaced);
     compactions_fini(&job->compactions);
     free(job);
@@ -43,11 +54,11 @@ struct sources {
 };
 
 /* If the merge found a segment damaged, flag it for all its readers. */
-static void sources_fini(const struct compact_job *job, struct sources *sources)
+static void sources_fini(const struct compact_output *output, struct sources *sources)
 {
     for (uint32_t i = 0; i < sources->segment_count; i++) {
         if (segment_is_damaged(sources->segments[i]))
-            segment_set_damaged(job->inputs[i]);
+            segment_set_damaged(output->inputs[i]);
         segment_unref(sources->segments[i]);
     }
     free(sources->segments);
@@ -60,21 +71,21 @@ static void add_groups(struct sources *sources, struct segment *segment)
         sources->sources[sources->count++] = snapshot_group(segment, i);
 }
 
-static enum err sources_init(const struct compact_job *job, struct sources *sources)
+static enum err sources_init(const struct compact_output *output, struct sources *sources)
 {
     size_t groups = 0;
 
-    for (uint32_t i = 0; i < job->input_count; i++)
-        groups += segment_groups(job->inputs[i]);
-    sources->segments = calloc((size_t)job->input_count + 1, sizeof(struct segment *));
+    for (uint32_t i = 0; i < output->input_count; i++)
+        groups += segment_groups(output->inputs[i]);
+    sources->segments = calloc((size_t)output->input_count + 1, sizeof(struct segment *));
     sources->sources = malloc((groups + 1) * sizeof *sources->sources);
     if (sources->segments == NULL || sources->sources == NULL)
-        return err_set(ERR_NO_MEMORY, "%zu groups of %u segments", groups, job->input_count);
-    for (uint32_t i = 0; i < job->input_count; i++) {
-        enum err err = segment_open_again(job->inputs[i], &sources->segments[i]);
+        return err_set(ERR_NO_MEMORY, "%zu groups of %u segments", groups, output->input_count);
+    for (uint32_t i = 0; i < output->input_count; i++) {
+        enum err err = segment_open_again(output->inputs[i], &sources->segments[i]);
 
         if (err == ERR_CORRUPT)
-            segment_set_damaged(job->inputs[i]);
+            segment_set_damaged(output->inputs[i]);
         if (err != ERR_OK)
             return err;
         sources->segment_count++;
@@ -83,13 +94,13 @@ static enum err sources_init(const struct compact_job *job, struct sources *sour
     return ERR_OK;
 }
 
-static enum err check_room(const struct compact_job *job)
+static enum err check_room(const struct compact_job *job, const struct compact_output *output)
 {
     uint64_t needed = SPARE_BYTES, free_bytes = 0, total = 0;
     enum err err = job->disk->free_bytes(job->disk->ctx, job->dir, &free_bytes, &total);
 
-    for (uint32_t i = 0; i < job->input_count; i++)
-        needed += segment_info(job->inputs[i])->size;
+    for (uint32_t i = 0; i < output->input_count; i++)
+        needed += segment_info(output->inputs[i])->size;
     if (err == ERR_OK && free_bytes < needed)
         err = err_set(ERR_DISK_FULL,
                       "%s: %" PRIu64 " MiB are free, but %" PRIu64
@@ -98,14 +109,14 @@ static enum err check_room(const struct compact_job *job)
     return err;
 }
 
-static enum err merge_inputs(const struct compact_job *job, const struct sources *sources,
-                             struct segment_writer *writer)
+static enum err merge_inputs(const struct compact_job *job, const struct compact_output *output,
+                             const struct sources *sources, struct segment_writer *writer)
 {
-    struct merge_filter filter = {.from_ns = job->cutoff_ns, .last_ns = INT64_MAX};
+    struct merge_filter filter = {.from_ns = output->cutoff_ns, .last_ns = INT64_MAX};
     struct tombstone *tombstones = NULL;
     /* Leave out the rows that deletes up to the order hide. If the clean index was raised since
      * then, later deletes count as well, but they hide no row of the new segment. */
-    enum err err = tombstones_parse(&job->tombstones, job->info.clean_index, &tombstones,
+    enum err err = tombstones_parse(&job->tombstones, output->info.clean_index, &tombstones,
                                     &filter.tombstone_count);
 
     if (err != ERR_OK)
@@ -120,18 +131,18 @@ static enum err merge_inputs(const struct compact_job *job, const struct sources
 }
 
 /* Write the file and fill in `info`. If there are no rows, `info` stays as it is. */
-static enum err make_file(const struct compact_job *job, const struct sources *sources,
-                          struct segment_info *info)
+static enum err make_file(const struct compact_job *job, const struct compact_output *output,
+                          const struct sources *sources, struct segment_info *info)
 {
     struct segment_info made = {
         .number = info->number, .first_index = info->first_index, .last_index = info->last_index};
     struct segment_writer *writer = NULL;
     bool empty = false;
-    enum column_codec codec = job->upgraded ? COLUMN_CODEC_DICTIONARIES : COLUMN_CODEC_DENSE;
+    enum column_codec codec = output->upgraded ? COLUMN_CODEC_DICTIONARIES : COLUMN_CODEC_DENSE;
     enum err err = segment_writer_new(job->disk, job->dir, job->shard, &made, codec, &writer);
 
     if (err == ERR_OK)
-        err = merge_inputs(job, sources, writer);
+        err = merge_inputs(job, output, sources, writer);
     if (err == ERR_OK)
         empty = segment_writer_count(writer) == 0;
     if (err == ERR_OK && !empty)
@@ -152,39 +163,52 @@ static enum err make_file(const struct compact_job *job, const struct sources *s
 
 /* Remove the unfinished file. A finished one stays, because a manifest whose sync failed may name
  * it. */
-static void remove_temporary(const struct compact_job *job)
+static void remove_temporary(const struct compact_job *job, const struct compact_output *output)
 {
     char name[SEGMENT_NAME_SIZE], path[PATH_SIZE];
     struct err_note note;
 
     err_save(&note, ERR_OK);
-    segment_name(job->number, name);
+    segment_name(output->info.number, name);
     (void)snprintf(path, sizeof path, "%s/%s.tmp", job->dir, name);
     (void)job->disk->remove(job->disk->ctx, path); /* If it stays, the next start removes it. */
     (void)err_restore(&note);
 }
 
-enum err compact_run(struct compact_job *job)
+static enum err make_output(const struct compact_job *job, struct compact_output *output)
 {
     struct sources sources = {0};
-    struct segment_info info = job->info;
-    enum err err = check_room(job);
+    struct segment_info info = output->info;
+    enum err err = check_room(job, output);
 
-    CHECK(job->segment == NULL);
+    CHECK(output->segment == NULL);
     if (err == ERR_OK)
-        err = sources_init(job, &sources);
+        err = sources_init(output, &sources);
     if (err == ERR_OK)
-        err = make_file(job, &sources, &info);
-    sources_fini(job, &sources);
+        err = make_file(job, output, &sources, &info);
+    sources_fini(output, &sources);
     if (err != ERR_OK || info.rows == 0)
-        remove_temporary(job);
+        remove_temporary(job, output);
     if (err == ERR_OK && info.rows > 0)
-        err = segment_open_idle(job->disk, job->dir, job->shard, &info, &job->segment);
+        err = segment_open_idle(job->disk, job->dir, job->shard, &info, &output->segment);
     if (err != ERR_OK)
         return err_wrap(err, "shard %u: compacting into segment %" PRIu64 " from %u segments",
-                        job->shard, job->number, job->input_count);
-    job->info = info;
+                        job->shard, output->info.number, output->input_count);
+    output->info = info;
     metric_add(METRIC_WRITTEN_COMPACTED, info.size);
+    return ERR_OK;
+}
+
+enum err compact_run(struct compact_job *job)
+{
+    for (uint32_t i = 0; i < job->output_count; i++) {
+        enum err err = make_output(job, &job->outputs[i]);
+
+        if (err != ERR_OK && i == 0)
+            return err;
+        if (err != ERR_OK) /* The next job meets the error again, and reports it. */
+            keep_outputs(job, i);
+    }
     return ERR_OK;
 }
 
@@ -205,12 +229,12 @@ static enum err keep_tombstones(struct compact_job *job, const struct manifest *
     return err;
 }
 
-/* Replace the inputs in the manifest by the new segment. If that has no rows, it stays in the list
- * of compactions, without inputs. */
-static enum err put_in_place(struct compact_job *job, struct manifest *manifest)
+/* Add the new segment to the manifest. If it has no rows, it stays in the list of compactions,
+ * without inputs, until a seal command drops it. */
+static enum err put_in_place(struct compact_output *output, struct manifest *manifest)
 {
     struct compactions *waiting = &manifest->compactions;
-    struct compaction *compaction = compactions_find(waiting, job->number);
+    struct compaction *compaction = compactions_find(waiting, output->info.number);
     uint64_t *parts = NULL;
     uint32_t count = 0;
     enum err err;
@@ -220,34 +244,56 @@ static enum err put_in_place(struct compact_job *job, struct manifest *manifest)
     err = compactions_parts(waiting, compaction, &parts, &count);
     if (err != ERR_OK)
         return err;
-    job->info.clean_index = compaction->info.clean_index; /* It may have been raised since. */
+    output->info.clean_index = compaction->info.clean_index; /* It may have been raised since. */
     free(compaction->inputs);
     compaction->inputs = NULL;
     compaction->input_count = 0;
     /* The bound is the same on all replicas. The times of the inputs are not: they depend on which
      * inputs a replica has made. */
     compaction->info.time_min_ns = compaction->info.time_max_ns = compaction->info.bound_ns;
-    if (job->segment != NULL) {
-        compactions_remove(waiting, job->number);
-        err = manifest_add(manifest, &job->info);
+    if (output->segment != NULL) {
+        compactions_remove(waiting, output->info.number);
+        err = manifest_add(manifest, &output->info);
     }
     for (uint32_t i = 0; i < count; i++)
         /* Inputs that have no rows, or were not made here. */
         compactions_remove(waiting, parts[i]);
-    manifest_remove(manifest, parts, count);
     free(parts);
     return err;
 }
 
+/* Find the outputs that are still wanted, and remove the files of the others. */
+static void skip_dropped(struct compact_job *job)
+{
+    job->gone = true;
+    for (uint32_t i = 0; i < job->output_count; i++) {
+        struct compact_output *output = &job->outputs[i];
+
+        output->adopted =
+            compactions_find(&job->sealer->manifest.compactions, output->info.number) != NULL;
+        job->gone &= !output->adopted;
+        if (!output->adopted && output->segment != NULL)
+            seal_remove_file(job->sealer, output->info.number, "");
+    }
+}
+
 static enum err list_inputs(struct compact_job *job)
 {
+    size_t most = 0;
+
+    for (uint32_t i = 0; i < job->output_count; i++)
+        most += job->outputs[i].input_count;
     free(job->replaced);
-    job->replaced = malloc(((size_t)job->input_count + 1) * sizeof *job->replaced);
+    job->replaced_count = 0;
+    job->replaced = malloc((most + 1) * sizeof *job->replaced);
     if (job->replaced == NULL)
-        return err_set(ERR_NO_MEMORY, "%u segments", job->input_count);
-    for (uint32_t i = 0; i < job->input_count; i++)
-        job->replaced[i] = segment_info(job->inputs[i])->number;
-    job->replaced_count = job->input_count;
+        return err_set(ERR_NO_MEMORY, "%zu segments", most);
+    for (uint32_t i = 0; i < job->output_count; i++) {
+        const struct compact_output *output = &job->outputs[i];
+
+        for (uint32_t n = 0; output->adopted && n < output->input_count; n++)
+            job->replaced[job->replaced_count++] = segment_info(output->inputs[n])->number;
+    }
     compactions_sort(job->replaced, job->replaced_count);
     return ERR_OK;
 }
@@ -255,8 +301,13 @@ static enum err list_inputs(struct compact_job *job)
 static enum err change_manifest(struct compact_job *job, struct manifest *manifest)
 {
     const struct sealer *sealer = job->sealer;
-    enum err err = put_in_place(job, manifest);
+    enum err err = ERR_OK;
 
+    /* Removing all inputs at once takes a single pass over a large manifest. */
+    manifest_remove(manifest, job->replaced, job->replaced_count);
+    for (uint32_t i = 0; i < job->output_count && err == ERR_OK; i++)
+        if (job->outputs[i].adopted)
+            err = put_in_place(&job->outputs[i], manifest);
     bytes_put(&manifest->producers, sealer->manifest.producers.data,
               sealer->manifest.producers.size);
     if (err == ERR_OK && manifest->producers.failed)
@@ -275,13 +326,15 @@ static enum err change_manifest(struct compact_job *job, struct manifest *manife
 
 /* Replace the manifest on the disk and in memory. Other threads read it under the lock:
  * store_damage.h. */
-static enum err replace_manifest(struct sealer *sealer, struct manifest *manifest)
+static enum err replace_manifest(struct compact_job *job, struct manifest *manifest)
 {
+    struct sealer *sealer = job->sealer;
     enum err err;
 
     (void)pthread_mutex_lock(&sealer->lock);
     err = seal_save_manifest(sealer, manifest);
     if (err == ERR_OK) {
+        job->manifest_bytes = sealer->spares[0].written + sealer->spares[1].written;
         manifest_fini(&sealer->manifest);
         sealer->manifest = *manifest;
     }
@@ -297,12 +350,9 @@ enum err compact_adopt(struct compact_job *job)
 
     CHECK(!job->adopted);
     CHECK(!job->gone);
-    if (compactions_find(&sealer->manifest.compactions, job->number) == NULL) {
-        job->gone = true;
-        if (job->segment != NULL)
-            seal_remove_file(sealer, job->number, "");
+    skip_dropped(job);
+    if (job->gone)
         return ERR_OK;
-    }
     err = list_inputs(job);
     if (err == ERR_OK)
         err = seal_copy_manifest(sealer, &manifest);
@@ -310,10 +360,11 @@ enum err compact_adopt(struct compact_job *job)
         return err;
     err = change_manifest(job, &manifest);
     if (err == ERR_OK)
-        err = replace_manifest(sealer, &manifest);
+        err = replace_manifest(job, &manifest);
     if (err != ERR_OK) {
         manifest_fini(&manifest);
-        return err_wrap(err, "shard %u: installing segment %" PRIu64, job->shard, job->number);
+        return err_wrap(err, "shard %u: installing segment %" PRIu64, job->shard,
+                        job->outputs[0].info.number);
     }
     job->sealed_index = manifest.sealed_index;
     job->adopted = true;

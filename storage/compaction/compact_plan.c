@@ -14,7 +14,16 @@ enum {
     /* A segment with at most this many bytes for each day is small. A span thus has at most 1 MiB,
      * so a query for one of its days still reads little. */
     SMALL_BYTES = 32 * 1024,
+    FILE_BYTES = 4096, /* What a file costs besides its contents: about a block of the disk. */
+    SPANS_PER_RETENTION = 24, /* As for windows: schema_map_window_ns(). */
+    SIZE_LIMIT_PART = 64,     /* A size limit evicts whole segments, so they must stay small. */
+    EXPIRED_PART = 8,
+    /* Removing segments rewrites the manifest, its copy and their spares, at 112 bytes a record. */
+    MANIFEST_BYTES_PER_SEGMENT = 4 * 112,
 };
+
+#define DAY_NS  SEAL_WINDOW_DEFAULT_NS
+#define SPAN_NS (SPAN_DAYS * DAY_NS)
 
 /* ---- Runs ---------------------------------------------------------------------------------- */
 
@@ -63,17 +72,34 @@ bool compact_plan_allows(const struct compact_segment *segments, uint32_t count,
     return true;
 }
 
-/* ---- Free neighbours in one window --------------------------------------------------------- */
+/* ---- The planner --------------------------------------------------------------------------- */
+
+/* What the planner has found out about a segment. */
+struct state {
+    bool taken;   /* It is in a chosen compaction. */
+    bool blocked; /* TIERS wanted to merge it with the next ones of its window, but could not. */
+    bool crowded; /* At least `fanout` windows begin where its own does. */
+};
 
 struct planner {
     const struct compact_segment *segments;
     uint32_t count;
     const struct compact_rules *rules;
-    uint32_t *order; /* Owned: places of all segments, by database, window and place. */
-    bool *taken;     /* Owned: by place, whether it is in a chosen compaction. */
+    uint32_t *order;      /* Owned: places of all segments, by database, window and place. */
+    struct state *states; /* Owned: by place. */
+    uint32_t *places;     /* Owned: space for the places of all segments. */
+    int64_t *days;        /* Owned: space for two days of each segment. */
     uint32_t most;
     struct seal_compaction *compactions;
     uint32_t chosen;
+    uint64_t bytes[SEAL_COMPACTIONS_MAX + 1]; /* At N: the input of the first N compactions. */
+};
+
+/* Segments in log order that may become one or more segments of at most `bytes_max`. */
+struct run {
+    const uint32_t *places;
+    uint32_t count;
+    uint64_t bytes_max;
 };
 
 static _Thread_local const struct compact_segment *compared; /* qsort() passes no context. */
@@ -87,17 +113,46 @@ static int compare_places(const void *a, const void *b)
         return left->database < right->database ? -1 : 1;
     if (left->window_first_ns != right->window_first_ns)
         return left->window_first_ns < right->window_first_ns ? -1 : 1;
+    if (left->window_last_ns != right->window_last_ns)
+        return left->window_last_ns < right->window_last_ns ? -1 : 1;
     return (left_at > right_at) - (left_at < right_at);
 }
 
-static bool is_full(const struct planner *planner, uint32_t place)
+static const struct compact_segment *in_order(const struct planner *planner, uint32_t at)
 {
-    return planner->segments[place].bytes > planner->rules->bytes_max / 2;
+    return &planner->segments[planner->order[at]];
 }
 
 static bool is_free(const struct planner *planner, uint32_t place)
 {
-    return !planner->segments[place].busy && !planner->taken[place];
+    return !planner->segments[place].busy && !planner->states[place].taken;
+}
+
+static bool is_quiet(const struct planner *planner, uint32_t place)
+{
+    return planner->segments[place].last_index <= planner->rules->quiet_index;
+}
+
+static bool has_capacity(const struct planner *planner)
+{
+    return planner->chosen < planner->most &&
+           (planner->chosen < COMPACT_LARGE_MAX ||
+            planner->bytes[planner->chosen] < COMPACT_BATCH_BYTES);
+}
+
+/* The length of the segment's window, less one nanosecond. */
+static uint64_t width_of(const struct compact_segment *segment)
+{
+    return (uint64_t)segment->window_last_ns - (uint64_t)segment->window_first_ns;
+}
+
+/* The largest result of a merge across the windows of the segment's database. */
+static uint64_t bytes_max_across(const struct planner *planner,
+                                 const struct compact_segment *segment)
+{
+    if (segment->retention.bytes == 0)
+        return planner->rules->bytes_max;
+    return min_u64(planner->rules->bytes_max, segment->retention.bytes / SIZE_LIMIT_PART);
 }
 
 static unsigned tier_of(const struct planner *planner, uint32_t place)
@@ -110,194 +165,494 @@ static unsigned tier_of(const struct planner *planner, uint32_t place)
     return tier;
 }
 
-/* Plan to merge the segments at `places`, from the first one on, as many as fit into one. False:
- * not even two fit, or they may not be merged. */
-static bool choose(struct planner *planner, const uint32_t *places, uint32_t count)
+static struct run skip(struct run run, uint32_t count)
 {
-    struct seal_compaction *compaction = &planner->compactions[planner->chosen];
-    uint32_t at[SEAL_INPUTS_MAX];
-    uint64_t bytes = 0;
+    return (struct run){run.places + count, run.count - count, run.bytes_max};
+}
 
-    compaction->count = 0;
-    while (compaction->count < count && compaction->count < SEAL_INPUTS_MAX) {
-        const struct compact_segment *segment = &planner->segments[places[compaction->count]];
+/* The place of the first segment that keeps these from being merged, or UINT32_MAX.
+ *
+ * This is stricter than RUNS in one case. A segment that is rewritten moves after all others with
+ * its last index. If a merged window overlapped one of those, that one could never be rewritten. */
+static uint32_t find_obstacle(const struct planner *planner, const uint32_t *places, uint32_t count)
+{
+    const struct compact_segment *segments = planner->segments;
+    struct compact_segment merged = segments[places[count - 1]];
+    uint32_t place = places[0], next = 0;
 
-        if (bytes + segment->bytes > planner->rules->bytes_max)
+    for (uint32_t i = 0; i < count; i++) {
+        merged.window_first_ns =
+            min_i64(merged.window_first_ns, segments[places[i]].window_first_ns);
+        merged.window_last_ns = max_i64(merged.window_last_ns, segments[places[i]].window_last_ns);
+    }
+    while (place > 0 && segments[place - 1].last_index == merged.last_index)
+        place--;
+    for (; place < planner->count && segments[place].last_index <= merged.last_index; place++) {
+        const struct compact_segment *other = &segments[place];
+
+        if (next < count && place == places[next])
+            next++;
+        else if (other->database == merged.database && overlap(other, &merged) &&
+                 (other->last_index == merged.last_index ||
+                  is_in_the_way(segments, places, count, other)))
+            return place;
+    }
+    return UINT32_MAX;
+}
+
+/* How many segments from the start of a run can become one. It is 1 if no two can. */
+static uint32_t count_mergeable(const struct planner *planner, struct run run)
+{
+    const struct compact_segment *start = &planner->segments[run.places[0]];
+    uint64_t bytes = start->bytes;
+    uint32_t count = 1, obstacle;
+
+    for (; count < run.count && count < SEAL_INPUTS_MAX; count++) {
+        const struct compact_segment *next = &planner->segments[run.places[count]];
+
+        bytes += next->bytes;
+        if (bytes > run.bytes_max || next->stretch != start->stretch)
             break;
-        bytes += segment->bytes;
-        compaction->inputs[compaction->count++] = segment->number;
     }
-    if (compaction->count < 2 ||
-        !compact_plan_allows(planner->segments, planner->count, compaction, at))
-        return false;
-    for (uint32_t i = 0; i < compaction->count; i++)
-        planner->taken[at[i]] = true;
-    planner->chosen++;
-    return true;
+    while (count > 1 && (obstacle = find_obstacle(planner, run.places, count)) != UINT32_MAX) {
+        do
+            count--;
+        while (count > 1 && run.places[count - 1] > obstacle);
+    }
+    return count;
 }
 
-/* ---- Rules --------------------------------------------------------------------------------- */
-
-/* Merge neighbours of the same tier once there are enough, with the smaller segments between them.
- * Begin with the lowest tier. */
-static void merge_tiers(struct planner *planner, const uint32_t *places, uint32_t count)
-{
-    enum { TIERS = 64 };
-
-    for (unsigned tier = 0; tier < TIERS; tier++) {
-        uint32_t first = 0, equal = 0, larger = 0;
-
-        for (uint32_t i = 0; i <= count && planner->chosen < planner->most; i++) {
-            unsigned own = i < count ? tier_of(planner, places[i]) : UINT32_MAX;
-
-            if (own <= tier && is_free(planner, places[i])) {
-                equal += own == tier;
-                continue;
-            }
-            if (equal >= planner->rules->fanout)
-                (void)choose(planner, places + first, i - first);
-            larger += i < count && own > tier;
-            first = i + 1;
-            equal = 0;
-        }
-        if (larger == 0)
-            return;
-    }
-}
-
-/* If the window is over, merge its remaining segments, unless one of them is nearly all of it. */
-static void merge_rest(struct planner *planner, const uint32_t *places, uint32_t count)
+/* Whether a merge rewrites at most `ratio` bytes of its largest input for each byte of the others,
+ * which count `file_bytes` more each. */
+static bool is_worthwhile(const struct planner *planner, const uint32_t *places, uint32_t count,
+                          uint64_t ratio, uint64_t file_bytes)
 {
     uint64_t bytes = 0, largest = 0;
 
     for (uint32_t i = 0; i < count; i++) {
-        const struct compact_segment *segment = &planner->segments[places[i]];
-
-        if (!is_free(planner, places[i]) || segment->last_index > planner->rules->quiet_index ||
-            segment->window_last_ns >= planner->rules->now_ns)
-            return;
-        bytes += segment->bytes;
-        largest = segment->bytes > largest ? segment->bytes : largest;
+        bytes += planner->segments[places[i]].bytes;
+        largest = max_u64(largest, planner->segments[places[i]].bytes);
     }
-    if (count >= 2 && planner->chosen < planner->most &&
-        (bytes - largest) * LAST_GROWS_BY >= largest)
-        (void)choose(planner, places, count);
+    return count >= 2 && (bytes - largest + (count - 1) * file_bytes) * ratio >= largest;
 }
 
-static void rewrite_dead(struct planner *planner)
+static void choose(struct planner *planner, const uint32_t *places, uint32_t count)
 {
-    for (uint32_t i = 0; i < planner->count && planner->chosen < planner->most; i++) {
-        if (!planner->segments[i].dead || !is_free(planner, i))
-            continue;
-        planner->taken[i] = true;
-        planner->compactions[planner->chosen++] =
-            (struct seal_compaction){1, {planner->segments[i].number}};
+    struct seal_compaction *compaction = &planner->compactions[planner->chosen];
+    uint64_t bytes = planner->bytes[planner->chosen];
+
+    CHECK(planner->chosen < planner->most);
+    CHECK(count <= SEAL_INPUTS_MAX);
+    compaction->count = count;
+    for (uint32_t i = 0; i < count; i++) {
+        compaction->inputs[i] = planner->segments[places[i]].number;
+        planner->states[places[i]].taken = true;
+        bytes += planner->segments[places[i]].bytes;
+    }
+    planner->bytes[++planner->chosen] = bytes;
+}
+
+/* ---- Tiers --------------------------------------------------------------------------------- */
+
+static uint32_t count_tier(const struct planner *planner, const uint32_t *places, uint32_t count,
+                           unsigned tier)
+{
+    uint32_t equal = 0;
+
+    for (uint32_t i = 0; i < count; i++)
+        equal += tier_of(planner, places[i]) == tier;
+    return equal;
+}
+
+/* Merge a run of one tier and smaller segments, as long as it has enough of that tier. Where that
+ * takes several merges, one with fewer must still make its largest input grow by half. */
+static void merge_tier(struct planner *planner, struct run run, unsigned tier)
+{
+    uint32_t equal = count_tier(planner, run.places, run.count, tier);
+
+    while (equal >= planner->rules->fanout && has_capacity(planner)) {
+        uint32_t count = count_mergeable(planner, run);
+
+        if (count_tier(planner, run.places, count, tier) >= planner->rules->fanout ||
+            is_worthwhile(planner, run.places, count, 2, 0)) {
+            choose(planner, run.places, count);
+        } else {
+            planner->states[run.places[0]].blocked = true;
+            count = 1;
+        }
+        equal -= count_tier(planner, run.places, count, tier);
+        run = skip(run, count);
     }
 }
 
-static void convert_outdated(struct planner *planner)
+/* Merge neighbors of the same tier once there are enough, with the smaller segments between them.
+ * Begin with the lowest tier. */
+static void merge_tiers(struct planner *planner, struct run run)
 {
-    uint64_t left = planner->rules->convert_bytes;
-    uint32_t at[SEAL_INPUTS_MAX];
+    bool has_larger = run.count >= planner->rules->fanout;
 
-    for (uint32_t i = planner->count; i-- > 0 && planner->chosen < planner->most;) {
-        const struct compact_segment *segment = &planner->segments[i];
-        struct seal_compaction *compaction = &planner->compactions[planner->chosen];
+    for (unsigned tier = 0; has_larger; tier++) {
+        has_larger = false;
+        for (uint32_t first = 0, i = 0; i <= run.count; i++) {
+            bool is_larger = i < run.count && tier_of(planner, run.places[i]) > tier;
 
-        if (!segment->outdated || segment->busy || segment->corrupt ||
-            segment->bytes + COMPACT_CONVERT_OVERHEAD > left ||
-            segment->last_index > planner->rules->quiet_index)
+            if (i < run.count && !is_larger && is_free(planner, run.places[i]))
+                continue;
+            merge_tier(planner, (struct run){run.places + first, i - first, run.bytes_max}, tier);
+            has_larger |= is_larger;
+            first = i + 1;
+        }
+    }
+}
+
+/* ---- Windows ------------------------------------------------------------------------------- */
+
+/* Merge what can be merged of a run, except where one input would be nearly all of the result. */
+static void merge_rest(struct planner *planner, struct run run, uint64_t file_bytes)
+{
+    if (!is_worthwhile(planner, run.places, run.count, LAST_GROWS_BY, file_bytes))
+        return;
+    while (run.count >= 2 && has_capacity(planner)) {
+        uint32_t count = count_mergeable(planner, run);
+
+        if (is_worthwhile(planner, run.places, count, LAST_GROWS_BY, file_bytes))
+            choose(planner, run.places, count);
+        run = skip(run, count);
+    }
+}
+
+static bool is_over(const struct planner *planner, struct run run)
+{
+    for (uint32_t i = 0; i < run.count; i++)
+        if (!is_free(planner, run.places[i]) || !is_quiet(planner, run.places[i]))
+            return false;
+    return planner->segments[run.places[0]].window_last_ns < planner->rules->now_ns;
+}
+
+static bool joins_window(const struct planner *planner, uint32_t first, uint32_t at)
+{
+    const struct compact_segment *start = in_order(planner, first), *next = in_order(planner, at);
+
+    return next->database == start->database && next->window_first_ns == start->window_first_ns &&
+           next->window_last_ns == start->window_last_ns && next->stretch == start->stretch &&
+           next->bytes <= planner->rules->bytes_max / 2 && is_free(planner, planner->order[at]);
+}
+
+static void plan_windows(struct planner *planner)
+{
+    for (uint32_t first = 0, count; first < planner->count; first += max_u32(count, 1)) {
+        struct run run;
+
+        for (count = 0;
+             first + count < planner->count && joins_window(planner, first, first + count);)
+            count++;
+        if (count < 2)
             continue;
-        *compaction = (struct seal_compaction){1, {segment->number}};
-        if (!compact_plan_allows(planner->segments, planner->count, compaction, at))
+        run = (struct run){planner->order + first, count, planner->rules->bytes_max};
+        merge_tiers(planner, run);
+        if (is_over(planner, run))
+            merge_rest(planner, run, 0);
+    }
+}
+
+/* ---- Piles --------------------------------------------------------------------------------- */
+
+/* The segments of one database, as a range of planner.order, and days that many of them cover. */
+struct pile {
+    uint32_t first, end;
+    int64_t first_day, last_day;
+    uint64_t bytes_max;
+};
+
+static int64_t day_of(int64_t time_ns)
+{
+    return floor_divide(time_ns, DAY_NS);
+}
+
+static int compare_days(const void *a, const void *b)
+{
+    int64_t left = *(const int64_t *)a, right = *(const int64_t *)b;
+
+    return (left > right) - (left < right);
+}
+
+/* Whether the segment adds to the height of a pile: it may be in the way of others, or they in its
+ * way. The segments of an undisturbed window are left to TIERS, however many there are. */
+static bool is_layer(const struct planner *planner, const struct pile *pile, uint32_t at)
+{
+    const struct compact_segment *segment = in_order(planner, at);
+
+    return (width_of(segment) >= (uint64_t)DAY_NS || planner->states[planner->order[at]].blocked) &&
+           segment->bytes <= pile->bytes_max / 2 && is_free(planner, planner->order[at]);
+}
+
+/* Whether a pile may absorb the segment. Queries and retention profit from a large segment with a
+ * narrow window, and there are only a few of those for each window. */
+static bool is_loose(const struct planner *planner, const struct pile *pile, uint32_t place)
+{
+    const struct compact_segment *segment = &planner->segments[place];
+
+    return (segment->bytes <= SMALL_BYTES || width_of(segment) >= (uint64_t)SPAN_NS ||
+            planner->states[place].crowded) &&
+           segment->bytes <= pile->bytes_max / 2 && !segment->corrupt;
+}
+
+static void mark_crowded(struct planner *planner, const struct pile *pile)
+{
+    for (uint32_t first = pile->first, end; first < pile->end; first = end) {
+        for (end = first + 1; end < pile->end && in_order(planner, end)->window_first_ns ==
+                                                     in_order(planner, first)->window_first_ns;)
+            end++;
+        for (uint32_t i = first; i < end; i++)
+            planner->states[planner->order[i]].crowded = end - first >= planner->rules->fanout;
+    }
+}
+
+/* Treat the first `count` of planner.places as the segments of one window. */
+static void merge_loose(struct planner *planner, const struct pile *pile, uint32_t count)
+{
+    const uint32_t *places = planner->places;
+
+    qsort(planner->places, count, sizeof *places, array_compare_u32);
+    for (uint32_t first = 0, i = 0; i <= count; i++) {
+        if (i < count && is_loose(planner, pile, places[i]))
             continue;
-        left -= segment->bytes + COMPACT_CONVERT_OVERHEAD;
-        planner->chosen++;
+        merge_tiers(planner, (struct run){places + first, i - first, pile->bytes_max});
+        first = i + 1;
+    }
+}
+
+/* Take the seals from the pile's first layer to its last, and of those all segments whose windows
+ * are linked to the pile's days by overlaps. No other segment can be in the way of these. */
+static void merge_pile(struct planner *planner, const struct pile *pile)
+{
+    uint64_t first_index = UINT64_MAX, last_index = 0;
+    int64_t last_ns = INT64_MIN;
+    uint32_t count = 0;
+
+    for (uint32_t i = pile->first; i < pile->end; i++) {
+        const struct compact_segment *segment = in_order(planner, i);
+
+        if (is_layer(planner, pile, i) && day_of(segment->time_min_ns) <= pile->last_day &&
+            day_of(segment->time_max_ns) >= pile->first_day) {
+            first_index = min_u64(first_index, segment->last_index);
+            last_index = max_u64(last_index, segment->last_index);
+        }
+    }
+    for (uint32_t i = pile->first; i < pile->end; i++) {
+        const struct compact_segment *segment = in_order(planner, i);
+
+        if (segment->last_index < first_index || segment->last_index > last_index)
+            continue;
+        if (count > 0 && segment->window_first_ns > last_ns) {
+            if (day_of(last_ns) >= pile->first_day)
+                merge_loose(planner, pile, count);
+            count = 0;
+        }
+        if (count == 0 && day_of(segment->window_first_ns) > pile->last_day)
+            break;
+        planner->places[count++] = planner->order[i];
+        last_ns = max_i64(last_ns, segment->window_last_ns);
+    }
+    if (day_of(last_ns) >= pile->first_day)
+        merge_loose(planner, pile, count);
+}
+
+/* Find each range of days that `fanout` layers have rows of. */
+static void find_piles(struct planner *planner, struct pile pile)
+{
+    int64_t *firsts = planner->days, *lasts = planner->days + planner->count;
+    uint32_t count = 0, fanout = planner->rules->fanout;
+
+    for (uint32_t i = pile.first; i < pile.end; i++) {
+        if (!is_layer(planner, &pile, i))
+            continue;
+        firsts[count] = day_of(in_order(planner, i)->time_min_ns);
+        lasts[count++] = day_of(in_order(planner, i)->time_max_ns);
+    }
+    if (count < fanout)
+        return;
+    mark_crowded(planner, &pile);
+    qsort(firsts, count, sizeof *firsts, compare_days);
+    qsort(lasts, count, sizeof *lasts, compare_days);
+    for (uint32_t begun = 0, ended = 0; ended < count && has_capacity(planner);) {
+        if (begun < count && firsts[begun] <= lasts[ended]) {
+            if (++begun - ended == fanout)
+                pile.first_day = firsts[begun - 1];
+        } else {
+            pile.last_day = lasts[ended];
+            if (begun - ended++ == fanout)
+                merge_pile(planner, &pile);
+        }
+    }
+}
+
+static void plan_piles(struct planner *planner)
+{
+    for (uint32_t first = 0, end; first < planner->count; first = end) {
+        const struct compact_segment *start = in_order(planner, first);
+
+        for (end = first + 1;
+             end < planner->count && in_order(planner, end)->database == start->database;)
+            end++;
+        find_piles(planner, (struct pile){.first = first,
+                                          .end = end,
+                                          .bytes_max = bytes_max_across(planner, start)});
     }
 }
 
 /* ---- Spans --------------------------------------------------------------------------------- */
 
-static int64_t span_of(int64_t time_ns)
+/* The width of a database's past spans; 0: its windows are not merged. */
+static int64_t span_width(const struct compact_retention *retention)
 {
-    return floor_divide(time_ns, SPAN_DAYS * SEAL_WINDOW_DEFAULT_NS);
+    int64_t width_ns = SPAN_NS;
+
+    if (!retention->allows_spans)
+        return 0;
+    while (retention->age_ns > 0 && width_ns > DAY_NS &&
+           (uint64_t)width_ns > retention->age_ns / SPANS_PER_RETENTION)
+        width_ns /= 2;
+    return width_ns > DAY_NS ? width_ns : 0;
 }
 
-/* Whether the segment has several days. The oldest part of a seal has no first day. */
-static bool is_span(const struct compact_segment *segment)
+static bool is_far_ahead(const struct planner *planner, const struct compact_segment *segment)
 {
-    return segment->window_first_ns != INT64_MIN &&
-           (uint64_t)segment->window_last_ns - (uint64_t)segment->window_first_ns >=
-               (uint64_t)SEAL_WINDOW_DEFAULT_NS;
+    uint64_t far_ns =
+        segment->retention.age_ns > 0 ? min_u64(segment->retention.age_ns, SPAN_NS) : SPAN_NS;
+
+    return segment->retention.allows_spans && segment->window_first_ns > planner->rules->now_ns &&
+           (uint64_t)segment->window_first_ns - (uint64_t)planner->rules->now_ns > far_ns;
 }
 
-/* Whether the segment is small, and lies within a span that is over. */
-static bool is_small(const struct planner *planner, uint32_t place)
+/* Whether the segment is small, and lies within the span of this width that `start` begins in. */
+static bool joins_span(const struct planner *planner, const struct compact_segment *start,
+                       int64_t width_ns, uint32_t place)
 {
     const struct compact_segment *segment = &planner->segments[place];
-    int64_t span = span_of(segment->window_first_ns), days;
 
-    if (!segment->permanent || segment->corrupt || !is_free(planner, place) ||
-        span != span_of(segment->window_last_ns) || span >= span_of(planner->rules->now_ns))
-        return false;
-    days = (segment->window_last_ns - segment->window_first_ns) / SEAL_WINDOW_DEFAULT_NS + 1;
-    return segment->bytes <= (uint64_t)days * SMALL_BYTES;
+    return segment->database == start->database && !segment->corrupt && is_free(planner, place) &&
+           floor_divide(segment->window_last_ns, width_ns) ==
+               floor_divide(start->window_first_ns, width_ns) &&
+           segment->bytes <= (width_of(segment) / DAY_NS + 1) * SMALL_BYTES;
 }
 
-/* A segment that is not small ends a run. A merged segment that covered its window could otherwise
- * come to lie between it and a later one of that window, and keep the two apart. */
-static void plan_spans(struct planner *planner)
+/* Merge the small segments from planner.order[first] on, and return how many there are. One that is
+ * not small ends the run. A merged segment that covered its window could otherwise come to lie
+ * between it and a later one of that window, and keep the two apart. */
+static uint32_t merge_span(struct planner *planner, uint32_t first)
 {
-    for (uint32_t first = 0, count; first < planner->count; first += max_u32(count, 1)) {
-        const struct compact_segment *start = &planner->segments[planner->order[first]];
-        uint32_t places[SEAL_INPUTS_MAX];
-        uint64_t bytes = 0;
+    const struct compact_segment *start = in_order(planner, first);
+    struct run run = {planner->places, 0, planner->rules->bytes_max};
+    int64_t width_ns = SPAN_NS;
+    uint32_t at = first;
 
-        for (count = 0; count < SEAL_INPUTS_MAX && first + count < planner->count; count++) {
-            uint32_t place = planner->order[first + count];
-            const struct compact_segment *next = &planner->segments[place];
+    if (!is_far_ahead(planner, start)) {
+        width_ns = span_width(&start->retention);
+        run.bytes_max = bytes_max_across(planner, start);
+        if (width_ns == 0 || floor_divide(start->window_first_ns, width_ns) >=
+                                 floor_divide(planner->rules->now_ns, width_ns))
+            return 0;
+    }
+    for (uint64_t bytes = 0; at < planner->count; at++) {
+        bytes += in_order(planner, at)->bytes;
+        if (bytes > run.bytes_max || !joins_span(planner, start, width_ns, planner->order[at]))
+            break;
+        if (is_quiet(planner, planner->order[at]))
+            planner->places[run.count++] = planner->order[at];
+    }
+    qsort(planner->places, run.count, sizeof *planner->places, array_compare_u32);
+    merge_rest(planner, run, FILE_BYTES);
+    return at - first;
+}
 
-            bytes += next->bytes;
-            if (!is_small(planner, place) || bytes > planner->rules->bytes_max ||
-                next->database != start->database || next->stretch != start->stretch ||
-                span_of(next->window_first_ns) != span_of(start->window_first_ns))
-                break;
-            places[count] = place;
-        }
-        if (count < 2)
+/* The bytes that the compactions from `first` to before `end` write into segments. */
+static uint64_t cost_of(const struct planner *planner, uint32_t first, uint32_t end)
+{
+    return planner->bytes[end] - planner->bytes[first] + (uint64_t)(end - first) * FILE_BYTES;
+}
+
+/* Take back the compactions from `first` on that the budget does not cover. If the rest would write
+ * less than its manifests, it waits too. */
+static void keep_to_budget(struct planner *planner, uint32_t first)
+{
+    uint64_t overhead =
+        COMPACT_CONVERT_OVERHEAD + (uint64_t)planner->count * MANIFEST_BYTES_PER_SEGMENT;
+    uint32_t end = planner->chosen;
+
+    while (end > first && overhead + cost_of(planner, first, end) > planner->rules->convert_bytes)
+        end--;
+    if (end < planner->chosen)
+        planner->chosen = cost_of(planner, first, end) >= overhead ? end : first;
+}
+
+/* Returns whether any span is due, even if it has to wait. */
+static bool plan_spans(struct planner *planner)
+{
+    uint32_t before = planner->chosen;
+
+    for (uint32_t first = 0; first < planner->count && has_capacity(planner);)
+        first += max_u32(merge_span(planner, first), 1);
+    if (planner->chosen == before)
+        return false;
+    if (planner->rules->has_budget)
+        keep_to_budget(planner, before);
+    return true;
+}
+
+/* ---- Single segments ----------------------------------------------------------------------- */
+
+/* A span that expires day by day is not rewritten, since it is soon dropped as a whole. */
+static bool has_expired_rows(const struct compact_segment *segment)
+{
+    uint64_t age_ns = segment->retention.age_ns;
+
+    if (segment->expired_ns == 0 || (age_ns > 0 && width_of(segment) >= (uint64_t)DAY_NS &&
+                                     width_of(segment) < (uint64_t)span_width(&segment->retention)))
+        return false;
+    return segment->expired_ns >
+               ((uint64_t)segment->time_max_ns - (uint64_t)segment->time_min_ns) / 2 ||
+           (age_ns > 0 && segment->expired_ns > age_ns / EXPIRED_PART);
+}
+
+static void rewrite_dead(struct planner *planner)
+{
+    for (uint32_t i = 0; i < planner->count && has_capacity(planner); i++)
+        if ((planner->segments[i].dead || has_expired_rows(&planner->segments[i])) &&
+            is_free(planner, i))
+            choose(planner, &i, 1);
+}
+
+static void convert_outdated(struct planner *planner)
+{
+    uint64_t left = planner->rules->convert_bytes;
+
+    for (uint32_t i = planner->count; i-- > 0 && has_capacity(planner);) {
+        const struct compact_segment *segment = &planner->segments[i];
+
+        if (!segment->outdated || segment->busy || segment->corrupt ||
+            segment->bytes + COMPACT_CONVERT_OVERHEAD > left || !is_quiet(planner, i) ||
+            find_obstacle(planner, &i, 1) != UINT32_MAX)
             continue;
-        qsort(places, count, sizeof *places, array_compare_u32); /* Inputs are in log order. */
-        merge_rest(planner, places, count);
+        left -= segment->bytes + COMPACT_CONVERT_OVERHEAD;
+        choose(planner, &i, 1);
     }
 }
 
 /* ---- The plan ------------------------------------------------------------------------------ */
 
-/* A span is kept apart from later segments of its first day. Those of its other days would be in
- * the way of such a merge, and the first day would never be compacted. */
-static bool same_stretch(const struct planner *planner, uint32_t a, uint32_t b)
+static void plan(struct planner *planner)
 {
-    const struct compact_segment *left = &planner->segments[a], *right = &planner->segments[b];
-
-    return left->database == right->database && left->window_first_ns == right->window_first_ns &&
-           left->stretch == right->stretch && !is_span(left) && !is_span(right);
-}
-
-static void plan_windows(struct planner *planner)
-{
-    const uint32_t *order = planner->order;
-    uint32_t end;
-
-    for (uint32_t first = 0; first < planner->count; first = end) {
-        end = first + 1;
-        if (is_full(planner, order[first]) || !is_free(planner, order[first]))
-            continue;
-        while (end < planner->count && same_stretch(planner, order[first], order[end]) &&
-               !is_full(planner, order[end]) && is_free(planner, order[end]))
-            end++;
-        merge_tiers(planner, order + first, end - first);
-        merge_rest(planner, order + first, end - first);
-    }
+    for (uint32_t i = 0; i < planner->count; i++)
+        planner->order[i] = i;
+    compared = planner->segments;
+    qsort(planner->order, planner->count, sizeof *planner->order, compare_places);
+    plan_windows(planner);
+    plan_piles(planner);
+    rewrite_dead(planner);
+    /* Conversions would spend the allowance that waiting spans are saving up. */
+    if (!plan_spans(planner) && planner->chosen == 0)
+        convert_outdated(planner);
 }
 
 enum err compact_plan(const struct compact_segment *segments, uint32_t count,
@@ -309,28 +664,25 @@ enum err compact_plan(const struct compact_segment *segments, uint32_t count,
                               .rules = rules,
                               .most = most,
                               .compactions = ret_compactions};
+    size_t size = (size_t)count + 1;
+    enum err err = ERR_OK;
 
     CHECK(rules->fanout >= 2); /* Otherwise tier_of() never ends. */
-    planner.order = malloc(((size_t)count + 1) * sizeof *planner.order);
-    planner.taken = calloc((size_t)count + 1, sizeof *planner.taken);
-    if (planner.order == NULL || planner.taken == NULL) {
-        free(planner.order);
-        free(planner.taken);
-        return err_set(ERR_NO_MEMORY, "a plan for %u segments", count);
+    CHECK(most <= SEAL_COMPACTIONS_MAX);
+    planner.order = malloc(size * sizeof *planner.order);
+    planner.states = calloc(size, sizeof *planner.states);
+    planner.places = malloc(size * sizeof *planner.places);
+    planner.days = malloc(2 * size * sizeof *planner.days);
+    if (planner.order == NULL || planner.states == NULL || planner.places == NULL ||
+        planner.days == NULL) {
+        err = err_set(ERR_NO_MEMORY, "a plan for %u segments", count);
+    } else {
+        plan(&planner);
+        *ret_count = planner.chosen;
     }
-    for (uint32_t i = 0; i < count; i++)
-        planner.order[i] = i;
-    compared = segments;
-    qsort(planner.order, count, sizeof *planner.order, compare_places);
-    if (most > 0) {
-        plan_windows(&planner);
-        rewrite_dead(&planner);
-        plan_spans(&planner);
-    }
-    if (planner.chosen == 0)
-        convert_outdated(&planner);
     free(planner.order);
-    free(planner.taken);
-    *ret_count = planner.chosen;
-    return ERR_OK;
+    free(planner.states);
+    free(planner.places);
+    free(planner.days);
+    return err;
 }

@@ -12,17 +12,30 @@
  * OVER      When a window's time is over and nothing was added to it for a while, its remaining
  *           segments become one, unless one of them is nearly all of it.
  * SPANS     A file has a fixed overhead, which a day of a few sensors does not outweigh. Time is
- *           divided into spans of 32 days. Once a span is over, its adjacent small segments become
- *           one under the conditions of OVER. Only databases without a retention take part, since
- *           a retention frees the files of single windows.
+ *           divided into spans of 32 days, or of 2 to 16 if that is needed for a retention to
+ *           cover 24 of them. Once a span is over, its adjacent small segments become one. So do
+ *           those of a span in the far future, which a device with a wrong clock fills. Under a
+ *           size limit, the result has at most 1/64 of the limit.
+ * PILES     The rules above cannot merge segments that lie between each other's inputs, such as the
+ *           oldest parts of seals and the days that some of them cover. Once `fanout` of those have
+ *           rows of one day, they are merged by TIERS across windows, with what lies between them.
+ *           A large segment of a window that has few others stays as it is, and divides the pile.
  * OUTDATED  When there is nothing else to do, segments of an older version are rewritten alone,
  *           newest first, as far as `convert_bytes` allows.
  * DEAD      A segment is rewritten, alone if need be, if it has rows that are due to be erased
- *           (proof.h), or if most of it is before the cutoff.
+ *           (proof.h). So is one whose expired rows cover half of its time or an eighth of the
+ *           retention, unless it is a span that will expire as a whole.
  * CUTS      Only segments of one `stretch` are merged, so nothing is merged across a cut.
  * RUNS      Rows of a later segment win over those of an earlier one. So no other segment of the
  *           same database with overlapping times may lie between the inputs, or between them and
- *           the place of the merged segment (manifest.h).
+ *           the place of the merged segment (manifest.h). Such a segment divides a merge, and the
+ *           parts before and after it are considered on their own.
+ * BATCHES   Removing a segment from a large manifest rewrites all of it. A plan therefore has many
+ *           compactions if they are small, and a replica adopts them together (compact.h).
+ * BUDGET    With a write budget, SPANS wait until `convert_bytes` pays for them and the manifests.
+ *
+ * The number of segments thus follows the windows that have rows, and the bytes, but not the number
+ * of seals. test_compact_plan_loads.c checks that, and how often a byte is rewritten.
  *
  * Thread    Any; it works on its arguments alone.
  */
@@ -36,6 +49,13 @@
 #include "storage/base/err.h"
 #include "storage/block/seal_order.h"
 
+/** What a database keeps. */
+struct compact_retention {
+    bool allows_spans; /* The other members are current, and the site's level permits SPANS. */
+    uint64_t age_ns;   /* 0: rows do not expire. */
+    uint64_t bytes;    /* Its size limit in this shard. 0: there is none. */
+};
+
 struct compact_segment {
     uint64_t number;
     uint32_t database;
@@ -44,11 +64,12 @@ struct compact_segment {
     uint64_t last_index;              /* The log index up to which it has rows. */
     uint32_t stretch;                 /* How many cuts of its database are below `last_index`. */
     uint64_t bytes;                   /* 0: it has no rows. */
-    bool busy;      /* Not to be chosen: it is not made yet, or waits to be dropped. */
-    bool corrupt;   /* It is left out of SPANS and OUTDATED, which can wait for its repair. */
-    bool dead;      /* To be rewritten: DEAD, above. */
-    bool permanent; /* Its database has no retention: SPANS, above. */
-    bool outdated;  /* It may shrink in the current version: OUTDATED, above. */
+    uint64_t expired_ns;              /* How far the cutoff is after `time_min_ns`; 0: it is not. */
+    struct compact_retention retention; /* Of its database. */
+    bool busy;     /* Not to be chosen: it is not made yet, or waits to be dropped. */
+    bool corrupt;  /* It is left out of SPANS, PILES and OUTDATED, which can wait for its repair. */
+    bool dead;     /* It has rows that are due to be erased: DEAD, above. */
+    bool outdated; /* It may shrink in the current version: OUTDATED, above. */
 };
 
 struct compact_rules {
@@ -57,15 +78,22 @@ struct compact_rules {
     int64_t now_ns;         /* Windows that end before it are over. */
     uint64_t quiet_index;   /* Segments up to this log index are old enough for OVER, above. */
     uint64_t convert_bytes; /* The bytes that may be written for OUTDATED, above. */
-    /* Whether a database has no retention, for store_plan_compactions(). NULL: all have one. */
-    bool (*keeps_all)(const void *ctx, struct slice database);
+    bool has_budget;        /* BUDGET, above. */
+    bool extended;          /* The plan is for an extended seal command (seal_order.h). */
+    /* What a database keeps, for store_plan_compactions(). NULL: that is not known. */
+    struct compact_retention (*retention)(const void *ctx, struct slice database);
     /* The bytes that a database may have in this shard, or UINT64_MAX. NULL: none has a limit. */
     uint64_t (*size_limit)(const void *ctx, struct slice database);
     const void *ctx;
 };
 
-/** What a conversion writes besides its segment: a seal, and the manifest twice. */
-enum { COMPACT_CONVERT_OVERHEAD = 256 * 1024 };
+enum {
+    /* What a conversion writes besides its segment: a seal, and the manifest twice. */
+    COMPACT_CONVERT_OVERHEAD = 256 * 1024,
+    /* A plan may have this many compactions of any size. They run one after the other. */
+    COMPACT_LARGE_MAX = 4,
+    COMPACT_BATCH_BYTES = 64 * 1024 * 1024, /* Further ones are added up to this size: BATCHES. */
+};
 
 /**
  * Choose up to `most` compactions that have no segment in common.

@@ -129,13 +129,40 @@ static enum err ask_group(struct prover *prover, const struct proof_item *item, 
     return err;
 }
 
+static bool hides_group(const struct tombstone *tombstone, const struct segment_group *group)
+{
+    return tombstone->condition_count == 0 && tombstone->choice.size == 0 &&
+           !tombstone_is_partial(tombstone) && tombstone->first_ns <= group->time_min_ns &&
+           tombstone->last_ns >= group->time_max_ns;
+}
+
+static enum err check_emptied(struct prover *prover, const struct proof_item *item,
+                              bool *ret_emptied)
+{
+    bool emptied = true;
+
+    for (uint32_t at = 0; emptied && at < segment_groups(item->segment); at++) {
+        enum err err = choose(prover, item, at);
+
+        if (err != ERR_OK)
+            return err;
+        emptied = false;
+        for (uint32_t i = 0; i < prover->some_count && !emptied; i++)
+            emptied = hides_group(prover->some[i], segment_group(item->segment, at));
+    }
+    *ret_emptied = emptied;
+    return ERR_OK;
+}
+
 static enum err ask(struct prover *prover, struct proof_item *item)
 {
-    bool hit = false;
+    bool hit, emptied = false;
     enum err err = segment_hold(item->segment);
 
     if (err != ERR_OK)
         return err;
+    err = check_emptied(prover, item, &emptied);
+    hit = emptied;
     for (uint32_t i = 0; err == ERR_OK && !hit && i < segment_groups(item->segment); i++)
         err = ask_group(prover, item, i, &hit);
     segment_release(item->segment);
@@ -143,6 +170,7 @@ static enum err ask(struct prover *prover, struct proof_item *item)
         return err;
     item->asked = true;
     item->hit = hit;
+    item->emptied = emptied;
     return ERR_OK;
 }
 

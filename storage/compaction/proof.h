@@ -8,11 +8,14 @@
  *      proof_run(): compares the series of each chunk with the deletes    (the compactor's thread)
  *                 |
  *      store_proof_done() --hit---> compact_plan.h has it rewritten       (worker, store_proof.h)
+ *                 |--------emptied-> the next order drops it (from level 10; else as a hit)
  *                 '--------clean--> the next order says so: all replicas raise its clean index
  *
  * HIT       Some chunk has a series that a delete names, and times of its range. Whether a single
  *           row has both would take decoding the chunk, so now and then a segment is rewritten for
  *           nothing.
+ * EMPTIED   A hit in which each group lies within a delete of all series and fields of its table.
+ *           The directory of the segment shows that, so no group is read.
  * CLEAN     No chunk has. That follows from the bytes of the segment, which never change and are
  *           the same on all replicas, and from committed deletes. So it stays true, whichever
  *           replica leads when it is ordered.
@@ -41,6 +44,7 @@ struct proof_item {
     uint64_t after;          /* Deletes up to this log index were compared earlier. */
     bool asked;              /* The segment was compared with all deletes of the job. */
     bool hit;                /* If `asked`: HIT, above. */
+    bool emptied;            /* If `asked`: EMPTIED, above. */
 };
 
 struct proof_job {

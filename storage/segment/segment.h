@@ -264,6 +264,7 @@ bool segment_any_damaged(void);
 struct segment_proof {
     uint64_t index; /* Deletes up to this log index have been compared with the segment; 0: none. */
     bool hit;       /* Some of them hide rows, or may do so. */
+    bool emptied;   /* They hide all of its rows. */
 };
 
 /** The segment's current clean index: that of its info, or a later one. Any thread. */

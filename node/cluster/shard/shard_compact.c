@@ -27,7 +27,8 @@ enum {
      * seal. */
     ALONE_MS = 10 * 1000,
     CROWDED_PART = 8, /* Of what makes deletes wait. */
-    /* A node converts old segments at this rate, or with this part of log.writes_per_day. */
+    /* A node converts old segments at this rate, or with this part of log.writes_per_day. Spans
+     * share that part. */
     CONVERT_BYTES_PER_S = 1 << 20,
     CONVERT_BUDGET_PART = 20,
     SECONDS_PER_DAY = 86400,
@@ -183,6 +184,23 @@ static void prove(struct shard *shard)
 
 /* ---- Making -------------------------------------------------------------------------------- */
 
+static void log_merged(const struct shard *shard, const struct shard_task *task)
+{
+    const struct compact_job *job = task->merge;
+    const struct compact_output *first = &job->outputs[0];
+    uint64_t rows = 0, bytes = 0;
+    uint32_t inputs = 0;
+
+    for (uint32_t i = 0; i < job->output_count; i++) {
+        inputs += job->outputs[i].input_count;
+        rows += job->outputs[i].info.rows;
+        bytes += job->outputs[i].info.size;
+    }
+    log_info("shard=%u segment=%" PRIu64 " compacted from %u segments: %" PRIu64 " rows, %" PRIu64
+             " bytes, in %" PRIu64 " ms; outputs=%u",
+             shard->id, first->info.number, inputs, rows, bytes, task->took_ms, job->output_count);
+}
+
 static void merge_done(struct compact_task *compact_task)
 {
     struct shard_task *task = CONTAINER_OF(compact_task, struct shard_task, task);
@@ -190,10 +208,7 @@ static void merge_done(struct compact_task *compact_task)
 
     shard->tasks--;
     if (task->err == ERR_OK) {
-        log_info("shard=%u segment=%" PRIu64 " compacted from %u segments: %" PRIu64
-                 " rows, %" PRIu64 " bytes, in %" PRIu64 " ms",
-                 shard->id, task->merge->number, task->merge->input_count, task->merge->info.rows,
-                 task->merge->info.size, task->took_ms);
+        log_merged(shard, task);
         store_compact_ready(shard->store, task->merge);
         shard_adopt(shard, task->merge);
     } else {
@@ -212,7 +227,7 @@ static void begin(struct shard *shard)
         free(task);
         return;
     }
-    if (task->merge->converts)
+    if (task->merge->is_optional)
         shard->converted_ms = worker_now_ms();
     shard->tasks++;
     compactor_queue(shard->worker->node->compactor, &task->task);
@@ -265,13 +280,22 @@ void shard_compact_tick(struct shard *shard, uint64_t now_ms)
 
 /* ---- Ordering ------------------------------------------------------------------------------ */
 
-static bool keeps_all(const void *ctx, struct slice name)
+static struct compact_retention retention(const void *ctx, struct slice name)
 {
     const struct worker *worker = ctx;
     const struct schema_database *database = schema_map_database(&worker->schema, name);
+    uint32_t required = LEVEL_GRIDS;
+    struct compact_retention found = {0};
 
-    return worker->access_current && database != NULL && database->retention_ns == 0 &&
-           database->retention_bytes == 0;
+    if (!worker->access_current || database == NULL)
+        return found;
+    found.age_ns = database->retention_ns;
+    if (database->retention_bytes > 0)
+        found.bytes = max_u64(shard_size_limit(worker, database), 1);
+    if (found.age_ns > 0 || found.bytes > 0)
+        required = LEVEL_SPANS;
+    found.allows_spans = node_level(worker->node) >= required;
+    return found;
 }
 
 static uint64_t size_limit(const void *ctx, struct slice name)
@@ -297,20 +321,23 @@ static uint64_t convert_allowance(const struct shard *shard)
 
 uint32_t shard_compact_plan(struct shard *shard, struct seal_compaction *ret_compactions)
 {
+    const struct node *node = shard->worker->node;
+    bool extended = node_level(node) >= LEVEL_SPANS;
     struct compact_rules rules = {
         .fanout = FANOUT,
-        .bytes_max = shard->worker->node->options.storage.segment_bytes_max,
+        .bytes_max = node->options.storage.segment_bytes_max,
         .now_ns = clk_wall_ns(),
         .quiet_index = shard->quiet.index,
+        .has_budget = extended && node->options.log.writes_per_day > 0,
+        .extended = extended,
+        .retention = retention,
         .size_limit = shard->reclaim_ms != 0 ? size_limit : NULL,
         .ctx = shard->worker,
     };
     uint32_t count = 0;
 
-    if (node_level(shard->worker->node) >= LEVEL_GRIDS) {
+    if (node_level(node) >= LEVEL_GRIDS)
         rules.convert_bytes = convert_allowance(shard);
-        rules.keeps_all = keeps_all;
-    }
     if (store_plan_compactions(shard->store, &rules, ret_compactions, &count) != ERR_OK)
         return 0; /* There is no memory. The next seal tries again. */
     return count;

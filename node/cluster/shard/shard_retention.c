@@ -202,13 +202,15 @@ static uint32_t judge_all(const struct shard *shard, struct seal_database *order
 static struct buf *make_order(const struct shard *shard, struct seal_content content)
 {
     struct bytes cuts = {0}, losses = {0};
+    uint32_t level = node_level(shard->worker->node);
     struct buf *entry = NULL;
 
-    if (node_level(shard->worker->node) >= LEVEL_MARKS) {
+    if (level >= LEVEL_MARKS) {
         store_marks_list_cuts(shard->store, &cuts);
         store_marks_list_losses(shard->store, content.databases, content.database_count, &losses);
     }
-    content.upgrades = node_level(shard->worker->node) >= LEVEL_GRIDS;
+    content.upgrades = level >= LEVEL_GRIDS;
+    content.extended = level >= LEVEL_SPANS;
     content.cuts = (struct slice){(const char *)cuts.data, cuts.size};
     content.losses = (struct slice){(const char *)losses.data, losses.size};
     if (!cuts.failed && !losses.failed)
@@ -218,6 +220,16 @@ static struct buf *make_order(const struct shard *shard, struct seal_content con
     return entry;
 }
 
+static uint32_t list_empties(const struct shard *shard, uint64_t *ret_numbers)
+{
+    uint32_t count = 0;
+
+    if (node_level(shard->worker->node) < LEVEL_SPANS ||
+        store_plan_empties(shard->store, ret_numbers, &count) != ERR_OK)
+        return 0; /* Without memory, the next seal tries again. */
+    return count;
+}
+
 static struct buf *seal_order(struct shard *shard, struct slice tombstone,
                               struct seal_delete deletion, bool *ret_drops)
 {
@@ -225,6 +237,7 @@ static struct buf *seal_order(struct shard *shard, struct slice tombstone,
     struct seal_database *orders = malloc((schema->database_count + 1) * sizeof *orders);
     struct seal_compaction compactions[SEAL_COMPACTIONS_MAX];
     struct seal_clean cleans[SEAL_CLEANS_MAX];
+    uint64_t empties[SEAL_EMPTIES_MAX];
     struct seal_content content;
     struct buf *entry;
     uint32_t count;
@@ -248,8 +261,11 @@ static struct buf *seal_order(struct shard *shard, struct slice tombstone,
                                     .compactions = compactions,
                                     .compaction_count = shard_compact_plan(shard, compactions),
                                     .cleans = cleans,
-                                    .clean_count = shard_compact_cleans(shard, cleans)};
-    *ret_drops |= shard_compact_is_due(shard, content.compaction_count + content.clean_count);
+                                    .clean_count = shard_compact_cleans(shard, cleans),
+                                    .empties = empties,
+                                    .empty_count = list_empties(shard, empties)};
+    *ret_drops |= shard_compact_is_due(shard, content.compaction_count + content.clean_count +
+                                                  content.empty_count);
     entry = make_order(shard, content);
     free(orders);
     return entry;

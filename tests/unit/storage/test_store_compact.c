@@ -68,11 +68,12 @@ Test(store_compact, one_is_wanted_at_a_time)
 
     cr_assert_not(store_wants_compaction(replica.store));
     order(1, 2);
-    order(3, 4);
+    order(5, 3); /* It has to wait for its input. */
     cr_assert(store_wants_compaction(replica.store));
     job = begin();
-    cr_assert_eq(job->number, 5, "the oldest first");
-    cr_assert_eq(job->input_count, 2);
+    cr_assert_eq(job->output_count, 1);
+    cr_assert_eq(job->outputs[0].info.number, 5, "the oldest first");
+    cr_assert_eq(job->outputs[0].input_count, 2);
     cr_assert_not(store_wants_compaction(replica.store));
     cr_assert_eq(compact_run(job), ERR_OK, "%s", err_detail());
     finish(job);
@@ -101,7 +102,7 @@ static struct segment *fetched(void)
     struct segment *segment;
 
     cr_assert_eq(compact_run(job), ERR_OK, "%s", err_detail());
-    info = job->info;
+    info = job->outputs[0].info;
     cr_assert_eq(segment_open(replica.options.disk, "data", 0, &info, &segment), ERR_OK, "%s",
                  err_detail());
     store_compact_done(replica.store, job, true);

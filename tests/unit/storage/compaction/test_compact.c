@@ -534,10 +534,10 @@ Test(compact, the_log_decides_the_version_and_old_segments_are_converted_once)
     contents_fini(&before);
 }
 
-static bool keeps_all(const void *ctx, struct slice database)
+static struct compact_retention keeps_all(const void *ctx, struct slice database)
 {
     (void)ctx;
-    return database.size == 2; /* Only "db" does. */
+    return (struct compact_retention){.allows_spans = database.size == 2}; /* Only "db" does. */
 }
 
 /* Compactions are built in order, so one that fails delays all others, and the erasure of rows. */
@@ -548,7 +548,7 @@ Test(compact, a_corrupt_segment_is_neither_converted_nor_merged_into_a_span)
                                   .now_ns = INT64_MAX,
                                   .quiet_index = UINT64_MAX,
                                   .convert_bytes = 1 << 20,
-                                  .keeps_all = keeps_all};
+                                  .retention = keeps_all};
     struct seal_compaction compactions[SEAL_COMPACTIONS_MAX];
     uint32_t count;
 
@@ -683,7 +683,7 @@ static void compact_some(struct site *site)
                                   .now_ns = INT64_MAX,
                                   .quiet_index = UINT64_MAX,
                                   .convert_bytes = seed_below(&site->seed, 2) << 20,
-                                  .keeps_all = seed_below(&site->seed, 2) ? keeps_all : NULL};
+                                  .retention = seed_below(&site->seed, 2) ? keeps_all : NULL};
     struct seal_compaction compactions[SEAL_COMPACTIONS_MAX];
     struct seal_clean cleans[SEAL_CLEANS_MAX];
     uint32_t count = 0, clean_count = 0;

@@ -65,8 +65,8 @@ Test(compact_plan, takes_no_more_than_one_may_have)
 
     for (uint32_t i = 0; i < 6; i++)
         segments[i] = segment(i + 1, 0, 400 << 20);
-    cr_assert_eq(plan(segments, 6, &rules, compactions), 1);
-    cr_assert_eq(compactions[0].count, 2);
+    cr_assert_eq(plan(segments, 6, &rules, compactions), 2);
+    cr_assert(compactions[0].count == 2 && compactions[1].count == 2);
     for (uint32_t i = 0; i < 6; i++)
         segments[i].bytes = 600 << 20; /* Full: any two are too many. */
     cr_assert_eq(plan(segments, 6, &rules, compactions), 0);
@@ -109,7 +109,7 @@ static struct compact_segment of_day(uint64_t number, int64_t day, uint64_t byte
 
     made.window_first_ns = day * SEAL_WINDOW_DEFAULT_NS;
     made.window_last_ns = (day + 1) * SEAL_WINDOW_DEFAULT_NS - 1;
-    made.permanent = true;
+    made.retention.allows_spans = true;
     return made;
 }
 
@@ -128,7 +128,7 @@ Test(compact_plan, merges_adjacent_small_days_of_a_span_that_is_over)
     cr_assert(compactions[0].count == 2 && compactions[1].count == 2);
     cr_assert_arr_eq(compactions[0].inputs, ((uint64_t[]){1, 2}), 2 * sizeof(uint64_t));
     cr_assert_arr_eq(compactions[1].inputs, ((uint64_t[]){4, 5}), 2 * sizeof(uint64_t));
-    segments[0].permanent = segments[1].permanent = false;
+    segments[0].retention.allows_spans = segments[1].retention.allows_spans = false;
     segments[4].stretch = 1;
     cr_assert_eq(plan(segments, 7, &by, compactions), 0);
     by.now_ns = 64 * SEAL_WINDOW_DEFAULT_NS;
