@@ -69,7 +69,7 @@ static enum err load_catalog(struct store *store)
         if (err == ERR_OK)
             err = catalog_load(store->catalog, sealer->runs[i]);
     }
-    return err;
+    return err == ERR_OK ? catalog_files_loaded(&sealer->manifest.catalog, store->catalog) : err;
 }
 
 static enum err check_database(const struct store *store, const struct segment_info *info)
@@ -256,6 +256,7 @@ void store_close(struct store *store)
     store_quota_fini(store);
     free(store->retiring.ids);
     store_sweep_fini(store);
+    buf_unref(store->forgetting.absent);
     bytes_fini(&store->tombstones);
     marks_fini(&store->marks);
     head_fini(&store->head);

@@ -28,7 +28,7 @@ static struct store_file file_of_segment(const struct segment_info *info)
 static struct store_file file_of_run(const struct catalog_file_info *info)
 {
     return (struct store_file){.kind = STORE_FILE_CATALOG,
-                               .number = (uint64_t)info->first + info->count,
+                               .number = catalog_file_number(info),
                                .size = info->size,
                                .hash = info->crc,
                                .run = *info};
@@ -50,7 +50,7 @@ void store_file_name(const struct store_file *file, char ret_name[STORE_FILE_NAM
     if (file->kind == STORE_FILE_SEGMENT)
         segment_name(file->number, ret_name);
     else
-        catalog_file_name(&file->run, ret_name);
+        catalog_file_name_of(file->number, ret_name);
 }
 
 enum err store_rename_wrapped(const struct disk *disk, const char *dir,
@@ -464,15 +464,16 @@ bool store_take_segment(struct store *store, struct segment *segment)
  * Only keys since the last seal are looked at, because the others are too many. */
 static enum err check_young(const struct store *store, const struct catalog_run *run)
 {
-    uint32_t id = catalog_files_series(&store->sealer.manifest.catalog);
+    uint32_t id = catalog_files_end(&store->sealer.manifest.catalog);
     struct catalog_view view = catalog_view(store->catalog);
     char room[CATALOG_KEY_ROOM];
     enum err err = ERR_OK;
 
     for (; id < view.count && err == ERR_OK; id++) {
         struct slice key = catalog_view_key(&view, id, room);
+        uint32_t at = catalog_run_find(run, key, key_hash(key.data, key.size));
 
-        if (catalog_run_find(run, key, key_hash(key.data, key.size)) != CATALOG_RUN_NONE)
+        if (at != CATALOG_RUN_NONE && catalog_knows(store->catalog, catalog_run_id(run, at)))
             err =
                 err_set(ERR_CORRUPT,
                         "%s: series %u was mistaken for a new series while the catalog was corrupt",
@@ -494,7 +495,10 @@ enum err store_take_run(struct store *store, struct catalog_run *run)
             continue;
         err = check_young(store, run);
         if (err == ERR_OK)
-            err = catalog_adopt(store->catalog, run);
+            err = catalog_replace(
+                store->catalog,
+                &(struct catalog_change){run->header.first, catalog_run_end(&run->header), run},
+                &store->retired.ids);
         if (err != ERR_OK)
             return err;
         catalog_run_unref(store->sealer.runs[i]);

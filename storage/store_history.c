@@ -16,9 +16,7 @@ struct store_version {
     uint64_t first, last;       /* The log indexes that it serves, both inclusive. */
     uint64_t bytes;             /* The size of its head blocks. */
     struct store_lease lease;
-    /* Owned. It has no catalog, because a catalog only grows, so the store's own serves all
-     * versions. */
-    struct snapshot *state;
+    struct snapshot *state; /* Owned. Its view has the series that were forgotten since. */
 };
 
 /* ---- Copying a state ----------------------------------------------------------------------- */
@@ -55,20 +53,32 @@ static struct snapshot *copy_present(struct store *store)
         if (!store_is_gone(store, segment_info(store->segments[i])))
             state->segments[state->segment_count++] = segment_ref(store->segments[i]);
     state->head = head_view(&store->head);
+    *state->series = catalog_view(store->catalog);
     return state;
 }
 
-/* The part of a version that a query reads. NULL: there is no memory. */
-static struct snapshot *select_from(const struct store *store, const struct snapshot *state,
-                                    const struct query *query)
+/* A database's number in a version. The store may have given it to another one since. */
+static uint32_t find_database(const struct catalog_view *view, struct slice name)
 {
-    uint32_t database = store_database_find(store, slice_from_text(query->database));
+    for (uint32_t at = 0; at < view->tables; at++) {
+        uint32_t table = catalog_view_table_number(view, at);
+
+        if (slice_equal(database_map_name(catalog_view_table_key(view, table)), name))
+            return catalog_view_database(view, table);
+    }
+    return DATABASE_NONE;
+}
+
+/* The part of a version that a query reads. NULL: there is no memory. */
+static struct snapshot *select_from(const struct snapshot *state, const struct query *query)
+{
+    uint32_t database = find_database(state->series, slice_from_text(query->database));
     struct snapshot *snapshot =
         new_state(state->segment_count, &state->cutoffs, &state->hidden, state->retired);
 
     if (snapshot == NULL)
         return NULL;
-    *snapshot->series = catalog_view(store->catalog);
+    *snapshot->series = catalog_view_share(state->series);
     if (query->about != QUERY_ROWS)
         return snapshot;
     for (uint32_t i = 0; i < state->segment_count; i++) {
@@ -236,8 +246,7 @@ enum err store_history_acquire(struct store *store, const struct query *query, u
         return err_set(ERR_TOO_OLD, "this replica no longer has the rows of log index %" PRIu64,
                        index);
     DCHECK(version == NULL || index < first_index(store));
-    snapshot =
-        version != NULL ? select_from(store, version->state, query) : store_snapshot(store, query);
+    snapshot = version != NULL ? select_from(version->state, query) : store_snapshot(store, query);
     if (snapshot == NULL)
         return err_set(ERR_NO_MEMORY, "a snapshot");
     while (snapshot->head.count > 0 &&

@@ -46,6 +46,7 @@ enum entry_kind {
     ENTRY_REMOVAL = 13,   /* From level 7 on: what a delete has removed (removal_entry.h). */
     ENTRY_REGISTRY = 15,  /* Group 0 only, from level 7 on: about an uplink (meta_registry.h). */
     ENTRY_DOCUMENTS = 16, /* Group 0 only, from level 8 on: documents (meta_service.h). */
+    ENTRY_FORGET_SERIES = 19, /* From level 10 on: series without rows (forget_command.h). */
     ENTRY_KIND_END
 };
 

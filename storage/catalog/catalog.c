@@ -13,6 +13,7 @@
 #include "storage/catalog/catalog_tables.h"
 #include "storage/catalog/catalog_young.h"
 #include "storage/catalog/database_map.h"
+#include "storage/catalog/position_set.h"
 
 static_assert(CATALOG_KEY_ROOM >= KEY_SIZE_MAX + 10,
               "a run writes a value's size before it checks the room");
@@ -36,51 +37,6 @@ struct catalog {
     uint32_t database_count, database_capacity;
     struct catalog_orders *orders; /* Owned. */
 };
-
-/* ---- Sets of positions ----------------------------------------------------------------------- */
-
-static bool set_has(const struct buf *set, uint32_t position)
-{
-    return set != NULL && position / 8 < set->size &&
-           (set->bytes[position / 8] >> position % 8 & 1) != 0;
-}
-
-static void set_add(struct buf *set, uint32_t position)
-{
-    set->bytes[position / 8] |= (uint8_t)(1u << position % 8);
-}
-
-static enum err set_new(uint32_t positions, struct buf **ret_set)
-{
-    struct buf *set = buf_new(positions / 8 + 1);
-
-    if (set == NULL)
-        return err_set(ERR_NO_MEMORY, "a bit for each of %u series", positions);
-    set->size = positions / 8 + 1;
-    memset(set->bytes, 0, set->size);
-    *ret_set = set;
-    return ERR_OK;
-}
-
-/* Remove the `gone_count` positions of `gone` from all `count`, and move the others down. */
-static enum err set_squeeze(const struct buf *set, uint32_t count, const struct buf *gone,
-                            uint32_t gone_count, struct buf **ret_set)
-{
-    struct buf *squeezed = NULL;
-
-    for (uint32_t from = 0, to = 0; set != NULL && from < count; from++) {
-        if (set_has(gone, from))
-            continue;
-        if (set_has(set, from)) {
-            if (squeezed == NULL && set_new(count - gone_count, &squeezed) != ERR_OK)
-                return ERR_NO_MEMORY;
-            set_add(squeezed, to);
-        }
-        to++;
-    }
-    *ret_set = squeezed;
-    return ERR_OK;
-}
 
 /* ---- The list of parts --------------------------------------------------------------------- */
 
@@ -231,7 +187,7 @@ static uint32_t position_of(const struct catalog_parts *parts, uint32_t id)
 static uint32_t found_id(const struct catalog_parts *parts, const struct catalog_part *part,
                          uint32_t slot)
 {
-    if (slot == CATALOG_NONE || set_has(parts->forgotten, part->position + slot))
+    if (slot == CATALOG_NONE || position_set_has(parts->forgotten, part->position + slot))
         return CATALOG_NONE;
     return catalog_part_id(part, slot);
 }
@@ -328,7 +284,7 @@ bool catalog_knows(const struct catalog *catalog, uint32_t id)
 {
     uint32_t position = catalog_position(catalog, id);
 
-    return position != CATALOG_NONE && !set_has(catalog->parts->forgotten, position);
+    return position != CATALOG_NONE && !position_set_has(catalog->parts->forgotten, position);
 }
 
 uint64_t catalog_new_bytes(const struct catalog *catalog)
@@ -401,7 +357,7 @@ bool catalog_has(const struct catalog *catalog, uint32_t id, struct slice key)
     const struct catalog_part *part =
         id < catalog_total(catalog) ? locate(catalog->parts, id, &slot) : NULL;
 
-    if (part == NULL || set_has(catalog->parts->forgotten, part->position + slot))
+    if (part == NULL || position_set_has(catalog->parts->forgotten, part->position + slot))
         return false;
     if (part->young != NULL)
         return slice_equal(catalog_young_key(part->young, slot), key);
@@ -687,7 +643,7 @@ uint32_t catalog_view_layout(const struct catalog_view *view)
 
 bool catalog_view_is_forgotten(const struct catalog_view *view, uint32_t position)
 {
-    return set_has(view->parts->forgotten, position);
+    return position_set_has(view->parts->forgotten, position);
 }
 
 uint32_t catalog_view_pending(const struct catalog_view *view)
@@ -796,7 +752,7 @@ static enum err count_dropped(struct catalog_parts *parts, const struct buf *pos
             uint32_t position = 8 * i + (uint32_t)__builtin_ctz(bits), at;
 
             CHECK(position < parts->parts[parts->count - 1].position);
-            CHECK(!set_has(parts->forgotten, position));
+            CHECK(!position_set_has(parts->forgotten, position));
             while (part[1].position <= position)
                 part++;
             at = catalog_tables_position(tables, tables->count,
@@ -804,7 +760,7 @@ static enum err count_dropped(struct catalog_parts *parts, const struct buf *pos
             if (at == CATALOG_NONE || ++dropped[at] > catalog_tables_at(tables, at)->series)
                 return err_set(ERR_CORRUPT, "the catalog is corrupt at series %u",
                                catalog_part_id(part, position - part->position));
-            set_add(parts->forgotten, position);
+            position_set_add(parts->forgotten, position);
             parts->pending++;
         }
     }
@@ -833,14 +789,12 @@ static enum err keep_tables(struct catalog_parts *parts, const uint32_t *dropped
 static enum err own_forgotten(struct catalog_parts *parts)
 {
     struct buf *shared = parts->forgotten;
-    enum err err = set_new(parts->parts[parts->count - 1].position, &parts->forgotten);
+    enum err err =
+        position_set_copy(shared, parts->parts[parts->count - 1].position, &parts->forgotten);
 
-    if (err != ERR_OK || shared == NULL)
-        return err;
-    for (uint32_t i = 0; i < shared->size && i < parts->forgotten->size; i++)
-        parts->forgotten->bytes[i] = shared->bytes[i];
-    buf_unref(shared);
-    return ERR_OK;
+    if (err == ERR_OK)
+        buf_unref(shared);
+    return err;
 }
 
 enum err catalog_drop(struct catalog *catalog, const struct buf *positions)
@@ -882,8 +836,8 @@ enum err catalog_view_squeeze(const struct catalog_view *view, struct buf *posit
     const struct catalog_parts *parts = view->parts;
 
     if (parts->pending > 0)
-        return set_squeeze(positions, view->series, parts->forgotten, parts->pending,
-                           ret_positions);
+        return position_set_squeeze(positions, view->series, parts->forgotten, parts->pending,
+                                    ret_positions);
     *ret_positions = positions != NULL ? buf_ref(positions) : NULL;
     return ERR_OK;
 }
@@ -959,8 +913,8 @@ static void find_gone(const struct catalog_parts *old, const struct catalog_chan
                 next++;
                 continue;
             }
-            CHECK(set_has(old->forgotten, part->position + slot));
-            set_add(gone, part->position + slot);
+            CHECK(position_set_has(old->forgotten, part->position + slot));
+            position_set_add(gone, part->position + slot);
         }
     }
     CHECK(next == count);
@@ -978,14 +932,14 @@ static enum err shift_positions(const struct catalog *catalog, const struct cata
     if (gone_count == 0)
         return ERR_OK;
     CHECK(positions != NULL);
-    err = set_new(count, &gone);
+    err = position_set_copy(NULL, count, &gone);
     if (err != ERR_OK)
         return err;
     find_gone(catalog->parts, change, gone);
     if (gone_count < parts->pending)
-        err = set_squeeze(parts->forgotten, count, gone, gone_count, &forgotten);
+        err = position_set_squeeze(parts->forgotten, count, gone, gone_count, &forgotten);
     if (err == ERR_OK)
-        err = set_squeeze(*positions, count, gone, gone_count, &shifted);
+        err = position_set_squeeze(*positions, count, gone, gone_count, &shifted);
     buf_unref(gone);
     buf_unref(parts->forgotten);
     parts->forgotten = forgotten;

@@ -284,7 +284,7 @@ static enum err write_shapes(const struct draft *draft, struct catalog_writer *w
     }
     for (uint32_t i = 0; i < count; i++)
         catalog_writer_table(writer, tables[i], catalog_view_table_key(draft->view, tables[i]),
-                             series[i]);
+                             series[i], catalog_view_database(draft->view, tables[i]));
     free(series);
     for (uint32_t i = 0; i < draft->shapes.count; i++) {
         struct slice shape = draft->shapes.keys[i];

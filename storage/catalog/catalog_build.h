@@ -4,7 +4,7 @@
  *     keys    --> numbers for names, values, shapes --> sorted --> run in memory
  *     runs    --> their lists of values merged, series copied with the new ranks --> run in a file
  *
- * The bytes of a run depend only on the keys, their order, and how many series the older runs have.
+ * The bytes of a run depend only on the keys, their ids, and how the older runs divide them.
  * So all replicas make the same bytes.
  *
  * MEMORY   catalog_build: about 20 bytes a series, and each value once. catalog_merge: 6 bytes a
@@ -25,14 +25,23 @@ MUST_CHECK enum err catalog_build(const struct catalog_view *view, uint32_t firs
                                   uint32_t shard, const atomic_bool *cancel,
                                   struct catalog_run **ret_run);
 
+/** A merge of runs into one. All pointers are borrowed. */
+struct catalog_merge {
+    struct catalog_run *const *runs; /* Oldest first, with no other run between them. */
+    uint32_t count;
+    uint32_t shard;
+    /** NULL while the shard has forgotten no series. Otherwise the view that ends with these runs:
+     * its pending series are left out, at least one other remains, and the run has version 4. */
+    const struct catalog_view *view;
+    const atomic_bool *cancel; /* May be NULL. */
+};
+
 /**
- * Merge runs that follow each other, oldest first, into one. It is written into `file` of `disk`,
- * and not synced.
+ * Write the merged run into `file` of `disk`. It is not synced.
  *
  * Errors  ERR_CORRUPT: a run's bytes are wrong; ERR_NO_MEMORY, ERR_CANCELED, those of writing
  */
-MUST_CHECK enum err catalog_merge(struct catalog_run *const *runs, uint32_t count,
-                                  const struct disk *disk, struct file *file,
-                                  const atomic_bool *cancel, struct catalog_run_header *ret_header);
+MUST_CHECK enum err catalog_merge(const struct catalog_merge *plan, const struct disk *disk,
+                                  struct file *file, struct catalog_run_header *ret_header);
 
 #endif

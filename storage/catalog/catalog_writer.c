@@ -138,6 +138,21 @@ static void put(struct catalog_writer *writer, const void *data, size_t size)
     flush_if_full(writer);
 }
 
+/* ---- IDs ------------------------------------------------------------------------------------- */
+
+void catalog_writer_holes(struct catalog_writer *writer, uint32_t holes)
+{
+    CHECK(position(writer) == sizeof writer->header);
+    writer->header.version = CATALOG_RUN_VERSION_HOLES;
+    writer->header.holes = holes;
+}
+
+void catalog_writer_id(struct catalog_writer *writer, uint32_t id)
+{
+    DCHECK(writer->header.holes > 0);
+    put(writer, &id, sizeof id);
+}
+
 /* ---- Names and values ---------------------------------------------------------------------- */
 
 static void end_name(struct catalog_writer *writer)
@@ -201,11 +216,13 @@ void catalog_writer_value(struct catalog_writer *writer, struct slice value)
 }
 
 void catalog_writer_table(struct catalog_writer *writer, uint32_t number, struct slice key,
-                          uint32_t series)
+                          uint32_t series, uint32_t database)
 {
     bytes_put_varint(&writer->tables, number);
     bytes_put_string(&writer->tables, key.data, key.size);
     bytes_put_varint(&writer->tables, series);
+    if (writer->header.version >= CATALOG_RUN_VERSION_HOLES)
+        bytes_put_varint(&writer->tables, database);
     writer->header.tables++;
 }
 

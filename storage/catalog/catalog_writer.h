@@ -1,6 +1,7 @@
 /*
  * catalog_writer.h - write a run (catalog_run.h), into a file or into memory, front to back.
  *
+ *     catalog_writer_holes         for version 4; then, if it has holes, catalog_writer_id ...
  *     for each name, ascending:    catalog_writer_name, catalog_writer_value ..., (ascending)
  *     catalog_writer_table ...     ascending numbers
  *     catalog_writer_shape ...
@@ -28,14 +29,19 @@ MUST_CHECK enum err catalog_writer_new(const struct disk *disk, struct file *fil
                                        struct catalog_writer **ret_writer);
 void catalog_writer_free(struct catalog_writer *writer); /* NULL is allowed. */
 
+/** Write version 4, with a range of ids that is `holes` longer than the run's count. */
+void catalog_writer_holes(struct catalog_writer *writer, uint32_t holes);
+/** Add the id of the next series. They ascend. */
+void catalog_writer_id(struct catalog_writer *writer, uint32_t id);
+
 /** Start the next name, which gets at most `values_max` values: long lists are front-coded. */
 void catalog_writer_name(struct catalog_writer *writer, struct slice name, uint64_t values_max);
 /** Add the next value of the name. Their ranks are 0, 1, 2, ... */
 void catalog_writer_value(struct catalog_writer *writer, struct slice value);
 
-/** Add a table. The run will have `series` series of it. */
+/** Add a table. The run will have `series` series of it. Version 3 omits `database`. */
 void catalog_writer_table(struct catalog_writer *writer, uint32_t number, struct slice key,
-                          uint32_t series);
+                          uint32_t series, uint32_t database);
 /** Add a shape: a table and the names of its tags, by their positions in the order of writing. */
 void catalog_writer_shape(struct catalog_writer *writer, uint32_t table, const uint32_t *names,
                           uint32_t count);

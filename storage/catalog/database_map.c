@@ -32,17 +32,23 @@ uint32_t database_map_find(const struct database_map *map, struct slice name)
     return DATABASE_NONE;
 }
 
+/* Append free numbers until there are `count`. */
+static enum err add_numbers(struct database_map *map, uint32_t count)
+{
+    while (map->count < count) {
+        if (!ARRAY_GROW(map->names, map->capacity, map->count, 8))
+            return err_set(ERR_NO_MEMORY, "%u databases", count);
+        map->names[map->count++] = (struct slice){"", 0};
+    }
+    return ERR_OK;
+}
+
 static enum err add_name(struct database_map *map, uint32_t number, struct slice name)
 {
-    char *copy = malloc(name.size + 1);
+    char *copy = add_numbers(map, number + 1) == ERR_OK ? malloc(name.size + 1) : NULL;
 
-    while (copy != NULL && map->count <= number &&
-           ARRAY_GROW(map->names, map->capacity, map->count, 8))
-        map->names[map->count++] = (struct slice){"", 0};
-    if (copy == NULL || map->count <= number) {
-        free(copy);
+    if (copy == NULL)
         return err_set(ERR_NO_MEMORY, "%u databases", number + 1);
-    }
     map->names[number] = (struct slice){memcpy(copy, name.data, name.size), name.size};
     map->version++;
     return ERR_OK;
@@ -96,7 +102,10 @@ enum err database_map_extend(struct database_map *map, const struct catalog_view
     /* The difference is the number of tables that were forgotten. */
     if (map->table_end - map->tables == view->table_end - view->tables)
         return add_tables(map, view);
-    err = add_tables(&fresh, view);
+    /* The count never falls, since a forgotten database has segments until the next seal. */
+    err = add_numbers(&fresh, map->count);
+    if (err == ERR_OK)
+        err = add_tables(&fresh, view);
     if (err != ERR_OK) {
         database_map_fini(&fresh);
         return err;

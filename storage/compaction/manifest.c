@@ -282,8 +282,24 @@ static uint16_t version_of_contents(const struct manifest *manifest)
 
 static uint16_t version_for(const struct manifest *manifest)
 {
+    if (manifest->catalog.forgotten > 0)
+        return MANIFEST_VERSION_FORGETTING;
     return manifest->next_segment > SEGMENT_NAME_WRAP ? MANIFEST_VERSION_LONG_NAMES
                                                       : version_of_contents(manifest);
+}
+
+/* The size of the set in memory depends on when this replica has squeezed it, so version 12 omits
+ * the zeros at its end. */
+static void put_retired(const struct buf *retired, uint16_t version, struct bytes *out)
+{
+    uint32_t size = retired == NULL ? 0 : retired->size;
+
+    while (version >= MANIFEST_VERSION_FORGETTING && size > 0 && retired->bytes[size - 1] == 0)
+        size--;
+    if (version >= MANIFEST_VERSION_LEVEL_2)
+        bytes_put_u32(out, size);
+    if (size > 0)
+        bytes_put(out, retired->bytes, size);
 }
 
 void manifest_encode(const struct manifest *manifest, struct bytes *out)
@@ -315,10 +331,7 @@ void manifest_encode(const struct manifest *manifest, struct bytes *out)
     bytes_put(out, manifest->cutoffs.data, manifest->cutoffs.size);
     bytes_put_u32(out, (uint32_t)manifest->tombstones.size);
     bytes_put(out, manifest->tombstones.data, manifest->tombstones.size);
-    if (version >= MANIFEST_VERSION_LEVEL_2)
-        bytes_put_u32(out, manifest->retired == NULL ? 0 : manifest->retired->size);
-    if (manifest->retired != NULL)
-        bytes_put(out, manifest->retired->bytes, manifest->retired->size);
+    put_retired(manifest->retired, version, out);
     if (version >= MANIFEST_VERSION_LEVEL_6)
         bytes_put_u32(out, (uint32_t)manifest->marks.size);
     bytes_put(out, manifest->marks.data, manifest->marks.size);
@@ -497,7 +510,7 @@ static enum err get_body(struct manifest *manifest, struct reader *reader, uint1
     manifest->chain = reader_u64(reader);
     manifest->rows = reader_u64(reader);
     manifest->points = reader_u64(reader);
-    err = catalog_files_decode(reader, &manifest->catalog);
+    err = catalog_files_decode(reader, version >= MANIFEST_VERSION_FORGETTING, &manifest->catalog);
     if (err == ERR_OK)
         err = get_segments(manifest, reader);
     if (err == ERR_OK)
@@ -548,10 +561,10 @@ enum err manifest_decode(const void *bytes, size_t size, struct manifest *ret_ma
         return err;
     (void)reader_u64(&reader); /* Skip magic and checksum. */
     version = reader_u16(&reader);
-    if (version < MANIFEST_VERSION || version > MANIFEST_VERSION_LONG_NAMES)
+    if (version < MANIFEST_VERSION || version > MANIFEST_VERSION_FORGETTING)
         return err_set(ERR_VERSION,
                        "unsupported format version %u; this release reads versions %d to %d",
-                       version, MANIFEST_VERSION, MANIFEST_VERSION_LONG_NAMES);
+                       version, MANIFEST_VERSION, MANIFEST_VERSION_FORGETTING);
     (void)reader_u16(&reader);
     manifest.shard = reader_u32(&reader);
     if (reader_u64(&reader) != size)

@@ -8,7 +8,7 @@
  *
  *     header: u32 magic "MRM1", u32 crc (of all that follows), u16 version, u16 0, u32 shard
  *     u64 size of the file | sealed index | next segment | chain | rows | points
- *     files of the catalog (catalog_file.h)
+ *     files of the catalog (catalog_file.h), from version 12 on with what it has forgotten
  *     u32 segments, then for each: struct segment_info's fields in their order
  *     u32 compactions, then for each: what is known of the segment, cutoff, numbers of its inputs
  *     u32 bytes of cutoffs, cutoffs (cutoffs.h)
@@ -52,6 +52,7 @@ enum {
     /* Only once a segment number has nine digits. The layout is that of version 10. Releases up to
      * 0.8.1 would remove the files with such names, so this keeps them from opening the shard. */
     MANIFEST_VERSION_LONG_NAMES = 11,
+    MANIFEST_VERSION_FORGETTING = 12, /* Only once the catalog has forgotten a series. */
     MANIFEST_SEGMENTS_MAX = 1 << 20,
     MANIFEST_SIZE_MAX = 256 * 1024 * 1024, /* Bytes: bounds what a reader allocates. */
 };

@@ -8,6 +8,7 @@
 #include "storage/base/bytes.h"
 #include "storage/base/check.h"
 #include "storage/base/fault.h"
+#include "storage/base/integers.h"
 #include "storage/base/log_line.h"
 #include "storage/base/metric.h"
 #include "storage/block/seal_order.h"
@@ -18,7 +19,6 @@
 #include "storage/compaction/seal_parts.h"
 #include "storage/segment/segment.h"
 #include "storage/snapshot/cutoffs.h"
-#include "storage/snapshot/retired.h"
 
 enum { PATH_SIZE = 4096 };
 
@@ -73,7 +73,7 @@ void seal_job_free(struct seal_job *job)
     bytes_fini(&job->marks);
     bytes_fini(&job->tombstones);
     catalog_view_fini(&job->series);
-    catalog_run_unref(job->run);
+    catalog_run_unref(job->change.run);
     forget_results(job);
     free(job->segments);
     free(job);
@@ -99,7 +99,7 @@ static void rules_fini(struct rules *rules)
     free(rules->tombstones);
 }
 
-/* For each table, whether it belongs to the database. Borrowed until the next call. */
+/* For each table's position, whether it belongs to the database. Borrowed until the next call. */
 static const bool *rules_tables(const struct rules *rules, uint32_t database)
 {
     CHECK(database < rules->databases.count);
@@ -108,10 +108,22 @@ static const bool *rules_tables(const struct rules *rules, uint32_t database)
     return rules->tables;
 }
 
-static enum err rules_init(const struct seal_job *job, struct rules *rules)
+/* The manifest may still have segments of forgotten databases, with numbers beyond those in use. */
+static uint32_t count_numbers(const struct manifest *manifest, uint32_t count)
+{
+    for (uint32_t i = 0; i < manifest->segment_count; i++)
+        count = max_u32(count, manifest->segments[i].database + 1);
+    for (uint32_t i = 0; i < manifest->compactions.count; i++)
+        count = max_u32(count, manifest->compactions.items[i].info.database + 1);
+    return count;
+}
+
+static enum err rules_init(const struct seal_job *job, const struct manifest *manifest,
+                           struct rules *rules)
 {
     struct seal_database database;
     struct seal_order order;
+    uint32_t count;
     enum err err = seal_order_read(job->order, &order);
 
     CHECK(err == ERR_OK); /* The order was read before, when it was applied. */
@@ -119,13 +131,17 @@ static enum err rules_init(const struct seal_job *job, struct rules *rules)
     err = database_map_extend(&rules->databases, &job->series);
     if (err != ERR_OK)
         return err;
-    rules->rules = malloc((rules->databases.count + 1) * sizeof *rules->rules);
+    count = count_numbers(manifest, rules->databases.count);
+    rules->rules = malloc(((size_t)count + 1) * sizeof *rules->rules);
     rules->tables = malloc(rules->databases.tables + 1);
     if (rules->rules == NULL || rules->tables == NULL)
         return err_set(ERR_NO_MEMORY, "%u databases", rules->databases.count);
-    for (uint32_t i = 0; i < rules->databases.count; i++) {
-        struct cutoff cutoff = cutoffs_find(&job->cutoffs, rules->databases.names[i]);
+    for (uint32_t i = 0; i < count; i++) {
+        struct cutoff cutoff = {.before_ns = INT64_MIN, .erased_index = job->last_index};
 
+        /* A free number stays gone: what is left of a forgotten database has no rows. */
+        if (i < rules->databases.count && rules->databases.names[i].size > 0)
+            cutoff = cutoffs_find(&job->cutoffs, rules->databases.names[i]);
         /* Only a drop in this seal's own order concerns these blocks. Earlier orders froze and
          * dropped the rows from before them, so none of those are here. */
         rules->rules[i] = (struct seal_rule){.window_ns = SEAL_WINDOW_DEFAULT_NS,
@@ -306,25 +322,29 @@ static enum err write_segments(struct seal_job *job, const struct rules *rules,
 static enum err write_catalog(struct seal_job *job, struct manifest *manifest)
 {
     const struct sealer *sealer = job->sealer;
+    struct catalog_file_options options = {.disk = sealer->disk,
+                                           .dir = sealer->dir,
+                                           .shard = manifest->shard,
+                                           .cancel = sealer->cancel};
+    struct seal_order order;
 
-    if (job->series.count == catalog_files_series(&manifest->catalog))
-        return ERR_OK;
-    catalog_run_unref(job->run); /* Left by an attempt that failed later on. */
-    job->run = NULL;
-    return catalog_file_write(sealer->disk, sealer->dir, manifest->shard, &job->series,
-                              &manifest->catalog, sealer->runs, sealer->cancel, &job->run);
+    CHECK(seal_order_read(job->order, &order) == ERR_OK); /* It was, when it was applied. */
+    options.small = order.extended ? CATALOG_FILE_SMALL : CATALOG_FILE_SMALL_LEVEL_9;
+    catalog_run_unref(job->change.run); /* Left by an attempt that failed later on. */
+    job->change = (struct catalog_change){0};
+    return catalog_file_write(&options, &job->series, &manifest->catalog, sealer->runs,
+                              &job->change);
 }
 
-/* The manifest on the disk names the new run, which has the series of some older ones: remove
- * those. If that fails, the next start removes them. */
+/* The manifest on the disk names the new run, if any, in place of some older ones: remove those. If
+ * that fails, the next start removes them. */
 static void take_run(struct sealer *sealer, struct catalog_run *run,
                      const struct catalog_files *before, const struct catalog_files *now)
 {
-    if (run == NULL)
-        return;
-    CHECK(now->count >= 1);
-    CHECK(now->count <= CATALOG_FILES_MAX);
-    for (uint32_t i = now->count - 1; i < before->count; i++) {
+    uint32_t kept = now->count - (run != NULL);
+
+    CHECK(kept <= before->count);
+    for (uint32_t i = kept; i < before->count; i++) {
         char name[CATALOG_FILE_NAME_SIZE];
         char path[PATH_SIZE];
 
@@ -334,7 +354,8 @@ static void take_run(struct sealer *sealer, struct catalog_run *run,
         (void)snprintf(path, sizeof path, "%s/%s", sealer->dir, name);
         (void)(sealer->disk->remove(sealer->disk->ctx, path) == ERR_OK);
     }
-    sealer->runs[now->count - 1] = catalog_run_ref(run);
+    if (run != NULL)
+        sealer->runs[kept] = catalog_run_ref(run);
 }
 
 enum err seal_copy_manifest(struct sealer *sealer, struct manifest *ret_copy)
@@ -371,7 +392,8 @@ static enum err copy_manifest(const struct seal_job *job, struct manifest *ret_m
     if (err != ERR_OK)
         return err;
     buf_unref(ret_manifest->retired);
-    ret_manifest->retired = retired_share(job->retired);
+    ret_manifest->retired = NULL;
+    err = catalog_view_squeeze(&job->series, job->retired, &ret_manifest->retired);
     bytes_put(&ret_manifest->producers, job->producers.data, job->producers.size);
     bytes_clear(&ret_manifest->marks);
     bytes_put(&ret_manifest->marks, job->marks.data, job->marks.size);
@@ -405,7 +427,7 @@ static enum err change_segments(struct seal_job *job, struct manifest *manifest)
     CHECK(err == ERR_OK); /* The order was read before, when it was applied. */
     if (order.upgrades && manifest->compactions.upgraded_from == 0)
         manifest->compactions.upgraded_from = manifest->next_segment;
-    err = rules_init(job, &rules);
+    err = rules_init(job, manifest, &rules);
     if (err == ERR_OK)
         err = compact_order_drop(manifest, order, rules.rules, &job->dropped, &job->dropped_count);
     if (err == ERR_OK)
@@ -453,7 +475,7 @@ static enum err replace_manifest(struct seal_job *job, struct manifest *manifest
     err = seal_save_manifest(sealer, manifest);
     if (err == ERR_OK) {
         job->manifest_bytes = sealer->spares[0].written + sealer->spares[1].written;
-        take_run(sealer, job->run, &sealer->manifest.catalog, &manifest->catalog);
+        take_run(sealer, job->change.run, &sealer->manifest.catalog, &manifest->catalog);
         manifest_fini(&sealer->manifest);
         sealer->manifest = *manifest;
     }

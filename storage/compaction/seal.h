@@ -6,7 +6,8 @@
  *      merge --> segments NNNNNNNN.mrs, synced, renamed               (pool, seal_run())
  *                 |      one for each window of time of each database (seal_parts.h), without
  *                 |      what the order deletes
- *      new series keys --> SERIES.mrc, with older ones, synced, renamed: catalog_file.h
+ *      new series keys --> SERIES.mrc, with older ones that are not forgotten, synced:
+ *                 |      catalog_file.h
  *                 |
  *      manifest.mrm replaced: from now on it counts
  *                 |
@@ -73,7 +74,7 @@ struct seal_job {
     /** Owned. Deletes up to last_index; once `sealed`, only those that may still hide rows. */
     struct bytes tombstones;
     struct compactions compactions; /* Once `sealed`: compactions that are not made yet. */
-    struct catalog_run *run;        /* The new catalog file, counted; NULL: no new series. */
+    struct catalog_change change;   /* What the seal has changed in the catalog's files. */
     struct segment **segments;      /* Owned: the new segments, opened, in log order. */
     uint32_t segment_count, segment_capacity;
     uint64_t *dropped; /* Owned: numbers of dropped segments, ascending. */

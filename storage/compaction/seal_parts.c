@@ -160,8 +160,9 @@ static enum err see_databases(struct finder *finder, const struct block_view *vi
 
         if (id >= finder->series->count)
             return err_set(ERR_CORRUPT, "series %u of %u", id, finder->series->count);
-        err =
-            see(finder, finder->databases->of_table[catalog_view_table(finder->series, id)], stamp);
+        err = see(finder,
+                  catalog_view_database(finder->series, catalog_view_table(finder->series, id)),
+                  stamp);
     }
     return err;
 }

@@ -24,6 +24,8 @@ enum err catalog_folder_load(const struct disk *disk, const char *dir,
         }
         catalog_run_unref(run);
     }
+    if (err == ERR_OK)
+        err = catalog_files_loaded(&manifest->catalog, folder.catalog);
     if (err != ERR_OK) {
         catalog_free(folder.catalog);
         return err;
@@ -63,7 +65,5 @@ struct slice catalog_folder_key(const struct catalog_folder *folder, uint32_t id
 
 struct slice catalog_folder_table_key(const struct catalog_folder *folder, uint32_t table)
 {
-    if (table >= folder->view.tables)
-        return (struct slice){"", 0};
     return catalog_view_table_key(&folder->view, table);
 }

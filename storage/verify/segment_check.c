@@ -13,6 +13,7 @@
 struct check {
     const struct segment *segment;
     const struct catalog_view *series; /* NULL: unknown. */
+    bool is_replaced;
     struct damage_sink *sink;
     struct segment_cursor cursor;
     XXH3_state_t *hash;
@@ -61,10 +62,18 @@ static void check_series(struct check *check, uint32_t chunk, uint32_t id)
 {
     const struct catalog_view *series = check->series;
     uint32_t table = check->cursor.table->number;
+    bool is_forgotten;
 
     if (series == NULL)
         return;
-    if (id >= series->count)
+    is_forgotten = id < series->count && catalog_view_position(series, id) == CATALOG_NONE;
+    if (is_forgotten && check->is_replaced)
+        return;
+    if (is_forgotten)
+        FAULT_AT(check, entry_offset(check, 1, chunk),
+                 "chunk %" PRIu32 " has series %" PRIu32 ", which the catalog has forgotten", chunk,
+                 id);
+    else if (id >= series->count)
         FAULT_AT(check, entry_offset(check, 1, chunk),
                  "chunk %" PRIu32 " has series %" PRIu32 ", the catalog has %" PRIu32, chunk, id,
                  series->count);
@@ -305,7 +314,7 @@ static enum err check_hash(struct check *check)
 }
 
 enum err segment_check(const struct segment *segment, const struct catalog_view *series,
-                       struct damage_sink *sink)
+                       bool is_replaced, struct damage_sink *sink)
 {
     struct check *check = calloc(1, sizeof *check);
     enum err err = ERR_OK;
@@ -319,6 +328,7 @@ enum err segment_check(const struct segment *segment, const struct catalog_view 
     (void)XXH3_64bits_reset(check->hash);
     check->segment = segment;
     check->series = series;
+    check->is_replaced = is_replaced;
     check->sink = sink;
     check->whole = true;
     for (uint32_t i = 0; i < segment_groups(segment) && err == ERR_OK; i++)

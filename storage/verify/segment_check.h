@@ -22,10 +22,12 @@
 
 /**
  * Check an open segment; `series`, if not NULL, must know every series of it in the right table.
+ * If the segment `is_replaced` by a compaction that this replica has yet to build, it may also have
+ * series that were forgotten.
  *
  * Errors  ERR_NO_MEMORY. Everything that is wrong with the file is a report, not an error.
  */
 MUST_CHECK enum err segment_check(const struct segment *segment, const struct catalog_view *series,
-                                  struct damage_sink *sink);
+                                  bool is_replaced, struct damage_sink *sink);
 
 #endif

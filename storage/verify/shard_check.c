@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "storage/catalog/catalog_file.h"
-#include "storage/catalog/database_map.h"
 #include "storage/compaction/manifest.h"
 #include "storage/producers.h"
 #include "storage/verify/catalog_folder.h"
@@ -19,7 +18,8 @@ struct shard {
     const char *dir;
     struct damage_sink *sink;
     struct manifest manifest;
-    struct database_map databases;
+    uint64_t *inputs; /* Owned, ascending: those of the compactions that are not built yet. */
+    uint32_t input_count;
     struct shard_check found;
     uint64_t *listed; /* Owned: the numbers in the file names of the manifest's segments. */
     uint32_t listed_count;
@@ -131,15 +131,17 @@ static enum err load_manifest(struct shard *shard, uint32_t number)
 /* ---- Segments ------------------------------------------------------------------------------ */
 
 /* Check the database that the manifest says: retention drops a segment by it. */
-static void check_database(struct shard *shard, const struct segment *segment, const char *path)
+static void check_database(struct shard *shard, const struct segment *segment,
+                           const struct catalog_view *series, bool is_replaced, const char *path)
 {
     const struct segment_info *info = segment_info(segment);
 
     for (uint32_t i = 0; i < info->groups; i++) {
         uint32_t table = segment_table(segment, i)->number;
+        uint32_t database = catalog_view_database(series, table);
+        bool is_forgotten = database == CATALOG_NONE && table < series->table_end;
 
-        if (table >= shard->databases.tables ||
-            shard->databases.of_table[table] != info->database) {
+        if (database != info->database && !(is_forgotten && is_replaced)) {
             damage_report(shard->sink, path, DAMAGE_NOWHERE,
                           "it has rows of table %" PRIu32 ", which is not of database %" PRIu32
                           " as the manifest has it",
@@ -152,6 +154,7 @@ static void check_database(struct shard *shard, const struct segment *segment, c
 static enum err check_segment(struct shard *shard, const struct segment_info *info,
                               const struct catalog_view *series)
 {
+    bool is_replaced = compactions_have(shard->inputs, shard->input_count, info->number);
     struct segment *segment;
     char name[SEGMENT_NAME_SIZE], path[PATH_SIZE];
     enum err err = segment_name_on_disk(shard->disk, shard->dir, info->number, name);
@@ -167,8 +170,8 @@ static enum err check_segment(struct shard *shard, const struct segment_info *in
     shard->found.rows += info->rows;
     shard->found.points += info->points;
     if (series != NULL)
-        check_database(shard, segment, path);
-    err = segment_check(segment, series, shard->sink);
+        check_database(shard, segment, series, is_replaced, path);
+    err = segment_check(segment, series, is_replaced, shard->sink);
     segment_unref(segment);
     return err;
 }
@@ -184,13 +187,10 @@ static enum err check_files(struct shard *shard)
         return err_set(ERR_NO_MEMORY, "%" PRIu32 " segments", shard->manifest.segment_count);
     err = catalog_folder_load(shard->disk, shard->dir, &shard->manifest, &folder);
     has_series = err == ERR_OK;
-    if (err != ERR_OK) {
+    if (err != ERR_OK)
         err = failed(shard, err, NULL);
-    } else {
-        err = database_map_extend(&shard->databases, &folder.view);
-        if (err != ERR_OK)
-            err = failed(shard, err, shard->dir);
-    }
+    if (err == ERR_OK)
+        err = compactions_inputs(&shard->manifest.compactions, &shard->inputs, &shard->input_count);
     for (uint32_t i = 0; i < shard->manifest.segment_count && err == ERR_OK; i++)
         err = check_segment(shard, &shard->manifest.segments[i], has_series ? &folder.view : NULL);
     compactions_sort(shard->listed, shard->listed_count);
@@ -211,7 +211,7 @@ enum err shard_check_run(const struct disk *disk, const char *dir, uint32_t shar
     }
     free(shard.listed);
     manifest_fini(&shard.manifest);
-    database_map_fini(&shard.databases);
+    free(shard.inputs);
     if (err == ERR_OK)
         *ret_found = shard.found;
     return err;

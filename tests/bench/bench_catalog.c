@@ -127,14 +127,14 @@ static void add(struct shard *shard, struct slice key, uint64_t hash)
 static void seal(struct shard *shard)
 {
     struct catalog_files before = shard->files;
-    struct catalog_run *run = NULL;
+    struct catalog_file_options options = {disk_system(), shard->dir, 0, CATALOG_FILE_SMALL, NULL};
+    struct catalog_change change;
     struct catalog_view view;
 
     if (catalog_count(shard->catalog) == catalog_files_series(&shard->files))
         return;
     meter_must(catalog_freeze(shard->catalog, &view));
-    meter_must(catalog_file_write(disk_system(), shard->dir, 0, &view, &shard->files, shard->runs,
-                                  NULL, &run));
+    meter_must(catalog_file_write(&options, &view, &shard->files, shard->runs, &change));
     catalog_view_fini(&view);
     for (uint32_t i = shard->files.count - 1; i < before.count; i++) {
         char name[CATALOG_FILE_NAME_SIZE], path[8192];
@@ -145,8 +145,8 @@ static void seal(struct shard *shard)
         (void)snprintf(path, sizeof path, "%s/%s", shard->dir, name);
         (void)(remove(path) == 0);
     }
-    shard->runs[shard->files.count - 1] = run;
-    meter_must(catalog_adopt(shard->catalog, run));
+    shard->runs[shard->files.count - 1] = change.run;
+    meter_must(catalog_adopt(shard->catalog, change.run));
 }
 
 static void begin(uint32_t count)

@@ -6,9 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/base/buf.h"
 #include "storage/base/check.h"
 #include "storage/base/crc32c.h"
 #include "storage/catalog/catalog_build.h"
+#include "storage/catalog/catalog_file.h"
 #include "tests/support/mem_disk.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -27,7 +29,8 @@ static struct catalog_run *open_run(const uint8_t *data, size_t size, uint32_t f
     if (size >= sizeof header) {
         memcpy(&header, bytes, sizeof header);
         header.magic = CATALOG_RUN_MAGIC;
-        header.version = CATALOG_RUN_VERSION;
+        if (header.version != CATALOG_RUN_VERSION_HOLES)
+            header.version = CATALOG_RUN_VERSION;
         header.shard = 0;
         header.size = size;
         header.first = first;
@@ -46,6 +49,8 @@ static void ask(const struct catalog_run *run)
         uint32_t found;
 
         (void)catalog_run_table(run, at);
+        CHECK(catalog_run_seek(run, catalog_run_id(run, at)) == at);
+        CHECK(catalog_run_seek(run, catalog_run_id(run, at) + 1) == at + 1);
         CHECK(size <= KEY_SIZE_MAX);
         found = catalog_run_find(run, (struct slice){key, size}, key_hash(key, size));
         CHECK(found == CATALOG_RUN_NONE || found < run->header.count);
@@ -69,8 +74,32 @@ static void merge(struct catalog_run *const *runs)
     struct file *file;
 
     CHECK(table->open(table->ctx, "./a", FILE_WRITE | FILE_CREATE, &file) == ERR_OK);
-    (void)(catalog_merge(runs, 2, table, file, NULL, &header) == ERR_OK);
+    (void)(catalog_merge(&(struct catalog_merge){.runs = runs, .count = 2}, table, file, &header) ==
+           ERR_OK);
     table->close(file);
+    mem_disk_free(disk);
+}
+
+/* Load the run as a catalog, forget its first series, and write the others. */
+static void load(struct catalog_run *run)
+{
+    struct mem_disk *disk = mem_disk_new();
+    struct catalog_file_options options = {.disk = mem_disk_table(disk), .dir = "."};
+    struct buf *first = buf_new(1);
+    struct catalog *catalog;
+
+    CHECK(first != NULL && catalog_new(&catalog) == ERR_OK);
+    first->bytes[0] = 1;
+    first->size = 1;
+    if (catalog_load(catalog, run) == ERR_OK && catalog_drop(catalog, first) == ERR_OK) {
+        struct catalog_view view = catalog_view(catalog);
+        struct catalog_files files;
+
+        (void)(catalog_file_rewrite(&options, &view, &files) == ERR_OK);
+        catalog_view_fini(&view);
+    }
+    catalog_free(catalog);
+    buf_unref(first);
     mem_disk_free(disk);
 }
 
@@ -80,7 +109,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (runs[0] != NULL) {
         ask(runs[0]);
-        runs[1] = open_run(data, size, runs[0]->header.count);
+        load(runs[0]);
+        if (runs[0]->header.holes == 0)
+            runs[1] = open_run(data, size, runs[0]->header.count);
         if (runs[1] != NULL)
             merge(runs);
     }

@@ -125,7 +125,7 @@ static void check_alone(const struct disk *disk, bool salvage)
 
     if (segment_open_alone(disk, "./00000001.mrs", salvage, &shard, &segment) != ERR_OK)
         return;
-    CHECK(segment_check(segment, NULL, &sink) == ERR_OK);
+    CHECK(segment_check(segment, NULL, false, &sink) == ERR_OK);
     segment_unref(segment);
 }
 

@@ -76,7 +76,7 @@ static int verify_file(const struct cli_segment_options *options, const char *pa
     if (err != ERR_OK)
         damage_report_error(&printer->sink, path);
     else
-        err = segment_check(segment, NULL, &printer->sink);
+        err = segment_check(segment, NULL, false, &printer->sink);
     if (segment != NULL && err == ERR_OK && printer->sink.count == before && !options->json)
         printf("%s: good: segment %" PRIu64 " of shard %" PRIu32 ", %" PRIu64 " rows, %" PRIu64
                " values, hash %016" PRIx64 "\n",

@@ -159,9 +159,6 @@ void shard_piece(struct shard *shard, struct piece_request *request)
         answer_facts(shard, request);
         return;
     }
-    /* The file's name contains this number. The catalog needs no other member. */
-    if (file.kind == STORE_FILE_CATALOG)
-        file.run.count = (uint32_t)piece->number;
     store_file_name(&file, name);
     if (!store_has_file(shard->store, &file)) {
         router_fail(shard->worker, &request->route,

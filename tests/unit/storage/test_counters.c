@@ -197,15 +197,17 @@ Test(counters, series_ids_pass_20_bits)
 Test(counters, series_ids_in_a_manifest_cannot_wrap)
 {
     for (uint32_t added = 1; added <= 3; added++) {
-        struct catalog_files read, files = {2,
-                                            {{.count = CATALOG_SERIES_MAX - 1},
-                                             {.first = CATALOG_SERIES_MAX - 1, .count = added}}};
+        struct catalog_files read,
+            files = {.count = 2,
+                     .files = {{.count = CATALOG_SERIES_MAX - 1},
+                               {.first = CATALOG_SERIES_MAX - 1, .count = added}}};
         struct bytes bytes = {0};
         struct reader reader;
 
         catalog_files_encode(&files, &bytes);
         reader = reader_on(bytes.data, bytes.size);
-        cr_assert_eq(catalog_files_decode(&reader, &read), added == 1 ? ERR_OK : ERR_CORRUPT);
+        cr_assert_eq(catalog_files_decode(&reader, false, &read),
+                     added == 1 ? ERR_OK : ERR_CORRUPT);
         bytes_fini(&bytes);
     }
 }

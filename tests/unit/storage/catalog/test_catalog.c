@@ -109,21 +109,22 @@ static void fill(unsigned first, unsigned end)
 static enum err write_view(struct catalog_view *view)
 {
     struct catalog_files before = shard.files;
-    struct catalog_run *run = NULL;
+    struct catalog_file_options options = {mem_disk_table(shard.disk), "data", 3,
+                                           CATALOG_FILE_SMALL_LEVEL_9, NULL};
+    struct catalog_change change;
     enum err err;
 
     if (view->count == catalog_files_series(&shard.files))
         return ERR_OK;
-    err = catalog_file_write(mem_disk_table(shard.disk), "data", 3, view, &shard.files, shard.runs,
-                             NULL, &run);
+    err = catalog_file_write(&options, view, &shard.files, shard.runs, &change);
     if (err != ERR_OK)
         return err;
     for (uint32_t i = shard.files.count - 1; i < before.count; i++) {
         catalog_run_unref(shard.runs[i]);
         shard.runs[i] = NULL;
     }
-    shard.runs[shard.files.count - 1] = run;
-    return catalog_adopt(shard.catalog, run);
+    shard.runs[shard.files.count - 1] = change.run;
+    return catalog_adopt(shard.catalog, change.run);
 }
 
 static enum err seal(void)
@@ -484,22 +485,24 @@ Test(catalog, a_seal_that_fails_leaves_what_was_and_can_be_tried_again)
 
 Test(catalog, files_of_the_manifest_follow_each_other)
 {
-    struct catalog_files files = {2, {{0, 5, 300, 1}, {5, 7, 400, 2}}}, read;
+    struct catalog_files files = {.count = 2,
+                                  .files = {{0, 5, 300, 1, 0, 0}, {5, 7, 400, 2, 0, 0}}},
+                         read;
     struct bytes bytes = {0};
     struct reader reader;
 
     catalog_files_encode(&files, &bytes);
     reader = reader_on(bytes.data, bytes.size);
-    cr_assert_eq(catalog_files_decode(&reader, &read), ERR_OK);
+    cr_assert_eq(catalog_files_decode(&reader, false, &read), ERR_OK);
     cr_assert_arr_eq(&files, &read, sizeof files);
     for (size_t cut = 0; cut < bytes.size; cut++) {
         reader = reader_on(bytes.data, cut);
-        cr_assert(catalog_files_decode(&reader, &read) != ERR_OK || cut < 4);
+        cr_assert(catalog_files_decode(&reader, false, &read) != ERR_OK || cut < 4);
     }
     files.files[1].first = 6;
     bytes_clear(&bytes);
     catalog_files_encode(&files, &bytes);
     reader = reader_on(bytes.data, bytes.size);
-    cr_assert_eq(catalog_files_decode(&reader, &read), ERR_CORRUPT);
+    cr_assert_eq(catalog_files_decode(&reader, false, &read), ERR_CORRUPT);
     bytes_fini(&bytes);
 }

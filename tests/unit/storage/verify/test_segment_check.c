@@ -91,7 +91,7 @@ static void check(struct mem_disk *disk, const struct catalog_view *series,
         return;
     }
     cr_assert_eq(shard, 5);
-    cr_assert_eq(segment_check(segment, series, &sink), ERR_OK);
+    cr_assert_eq(segment_check(segment, series, false, &sink), ERR_OK);
     cr_assert_eq(sink.count, ret_reports->count);
     segment_unref(segment);
 }
