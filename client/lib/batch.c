@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/protocol/forgotten_ids.h"
 #include "storage/block/block_builder.h"
 #include "storage/block/block_trim.h"
 
@@ -14,6 +15,7 @@ void batch_free(struct batch *batch)
     free(batch->tags);
     free(batch->tagged);
     free(batch->fresh);
+    free(batch->members);
     free(batch);
 }
 
@@ -159,6 +161,59 @@ enum err batch_split_at_limit(struct batch *batch, const struct series_limit *li
     buf_unref(rest.buf);
     free(rest.fresh);
     return err;
+}
+
+/* Find the keys of the listed IDs, and stop using those IDs. Each series is written to its position
+ * in `ret_series`. */
+static void find_keys(const struct batch *batch, struct forgotten_ids *list,
+                      struct series **ret_series)
+{
+    for (uint32_t i = 0; i < batch->member_count; i++) {
+        struct batch_member *member = &batch->members[i];
+        struct series *series = member->series;
+        uint32_t at = forgotten_ids_find(list, member->id);
+
+        if (at == list->count)
+            continue;
+        /* The response to an earlier batch may have brought its new ID already. */
+        if (atomic_load_explicit(&series->id, memory_order_relaxed) == member->id)
+            atomic_store_explicit(&series->id, BLOCK_ID_NONE, memory_order_relaxed);
+        member->id = BLOCK_ID_NONE;
+        forgotten_ids_set_key(list, at,
+                              (struct slice){(const char *)series->key, series->key_size});
+        ret_series[at] = series;
+    }
+}
+
+enum err batch_replace_ids(struct batch *batch, const void *ids, uint32_t id_count)
+{
+    struct forgotten_ids list;
+    struct block_trimmed block;
+    struct block_header header;
+    struct series **fresh;
+    enum err err = forgotten_ids_init(&list, ids, id_count);
+
+    if (err != ERR_OK)
+        return err;
+    memcpy(&header, batch->entry->bytes + sizeof(struct entry_header), sizeof header);
+    fresh =
+        header.fresh != batch->fresh_count
+            ? NULL /* An earlier change of the batch has lacked memory. */
+            : realloc(batch->fresh, ((size_t)header.fresh + id_count) * sizeof(struct series *));
+    if (fresh == NULL) {
+        forgotten_ids_fini(&list);
+        return err_set(ERR_NO_MEMORY, "no memory for %u forgotten series", (unsigned)id_count);
+    }
+    batch->fresh = fresh;
+    find_keys(batch, &list, fresh + header.fresh);
+    err = forgotten_ids_replace(&list, batch->entry, &block);
+    forgotten_ids_fini(&list);
+    if (err != ERR_OK)
+        return err;
+    take_trimmed(batch, &block);
+    buf_unref(block.buf);
+    free(block.fresh);
+    return ERR_OK;
 }
 
 void batch_clear(struct batch *batch)

@@ -23,6 +23,12 @@ struct batch_row {
     const struct series *series;
 };
 
+/** A series of a block. */
+struct batch_member {
+    struct series *series;
+    uint32_t id; /* By which the block names it; BLOCK_ID_NONE: the block has its key. */
+};
+
 struct batch {
     /* First, so that a pointer to the item is one to the batch. The I/O thread's. */
     struct sender_item item;
@@ -40,6 +46,8 @@ struct batch {
     /* Owned: the series whose keys are in the block, in the order of the keys. */
     struct series **fresh;
     uint32_t fresh_count;
+    struct batch_member *members; /* Owned: all series that the block was built with. */
+    uint32_t member_count;
 
     /* For the I/O thread alone (batch_sender.c). */
     uint64_t deadline_ns; /* When the caller stops waiting. */
@@ -67,6 +75,11 @@ MUST_CHECK enum err batch_split(struct batch *batch, int64_t cutoff_ns, struct b
  * the shard has got all of these series since. */
 MUST_CHECK enum err batch_split_at_limit(struct batch *batch, const struct series_limit *limit,
                                          struct batch **ret_rejected);
+
+/** Name the series by their keys whose IDs an error lists as forgotten (forgotten_ids.h), here and
+ * in later batches. The entry is not stamped yet. After an error it is unchanged. ERR_UNAVAILABLE,
+ * ERR_INVALID, ERR_NO_MEMORY. */
+MUST_CHECK enum err batch_replace_ids(struct batch *batch, const void *ids, uint32_t id_count);
 
 /** Replace the rows by an empty block, which takes up the number of a batch that was refused.
  * Without memory the batch stays as it is, and is refused again. */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "client/common/protocol/forgotten_ids.h"
 #include "client/lib/site.h"
 #include "storage/base/check.h"
 
@@ -345,7 +346,13 @@ enum err batch_sender_refused(struct io *io, struct batch_sender *sender, uint64
     code = err_set(code, "node %s%s, shard %u: %s: %.*s", node->host, port, (unsigned)sender->shard,
                    err_name(code), (int)error->text.size, error->text.data);
     batch->request = 0;
-    if (answer == SENDER_REFUSED && split_off(io, batch, code, error)) {
+    if (forgotten_ids_are_listed(code, error->reason)) {
+        code = batch_replace_ids(batch, error->ids, error->id_count);
+        if (code == ERR_OK)
+            sender_answered(&sender->sender, &batch->item, SENDER_LATER, io->now_ns);
+        else
+            refuse(io, sender, batch, code);
+    } else if (answer == SENDER_REFUSED && split_off(io, batch, code, error)) {
         sender_answered(&sender->sender, &batch->item, SENDER_LATER, io->now_ns);
     } else if (answer == SENDER_REFUSED) {
         refuse(io, sender, batch, code);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <uv.h>
 
+#include "client/common/protocol/forgotten_ids.h"
 #include "storage/base/bytes.h"
 #include "storage/base/check.h"
 #include "storage/block/block_builder.h"
@@ -16,7 +17,7 @@ enum { BATCH_BYTES_MAX = 4 * 1024 * 1024 };
 /* Enough rows to overlap their cache misses; the queue itself stays in the first cache. */
 enum { QUEUE_ROWS = 64, QUEUE_FIELDS = 256 };
 
-enum { TAGS_MIN = 64 };
+enum { TAGS_MIN = 64, MEMBERS_MIN = 16 };
 enum { AHEAD = 16 }; /* How many rows ahead the places of tags are prefetched. */
 
 struct row {
@@ -43,16 +44,19 @@ struct shard_rows {
     /* Number of the current batch, from 1. A series' `place` is valid only for the batch in which
      * it was given. */
     uint32_t batch;
-    struct series **members; /* Owned: the series without an id in the builder, by their `place`. */
+    /* Owned: the series in the builder, by their `place`. It moves into the batch. */
+    struct batch_member *members;
     uint32_t member_capacity;
     uint32_t member_count;
+    uint32_t key_bytes; /* The size of their keys. */
     /* Owned, as is `tagged`: the caller's tag, time and series of each row. Both move into the
      * batch. */
     void **tags;
     struct batch_row *tagged;
     uint32_t tag_capacity;
-    uint32_t rows_before;  /* Rows of the previous batch. */
-    const char *table_key; /* Of the last row in the builder; only its address is used. */
+    uint32_t rows_before;    /* Rows of the previous batch. */
+    uint32_t members_before; /* Its series. */
+    const char *table_key;   /* Of the last row in the builder; only its address is used. */
     uint64_t first_ns;
     size_t bytes;
 };
@@ -135,7 +139,7 @@ static void encode(struct shard_rows *shard, struct batch *batch)
         memcpy(&header, entry->bytes + sizeof(struct entry_header), sizeof header);
         batch->fresh_count = header.fresh;
         for (uint32_t i = 0; i < header.fresh; i++)
-            batch->fresh[i] = shard->members[places[i]];
+            batch->fresh[i] = shard->members[places[i]].series;
         batch->entry = entry;
     } else {
         err_save(&batch->failed, err);
@@ -148,7 +152,7 @@ static void encode(struct shard_rows *shard, struct batch *batch)
 /* The builder was emptied: no series has a place in it. */
 static void begin_batch(struct rows *rows, struct shard_rows *shard)
 {
-    shard->member_count = 0;
+    shard->member_count = shard->key_bytes = 0;
     shard->batch++;
     rows->bytes -= shard->bytes;
     shard->bytes = 0;
@@ -181,10 +185,16 @@ static enum err cut(struct rows *rows, uint32_t at)
     encode(shard, batch);
     batch->tags = shard->tags;
     batch->tagged = shard->tagged;
+    batch->members = shard->members;
+    batch->member_count = shard->member_count;
     batch->bytes = sizeof *batch + (batch->entry ? batch->entry->capacity : 0) +
                    shard->tag_capacity * (sizeof(void *) + sizeof(struct batch_row)) +
-                   shard->member_count * sizeof(struct series *);
+                   shard->member_count * sizeof(struct series *) +
+                   shard->member_capacity * sizeof *shard->members;
 
+    shard->members = NULL;
+    shard->member_capacity = 0;
+    shard->members_before = shard->member_count;
     shard->tags = NULL;
     shard->tagged = NULL;
     shard->tag_capacity = 0;
@@ -253,6 +263,27 @@ bool rows_linger(struct rows *rows, uint64_t now_ns)
 
 /* ---- Adding -------------------------------------------------------------------------------- */
 
+/* The builder has added the series, at the next place. */
+static inline void add_member(struct shard_rows *shard, struct series *series, uint32_t id)
+{
+    series->place = shard->member_count;
+    series->batch = shard->batch;
+    shard->members[shard->member_count++] = (struct batch_member){series, id};
+    shard->key_bytes += series->key_size;
+}
+
+/* A batch that outgrows MEMBERS_MIN series will probably have as many as the previous one. */
+static enum err grow_members(struct shard_rows *shard)
+{
+    uint32_t capacity = shard->member_capacity ? shard->member_capacity * 2 : MEMBERS_MIN;
+
+    if (capacity > MEMBERS_MIN && capacity < shard->members_before)
+        capacity = shard->members_before + MEMBERS_MIN;
+    if (!ARRAY_RESERVE(shard->members, shard->member_capacity, capacity))
+        return err_set(ERR_NO_MEMORY, "%u series of a batch", (unsigned)capacity);
+    return ERR_OK;
+}
+
 /* Find the series in the builder, or add it. */
 static enum err place_series(struct shard_rows *shard, struct series *series,
                              struct slice table_key)
@@ -263,9 +294,10 @@ static enum err place_series(struct shard_rows *shard, struct series *series,
 
     if (series->batch == shard->batch)
         return ERR_OK;
-    if (place >= shard->member_capacity &&
-        !ARRAY_RESERVE(shard->members, shard->member_capacity, (place + 1) * 2))
-        return err_set(ERR_NO_MEMORY, "%u series of a batch", (unsigned)(place + 1) * 2);
+    if (shard->key_bytes >= FORGOTTEN_IDS_KEY_BYTES)
+        return err_set(ERR_LIMIT, "the keys of %u series fill a batch", (unsigned)place);
+    if (place == shard->member_capacity && grow_members(shard) != ERR_OK)
+        return ERR_NO_MEMORY;
     /* With an id the series' own key is not needed, which would be another cache miss. */
     err = block_builder_add_series(shard->builder,
                                    id == BLOCK_ID_NONE ? (const char *)series->key : table_key.data,
@@ -273,11 +305,7 @@ static enum err place_series(struct shard_rows *shard, struct series *series,
     if (err != ERR_OK)
         return err;
     DCHECK(place == shard->member_count);
-    if (id == BLOCK_ID_NONE)
-        shard->members[place] = series;
-    shard->member_count++;
-    series->place = place;
-    series->batch = shard->batch;
+    add_member(shard, series, id);
     return ERR_OK;
 }
 
@@ -433,16 +461,17 @@ static inline bool add_similar_row(struct rows *rows, struct shard_rows *shard,
     struct series *series = row->series;
     bool is_new = series->batch != shard->batch;
     uint32_t place = is_new ? shard->member_count : series->place, at = count_rows(shard);
+    uint32_t id = atomic_load_explicit(&series->id, memory_order_relaxed);
 
+    if (is_new && (place == shard->member_capacity || shard->key_bytes >= FORGOTTEN_IDS_KEY_BYTES))
+        return false;
     if (row->table_key.data != shard->table_key || at + 1 >= rows->options.batch_rows ||
         (rows->options.keep_tags && at == shard->tag_capacity) ||
-        !block_builder_similar_row(shard->builder, place,
-                                   atomic_load_explicit(&series->id, memory_order_relaxed),
-                                   row->time_ns, row->numbers, (uint32_t)row->count))
+        !block_builder_similar_row(shard->builder, place, id, row->time_ns, row->numbers,
+                                   (uint32_t)row->count))
         return false;
-    shard->member_count += is_new;
-    series->place = place;
-    series->batch = shard->batch;
+    if (is_new)
+        add_member(shard, series, id);
     note_row(rows, shard, at, row);
     return true;
 }

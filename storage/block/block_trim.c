@@ -22,7 +22,9 @@ struct trim {
     struct block *block;
     struct block_builder *builder;
     int64_t from_ns;
-    const bool *without; /* Borrowed: see block_trim(). */
+    const bool *without;                   /* Borrowed: see block_trim(). */
+    const struct block_trim_key *replaced; /* Borrowed: see block_trim_ids(). */
+    uint32_t replaced_count;
 
     struct slice *keys;  /* Owned: the keys of the old block's fresh series. */
     uint32_t *fresh_of;  /* Owned: the builder's series -> the old block's fresh series. */
@@ -140,29 +142,49 @@ static enum err read_section(struct trim *trim, uint32_t at)
 
 /* ---- Building ------------------------------------------------------------------------------ */
 
+uint32_t block_trim_find_key(const struct block_trim_key *keys, uint32_t count, uint32_t id)
+{
+    uint32_t low = 0, high = count;
+
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+
+        if (keys[middle].id < id)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low < count && keys[low].id == id ? low : count;
+}
+
+/* The builder distinguishes series by their hash. Here each place is a series of its own, even if
+ * another has the same key, because callers track the rows of each place. */
 static enum err add_series(struct trim *trim, const struct block_section *section, uint32_t place,
                            uint32_t *ret_series)
 {
-    uint32_t known = trim->view.header.known;
+    uint32_t known = trim->view.header.known, fresh = place - known;
+    uint64_t hash = key_hash(&place, sizeof place);
+    struct slice key;
     enum err err;
 
     if (place < known) {
         uint32_t id = block_view_id(&trim->view, place);
+        uint32_t at = block_trim_find_key(trim->replaced, trim->replaced_count, id);
 
-        /* The builder distinguishes series with ids by their hash. Here each place is a series. */
-        return block_builder_series(trim->builder, section->table_key, section->table_key_size,
-                                    section->table_key_size, key_hash(&place, sizeof place), id,
-                                    ret_series);
-    }
-    if (place - known >= trim->view.header.fresh)
+        if (at == trim->replaced_count)
+            return block_builder_series(trim->builder, section->table_key, section->table_key_size,
+                                        section->table_key_size, hash, id, ret_series);
+        key = trim->replaced[at].key;
+        fresh = trim->view.header.fresh + at;
+    } else if (fresh < trim->view.header.fresh) {
+        key = trim->keys[fresh];
+    } else {
         return err_set(ERR_CORRUPT, "a run of place %u", place);
-    err = block_builder_series(
-        trim->builder, trim->keys[place - known].data, trim->keys[place - known].size,
-        section->table_key_size,
-        key_hash(trim->keys[place - known].data, trim->keys[place - known].size), BLOCK_ID_NONE,
-        ret_series);
+    }
+    err = block_builder_series(trim->builder, key.data, key.size, section->table_key_size, hash,
+                               BLOCK_ID_NONE, ret_series);
     if (err == ERR_OK && *ret_series < trim->fresh_room)
-        trim->fresh_of[*ret_series] = place - known;
+        trim->fresh_of[*ret_series] = fresh;
     return err;
 }
 
@@ -254,10 +276,9 @@ static enum err finish(struct trim *trim, size_t headroom, struct block_trimmed 
     return ERR_OK;
 }
 
-enum err block_trim(const void *block, size_t size, int64_t from_ns, const bool *without,
-                    size_t headroom, struct block_trimmed *ret)
+static enum err copy(struct trim trim, const void *block, size_t size, size_t headroom,
+                     struct block_trimmed *ret)
 {
-    struct trim trim = {.from_ns = from_ns, .without = without};
     enum err err = block_view(block, size, true, &trim.view);
 
     if (err == ERR_OK)
@@ -276,4 +297,17 @@ enum err block_trim(const void *block, size_t size, int64_t from_ns, const bool 
     block_builder_free(trim.builder);
     block_free(trim.block);
     return err;
+}
+
+enum err block_trim(const void *block, size_t size, int64_t from_ns, const bool *without,
+                    size_t headroom, struct block_trimmed *ret)
+{
+    return copy((struct trim){.from_ns = from_ns, .without = without}, block, size, headroom, ret);
+}
+
+enum err block_trim_ids(const void *block, size_t size, const struct block_trim_key *keys,
+                        uint32_t count, size_t headroom, struct block_trimmed *ret)
+{
+    return copy((struct trim){.from_ns = INT64_MIN, .replaced = keys, .replaced_count = count},
+                block, size, headroom, ret);
 }

@@ -1,5 +1,5 @@
 /*
- * block_trim.h - a copy of a block without some of its rows.
+ * block_trim.h - a copy of a block without some of its rows, or some of its series IDs.
  *
  * If a shard rejects a block because some rows are older than it keeps, or belong to series above
  * a limit, the sender can send the other rows this way. Rows, series and fields keep their order,
@@ -15,6 +15,7 @@
 #include "storage/base/attrs.h"
 #include "storage/base/buf.h"
 #include "storage/base/err.h"
+#include "storage/base/slice.h"
 
 struct block_trimmed {
     struct buf *buf;       /* Owned: headroom, then the block. NULL: no row is left. */
@@ -32,5 +33,24 @@ struct block_trimmed {
  */
 MUST_CHECK enum err block_trim(const void *block, size_t size, int64_t from_ns, const bool *without,
                                size_t headroom, struct block_trimmed *ret);
+
+/** The key behind a series ID. */
+struct block_trim_key {
+    uint32_t id;
+    struct slice key;
+};
+
+/** The position of an ID among keys that are sorted by ID, or `count` if it is not there. */
+uint32_t block_trim_find_key(const struct block_trim_key *keys, uint32_t count, uint32_t id);
+
+/**
+ * Copy all rows, and name some of the known series by their keys instead.
+ *
+ * keys    sorted by ID. In ret->fresh, they are numbered after the fresh series of the old block
+ * Errors  ERR_CORRUPT, ERR_NO_MEMORY; ERR_LIMIT: the keys do not fit into a block
+ */
+MUST_CHECK enum err block_trim_ids(const void *block, size_t size,
+                                   const struct block_trim_key *keys, uint32_t count,
+                                   size_t headroom, struct block_trimmed *ret);
 
 #endif

@@ -240,6 +240,14 @@ static void store(struct fake_site *site, struct fake_conn *conn, uint64_t reque
         return;
     } else if (err == ERR_SEQUENCE) {
         reply_error(conn, request, ERR_SEQUENCE, 0, 5, "send the missing one first");
+    } else if (err == ERR_NOT_FOUND) {
+        message_put_error(&(struct message_error){.code = err,
+                                                  .text = {"forgotten", 9},
+                                                  .id_count = ok.id_count,
+                                                  .ids = ok.ids,
+                                                  .reason = REASON_FORGOTTEN},
+                          &payload);
+        reply(conn, FRAME_ERROR, request, &payload);
     } else if (err != ERR_OK) {
         reply_error(conn, request, ERR_INVALID, 0, 0, "this cannot be stored");
     } else {
@@ -328,6 +336,10 @@ static void take_write(struct fake_site *site, struct fake_conn *conn, uint64_t 
         break;
     case FAKE_FORGET:
         fake_store_forget(&site->store, header.shard);
+        store(site, conn, request, &header, entry, deed);
+        break;
+    case FAKE_FORGET_SERIES:
+        fake_store_forget_series(&site->store, header.shard, (uint32_t)(site->writes % 3));
         store(site, conn, request, &header, entry, deed);
         break;
     default:
@@ -635,6 +647,16 @@ struct fake_counts fake_site_counts(struct fake_site *site)
     };
     pthread_mutex_unlock(&site->mutex);
     return counts;
+}
+
+uint32_t fake_site_key(struct fake_site *site, uint32_t row)
+{
+    uint32_t hash;
+
+    pthread_mutex_lock(&site->mutex);
+    hash = site->store.keys[row];
+    pthread_mutex_unlock(&site->mutex);
+    return hash;
 }
 
 uint32_t fake_site_stored(struct fake_site *site, uint32_t row)

@@ -34,6 +34,7 @@ enum fake_deed {
     FAKE_DENY,            /* Refused for good: the client has no right. */
     FAKE_TOO_OLD,         /* Refused if it has a row before fake_site_keep_from(), else stored. */
     FAKE_FORGET,          /* The producer is forgotten first, then the rules apply. */
+    FAKE_FORGET_SERIES,   /* Likewise for a third of the series. */
 };
 
 enum { FAKE_SILENCE = ERR_COUNT };
@@ -94,6 +95,8 @@ struct fake_counts fake_site_counts(struct fake_site *site);
 
 /** How often the row with this number was stored. */
 uint32_t fake_site_stored(struct fake_site *site, uint32_t row);
+/** A hash of the key under which that row was stored. */
+uint32_t fake_site_key(struct fake_site *site, uint32_t row);
 /** Were all rows of each series stored in the order of their numbers? */
 bool fake_site_in_order(struct fake_site *site);
 

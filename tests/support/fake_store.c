@@ -24,19 +24,47 @@ void fake_store_forget(struct fake_store *store, uint32_t shard)
     store->shards[shard].producer = (struct fake_producer){0};
 }
 
+void fake_store_forget_series(struct fake_store *store, uint32_t shard, uint32_t first)
+{
+    for (uint32_t id = first; id < store->shards[shard].series; id += 3)
+        store->shards[shard].forgotten[id] = true;
+}
+
+static bool list_forgotten(const struct fake_shard *shard, const uint8_t *bytes, size_t size,
+                           struct message_write_ok *ok, uint32_t *ids)
+{
+    struct block_view view;
+
+    if (block_view(bytes, size, true, &view) != ERR_OK)
+        return false;
+    for (uint32_t i = 0; i < view.header.known; i++) {
+        uint32_t id = block_view_id(&view, i);
+
+        if (id < shard->series && shard->forgotten[id])
+            ids[ok->id_count++] = id;
+    }
+    ok->ids = (const uint8_t *)ids;
+    return ok->id_count > 0;
+}
+
 /* The id of a key, new or known. */
 static uint32_t id_of(struct fake_shard *shard, const char *key, size_t size)
 {
+    int64_t newest = -1;
+
     for (uint32_t id = 0; id < shard->series; id++) {
-        if (shard->sizes[id] == size && memcmp(shard->keys[id], key, size) == 0)
+        if (shard->sizes[id] != size || memcmp(shard->keys[id], key, size) != 0)
+            continue;
+        if (!shard->forgotten[id])
             return id;
+        newest = shard->newest[id];
     }
     CHECK(shard->series < FAKE_SERIES_MAX);
     shard->keys[shard->series] = malloc(size);
     CHECK(shard->keys[shard->series] != NULL);
     memcpy(shard->keys[shard->series], key, size);
     shard->sizes[shard->series] = size;
-    shard->newest[shard->series] = -1;
+    shard->newest[shard->series] = newest;
     return shard->series++;
 }
 
@@ -55,11 +83,13 @@ static enum err store_section(struct fake_store *store, struct fake_shard *shard
     if (err == ERR_OK)
         err = block_read_field(block, at, 0, present, values, &strings);
     for (uint32_t run = 0, row = 0; err == ERR_OK && run < section->runs; run++) {
-        int64_t *newest = &shard->newest[ids[places[run]]];
+        uint32_t id = ids[places[run]];
+        int64_t *newest = &shard->newest[id];
 
         for (uint32_t i = 0; i < counts[run]; i++, row++) {
             CHECK(values[row] < FAKE_ROWS_MAX);
             store->rows[values[row]]++;
+            store->keys[values[row]] = (uint32_t)key_hash(shard->keys[id], shard->sizes[id]);
             if ((int64_t)values[row] <= *newest)
                 store->in_order = false;
             *newest = (int64_t)values[row];
@@ -138,6 +168,8 @@ enum err fake_store_apply(struct fake_store *store, const struct entry_header *h
         store->gaps++;
         return ERR_SEQUENCE;
     }
+    if (list_forgotten(shard, entry + sizeof *header, header->size - sizeof *header, ok, fresh_ids))
+        return ERR_NOT_FOUND;
     err = store_block(store, shard, entry + sizeof *header, header->size - sizeof *header, ok,
                       fresh_ids);
     if (err != ERR_OK) {

@@ -25,13 +25,15 @@ struct fake_shard {
     char *keys[FAKE_SERIES_MAX];   /* Owned: by series id. */
     size_t sizes[FAKE_SERIES_MAX];
     int64_t newest[FAKE_SERIES_MAX]; /* The last row's number. */
+    bool forgotten[FAKE_SERIES_MAX];
     uint32_t series;
 };
 
 struct fake_store {
     struct fake_shard shards[FAKE_SHARDS_MAX];
-    uint8_t rows[FAKE_ROWS_MAX]; /* How often each was stored. */
-    bool in_order;               /* Row numbers went up in each series. */
+    uint8_t rows[FAKE_ROWS_MAX];  /* How often each was stored. */
+    uint32_t keys[FAKE_ROWS_MAX]; /* The hash of the key that each was stored under. */
+    bool in_order;                /* Row numbers went up in each series. */
     uint64_t entries, duplicates, gaps, fresh_keys, bad;
     uint64_t epoch_max;
 };
@@ -42,9 +44,13 @@ void fake_store_fini(struct fake_store *store);
 /** Forget a shard's producer, as a site does with one that was idle for long. */
 void fake_store_forget(struct fake_store *store, uint32_t shard);
 
+/** Forget every third series of a shard, beginning with the ID `first`. */
+void fake_store_forget_series(struct fake_store *store, uint32_t shard, uint32_t first);
+
 /**
  * Take an entry by the rules of exactly-once (docs/internals/protocol.md). ok->ids are good until
- * the next call. ERR_SEQUENCE: a gap; ERR_INVALID: not a block, or of an old epoch.
+ * the next call. ERR_SEQUENCE: a gap; ERR_INVALID: not a block, or of an old epoch;
+ * ERR_NOT_FOUND: ok->ids are forgotten.
  */
 MUST_CHECK enum err fake_store_apply(struct fake_store *store, const struct entry_header *header,
                                      const uint8_t *entry, struct message_write_ok *ok);

@@ -62,6 +62,7 @@ enum message_reason {
                                * name. */
     REASON_CLIENT_LIMIT = 2,  /* The client is at a limit: `about` is its enum access_limit. */
     REASON_QUOTA = 3,         /* A group is at its quota (quota.h): `about` is its hash. */
+    REASON_FORGOTTEN = 4, /* A block names series that the shard has forgotten (forgotten_ids.h). */
 };
 
 struct message_error {
@@ -75,7 +76,7 @@ struct message_error {
     };
     struct slice text;
     /* For a write that is refused with ERR_LIMIT: number of `ids`, one for each new key of its
-     * block; else 0. */
+     * block. With REASON_FORGOTTEN, `ids` are the forgotten ones instead. Otherwise 0. */
     uint32_t id_count;
     /* In the order of the keys: u32 each, not aligned. BLOCK_ID_NONE: the series is not known. */
     const uint8_t *ids;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/protocol/forgotten_ids.h"
 #include "client/common/protocol/message.h"
 #include "client/uplink/target/remote_internal.h"
 #include "client/uplink/target/target_page.h"
@@ -392,6 +393,8 @@ static enum err take_error(struct remote *remote, struct flight *flight, const u
         err = refuse_rows(remote, flight->batch, error.cutoff_ns - 1);
     } else if (err == ERR_LIMIT && error.reason == REASON_QUOTA) {
         err = refuse_group(remote, flight->batch, &error);
+    } else if (forgotten_ids_are_listed(err, error.reason)) {
+        err = batch_replace_ids(flight->batch, error.ids, error.id_count);
     } else {
         outcome = sender_answer_of(err, error.retry_ms);
         err = postpone(remote, shard, &error, err, &retry_ns);

@@ -271,6 +271,33 @@ Test(batch_sender, loses_and_doubles_nothing_under_any_mix_of_faults)
     run_script(3, 4, by_chance, &state);
 }
 
+static enum fake_deed forget_by_chance(void *ctx, uint64_t at, const struct entry_header *header)
+{
+    return at % 9 == 8 ? FAKE_FORGET_SERIES : by_chance(ctx, at, header);
+}
+
+Test(batch_sender, sends_the_keys_of_forgotten_series_and_stores_each_row_once_in_its_series)
+{
+    uint64_t state = seed_of_run("batch_sender");
+    struct fake_script script = {.on_write = forget_by_chance, .ctx = &state};
+    struct fake_site *site = fake_site_start(3, 2, &script);
+    struct millrace *m = open_client(site, 20000);
+    uint64_t first_keys = 0;
+
+    for (uint32_t row = 0; row < ROWS; row += 500) { /* Only a response brings IDs. */
+        write_rows(m, row, row + 500);
+        cr_assert_eq(millrace_flush(m, 20000), MILLRACE_OK, "%s", millrace_last_error(m));
+        first_keys = row == 0 ? fake_site_counts(site).fresh_keys : first_keys;
+    }
+    expect_all_stored_once(site, ROWS);
+    cr_assert_gt(fake_site_counts(site).fresh_keys, first_keys);
+    cr_assert_eq(fake_site_counts(site).epoch_max, 1);
+    for (uint32_t row = SERIES; row < ROWS; row++)
+        cr_assert_eq(fake_site_key(site, row), fake_site_key(site, row - SERIES), "row %u", row);
+    cr_assert_eq(millrace_close(m), MILLRACE_OK);
+    fake_site_stop(site);
+}
+
 Test(batch_sender, follows_a_leader_that_moves)
 {
     struct fake_site *site = fake_site_start(3, 2, NULL);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "client/lib/rows.h"
+#include "storage/block/block.h"
 #include "tests/support/seed.h"
 
 enum { SHARDS = 3, SERIES = 900, TABLES = 300, FIELDS = 300, LINGER_NS = 1000 };
@@ -195,4 +196,41 @@ Test(rows, takes_a_row_whatever_those_before_have_left_in_its_block)
     cr_assert_eq(writer.batches.count, 2);
     writer_fini(&writer);
     free(text);
+}
+
+Test(rows, ends_a_batch_early_enough_for_all_its_ids_to_be_replaced_by_keys)
+{
+    enum { COUNT = 1500, VALUE_SIZE = 8000 };
+    static char value[VALUE_SIZE];
+    static uint32_t ids[COUNT];
+    struct line_field field = {.name = {"f", 1}, .type = FIELD_INT};
+    struct writer writer;
+    struct batch *batch;
+    uint32_t rows = 0;
+
+    writer_init(&writer, BLOCK_ROWS_MAX);
+    for (uint32_t i = 0, number = 0; rows < COUNT; i++) {
+        struct tag tag = {{"n", 1}, {memset(value, 'v', VALUE_SIZE), VALUE_SIZE}};
+        struct series *series;
+
+        value[snprintf(value, VALUE_SIZE, "%u", i)] = 'v';
+        cr_assert_eq(names_series(writer.names, (struct slice){"t", 1}, &tag, 1, &number), ERR_OK);
+        series = names_series_at(writer.names, number);
+        if (series->shard != 0)
+            continue;
+        series->id = ids[rows] = rows;
+        cr_assert_eq(rows_queue(writer.rows, series, names_table_of(writer.names, number), rows++,
+                                &field, 1, NULL),
+                     ERR_OK);
+    }
+    cr_assert_eq(rows_cut_all(writer.rows), ERR_OK);
+    for (rows = 0; (batch = batch_list_take(&writer.batches)) != NULL; batch_free(batch)) {
+        cr_assert_eq(batch_replace_ids(batch, ids + rows, batch->rows), ERR_OK, "%s", err_detail());
+        cr_assert_eq(batch->fresh_count, batch->rows);
+        cr_assert_eq(batch->fresh[0]->id, BLOCK_ID_NONE);
+        rows += batch->rows;
+    }
+    cr_assert_eq(rows, COUNT);
+    rows_free(writer.rows);
+    names_free(writer.names);
 }
