@@ -25,6 +25,9 @@
  * SERIES LIMIT   Rows of series that the shard has no room for are taken out of their block and
  *                reported one by one. The rest is sent again
  *                (client/common/protocol/series_limit.h).
+ * FORGOTTEN      If the shard has forgotten series of a block, the block is sent again with their keys
+ *                (client/common/protocol/forgotten_ids.h). Each worker with rows in it is asked for
+ *                them in turn. The block counts as in flight meanwhile.
  * WRITE BUDGET   While commits are paced, the rows of small requests stay in the builder until just
  *                before the next write of the logs (node/worker/pacing.h).
  * FULL DISK      ERR_DISK_FULL is passed on at once, and rows are refused with it until a block has
@@ -38,6 +41,7 @@
 
 #include "client/common/protocol/sender.h"
 #include "node/cluster/routing/router.h"
+#include "node/write/ingest/evicted_keys.h"
 #include "storage/block/block_builder.h"
 
 struct ingest_request;
@@ -76,10 +80,15 @@ typedef void (*block_ids_cb)(void *ctx, uint32_t shard, const uint64_t *cache_ta
 typedef void (*block_rejected_cb)(struct ingest_request *request, uint32_t line, uint64_t cache_tag,
                                   const struct answer *answer);
 
+/** Called when the shard has forgotten the series `id`, which was added with this tag. Returns its
+ * key, borrowed until the cache changes; its data is NULL if the series has left the cache. */
+typedef struct slice (*block_forget_id_cb)(void *ctx, uint64_t cache_tag, uint32_t id);
+
 /** A series in the builder. */
 struct block_series {
-    uint64_t cache_tag;
-    bool fresh; /* It has no id, so it may be new. */
+    uint64_t cache_tag; /* 0: it is from another worker's batch. */
+    uint32_t id;        /* BLOCK_ID_NONE: the block has its key, and it may be new. */
+    uint32_t key_size;
 };
 
 /** Rows that another worker sends. Their origin owns the memory. */
@@ -88,6 +97,7 @@ struct block_batch {
     struct block_builder *builder;
     uint64_t since_ms, release_ms, wave_end_ms; /* As in the origin, when the batch left. */
     bool is_prompt;                             /* The origin had prompt writers. */
+    uint32_t key_bytes;                         /* The size of the keys of its series. */
 
     /* Written by the gathering worker: */
     struct block_batch *next;
@@ -98,6 +108,9 @@ struct block_batch {
     bool is_in_flight;
     struct block_share *shares;
     uint32_t share_count, share_capacity;
+    uint64_t round;
+    struct block_series *series;
+    uint32_t series_count, series_capacity;
 };
 
 struct block_sender {
@@ -123,7 +136,10 @@ struct block_sender {
     bool awaits_bodies;          /* Set before each flush: no request of these rows is complete. */
     struct block_series *series; /* Owned: by handle. */
     uint32_t series_count, series_capacity;
+    uint32_t key_bytes;      /* The size of their keys. */
     struct bytes fresh_rows; /* Where each row of a fresh series came from. */
+
+    struct evicted_keys evicted; /* Those of the builder, the batch and all blocks. */
 
     /* Gathering. */
     /* Runs on the shard's worker, and calls block_sender_gather(). NULL: this is that worker. */
@@ -140,7 +156,8 @@ struct block_sender {
     block_settled_cb settled;
     block_rejected_cb rejected;
     block_ids_cb ids;
-    void *ctx; /* The first argument of `ids`. */
+    block_forget_id_cb forget_id;
+    void *ctx; /* The first argument of `ids` and `forget_id`. */
 };
 
 MUST_CHECK enum err block_sender_init(struct block_sender *sender, struct worker *worker,
@@ -157,10 +174,13 @@ void block_sender_set_fence(struct block_sender *sender, uint64_t producer, uint
 MUST_CHECK enum err block_sender_series(struct block_sender *sender, const void *key,
                                         size_t key_size, size_t table_key_size, uint32_t id,
                                         uint64_t cache_tag, uint32_t *ret_handle);
-/** As block_builder_similar_row(). The handle `series_count` adds the series `id`. */
-MUST_CHECK bool block_sender_similar_row(struct block_sender *sender, uint32_t handle, uint32_t id,
-                                         int64_t time_ns, const struct block_number *numbers,
-                                         uint32_t count);
+/** As block_builder_similar_row(). The handle `series_count` adds `series`. */
+MUST_CHECK bool block_sender_similar_row(struct block_sender *sender, uint32_t handle,
+                                         struct block_series series, int64_t time_ns,
+                                         const struct block_number *numbers, uint32_t count);
+/** A series leaves the cache. Keep its key if the block of `round`, its last, is not done yet. */
+void block_sender_keep_key(struct block_sender *sender, uint64_t cache_tag, struct slice key,
+                           uint64_t round);
 /** To be called before each row: cuts the block if it is full, which makes earlier handles void.
  * ERR_DISK_FULL: no rows are taken now; ERR_NO_MEMORY. */
 MUST_CHECK enum err block_sender_make_space(struct block_sender *sender);

@@ -221,8 +221,9 @@ static inline bool add_similar_row(const struct ingest *ingest, struct block_sen
 
     /* Each table has its own names in the cache, so equal addresses also mean the same table. */
     if (ingest->number_count == 0 || ingest->number_count != row->field_count ||
-        !block_sender_similar_row(sender, handle, series->id, time_ns, ingest->numbers,
-                                  ingest->number_count))
+        !block_sender_similar_row(sender, handle,
+                                  (struct block_series){series->tag, series->id, series->key_size},
+                                  time_ns, ingest->numbers, ingest->number_count))
         return false;
     series->handle = handle;
     series->round = sender->round;

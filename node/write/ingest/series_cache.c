@@ -157,6 +157,14 @@ static bool is_in_use(const struct series_cache *cache, const struct cached_chun
     return false;
 }
 
+static void announce_removal(const struct series_cache *cache, const struct cached_chunk *chunk)
+{
+    for (uint32_t i = 0; i < chunk->count; i++) {
+        if (chunk->entries[i].had_id)
+            cache->leaves(cache->ctx, &chunk->entries[i]);
+    }
+}
+
 static void free_chunk(struct series_cache *cache, struct cached_chunk *chunk)
 {
     cache->bytes -= chunk->size;
@@ -171,6 +179,7 @@ static void evict(struct series_cache *cache, uint32_t rank)
     uint32_t number = cache->by_age[rank];
 
     cache->generation += is_in_use(cache, chunk);
+    announce_removal(cache, chunk);
     for (uint32_t i = 0; i < chunk->count; i++) {
         const struct cached_series *entry = &chunk->entries[i];
         uint32_t at = number * CACHE_CHUNK + i;
@@ -240,9 +249,10 @@ static void forget_all(struct series_cache *cache)
 /* ---- Life cycle ---------------------------------------------------------------------------- */
 
 void series_cache_init(struct series_cache *cache, uint64_t bytes_max,
-                       series_cache_in_use_cb in_use, const void *ctx)
+                       series_cache_in_use_cb in_use, series_cache_leaves_cb leaves, void *ctx)
 {
-    *cache = (struct series_cache){.bytes_max = bytes_max, .in_use = in_use, .ctx = ctx};
+    *cache = (struct series_cache){
+        .bytes_max = bytes_max, .in_use = in_use, .leaves = leaves, .ctx = ctx};
 }
 
 void series_cache_fini(struct series_cache *cache)
@@ -269,8 +279,11 @@ bool series_cache_limit(struct series_cache *cache, uint64_t bytes_max)
 
 void series_cache_follow(struct series_cache *cache, uint64_t forgets)
 {
-    if (cache->forgets != forgets)
-        forget_all(cache);
+    if (cache->forgets == forgets)
+        return;
+    for (uint32_t i = 0; i < cache->chunk_count; i++)
+        announce_removal(cache, &cache->chunks[i]);
+    forget_all(cache);
     cache->forgets = forgets;
 }
 

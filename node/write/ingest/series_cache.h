@@ -18,6 +18,8 @@
  *           clears out series that have ended (ADR 157). A table leaves with its last series.
  * IN USE    The owner says which series are in use, such as those in an unfinished block. Eviction
  *           avoids them. If one is removed nevertheless, `generation` changes.
+ * LEAVING   Blocks in flight may have the ID of a series that is removed. The owner is told first, so
+ *           that it can keep the key.
  * Memory    About bytes_max, which is checked for each new chunk. A pointer from the cache is valid
  *           until the next series_cache_add(), series_cache_limit() or series_cache_follow(). To
  *           refer to a series for longer, keep its tag. While the tag is found, the series, its
@@ -64,6 +66,7 @@ struct cached_series {
     /* While there is no id: 1 + the slot of the client that wrote it last; 0: none. That client is
      * charged for a new series if the id turns out to be `new_from` or higher. */
     uint32_t payer, new_from;
+    bool had_id;    /* It has or had an id, so blocks may lack its key. */
     uint64_t round; /* The sender's round in which `handle` was given. */
 };
 
@@ -91,6 +94,9 @@ enum {
 /** Whether the owner needs a series to stay in the cache. It must not change the cache. */
 typedef bool (*series_cache_in_use_cb)(const void *ctx, const struct cached_series *series);
 
+/** A series that has had an id is about to be removed. It must not change the cache. */
+typedef void (*series_cache_leaves_cb)(void *ctx, const struct cached_series *series);
+
 struct series_cache {
     struct cached_chunk *chunks; /* Owned. */
     /* Owned: the numbers of all chunks. The first `live_count` have entries, the oldest first. */
@@ -106,16 +112,17 @@ struct series_cache {
     uint32_t generation; /* Changes when the cache is emptied, or loses a series that is in use. */
     uint64_t forgets;    /* That of the schema from which the types are. */
     series_cache_in_use_cb in_use;
-    const void *ctx;
+    series_cache_leaves_cb leaves;
+    void *ctx;
     struct key_index by_head[CACHE_INDEX_PARTS]; /* The places of all entries. */
     struct key_index by_key[CACHE_INDEX_PARTS];  /* The place of each series' first entry. */
     /* Owned. Lists of tables, by the hash of their keys. */
     struct cached_table *tables[CACHE_TABLE_LISTS];
 };
 
-/** `ctx` is passed to `in_use`, and is borrowed until series_cache_fini(). */
+/** `ctx` is passed to both callbacks, and is borrowed until series_cache_fini(). */
 void series_cache_init(struct series_cache *cache, uint64_t bytes_max,
-                       series_cache_in_use_cb in_use, const void *ctx);
+                       series_cache_in_use_cb in_use, series_cache_leaves_cb leaves, void *ctx);
 void series_cache_fini(struct series_cache *cache);
 /** Change bytes_max. If that is lowered, evict the oldest entries that no longer fit, for a few
  * milliseconds at most. Returns false if another call has to evict more. */

@@ -110,6 +110,24 @@ static void ids_cb(void *ctx, uint32_t shard, const uint64_t *cache_tags, const 
     learnt_count += count;
 }
 
+static uint64_t evicted_tags, forgotten_tags; /* A bit for each. */
+
+static struct slice key_of(uint64_t tag)
+{
+    static char key[] = "\002db\001t\001k\001v";
+
+    key[sizeof key - 2] = (char)('a' + tag);
+    return (struct slice){key, sizeof key - 1};
+}
+
+static struct slice forget_id_cb(void *ctx, uint64_t cache_tag, uint32_t id)
+{
+    (void)ctx;
+    cr_assert_eq(id, 10 + cache_tag);
+    forgotten_tags |= UINT64_C(1) << cache_tag;
+    return (evicted_tags >> cache_tag & 1) != 0 ? (struct slice){0} : key_of(cache_tag);
+}
+
 static void open_sender(void)
 {
     static struct node node;
@@ -119,26 +137,24 @@ static void open_sender(void)
     sender.settled = settled_cb;
     sender.rejected = rejected_cb;
     sender.ids = ids_cb;
+    sender.forget_id = forget_id_cb;
 }
 
 static enum err try_row(uint64_t tag, uint32_t id)
 {
-    static const char key[] = "\002db\001t\001k\001v"; /* Two strings, then tags: a series. */
     enum { TABLE_KEY_SIZE = 5 };
     struct ingest_request *request = &requests[request_count];
-    char own[sizeof key];
+    struct slice key = key_of(tag);
     uint32_t handle = 0;
     enum err err = block_sender_make_space(&sender);
 
     if (err != ERR_OK)
         return err;
-    memcpy(own, key, sizeof key);
-    own[sizeof key - 2] = (char)('a' + tag);
     while (handle < sender.series_count && sender.series[handle].cache_tag != tag)
         handle++;
     if (handle == sender.series_count)
         cr_assert_eq(
-            block_sender_series(&sender, own, sizeof own - 1, TABLE_KEY_SIZE, id, tag, &handle),
+            block_sender_series(&sender, key.data, key.size, TABLE_KEY_SIZE, id, tag, &handle),
             ERR_OK);
     cr_assert_eq(block_builder_row(sender.builder, handle, (int64_t)request_count), ERR_OK);
     cr_assert_eq(block_builder_value(sender.builder, "f", 1, FIELD_INT, request_count), ERR_OK);
@@ -750,6 +766,96 @@ Test(block_sender, where_a_row_is_too_old_the_others_are_to_come_again)
     flush_later(100);
     expect_sent(0, 1, 1); /* Its number was not used up. */
     answer(0, ERR_OK);
+    block_sender_fini(&sender);
+}
+
+/* Send a row of each of the series with tags 1 to 3, whose IDs are 11 to 13. */
+static void send_known_rows(void)
+{
+    for (unsigned tag = 1; tag <= 3; tag++)
+        cr_assert_eq(try_row(tag, 10 + tag), ERR_OK);
+    flush_later(0);
+}
+
+/* Reject the oldest block in flight, since the shard has forgotten the IDs 11 and 13. */
+static void reject_forgotten(void)
+{
+    sent[0]->ids = calloc(2, sizeof *sent[0]->ids);
+    sent[0]->ids[0] = 11;
+    sent[0]->ids[1] = 13;
+    sent[0]->id_count = 2;
+    sent[0]->route.answer.reason = REASON_FORGOTTEN;
+    answer(0, ERR_NOT_FOUND);
+    flush_later(0);
+}
+
+static void expect_keys_and_store(void)
+{
+    struct block_view view;
+    struct slice key;
+    size_t at = 0;
+
+    expect_sent(0, 1, 1); /* At once, and with its number. */
+    view = view_of(sent[0]->entry);
+    cr_assert_eq(view.header.rows, 3);
+    cr_assert_eq(view.header.known, 1);
+    cr_assert_eq(block_view_id(&view, 0), 12);
+    for (unsigned tag = 1; tag <= 3; tag += 2) {
+        cr_assert(block_view_next_key(&view, &at, &key.data, &key.size));
+        cr_assert(slice_equal(key, key_of(tag)));
+    }
+    answer(0, ERR_OK);
+    for (unsigned i = 0; i < 3; i++)
+        expect_told(i, ERR_OK);
+}
+
+Test(block_sender, sends_the_keys_of_forgotten_series_and_tells_no_request)
+{
+    open_sender();
+    send_known_rows();
+    reject_forgotten();
+    cr_assert_eq(forgotten_tags, 1 << 1 | 1 << 3);
+    expect_keys_and_store();
+    cr_assert_eq(sender.worker->requests, 0);
+    block_sender_fini(&sender);
+}
+
+Test(block_sender, keeps_a_key_that_leaves_the_cache_until_its_block_is_done)
+{
+    open_sender();
+    send_known_rows();
+    evicted_tags = 1 << 3;
+    block_sender_keep_key(&sender, 3, key_of(3), sender.round - 1);
+    flush_later(0);
+    reject_forgotten();
+    expect_keys_and_store();
+    flush_later(0);
+    block_sender_keep_key(&sender, 1, key_of(1), sender.round - 1);
+    cr_assert_eq(block_sender_bytes(&sender), block_builder_bytes(sender.builder));
+    block_sender_fini(&sender);
+}
+
+Test(block_sender, lets_requests_retry_if_the_key_of_a_forgotten_series_is_lost)
+{
+    open_sender();
+    send_known_rows();
+    evicted_tags = 1 << 3;
+    reject_forgotten();
+    for (unsigned i = 0; i < 3; i++)
+        expect_told(i, ERR_UNAVAILABLE);
+    cr_assert_eq(sent_count, 0);
+    block_sender_fini(&sender);
+}
+
+Test(block_sender, never_acknowledges_a_returning_series_that_a_limit_rejects)
+{
+    open_sender();
+    send_known_rows();
+    reject_forgotten();
+    reject_at_limit(0, 1, NULL);
+    for (unsigned i = 0; i < 3; i++)
+        expect_told(i, ERR_UNAVAILABLE);
+    cr_assert_eq(forgotten_tags, 1 << 1 | 1 << 3, "the retry has keys, and gets exact errors");
     block_sender_fini(&sender);
 }
 

@@ -20,9 +20,18 @@ static bool has_round(const void *ctx, const struct cached_series *series)
     return series->round != 0;
 }
 
+static unsigned leaving;
+
+static void count_leaving(void *ctx, const struct cached_series *series)
+{
+    (void)ctx;
+    cr_assert_eq(cached_series_key(series)[1], 'd', "the key is still there");
+    leaving++;
+}
+
 static void init(struct series_cache *cache, uint64_t bytes_max)
 {
-    series_cache_init(cache, bytes_max, has_round, NULL);
+    series_cache_init(cache, bytes_max, has_round, count_leaving, NULL);
 }
 
 static struct cached_series *add(struct series_cache *cache, const char *database, unsigned number)
@@ -293,5 +302,20 @@ Test(series_cache, heads_and_tags_lead_to_the_one_entry_of_their_series_across_e
             (void)series_cache_limit(&cache, rand_mix(i) % MIB);
     }
     cr_assert_gt(cache.overflows, 100);
+    series_cache_fini(&cache);
+}
+
+Test(series_cache, announces_the_removal_of_each_series_that_has_had_an_id)
+{
+    static struct series_cache cache;
+    enum { COUNT = 20000 };
+
+    init(&cache, 256 * 1024);
+    for (unsigned i = 0; i < COUNT; i++)
+        add(&cache, "db", i)->had_id = i % 2 == 0;
+    cr_assert_gt(leaving, 0);
+    cr_assert_lt(leaving, COUNT / 2);
+    series_cache_follow(&cache, 1);
+    cr_assert_eq(leaving, COUNT / 2);
     series_cache_fini(&cache);
 }
