@@ -38,7 +38,6 @@ struct store_options {
     const char *dir;         /* This shard's folder; made if missing. Copied. */
     uint32_t shard;          /* Number, for messages and file headers. */
     uint32_t series_max;     /* Series that the shard may have; admission refuses more. */
-    uint64_t catalog_max;    /* The same, with the retired ones; 0: no limit. */
     /** How many series a database may have in this shard; 0: no limit. Admission asks, on the
      * worker's thread. NULL: no database has a limit. */
     uint64_t (*database_series_max)(void *ctx, struct slice database);
@@ -82,9 +81,9 @@ uint64_t store_applied_index(const struct store *store);
  * propose the entry next, or call store_retract(). The ids are written into the entry's bytes.
  *
  * Errors  ERR_INVALID, ERR_TOO_OLD (a row has expired), ERR_LIMIT (too many series),
- *         ERR_BUSY (the head is full), ERR_SEQUENCE (an entry is missing before it, or its epoch is
- *         over), ERR_DENIED (a series lacks the tag that the header names), ERR_NO_MEMORY. On an
- *         error the store is as it was.
+ *         ERR_BUSY (the head is full, or series are being forgotten), ERR_SEQUENCE (an entry is
+ *         missing before it, or its epoch is over), ERR_DENIED (a series lacks the tag that the header names), ERR_NOT_FOUND (a
+ *         series is forgotten), ERR_NO_MEMORY. On an error the store is as it was.
  * ret_duplicate  the sequence was committed or is in flight already: do not propose. Answer when
  *         the group has applied everything proposed so far: store_has_applied().
  */
@@ -95,6 +94,14 @@ MUST_CHECK enum err store_admit_opened(struct store *store, struct buf *entry,
 /** After ERR_TOO_OLD: the cutoff of the refused row's database, in ns. The sender has to leave out
  * rows from before it, for good: a cutoff never moves back. */
 int64_t store_refused_before(const struct store *store);
+
+/** Count the different known ids of a block that are forgotten, and write them in ascending order
+ * unless `ret_ids` is NULL. It has room for all known ids. */
+uint32_t store_forgotten_ids(const struct store *store, const struct block_view *view,
+                             uint32_t *ret_ids);
+/** While `keeps`, this replica proposes to forget none of the series that it had at the first such
+ * call. Only for a leader that has applied the entries of earlier terms. */
+void store_keep_ids(struct store *store, bool keeps);
 
 /** Which limit on series an entry reached. Limits apply only to keys that are not in the catalog.
  * Rows of other series are always admitted, even those of retired series (snapshot/retired.h),
@@ -107,11 +114,11 @@ struct store_limit {
 };
 /** After ERR_LIMIT: the limit that was reached. */
 struct store_limit store_limit(const struct store *store);
-/** Change store_options.series_max and catalog_max, which only admission reads. */
-void store_set_series_limits(struct store *store, uint32_t series_max, uint64_t catalog_max);
+/** Change store_options.series_max, which only admission reads. */
+void store_set_series_max(struct store *store, uint32_t series_max);
 /** Change store_options.head_bytes_max and seal_bytes, which decide nothing that is replicated. */
 void store_set_head_limits(struct store *store, uint64_t head_bytes_max, uint64_t seal_bytes);
-/** How many series the shard has, with those of admitted entries. */
+/** The id that the next new series gets, after those of admitted entries. */
 uint32_t store_series(const struct store *store);
 
 /** Whether this is the last entry that was admitted of a producer. `sequence` 0: any of the epoch.
@@ -185,6 +192,7 @@ struct store_stats {
     uint64_t retired_series; /* Those of `series` that count against no limit: retired.h. */
     uint64_t rows, points;   /* Applied since the shard was made; the manifest keeps them. */
     uint64_t chain;          /* Hash over all applied entries: equal on equal replicas. */
+    uint64_t tables;         /* Those that the catalog has. */
     uint64_t tombstones;     /* Deletes that hide rows which segments may still have. */
     uint64_t compactions;    /* Compactions that were ordered and are not made here yet. */
     uint64_t last_series;    /* Series with known last values: store_last.h. */

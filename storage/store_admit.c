@@ -13,6 +13,10 @@
  *     An entry that was admitted and not proposed would leave a gap: store_retract() or
  *     store_forget_tentative() closes it. Apply still checks the ids. It refuses an entry
  *     that contradicts the catalog, and every replica does.
+ *
+ * FORGETTING  A block that is admitted before a command to forget is applied before it too, and
+ *     keeps its series from being forgotten. One that arrives while the command is in flight has to
+ *     wait if it could be affected. So no entry in the log names a forgotten series.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -87,13 +91,57 @@ static enum err check_room(const struct store *store)
     return ERR_OK;
 }
 
+uint32_t store_forgotten_ids(const struct store *store, const struct block_view *view,
+                             uint32_t *ret_ids)
+{
+    uint32_t known = catalog_has_holes(store->catalog) ? view->header.known : 0;
+    uint32_t count = 0, last = BLOCK_ID_NONE;
+
+    for (uint32_t place = 0; place < known; place++) {
+        uint32_t id = block_view_id(view, place);
+
+        if (id == last || catalog_knows(store->catalog, id))
+            continue;
+        if (ret_ids != NULL)
+            ret_ids[count] = id;
+        count++;
+        last = id;
+    }
+    return count;
+}
+
+/* A block that follows a command to forget must not rely on what that may remove: retired series,
+ * and the tables to which new keys would be added. */
+static bool waits_for_forgetting(const struct store *store, const struct block_view *view)
+{
+    bool waits = view->header.fresh > 0;
+
+    if (!store->forgetting.in_flight)
+        return false;
+    for (uint32_t place = 0; place < view->header.known && !waits; place++)
+        waits = retired_has(store->retired.ids,
+                            catalog_position(store->catalog, block_view_id(view, place)));
+    return waits;
+}
+
 static enum err check_block(const struct store *store, const struct block_view *view)
 {
+    uint32_t forgotten;
+
     if (view->header.known > 0 && /* Ids ascend, so checking the last one is enough. */
         block_view_id(view, view->header.known - 1) >= catalog_count(store->catalog))
         return err_set(ERR_INVALID, "unknown series id %u: shard %u has %u series",
                        block_view_id(view, view->header.known - 1), store->options.shard,
                        catalog_count(store->catalog));
+    forgotten = store_forgotten_ids(store, view, NULL);
+    if (forgotten > 0)
+        return err_set(ERR_NOT_FOUND,
+                       "shard %u has forgotten %u series of this batch, which had no rows, and "
+                       "needs their keys; if this error persists, restart the writer",
+                       store->options.shard, forgotten);
+    if (waits_for_forgetting(store, view))
+        return err_set(ERR_BUSY, "shard %u is forgetting series without rows; retry",
+                       store->options.shard);
     return ERR_OK;
 }
 
@@ -227,37 +275,28 @@ struct quota {
 
 static struct catalog_label widest(const struct store *store, struct slice database)
 {
-    struct catalog_view view = catalog_view(store->catalog);
-    struct catalog_label label;
+    struct catalog_view view = catalog_view_tentative(store->catalog);
+    struct catalog_label label = catalog_label_widest(&view, database);
 
-    view.count = catalog_total(store->catalog); /* Also the series that this entry adds. */
-    label = catalog_label_widest(&view, database);
     catalog_view_fini(&view);
     return label;
 }
 
-/* Check the limits of the whole shard, which depend on the database only once they are reached. */
+/* Check the limit of the whole shard, which depends on the database only once it is reached. */
 static enum err check_capacity(struct store *store, struct slice database)
 {
     const struct store_options *options = &store->options;
-    uint32_t keys = catalog_total(store->catalog), series = keys - store->retired.total, own;
+    uint32_t series = catalog_series(store->catalog) - store->retired.total, own;
     struct catalog_label label;
-    bool fits_series;
 
-    if (series < options->series_max && keys < store_quota_catalog_max(store, keys))
+    if (series < options->series_max)
         return ERR_OK;
-    own = catalog_database_series(store->catalog, database);
-    fits_series = series < store_quota_series_max(store, own - store_retired_of(store, database));
-    if (fits_series && keys < store_quota_catalog_max(store, own))
+    own = catalog_database_series(store->catalog, database) - store_retired_of(store, database);
+    if (series < store_quota_series_max(store, own))
         return ERR_OK;
     /* The sender then leaves the new series of other databases in its block. */
-    if (series < store_quota_series_max(store, 0) && keys < store_quota_catalog_max(store, 0))
+    if (series < store_quota_series_max(store, 0))
         store->limit.database = key_hash(database.data, database.size);
-    if (fits_series)
-        return err_set(ERR_LIMIT,
-                       "shard %u takes no new series: its catalog holds %u keys (%u without rows), "
-                       "the most that memory.limit allows; raise it on every node",
-                       options->shard, keys, store->retired.total);
     label = widest(store, (struct slice){"", 0});
     return err_set(
         ERR_LIMIT,
@@ -318,6 +357,11 @@ static enum err give_id(struct store *store, struct store_keys *keys, uint32_t a
         keys->ids[at] = catalog_find_new(store->catalog, key, hash);
     if (keys->ids[at] != CATALOG_NONE)
         return ERR_OK;
+    if (catalog_total(store->catalog) >= CATALOG_SERIES_MAX)
+        return err_set(ERR_LIMIT,
+                       "shard %u takes no new series: it has used all %u series IDs; back up the "
+                       "site, and restore it with millrace restore --split, which renumbers them",
+                       store->options.shard, CATALOG_SERIES_MAX);
     if (!fits_reserve(store, key) && (err = check_quota(store, quota, key)) == ERR_OK)
         err = store_quota_check(store, key, &store->limit.group);
     if (err == ERR_OK)
@@ -422,10 +466,17 @@ int64_t store_refused_before(const struct store *store)
     return store->refused_before_ns;
 }
 
-void store_set_series_limits(struct store *store, uint32_t series_max, uint64_t catalog_max)
+void store_set_series_max(struct store *store, uint32_t series_max)
 {
     store->options.series_max = series_max;
-    store->options.catalog_max = catalog_max;
+}
+
+void store_keep_ids(struct store *store, bool keeps)
+{
+    if (!keeps)
+        store->forgetting.kept_below = 0;
+    else if (store->forgetting.kept_below == 0)
+        store->forgetting.kept_below = catalog_count(store->catalog);
 }
 
 void store_set_head_limits(struct store *store, uint64_t head_bytes_max, uint64_t seal_bytes)

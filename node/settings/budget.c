@@ -14,10 +14,7 @@ enum {
     TLS_CONNECTION_BYTES = ADMISSION_TLS_BYTES,
     SOCKET_BYTES = 4 * 1024, /* The kernel's part of either size. */
     SERIES_BYTES = 8,        /* The memory that a catalog merge needs for each series. */
-    /* Retired series take memory only while catalog files are merged, which is rare and short. So
-     * the catalog may hold this many times the series that its budget allows. */
-    CATALOG_TIMES = 4,
-    SEAL_SMALL_MIB = 16, /* A smaller seal costs noticeably more for each row. */
+    SEAL_SMALL_MIB = 16,     /* A smaller seal costs noticeably more for each row. */
 };
 
 static const struct {
@@ -77,11 +74,6 @@ uint64_t budget_part(uint64_t limit, enum budget budget, uint32_t parts, uint64_
 uint32_t budget_series(uint64_t limit, uint32_t most)
 {
     return (uint32_t)budget_part(limit, BUDGET_CATALOG, SERIES_BYTES, most);
-}
-
-uint64_t budget_catalog(uint64_t limit)
-{
-    return (uint64_t)CATALOG_TIMES * budget_series(limit, UINT32_MAX);
 }
 
 const char *budget_name(enum budget budget)

@@ -52,8 +52,6 @@ uint64_t budget_bytes(uint64_t limit, enum budget budget);
 uint64_t budget_part(uint64_t limit, enum budget budget, uint32_t parts, uint64_t most);
 /** How many series a shard may have, but not more than `most`. */
 uint32_t budget_series(uint64_t limit, uint32_t most);
-/** How many keys the catalog of a shard may hold, including those of retired series. */
-uint64_t budget_catalog(uint64_t limit);
 /** The name of a budget in metrics and documentation, as a static string. */
 const char *budget_name(enum budget budget);
 

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "client/common/formats/line_text.h"
+#include "client/common/protocol/forgotten_ids.h"
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "client/common/protocol/service_call.h"
@@ -23,6 +24,7 @@
 #include "node/cluster/repair/scrub.h"
 #include "node/cluster/routing/peer.h"
 #include "node/cluster/routing/router.h"
+#include "node/worker/old_ids.h"
 #include "node/worker/port_flows.h"
 #include "node/write/ingest/ingest.h"
 #include "storage/base/check.h"
@@ -278,6 +280,23 @@ struct native_write {
     uint32_t size;
 };
 
+/* Whether the client sends a key again when a shard has forgotten its ID (node/worker/old_ids.h).
+ * An uplink of any release does: the error ends its claim, and the next one begins without IDs. */
+static bool can_forget_ids(const struct native_conn *conn)
+{
+    return conn->level >= LEVEL_FORGETTING || conn->uplink;
+}
+
+static bool has_ids(const struct buf *entry)
+{
+    struct block_header header;
+
+    if (entry->size < sizeof(struct entry_header) + sizeof header)
+        return false;
+    memcpy(&header, entry->bytes + sizeof(struct entry_header), sizeof header);
+    return header.known > 0;
+}
+
 static void write_done(struct route *route)
 {
     struct native_write *write = (struct native_write *)route;
@@ -291,7 +310,7 @@ static void write_done(struct route *route)
                                            .index = request->index,
                                            .rows = request->rows,
                                            .duplicate = request->duplicate,
-                                           .id_count = request->id_count,
+                                           .id_count = can_forget_ids(conn) ? request->id_count : 0,
                                            .ids = (const uint8_t *)request->ids};
         struct bytes bytes = {0};
 
@@ -301,7 +320,9 @@ static void write_done(struct route *route)
         frame_conn_send_bytes(&conn->frames, FRAME_WRITE_OK, write->number, &bytes);
     } else if (!conn->gone) {
         send_error(conn, write->number, &route->answer, request);
-        warn_of_write(route->answer.code, route->answer.text);
+        if (!can_forget_ids(conn) ||
+            !forgotten_ids_are_listed(route->answer.code, route->answer.reason))
+            warn_of_write(route->answer.code, route->answer.text);
     }
     router_free_write(request);
     native_request_ends(conn, size);
@@ -333,6 +354,8 @@ static void serve_write(struct native_conn *conn, const struct frame_header *hea
         native_refuse(conn, header->request, err, err == ERR_INVALID ? 0 : wait_ms);
         return;
     }
+    if (!can_forget_ids(conn) && has_ids(payload))
+        old_ids_note_use(worker_now_ms());
     *write = (struct native_write){.conn = conn,
                                    .number = header->request,
                                    .sequence = entry.sequence,

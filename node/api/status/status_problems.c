@@ -14,6 +14,7 @@
 #include "node/api/status/status_credentials.h"
 #include "node/api/status/status_hold.h"
 #include "node/api/status/status_internal.h"
+#include "node/api/status/status_limits.h"
 #include "node/api/status/status_private.h"
 #include "node/api/status/status_tasks.h"
 #include "node/cluster/replica/replica.h"
@@ -159,6 +160,7 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
     config_backups_tick(worker, problem_flag(json_object_get(facts, "disk"), "full"), site.list);
     status_credentials_add(worker->node, site.now_s, site.list);
     future_rows_each(worker_now_ms(), add_future_rows, site.list);
+    status_limits_add(worker->node, site.list);
     return site.list;
 }
 

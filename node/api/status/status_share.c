@@ -9,9 +9,11 @@
 #include "node/api/status/status_otlp.h"
 #include "node/api/status/status_tasks.h"
 #include "node/cluster/health/peer_reports.h"
+#include "node/cluster/meta/meta_old_ids.h"
 #include "node/cluster/replica/replica.h"
 #include "node/site/config/config_gateways.h"
 #include "node/worker/future_rows.h"
+#include "node/worker/old_ids.h"
 #include "storage/base/log_line.h"
 
 enum { MALFORMED_LINE_MS = 60 * 1000 };
@@ -87,15 +89,16 @@ void status_share_send(struct worker *worker, uint64_t now_ms)
     uint32_t rules = status_rules_add_problems(problems);
     struct bytes text = {0};
     char *dumped = NULL;
-    bool has_news;
+    bool has_old_ids = old_ids_are_kept() && old_ids_are_used(now_ms), has_news;
 
     add_rollups(worker->node, problems);
     config_gateways_problems(worker, add_gateway, problems);
     status_otlp_add_problems(problems, now_ms);
     future_rows_each(now_ms, add_future_rows, problems);
-    has_news = rules > 0 || json_array_size(problems) > 0 || json_array_size(findings) > 0;
-    report = json_pack("{s:I, s:o, s:o}", "rules", (json_int_t)rules, "problems", problems,
-                       "findings", findings);
+    has_news =
+        rules > 0 || has_old_ids || json_array_size(problems) > 0 || json_array_size(findings) > 0;
+    report = json_pack("{s:I, s:o, s:o, s:b}", "rules", (json_int_t)rules, "problems", problems,
+                       "findings", findings, "old_ids", has_old_ids);
     if (has_news || had_news)
         dumped = json_dumps(report, JSON_COMPACT);
     had_news = has_news;
@@ -105,6 +108,8 @@ void status_share_send(struct worker *worker, uint64_t now_ms)
         peer_reports_broadcast(worker, FRAME_TASKS, 0, buf_from(&text));
     }
     note_rule_files(worker->node, now_ms);
+    if (worker->phase == WORKER_RUNNING)
+        meta_old_ids_tick(worker->node->meta, status_tasks_have_old_ids(now_ms));
     bytes_fini(&text);
     free(dumped);
     json_decref(report);

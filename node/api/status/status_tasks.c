@@ -11,7 +11,8 @@ static struct task_report {
     uint64_t server, at_ms;
     json_t *problems; /* Owned; NULL: the entry is unused. */
     enum status_rule_files rule_files;
-    json_t *findings;          /* Owned. */
+    json_t *findings; /* Owned. */
+    bool has_old_ids;
 } reports[SITE_NODES_MAX + 1]; /* They are unsorted, and a new node replaces the oldest. */
 
 enum { REPORTS_MAX = sizeof reports / sizeof *reports };
@@ -68,11 +69,14 @@ enum err status_tasks_put(uint64_t server, struct slice text, uint64_t now_ms)
 {
     json_t *root =
         text.size > STATUS_TASKS_BYTES_MAX ? NULL : json_loadb(text.data, text.size, 0, NULL);
-    struct task_report report = {server, now_ms, json_incref(json_object_get(root, "problems")),
+    struct task_report report = {server,
+                                 now_ms,
+                                 json_incref(json_object_get(root, "problems")),
                                  json_integer_value(json_object_get(root, "rules")) > 0
                                      ? STATUS_RULE_FILES_VALID
                                      : STATUS_RULE_FILES_NONE,
-                                 json_incref(json_object_get(root, "findings"))};
+                                 json_incref(json_object_get(root, "findings")),
+                                 problem_flag(root, "old_ids")};
     bool is_valid = json_is_array(report.problems);
 
     json_decref(root);
@@ -127,6 +131,17 @@ void status_tasks_add_findings(json_t *list, uint64_t own_server, uint64_t now_m
         json_decref(copy);
     }
     (void)pthread_mutex_unlock(&lock);
+}
+
+bool status_tasks_have_old_ids(uint64_t now_ms)
+{
+    bool has_any = false;
+
+    (void)pthread_mutex_lock(&lock);
+    for (const struct task_report *report = reports; report < reports + REPORTS_MAX; report++)
+        has_any |= is_current(report, now_ms) && report->has_old_ids;
+    (void)pthread_mutex_unlock(&lock);
+    return has_any;
 }
 
 enum status_rule_files status_tasks_rule_files(uint64_t server, uint64_t now_ms)

@@ -5,11 +5,12 @@
  * files. So every node that has rules or a problem sends a report to its peers once a second, as
  * FRAME_TASKS. It is JSON:
  *
- *     {"rules": 12, "findings": [...],
+ *     {"rules": 12, "findings": [...], "old_ids": false,
  *      "problems": [{"kind": "rule", "database": "d", "name": "", "count": 1, "error": "..."}]}
  *
  * "findings" are as in client/common/monitoring/problem.h. "problems" become "task_problems" in the
- * status, and stand in for the findings of a node before release 0.9.0.
+ * status, and stand in for the findings of a node before release 0.9.0. "old_ids" is
+ * old_ids_are_used() of node/worker/old_ids.h.
  *
  * A report counts for STATUS_TASKS_VALID_MS, so the problems of a node that is down, or that has
  * none any more, disappear. Members and kinds that a later release adds are passed on.
@@ -21,6 +22,7 @@
 #define NODE_API_STATUS_STATUS_TASKS_H
 
 #include <jansson.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "storage/base/err.h"
@@ -45,6 +47,9 @@ json_t *status_tasks_json(uint64_t now_ms);
 
 /** Append the findings of all valid reports but this node's. */
 void status_tasks_add_findings(json_t *list, uint64_t own_server, uint64_t now_ms);
+
+/** Whether any valid report has "old_ids". */
+bool status_tasks_have_old_ids(uint64_t now_ms);
 
 enum status_rule_files {
     STATUS_RULE_FILES_NONE, /* The node has no rules, or has not reported. */

@@ -10,6 +10,7 @@
 #include "client/common/protocol/message.h"
 #include "client/common/protocol/service_call.h"
 #include "node/cluster/meta/meta_internal.h"
+#include "node/cluster/meta/meta_old_ids.h"
 #include "node/cluster/meta/meta_registry.h"
 #include "node/worker/gate_audit.h"
 #include "node/worker/names_budget.h"
@@ -529,6 +530,7 @@ void meta_tick(struct meta *meta, uint64_t now_ms)
     quota_status_publish(META_GROUP, &meta->quota.usage);
     meta_answer_orders(meta, now_ms);
     meta_level_tick(meta, now_ms);
+    meta_old_ids_publish(meta);
     meta_site_tick(meta, now_ms);
     meta_lease_tick(meta);
     meta_registry_tick(meta, now_ms);

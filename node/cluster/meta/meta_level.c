@@ -17,6 +17,7 @@
 
 #include "client/common/protocol/level.h"
 #include "node/cluster/meta/meta_internal.h"
+#include "node/cluster/meta/meta_old_ids.h"
 #include "node/worker/gate_audit.h"
 #include "storage/base/log_line.h"
 #include "storage/text/quote.h"
@@ -167,7 +168,11 @@ enum err meta_apply_level(struct meta *meta, uint64_t index, const void *body, s
             ", but this release supports only %d: install the release that the other nodes run",
             level, (int)LEVEL);
     if (level > meta->state.level) {
+        bool begins_forgetting = meta->state.level < LEVEL_FORGETTING && level >= LEVEL_FORGETTING;
+
         meta->state.level = level;
+        if (begins_forgetting && meta_old_ids_begin(meta) == ERR_NO_MEMORY)
+            return ERR_NO_MEMORY;
         meta_save_again(meta);
     }
     if (request != NULL) {

@@ -117,6 +117,22 @@ static void reject_at_limit(struct shard *shard, struct write_request *request)
         answer_with_ids(shard, request, ERR_LIMIT);
 }
 
+/* List the IDs whose keys the sender has to send (client/common/protocol/forgotten_ids.h). */
+static void reject_forgotten(struct shard *shard, struct write_request *request,
+                             const struct block_view *view)
+{
+    request->ids = malloc(view->header.known * sizeof *request->ids);
+    if (request->ids == NULL) {
+        router_fail(shard->worker, &request->route,
+                    err_set(ERR_NO_MEMORY, "no memory to list forgotten series"), RETRY_BUSY_MS);
+        return;
+    }
+    request->id_count = store_forgotten_ids(shard->store, view, request->ids);
+    answer_set(&request->route.answer, ERR_NOT_FOUND, 0, 0);
+    request->route.answer.reason = REASON_FORGOTTEN;
+    router_answer(shard->worker, &request->route);
+}
+
 /* When a write that found no room may come back. */
 static uint32_t busy_ms(const struct write_request *request)
 {
@@ -154,6 +170,10 @@ static void admit(struct shard *shard, struct write_request *request, struct blo
                              &request->duplicate);
     if (err == ERR_LIMIT) {
         reject_at_limit(shard, request);
+        return;
+    }
+    if (err == ERR_NOT_FOUND) {
+        reject_forgotten(shard, request, view);
         return;
     }
     if (err != ERR_OK) {

@@ -58,8 +58,7 @@ static void set_series_limits(const struct shard *shard)
     const struct node *node = shard->worker->node;
     uint64_t limit = memory_site_limit();
 
-    store_set_series_limits(shard->store, budget_series(limit, node->options.storage.series_max),
-                            budget_catalog(limit));
+    store_set_series_max(shard->store, budget_series(limit, node->options.storage.series_max));
     store_quota_set(shard->store, node->options.quotas.series_percent,
                     node_level(node) >= LEVEL_QUOTAS);
 }

@@ -14,7 +14,6 @@ static void set_up(void)
 {
     store_rig_init(&replica);
     replica.options.series_max = SERIES_MAX;
-    replica.options.catalog_max = 2 * SERIES_MAX;
     cr_assert_eq(store_rig_open(&replica), ERR_OK, "%s", err_detail());
     store_quota_set(replica.store, 50, true);
 }
@@ -135,13 +134,6 @@ Test(store_quota, a_database_can_use_the_whole_limit_and_still_leaves_space_for_
     cr_assert_eq(store_limit(replica.store).database, 0, "the whole shard is full");
 }
 
-Test(store_quota, a_database_leaves_space_in_the_catalog)
-{
-    store_set_series_limits(replica.store, 1000, 170);
-    cr_assert_eq(fill_tables("apps"), 160);
-    cr_assert_eq(fill_tables("plant"), 9);
-}
-
 Test(store_quota, there_is_no_reserve_without_quotas)
 {
     store_quota_set(replica.store, QUOTA_OFF, true);
@@ -149,13 +141,10 @@ Test(store_quota, there_is_no_reserve_without_quotas)
     cr_assert_eq(fill_tables("plant"), 0);
 }
 
-Test(store_quota, a_drop_frees_the_quota_but_retired_series_never_fill_the_catalog)
+Test(store_quota, a_drop_frees_the_quota_however_many_series_are_retired)
 {
-    for (unsigned round = 0; round < 3; round++) {
+    for (unsigned round = 0; round < 6; round++) {
         cr_assert_eq(fill(), SERIES_MAX / 2);
         drop_database();
     }
-    cr_assert_eq(fill(), 20, "four fifths of the catalog");
-    cr_assert_not_null(strstr(err_detail(), "memory.limit"), "%s", err_detail());
-    cr_assert_eq(write_host("kitchen"), ERR_OK);
 }

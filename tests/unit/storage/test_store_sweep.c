@@ -149,19 +149,6 @@ Test(store_sweep, expired_series_stop_counting_until_they_get_a_row)
     cr_assert_eq(admit("next"), ERR_LIMIT);
 }
 
-Test(store_sweep, the_catalog_has_a_bound_that_counts_retired_series)
-{
-    replica.options.catalog_max = 2;
-    restart();
-    put("cpu", "a", 1);
-    put("cpu", "b", 1);
-    expire(10, 0);
-    sweep();
-    cr_assert_eq(admit("a"), ERR_OK);
-    cr_assert_eq(admit("c"), ERR_LIMIT);
-    cr_assert_not_null(strstr(err_detail(), "2 keys (2 without rows)"), "%s", err_detail());
-}
-
 Test(store_sweep, a_row_that_overtakes_the_command_keeps_its_series)
 {
     struct buf *command;

@@ -1,0 +1,140 @@
+#include "node/api/status/status_limits.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "client/common/protocol/level.h"
+#include "node/api/status/status_internal.h"
+#include "node/cluster/meta/meta.h"
+#include "node/settings/budget.h"
+#include "node/worker/memory.h"
+#include "node/worker/old_ids.h"
+#include "storage/catalog/catalog.h"
+#include "storage/compaction/manifest.h"
+
+enum {
+    COUNTER_PERCENT = 50,
+    CAPACITY_PERCENT = 90,
+    RAFT_DIGITS_MAX = 20,   /* Of an index and a term together: replication/raft/group_start.c. */
+    OLD_SERIES_MIN = 10000, /* Fewer series without rows cost too little to ask for a restart. */
+};
+
+#define RENUMBER "back up the site, and restore it with millrace restore --split, which renumbers"
+
+struct limit {
+    const char *what; /* In the plural. */
+    uint64_t used, max;
+    uint32_t warn_percent;
+    const char *result, *remedy;
+};
+
+static void add_near(json_t *list, const char *subject, const struct limit *limits, size_t count)
+{
+    for (const struct limit *limit = limits; limit < limits + count; limit++)
+        if (limit->used > 0 && limit->used * 100 >= limit->max * limit->warn_percent)
+            (void)problem_add(list,
+                              (struct problem){.kind = PROBLEM_LIMIT,
+                                               .subject = subject,
+                                               .key = limit->what,
+                                               .remedy = limit->remedy},
+                              "%" PRIu64 " of %" PRIu64 " %s are used, beyond which %s",
+                              limit->used, limit->max, limit->what, limit->result);
+}
+
+void status_limits_add_shard(json_t *list, const struct status_limits_shard *used)
+{
+    const struct limit limits[] = {
+        {"series IDs", used->next_id, CATALOG_SERIES_MAX, COUNTER_PERCENT,
+         "new series are rejected",
+         "keep IDs out of tags; before the end, " RENUMBER " the series"},
+        {"series", used->series, used->series_max, CAPACITY_PERCENT, "new ones are rejected",
+         "drop series, or raise storage.series_max or memory.limit"},
+        {"tables", used->tables, CATALOG_TABLES_MAX, CAPACITY_PERCENT, "new ones are rejected",
+         "drop unused tables, and keep IDs out of their names"},
+        {"segments", used->segments, MANIFEST_SEGMENTS_MAX, COUNTER_PERCENT, "writes stop",
+         "drop databases or old rows, or restore a backup into more shards with --split"},
+        {"digits of the log index and term",
+         (uint64_t)snprintf(NULL, 0, "%" PRIu64 "%" PRIu64, used->index, used->term),
+         RAFT_DIGITS_MAX, 100, "its nodes may not start", "export the data into a new site"},
+    };
+    char subject[sizeof "shard 4294967295"];
+
+    (void)snprintf(subject, sizeof subject, "shard %" PRIu32, used->shard);
+    add_near(list, subject, limits, sizeof limits / sizeof *limits);
+}
+
+void status_limits_add_site(json_t *list, const struct status_limits_site *used)
+{
+    const struct limit limits[] = {
+        {"databases and retention policies", used->databases, SCHEMA_DATABASES_MAX,
+         CAPACITY_PERCENT, "new ones are rejected", "drop unused databases"},
+        {"fields", used->fields, SCHEMA_FIELDS_MAX, CAPACITY_PERCENT, "new ones are rejected",
+         "drop unused tables, and keep IDs out of the names of tables and fields"},
+        {"clients", used->clients, ACCESS_CLIENTS_MAX, CAPACITY_PERCENT, "new ones are rejected",
+         "drop unused clients"},
+        {"log indexes", used->index, UINT32_MAX, COUNTER_PERCENT,
+         "rules, continuous queries and uplinks to this site fail",
+         "export the data into a new site"},
+    };
+
+    add_near(list, "meta group", limits, sizeof limits / sizeof *limits);
+}
+
+static void add_shard(struct node *node, uint32_t shard, json_t *list)
+{
+    struct board_group state = status_group(node, group_of_shard(shard));
+
+    status_limits_add_shard(
+        list,
+        &(struct status_limits_shard){
+            .shard = shard,
+            .next_id = atomic_load_explicit(&node->series[shard], memory_order_relaxed),
+            .series = state.store.series - state.store.retired_series,
+            .series_max = budget_series(memory_site_limit(), node->options.storage.series_max),
+            .tables = state.store.tables,
+            .segments = state.store.segments,
+            .index = state.group.last,
+            .term = state.group.term});
+}
+
+static void add_site(const struct meta_state *state, json_t *list)
+{
+    status_limits_add_site(list,
+                           &(struct status_limits_site){.databases = state->map.database_count -
+                                                                     state->map.dropped_count,
+                                                        .fields = state->map.fields.totals.fields,
+                                                        .clients = state->access.count,
+                                                        .index = state->applied});
+}
+
+static void add_old_ids(struct node *node, json_t *list)
+{
+    uint64_t retired = 0;
+
+    if (node_level(node) < LEVEL_FORGETTING || !old_ids_are_kept() ||
+        !old_ids_are_used(worker_now_ms()))
+        return;
+    for (uint32_t shard = 0; shard < node->shards; shard++)
+        retired += status_group(node, group_of_shard(shard)).store.retired_series;
+    if (retired >= OLD_SERIES_MIN)
+        (void)problem_add(
+            list,
+            (struct problem){.kind = PROBLEM_LIMIT,
+                             .server = (int64_t)node->server,
+                             .subject = "old writer",
+                             .remedy = "restart the gateways and programs that have been writing "
+                                       "since before the upgrade"},
+            "a client still uses series IDs from before the upgrade, so %" PRIu64
+            " series without rows cannot be forgotten",
+            retired);
+}
+
+void status_limits_add(struct node *node, json_t *list)
+{
+    if (status_leader(node, META_GROUP) == node->server)
+        add_site(meta_state(node->meta), list);
+    for (uint32_t shard = 0; shard < node->shards; shard++)
+        if (status_leader(node, group_of_shard(shard)) == node->server)
+            add_shard(node, shard, list);
+    add_old_ids(node, list);
+}
