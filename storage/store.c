@@ -246,7 +246,9 @@ void store_close(struct store *store)
     for (uint32_t i = 0; i < store->segment_count; i++)
         segment_unref(store->segments[i]);
     free(store->segments);
-    free(store->spans);
+    for (uint32_t i = 0; i < store->timeline_capacity; i++)
+        store_drop_timeline(store, i);
+    free(store->timelines);
     compactions_fini(&store->compactions);
     database_map_fini(&store->databases);
     free(store->usages);
@@ -359,20 +361,30 @@ static bool reads_sources(const struct query *query)
     return query->about == QUERY_ROWS || query->changes.on;
 }
 
-static void add_segments(struct snapshot *snapshot, struct store *store, const struct query *query)
+/* False: there is no memory, here and below. */
+static bool add_all_segments(struct snapshot *snapshot, const struct store *store)
 {
-    int64_t from_ns = needs_all(query) ? INT64_MIN : query->from_ns;
-    int64_t last_ns = needs_all(query) ? INT64_MAX : query->to_ns;
-
-    if (!needs_all(query) && !reads_sources(query))
-        return;
-    for (uint32_t i = store_next_segment(store, 0, from_ns, last_ns); i < store->segment_count;
-         i = store_next_segment(store, i + 1, from_ns, last_ns)) {
-        const struct segment_info *info = segment_info(store->segments[i]);
-
-        if (needs_all(query) ? !store_is_gone(store, info) : store_needs(store, query, info))
+    snapshot->segments = malloc(((size_t)store->segment_count + 1) * sizeof(struct segment *));
+    for (uint32_t i = 0; snapshot->segments != NULL && i < store->segment_count; i++)
+        if (!store_is_gone(store, segment_info(store->segments[i])))
             snapshot->segments[snapshot->segment_count++] = segment_ref(store->segments[i]);
-    }
+    return snapshot->segments != NULL;
+}
+
+static bool add_segments(struct snapshot *snapshot, struct store *store, const struct query *query)
+{
+    struct timeline *timeline;
+    uint32_t database;
+
+    if (needs_all(query))
+        return add_all_segments(snapshot, store);
+    if (!reads_sources(query))
+        return true;
+    database = store_database_find(store, slice_from_text(query->database));
+    if (database >= store->databases.count)
+        return true;
+    timeline = store_timeline(store, database);
+    return timeline != NULL && snapshot_select(snapshot, timeline, query);
 }
 
 static struct head_view view_head(const struct head *head, const struct query_changes *changes)
@@ -410,16 +422,14 @@ struct snapshot *store_snapshot(struct store *store, const struct query *query)
 
     if (snapshot == NULL)
         return NULL;
-    snapshot->segments = malloc(((size_t)store->segment_count + 1) * sizeof(struct segment *));
     snapshot->sources = malloc(sources * sizeof *snapshot->sources);
     snapshot->series = calloc(1, sizeof *snapshot->series);
-    if (snapshot->segments == NULL || snapshot->sources == NULL || snapshot->series == NULL ||
+    if (snapshot->sources == NULL || snapshot->series == NULL ||
         cutoffs_copy(&store->cutoffs, &snapshot->cutoffs) != ERR_OK ||
-        !snapshot_hide(snapshot, &store->tombstones)) {
+        !snapshot_hide(snapshot, &store->tombstones) || !add_segments(snapshot, store, query)) {
         snapshot_free(snapshot);
         return NULL;
     }
-    add_segments(snapshot, store, query);
     add_head(snapshot, &store->head, query);
     /* A reader of changes needs the log index of each row, which only blocks have. */
     if (snapshot->head.count > 0 && !query->changes.on)

@@ -455,6 +455,7 @@ bool store_take_segment(struct store *store, struct segment *segment)
     store->segment_bytes += segment_info(segment)->size - segment_info(*slot)->size;
     store_databases_remove(store, segment_info(*slot));
     store_databases_add(store, segment_info(segment));
+    store_drop_timeline(store, segment_info(segment)->database);
     segment_unref(*slot);
     *slot = segment;
     return true;

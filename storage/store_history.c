@@ -21,20 +21,19 @@ struct store_version {
 
 /* ---- Copying a state ----------------------------------------------------------------------- */
 
-/* Create a snapshot that can hold `segments` segments, with copies of the cutoffs and tombstones.
- * NULL: there is no memory. */
-static struct snapshot *new_state(uint32_t segments, const struct bytes *cutoffs,
-                                  const struct bytes *tombstones, struct buf *retired)
+/* Create a snapshot without rows, with copies of the cutoffs and tombstones. NULL: there is no
+ * memory. */
+static struct snapshot *new_state(const struct bytes *cutoffs, const struct bytes *tombstones,
+                                  struct buf *retired)
 {
     struct snapshot *state = calloc(1, sizeof *state);
 
     if (state == NULL)
         return NULL;
     state->retired = retired_share(retired);
-    state->segments = malloc(((size_t)segments + 1) * sizeof(struct segment *));
     state->sources = malloc(sizeof *state->sources);
     state->series = calloc(1, sizeof *state->series);
-    if (state->segments == NULL || state->sources == NULL || state->series == NULL ||
+    if (state->sources == NULL || state->series == NULL ||
         cutoffs_copy(cutoffs, &state->cutoffs) != ERR_OK || !snapshot_hide(state, tombstones)) {
         snapshot_free(state);
         return NULL;
@@ -44,11 +43,15 @@ static struct snapshot *new_state(uint32_t segments, const struct bytes *cutoffs
 
 static struct snapshot *copy_present(struct store *store)
 {
-    struct snapshot *state =
-        new_state(store->segment_count, &store->cutoffs, &store->tombstones, store->retired.ids);
+    struct snapshot *state = new_state(&store->cutoffs, &store->tombstones, store->retired.ids);
 
     if (state == NULL)
         return NULL;
+    state->segments = malloc(((size_t)store->segment_count + 1) * sizeof(struct segment *));
+    if (state->segments == NULL) {
+        snapshot_free(state);
+        return NULL;
+    }
     for (uint32_t i = 0; i < store->segment_count; i++)
         if (!store_is_gone(store, segment_info(store->segments[i])))
             state->segments[state->segment_count++] = segment_ref(store->segments[i]);
@@ -73,22 +76,21 @@ static uint32_t find_database(const struct catalog_view *view, struct slice name
 static struct snapshot *select_from(const struct snapshot *state, const struct query *query)
 {
     uint32_t database = find_database(state->series, slice_from_text(query->database));
-    struct snapshot *snapshot =
-        new_state(state->segment_count, &state->cutoffs, &state->hidden, state->retired);
+    struct snapshot *snapshot = new_state(&state->cutoffs, &state->hidden, state->retired);
+    struct timeline *timeline;
 
     if (snapshot == NULL)
         return NULL;
     *snapshot->series = catalog_view_share(state->series);
     if (query->about != QUERY_ROWS)
         return snapshot;
-    for (uint32_t i = 0; i < state->segment_count; i++) {
-        const struct segment_info *info = segment_info(state->segments[i]);
-
-        if (info->database == database && info->time_max_ns >= query->from_ns &&
-            (info->time_min_ns < query->to_ns || query->to_ns == INT64_MAX))
-            snapshot->segments[snapshot->segment_count++] = segment_ref(state->segments[i]);
-    }
     snapshot->head = head_view_share(&state->head);
+    timeline = timeline_new(state->segments, state->segment_count, database);
+    if (timeline == NULL || !snapshot_select(snapshot, timeline, query)) {
+        snapshot_free(snapshot);
+        snapshot = NULL;
+    }
+    timeline_unref(timeline);
     return snapshot;
 }
 

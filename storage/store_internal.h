@@ -17,6 +17,7 @@
 #include "storage/snapshot/cutoffs.h"
 #include "storage/snapshot/head.h"
 #include "storage/snapshot/retired.h"
+#include "storage/snapshot/timeline.h"
 #include "storage/store.h"
 #include "storage/store_marks.h"
 #include "storage/store_quota.h"
@@ -27,11 +28,6 @@ enum {
      * first number store_wants_seal() asks for a seal, at the second one admission refuses. */
     STORE_SEAL_ROWS = 32 * 1024 * 1024,
     STORE_HEAD_ROWS_MAX = 2 * STORE_SEAL_ROWS,
-};
-
-/** The times of a run of segments, which lets a search skip them together. */
-struct store_span {
-    int64_t time_min_ns, time_max_ns;
 };
 
 struct store_retired {
@@ -121,7 +117,9 @@ struct store {
     struct segment **segments; /* Owned, each counted; in log order: manifest.h. */
     uint32_t segment_count;
     uint64_t segment_bytes, segment_rows; /* Sums over `segments`. */
-    struct store_span *spans; /* Owned; NULL after `segments` has changed: store_next_segment(). */
+    /* Owned, each counted, by database. One is NULL until store_timeline() has built it. */
+    struct timeline **timelines;
+    uint32_t timeline_capacity;
     struct compactions compactions; /* Segments that were ordered and are not made here yet. */
     struct database_map databases;  /* The databases of the applied series. */
     struct store_usage *usages;     /* Owned, by database number: store_databases.c. */
@@ -244,9 +242,11 @@ MUST_CHECK enum err store_check_empty(const struct store *store);
 struct segment *store_count_segment(struct store *store, struct segment *segment);
 /** Let go of a segment that the manifest names no more. `point` is for fault.h. */
 void store_drop_segment(struct store *store, struct segment *segment, const char *point);
-/** The first segment from `at` on that may have rows from `from_ns` to `last_ns`, or
- * segment_count. */
-uint32_t store_next_segment(struct store *store, uint32_t at, int64_t from_ns, int64_t last_ns);
+/** The index of a database's segments, borrowed until they change. It includes those that are gone.
+ * NULL: there is no memory. */
+struct timeline *store_timeline(struct store *store, uint32_t database);
+/** Call this when a segment of the database is added, replaced or removed. */
+void store_drop_timeline(struct store *store, uint32_t database);
 /** Whether a query needs rows of the segment. Questions about series only need the catalog. */
 bool store_needs(const struct store *store, const struct query *query,
                  const struct segment_info *info);

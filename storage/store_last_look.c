@@ -159,18 +159,19 @@ static void look_in_head(struct look *look)
 /* Whether a segment may have a newer value than the known one. */
 static bool needs_segments(const struct look *look)
 {
-    struct store *store = look->store;
-    int64_t from_ns = look->found == COLUMN_NEWEST_FOUND ? look->best.value.time_ns : INT64_MIN;
+    const struct timeline *timeline = store_timeline(look->store, look->database);
+    struct timeline_range times = {
+        look->found == COLUMN_NEWEST_FOUND ? look->best.value.time_ns : INT64_MIN, INT64_MAX};
+    const struct segment *segment;
+    uint32_t at = 0;
 
-    for (uint32_t i = store_next_segment(store, 0, from_ns, INT64_MAX); i < store->segment_count;
-         i = store_next_segment(store, i + 1, from_ns, INT64_MAX)) {
-        const struct segment_info *info = segment_info(store->segments[i]);
+    while (timeline != NULL && (segment = timeline_next(timeline, times, &at)) != NULL) {
+        const struct segment_info *info = segment_info(segment);
 
-        if (info->database == look->database && !is_known(look, info->time_max_ns) &&
-            !store_is_gone(store, info))
+        if (!is_known(look, info->time_max_ns) && !store_is_gone(look->store, info))
             return true;
     }
-    return false;
+    return timeline == NULL;
 }
 
 /* ---- Results ------------------------------------------------------------------------------- */

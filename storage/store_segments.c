@@ -21,7 +21,6 @@ enum {
      * successful sync, so this is only a second safeguard for the last files of the previous
      * process. */
     SETTLED_MAX = 16,
-    SPAN_SEGMENTS = 64,
 };
 
 /* ---- The folder ---------------------------------------------------------------------------- */
@@ -171,47 +170,28 @@ enum err store_load_segments(struct store *store)
 
 /* ---- Searching by time --------------------------------------------------------------------- */
 
-/* Summarize the time range of each span of SPAN_SEGMENTS segments. Segments are in log order, which
- * mostly follows time, so most of these ranges are short. */
-static void make_spans(struct store *store)
+struct timeline *store_timeline(struct store *store, uint32_t database)
 {
-    store->spans = calloc(store->segment_count / SPAN_SEGMENTS + 1, sizeof *store->spans);
-    for (uint32_t i = 0; store->spans != NULL && i < store->segment_count; i++) {
-        const struct segment_info *info = segment_info(store->segments[i]);
-        struct store_span *span = &store->spans[i / SPAN_SEGMENTS];
-
-        if (i % SPAN_SEGMENTS == 0 || info->time_min_ns < span->time_min_ns)
-            span->time_min_ns = info->time_min_ns;
-        if (i % SPAN_SEGMENTS == 0 || info->time_max_ns > span->time_max_ns)
-            span->time_max_ns = info->time_max_ns;
-    }
+    if (!ARRAY_RESERVE_ZEROED(store->timelines, store->timeline_capacity, database + 1))
+        return NULL;
+    if (store->timelines[database] == NULL)
+        store->timelines[database] = timeline_new(store->segments, store->segment_count, database);
+    return store->timelines[database];
 }
 
-static void forget_spans(struct store *store)
+void store_drop_timeline(struct store *store, uint32_t database)
 {
-    free(store->spans);
-    store->spans = NULL;
-}
-
-uint32_t store_next_segment(struct store *store, uint32_t at, int64_t from_ns, int64_t last_ns)
-{
-    if (store->spans == NULL)
-        make_spans(store); /* Without memory for them, no segment is skipped. */
-    while (store->spans != NULL && at < store->segment_count) {
-        const struct store_span *span = &store->spans[at / SPAN_SEGMENTS];
-
-        if (span->time_max_ns >= from_ns && span->time_min_ns <= last_ns)
-            break;
-        at += SPAN_SEGMENTS - at % SPAN_SEGMENTS;
-    }
-    return at < store->segment_count ? at : store->segment_count;
+    if (database >= store->timeline_capacity)
+        return;
+    timeline_unref(store->timelines[database]);
+    store->timelines[database] = NULL;
 }
 
 /* ---- Adding and dropping --------------------------------------------------------------------- */
 
 struct segment *store_count_segment(struct store *store, struct segment *segment)
 {
-    forget_spans(store);
+    store_drop_timeline(store, segment_info(segment)->database);
     store_databases_add(store, segment_info(segment));
     store->segment_bytes += segment_info(segment)->size;
     store->segment_rows += segment_info(segment)->rows;
@@ -220,7 +200,7 @@ struct segment *store_count_segment(struct store *store, struct segment *segment
 
 void store_drop_segment(struct store *store, struct segment *segment, const char *point)
 {
-    forget_spans(store);
+    store_drop_timeline(store, segment_info(segment)->database);
     store_databases_remove(store, segment_info(segment));
     store->segment_bytes -= segment_info(segment)->size;
     store->segment_rows -= segment_info(segment)->rows;
