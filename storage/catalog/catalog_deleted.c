@@ -192,6 +192,8 @@ bool catalog_deleted_spares(const struct catalog_deleted *deleted,
         return false;
     first = catalog_view_position(deleted->view, id_min);
     last = catalog_view_position(deleted->view, id_max);
-    return last < progress->known && first <= last &&
-           (last < progress->first || first > progress->last);
+    /* The search cannot find forgotten series, whose hidden rows may lie in any hole. */
+    if (first == CATALOG_NONE || last >= progress->known || last - first != id_max - id_min)
+        return false;
+    return last < progress->first || first > progress->last;
 }

@@ -95,7 +95,7 @@ static enum err choose(struct prover *prover, const struct proof_item *item, uin
     uint32_t table = segment_table(item->segment, at)->number;
     struct slice table_key;
 
-    if (table >= prover->job->series.tables)
+    if (table >= prover->job->series.table_end)
         return corrupt(item->segment, "table", table);
     table_key = catalog_view_table_key(&prover->job->series, table);
     prover->some_count = 0;

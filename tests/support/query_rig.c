@@ -85,6 +85,12 @@ void query_rig_free(struct query_rig *rig)
     free(rig);
 }
 
+struct store_rig *query_rig_shard(struct query_rig *rig, uint32_t shard)
+{
+    CHECK(shard < rig->shard_count);
+    return &rig->shards[shard];
+}
+
 void query_rig_stop_at_place(struct query_rig *rig, struct bytes *place)
 {
     rig->place = place;

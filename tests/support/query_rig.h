@@ -16,9 +16,12 @@
 #include "storage/block/mark.h"
 
 struct query_rig;
+struct store_rig;
 
 struct query_rig *query_rig_new(uint32_t shards);
 void query_rig_free(struct query_rig *rig);
+/** One of its shards, borrowed. */
+struct store_rig *query_rig_shard(struct query_rig *rig, uint32_t shard);
 
 /** Set the site's feature level, which is the highest at first. */
 void query_rig_set_level(struct query_rig *rig, uint32_t level);
