@@ -271,7 +271,7 @@ Test(proof, a_segment_whose_table_is_not_in_the_catalog_is_corrupt)
     delete (&(struct where){"cpu", INT64_MIN, INT64_MAX, NULL, NULL, false});
     cr_assert_eq(store_proof_begin(replica.store, store_applied_index(replica.store), &job),
                  ERR_OK);
-    job->series.tables = 1;
+    job->series.tables = job->series.table_end = 1;
     cr_assert_eq(proof_run(job), ERR_CORRUPT);
     cr_assert_not_null(strstr(err_detail(), "3.mrs: its table 1 is not in the catalog"));
     store_proof_done(replica.store, job, true);
