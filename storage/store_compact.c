@@ -8,6 +8,7 @@
 #include "storage/base/clk.h"
 #include "storage/compaction/reclaim.h"
 #include "storage/segment/segment.h"
+#include "storage/store_forgetting.h"
 #include "storage/store_internal.h"
 
 enum {
@@ -22,10 +23,12 @@ bool store_has_pending_compaction(const struct store *store)
     return compactions_next(&store->compactions) != NULL;
 }
 
+/* A merge omits the rows of forgotten series. The manifest's state may still show these rows until
+ * the seal that follows the command, and a restart returns to that state. */
 bool store_wants_compaction(const struct store *store)
 {
     return !store->compacting && store_has_pending_compaction(store) &&
-           clk_now_ns() >= store->compact_retry_ns;
+           !store_forgetting_is_pending(store) && clk_now_ns() >= store->compact_retry_ns;
 }
 
 /* The place of the first segment whose last log index is at least `index`. */
@@ -199,7 +202,7 @@ enum err store_compact_fetched(struct store *store, uint64_t number, struct segm
     const struct compaction *compaction = compactions_find(&store->compactions, number);
     enum err err;
 
-    if (store->compacting || store->seals_out > 0)
+    if (store->compacting || store->seals_out > 0 || store_forgetting_is_pending(store))
         err = err_set(ERR_BUSY, "%s: a seal or a compaction is in progress", store->dir);
     else if (compaction == NULL || compaction->input_count == 0)
         err = err_set(ERR_NOT_FOUND, "%s: no compaction into segment %" PRIu64 " is pending",
@@ -229,6 +232,7 @@ void store_compact_ready(struct store *store, struct compact_job *job)
 {
     catalog_view_fini(&job->series);
     job->series = catalog_view(store->catalog);
+    job->keeps_tombstones = store_forgetting_is_pending(store);
 }
 
 /* A new segment takes the place of several, or of one, so the array is large enough. */

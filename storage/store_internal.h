@@ -61,13 +61,22 @@ struct store_sweep {
     bool job_out;
 };
 
+/** What a search for series to forget depends on. It is repeated once any of this has changed. */
+struct store_forgetting_basis {
+    uint64_t sealed_index, segment_rows;
+    uint32_t retired, kept_below;
+};
+
 /** What the leader knows about series that can be forgotten: store_forgetting.h. */
 struct store_forgetting {
-    uint32_t kept_below; /* Series with lower ids are not forgotten. It depends only on the log. */
+    uint32_t kept_below; /* As a leader, this replica forgets no series with a lower id. */
     uint64_t index;      /* Of the last command that forgot series. */
     /* Owned: the positions of retired series that no segment names. Blocks clear their series. NULL:
      * there is no search and no result. */
     struct buf *absent;
+    uint32_t layout;                     /* That of the catalog, for `absent`. */
+    uint32_t unerased;                   /* What store_forgetting_unerased() returns. */
+    struct store_forgetting_basis basis; /* That of the last search. */
     bool job_out;
     bool in_flight; /* A command was created, and is not applied yet. */
 };

@@ -47,7 +47,7 @@ enum {
     CATALOG_KEY_ROOM = KEY_SIZE_MAX + 16, /* Bytes of the buffer for catalog_view_key(). */
 };
 
-#define CATALOG_SERIES_MAX 0xfffffffeu
+#define CATALOG_SERIES_MAX 0xfffffff0u /* Ids of a shard. Retire commands reach none above. */
 
 MUST_CHECK enum err catalog_new(struct catalog **ret_catalog);
 /** No view may be in use any more. NULL is allowed. */

@@ -220,7 +220,9 @@ static enum err keep_tombstones(struct compact_job *job, const struct manifest *
     struct database_map databases = {0};
     enum err err = database_map_extend(&databases, &job->series);
 
-    if (err == ERR_OK)
+    if (err == ERR_OK && job->keeps_tombstones)
+        err = cutoffs_copy(&from->tombstones, &manifest->tombstones);
+    else if (err == ERR_OK)
         err = manifest_keep_tombstones(manifest, &databases, &from->tombstones,
                                        &manifest->tombstones);
     database_map_fini(&databases);

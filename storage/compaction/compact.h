@@ -62,7 +62,10 @@ struct compact_job {
     bool
         is_optional; /* It converts a segment or merges a span, which the write budget may delay. */
     struct catalog_view series; /* Owned. */
-    struct bytes tombstones;    /* Owned. Once `adopted`, only those that may still hide rows. */
+    /** The view may lack databases whose segments the manifest still has, so it cannot tell which
+     * tombstones are obsolete. */
+    bool keeps_tombstones;
+    struct bytes tombstones; /* Owned. Once `adopted`, only those that may still hide rows. */
 
     bool adopted;            /* The manifest on the disk has the new segments. */
     bool gone;               /* All inputs were dropped first: there is no new segment. */
