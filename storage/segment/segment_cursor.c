@@ -415,8 +415,10 @@ enum err segment_cursor_packed_times(struct segment_cursor *cursor, uint32_t at,
     return err;
 }
 
-enum err segment_cursor_times(struct segment_cursor *cursor, uint32_t at, int64_t *times_ns)
+enum err segment_cursor_some_times(struct segment_cursor *cursor, uint32_t at, uint32_t first,
+                                   uint32_t end, int64_t *times_ns)
 {
+    const uint64_t *counts = cursor->numbers + SEGMENT_CHUNK_ROWS;
     const struct segment_chunk *chunk = &cursor->chunks[at];
     struct segment_cursor_column *column = cursor->columns[1];
     struct reader reader;
@@ -426,18 +428,24 @@ enum err segment_cursor_times(struct segment_cursor *cursor, uint32_t at, int64_
         err = segment_cursor_packed_times(cursor, at, &reader);
     if (err != ERR_OK)
         return err;
-    column_time_get(&reader, cursor->numbers + SEGMENT_CHUNK_ROWS, chunk->runs, chunk->rows,
-                    cursor->numbers, times_ns);
-    if (!reader_done(&reader))
+    CHECK(first < end);
+    CHECK(end <= chunk->runs);
+    column_time_get_some(&reader, counts, chunk->runs, chunk->rows, first, end, cursor->numbers,
+                         times_ns);
+    if (reader.bad || (end - first == chunk->runs && !reader_done(&reader)))
         return corrupt(cursor, column->offset, "times");
-    for (uint32_t run = 0, at_row = 0; run < chunk->runs; run++) { /* Times of a run ascend. */
-        uint32_t last = at_row + (uint32_t)cursor->numbers[SEGMENT_CHUNK_ROWS + run] - 1;
-
-        if (times_ns[at_row] < chunk->time_min_ns || times_ns[last] > chunk->time_max_ns)
+    for (uint32_t run = 0, row = 0; run < end; row += (uint32_t)counts[run++]) {
+        /* The times of a run ascend. */
+        if (run >= first && (times_ns[row] < chunk->time_min_ns ||
+                             times_ns[row + counts[run] - 1] > chunk->time_max_ns))
             return corrupt(cursor, column->offset, "times");
-        at_row = last + 1;
     }
     return ERR_OK;
+}
+
+enum err segment_cursor_times(struct segment_cursor *cursor, uint32_t at, int64_t *times_ns)
+{
+    return segment_cursor_some_times(cursor, at, 0, cursor->chunks[at].runs, times_ns);
 }
 
 /* Find the presence and the values of a field that the chunk has. */
@@ -499,5 +507,24 @@ enum err segment_cursor_field(struct segment_cursor *cursor, uint32_t at, uint32
     if (!reader_done(&reader))
         return corrupt(cursor, cursor->columns[SEGMENT_COLUMNS + field]->offset, "values");
     column_spread(present, chunk->rows, stats->count, values);
+    return ERR_OK;
+}
+
+enum err segment_cursor_some_values(struct segment_cursor *cursor, uint32_t at, uint32_t field,
+                                    uint32_t first, uint32_t end, uint8_t *present,
+                                    uint64_t *values, const char **ret_strings)
+{
+    uint32_t rows = cursor->chunks[at].rows;
+    const struct segment_stats *stats;
+    enum err err = segment_cursor_stats(cursor, at, field, &stats);
+
+    if (err != ERR_OK)
+        return err;
+    if (end - first != 1 || (first > 0 && end < rows) || stats->count < rows ||
+        cursor->table->fields[field].type == FIELD_STRING)
+        return segment_cursor_field(cursor, at, field, present, values, ret_strings);
+    present[first] = 1;
+    values[first] = first == 0 ? stats->first : stats->last;
+    *ret_strings = NULL;
     return ERR_OK;
 }

@@ -76,6 +76,9 @@ MUST_CHECK enum err segment_cursor_packed_times(struct segment_cursor *cursor, u
 /** The times of a chunk: chunk->rows of them. */
 MUST_CHECK enum err segment_cursor_times(struct segment_cursor *cursor, uint32_t chunk,
                                          int64_t *times_ns);
+/** Only the times of runs `first` to `end` - 1, each in its own place. The others are undefined. */
+MUST_CHECK enum err segment_cursor_some_times(struct segment_cursor *cursor, uint32_t chunk,
+                                              uint32_t first, uint32_t end, int64_t *times_ns);
 /** The packed values of a field, as column_put_dense_values() wrote them. The chunk has some.
  * Borrowed until the next open. */
 MUST_CHECK enum err segment_cursor_packed(struct segment_cursor *cursor, uint32_t chunk,
@@ -85,5 +88,11 @@ MUST_CHECK enum err segment_cursor_packed(struct segment_cursor *cursor, uint32_
 MUST_CHECK enum err segment_cursor_field(struct segment_cursor *cursor, uint32_t chunk,
                                          uint32_t field, uint8_t *present, uint64_t *values,
                                          const char **ret_strings);
+/** As segment_cursor_field(), but only rows `first` to `end` - 1 are defined. If that is just the
+ * first or the last row, the index may know its value, and then the column is not read. */
+MUST_CHECK enum err segment_cursor_some_values(struct segment_cursor *cursor, uint32_t chunk,
+                                               uint32_t field, uint32_t first, uint32_t end,
+                                               uint8_t *present, uint64_t *values,
+                                               const char **ret_strings);
 
 #endif

@@ -298,7 +298,7 @@ enum err section_read_some_times(struct section_reader *reader, uint32_t first, 
                                  int64_t *times_ns)
 {
     if (reader->block == NULL)
-        return segment_cursor_times(&reader->cursor, reader->at, times_ns);
+        return segment_cursor_some_times(&reader->cursor, reader->at, first, end, times_ns);
     return block_read_some_times(reader->block, reader->at, first, end, times_ns);
 }
 
@@ -308,11 +308,13 @@ enum err section_read_some_values(struct section_reader *reader, uint32_t field,
 {
     enum err err;
 
-    if (reader->block == NULL)
-        return section_read_field(reader, field, present, values, ret_strings);
     if (field == SECTION_ROW_FIELD)
         return read_row_field(first, end, present, values, ret_strings);
-    err = block_read_some_values(reader->block, reader->at, field, first, end, present, values,
-                                 ret_strings);
+    if (reader->block == NULL)
+        err = segment_cursor_some_values(&reader->cursor, reader->at, field, first, end, present,
+                                         values, ret_strings);
+    else
+        err = block_read_some_values(reader->block, reader->at, field, first, end, present, values,
+                                     ret_strings);
     return err != ERR_OK ? err : section_mask_clear(reader, field, first, end, present, values);
 }

@@ -89,10 +89,12 @@ static void read_chunk(struct segment_cursor *cursor, uint32_t chunk)
     static int64_t times_ns[SEGMENT_CHUNK_ROWS];
     static uint64_t values[SEGMENT_CHUNK_ROWS];
     static uint8_t present[SEGMENT_CHUNK_ROWS];
+    uint32_t run = cursor->chunks[chunk].runs / 2;
     const char *strings;
 
     (void)(segment_cursor_runs(cursor, chunk, ids, counts) == ERR_OK);
     (void)(segment_cursor_times(cursor, chunk, times_ns) == ERR_OK);
+    (void)(segment_cursor_some_times(cursor, chunk, run, run + 1, times_ns) == ERR_OK);
     for (uint32_t i = 0; i < cursor->table->field_count; i++)
         if (segment_cursor_field(cursor, chunk, i, present, values, &strings) == ERR_OK &&
             cursor->table->fields[i].type == FIELD_STRING)

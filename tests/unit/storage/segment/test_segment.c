@@ -227,6 +227,43 @@ static void expect_field(struct segment_cursor *cursor, uint32_t chunk, uint32_t
     }
 }
 
+/* Single rows at both ends and in the middle of a chunk. */
+static void expect_single_values(struct segment_cursor *cursor, uint32_t chunk, uint32_t field,
+                                 uint32_t first)
+{
+    static uint8_t present[SEGMENT_CHUNK_ROWS];
+    static uint64_t values[SEGMENT_CHUNK_ROWS];
+    const char *strings;
+
+    for (uint32_t half = 0; half <= 2; half++) {
+        uint32_t row = (cursor->chunks[chunk].rows - 1) * half / 2;
+
+        present[row] = 2;
+        values[row] = ~rows.values[field][first + row];
+        cr_assert_eq(segment_cursor_some_values(cursor, chunk, field, row, row + 1, present, values,
+                                                &strings),
+                     ERR_OK);
+        cr_assert_eq(present[row], rows.present[field][first + row]);
+        cr_assert_eq(strings != NULL, fields[field].type == FIELD_STRING);
+        if (present[row] && strings == NULL)
+            cr_assert_eq(values[row], rows.values[field][first + row]);
+    }
+}
+
+/* The times of the middle third of a chunk's runs, or of one at least. */
+static void expect_some_times(struct segment_cursor *cursor, uint32_t chunk, uint32_t first,
+                              const uint32_t *counts)
+{
+    static int64_t times_ns[SEGMENT_CHUNK_ROWS];
+    uint32_t first_run = cursor->chunks[chunk].runs / 3, end_run = 2 * first_run + 1;
+
+    memset(times_ns, 0xa5, sizeof times_ns);
+    cr_assert_eq(segment_cursor_some_times(cursor, chunk, first_run, end_run, times_ns), ERR_OK);
+    for (uint32_t run = 0, row = 0; run < end_run; row += counts[run++])
+        cr_assert(run < first_run || memcmp(times_ns + row, rows.times_ns + first + row,
+                                            counts[run] * sizeof *times_ns) == 0);
+}
+
 static void expect_chunk(struct segment_cursor *cursor, uint32_t chunk, uint32_t first)
 {
     static uint32_t ids[SEGMENT_CHUNK_ROWS], counts[SEGMENT_CHUNK_ROWS];
@@ -244,7 +281,9 @@ static void expect_chunk(struct segment_cursor *cursor, uint32_t chunk, uint32_t
     for (uint32_t field = 0; field < FIELDS; field++) {
         expect_stats(cursor, chunk, field, first);
         expect_field(cursor, chunk, field, first);
+        expect_single_values(cursor, chunk, field, first);
     }
+    expect_some_times(cursor, chunk, first, counts);
 }
 
 static void expect_rows(const struct segment *segment)
