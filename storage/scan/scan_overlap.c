@@ -315,6 +315,24 @@ enum err scan_overlap_find(struct scan_overlap *overlap, struct scan_decode *dec
     return find(overlap, decode, region, budget, true);
 }
 
+bool scan_overlap_has_segments(const struct scan_decode *decode, const struct scan_region *region)
+{
+    const struct snapshot_source *before = NULL;
+
+    for (uint32_t i = 0; i < decode->snapshot->source_count; i++) {
+        const struct snapshot_source *source = &decode->snapshot->sources[i];
+
+        if (source->segment == NULL || !scan_decode_overlaps(decode, region, source))
+            continue;
+        if (before != NULL && before->segment != source->segment &&
+            before->time_max_ns >= source->time_min_ns &&
+            before->time_min_ns <= source->time_max_ns)
+            return true;
+        before = source;
+    }
+    return false;
+}
+
 bool scan_overlap_is_costly(const struct scan_decode *decode, const struct scan_region *region)
 {
     uint64_t rows = 0, in_head = 0;

@@ -60,6 +60,10 @@ MUST_CHECK enum err scan_overlap_find(struct scan_overlap *overlap, struct scan_
                                       const struct scan_region *region, uint64_t budget);
 void scan_overlap_fini(struct scan_overlap *overlap);
 
+/** Whether scan_overlap_find() would probably read segments of the region, because their times
+ * overlap. This reads nothing. */
+bool scan_overlap_has_segments(const struct scan_decode *decode, const struct scan_region *region);
+
 /* For a caller who reads the head anyway, and can start again if a series is out of order. */
 
 /** Whether so many of the region's rows are in the head that this is worth a try. */
