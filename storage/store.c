@@ -315,7 +315,9 @@ void store_find_keys(const struct store *store, struct store_keys *keys)
 
 void store_stats(const struct store *store, struct store_stats *ret_stats)
 {
-    struct store_stats stats = {.series = catalog_count(store->catalog),
+    uint32_t tentative = catalog_total(store->catalog) - catalog_count(store->catalog);
+    struct store_stats stats = {.series = catalog_series(store->catalog) - tentative,
+                                .tables = catalog_tables(store->catalog),
                                 .retired_series = store->retired.total,
                                 .head_blocks = store->head.count,
                                 .head_bytes = store->head.bytes,

@@ -27,6 +27,7 @@
 #include "storage/base/dead_letter_key.h"
 #include "storage/catalog/catalog.h"
 #include "storage/store_damage.h"
+#include "storage/store_forgetting.h"
 #include "storage/store_internal.h"
 
 /* ---- Checking ------------------------------------------------------------------------------ */
@@ -524,6 +525,7 @@ void store_retract(struct store *store)
 void store_forget_tentative(struct store *store)
 {
     tentative_clear(&store->tentative);
+    store_forgetting_cancel(store);
     catalog_forget(store->catalog, catalog_count(store->catalog));
 }
 

@@ -25,7 +25,7 @@ def payloads(frames):
 
 def seeds(golden):
     """(fuzzer, name, bytes) of each seed."""
-    for store in ("store_v1", "store_v2", "store_v3", "store_v6", "store_v7", "store_v8", "store_v9"):
+    for store in ("store_v1", "store_v2", "store_v3", "store_v6", "store_v7", "store_v8", "store_v9", "store_v10"):
         for path in sorted((golden / store).iterdir()):
             fuzzer = {".mrm": "manifest", ".mrs": "segment", ".mrc": "catalog"}[path.suffix]
             yield fuzzer, f"{store}_{path.stem}", path.read_bytes()
@@ -74,6 +74,7 @@ def seeds(golden):
     for name in ("uplink_state_v1", "uplink_state_v1_full"):
         yield "uplink_spans", name, b"\1\1\0" + (golden / f"{name}.bin").read_bytes()
     yield "registry", "record", (golden / "uplink_record_v1.bin").read_bytes()
+    yield "forget_command", "entry", (golden / "entry_forget_series_v1.bin").read_bytes()
     yield "retire_command", "entry", (golden / "entry_retire_v1.bin").read_bytes()
     for name in ("rejoin_v1", "rejoin_v2"):
         yield "rejoin", name, (golden / f"{name}.bin").read_bytes()

@@ -63,6 +63,11 @@ static bool is_deleted(const struct snapshot *snapshot, const struct section_rea
 {
     char room[CATALOG_KEY_ROOM];
 
+    /* A replica that lags may still have hidden rows of forgotten series and tables. */
+    if (id < snapshot->series->count &&
+        catalog_view_database(snapshot->series, catalog_view_table(snapshot->series, id)) ==
+            CATALOG_NONE)
+        return true;
     for (uint32_t i = 0; i < snapshot->tombstone_count; i++) {
         const struct tombstone *tombstone = &snapshot->tombstones[i];
 

@@ -6,7 +6,9 @@
 #include "storage/base/check.h"
 #include "storage/scan/scan.h"
 #include "storage/store_compact.h"
+#include "storage/store_forgetting.h"
 #include "storage/store_proof.h"
+#include "storage/store_sweep.h"
 #include "tests/support/admit.h"
 
 void store_rig_init(struct store_rig *replica)
@@ -126,6 +128,39 @@ enum err store_rig_prove(struct store_rig *replica, uint64_t erase_index)
     err = proof_run(job);
     store_proof_done(replica->store, job, err != ERR_OK);
     return err;
+}
+
+void store_rig_sweep(struct store_rig *replica)
+{
+    while (store_sweep_index(replica->store) < store_applied_index(replica->store)) {
+        enum store_outcome outcome;
+        struct sweep_job *job;
+        struct buf *entry;
+
+        CHECK(store_sweep_begin(replica->store, &job) == ERR_OK);
+        if (job != NULL) {
+            CHECK(store_sweep_run(job, UINT64_MAX / 2) == ERR_OK);
+            store_sweep_done(replica->store, job, false);
+        }
+        CHECK(store_sweep_command(replica->store, &entry) == ERR_OK);
+        CHECK(entry == NULL || store_rig_apply(replica, entry, &outcome) == ERR_OK);
+    }
+}
+
+bool store_rig_forget(struct store_rig *replica)
+{
+    struct forgetting_job *job;
+    enum store_outcome outcome;
+    struct buf *entry;
+
+    CHECK(store_forgetting_begin(replica->store, &job) == ERR_OK);
+    if (job != NULL) {
+        CHECK(store_forgetting_run(job, UINT64_MAX) == ERR_OK);
+        store_forgetting_done(replica->store, job, false);
+    }
+    CHECK(store_forgetting_command(replica->store, &entry) == ERR_OK);
+    CHECK(entry == NULL || store_rig_apply(replica, entry, &outcome) == ERR_OK);
+    return entry != NULL;
 }
 
 enum err store_rig_read(struct store_rig *replica, struct contents *ret_contents)

@@ -44,6 +44,12 @@ MUST_CHECK enum err store_rig_compact(struct store_rig *replica);
 /** As a leader: find out which segments have rows that deletes up to a log index hide. */
 MUST_CHECK enum err store_rig_prove(struct store_rig *replica, uint64_t erase_index);
 
+/** As a leader: retire all series without rows. Aborts on an error. */
+void store_rig_sweep(struct store_rig *replica);
+/** As a leader: search for series to forget, and apply the command. False: there was none. The
+ * seal that follows is left to the caller. Aborts on an error. */
+bool store_rig_forget(struct store_rig *replica);
+
 /** All values, as the store shows them now. */
 MUST_CHECK enum err store_rig_read(struct store_rig *replica, struct contents *ret_contents);
 

@@ -99,9 +99,11 @@ static void note_group(struct worker *worker, uint32_t group, const struct board
                                   .term = status->group.term,
                                   .at_ms = now_ms,
                                   .bytes = status->store.segment_bytes,
-                                  .series = (uint32_t)status->store.series,
                                   .drop = status->drops_done};
 
+    if (group != META_GROUP) /* Other nodes tell new series from old ones by the next id. */
+        report.series =
+            atomic_load_explicit(&node->series[shard_of_group(group)], memory_order_relaxed);
     describe_configuration(node, &status->group, &report);
     if (report.voters == 0 || !reports_put_group(&node->reports, group, &report))
         return;

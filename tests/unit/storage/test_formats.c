@@ -53,6 +53,12 @@ static const struct golden {
                 0},
   /* One of version 11. */
     long_names = {"store_v9", {"manifest.mrm"}, 0, 0, 0},
+  /* One of version 12, with a run of version 4. */
+    forgetting = {"store_v10",
+                  {"manifest.mrm", "00000007.mrc", "00000001.mrs", "00000003.mrs"},
+                  0,
+                  0,
+                  0},
   /* Segments of version 2. */
     old = {"store_v1",
            {"manifest.mrm", "00000004.mrc", "00000001.mrs", "00000002.mrs", "00000003.mrs",
@@ -578,4 +584,69 @@ Test(formats, a_manifest_has_version_11_once_a_segment_number_has_nine_digits)
     manifest_fini(&manifest);
     bytes_fini(&again);
     free(want);
+}
+
+/* Series 1 and 2 are forgotten, with table 1 and database 1. Series 4 is only retired. */
+static void write_forgetting(struct store_rig *replica)
+{
+    static const char *const series[][2] = {
+        {"cpu", "a"}, {"gone/cpu", "a"}, {"gone/cpu", "b"}, {"other/cpu", "a"}, {"other/cpu", "b"}};
+    const struct seal_database drop = {
+        {"gone", 4}, SEAL_WINDOW_DEFAULT_NS, INT64_MIN, 1, SEAL_RETIRES};
+    enum store_outcome outcome;
+
+    for (size_t i = 0; i < 5; i++)
+        store_rig_write(
+            replica, &(struct entries_from){0},
+            &(struct entries_value){series[i][0], series[i][1], 7, "v", FIELD_INT, i, NULL, 0}, 1);
+    cr_assert_eq(store_rig_seal(replica), ERR_OK, "%s", err_detail());
+    cr_assert_eq(store_rig_apply(replica, entries_drop(0, 0, &drop, 1), &outcome), ERR_OK);
+    cr_assert_eq(store_rig_apply(replica, entries_delete(0, 0, "other/cpu", "b", 0, 9), &outcome),
+                 ERR_OK);
+    store_rig_sweep(replica);
+    cr_assert(store_rig_forget(replica));
+    cr_assert_eq(store_rig_seal(replica), ERR_OK, "%s", err_detail());
+}
+
+Test(formats, a_catalog_that_has_forgotten_series_is_written_as_the_golden_one_and_read_back)
+{
+    struct store_rig writer, reader;
+    struct store_stats stats;
+    struct contents contents;
+    char key[256];
+    size_t size = entries_key("other/cpu", "a", key);
+
+    store_rig_init(&writer);
+    store_rig_init(&reader);
+    cr_assert_eq(store_rig_open(&writer), ERR_OK, "%s", err_detail());
+    cr_assert_eq(reader.options.disk->make_dir(reader.disk, "data"), ERR_OK);
+    write_forgetting(&writer);
+    if (getenv("GOLDEN_WRITE") != NULL)
+        write_golden(&writer, &forgetting);
+    for (size_t i = 0; forgetting.files[i] != NULL; i++) {
+        size_t golden_size, written_size = 0;
+        uint8_t *want = read_golden(&forgetting, i, &golden_size), *written;
+        char path[64];
+
+        (void)snprintf(path, sizeof path, "data/%s", forgetting.files[i]);
+        written = mem_disk_get(writer.disk, path, &written_size);
+        cr_assert_eq(written_size, golden_size, "%s", path);
+        cr_assert_arr_eq(written, want, golden_size, "%s", path);
+        cr_assert(i != 0 || want[8] == MANIFEST_VERSION_FORGETTING);
+        mem_disk_put(reader.disk, path, want, golden_size);
+        free(written);
+        free(want);
+    }
+    cr_assert_eq(store_rig_open(&reader), ERR_OK, "%s", err_detail());
+    cr_assert_eq(store_find_series(reader.store, key, size, key_hash(key, size)), 3);
+    cr_assert_eq(store_database_find(reader.store, (struct slice){"other", 5}), 2);
+    store_stats(reader.store, &stats);
+    cr_assert_eq(stats.retired_series, 1);
+    cr_assert_eq(store_rig_read(&reader, &contents), ERR_OK, "%s", err_detail());
+    cr_assert_eq(contents.count, 2);
+    cr_assert(contents_have(&contents, "db/cpu host=a 00000000000000000007 v integer 0"));
+    cr_assert(contents_have(&contents, "other/cpu host=a 00000000000000000007 v integer 3"));
+    contents_fini(&contents);
+    store_rig_fini(&writer);
+    store_rig_fini(&reader);
 }
