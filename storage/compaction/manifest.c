@@ -62,6 +62,8 @@ void manifest_remove(struct manifest *manifest, const uint64_t *numbers, uint32_
 {
     uint32_t kept = 0;
 
+    if (count == 0)
+        return;
     for (uint32_t i = 0; i < manifest->segment_count; i++)
         if (!compactions_have(numbers, count, manifest->segments[i].number))
             manifest->segments[kept++] = manifest->segments[i];
@@ -101,34 +103,50 @@ static int compare_places(const void *a, const void *b)
                             *(const struct segment_info *const *)b);
 }
 
+/* Merge `added`, which is in log order, into `infos`, which has room for both. */
+static void merge_places(const struct segment_info **infos, uint32_t count,
+                         const struct segment_info *const *added, uint32_t added_count)
+{
+    while (added_count > 0) {
+        if (count > 0 && manifest_compare(infos[count - 1], added[added_count - 1]) > 0) {
+            infos[count + added_count - 1] = infos[count - 1];
+            count--;
+        } else {
+            infos[count + added_count - 1] = added[added_count - 1];
+            added_count--;
+        }
+    }
+}
+
 enum err manifest_line_up(const struct manifest *manifest, const struct segment_info ***ret_infos,
                           uint32_t *ret_count)
 {
     const struct compactions *compactions = &manifest->compactions;
     size_t most = (size_t)manifest->segment_count + compactions->count;
-    const struct segment_info **infos = malloc((most + 1) * sizeof *infos);
+    const struct segment_info **infos = malloc((most + compactions->count + 1) * sizeof *infos);
+    const struct segment_info **planned;
     uint64_t *inputs = NULL;
-    uint32_t input_count = 0, count = 0;
-    enum err err = compactions_inputs(compactions, &inputs, &input_count);
+    uint32_t input_count = 0, count = 0, planned_count = 0;
+    enum err err = infos == NULL ? err_set(ERR_NO_MEMORY, "%zu segments", most)
+                                 : compactions_inputs(compactions, &inputs, &input_count);
 
-    if (err == ERR_OK && infos == NULL)
-        err = err_set(ERR_NO_MEMORY, "%zu segments", most);
-    for (size_t i = 0; i < most && err == ERR_OK; i++) {
-        const struct segment_info *info =
-            i < manifest->segment_count ? &manifest->segments[i]
-                                        : &compactions->items[i - manifest->segment_count].info;
-
-        if (!compactions_have(inputs, input_count, info->number))
-            infos[count++] = info;
-    }
-    free(inputs);
     if (err != ERR_OK) {
         free(infos);
         return err;
     }
-    qsort(infos, count, sizeof *infos, compare_places);
+    planned = infos + most;
+    for (uint32_t i = 0; i < manifest->segment_count; i++)
+        if (input_count == 0 ||
+            !compactions_have(inputs, input_count, manifest->segments[i].number))
+            infos[count++] = &manifest->segments[i];
+    for (uint32_t i = 0; i < compactions->count; i++)
+        if (!compactions_have(inputs, input_count, compactions->items[i].info.number))
+            planned[planned_count++] = &compactions->items[i].info;
+    free(inputs);
+    qsort(planned, planned_count, sizeof *planned, compare_places);
+    merge_places(infos, count, planned, planned_count);
     *ret_infos = infos;
-    *ret_count = count;
+    *ret_count = count + planned_count;
     return ERR_OK;
 }
 
@@ -179,23 +197,45 @@ enum err manifest_keep_tombstones(const struct manifest *manifest,
 
 /* ---- Bytes --------------------------------------------------------------------------------- */
 
+static uint8_t *set_u64(uint8_t *at, uint64_t value)
+{
+    return (uint8_t *)memcpy(at, &value, sizeof value) + sizeof value;
+}
+
+static uint8_t *set_u32(uint8_t *at, uint32_t value)
+{
+    return (uint8_t *)memcpy(at, &value, sizeof value) + sizeof value;
+}
+
+/* Every seal encodes all segments, so they get their space at once. */
+static void put_segments(const struct segment_info *infos, uint32_t count, struct bytes *out)
+{
+    uint8_t *at = count > 0 ? bytes_add(out, (size_t)count * MANIFEST_SEGMENT_SIZE) : NULL;
+
+    for (uint32_t i = 0; at != NULL && i < count; i++) {
+        const struct segment_info *info = &infos[i];
+
+        at = set_u64(at, info->number);
+        at = set_u64(at, info->first_index);
+        at = set_u64(at, info->last_index);
+        at = set_u64(at, info->clean_index);
+        at = set_u32(at, info->database);
+        at = set_u64(at, (uint64_t)info->window_first_ns);
+        at = set_u64(at, (uint64_t)info->window_last_ns);
+        at = set_u64(at, info->size);
+        at = set_u64(at, info->rows);
+        at = set_u64(at, info->points);
+        at = set_u64(at, (uint64_t)info->time_min_ns);
+        at = set_u64(at, (uint64_t)info->time_max_ns);
+        at = set_u64(at, (uint64_t)info->bound_ns);
+        at = set_u64(at, info->hash);
+        at = set_u32(at, info->groups);
+    }
+}
+
 void manifest_put_segment(const struct segment_info *info, struct bytes *out)
 {
-    bytes_put_u64(out, info->number);
-    bytes_put_u64(out, info->first_index);
-    bytes_put_u64(out, info->last_index);
-    bytes_put_u64(out, info->clean_index);
-    bytes_put_u32(out, info->database);
-    bytes_put_u64(out, (uint64_t)info->window_first_ns);
-    bytes_put_u64(out, (uint64_t)info->window_last_ns);
-    bytes_put_u64(out, info->size);
-    bytes_put_u64(out, info->rows);
-    bytes_put_u64(out, info->points);
-    bytes_put_u64(out, (uint64_t)info->time_min_ns);
-    bytes_put_u64(out, (uint64_t)info->time_max_ns);
-    bytes_put_u64(out, (uint64_t)info->bound_ns);
-    bytes_put_u64(out, info->hash);
-    bytes_put_u32(out, info->groups);
+    put_segments(info, 1, out);
 }
 
 struct segment_info manifest_get_segment(struct reader *reader)
@@ -322,8 +362,7 @@ void manifest_encode(const struct manifest *manifest, struct bytes *out)
     bytes_put_u64(out, manifest->points);
     catalog_files_encode(&manifest->catalog, out);
     bytes_put_u32(out, manifest->segment_count);
-    for (uint32_t i = 0; i < manifest->segment_count; i++)
-        manifest_put_segment(&manifest->segments[i], out);
+    put_segments(manifest->segments, manifest->segment_count, out);
     bytes_put_u32(out, manifest->compactions.count);
     for (uint32_t i = 0; i < manifest->compactions.count; i++)
         put_compaction(&manifest->compactions.items[i], out);
