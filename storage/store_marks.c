@@ -326,12 +326,39 @@ uint32_t store_marks_cuts_below(const struct store_cuts *cuts, uint64_t index)
     return count;
 }
 
+static uint64_t mix_range(const struct store *store, uint64_t digest, uint64_t since, uint64_t upto)
+{
+    const uint64_t words[] = {digest, min_u64(since, store->sealed_index),
+                              min_u64(upto, store->sealed_index)};
+
+    return key_hash(words, sizeof words);
+}
+
+uint64_t store_marks_cuts_digest(const struct store *store)
+{
+    uint64_t digest = 0;
+
+    for (uint32_t i = 0; i < store->marks.count; i++) {
+        const struct mark *mark = &store->marks.items[i].mark;
+
+        for (uint32_t r = 0; r < mark->range_count; r++)
+            digest = mix_range(store, digest + i, mark->ranges[r].since, mark->ranges[r].upto);
+    }
+    for (const struct store_reader *reader = store->readers;
+         reader < store->readers + STORE_READERS_MAX; reader++)
+        if (reader->is_used)
+            digest = mix_range(store, digest + reader->database, reader->since, reader->upto);
+    return digest;
+}
+
 void store_marks_list_cuts(const struct store *store, struct bytes *out)
 {
     for (uint32_t database = 0; database < store->databases.count; database++) {
         struct store_cuts cuts;
         struct seal_cuts listed = {.database = store->databases.names[database]};
 
+        if (listed.database.size == 0)
+            continue;
         if (listed.database.size == 0)
             continue; /* The number is free. */
         find_cuts(store, database, store->frozen_index, SEAL_CUTS_PER_DATABASE, &cuts);

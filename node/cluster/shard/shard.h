@@ -44,6 +44,17 @@ struct shard_removals {
     uint64_t entry_index; /* Log index of the last result that this leader has proposed. */
 };
 
+/** The inputs for which the leader knows the result of its periodic checks (shard_idle.c). */
+struct shard_idle {
+    uint64_t plan_digest;    /* The plan was empty with these inputs. 0: it was not. */
+    uint64_t plan_allowance; /* A larger allowance for conversions may change that plan. */
+    /* The values of store_changes() at which there was no clean segment, and no empty one. */
+    uint64_t cleans_changes, empties_changes;
+    uint64_t limits_digest; /* The inputs of the last check of the size limits. */
+    /* At `limits_digest`, some size limit needs a cutoff, or the removal of dead rows. */
+    bool evicts, reclaims;
+};
+
 struct shard {
     struct replica *replica; /* Borrowed. */
     struct worker *worker;   /* Borrowed: that of the replica. */
@@ -106,6 +117,8 @@ struct shard {
     bool compact_failed;        /* The last compaction failed, and that was logged. */
     uint64_t compact_wanted_ms; /* Since when there is a compaction to order; 0: there is none. */
     uint64_t converted_ms;      /* When this replica last began to convert an old segment. */
+
+    struct shard_idle idle;
 
     /* ---- Size limits (shard_size_limit.c) ---- */
 

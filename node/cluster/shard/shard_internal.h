@@ -16,6 +16,7 @@
  *    shard_removal.c     finds the rows that a delete has removed
  *    shard_rollups.c     holds rows back until their rollups are computed
  *    shard_compact.c     decides which segments are merged, and merges them
+ *    shard_idle.c        tells whether a periodic check can have a new result
  *    shard_manifest.c    runs seals and installs merged segments, one at a time
  *    shard_memory.c      keeps the head within its budget (shard_memory.h)
  *
@@ -202,6 +203,12 @@ uint32_t shard_compact_plan(struct shard *shard, struct seal_compaction *ret_com
 uint32_t shard_compact_cleans(struct shard *shard, struct seal_clean *ret_cleans);
 /** Whether `planned` compactions and cleans are worth an order of their own. */
 bool shard_compact_is_due(struct shard *shard, uint32_t planned);
+
+/* ---- shard_idle.c --------------------------------------------------------------------------- */
+
+/** A hash of all that compaction plans and size limits depend on, except for the allowance for
+ * conversions. Its cost does not depend on the number of segments. */
+uint64_t shard_idle_digest(const struct shard *shard);
 
 /* ---- shard_manifest.c ----------------------------------------------------------------------- */
 

@@ -188,6 +188,7 @@ static bool op_release(void *machine)
     close_store(&shard->store);
     atomic_store(shard_seals_fail(shard), false);
     shard->sweep = (struct shard_sweep){0};
+    shard->idle = (struct shard_idle){0};
     shard->quiet = shard->erase = (struct shard_aged){0};
     shard->drops_done = shard->alters_done = shard->damaged_ms = shard->compact_wanted_ms = 0;
     return true;

@@ -177,18 +177,28 @@ static bool is_at_rest(const struct shard *shard, const struct schema_database *
     return database->drop <= shard->drops_done && (database->dropped || keeps_all);
 }
 
+/* How many records of the schema judge_all() searches for drops. Usually all drops are done. */
+static uint32_t count_searched(const struct shard *shard)
+{
+    const struct schema_map *schema = &shard->worker->schema;
+
+    return schema->drop_max > shard->drops_done ? schema->database_count : 0;
+}
+
 /* Dropped databases come first, since an order has room for fewer than the schema. */
 static uint32_t judge_all(const struct shard *shard, struct seal_database *orders, bool *ret_drops,
                           bool *ret_erases)
 {
     const struct schema_map *schema = &shard->worker->schema;
-    uint32_t count = 0;
+    uint32_t searched = count_searched(shard), count = 0;
 
-    for (uint32_t i = 0; i < 2 * schema->database_count && count < SEAL_DATABASES_MAX; i++) {
-        const struct schema_database *database = &schema->databases[i % schema->database_count];
+    for (uint32_t i = 0; i < searched + schema_map_live_count(schema) && count < SEAL_DATABASES_MAX;
+         i++) {
+        const struct schema_database *database =
+            i < searched ? &schema->databases[i] : schema_map_live(schema, i - searched);
         bool drops;
 
-        if (database->dropped != (i < schema->database_count) || is_at_rest(shard, database))
+        if (database->dropped != (i < searched) || is_at_rest(shard, database))
             continue;
         drops = judge(shard, database, &orders[count]);
         *ret_drops |= drops;
@@ -220,13 +230,17 @@ static struct buf *make_order(const struct shard *shard, struct seal_content con
     return entry;
 }
 
-static uint32_t list_empties(const struct shard *shard, uint64_t *ret_numbers)
+static uint32_t list_empties(struct shard *shard, uint64_t *ret_numbers)
 {
     uint32_t count = 0;
 
     if (node_level(shard->worker->node) < LEVEL_SPANS ||
-        store_plan_empties(shard->store, ret_numbers, &count) != ERR_OK)
+        shard->idle.empties_changes == store_changes(shard->store))
+        return 0;
+    if (store_plan_empties(shard->store, ret_numbers, &count) != ERR_OK)
         return 0; /* Without memory, the next seal tries again. */
+    if (count == 0)
+        shard->idle.empties_changes = store_changes(shard->store);
     return count;
 }
 
@@ -234,7 +248,8 @@ static struct buf *seal_order(struct shard *shard, struct slice tombstone,
                               struct seal_delete deletion, bool *ret_drops)
 {
     const struct schema_map *schema = &shard->worker->schema;
-    struct seal_database *orders = malloc((schema->database_count + 1) * sizeof *orders);
+    struct seal_database *orders =
+        malloc((count_searched(shard) + schema_map_live_count(schema) + 1) * sizeof *orders);
     struct seal_compaction compactions[SEAL_COMPACTIONS_MAX];
     struct seal_clean cleans[SEAL_CLEANS_MAX];
     uint64_t empties[SEAL_EMPTIES_MAX];

@@ -47,35 +47,72 @@ static enum err estimate_dead(const struct shard *shard, uint32_t number, uint64
     return err;
 }
 
+/* The cutoff for a database that exceeds its limit, and has `dead` bytes that may not count. */
+static enum err find_cutoff(const struct shard *shard, uint32_t number, uint64_t limit,
+                            uint64_t dead, int64_t *ret_cutoff_ns)
+{
+    int64_t now_ns = site_time_now(&shard->worker->node->time);
+
+    if (is_disk_short(shard))
+        dead = 0;
+    if (shard->reclaim_overdue)
+        dead = min_u64(dead, limit);
+    return store_cutoff_for(shard->store, number, limit + dead, now_ns + SITE_CLOCK_NEAR_NS,
+                            ret_cutoff_ns);
+}
+
+static uint64_t digest_of(const struct shard *shard)
+{
+    return shard_idle_digest(shard) + is_disk_short(shard);
+}
+
 int64_t shard_size_limit_cutoff(const struct shard *shard, const struct schema_database *database,
                                 uint32_t number, uint64_t stored_bytes)
 {
     uint64_t limit = shard_size_limit(shard->worker, database), dead = 0;
-    int64_t now_ns = site_time_now(&shard->worker->node->time), cutoff_ns = INT64_MIN;
+    int64_t cutoff_ns = INT64_MIN;
     enum err err = ERR_OK;
 
-    if (stored_bytes <= limit)
+    if (stored_bytes <= limit ||
+        (!shard->idle.evicts && shard->idle.limits_digest == digest_of(shard)))
         return INT64_MIN;
     if (!is_disk_short(shard))
         err = estimate_dead(shard, number, limit, &dead);
-    if (shard->reclaim_overdue)
-        dead = min_u64(dead, limit);
     if (err == ERR_OK)
-        err = store_cutoff_for(shard->store, number, limit + dead, now_ns + SITE_CLOCK_NEAR_NS,
-                               &cutoff_ns);
+        err = find_cutoff(shard, number, limit, dead, &cutoff_ns);
     return err == ERR_OK ? cutoff_ns : INT64_MIN; /* Without memory, the next check retries. */
+}
+
+/* A database can stay above its limit for good, so the outcome is saved in `shard->idle`. */
+static void check_excess(struct shard *shard, uint32_t number, uint64_t limit)
+{
+    struct store_database stored;
+    int64_t cutoff_ns = INT64_MIN;
+    uint64_t dead = 0;
+
+    store_database(shard->store, number, &stored);
+    if (stored.bytes <= limit)
+        return;
+    if (estimate_dead(shard, number, limit, &dead) != ERR_OK ||
+        find_cutoff(shard, number, limit, dead, &cutoff_ns) != ERR_OK)
+        shard->idle.limits_digest = 0; /* Without memory, the next check retries. */
+    shard->idle.evicts |= cutoff_ns != INT64_MIN;
+    shard->idle.reclaims |= dead > limit / RECLAIM_SLACK_PART;
 }
 
 bool shard_size_limit_tick(struct shard *shard, uint64_t now_ms)
 {
     const struct schema_map *schema = &shard->worker->schema;
     int64_t now_ns = site_time_now(&shard->worker->node->time);
-    bool reclaims = false;
+    uint64_t digest = digest_of(shard);
+    bool changed = digest != shard->idle.limits_digest, reclaims;
 
-    for (uint32_t i = 0; i < schema->database_count; i++) {
-        const struct schema_database *database = &schema->databases[i];
-        uint64_t limit = shard_size_limit(shard->worker, database), dead = 0;
-        struct store_database stored;
+    shard->idle.limits_digest = digest;
+    if (changed)
+        shard->idle.evicts = shard->idle.reclaims = false;
+    for (uint32_t i = 0; i < schema_map_live_count(schema); i++) {
+        const struct schema_database *database = schema_map_live(schema, i);
+        uint64_t limit = shard_size_limit(shard->worker, database);
         uint32_t number;
 
         if (limit == UINT64_MAX)
@@ -83,14 +120,14 @@ bool shard_size_limit_tick(struct shard *shard, uint64_t now_ms)
         number = store_database_find(shard->store, slice_from_text(database->name));
         if (number == UINT32_MAX)
             continue;
-        store_database(shard->store, number, &stored);
-        if (stored.bytes > limit && estimate_dead(shard, number, limit, &dead) == ERR_OK)
-            reclaims |= dead > limit / RECLAIM_SLACK_PART;
+        if (changed)
+            check_excess(shard, number, limit);
         if (now_ns > SITE_TIME_UNKNOWN &&
             store_bytes_after(shard->store, number, now_ns + SITE_CLOCK_NEAR_NS) >
                 limit / FUTURE_PART)
             future_rows_report(database->name, now_ms);
     }
+    reclaims = shard->idle.reclaims;
     if (!reclaims)
         shard->reclaim_ms = 0;
     else if (shard->reclaim_ms == 0)
