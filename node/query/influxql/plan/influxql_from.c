@@ -187,7 +187,8 @@ static enum err select_source(struct search *search, const struct influxql_sourc
 
     search->name = table != NULL && table->kind == INFLUXQL_NAME ? table->text : NULL;
     search->pattern = NULL;
-    if (table != NULL && table->kind == INFLUXQL_PATTERN)
+    /* The usual way to name all tables needs no matching, which takes long with many tables. */
+    if (table != NULL && table->kind == INFLUXQL_PATTERN && strcmp(table->text, ".*") != 0)
         err =
             pattern_new(slice_from_text(table->text), PATTERN_ANYWHERE, "tables", &search->pattern);
     if (err == ERR_OK)
