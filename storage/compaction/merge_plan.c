@@ -217,7 +217,9 @@ static enum err count_section(struct merge_plan *plan, struct merge_source *sour
         return err;
     number = table_number(plan, source, run);
     position = catalog_view_table_position(plan->series, number);
-    /* section_open() has skipped the groups of forgotten tables. */
+    /* A block that waits for its seal may still have hidden rows of a forgotten table. */
+    if (position == CATALOG_NONE && catalog_view_is_forgotten(plan->series, source->positions[run]))
+        return ERR_OK;
     if (position == CATALOG_NONE)
         return err_set(ERR_CORRUPT, "section %u: series %u has no table", source->reader.at,
                        source->ids[run]);
