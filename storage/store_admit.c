@@ -437,7 +437,7 @@ static enum err admit(struct store *store, struct buf *entry, const struct entry
     if (err == ERR_OK)
         err = check_sections(store, view, block);
     if (err != ERR_OK) {
-        catalog_forget(store->catalog, series);
+        catalog_retract(store->catalog, series);
         return err;
     }
     CHECK(catalog_total(store->catalog) - series <= view->header.fresh);
@@ -519,14 +519,14 @@ void store_retract(struct store *store)
     uint32_t series;
 
     if (tentative_retract(&store->tentative, &series))
-        catalog_forget(store->catalog, series);
+        catalog_retract(store->catalog, series);
 }
 
 void store_forget_tentative(struct store *store)
 {
     tentative_clear(&store->tentative);
     store_forgetting_cancel(store);
-    catalog_forget(store->catalog, catalog_count(store->catalog));
+    catalog_retract(store->catalog, catalog_count(store->catalog));
 }
 
 void store_fresh_ids(const struct store *store, const struct block_view *view, uint32_t *ret_ids)

@@ -333,7 +333,7 @@ static enum err forget(struct store *store, uint64_t index, const struct buf *se
     enum err err;
 
     /* A former leader may still have tentative keys. */
-    catalog_forget(store->catalog, catalog_count(store->catalog));
+    catalog_retract(store->catalog, catalog_count(store->catalog));
     err = catalog_drop(store->catalog, set);
     if (err != ERR_OK)
         return err;

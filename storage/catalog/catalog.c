@@ -1,6 +1,5 @@
 #include "storage/catalog/catalog.h"
 
-#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +8,7 @@
 #include "storage/base/bytes.h"
 #include "storage/base/check.h"
 #include "storage/catalog/catalog_order.h"
+#include "storage/catalog/catalog_parts.h"
 #include "storage/catalog/catalog_run.h"
 #include "storage/catalog/catalog_tables.h"
 #include "storage/catalog/catalog_young.h"
@@ -38,91 +38,7 @@ struct catalog {
     struct catalog_orders *orders; /* Owned. */
 };
 
-/* ---- The list of parts --------------------------------------------------------------------- */
-
-/* The catalog and its views share a list, which never changes once it is in use: a seal creates a
- * new one. So a view keeps reading the parts that it began with. Any thread may drop a list. */
-struct catalog_parts {
-    atomic_uint references;
-    uint32_t count;
-    uint64_t generation;           /* No other list in the process has the same. */
-    struct catalog_tables *tables; /* Counted. */
-    struct buf *forgotten; /* Counted: the positions of pending series. NULL: there are none. */
-    uint32_t pending;      /* How many they are. */
-    struct catalog_part parts[]; /* Owned, each counted. */
-};
-
-/* A list without parts, with room for `count`, and one reference. It shares the tables and the
- * pending series of `like`, unless that is NULL. NULL: no memory. */
-static struct catalog_parts *parts_new(uint32_t count, const struct catalog_parts *like)
-{
-    static _Atomic uint64_t generations;
-    struct catalog_parts *parts = calloc(1, sizeof *parts + count * sizeof parts->parts[0]);
-
-    if (parts == NULL)
-        return NULL;
-    atomic_init(&parts->references, 1);
-    parts->generation = atomic_fetch_add_explicit(&generations, 1, memory_order_relaxed);
-    if (like != NULL) {
-        parts->tables = catalog_tables_ref(like->tables);
-        parts->forgotten = like->forgotten != NULL ? buf_ref(like->forgotten) : NULL;
-        parts->pending = like->pending;
-    }
-    return parts;
-}
-
-static struct catalog_parts *parts_ref(struct catalog_parts *parts)
-{
-    uint32_t before = atomic_fetch_add_explicit(&parts->references, 1, memory_order_relaxed);
-
-    CHECK(before > 0); /* The caller has one. */
-    return parts;
-}
-
-static void parts_unref(struct catalog_parts *parts)
-{
-    /* Release, and acquire at the last one: what others read came before it is freed. */
-    if (parts == NULL || atomic_fetch_sub_explicit(&parts->references, 1, memory_order_acq_rel) > 1)
-        return;
-    for (uint32_t i = 0; i < parts->count; i++) {
-        catalog_run_unref(parts->parts[i].run);
-        catalog_young_unref(parts->parts[i].young);
-    }
-    catalog_tables_unref(parts->tables);
-    buf_unref(parts->forgotten);
-    free(parts);
-}
-
-/* Only for a part that takes no more series, or on the worker. */
-static uint32_t size_of(const struct catalog_part *part)
-{
-    return part->run != NULL ? part->run->header.count : catalog_young_count(part->young);
-}
-
-/* Append a part, whose ids follow those of the previous one, and take a reference to it. */
-static void parts_put(struct catalog_parts *parts, const struct catalog_part *part)
-{
-    struct catalog_part *copy = &parts->parts[parts->count++];
-
-    copy->first = part->first;
-    copy->position = parts->count > 1 ? copy[-1].position + size_of(&copy[-1]) : 0;
-    if (part->run != NULL) {
-        copy->run = catalog_run_ref(part->run);
-        copy->ids = part->run->ids;
-    }
-    if (part->young != NULL)
-        copy->young = catalog_young_ref(part->young);
-}
-
-/* A copy of a list, with room for one more part. NULL: no memory. */
-static struct catalog_parts *parts_copy(const struct catalog_parts *from)
-{
-    struct catalog_parts *parts = parts_new(from->count + 1, from);
-
-    for (uint32_t i = 0; parts != NULL && i < from->count; i++)
-        parts_put(parts, &from->parts[i]);
-    return parts;
-}
+/* ---- Parts --------------------------------------------------------------------------------- */
 
 /* Each id is in at most one part, and new series have a part to go to. */
 static void parts_check(const struct catalog_parts *parts)
@@ -133,54 +49,13 @@ static void parts_check(const struct catalog_parts *parts)
     CHECK(parts->parts[parts->count - 1].young != NULL);
 }
 
-/* ---- Parts --------------------------------------------------------------------------------- */
-
 static void take_parts(struct catalog *catalog, struct catalog_parts *parts)
 {
     parts_check(parts);
-    parts_unref(catalog->parts);
+    catalog_parts_unref(catalog->parts);
     catalog->parts = parts;
     catalog->young = parts->parts[parts->count - 1];
     CHECK(catalog->young.first <= catalog->count);
-}
-
-/* The part of an id: the newest one that does not start after it. NULL: all do. */
-static const struct catalog_part *part_of(const struct catalog_parts *parts, uint32_t id)
-{
-    for (uint32_t at = parts->count; at-- > 0;)
-        if (parts->parts[at].first <= id)
-            return &parts->parts[at];
-    return NULL;
-}
-
-uint32_t catalog_part_slot(const struct catalog_part *part, uint32_t id)
-{
-    DCHECK(id >= part->first);
-    return part->ids != NULL ? catalog_run_seek(part->run, id) : id - part->first;
-}
-
-/* Find the part and the slot of an id that has been assigned. NULL: it has no position. */
-static inline const struct catalog_part *locate(const struct catalog_parts *parts, uint32_t id,
-                                                uint32_t *ret_slot)
-{
-    const struct catalog_part *part = part_of(parts, id);
-    uint32_t slot;
-
-    if (part == NULL)
-        return NULL;
-    *ret_slot = slot = catalog_part_slot(part, id);
-    if (part == &parts->parts[parts->count - 1])
-        return part;
-    return slot < part[1].position - part->position && catalog_part_id(part, slot) == id ? part
-                                                                                         : NULL;
-}
-
-static uint32_t position_of(const struct catalog_parts *parts, uint32_t id)
-{
-    uint32_t slot = 0;
-    const struct catalog_part *part = locate(parts, id, &slot);
-
-    return part != NULL ? part->position + slot : CATALOG_NONE;
 }
 
 /* The id in a slot that a search has found. CATALOG_NONE: none was found, or it is forgotten. */
@@ -200,32 +75,18 @@ static uint32_t find_in(const struct catalog_parts *parts, const struct catalog_
                                       : catalog_young_find(part->young, key, hash));
 }
 
-static uint32_t table_in(const struct catalog_part *part, uint32_t slot)
-{
-    return part->run != NULL ? catalog_run_table(part->run, slot)
-                             : catalog_young_table(part->young, slot);
-}
-
-static uint32_t table_of(const struct catalog_parts *parts, uint32_t id)
-{
-    uint32_t slot = 0;
-    const struct catalog_part *part = locate(parts, id, &slot);
-
-    return part != NULL ? table_in(part, slot) : CATALOG_NONE;
-}
-
 /* ---- Lifetime ------------------------------------------------------------------------------ */
 
 enum err catalog_new(struct catalog **ret_catalog)
 {
     struct catalog *catalog = calloc(1, sizeof *catalog);
-    struct catalog_parts *parts = parts_new(1, NULL);
+    struct catalog_parts *parts = catalog_parts_new(1, NULL);
 
     if (catalog == NULL || parts == NULL || catalog_order_cache_new(&catalog->orders) != ERR_OK ||
         catalog_tables_new(&parts->tables) != ERR_OK ||
         catalog_young_new(&parts->parts[0].young) != ERR_OK) {
         catalog_order_cache_free(catalog != NULL ? catalog->orders : NULL);
-        parts_unref(parts);
+        catalog_parts_unref(parts);
         free(catalog);
         return err_set(ERR_NO_MEMORY, "catalog");
     }
@@ -244,7 +105,7 @@ void catalog_free(struct catalog *catalog)
         free((void *)(uintptr_t)catalog->databases[i].name.data);
     catalog_order_cache_free(catalog->orders);
     free(catalog->databases);
-    parts_unref(catalog->parts);
+    catalog_parts_unref(catalog->parts);
     free(catalog);
 }
 
@@ -260,7 +121,7 @@ uint32_t catalog_total(const struct catalog *catalog)
 
 uint32_t catalog_series(const struct catalog *catalog)
 {
-    return catalog->young.position + size_of(&catalog->young) - catalog->parts->pending;
+    return catalog->young.position + catalog_part_size(&catalog->young) - catalog->parts->pending;
 }
 
 uint32_t catalog_tables(const struct catalog *catalog)
@@ -277,7 +138,9 @@ uint32_t catalog_position(const struct catalog *catalog, uint32_t id)
 {
     if (id >= catalog_total(catalog))
         return CATALOG_NONE;
-    return catalog->young.position == catalog->young.first ? id : position_of(catalog->parts, id);
+    return catalog->young.position == catalog->young.first
+               ? id
+               : catalog_parts_position(catalog->parts, id);
 }
 
 bool catalog_knows(const struct catalog *catalog, uint32_t id)
@@ -355,7 +218,7 @@ bool catalog_has(const struct catalog *catalog, uint32_t id, struct slice key)
 {
     uint32_t slot = 0;
     const struct catalog_part *part =
-        id < catalog_total(catalog) ? locate(catalog->parts, id, &slot) : NULL;
+        id < catalog_total(catalog) ? catalog_parts_locate(catalog->parts, id, &slot) : NULL;
 
     if (part == NULL || position_set_has(catalog->parts->forgotten, part->position + slot))
         return false;
@@ -377,7 +240,7 @@ uint32_t catalog_table(const struct catalog *catalog, uint32_t id)
     CHECK(id < catalog_total(catalog));
     if (catalog->table_end == 1 && catalog->young.position == catalog->young.first)
         return 0;
-    return table_of(catalog->parts, id);
+    return catalog_parts_table(catalog->parts, id);
 }
 
 /* The entry of any table number, or NULL. */
@@ -549,7 +412,7 @@ void catalog_confirm(struct catalog *catalog)
     catalog->count++;
 }
 
-void catalog_forget(struct catalog *catalog, uint32_t total)
+void catalog_retract(struct catalog *catalog, uint32_t total)
 {
     const struct catalog_tables *tables = catalog->parts->tables;
 
@@ -575,7 +438,7 @@ static struct catalog_view view_below(const struct catalog *catalog, uint32_t co
 {
     const struct catalog_tables *tables = catalog->parts->tables;
     struct catalog_view view = {.catalog = catalog,
-                                .parts = parts_ref(catalog->parts),
+                                .parts = catalog_parts_ref(catalog->parts),
                                 .count = count,
                                 .series = catalog->young.position + (count - catalog->young.first),
                                 .tables = tables->count,
@@ -599,19 +462,19 @@ struct catalog_view catalog_view_tentative(const struct catalog *catalog)
 
 struct catalog_view catalog_view_share(const struct catalog_view *view)
 {
-    (void)parts_ref(view->parts);
+    (void)catalog_parts_ref(view->parts);
     return *view;
 }
 
 void catalog_view_fini(struct catalog_view *view)
 {
-    parts_unref(view->parts);
+    catalog_parts_unref(view->parts);
     *view = (struct catalog_view){0};
 }
 
 uint32_t catalog_view_find_position(const struct catalog_view *view, uint32_t id)
 {
-    return position_of(view->parts, id);
+    return catalog_parts_position(view->parts, id);
 }
 
 uint32_t catalog_view_find_id(const struct catalog_view *view, uint32_t position)
@@ -626,7 +489,7 @@ uint32_t catalog_view_find_id(const struct catalog_view *view, uint32_t position
 
 uint32_t catalog_view_seek(const struct catalog_view *view, uint32_t id)
 {
-    const struct catalog_part *part = part_of(view->parts, id);
+    const struct catalog_part *part = catalog_parts_find(view->parts, id);
     uint32_t slot, size;
 
     if (part == NULL)
@@ -657,7 +520,7 @@ struct slice catalog_view_key(const struct catalog_view *view, uint32_t id, char
     uint32_t slot = 0;
 
     CHECK(id < view->count);
-    part = locate(view->parts, id, &slot);
+    part = catalog_parts_locate(view->parts, id, &slot);
     if (part != NULL && part->young != NULL)
         return catalog_young_key(part->young, slot);
     return (struct slice){room, part != NULL ? catalog_run_key(part->run, slot, room) : 0};
@@ -666,7 +529,9 @@ struct slice catalog_view_key(const struct catalog_view *view, uint32_t id, char
 uint32_t catalog_view_table(const struct catalog_view *view, uint32_t id)
 {
     CHECK(id < view->count);
-    return view->table_end == 1 && view->series == view->count ? 0 : table_of(view->parts, id);
+    return view->table_end == 1 && view->series == view->count
+               ? 0
+               : catalog_parts_table(view->parts, id);
 }
 
 uint32_t catalog_view_table_position(const struct catalog_view *view, uint32_t table)
@@ -739,80 +604,17 @@ uint32_t catalog_frozen(const struct catalog *catalog)
     return catalog->young.first;
 }
 
-/* Add the series at some positions to `forgotten`, and count them by the position of their
- * table. */
-static enum err count_dropped(struct catalog_parts *parts, const struct buf *positions,
-                              uint32_t *dropped)
-{
-    const struct catalog_tables *tables = parts->tables;
-    const struct catalog_part *part = parts->parts;
-
-    for (uint32_t i = 0; i < positions->size; i++) {
-        for (uint32_t bits = positions->bytes[i]; bits != 0; bits &= bits - 1) {
-            uint32_t position = 8 * i + (uint32_t)__builtin_ctz(bits), at;
-
-            CHECK(position < parts->parts[parts->count - 1].position);
-            CHECK(!position_set_has(parts->forgotten, position));
-            while (part[1].position <= position)
-                part++;
-            at = catalog_tables_position(tables, tables->count,
-                                         table_in(part, position - part->position));
-            if (at == CATALOG_NONE || ++dropped[at] > catalog_tables_at(tables, at)->series)
-                return err_set(ERR_CORRUPT, "the catalog is corrupt at series %u",
-                               catalog_part_id(part, position - part->position));
-            position_set_add(parts->forgotten, position);
-            parts->pending++;
-        }
-    }
-    return ERR_OK;
-}
-
-/* Give the parts a list of their own, without the tables that lose all of their series. */
-static enum err keep_tables(struct catalog_parts *parts, const uint32_t *dropped)
-{
-    struct catalog_tables *old = parts->tables, *kept = NULL;
-    enum err err = catalog_tables_new(&kept);
-
-    for (uint32_t at = 0; at < old->count && err == ERR_OK; at++) {
-        struct table_entry table = *catalog_tables_at(old, at);
-
-        table.series -= dropped[at];
-        if (table.series > 0)
-            err = catalog_tables_append(kept, &table);
-    }
-    parts->tables = kept;
-    catalog_tables_unref(old);
-    return err;
-}
-
-/* Give the parts a set of pending series that no view shares. */
-static enum err own_forgotten(struct catalog_parts *parts)
-{
-    struct buf *shared = parts->forgotten;
-    enum err err =
-        position_set_copy(shared, parts->parts[parts->count - 1].position, &parts->forgotten);
-
-    if (err == ERR_OK)
-        buf_unref(shared);
-    return err;
-}
-
 enum err catalog_drop(struct catalog *catalog, const struct buf *positions)
 {
     const struct catalog_tables *tables = catalog->parts->tables;
     uint32_t *dropped = calloc((size_t)tables->count + 1, sizeof *dropped);
-    struct catalog_parts *parts = parts_copy(catalog->parts);
-    enum err err = ERR_NO_MEMORY;
+    struct catalog_parts *parts = NULL;
+    enum err err;
 
     CHECK(catalog_total(catalog) == catalog->count);
-    if (dropped == NULL || parts == NULL)
-        (void)err_set(err, "forgetting series of %u tables", tables->count);
-    else
-        err = own_forgotten(parts);
-    if (err == ERR_OK)
-        err = count_dropped(parts, positions, dropped);
-    if (err == ERR_OK)
-        err = keep_tables(parts, dropped);
+    if (dropped == NULL)
+        return err_set(ERR_NO_MEMORY, "forgetting series of %u tables", tables->count);
+    err = catalog_parts_drop(catalog->parts, positions, dropped, &parts);
     for (uint32_t at = 0; at < tables->count && err == ERR_OK; at++) {
         const struct table_entry *table = catalog_tables_at(tables, at);
 
@@ -821,10 +623,8 @@ enum err catalog_drop(struct catalog *catalog, const struct buf *positions)
             leave_database(catalog, table->database);
     }
     free(dropped);
-    if (err != ERR_OK) {
-        parts_unref(parts);
+    if (err != ERR_OK)
         return err;
-    }
     catalog->last_table = CATALOG_NONE;
     take_parts(catalog, parts);
     return ERR_OK;
@@ -876,7 +676,7 @@ enum err catalog_freeze(struct catalog *catalog, struct catalog_view *ret_view)
     if (err == ERR_OK)
         err = copy_tentative(catalog, fresh.young);
     if (err == ERR_OK)
-        parts = parts_new(catalog->parts->count + 1, catalog->parts);
+        parts = catalog_parts_new(catalog->parts->count + 1, catalog->parts);
     if (parts == NULL) {
         catalog_young_unref(fresh.young);
         return err != ERR_OK ? err : err_set(ERR_NO_MEMORY, "parts of a catalog");
@@ -884,8 +684,8 @@ enum err catalog_freeze(struct catalog *catalog, struct catalog_view *ret_view)
     while (catalog_total(catalog) > catalog->count)
         catalog_young_remove(catalog->young.young);
     for (uint32_t i = 0; i < catalog->parts->count; i++)
-        parts_put(parts, &catalog->parts->parts[i]);
-    parts_put(parts, &fresh);
+        catalog_parts_put(parts, &catalog->parts->parts[i]);
+    catalog_parts_put(parts, &fresh);
     catalog_young_unref(fresh.young);
     take_parts(catalog, parts);
     CHECK(catalog_total(catalog) == total);
@@ -893,93 +693,17 @@ enum err catalog_freeze(struct catalog *catalog, struct catalog_view *ret_view)
     return ERR_OK;
 }
 
-static bool is_replaced(const struct catalog_part *part, const struct catalog_change *change)
-{
-    return part->first >= change->first && part->first < change->end;
-}
-
-/* Set the positions of the series that the change removes. */
-static void find_gone(const struct catalog_parts *old, const struct catalog_change *change,
-                      struct buf *gone)
-{
-    const struct catalog_run *run = change->run;
-    uint32_t next = 0, count = run != NULL ? run->header.count : 0;
-
-    for (const struct catalog_part *part = old->parts; part < old->parts + old->count; part++) {
-        uint32_t size = is_replaced(part, change) ? size_of(part) : 0;
-
-        for (uint32_t slot = 0; slot < size; slot++) {
-            if (next < count && catalog_run_id(run, next) == catalog_part_id(part, slot)) {
-                next++;
-                continue;
-            }
-            CHECK(position_set_has(old->forgotten, part->position + slot));
-            position_set_add(gone, part->position + slot);
-        }
-    }
-    CHECK(next == count);
-}
-
-/* Convert the pending series of the new parts, and another set, to the positions of these parts. */
-static enum err shift_positions(const struct catalog *catalog, const struct catalog_change *change,
-                                struct catalog_parts *parts, struct buf **positions)
-{
-    uint32_t count = catalog->young.position + size_of(&catalog->young);
-    uint32_t gone_count = catalog->young.position - parts->parts[parts->count - 1].position;
-    struct buf *gone = NULL, *forgotten = NULL, *shifted = NULL;
-    enum err err;
-
-    if (gone_count == 0)
-        return ERR_OK;
-    CHECK(positions != NULL);
-    err = position_set_copy(NULL, count, &gone);
-    if (err != ERR_OK)
-        return err;
-    find_gone(catalog->parts, change, gone);
-    if (gone_count < parts->pending)
-        err = position_set_squeeze(parts->forgotten, count, gone, gone_count, &forgotten);
-    if (err == ERR_OK)
-        err = position_set_squeeze(*positions, count, gone, gone_count, &shifted);
-    buf_unref(gone);
-    buf_unref(parts->forgotten);
-    parts->forgotten = forgotten;
-    parts->pending -= gone_count;
-    if (err != ERR_OK)
-        return err;
-    buf_unref(*positions);
-    *positions = shifted;
-    return ERR_OK;
-}
-
 enum err catalog_replace(struct catalog *catalog, const struct catalog_change *change,
                          struct buf **positions)
 {
-    struct catalog_parts *parts;
-    bool placed = change->run == NULL;
+    struct catalog_parts *parts = NULL;
     enum err err;
 
     if (change->first == change->end)
         return ERR_OK;
-    CHECK(change->end <= catalog->young.first);
-    parts = parts_new(catalog->parts->count + 1, catalog->parts);
-    if (parts == NULL)
-        return err_set(ERR_NO_MEMORY, "parts of a catalog");
-    for (uint32_t i = 0; i < catalog->parts->count; i++) {
-        const struct catalog_part *old = &catalog->parts->parts[i];
-
-        if (!placed && old->first >= change->first) {
-            CHECK(old->first == change->first);
-            parts_put(parts, &(struct catalog_part){.first = change->first, .run = change->run});
-            placed = true;
-        }
-        if (!is_replaced(old, change))
-            parts_put(parts, old);
-    }
-    err = shift_positions(catalog, change, parts, positions);
+    err = catalog_parts_replace(catalog->parts, change, positions, &parts);
     if (err == ERR_OK)
         take_parts(catalog, parts);
-    else
-        parts_unref(parts);
     return err;
 }
 
@@ -1065,20 +789,20 @@ enum err catalog_load(struct catalog *catalog, struct catalog_run *run)
         (header->version == CATALOG_RUN_VERSION && header->first != catalog_series(catalog)))
         return err_set(ERR_CORRUPT, "it begins with series %u, not %u", header->first,
                        catalog->count);
-    parts = parts_new(catalog->parts->count + 1, NULL);
+    parts = catalog_parts_new(catalog->parts->count + 1, NULL);
     if (parts == NULL)
         return err_set(ERR_NO_MEMORY, "parts of a catalog");
     err = catalog_tables_new(&parts->tables);
     if (err == ERR_OK)
         err = load_tables(catalog, run, parts->tables);
     if (err != ERR_OK) {
-        parts_unref(parts);
+        catalog_parts_unref(parts);
         return err;
     }
     for (uint32_t i = 0; i + 1 < catalog->parts->count; i++)
-        parts_put(parts, &catalog->parts->parts[i]);
-    parts_put(parts, &(struct catalog_part){.first = header->first, .run = run});
-    parts_put(parts, &young);
+        catalog_parts_put(parts, &catalog->parts->parts[i]);
+    catalog_parts_put(parts, &(struct catalog_part){.first = header->first, .run = run});
+    catalog_parts_put(parts, &young);
     catalog->count = young.first;
     catalog->last_table = CATALOG_NONE;
     take_parts(catalog, parts);
@@ -1093,7 +817,7 @@ enum err catalog_load_end(struct catalog *catalog, uint32_t count, uint32_t tabl
     if (count < catalog->count || table_end < catalog->table_end)
         return err_set(ERR_CORRUPT, "the catalog has series from %u on, or tables from %u on",
                        count, table_end);
-    parts = parts_copy(catalog->parts);
+    parts = catalog_parts_copy(catalog->parts);
     if (parts == NULL)
         return err_set(ERR_NO_MEMORY, "parts of a catalog");
     parts->parts[parts->count - 1].first = catalog->count = count;

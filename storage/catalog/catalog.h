@@ -98,7 +98,7 @@ MUST_CHECK enum err catalog_add(struct catalog *catalog, struct slice key, size_
 /** Apply the oldest tentative key. */
 void catalog_confirm(struct catalog *catalog);
 /** Take back tentative keys, newest first, until catalog_total() is `total`. */
-void catalog_forget(struct catalog *catalog, uint32_t total);
+void catalog_retract(struct catalog *catalog, uint32_t total);
 
 /** The table number of an id below catalog_total(); CATALOG_NONE if it has no position. */
 uint32_t catalog_table(const struct catalog *catalog, uint32_t id);

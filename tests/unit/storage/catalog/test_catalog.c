@@ -252,11 +252,11 @@ Test(catalog, takes_back_tentative_series_and_their_tables)
     view = catalog_view(shard.catalog);
     cr_assert_eq(view.tables, 3);
     catalog_view_fini(&view);
-    catalog_forget(shard.catalog, 5);
+    catalog_retract(shard.catalog, 5);
     cr_assert_eq(find(4), 4);
     cr_assert_eq(find(5), CATALOG_NONE);
     cr_assert_eq(catalog_tables(shard.catalog), 5);
-    catalog_forget(shard.catalog, 3);
+    catalog_retract(shard.catalog, 3);
     cr_assert_eq(catalog_tables(shard.catalog), 3);
     fill(20, 24); /* In the places of those forgotten. */
     cr_assert_eq(find(20), 3);
@@ -267,8 +267,8 @@ static void forget_some(uint64_t *chance)
 {
     uint32_t tentative = catalog_total(shard.catalog) - catalog_count(shard.catalog);
 
-    catalog_forget(shard.catalog,
-                   catalog_total(shard.catalog) - (uint32_t)seed_below(chance, tentative + 1));
+    catalog_retract(shard.catalog,
+                    catalog_total(shard.catalog) - (uint32_t)seed_below(chance, tentative + 1));
 }
 
 /* ---- With seals ---------------------------------------------------------------------------- */
