@@ -528,7 +528,8 @@ static enum err get_retired(struct manifest *manifest, struct reader *reader, ui
     uint32_t series = catalog_files_series(&manifest->catalog);
 
     if (reader->bad || size > series / 8 + 1 ||
-        (size > series / 8 && bytes[size - 1] >> series % 8 != 0))
+        (size > series / 8 && bytes[size - 1] >> series % 8 != 0) ||
+        (version >= MANIFEST_VERSION_FORGETTING && size > 0 && bytes[size - 1] == 0))
         return err_set(ERR_CORRUPT, "%u bytes of retired series do not fit", size);
     if (size == 0)
         return ERR_OK;

@@ -37,6 +37,12 @@ struct shard_sweep {
     uint64_t held_ms;     /* Since when that is the oldest. */
 };
 
+/** The leader's progress in forgetting retired series (shard_forget.c). */
+struct shard_forget {
+    uint64_t search_ms; /* No search begins before this time. */
+    uint64_t since_ms;  /* When the last search began, or no series was retired. */
+};
+
 /** The deletes whose removed rows are not logged yet (shard_removal.c). */
 struct shard_removals {
     struct removal_task *tasks; /* Owned, by ascending log index. */
@@ -102,6 +108,7 @@ struct shard {
      * advances although there is nothing to drop, so that readers and other nodes learn it. */
     uint64_t sent_expired;
     struct shard_sweep sweep;
+    struct shard_forget forget;
     struct shard_removals removals;
     struct forwarded_task *forwarded; /* Deletes of other sites that are being compared. */
 

@@ -99,6 +99,12 @@ void shard_sweep_applied(struct shard *shard);
 /** Every tick: the same, and propose an order that is due. */
 void shard_sweep_tick(struct shard *shard);
 
+/* ---- shard_forget.c ------------------------------------------------------------------------- */
+
+/** Every tick: as the leader, search for retired series that nothing names, and propose to forget
+ * them. */
+void shard_forget_tick(struct shard *shard, uint64_t now_ms);
+
 /* ---- shard_forwarded.c ---------------------------------------------------------------------- */
 
 /** Begin a delete with a removal. Unless this fails, it ends the request later. */

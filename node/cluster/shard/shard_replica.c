@@ -245,7 +245,7 @@ static bool op_inspect(void *machine, struct board_group *status, uint64_t now_m
 
     store_stats(shard->store, &status->store);
     status->drops_done = shard->drops_done;
-    atomic_store_explicit(&shard->worker->node->series[shard->id], (uint32_t)status->store.series,
+    atomic_store_explicit(&shard->worker->node->series[shard->id], store_series(shard->store),
                           memory_order_relaxed);
     return corrupt;
 }
@@ -260,6 +260,7 @@ static void op_tick(void *machine, const struct board_group *status, uint64_t no
     shard_compact_tick(shard, now_ms);
     shard_removal_tick(shard);
     shard_sweep_tick(shard);
+    shard_forget_tick(shard, now_ms);
     if (status->group.ready && shard->worker->phase == WORKER_RUNNING && shard->seal_index == 0)
         shard_seal_tick(shard, status, now_ms);
     if (shard_memory_tick(shard, status))
