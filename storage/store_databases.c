@@ -172,6 +172,26 @@ struct cutoff store_database_cutoff(const struct store *store, struct slice name
     return cutoffs_find(&store->cutoffs, name);
 }
 
+enum err store_databases_forget_drops(struct store *store)
+{
+    size_t most = (size_t)store->databases.count + store->marks.count;
+    struct slice *held = malloc((most + 1) * sizeof *held);
+    uint32_t count = 0;
+    enum err err;
+
+    if (held == NULL)
+        return err_set(ERR_NO_MEMORY, "the names of %zu databases", most);
+    for (uint32_t i = 0; i < store->databases.count; i++)
+        if (store->databases.names[i].size > 0)
+            held[count++] = store->databases.names[i];
+    for (uint32_t i = 0; i < store->marks.count; i++)
+        held[count++] = store->marks.items[i].mark.key.database;
+    /* The cached figures stay valid, since no held database loses its entry. */
+    err = cutoffs_forget(&store->cutoffs, held, count);
+    free(held);
+    return err;
+}
+
 int64_t store_head_time_min(const struct store *store)
 {
     return store->head.rows > 0 ? store->head.time_min_ns : INT64_MAX;

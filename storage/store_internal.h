@@ -262,6 +262,8 @@ bool store_needs(const struct store *store, const struct query *query,
 
 /** Call this after `databases` or `cutoffs` has changed. ERR_NO_MEMORY. */
 MUST_CHECK enum err store_databases_changed(struct store *store);
+/** Evict the drops of databases that the shard no longer holds: cutoffs_forget(). ERR_NO_MEMORY. */
+MUST_CHECK enum err store_databases_forget_drops(struct store *store);
 /** Keep the sums of a database right when `segments` gains or loses one of its segments. */
 void store_databases_add(struct store *store, const struct segment_info *info);
 void store_databases_remove(struct store *store, const struct segment_info *info);

@@ -1,5 +1,7 @@
 #include "storage/snapshot/cutoffs.h"
 
+#include <stdlib.h>
+
 /* No database has this name, and it sorts first. Its entry has the newest drop that was evicted. */
 static const struct slice evicted = {"\0", 1};
 
@@ -34,10 +36,14 @@ struct cutoff cutoffs_find(const struct bytes *list, struct slice database)
     uint64_t drop = 0;
 
     while (next(&reader, &cutoff)) {
-        if (slice_equal(cutoff.database, database))
+        int order = slice_compare(cutoff.database, database);
+
+        if (order == 0)
             return cutoff;
         if (slice_equal(cutoff.database, evicted))
             drop = cutoff.drop;
+        else if (order > 0)
+            break;
     }
     return (struct cutoff){.database = database, .before_ns = INT64_MIN, .drop = drop};
 }
@@ -111,6 +117,64 @@ enum err cutoffs_put(struct bytes *list, const struct cutoff *cutoff)
     bytes_fini(list);
     *list = out;
     return ERR_OK;
+}
+
+/* Write the entries that stay and those that held databases gain, and raise `note` to the drops of
+ * the others. Returns how many entries fewer there are. */
+static int64_t keep_held(const struct bytes *list, const struct slice *held, uint32_t held_count,
+                         struct cutoff *note, struct bytes *out)
+{
+    struct reader reader = reader_on(list->data, list->size);
+    struct cutoff entry, added = {.before_ns = INT64_MIN, .drop = note->drop};
+    bool has_entry = next(&reader, &entry);
+    int64_t saved = 0;
+
+    if (has_entry && slice_equal(entry.database, evicted))
+        has_entry = next(&reader, &entry);
+    for (uint32_t at = 0; has_entry || at < held_count;) {
+        int order = !has_entry         ? 1
+                    : at == held_count ? -1
+                                       : slice_compare(entry.database, held[at]);
+
+        if (order > 0) {
+            added.database = held[at];
+            put(&added, out);
+            saved--;
+        } else if (order == 0 || entry.before_ns != INT64_MIN) {
+            put(&entry, out);
+        } else {
+            note->drop = entry.drop > note->drop ? entry.drop : note->drop;
+            saved++;
+        }
+        if (order <= 0)
+            has_entry = next(&reader, &entry);
+        if (order >= 0)
+            do
+                at++;
+            while (at < held_count && slice_equal(held[at], held[at - 1]));
+    }
+    return saved;
+}
+
+enum err cutoffs_forget(struct bytes *list, struct slice *held, uint32_t held_count)
+{
+    struct cutoff note = cutoffs_find(list, evicted);
+    struct bytes out = {0};
+    enum err err = ERR_OK;
+
+    if (held_count > 1)
+        qsort(held, held_count, sizeof *held, slice_compare_cb);
+    if (keep_held(list, held, held_count, &note, &out) > CUTOFFS_SLACK) {
+        err =
+            out.failed ? err_set(ERR_NO_MEMORY, "cutoffs of databases") : cutoffs_put(&out, &note);
+        if (err == ERR_OK) {
+            bytes_fini(list);
+            *list = out;
+            return ERR_OK;
+        }
+    }
+    bytes_fini(&out);
+    return err;
 }
 
 int64_t cutoffs_max(const struct bytes *list)

@@ -5,7 +5,7 @@
  *     string name | i64 before | u64 drop | u64 erased index
  *
  * The encoded form is the only one: the state machine, the manifest, a seal and each snapshot hold
- * the same few bytes, and a lookup reads them from the beginning.
+ * the same few bytes, and a lookup reads them from the beginning. cutoffs_forget() keeps them few.
  *
  * Thread    One at a time for each list.
  */
@@ -17,7 +17,12 @@
 #include "storage/base/err.h"
 #include "storage/base/types.h"
 
-enum { CUTOFFS_MAX = 8192 }; /* Databases: twice as many as a site may have. */
+enum {
+    CUTOFFS_MAX = 8192, /* Databases: twice as many as a site may have. */
+    /* cutoffs_forget() changes a list only if that removes more entries than this. The result is
+     * replicated state, so the number must not change. */
+    CUTOFFS_SLACK = 16,
+};
 
 /** Which rows of a database are gone. */
 struct cutoff {
@@ -35,6 +40,18 @@ struct cutoff cutoffs_find(const struct bytes *list, struct slice database);
  * without an entry has that number as its `drop`, and none is carried out twice. ERR_NO_MEMORY,
  * ERR_LIMIT (nothing can be evicted): the list is as it was. */
 MUST_CHECK enum err cutoffs_put(struct bytes *list, const struct cutoff *cutoff);
+
+/**
+ * Evict the entries of all databases that the shard does not hold and that have no `before_ns`.
+ *
+ * A drop with a lower number than the evicted ones may still be on its way. So that it takes
+ * effect, each held database without an entry gets one first, with the `drop` that it had so far.
+ *
+ * held    the names of the databases that have series or marks, in any order and with repeats; this
+ *         sorts them
+ * Errors  ERR_NO_MEMORY: the list is as it was
+ */
+MUST_CHECK enum err cutoffs_forget(struct bytes *list, struct slice *held, uint32_t held_count);
 
 /** The latest `before_ns` of all databases; INT64_MIN: there is none. */
 int64_t cutoffs_max(const struct bytes *list);

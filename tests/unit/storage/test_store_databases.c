@@ -1,5 +1,6 @@
 /* The cached figures of each database equal those that its segments give, whatever happens. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "storage/store_compact.h"
@@ -160,4 +161,62 @@ Test(store_databases, figures_are_read_without_the_segments_once_they_are_known)
     cr_assert_eq(after.segments, before.segments + 1);
     cr_assert_eq(store_bytes_after(rig.store, 0, 5 * DAY_NS + 1), future_bytes);
     rig.store->segments = segments;
+}
+
+static void drop_by_name(const char *name, uint64_t drop, bool extended)
+{
+    struct seal_database order = {slice_from_text(name), DAY_NS, INT64_MIN, drop, 0};
+
+    apply(seal_order_entry(
+        0, rig.log_count,
+        &(struct seal_content){
+            .databases = &order, .database_count = 1, .upgrades = true, .extended = extended}));
+}
+
+static void drop_empty_databases(uint64_t first, uint64_t count, bool extended)
+{
+    for (uint64_t drop = first; drop < first + count; drop++) {
+        char name[32];
+
+        (void)snprintf(name, sizeof name, "trial%u", (unsigned)drop);
+        drop_by_name(name, drop, extended);
+    }
+}
+
+static uint64_t rows_of(const char *name)
+{
+    struct store_database found;
+
+    store_database(rig.store, store_database_find(rig.store, slice_from_text(name)), &found);
+    return found.rows;
+}
+
+Test(store_databases, from_level_10_the_manifest_does_not_grow_with_past_drops)
+{
+    size_t plain_size;
+
+    drop_empty_databases(1, 100, false);
+    plain_size = rig.store->sealer.manifest.cutoffs.size;
+    cr_assert_gt(plain_size, 100 * 24);
+    for (uint64_t drop = 101; drop < 300; drop++) {
+        drop_empty_databases(drop, 1, true);
+        cr_assert_lt(rig.store->sealer.manifest.cutoffs.size, plain_size / 4);
+    }
+}
+
+Test(store_databases, a_forgotten_drop_is_not_repeated_and_does_not_hide_a_late_one)
+{
+    write_row(0, 1);
+    drop_by_name("b", 5, true);
+    drop_empty_databases(100, 2 * CUTOFFS_SLACK, true);
+    cr_assert_eq(store_database_cutoff(rig.store, slice_from_text("b")).erased_index, 0);
+    write_row(1, 1);
+    store_rig_close(&rig);
+    cr_assert_eq(store_rig_open(&rig), ERR_OK);
+
+    drop_by_name("b", 5, true);
+    cr_assert_eq(rows_of("b"), 1);
+    cr_assert_eq(rows_of("a"), 1);
+    drop_by_name("a", 6, true);
+    cr_assert_eq(rows_of("a"), 0);
 }

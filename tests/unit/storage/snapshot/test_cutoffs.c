@@ -129,3 +129,43 @@ Test(cutoffs, a_full_list_evicts_its_oldest_drops_and_still_knows_that_they_are_
     cr_assert_eq(cutoffs_find(&list, text("000002")).drop, 13);
     bytes_fini(&list);
 }
+
+static void put_drops(struct bytes *list, unsigned first, unsigned count)
+{
+    for (unsigned i = first; i < first + count; i++) {
+        char name[16];
+
+        (void)snprintf(name, sizeof name, "db%u", i);
+        cr_assert_eq(cutoffs_put(list, &(struct cutoff){text(name), INT64_MIN, i, i}), ERR_OK);
+    }
+}
+
+Test(cutoffs, forgetting_keeps_all_that_is_known_of_held_databases_and_of_retention)
+{
+    struct slice held[] = {text("z"), text("db105"), text("a"), text("db105"), text("z")};
+    struct bytes list = {0};
+    size_t size;
+
+    put(&list, "expiring", 7);
+    put_drops(&list, 100, CUTOFFS_SLACK + 3);
+    size = list.size;
+    cr_assert_eq(cutoffs_forget(&list, held, 5), ERR_OK);
+    cr_assert_eq(list.size, size, "one is held, and two would be added");
+
+    put_drops(&list, 200, 1);
+    cr_assert_eq(cutoffs_forget(&list, held, 5), ERR_OK);
+    cr_assert_eq(cutoffs_check(list.data, list.size), ERR_OK);
+    cr_assert_lt(list.size, size / 3);
+    cr_assert_eq(cutoffs_find(&list, text("expiring")).before_ns, 7);
+    cr_assert_eq(cutoffs_find(&list, text("db105")).erased_index, 105);
+    cr_assert_eq(cutoffs_find(&list, text("a")).drop, 0);
+    cr_assert_eq(cutoffs_find(&list, text("z")).drop, 0);
+    cr_assert_eq(cutoffs_find(&list, text("db100")).drop, 200);
+    cr_assert_eq(cutoffs_find(&list, text("db100")).erased_index, 0);
+
+    put_drops(&list, 300, CUTOFFS_SLACK);
+    cr_assert_eq(cutoffs_forget(&list, (struct slice[]){text("db100")}, 1), ERR_OK);
+    cr_assert_eq(cutoffs_find(&list, text("db100")).drop, 200);
+    cr_assert_eq(cutoffs_find(&list, text("a")).drop, 300 + CUTOFFS_SLACK - 1);
+    bytes_fini(&list);
+}
