@@ -9,11 +9,13 @@ import sys
 import tempfile
 from typing import Callable, Iterator
 
+import years_forgetting
 import years_history
 from years_measure import HEADER, Row
 
-# The parts that follow those of years_history. Each gets the programs and a directory of its own.
-PARTS: dict[str, Callable[[pathlib.Path, pathlib.Path], Iterator[Row]]] = {}
+# The parts that follow those of years_history. Each gets the arguments and a directory of its own.
+PARTS: dict[str, Callable[[argparse.Namespace, pathlib.Path], Iterator[Row]]] = {
+    "series": years_forgetting.series_rows, "tables": years_forgetting.table_rows}
 
 
 def measure(arguments: argparse.Namespace, directory: pathlib.Path) -> Iterator[Row]:
@@ -23,7 +25,7 @@ def measure(arguments: argparse.Namespace, directory: pathlib.Path) -> Iterator[
                                       arguments.only)
     for name, part in PARTS.items():
         if name in arguments.only:
-            yield from part(arguments.bin, directory / name)
+            yield from part(arguments, directory / name)
 
 
 def main() -> int:
@@ -34,6 +36,7 @@ def main() -> int:
     parser.add_argument("--generator", type=pathlib.Path, help="the program bench.years, if it is not in BIN")
     parser.add_argument("--span-days", type=int, default=years_history.SPAN_DAYS,
                         help="days in each past segment; 1 is the layout of days that are too large to merge")
+    years_forgetting.add_arguments(parser)
     arguments = parser.parse_args()
 
     missed = 0
