@@ -10,6 +10,7 @@ enum {
     /* The rest of a window is merged only if at most this many old bytes are written again for each
      * new one: those of the largest segment, for those of all others. */
     LAST_GROWS_BY = 16,
+    EARLY_GROWS_BY = 2, /* The same for a merge of fewer than `fanout` segments of one tier. */
     SPAN_DAYS = 32,
     /* A segment with at most this many bytes for each day is small. A span thus has at most 1 MiB,
      * so a query for one of its days still reads little. */
@@ -252,6 +253,20 @@ static void choose(struct planner *planner, const uint32_t *places, uint32_t cou
     planner->bytes[++planner->chosen] = bytes;
 }
 
+/* Merge what can be merged of a run, except where one input would be nearly all of the result. */
+static void merge_rest(struct planner *planner, struct run run, uint64_t ratio, uint64_t file_bytes)
+{
+    if (!is_worthwhile(planner, run.places, run.count, ratio, file_bytes))
+        return;
+    while (run.count >= 2 && has_capacity(planner)) {
+        uint32_t count = count_mergeable(planner, run);
+
+        if (is_worthwhile(planner, run.places, count, ratio, file_bytes))
+            choose(planner, run.places, count);
+        run = skip(run, count);
+    }
+}
+
 /* ---- Tiers --------------------------------------------------------------------------------- */
 
 static uint32_t count_tier(const struct planner *planner, const uint32_t *places, uint32_t count,
@@ -264,17 +279,21 @@ static uint32_t count_tier(const struct planner *planner, const uint32_t *places
     return equal;
 }
 
-/* Merge a run of one tier and smaller segments, as long as it has enough of that tier. Where that
- * takes several merges, one with fewer must still make its largest input grow by half. */
-static void merge_tier(struct planner *planner, struct run run, unsigned tier)
+/* Merge a run of one tier and smaller segments, as long as it has enough of that tier.
+ *
+ * A run before a larger segment is `closed`: it gets no more members. If those were left alone, each
+ * gap of one tier could hold nearly `fanout` gaps of the next lower one. */
+static void merge_tier(struct planner *planner, struct run run, unsigned tier, bool closed)
 {
     uint32_t equal = count_tier(planner, run.places, run.count, tier);
 
+    if (closed && equal < planner->rules->fanout && run.count >= planner->rules->fanout)
+        merge_rest(planner, run, EARLY_GROWS_BY, 0);
     while (equal >= planner->rules->fanout && has_capacity(planner)) {
         uint32_t count = count_mergeable(planner, run);
 
         if (count_tier(planner, run.places, count, tier) >= planner->rules->fanout ||
-            is_worthwhile(planner, run.places, count, 2, 0)) {
+            is_worthwhile(planner, run.places, count, EARLY_GROWS_BY, 0)) {
             choose(planner, run.places, count);
         } else {
             planner->states[run.places[0]].blocked = true;
@@ -298,7 +317,8 @@ static void merge_tiers(struct planner *planner, struct run run)
 
             if (i < run.count && !is_larger && is_free(planner, run.places[i]))
                 continue;
-            merge_tier(planner, (struct run){run.places + first, i - first, run.bytes_max}, tier);
+            merge_tier(planner, (struct run){run.places + first, i - first, run.bytes_max}, tier,
+                       is_larger);
             has_larger |= is_larger;
             first = i + 1;
         }
@@ -306,20 +326,6 @@ static void merge_tiers(struct planner *planner, struct run run)
 }
 
 /* ---- Windows ------------------------------------------------------------------------------- */
-
-/* Merge what can be merged of a run, except where one input would be nearly all of the result. */
-static void merge_rest(struct planner *planner, struct run run, uint64_t file_bytes)
-{
-    if (!is_worthwhile(planner, run.places, run.count, LAST_GROWS_BY, file_bytes))
-        return;
-    while (run.count >= 2 && has_capacity(planner)) {
-        uint32_t count = count_mergeable(planner, run);
-
-        if (is_worthwhile(planner, run.places, count, LAST_GROWS_BY, file_bytes))
-            choose(planner, run.places, count);
-        run = skip(run, count);
-    }
-}
 
 static bool is_over(const struct planner *planner, struct run run)
 {
@@ -351,7 +357,7 @@ static void plan_windows(struct planner *planner)
         run = (struct run){planner->order + first, count, planner->rules->bytes_max};
         merge_tiers(planner, run);
         if (is_over(planner, run))
-            merge_rest(planner, run, 0);
+            merge_rest(planner, run, LAST_GROWS_BY, 0);
     }
 }
 
@@ -562,7 +568,7 @@ static uint32_t merge_span(struct planner *planner, uint32_t first)
             planner->places[run.count++] = planner->order[at];
     }
     qsort(planner->places, run.count, sizeof *planner->places, array_compare_u32);
-    merge_rest(planner, run, FILE_BYTES);
+    merge_rest(planner, run, LAST_GROWS_BY, FILE_BYTES);
     return at - first;
 }
 

@@ -6,7 +6,8 @@
  *
  * TIERS     Segments of one database and window are merged when `fanout` of them have about the
  *           same size. So a byte is written once for each power of `fanout` between the size of a
- *           seal and `bytes_max`. Smaller segments between them come along.
+ *           seal and `bytes_max`. Smaller segments between them come along. So many segments
+ *           of any smaller sizes are also merged if they lie before a larger one.
  * FULL      A segment of more than half of `bytes_max` is not merged again, and no merged segment
  *           has more than `bytes_max`.
  * OVER      When a window's time is over and nothing was added to it for a while, its remaining

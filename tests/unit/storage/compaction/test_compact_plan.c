@@ -160,6 +160,56 @@ Test(compact_plan, a_large_day_is_not_merged_with_the_span_around_it)
     cr_assert_eq(plan(segments, 2, &by, compactions), 0);
 }
 
+Test(compact_plan, a_refused_merge_does_not_block_later_ones)
+{
+    struct compact_segment segments[7];
+    struct seal_compaction compactions[MOST];
+
+    for (uint32_t i = 0; i < 7; i++)
+        segments[i] = segment(i + 1, 7, 2 << 20);
+    segments[1].window_first_ns = INT64_MIN;
+    cr_assert_eq(plan(segments, 7, &rules, compactions), 1);
+    cr_assert(compactions[0].count == 5 && compactions[0].inputs[0] == 3);
+}
+
+Test(compact_plan, spans_wait_until_the_budget_pays_for_a_batch)
+{
+    enum { SPANS = 6, SPAN_COST = 2 * 32000 + 4096 };
+    struct compact_segment segments[2 * SPANS];
+    struct seal_compaction compactions[MOST];
+    struct compact_rules by = rules;
+    uint64_t overhead = COMPACT_CONVERT_OVERHEAD + 2 * SPANS * 4 * 112;
+
+    for (uint32_t i = 0; i < 2 * SPANS; i++) {
+        segments[i] = of_day(i + 1, i * 16, 32000);
+        segments[i].outdated = true; /* A conversion must not take what the spans save up. */
+    }
+    by.now_ns = INT64_MAX;
+    by.quiet_index = UINT64_MAX;
+    cr_assert_eq(plan(segments, 2 * SPANS, &by, compactions), SPANS);
+    by.has_budget = true;
+    by.convert_bytes = overhead + 3 * SPAN_COST;
+    cr_assert_eq(plan(segments, 2 * SPANS, &by, compactions), 0);
+    by.convert_bytes += SPAN_COST;
+    cr_assert_eq(plan(segments, 2 * SPANS, &by, compactions), 4);
+    by.convert_bytes += 2 * SPAN_COST;
+    cr_assert_eq(plan(segments, 2 * SPANS, &by, compactions), SPANS);
+}
+
+Test(compact_plan, has_many_compactions_only_if_they_are_small)
+{
+    struct compact_segment segments[SEGMENTS_MAX];
+    struct seal_compaction compactions[MOST];
+
+    for (uint32_t i = 0; i < SEGMENTS_MAX; i++) {
+        segments[i] = segment(i + 1, i, 1000);
+        segments[i].dead = true;
+    }
+    cr_assert_eq(plan(segments, SEGMENTS_MAX, &rules, compactions), MOST);
+    segments[0].bytes = COMPACT_BATCH_BYTES;
+    cr_assert_eq(plan(segments, SEGMENTS_MAX, &rules, compactions), COMPACT_LARGE_MAX);
+}
+
 Test(compact_plan, converts_within_its_budget_when_there_is_nothing_else_to_do)
 {
     struct compact_segment segments[2] = {segment(1, 0, 1 << 20), segment(2, 1, 1 << 20)};
