@@ -5,15 +5,18 @@
 #include <string.h>
 
 #include "storage/base/audit_key.h"
+#include "storage/base/integers.h"
 #include "storage/block/block_reader.h"
 #include "storage/catalog/database_map.h"
 #include "storage/segment/segment.h"
+#include "storage/segment/segment_cursor.h"
 
 enum { SERIES_A_CHECK = 65536, BLOCKS_A_CHECK = 16 };
 
 struct figures {
     uint64_t series, rows, head_rows, segments, bytes;
     int64_t time_min_ns, time_max_ns;
+    int64_t cutoff_ns;
 };
 
 struct databases {
@@ -54,17 +57,88 @@ static enum err count_series(struct databases *databases)
     return err;
 }
 
-/* The manifest knows all that is asked, so no file is opened. */
-static void count_segment(struct databases *databases, const struct segment_info *info)
+/* The time before which rows of the segment have expired. If the retention was extended since, a
+ * tombstone of the whole database keeps them hidden (tombstone.h). */
+static int64_t expired_before(const struct databases *databases, const struct segment *segment)
 {
+    const struct snapshot *snapshot = databases->snapshot;
+    uint32_t number = segment_info(segment)->database;
+    int64_t before_ns = databases->figures[number].cutoff_ns;
+
+    for (uint32_t i = 0; i < snapshot->tombstone_count; i++) {
+        const struct tombstone *tombstone = &snapshot->tombstones[i];
+
+        if (tombstone->index > segment_clean_index(segment) && tombstone->last_ns < INT64_MAX &&
+            tombstone_form(tombstone) == TOMBSTONE_OF_DATABASE &&
+            slice_equal(database_map_name(tombstone->table_key), databases->map.names[number]))
+            before_ns = max_i64(before_ns, tombstone->last_ns + 1);
+    }
+    return before_ns;
+}
+
+static enum err count_chunk(struct segment_cursor *cursor, uint32_t at, int64_t from_ns,
+                            struct figures *figures)
+{
+    const struct segment_chunk *chunk = &cursor->chunks[at];
+    int64_t times_ns[SEGMENT_CHUNK_ROWS];
+    enum err err;
+
+    if (chunk->time_min_ns >= from_ns)
+        add_rows(figures, chunk->rows, chunk->time_min_ns, chunk->time_max_ns);
+    if (chunk->time_min_ns >= from_ns || chunk->time_max_ns < from_ns)
+        return ERR_OK;
+    err = segment_cursor_times(cursor, at, times_ns);
+    for (uint32_t row = 0; row < chunk->rows && err == ERR_OK; row++)
+        add_rows(figures, times_ns[row] >= from_ns, times_ns[row], times_ns[row]);
+    return err;
+}
+
+/* Add the rows from `from_ns` on. After an error, the figures are unchanged. */
+static enum err count_retained(const struct databases *databases, const struct segment *segment,
+                               int64_t from_ns, struct figures *figures)
+{
+    struct segment_cursor *cursor = calloc(1, sizeof *cursor);
+    struct figures sum = *figures;
+    enum err err = ERR_OK;
+
+    if (cursor == NULL)
+        return err_set(ERR_NO_MEMORY, "a cursor for %s", segment_path(segment));
+    for (uint32_t group = 0; group < segment_info(segment)->groups && err == ERR_OK; group++) {
+        err = scan_check(databases->limits);
+        if (err == ERR_OK)
+            err = segment_cursor_open(cursor, segment, group);
+        for (uint32_t at = 0; err == ERR_OK && at < cursor->group->chunks; at++)
+            err = count_chunk(cursor, at, from_ns, &sum);
+    }
+    segment_cursor_fini(cursor);
+    free(cursor);
+    if (err == ERR_OK)
+        *figures = sum;
+    return err;
+}
+
+static enum err count_segment(struct databases *databases, const struct segment *segment)
+{
+    const struct segment_info *info = segment_info(segment);
     struct figures *figures;
+    int64_t from_ns;
 
     if (info->database >= databases->map.count)
-        return;
+        return ERR_OK;
     figures = &databases->figures[info->database];
-    add_rows(figures, info->rows, info->time_min_ns, info->time_max_ns);
     figures->segments++;
     figures->bytes += info->size;
+    from_ns = expired_before(databases, segment);
+    if (from_ns > info->time_max_ns)
+        return ERR_OK;
+    if (from_ns > info->time_min_ns) {
+        enum err err = count_retained(databases, segment, from_ns, figures);
+
+        if (err != ERR_CORRUPT && err != ERR_IO)
+            return err;
+    }
+    add_rows(figures, info->rows, max_i64(info->time_min_ns, from_ns), info->time_max_ns);
+    return ERR_OK;
 }
 
 /* ---- The head ------------------------------------------------------------------------------ */
@@ -118,8 +192,8 @@ static enum err count_sources(struct databases *databases)
     const struct snapshot *snapshot = databases->snapshot;
     enum err err = ERR_OK;
 
-    for (uint32_t i = 0; i < snapshot->segment_count; i++)
-        count_segment(databases, segment_info(snapshot->segments[i]));
+    for (uint32_t i = 0; i < snapshot->segment_count && err == ERR_OK; i++)
+        err = count_segment(databases, snapshot->segments[i]);
     for (uint32_t i = 0; i < snapshot->source_count && err == ERR_OK; i++) {
         const struct snapshot_source *source = &snapshot->sources[i];
 
@@ -190,6 +264,7 @@ enum err scan_databases(const struct snapshot *snapshot, const struct scan_limit
     for (uint32_t i = 0; err == ERR_OK && i < databases.map.count; i++) {
         databases.figures[i].time_min_ns = INT64_MAX;
         databases.figures[i].time_max_ns = INT64_MIN;
+        databases.figures[i].cutoff_ns = snapshot_cutoff(snapshot, databases.map.names[i]);
     }
     if (err == ERR_OK)
         err = count_series(&databases);

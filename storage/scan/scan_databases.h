@@ -5,10 +5,13 @@
  *
  *     series               unsigned: known series, also those without rows
  *     rows                 unsigned: rows in memory and in segments. Overwritten and deleted rows
- *                          count until their segment is gone
+ *                          count until their segment is gone, but expired ones do not
  *     head_rows            unsigned: rows that are in memory and in the log, but in no segment
  *     segments, bytes      unsigned: files of this replica
  *     time_min, time_max   integers: times of the rows in ns; absent if there are none
+ *
+ * The manifest has these figures, so only a segment that has partly expired is read. If that one is
+ * corrupt, all its rows count.
  *
  * Each shard returns its own figures: the caller adds them up.
  *

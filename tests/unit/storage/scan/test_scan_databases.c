@@ -121,6 +121,37 @@ Test(scan_databases, counts_what_is_in_memory_and_in_segments)
     cr_assert_eq(answer.segments, 2);
 }
 
+static void set_cutoff(int64_t cutoff_ns, uint8_t flags)
+{
+    struct seal_database database = {{"db", 2}, SEAL_WINDOW_DEFAULT_NS, cutoff_ns, 0, flags};
+    enum store_outcome outcome;
+
+    cr_assert_eq(store_rig_apply(&replica, entries_drop(0, 0, &database, 1), &outcome), ERR_OK);
+}
+
+Test(scan_databases, leaves_out_the_expired_rows_of_a_segment)
+{
+    struct answer answer;
+
+    for (int64_t time_ns = 10; time_ns <= 50; time_ns += 10)
+        write("cpu", "a", time_ns);
+    write("disk", "a", 5);
+    write("mem", "a", 60);
+    cr_assert_eq(store_rig_seal(&replica), ERR_OK, "%s", err_detail());
+    set_cutoff(25, 0);
+    answer = ask("db");
+    cr_assert(answer.segments == 1 && answer.rows == 4);
+    cr_assert(answer.time_min_ns == 30 && answer.time_max_ns == 60);
+
+    set_cutoff(INT64_MIN, SEAL_REOPENS); /* What has expired does not return. */
+    answer = ask("db");
+    cr_assert(answer.rows == 4 && answer.time_min_ns == 30);
+
+    mem_disk_flip(replica.disk, "data/00000001.mrs", 70, 1);
+    answer = ask("db");
+    cr_assert(answer.rows == 7 && answer.time_min_ns == 25, "corruption fails no listing");
+}
+
 Test(scan_databases, ends_with_its_deadline)
 {
     struct scan_limits late = limits;
