@@ -49,6 +49,18 @@ struct log_pace_state log_pace_state(struct log_writer *writer)
                                    write_budget_is_exceeded(&budget), paced_writes};
 }
 
+void log_pace_charge_file(struct log_writer *writer, uint64_t bytes)
+{
+    struct log_pace *pace = &writer->pace;
+
+    if (!is_enabled(writer))
+        return;
+    (void)pthread_mutex_lock(&pace->lock);
+    write_budget_advance(&pace->budget, now_ms());
+    write_budget_charge_file(&pace->budget, bytes);
+    (void)pthread_mutex_unlock(&pace->lock);
+}
+
 /* ---- The port's thread --------------------------------------------------------------------- */
 
 /* The writing thread may already be waiting with the marked records, so it is woken. */

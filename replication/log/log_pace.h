@@ -28,6 +28,10 @@ struct log_pace_state {
 /** The state at this moment; all zero without a budget. Any thread. */
 struct log_pace_state log_pace_state(struct log_writer *writer);
 
+/** Take bytes that were written to another file out of the bucket. What it does not have falls to
+ * the share of the other files, so this causes no debt. Any thread. */
+void log_pace_charge_file(struct log_writer *writer, uint64_t bytes);
+
 /* ---- The port's thread --------------------------------------------------------------------- */
 
 /** Write everything that was appended so far without delay, once it is flushed. */

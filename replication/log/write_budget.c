@@ -98,6 +98,12 @@ void write_budget_charge(struct write_budget *budget, uint64_t bytes)
         budget->tail_writes--;
 }
 
+void write_budget_charge_file(struct write_budget *budget, uint64_t bytes)
+{
+    bytes = min_u64(bytes, write_budget_left_bytes(budget));
+    set_tokens(budget, budget->tokens - (int64_t)bytes * TOKENS_PER_BYTE);
+}
+
 void write_budget_note_bulk(struct write_budget *budget)
 {
     budget->tail_writes = TAIL_WRITES;

@@ -19,6 +19,7 @@
  * BULK       Bulk writes are neither delayed nor charged. A few small writes may follow at once,
  *            because a bulk request usually ends with small blocks.
  * SHARE      The log gets four fifths of the budget. The rest is left for the node's other files.
+ *            Manifests can be large whatever the load is, so they are also taken from the bucket.
  *
  * Thread     One at a time. Nothing here fails, allocates, reads a clock or does I/O.
  */
@@ -70,6 +71,8 @@ void write_budget_init(struct write_budget *budget, uint64_t bytes_per_day, uint
 void write_budget_advance(struct write_budget *budget, uint64_t now_ms);
 /** Pay for a write of `bytes`, including its padding. */
 void write_budget_charge(struct write_budget *budget, uint64_t bytes);
+/** Pay for a write to another file, as far as the bucket has tokens. */
+void write_budget_charge_file(struct write_budget *budget, uint64_t bytes);
 /** Note that a bulk block has just been written. */
 void write_budget_note_bulk(struct write_budget *budget);
 

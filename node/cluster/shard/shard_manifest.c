@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "node/cluster/shard/shard_internal.h"
+#include "replication/log/log_pace.h"
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
 
@@ -94,6 +95,15 @@ void shard_compact_end(struct shard *shard, struct compact_job *job, enum err er
     store_compact_done(shard->store, job, err != ERR_OK);
 }
 
+static void charge_manifest(const struct shard *shard, const struct seal_task *task)
+{
+    const struct node *node = shard->worker->node;
+
+    if (node->options.log.writes_per_day > 0)
+        log_pace_charge_file(node->writer, task->seal != NULL ? task->seal->manifest_bytes
+                                                              : task->compaction->manifest_bytes);
+}
+
 static void seal_finished(struct pool_job *job)
 {
     struct seal_task *task = CONTAINER_OF(job, struct seal_task, job);
@@ -103,6 +113,7 @@ static void seal_finished(struct pool_job *job)
     shard->seals = task->next;
     if (shard->seals == NULL)
         shard->seals_end = &shard->seals;
+    charge_manifest(shard, task);
     if (task->seal != NULL)
         seal_done(shard, task);
     else

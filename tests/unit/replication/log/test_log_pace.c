@@ -78,6 +78,17 @@ Test(log_pace, small_writes_wait_once_the_bucket_is_empty)
     stop();
 }
 
+Test(log_pace, another_file_empties_the_bucket_without_debt)
+{
+    start(LONG_INTERVALS, 100 * PAGE);
+    log_pace_charge_file(writer, 40 * PAGE);
+    cr_assert_eq(log_pace_state(writer).left_bytes / PAGE, 60);
+    log_pace_charge_file(writer, 4000 * PAGE);
+    cr_assert_lt(log_pace_state(writer).left_bytes, PAGE);
+    cr_assert_not(log_pace_state(writer).exceeded);
+    stop();
+}
+
 Test(log_pace, a_small_write_costs_a_page_and_bulk_costs_nothing)
 {
     uint64_t left_bytes;
