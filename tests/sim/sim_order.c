@@ -64,6 +64,8 @@ static void add_tombstone(struct sim *sim, uint32_t number, struct bytes *out)
         tombstone.conditions[0].tag = text("host");
         tombstone.conditions[0].value = text(value);
         tombstone.conditions[0].negate = sim_chance(sim, 1, 4);
+    } else if (tombstone.last_ns % 2 == 0) {
+        tombstone.first_ns = INT64_MIN; /* Pruning empties whole segments. */
     }
     tombstone_put(&tombstone, out);
     sim->counters->deletes++;
@@ -121,18 +123,12 @@ static void prove(struct sim_replica *replica)
     replica->node->sim->counters->proofs++;
 }
 
-struct buf *sim_order_entry(struct sim_replica *replica)
+/* Now and then raise or lower the database's cutoff, or drop it. */
+static struct seal_database choose_drop(struct sim_replica *replica)
 {
     struct sim *sim = replica->node->sim;
     struct seal_database database = {text(SIM_DATABASE), SEAL_WINDOW_DEFAULT_NS, INT64_MIN, 0, 0};
     struct cutoff cutoff = store_database_cutoff(replica->store.real, database.name);
-    struct compact_rules rules = {
-        .fanout = 3, .bytes_max = 1 << 20, .now_ns = INT64_MAX, .quiet_index = UINT64_MAX};
-    struct seal_compaction compactions[SEAL_COMPACTIONS_MAX];
-    struct seal_clean cleans[SEAL_CLEANS_MAX];
-    uint32_t compaction_count = 0, clean_count = 0;
-    struct bytes tombstone = {0}, cuts = {0};
-    struct buf *entry;
 
     if (sim_chance(sim, 1, 4)) {
         int64_t first_ns = cutoff.before_ns == INT64_MIN ? 0 : cutoff.before_ns;
@@ -149,6 +145,27 @@ struct buf *sim_order_entry(struct sim_replica *replica)
         database.cutoff_ns = cutoff.before_ns / 2;
         database.flags = SEAL_REOPENS;
     }
+    return database;
+}
+
+struct buf *sim_order_entry(struct sim_replica *replica)
+{
+    struct sim *sim = replica->node->sim;
+    struct seal_database database = choose_drop(replica);
+    struct compact_rules rules = {
+        .fanout = 3,
+        .bytes_max = 1 << 20,
+        .now_ns = INT64_MAX,
+        .quiet_index = UINT64_MAX,
+        /* A new leader may not know the site's level yet, so the two forms alternate. */
+        .extended = replica->store.index % 4 != 0};
+    struct seal_compaction compactions[SEAL_COMPACTIONS_MAX];
+    struct seal_clean cleans[SEAL_CLEANS_MAX];
+    uint64_t empties[SEAL_EMPTIES_MAX];
+    uint32_t compaction_count = 0, clean_count = 0, empty_count = 0;
+    struct bytes tombstone = {0}, cuts = {0};
+    struct buf *entry;
+
     if (sim_chance(sim, 1, 3))
         add_tombstone(sim, replica->number, &tombstone);
     else if (sim_chance(sim, 1, 4))
@@ -160,6 +177,8 @@ struct buf *sim_order_entry(struct sim_replica *replica)
               ERR_OK);
     if (sim_chance(sim, 1, 2))
         CHECK(store_plan_cleans(replica->store.real, cleans, &clean_count) == ERR_OK);
+    if (rules.extended)
+        CHECK(store_plan_empties(replica->store.real, empties, &empty_count) == ERR_OK);
     sim->counters->compactions += compaction_count;
     sim->counters->cleans += clean_count;
     if (replica->store.index > 4 && replica->store.index % 3 == 0)
@@ -176,7 +195,11 @@ struct buf *sim_order_entry(struct sim_replica *replica)
                                .compaction_count = compaction_count,
                                .cleans = cleans,
                                .clean_count = clean_count,
-                               .cuts = {(const char *)cuts.data, cuts.size}});
+                               .cuts = {(const char *)cuts.data, cuts.size},
+                               .upgrades = rules.extended,
+                               .extended = rules.extended,
+                               .empties = empties,
+                               .empty_count = empty_count});
     CHECK(entry != NULL && !tombstone.failed && !cuts.failed);
     bytes_fini(&cuts);
     bytes_fini(&tombstone);

@@ -12,6 +12,7 @@
 #include "node/cluster/shard/shard_memory.h"
 #include "node/worker/compactor.h"
 #include "storage/base/clk.h"
+#include "storage/base/fault.h"
 #include "storage/base/integers.h"
 #include "storage/base/log_line.h"
 #include "storage/store_damage.h"
@@ -257,7 +258,7 @@ void shard_compact_tick(struct shard *shard, uint64_t now_ms)
 {
     uint64_t index = store_applied_index(shard->store);
 
-    age(&shard->quiet, index, now_ms, QUIET_MS);
+    age(&shard->quiet, index, now_ms, FAULT("rule.quiet") ? 0 : QUIET_MS);
     age(&shard->erase, index, now_ms, shard->worker->node->options.storage.erase_after_ms);
     repack(shard, now_ms);
     if (shard->replica->led_since_ms == 0) {
@@ -294,7 +295,7 @@ static struct compact_retention retention(const void *ctx, struct slice name)
         found.bytes = max_u64(shard_size_limit(worker, database), 1);
     if (found.age_ns > 0 || found.bytes > 0)
         required = LEVEL_SPANS;
-    found.allows_spans = node_level(worker->node) >= required;
+    found.allows_spans = node_level(worker->node) >= required && !FAULT("rule.spans");
     return found;
 }
 

@@ -102,8 +102,8 @@ def settled(cluster, what):
 
 def test_a_delete_leaves_segments_alone_that_have_no_such_rows(make_cluster):
     gone = (3, 17, 21)
-    # With a retention, small days keep their own segments.
-    cluster = make_cluster(shards=1, settings="storage: {erase_after: 2s}\ndatabases: {retention: 3650d}\n")
+    cluster = make_cluster(shards=1, settings="storage: {erase_after: 2s}\n",
+                           environment={"MILLRACE_FAULT": "rule.spans:broken:1"})  # Small days are not merged.
     cluster.start()
     rows = write_days(cluster, gone)
     # Of nothing, but it seals what there is.

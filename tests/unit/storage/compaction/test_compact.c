@@ -592,7 +592,7 @@ struct site {
     uint64_t seed;
     int64_t cutoff_ns;
     uint64_t drop;
-    uint64_t cleans; /* That were ordered. */
+    uint64_t cleans, empties; /* That were ordered. */
 };
 
 static void apply_all(struct site *site, struct buf *entry, struct buf *plain)
@@ -651,8 +651,10 @@ static void delete_some(struct site *site)
     static const char *const hosts[] = {"a", "b", NULL};
     int64_t first_ns =
         (int64_t)seed_below(&site->seed, 4) * DAY_NS + (int64_t)seed_below(&site->seed, 6);
+    bool prunes = seed_below(&site->seed, 3) == 0;
     struct buf *entry = entries_delete(0, 0, seed_below(&site->seed, 3) == 0 ? "other/cpu" : "cpu",
-                                       hosts[seed_below(&site->seed, 3)], first_ns,
+                                       prunes ? NULL : hosts[seed_below(&site->seed, 3)],
+                                       prunes ? INT64_MIN : first_ns,
                                        first_ns + (seed_below(&site->seed, 2) == 0 ? 2 : DAY_NS));
 
     apply_all(site, entry, entry);
@@ -683,17 +685,22 @@ static void compact_some(struct site *site)
                                   .now_ns = INT64_MAX,
                                   .quiet_index = UINT64_MAX,
                                   .convert_bytes = seed_below(&site->seed, 2) << 20,
-                                  .retention = seed_below(&site->seed, 2) ? keeps_all : NULL};
+                                  .retention = seed_below(&site->seed, 2) ? keeps_all : NULL,
+                                  .extended = seed_below(&site->seed, 4) > 0};
     struct seal_compaction compactions[SEAL_COMPACTIONS_MAX];
     struct seal_clean cleans[SEAL_CLEANS_MAX];
-    uint32_t count = 0, clean_count = 0;
+    uint64_t empties[SEAL_EMPTIES_MAX];
+    uint32_t count = 0, clean_count = 0, empty_count = 0;
 
     if (seed_below(&site->seed, 3) > 0) {
         cr_assert_eq(store_rig_prove(leader, seed_below(&site->seed, leader->log_count + 1)),
                      ERR_OK, "%s", err_detail());
         cr_assert_eq(store_plan_compactions(leader->store, &rules, compactions, &count), ERR_OK);
         cr_assert_eq(store_plan_cleans(leader->store, cleans, &clean_count), ERR_OK);
+        if (rules.extended)
+            cr_assert_eq(store_plan_empties(leader->store, empties, &empty_count), ERR_OK);
         site->cleans += clean_count;
+        site->empties += empty_count;
     } else {
         uint64_t number = seed_below(&site->seed, leader->log_count + 1);
 
@@ -702,10 +709,18 @@ static void compact_some(struct site *site)
         for (uint32_t i = 0; i < compactions[0].count; i++)
             compactions[0].inputs[i] = number += 1 + seed_below(&site->seed, 3);
     }
-    if (count + clean_count > 0) {
+    if (count + clean_count + empty_count > 0) {
+        struct seal_content content = {.compactions = compactions,
+                                       .compaction_count = count,
+                                       .cleans = cleans,
+                                       .clean_count = clean_count,
+                                       .upgrades = rules.extended,
+                                       .extended = rules.extended,
+                                       .empties = empties,
+                                       .empty_count = empty_count};
         struct buf *plain = entries_seal(0, leader->log_count);
 
-        apply_all(site, entries_clean(0, 0, cleans, clean_count, compactions, count), plain);
+        apply_all(site, seal_order_entry(0, 0, &content), plain);
         buf_unref(plain);
     }
 }
@@ -805,7 +820,8 @@ Test(compact, replicas_agree_whenever_they_make_what_was_ordered, .timeout = 600
         for (int i = 0; i < REPLICAS; i++)
             store_rig_fini(&site.replicas[i]);
     }
-    /* 125 expected, standard deviation 29. */
+    /* About 80 cleans and 50 empty segments are expected. */
+    cr_assert_gt(site.empties, 0);
     cr_assert_gt(site.cleans, ROUNDS / 4, "%lu segments were said to be clean",
                  (unsigned long)site.cleans);
 }
