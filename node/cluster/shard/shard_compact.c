@@ -33,6 +33,8 @@ enum {
     CONVERT_BYTES_PER_S = 1 << 20,
     CONVERT_BUDGET_PART = 20,
     SECONDS_PER_DAY = 86400,
+    /* Work that waits for the allowance is planned again when that has grown by this part. */
+    ALLOWANCE_STEP_PART = 8,
 };
 
 /* ---- A task of the compactor's thread ------------------------------------------------------- */
@@ -320,6 +322,25 @@ static uint64_t convert_allowance(const struct shard *shard)
     return (worker_now_ms() - since_ms) / 1000 * rate / node->shards;
 }
 
+/* Most plans are empty whatever the allowance, so try an unlimited one first. *ret_limit: an empty
+ * plan needs no update until the allowance exceeds this. */
+static enum err plan(const struct store *store, struct compact_rules rules,
+                     struct seal_compaction *ret_compactions, uint32_t *ret_count,
+                     uint64_t *ret_limit)
+{
+    uint64_t allowance = rules.convert_bytes;
+    enum err err;
+
+    rules.convert_bytes = UINT64_MAX;
+    err = store_plan_compactions(store, &rules, ret_compactions, ret_count);
+    *ret_limit = UINT64_MAX;
+    if (err != ERR_OK || *ret_count == 0)
+        return err;
+    rules.convert_bytes = allowance;
+    *ret_limit = allowance + allowance / ALLOWANCE_STEP_PART;
+    return store_plan_compactions(store, &rules, ret_compactions, ret_count);
+}
+
 uint32_t shard_compact_plan(struct shard *shard, struct seal_compaction *ret_compactions)
 {
     const struct node *node = shard->worker->node;
@@ -335,12 +356,17 @@ uint32_t shard_compact_plan(struct shard *shard, struct seal_compaction *ret_com
         .size_limit = shard->reclaim_ms != 0 ? size_limit : NULL,
         .ctx = shard->worker,
     };
+    uint64_t digest = shard_idle_digest(shard), limit = 0;
     uint32_t count = 0;
 
     if (node_level(node) >= LEVEL_GRIDS)
         rules.convert_bytes = convert_allowance(shard);
-    if (store_plan_compactions(shard->store, &rules, ret_compactions, &count) != ERR_OK)
+    if (digest == shard->idle.plan_digest && rules.convert_bytes <= shard->idle.plan_allowance)
+        return 0;
+    if (plan(shard->store, rules, ret_compactions, &count, &limit) != ERR_OK)
         return 0; /* There is no memory. The next seal tries again. */
+    shard->idle.plan_digest = count == 0 ? digest : 0;
+    shard->idle.plan_allowance = limit;
     return count;
 }
 
@@ -348,8 +374,12 @@ uint32_t shard_compact_cleans(struct shard *shard, struct seal_clean *ret_cleans
 {
     uint32_t count = 0;
 
+    if (shard->idle.cleans_changes == store_changes(shard->store))
+        return 0;
     if (store_plan_cleans(shard->store, ret_cleans, &count) != ERR_OK)
         return 0; /* There is no memory. The next seal tries again. */
+    if (count == 0)
+        shard->idle.cleans_changes = store_changes(shard->store);
     return count;
 }
 
