@@ -170,6 +170,35 @@ static bool is_suspect(const struct sweep_job *job, uint32_t position)
     return database < databases->size && databases->data[database] != 0;
 }
 
+/* A series that has been silent for years keeps the scan going until its last row. So leave out the
+ * segments of databases without a suspect. Without memory, all stay. */
+static void skip_other_databases(struct snapshot *snapshot, const uint32_t *ids, uint32_t count)
+{
+    const struct catalog_view *view = snapshot->series;
+    uint32_t capacity = 0, kept = 0;
+    bool *wanted = NULL;
+
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t database = catalog_view_database(view, catalog_view_table(view, ids[i]));
+
+        if (database == CATALOG_NONE || !ARRAY_RESERVE_ZEROED(wanted, capacity, database + 1)) {
+            free(wanted);
+            return;
+        }
+        wanted[database] = true;
+    }
+    for (uint32_t i = 0; i < snapshot->segment_count; i++) {
+        uint32_t database = segment_info(snapshot->segments[i])->database;
+
+        if (database < capacity && wanted[database])
+            snapshot->segments[kept++] = snapshot->segments[i];
+        else
+            segment_unref(snapshot->segments[i]);
+    }
+    snapshot->segment_count = kept;
+    free(wanted);
+}
+
 static enum err begin_scan(struct sweep_job *job)
 {
     uint32_t *ids, count = 0;
@@ -183,6 +212,7 @@ static enum err begin_scan(struct sweep_job *job)
     for (uint32_t position = job->first; position < job->end; position++)
         if (is_suspect(job, position))
             ids[count++] = catalog_view_id(job->snapshot->series, position);
+    skip_other_databases(job->snapshot, ids, count);
     job->scans = true;
     return scan_alive_init(&job->alive, job->snapshot, &job->limits, ids, count);
 }

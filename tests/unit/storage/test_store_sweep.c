@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "storage/block/retire_command.h"
+#include "storage/segment/segment_cache.h"
 #include "storage/store_compact.h"
 #include "storage/store_sweep.h"
 #include "tests/support/admit.h"
@@ -313,4 +314,25 @@ Test(store_sweep, any_history_ends_with_exactly_the_empty_series_retired)
     }
     cr_assert_gt(most, 3);
     buf_unref(in_flight);
+}
+
+Test(store_sweep, opens_no_segment_of_a_database_without_suspects)
+{
+    uint64_t opens[2];
+
+    put("cpu", "silent", 5000);
+    for (int round = 0; round < 2; round++) {
+        for (int i = 0; i < 10; i++) {
+            put("other/cpu", "a", i);
+            cr_assert_eq(store_rig_seal(&replica), ERR_OK);
+        }
+        sweep();
+        expire(round + 1, 0);
+        (void)segment_cache_close_idle();
+        segment_cache_limit(SEGMENT_CACHE_DIRECTORIES, 0);
+        opens[round] = mem_disk_calls(replica.disk, MEM_DISK_OPEN);
+        cr_assert_null(search());
+        opens[round] = mem_disk_calls(replica.disk, MEM_DISK_OPEN) - opens[round];
+    }
+    cr_assert(opens[0] == 1 && opens[1] == 1, "%d and %d", (int)opens[0], (int)opens[1]);
 }
