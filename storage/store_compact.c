@@ -276,6 +276,7 @@ void store_compact_done(struct store *store, struct compact_job *job, bool faile
     CHECK(store->compacting);
     CHECK(failed || job->adopted || job->gone);
     store->compacting = false;
+    store->changes++;
     if (failed) {
         store->compact_retry_ns = clk_now_ns() + COMPACT_RETRY_S * (uint64_t)NS_PER_S;
     } else if (job->adopted) {

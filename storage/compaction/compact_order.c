@@ -133,16 +133,20 @@ enum err compact_order_take(struct manifest *manifest, struct seal_order order, 
 
 /* ---- Clean segments ------------------------------------------------------------------------ */
 
-/* What the manifest says of a segment, made or not. NULL: it has no such segment. */
-static struct segment_info *find_info(const struct manifest *manifest, uint64_t number)
+/* What the manifest says of a segment, made or not. NULL: it has no such segment. A leader lists
+ * segments in log order, so the search begins at `*at`, where the previous one has ended. */
+static struct segment_info *find_info(const struct manifest *manifest, uint64_t number,
+                                      uint32_t *at)
 {
     struct compaction *compaction = compactions_find(&manifest->compactions, number);
 
     if (compaction != NULL)
         return &compaction->info;
-    for (uint32_t i = 0; i < manifest->segment_count; i++)
-        if (manifest->segments[i].number == number)
-            return &manifest->segments[i];
+    for (uint32_t i = 0; i < manifest->segment_count; i++) {
+        if (manifest->segments[*at].number == number)
+            return &manifest->segments[*at];
+        *at = *at + 1 < manifest->segment_count ? *at + 1 : 0;
+    }
     return NULL;
 }
 
@@ -151,13 +155,13 @@ enum err compact_order_clean(struct manifest *manifest, struct seal_order order,
 {
     struct seal_clean clean;
     uint64_t *inputs = NULL;
-    uint32_t input_count = 0, count = 0;
+    uint32_t input_count = 0, count = 0, at = 0;
     enum err err = compactions_inputs(&manifest->compactions, &inputs, &input_count);
 
     if (err != ERR_OK)
         return err;
     while (seal_order_clean(&order, &clean)) {
-        struct segment_info *info = find_info(manifest, clean.number);
+        struct segment_info *info = find_info(manifest, clean.number, &at);
 
         /* Pass over inputs of a compaction: other replicas may have merged them already. */
         if (info == NULL || compactions_have(inputs, input_count, clean.number) ||
@@ -201,7 +205,7 @@ static enum err find_dead(const struct manifest *manifest, struct seal_order ord
         const struct seal_rule *rule = &rules[infos[i]->database];
 
         if (rule->gone || infos[i]->bound_ns < rule->cutoff_ns ||
-            compactions_have(empties, empty_count, infos[i]->number))
+            (empty_count > 0 && compactions_have(empties, empty_count, infos[i]->number)))
             dead->numbers[dead->count++] = infos[i]->number;
     }
     compactions_sort(dead->numbers, dead->count);
@@ -245,7 +249,7 @@ enum err compact_order_drop(struct manifest *manifest, struct seal_order order,
         return err;
     }
     drop_compactions(&manifest->compactions, &dead);
-    for (uint32_t i = 0; i < manifest->segment_count; i++)
+    for (uint32_t i = 0; i < manifest->segment_count && dead.count > 0; i++)
         if (compactions_have(dead.numbers, dead.count, manifest->segments[i].number))
             dropped[count++] = manifest->segments[i].number;
     manifest_remove(manifest, dead.numbers, dead.count);

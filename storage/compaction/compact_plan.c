@@ -4,6 +4,7 @@
 
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
+#include "storage/compaction/compact_sort.h"
 
 enum {
     UNIT_BYTES = 1024, /* Segments smaller than this are all in the lowest tier. */
@@ -102,22 +103,6 @@ struct run {
     uint32_t count;
     uint64_t bytes_max;
 };
-
-static _Thread_local const struct compact_segment *compared; /* qsort() passes no context. */
-
-static int compare_places(const void *a, const void *b)
-{
-    uint32_t left_at = *(const uint32_t *)a, right_at = *(const uint32_t *)b;
-    const struct compact_segment *left = &compared[left_at], *right = &compared[right_at];
-
-    if (left->database != right->database)
-        return left->database < right->database ? -1 : 1;
-    if (left->window_first_ns != right->window_first_ns)
-        return left->window_first_ns < right->window_first_ns ? -1 : 1;
-    if (left->window_last_ns != right->window_last_ns)
-        return left->window_last_ns < right->window_last_ns ? -1 : 1;
-    return (left_at > right_at) - (left_at < right_at);
-}
 
 static const struct compact_segment *in_order(const struct planner *planner, uint32_t at)
 {
@@ -649,10 +634,6 @@ static void convert_outdated(struct planner *planner)
 
 static void plan(struct planner *planner)
 {
-    for (uint32_t i = 0; i < planner->count; i++)
-        planner->order[i] = i;
-    compared = planner->segments;
-    qsort(planner->order, planner->count, sizeof *planner->order, compare_places);
     plan_windows(planner);
     plan_piles(planner);
     rewrite_dead(planner);
@@ -671,7 +652,7 @@ enum err compact_plan(const struct compact_segment *segments, uint32_t count,
                               .most = most,
                               .compactions = ret_compactions};
     size_t size = (size_t)count + 1;
-    enum err err = ERR_OK;
+    enum err err;
 
     CHECK(rules->fanout >= 2); /* Otherwise tier_of() never ends. */
     CHECK(most <= SEAL_COMPACTIONS_MAX);
@@ -680,9 +661,11 @@ enum err compact_plan(const struct compact_segment *segments, uint32_t count,
     planner.places = malloc(size * sizeof *planner.places);
     planner.days = malloc(2 * size * sizeof *planner.days);
     if (planner.order == NULL || planner.states == NULL || planner.places == NULL ||
-        planner.days == NULL) {
+        planner.days == NULL)
         err = err_set(ERR_NO_MEMORY, "a plan for %u segments", count);
-    } else {
+    else
+        err = compact_sort(segments, count, planner.places, planner.order);
+    if (err == ERR_OK) {
         plan(&planner);
         *ret_count = planner.chosen;
     }
