@@ -14,13 +14,14 @@ enum {
     SLOTS_CHUNK = 1 << 16,  /* Slots in a chunk. */
     SLOTS_CHUNKS = 1 << 16, /* Chunks of slots: 2^32 series. */
     KEYS_CHUNKS = 1 << 14,  /* Chunks of keys: 16 GiB. */
-    POSITION_BITS = 34,     /* Chunk number and offset in it. */
-    TABLE_BITS = 30,
+    /* A slot has the position of a key and a table number, each in 32 bits. Keys begin at multiples
+     * of this, so that the position reaches all chunks. */
+    KEY_ALIGN = 4,
+    POSITION_BITS = 32,
     SERIES_BYTES = 26, /* Slot and index. */
 };
-static_assert((uint64_t)KEYS_CHUNKS * CATALOG_CHUNK <= (uint64_t)1 << POSITION_BITS,
+static_assert((uint64_t)KEYS_CHUNKS * CATALOG_CHUNK <= (uint64_t)KEY_ALIGN << POSITION_BITS,
               "a slot has to hold every position");
-static_assert(POSITION_BITS + TABLE_BITS <= 64, "both in one slot");
 static_assert(KEY_SIZE_MAX + VARINT_SIZE_MAX <= CATALOG_CHUNK, "a key does not span chunks");
 
 /* The directories have their full size from the start (the system maps what is used), so a view can
@@ -88,7 +89,7 @@ static uint64_t slot_of(const struct catalog_young *young, uint32_t number)
 
 static uint64_t position_of(const struct catalog_young *young, uint32_t number)
 {
-    return slot_of(young, number) & (((uint64_t)1 << POSITION_BITS) - 1);
+    return (slot_of(young, number) & UINT32_MAX) * KEY_ALIGN;
 }
 
 static uint8_t *key_at(const struct catalog_young *young, uint64_t position)
@@ -173,7 +174,6 @@ enum err catalog_young_add(struct catalog_young *young, struct slice key, uint32
     enum err err;
 
     CHECK(key.size <= KEY_SIZE_MAX);
-    CHECK(table < 1u << TABLE_BITS);
     DCHECK(hash == key_hash(key.data, key.size));
     DCHECK(catalog_young_find(young, key, hash) == CATALOG_YOUNG_NONE);
     err = make_room(young, coded + key.size, &position);
@@ -184,8 +184,8 @@ enum err catalog_young_add(struct catalog_young *young, struct slice key, uint32
     memcpy(key_at(young, position), room, coded);
     memcpy(key_at(young, position) + coded, key.data, key.size);
     young->slots[young->count / SLOTS_CHUNK][young->count % SLOTS_CHUNK] =
-        position | (uint64_t)table << POSITION_BITS;
-    young->end = position + coded + key.size;
+        position / KEY_ALIGN | (uint64_t)table << POSITION_BITS;
+    young->end = (position + coded + key.size + KEY_ALIGN - 1) / KEY_ALIGN * KEY_ALIGN;
     key_index_add(part, hash, young->count++);
     return ERR_OK;
 }

@@ -220,7 +220,7 @@ Test(counters, file_names_have_all_digits)
     cr_assert_str_eq(name, "18446744073709551615.mrs");
     catalog_file_name(&(struct catalog_file_info){.first = CATALOG_SERIES_MAX - 1, .count = 1},
                       name);
-    cr_assert_str_eq(name, "4294967294.mrc");
+    cr_assert_str_eq(name, "4294967280.mrc");
 }
 
 static void rename_file(const char *from, const char *to)

@@ -506,3 +506,17 @@ Test(catalog, files_of_the_manifest_follow_each_other)
     cr_assert_eq(catalog_files_decode(&reader, false, &read), ERR_CORRUPT);
     bytes_fini(&bytes);
 }
+
+Test(catalog, table_numbers_reach_as_far_as_ids)
+{
+    struct slice key = {"\1d\1t", 4};
+    struct catalog *catalog;
+
+    cr_assert_eq(catalog_new(&catalog), ERR_OK);
+    cr_assert_eq(catalog_load_end(catalog, CATALOG_SERIES_MAX - 1, CATALOG_SERIES_MAX - 1), ERR_OK);
+    cr_assert_eq(catalog_add(catalog, key, key.size, key_hash(key.data, key.size)), ERR_OK);
+    cr_assert_eq(catalog_table(catalog, CATALOG_SERIES_MAX - 1), CATALOG_SERIES_MAX - 1);
+    cr_assert(catalog_has(catalog, CATALOG_SERIES_MAX - 1, key));
+    cr_assert_eq(catalog_tables(catalog), 1);
+    catalog_free(catalog);
+}
