@@ -1,10 +1,10 @@
 # The simulator: the product's groups, guards, wire format, shared log and store through simulated
 # faults.
 add_executable(millrace-sim
-    sim_check.c sim_client.c sim_clock.c sim_copies.c sim_disk.c sim_files.c sim_leaders.c
-    sim_main.c sim_members.c sim_members_check.c sim_members_files.c sim_members_replica.c
-    sim_members_site.c sim_net.c sim_node.c sim_order.c sim_rejoin.c sim_run.c sim_settings.c
-    sim_store.c sim_sweep.c)
+    sim_check.c sim_client.c sim_clock.c sim_copies.c sim_disk.c sim_files.c sim_forget.c
+    sim_leaders.c sim_main.c sim_members.c sim_members_check.c sim_members_files.c
+    sim_members_replica.c sim_members_site.c sim_net.c sim_node.c sim_order.c sim_rejoin.c
+    sim_run.c sim_settings.c sim_store.c sim_sweep.c)
 target_link_libraries(millrace-sim PRIVATE node_core replication storage test_support warnings)
 
 # A test that any seeds must pass. The argument FIRST stands for SEED from the environment, or 1.

@@ -13,6 +13,7 @@
  *     sim_client.c   clients of the product's store, which repeat a batch until it is answered
  *     sim_order.c    deletes, cutoffs and compactions in the product's store
  *     sim_sweep.c    series without rows in it
+ *     sim_forget.c   its catalog forgets those
  *     sim_disk.c     disks that are slow, hang or are full
  *     sim_files.c    descriptors that run out
  *     sim_clock.c    clocks that are wrong or jump
@@ -51,9 +52,10 @@ enum {
     SIM_LOG_FILE_BYTES = 64 * 1024,
 };
 
-/* The database and table of all rows. */
-#define SIM_DATABASE "db"
-#define SIM_TABLE    "cpu"
+/* The database of all rows, the table of most, and that of each client's last series. */
+#define SIM_DATABASE   "db"
+#define SIM_TABLE      "cpu"
+#define SIM_RARE_TABLE "fan"
 
 /* ---- Options and results ------------------------------------------------------------------- */
 
@@ -83,7 +85,7 @@ struct sim_options {
     X(loads) X(reads) X(messages) X(lost) X(doubled) X(syncs) X(behind)                       \
     X(failovers) X(failover_ms) X(failovers_slow) X(batches) X(resent) X(duplicates) X(gaps) \
     X(cutoffs) X(drops) X(deletes) X(compactions) X(proofs) X(cleans) X(files)               \
-    X(retire_orders)                                                                         \
+    X(retire_orders) X(forgotten) X(keys_again)                                              \
     X(disks_full) X(disks_slow) X(disks_hung) X(disk_trials)                                 \
     X(refused_starts) X(refused_mails)                                                       \
     X(maps) X(configurations) X(staged) X(dropped) X(retired) X(died) X(stranded)            \
@@ -125,6 +127,7 @@ struct sim_store {
     struct sim_job *jobs;                 /* Seals of `real`, in order. */
     struct compact_job *compaction;       /* Of `real`: done, but not adopted yet. NULL: none. */
     struct sweep_job *sweep;              /* Of `real`; NULL: none is out. */
+    struct forgetting_job *forgetting;    /* Likewise. */
     uint64_t compact_at_ms;               /* When `compaction` is to be adopted. */
 };
 
@@ -151,7 +154,9 @@ struct sim_client {
         size_t size, table_size;
         uint64_t hash;
     } keys[SIM_SERIES];
-    uint32_t ids[SIM_SERIES]; /* The store's numbers of its series, or BLOCK_ID_NONE. */
+    uint32_t ids[SIM_SERIES];       /* The store's numbers of its series, or BLOCK_ID_NONE. */
+    uint32_t batch_ids[SIM_SERIES]; /* Those by which `batch` names them, likewise. */
+    uint32_t writes; /* It writes only so many of its series at present, so that others end. */
 };
 
 enum sim_rejoin_state { SIM_WHOLE, SIM_LOST, SIM_BEHIND, SIM_READY };
@@ -366,12 +371,21 @@ void sim_sweep_turn(struct sim_replica *replica);
 /** No retired series may have a row. */
 void sim_sweep_check(struct sim_replica *replica);
 
+/* ---- sim_forget.c -------------------------------------------------------------------------- */
+
+void sim_forget_turn(struct sim_replica *replica);
+/** store_apply() for a command to forget series, which must not change any row. */
+enum err sim_forget_apply(struct sim_replica *replica, uint64_t index, struct buf *entry,
+                          enum store_outcome *ret_outcome, struct seal_job **ret_job);
+
 /* ---- sim_client.c -------------------------------------------------------------------------- */
 
 void sim_client_begin(struct sim *sim);
 void sim_client_turn(struct sim *sim);
 /** That replica applied an entry: the client that it belongs to gets its answer. */
 void sim_client_applied(struct sim_replica *replica, uint64_t index, enum store_outcome outcome);
+/** That replica has proposed to forget series: perhaps a client writes all of its own at once. */
+void sim_client_return(struct sim_replica *replica);
 /** That replica leads no more, or died: the clients that asked it get no answer. */
 void sim_client_lost(struct sim_replica *replica);
 /** After the calm: check that every batch was stored exactly once. */

@@ -1,12 +1,14 @@
 /*
  * Exactly once, from end to end: each client numbers its batches, and repeats one until a leader
- * says that it is stored. In the end every row must be there once.
+ * says that it is stored. In the end every row must be there once. Clients keep the IDs of series
+ * that they no longer write, and send a key only when the leader has forgotten its ID.
  */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/protocol/forgotten_ids.h"
 #include "storage/base/check.h"
 #include "storage/block/block_builder.h"
 #include "tests/sim/sim.h"
@@ -26,10 +28,10 @@ static uint32_t shards(const struct sim *sim)
 static void make_keys(const struct sim *sim, uint32_t number, struct sim_client *client)
 {
     const struct slice database = {SIM_DATABASE, strlen(SIM_DATABASE)};
-    const struct slice table = {SIM_TABLE, strlen(SIM_TABLE)};
 
     for (uint32_t at = 0, found = 0; found < SIM_SERIES; at++) {
         struct sim_key *key = &client->keys[found];
+        struct slice table = slice_from_text(found + 1 < SIM_SERIES ? SIM_TABLE : SIM_RARE_TABLE);
         char value[48];
         int size = snprintf(value, sizeof value, "%" PRIu64 "-%u", client->producer, at);
         struct tag tag = {{"host", 4}, {value, (size_t)size}};
@@ -44,11 +46,13 @@ static void make_keys(const struct sim *sim, uint32_t number, struct sim_client 
 
 static void add_row(struct sim *sim, struct sim_client *client)
 {
-    uint32_t at = sim_rand(sim, SIM_SERIES);
+    uint32_t at = sim_rand(sim, client->writes);
     const struct sim_key *key = &client->keys[at];
     uint32_t id = sim_rand(sim, 2) ? client->ids[at] : BLOCK_ID_NONE;
     uint32_t series;
 
+    if (id != BLOCK_ID_NONE)
+        client->batch_ids[at] = id;
     CHECK(block_builder_series(sim->builder, key->bytes, key->size, key->table_size, key->hash, id,
                                &series) == ERR_OK);
     CHECK(block_builder_row(sim->builder, series, (int64_t)sim->now_ms) == ERR_OK);
@@ -57,7 +61,7 @@ static void add_row(struct sim *sim, struct sim_client *client)
         CHECK(block_builder_value(sim->builder, "load", 4, FIELD_INT, at) == ERR_OK);
 }
 
-static void make_batch(struct sim *sim, uint32_t number, struct sim_client *client)
+static void stamp(uint32_t number, struct sim_client *client)
 {
     struct entry_header header = {.kind = ENTRY_BLOCK,
                                   .producer = client->producer,
@@ -65,16 +69,64 @@ static void make_batch(struct sim *sim, uint32_t number, struct sim_client *clie
                                   .shard = number,
                                   .sequence = client->sequence};
 
+    CHECK(entry_write_header(&client->batch, &header) == ERR_OK);
+}
+
+static void make_batch(struct sim *sim, uint32_t number, struct sim_client *client)
+{
+    if (sim_chance(sim, 1, 30))
+        client->writes = 1 + sim_rand(sim, sim_chance(sim, 1, 2) ? 1 : SIM_SERIES);
+    memset(client->batch_ids, 0xff, sizeof client->batch_ids);
     client->made_at_ms = sim->now_ms;
     client->rows = 1 + sim_rand(sim, ROWS_MAX);
     for (uint32_t i = 0; i < client->rows; i++)
         add_row(sim, client);
-    CHECK(block_builder_finish(sim->builder, sizeof header, &client->batch, NULL) == ERR_OK);
+    CHECK(block_builder_finish(sim->builder, sizeof(struct entry_header), &client->batch, NULL) ==
+          ERR_OK);
     block_builder_reset(sim->builder);
-    header.size = client->batch->size;
-    entry_stamp(&header);
-    memcpy(client->batch->bytes, &header, sizeof header);
+    stamp(number, client);
     sim->counters->batches++;
+}
+
+/* The leader has forgotten IDs of the batch. An earlier copy with them may still be in some log. */
+static void send_keys(struct sim *sim, struct sim_client *client, const struct sim_replica *replica)
+{
+    struct block_view view = block_view_again(client->batch->bytes + sizeof(struct entry_header),
+                                              client->batch->size - sizeof(struct entry_header));
+    uint32_t ids[ROWS_MAX];
+    struct forgotten_ids list;
+    struct block_trimmed copy;
+
+    CHECK(forgotten_ids_init(&list, ids, store_forgotten_ids(replica->store.real, &view, ids)) ==
+          ERR_OK);
+    for (uint32_t i = 0; i < SIM_SERIES; i++) {
+        const struct sim_key *key = &client->keys[i];
+        uint32_t at = forgotten_ids_find(&list, client->batch_ids[i]);
+
+        if (at == list.count)
+            continue;
+        forgotten_ids_set_key(&list, at, (struct slice){(const char *)key->bytes, key->size});
+        client->ids[i] = client->batch_ids[i] = BLOCK_ID_NONE;
+    }
+    CHECK(forgotten_ids_replace(&list, client->batch, &copy) == ERR_OK);
+    sim->counters->keys_again += list.count;
+    forgotten_ids_fini(&list);
+    free(copy.fresh);
+    buf_unref(client->batch);
+    client->batch = copy.buf;
+    stamp(replica->number, client);
+    client->again_at_ms = sim->now_ms + 1;
+}
+
+void sim_client_return(struct sim_replica *replica)
+{
+    struct sim *sim = replica->node->sim;
+    struct sim_client *client = &sim->clients[replica->number][sim_rand(sim, SIM_CLIENTS)];
+
+    if (client->batch != NULL || sim_chance(sim, 1, 2))
+        return;
+    client->writes = SIM_SERIES;
+    client->again_at_ms = sim->now_ms;
 }
 
 /* ---- Answers ------------------------------------------------------------------------------- */
@@ -112,6 +164,19 @@ static void lost(struct sim *sim, struct sim_client *client)
     client->again_at_ms = sim->now_ms + 1 + sim_rand(sim, AGAIN_MS);
 }
 
+/* The batch has just been applied, so each of its IDs must be that of its key. */
+static void check_ids(const struct sim_client *client, const struct sim_replica *replica)
+{
+    for (uint32_t i = 0; i < SIM_SERIES; i++) {
+        const struct sim_key *key = &client->keys[i];
+
+        if (client->batch_ids[i] != BLOCK_ID_NONE &&
+            client->batch_ids[i] !=
+                store_find_series(replica->store.real, key->bytes, key->size, key->hash))
+            sim_found(replica->node->sim, replica, "SERIES: a row is stored under a stale ID");
+    }
+}
+
 void sim_client_applied(struct sim_replica *replica, uint64_t index, enum store_outcome outcome)
 {
     struct sim *sim = replica->node->sim;
@@ -126,6 +191,8 @@ void sim_client_applied(struct sim_replica *replica, uint64_t index, enum store_
         } else if (!client->duplicate && client->index == index &&
                    (outcome == STORE_APPLIED || outcome == STORE_DUPLICATE)) {
             sim->counters->duplicates += outcome == STORE_DUPLICATE;
+            if (outcome == STORE_APPLIED)
+                check_ids(client, replica);
             done(sim, replica->number, client, replica);
         } else {
             sim->counters->gaps += outcome == STORE_GAP;
@@ -180,6 +247,8 @@ static void ask(struct sim *sim, struct sim_client *client, struct sim_replica *
             client->asked = replica;
         else
             store_retract(replica->store.real);
+    } else if (err == ERR_NOT_FOUND) {
+        send_keys(sim, client, replica);
     } else if (err != ERR_BUSY && err != ERR_SEQUENCE) {
         sim_found(sim, replica, err_detail());
     }
@@ -222,6 +291,7 @@ void sim_client_begin(struct sim *sim)
 
             client->producer = 1 + k * SIM_CLIENTS + i;
             client->sequence = 1;
+            client->writes = SIM_SERIES;
             make_keys(sim, k, client);
             client->again_at_ms = sim->now_ms + 1;
             for (uint32_t s = 0; s < SIM_SERIES; s++)

@@ -5,6 +5,7 @@
 
 #include "storage/base/check.h"
 #include "storage/store_compact.h"
+#include "storage/store_forgetting.h"
 #include "storage/store_sweep.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_files.h"
@@ -87,7 +88,10 @@ static enum err apply_real(struct sim_replica *replica, uint64_t index, struct b
     struct sim *sim = replica->node->sim;
     struct seal_job *seal = NULL;
     enum store_outcome outcome;
-    enum err err = store_apply(replica->store.real, index, payload, &outcome, &seal);
+    uint8_t kind = payload != NULL ? payload->bytes[offsetof(struct entry_header, kind)] : 0;
+    enum err err = kind == ENTRY_FORGET_SERIES
+                       ? sim_forget_apply(replica, index, payload, &outcome, &seal)
+                       : store_apply(replica->store.real, index, payload, &outcome, &seal);
     struct sim_job **end = &replica->store.jobs;
 
     if (err != ERR_OK)
@@ -103,7 +107,7 @@ static enum err apply_real(struct sim_replica *replica, uint64_t index, struct b
         CHECK(*end != NULL);
         **end = (struct sim_job){.job = seal, .at_ms = sim->now_ms + 1 + sim_rand(sim, 200)};
     }
-    if (payload != NULL && payload->bytes[offsetof(struct entry_header, kind)] == ENTRY_RETIRE)
+    if (kind == ENTRY_RETIRE)
         sim_sweep_check(replica);
     look(replica);
     sim_client_applied(replica, index, outcome);
@@ -193,6 +197,7 @@ static void turn_real(struct sim_replica *replica)
     }
     compact(replica);
     sim_sweep_turn(replica);
+    sim_forget_turn(replica);
     if (store->told_index < store->sealed_index && sim_chance(sim, 1, 10))
         tell_sealed(replica);
     if (store->sealing_at_ms <= sim->now_ms && group_is_ready(replica->group) &&
@@ -276,6 +281,9 @@ void sim_store_close(struct sim_replica *replica)
     if (replica->store.sweep != NULL)
         store_sweep_done(replica->store.real, replica->store.sweep, true);
     replica->store.sweep = NULL;
+    if (replica->store.forgetting != NULL)
+        store_forgetting_done(replica->store.real, replica->store.forgetting, true);
+    replica->store.forgetting = NULL;
     if (replica->store.real != NULL)
         store_close(replica->store.real);
     replica->store.real = NULL;

@@ -64,8 +64,11 @@ void sim_sweep_check(struct sim_replica *replica)
     } while (sim_files_again(replica, err));
     if (err != ERR_OK)
         sim_found(replica->node->sim, replica, err_detail());
-    for (uint32_t id = 0; id < snapshot->series->count; id++)
-        if (retired_has(snapshot->retired, id) && contents_have_series(&contents, snapshot, id))
+    /* The key of a forgotten series may have rows again, under another ID. */
+    for (uint32_t at = 0; at < snapshot->series->series; at++)
+        if (retired_has(snapshot->retired, at) &&
+            !catalog_view_is_forgotten(snapshot->series, at) &&
+            contents_have_series(&contents, snapshot, catalog_view_id(snapshot->series, at)))
             sim_found(replica->node->sim, replica, "RETIRED: a series that has rows");
     contents_fini(&contents);
     snapshot_free(snapshot);
