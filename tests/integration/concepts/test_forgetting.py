@@ -1,0 +1,190 @@
+"""Shards forget series without rows, while writers of every kind and release still have their IDs."""
+import contextlib
+import itertools
+import signal
+import subprocess
+import time
+
+from harness import BIN, TIMEOUT, releases, replica_files, spawn, total, wait_until
+from harness.messages import STORED, Device
+from harness.mqtt import Client
+from harness.problems import wait_problem
+from harness.rollups import do, values
+from harness.uplink import Center, End, Site
+from harness.waiting import COMMAND_PAUSE
+
+START_S = (int(time.time()) - 86400) // 3600 * 3600
+SERIES = 12  # Of each writer.
+MANY = 2500  # So many series make two shards forget them at once, instead of after a minute.
+SETTINGS = "storage: {erase_after: 1s}\n"
+SUMS = "SELECT sum(v) AS v {} FROM pump GROUP BY time(1h), * fill(none)"
+
+
+class Ledger:
+    """The lines that a database must have. Each round has an hour of its own, and no two rows have the same value."""
+
+    def __init__(self, end):
+        self.end, self.lines, self.numbers = end, {}, itertools.count()
+
+    def rows(self, writer, hour, count=SERIES, table="pump"):
+        time_ns = (START_S + hour * 3600) * 10**9
+        lines = [f"{table},id={writer}-{n} v={next(self.numbers)}.{n}1 {time_ns}" for n in range(count)]
+        self.lines.setdefault(hour, []).extend(lines)
+        return lines
+
+    def delete(self, hour):
+        """A delete of a range of time frees no field types, so all writers keep their IDs."""
+        first, end = ((START_S + each * 3600) * 10**9 for each in (hour, hour + 1))
+        do(next(node for node in self.end.cluster.nodes if node.is_up()), self.end.database,
+           f"DELETE WHERE time >= {first} AND time < {end}")
+        del self.lines[hour]
+
+    def expected(self):
+        return sorted(itertools.chain(*self.lines.values()))
+
+    def wait_stored(self):
+        wait_until(lambda: self.end.export() == self.expected(),
+                   lambda: sorted(set(self.end.export()) ^ set(self.expected())), pause_max=COMMAND_PAUSE)
+
+
+@contextlib.contextmanager
+def library(programs, cluster, error=None):
+    """One process with the library of a release, which must see no error but this. Yields a function for lines."""
+    with spawn(programs / "millrace", "write", "-", "--db", "plant", "--node", cluster.natives(), text=True,
+               stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
+        try:
+            yield lambda lines: print(*lines, sep="\n", file=process.stdin, flush=True)
+            output = process.communicate()[0]
+            assert process.returncode == 0 if error is None else process.returncode != 0 and error in output, output
+        finally:
+            process.kill()
+
+
+def post(node, lines):
+    """Only an election may make a request fail."""
+    def is_stored():
+        status, body = node.request(node.http, "/write?db=plant", "\n".join(lines).encode())
+        assert status == 204 or status == 503 and "forgotten" not in body, body
+        return status == 204
+
+    wait_until(is_stored, node.tail)
+
+
+def wait_series(cluster, live, retired=0):
+    """Wait until the catalogs of each node have so many series with rows, and so many without."""
+    def found():
+        try:
+            return list(zip(total(cluster, "series"), total(cluster, "retired_series")))
+        except (OSError, ValueError):  # A node is starting.
+            return [(0, None)]
+
+    audit = 2 * len(cluster.nodes)  # The audit trail may have so many.
+    wait_until(lambda: all(without == retired and 0 <= series - retired - live <= audit for series, without in found()),
+               found, TIMEOUT + 60, COMMAND_PAUSE)
+
+
+def test_forgotten_series_return_through_every_writer_and_reach_every_reader(make_cluster):
+    old = releases.programs(releases.PREVIOUS)
+    center = Center(make_cluster(nodes=1, shards=1, workers=1, settings=SETTINGS))
+    cluster = make_cluster(shards=2, settings=SETTINGS)
+    node, other, victim = cluster.nodes
+    node.config.write_text(node.config.read_text() + f"mqtt: {{port: {node.native + 4}, database: plant}}\n")
+    site = Site(cluster, center)
+    ledger, followed = Ledger(site), []
+    do(node, "plant", "CREATE RETENTION POLICY year ON plant DURATION INF REPLICATION 1")
+    do(node, "plant", f"""CREATE CONTINUOUS QUERY sums ON plant RESAMPLE EVERY 300ms BEGIN
+                          {SUMS.format("INTO year.sums")} END""")
+
+    def write(hour):
+        for_old_library(ledger.rows("old", hour))
+        for_library(ledger.rows("library", hour))
+        assert device.write(*ledger.rows("device", hour)) == [STORED] * SERIES
+        assert broker.publish_all(("pumps", line) for line in ledger.rows("mqtt", hour)) == [0] * SERIES
+        for at, line in enumerate(ledger.rows("single", hour)):  # These pass from one worker to another.
+            post((node, other)[at % 2], [line])
+        post(other, ledger.rows("bulk", hour, MANY))
+
+    def check():
+        ledger.wait_stored()
+        site.wait_equal()
+        wait_until(lambda: values(do(node, "plant", "SELECT v FROM year.sums GROUP BY *")).items() == {
+            ("sums", *key[1:]): value for key, value in values(do(node, "plant", SUMS.format(""))).items()}.items(),
+            "the rollup differs from the rows", pause_max=COMMAND_PAUSE)
+
+    def follow():
+        followed.extend(site.admin("tail", "--db", "plant", "--once", "--name", "copy", "--all").splitlines())
+
+    def forget(hour, fault):
+        """Delete the rows of an hour, and wait until their series are gone, although a node dies meanwhile."""
+        assert victim.stop() == 0
+        victim.start(environment={"MILLRACE_FAULT": fault})
+        cluster.wait_ready()
+        ledger.delete(hour)
+        assert victim.wait_exit() == -signal.SIGKILL
+        victim.start()
+        wait_series(cluster, 2 * SERIES)  # The steady ones, and their rollups.
+        wait_series(center.cluster, SERIES)
+        cluster.wait_ready()
+        check()
+
+    with library(old, cluster) as for_old_library, library(BIN, cluster) as for_library, Device(other) as device, \
+            Client(node.native + 4) as broker:
+        assert device.use("plant") == STORED
+        post(node, ledger.rows("steady", 0))
+        written = ledger.expected()
+        for hour, programs, fault in (1, old, "seal.catalog:kill:1"), (3, BIN, "seal.manifest:kill:3"):
+            gateway = site.gateway()
+            gateway.program = programs / "millrace-gateway"
+            with gateway:
+                check()
+                write(hour)
+                check()
+                follow()
+                written += ledger.lines[hour]
+                for each in [*ledger.lines][1:-1]:
+                    ledger.delete(each)
+                forget(hour, fault)
+                write(hour + 1)
+                check()
+                follow()
+                written += ledger.lines[hour + 1]
+    assert sorted(followed) == sorted(written)
+    replica_files(cluster)
+
+
+def test_an_upgraded_site_keeps_the_ids_of_an_old_library_until_it_is_silent(make_cluster):
+    old = releases.programs(releases.PREVIOUS)
+    cluster = make_cluster(nodes=1, shards=2, workers=1, programs=old, settings=SETTINGS)
+    site, node = End(cluster, "plant"), cluster.nodes[0]
+    site.start()
+    ledger = Ledger(site)
+
+    def restart(**environment):
+        assert node.stop() == 0, node.tail()
+        node.bin = cluster.bin = BIN
+        node.start(environment=environment)
+        cluster.wait_ready()
+
+    with library(old, cluster, error="has forgotten") as for_old_library:
+        for_old_library(ledger.rows("old", 1))
+        post(node, ledger.rows("before", 1, 4 * MANY))
+        ledger.wait_stored()
+        restart()
+        cluster.finalize()
+        post(node, ledger.rows("steady", 0))
+        post(node, ledger.rows("after", 1, 2 * MANY))
+        ledger.delete(1)
+        wait_series(cluster, SERIES, 4 * MANY + SERIES)
+
+        for_old_library(ledger.rows("old", 2))
+        ledger.wait_stored()
+        assert "restart" in wait_problem(node, "limit", "series IDs from before the upgrade")["remedy"]
+        ledger.delete(2)
+
+        restart(MILLRACE_FAULT="old_ids.expire:broken:1")
+        wait_series(cluster, SERIES)
+        for_old_library(ledger.rows("old", 3))
+    del ledger.lines[3]
+    with library(old, cluster) as for_old_library:
+        for_old_library(ledger.rows("old", 4))
+    ledger.wait_stored()
