@@ -73,6 +73,22 @@ uint32_t catalog_part_slot(const struct catalog_part *part, uint32_t id)
     return part->ids != NULL ? catalog_run_seek(part->run, id) : id - part->first;
 }
 
+const struct catalog_part *catalog_parts_search(const struct catalog_parts *parts, uint32_t id,
+                                                uint32_t *ret_slot)
+{
+    const struct catalog_part *part = catalog_parts_find(parts, id);
+    uint32_t slot;
+
+    if (part == NULL)
+        return NULL;
+    slot = catalog_part_slot(part, id);
+    if (part != &parts->parts[parts->count - 1] &&
+        (slot >= part[1].position - part->position || catalog_part_id(part, slot) != id))
+        return NULL;
+    *ret_slot = slot;
+    return part;
+}
+
 /* ---- Forgetting ------------------------------------------------------------------------------ */
 
 /* Add the series at some positions to `forgotten`, and count them by the position of their

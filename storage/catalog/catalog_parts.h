@@ -62,20 +62,22 @@ static inline const struct catalog_part *catalog_parts_find(const struct catalog
     return NULL;
 }
 
+/** catalog_parts_locate() in a list that has holes. */
+const struct catalog_part *catalog_parts_search(const struct catalog_parts *parts, uint32_t id,
+                                                uint32_t *ret_slot);
+
 /** Find the part and the slot of an id that has been assigned. NULL: it has no position. */
 static inline const struct catalog_part *catalog_parts_locate(const struct catalog_parts *parts,
                                                               uint32_t id, uint32_t *ret_slot)
 {
-    const struct catalog_part *part = catalog_parts_find(parts, id);
-    uint32_t slot;
+    const struct catalog_part *part = &parts->parts[parts->count - 1];
 
-    if (part == NULL)
-        return NULL;
-    *ret_slot = slot = part->ids != NULL ? catalog_run_seek(part->run, id) : id - part->first;
-    if (part == &parts->parts[parts->count - 1])
-        return part;
-    return slot < part[1].position - part->position && catalog_part_id(part, slot) == id ? part
-                                                                                         : NULL;
+    if (part->position != part->first)
+        return catalog_parts_search(parts, id, ret_slot);
+    while (part->first > id)
+        part--;
+    *ret_slot = id - part->first;
+    return part;
 }
 
 static inline uint32_t catalog_parts_position(const struct catalog_parts *parts, uint32_t id)

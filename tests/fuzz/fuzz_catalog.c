@@ -34,6 +34,7 @@ static struct catalog_run *open_run(const uint8_t *data, size_t size, uint32_t f
         header.shard = 0;
         header.size = size;
         header.first = first;
+        header.body_crc = crc32c(0, bytes + sizeof header, size - sizeof header);
         header.crc = crc32c(0, (const uint8_t *)&header + 8, sizeof header - 8);
         memcpy(bytes, &header, sizeof header);
     }
