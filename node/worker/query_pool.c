@@ -10,6 +10,8 @@
 #include "storage/base/metric.h"
 #include "storage/base/turnstile.h"
 
+enum { QUERY_QUEUES = QUERY_QUEUE_EXPRESS + 1 }; /* Those that have threads of their own. */
+
 /* Jobs are linked through `work.data`, which libuv leaves to its user. */
 struct list {
     struct pool_job *first, *last;
@@ -19,6 +21,7 @@ struct queue {
     struct query_pool *pool;
     pthread_cond_t wake;
     struct list jobs;
+    uint32_t idle; /* How many of its threads wait for a job. */
 };
 
 struct server {
@@ -46,6 +49,7 @@ struct query_pool {
     pthread_mutex_t lock;
     bool stopping;
     struct queue queues[QUERY_QUEUES];
+    struct list short_steps;
     struct worker_state states[NODE_WORKERS_MAX];
     uint32_t server_count;
     struct server servers[];
@@ -85,6 +89,33 @@ static struct worker_state *state_of(const struct worker *worker)
 
 /* ---- The threads --------------------------------------------------------------------------- */
 
+/* Under the lock. A thread for steps prefers the long ones, which no other thread can run. */
+static struct pool_job *take_job(struct queue *queue)
+{
+    struct query_pool *pool = queue->pool;
+    bool is_short = queue == &pool->queues[QUERY_QUEUE_EXPRESS]
+                        ? pool->short_steps.first != NULL
+                        : queue == &pool->queues[QUERY_QUEUE_STEPS] && queue->jobs.first == NULL;
+
+    return list_take(is_short ? &pool->short_steps : &queue->jobs);
+}
+
+/* Under the lock: the queue of which to wake a thread for the first short step. NULL: there is no
+ * such step, or no thread is idle. The thread may take another job, so it calls this again. */
+static struct queue *queue_to_wake(struct query_pool *pool)
+{
+    struct queue *steps = &pool->queues[QUERY_QUEUE_STEPS];
+    struct queue *queue = steps->idle > 0 ? steps : &pool->queues[QUERY_QUEUE_EXPRESS];
+
+    return pool->short_steps.first != NULL && queue->idle > 0 ? queue : NULL;
+}
+
+static void wake(struct queue *queue)
+{
+    if (queue != NULL)
+        (void)pthread_cond_signal(&queue->wake);
+}
+
 /* Returns NULL if the thread has to exit. */
 static struct pool_job *wait_for_job(struct server *server)
 {
@@ -93,10 +124,14 @@ static struct pool_job *wait_for_job(struct server *server)
     struct pool_job *job;
 
     (void)pthread_mutex_lock(&pool->lock);
-    while ((job = list_take(&queue->jobs)) == NULL && !pool->stopping)
+    queue->idle++;
+    while ((job = take_job(queue)) == NULL && !pool->stopping)
         (void)pthread_cond_wait(&queue->wake, &pool->lock);
+    queue->idle--;
     server->job = job;
+    queue = queue_to_wake(pool);
     (void)pthread_mutex_unlock(&pool->lock);
+    wake(queue);
     return job;
 }
 
@@ -175,15 +210,22 @@ void query_pool_stop(struct node *node)
 void query_pool_run(struct worker *worker, enum query_queue queue, struct pool_job *job)
 {
     struct query_pool *pool = worker->node->query_pool;
+    struct queue *woken;
 
     THREAD_OWNED(&worker->owner);
     job->worker = worker;
     worker->pool_jobs++;
     state_of(worker)->jobs++;
     (void)pthread_mutex_lock(&pool->lock);
-    list_put(&pool->queues[queue].jobs, job);
+    if (queue == QUERY_QUEUE_SHORT_STEPS) {
+        list_put(&pool->short_steps, job);
+        woken = queue_to_wake(pool);
+    } else {
+        woken = &pool->queues[queue];
+        list_put(&woken->jobs, job);
+    }
     (void)pthread_mutex_unlock(&pool->lock);
-    (void)pthread_cond_signal(&pool->queues[queue].wake);
+    wake(woken);
 }
 
 bool query_pool_waits_for_others(const struct worker *worker, uint32_t signature)

@@ -6,6 +6,10 @@
  * the pieces of files that other nodes copy. A third queue, with one thread, lets short scans pass
  * long ones (node/cluster/shard/shard_query.c).
  *
+ * A step cannot be interrupted, and one that sorts a large result takes a long time. Steps that are
+ * known to be short therefore have a fourth queue, without threads of its own. They run on a thread
+ * for steps if one is idle, and otherwise on the express thread (ADR 129).
+ *
  * Memory   Scans and seals share a budget. They run concurrently only while memory is ample;
  *          otherwise a scan has to pass the pool's turnstile.
  * Thread   That of the given worker. The main thread starts and stops the pool.
@@ -15,7 +19,15 @@
 
 #include "node/worker/worker.h"
 
-enum query_queue { QUERY_QUEUE_SCANS, QUERY_QUEUE_STEPS, QUERY_QUEUE_EXPRESS, QUERY_QUEUES };
+enum query_queue {
+    QUERY_QUEUE_SCANS,
+    QUERY_QUEUE_STEPS,
+    QUERY_QUEUE_EXPRESS,
+    QUERY_QUEUE_SHORT_STEPS,
+};
+
+/* A step that works on at most so many bytes of results is short: it takes a few milliseconds. */
+enum { QUERY_POOL_SHORT_BYTES = 1 << 20 };
 
 /** Start the threads, and set node->query_pool. ERR_NO_MEMORY, ERR_UNAVAILABLE. */
 MUST_CHECK enum err query_pool_start(struct node *node);

@@ -32,6 +32,7 @@ enum {
      * much longer. */
     LATE_MS = 500,
     STEP_NS = 2000000,
+    SHORT_NS = 10000000, /* Once the steps of a task have taken this long in all, none is short. */
     /* The steps on the worker in one iteration of its loop. Further ones go to the pool. */
     BRIEF_MAX = 6,
     /* From this size of account on, pieces are four times as large, because each costs two
@@ -112,7 +113,8 @@ struct query_task {
     struct bytes response;        /* The response to the last command. */
 
     struct pool_job step;
-    bool on_worker; /* Where the current step runs. */
+    bool on_worker;      /* Where the current step runs. */
+    uint64_t stepped_ns; /* The elapsed time of all steps so far. */
     struct job_env env;
     enum job_next needs;
     struct err_note error; /* The error to pass to the next step, or that of the last step. */
@@ -202,7 +204,7 @@ static void free_job(struct query_task *task)
  * they are brief on the worker. */
 static enum err step_a_while(struct query_task *task)
 {
-    uint64_t until_ns = clk_now_ns() + STEP_NS;
+    uint64_t begun_ns = clk_now_ns(), until_ns = begun_ns + STEP_NS;
     enum err err;
 
     task->schema = (struct job_schema){
@@ -215,6 +217,7 @@ static enum err step_a_while(struct query_task *task)
         err = task->with.job->step(task->with.job, &task->env, &task->needs);
     } while (err == ERR_OK && task->needs == JOB_MORE && !job_is_full(&task->env) &&
              (task->on_worker ? job_is_brief(task->with.job) : clk_now_ns() < until_ns));
+    task->stepped_ns += clk_now_ns() - begun_ns;
     if (task->env.write.rows.bytes.failed)
         return err_set(ERR_NO_MEMORY, "no memory for the rows to write");
     return task->env.out.failed ? err_set(ERR_NO_MEMORY, "no memory for the response") : err;
@@ -272,6 +275,15 @@ static bool is_brief(const struct query_task *task)
            job_is_brief(task->with.job);
 }
 
+/* Whether the next step may pass the long ones of other queries. Its time mostly follows from the
+ * bytes that the job holds. If it is slow for another reason, such as a large schema, the task
+ * loses this right, so it delays the others only once. */
+static bool is_short(const struct query_task *task)
+{
+    return task->env.memory.used + task->requests.encoded <= QUERY_POOL_SHORT_BYTES &&
+           task->stepped_ns < SHORT_NS;
+}
+
 static void schedule_step(struct query_task *task)
 {
     struct query_tasks *tasks = task->tasks;
@@ -283,7 +295,8 @@ static void schedule_step(struct query_task *task)
         (void)uv_idle_start(&tasks->stepper, run_brief_steps);
     } else {
         metric_add(METRIC_QUERY_STEPS, 1);
-        query_pool_run(task->worker, QUERY_QUEUE_STEPS, &task->step);
+        query_pool_run(task->worker, is_short(task) ? QUERY_QUEUE_SHORT_STEPS : QUERY_QUEUE_STEPS,
+                       &task->step);
     }
 }
 
