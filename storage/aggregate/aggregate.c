@@ -108,6 +108,7 @@ enum err aggregate_series(struct aggregate *aggregate, const struct key_parts *s
 enum err aggregate_field(struct aggregate *aggregate, struct slice name, enum field_type type,
                          uint32_t *ret_field)
 {
+    uint32_t hash = (uint32_t)key_hash(name.data, name.size);
     enum err err;
 
     if (!aggregate_cell_takes(aggregate->agg, type)) {
@@ -121,7 +122,8 @@ enum err aggregate_field(struct aggregate *aggregate, struct slice name, enum fi
     for (uint32_t i = 0; i < aggregate->field_count; i++) {
         const struct aggregate_field *field = &aggregate->fields[i];
 
-        if (field->name_size != name.size || memcmp(field->name, name.data, name.size) != 0)
+        if (field->name_hash != hash ||
+            !slice_equal((struct slice){field->name, field->name_size}, name))
             continue;
         if (field->type != type)
             return err_set(ERR_TYPE_CONFLICT, "field %s is stored as %s and as %s", field->name,

@@ -152,5 +152,9 @@ MUST_CHECK enum err aggregate_merge(struct aggregate *aggregate, const void *byt
  * start of each window, unless there is only one, then the group_by tags, then the fields, in the
  * query's order or else by name, then their times if the query asks for them. */
 MUST_CHECK enum err aggregate_finish(struct aggregate *aggregate, struct columns *ret_columns);
+/** As aggregate_finish(), for a result that will be neither encoded nor extended. It may have more
+ * than COLUMNS_ROWS_MAX rows, if their tags fit the aggregate's limit of memory. */
+MUST_CHECK enum err aggregate_finish_large(struct aggregate *aggregate,
+                                           struct columns *ret_columns);
 
 #endif

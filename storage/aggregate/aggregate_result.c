@@ -30,11 +30,13 @@ static enum err no_memory(const struct aggregate *aggregate)
                    aggregate->row_count);
 }
 
-/* Tags are in an aggregate once a group, and in its result once a row. */
+/* Tags are in an aggregate once a group, and in its result once a row. A query that names them
+ * has few, so its result stays small unless it has more rows than a batch. */
 static enum err check_size(const struct aggregate *aggregate, uint32_t rows, uint32_t tags,
                            size_t size)
 {
-    if (!aggregate->query->but || (uint64_t)rows * tags * size <= aggregate->memory_max)
+    if ((!aggregate->query->but && rows <= COLUMNS_ROWS_MAX) ||
+        (uint64_t)rows * tags * size <= aggregate->memory_max)
         return ERR_OK;
     return err_set(ERR_LIMIT,
                    "the result has %u rows of %u tags, and would need more than %" PRIu64
@@ -377,16 +379,17 @@ static enum err put_times(const struct aggregate_field *field, const struct resu
 }
 
 static enum err put_all(const struct aggregate *aggregate, const struct result *result,
-                        struct columns *columns)
+                        bool is_large, struct columns *columns)
 {
     const struct query *query = aggregate->query;
     uint32_t rows = query->limit > 0 && query->limit < result->row_count ? (uint32_t)query->limit
                                                                          : result->row_count;
     enum err err = check_size(aggregate, rows, result->name_count, sizeof(uint64_t) + 1);
 
-    if (err == ERR_OK)
+    if (err == ERR_OK && !is_large)
         err = columns_rows(columns, rows);
-    columns->capacity = columns->rows; /* There is no column yet, and no row will be added. */
+    /* There is no column yet, and no row will be added. */
+    columns->capacity = columns->rows = rows;
     if (err == ERR_OK && query->every_ns > 0)
         err = put_windows(aggregate, result, columns);
     for (uint32_t i = 0; i < result->name_count && err == ERR_OK; i++)
@@ -429,7 +432,7 @@ static bool result_init(struct result *result, const struct aggregate *aggregate
            result->ends != NULL && result->rows != NULL && result->fields != NULL;
 }
 
-enum err aggregate_finish(struct aggregate *aggregate, struct columns *ret_columns)
+static enum err finish(struct aggregate *aggregate, bool is_large, struct columns *ret_columns)
 {
     struct columns columns = {0};
     struct result result;
@@ -442,7 +445,7 @@ enum err aggregate_finish(struct aggregate *aggregate, struct columns *ret_colum
         drop_nans(aggregate);
         order_rows(aggregate, &result);
         order_fields(aggregate, &result);
-        err = put_all(aggregate, &result, &columns);
+        err = put_all(aggregate, &result, is_large, &columns);
     }
     result_fini(&result);
     if (err != ERR_OK) {
@@ -451,4 +454,14 @@ enum err aggregate_finish(struct aggregate *aggregate, struct columns *ret_colum
     }
     *ret_columns = columns;
     return ERR_OK;
+}
+
+enum err aggregate_finish(struct aggregate *aggregate, struct columns *ret_columns)
+{
+    return finish(aggregate, false, ret_columns);
+}
+
+enum err aggregate_finish_large(struct aggregate *aggregate, struct columns *ret_columns)
+{
+    return finish(aggregate, true, ret_columns);
 }

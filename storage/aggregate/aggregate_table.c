@@ -225,7 +225,9 @@ enum err aggregate_table_row(struct aggregate *aggregate, int64_t window, uint32
 enum err aggregate_table_add_field(struct aggregate *aggregate, struct slice name,
                                    enum field_type type)
 {
-    struct aggregate_field field = {.name_size = name.size, .type = type};
+    struct aggregate_field field = {.name_size = name.size,
+                                    .name_hash = (uint32_t)key_hash(name.data, name.size),
+                                    .type = type};
     enum err err = grow(aggregate, &aggregate->fields, &aggregate->field_capacity, sizeof field,
                         aggregate->field_count + 1);
 

@@ -19,6 +19,7 @@ enum {
 struct aggregate_field {
     char *name; /* Owned. */
     size_t name_size;
+    uint32_t name_hash; /* Saves comparing the names, which are often alike in a wide table. */
     enum field_type type;
     struct aggregate_cell *cells; /* Owned: one for each row. */
     uint32_t count;               /* How many `cells` are set. Later rows have empty cells. */

@@ -145,7 +145,8 @@ static void merge_parts(struct pool_job *job)
     }
     bytes_fini(&merge->merging);
     if (merge->err == ERR_OK && merge->finishes)
-        merge->err = aggregate_finish(merge->aggregate, &merge->result);
+        merge->err = merge->encodes ? aggregate_finish(merge->aggregate, &merge->result)
+                                    : aggregate_finish_large(merge->aggregate, &merge->result);
     if (merge->err != ERR_OK)
         err_save(&merge->note, merge->err);
     else if (!merge->finishes)
@@ -176,8 +177,10 @@ static enum err merge_waiting(struct worker *worker, struct query_merge *merge, 
         merge->finishes = all;
         merge->job = (struct pool_job){.run = merge_parts, .done = merged};
         merge->in_pool = merge->bytes > AT_ONCE_BYTES;
-        if (merge->in_pool)
+        if (merge->bytes > QUERY_POOL_SHORT_BYTES)
             query_pool_run(worker, QUERY_QUEUE_STEPS, &merge->job);
+        else if (merge->in_pool)
+            query_pool_run(worker, QUERY_QUEUE_SHORT_STEPS, &merge->job);
         else
             merge_parts(&merge->job);
     }

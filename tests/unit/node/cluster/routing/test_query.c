@@ -43,13 +43,14 @@ bool links_is_up(const struct links *links, uint64_t to)
 }
 
 static struct pool_job *pooled; /* Given to the pool, and not run. */
+static enum query_queue pooled_queue;
 
 void query_pool_run(struct worker *worker, enum query_queue queue, struct pool_job *job)
 {
-    cr_assert_eq(queue, QUERY_QUEUE_STEPS);
     (void)worker;
     cr_assert_null(pooled);
     pooled = job;
+    pooled_queue = queue;
 }
 
 void shard_scan_tick(struct worker *worker)
@@ -622,6 +623,7 @@ Test(query, merges_large_aggregates_in_the_pool_and_outlives_that_work)
 
             tick(1);
             cr_assert_eq(worker.requests, 1);
+            cr_assert_eq(pooled_queue, QUERY_QUEUE_SHORT_STEPS);
             pooled = NULL;
             job->run(job);
             job->done(job);
@@ -630,6 +632,45 @@ Test(query, merges_large_aggregates_in_the_pool_and_outlives_that_work)
         cr_assert_eq(batch_rows, cases[i].rows);
         cr_assert_eq(end_count, !cases[i].abandoned);
         cr_assert(cases[i].abandoned || end.code == (cases[i].cut > 0 ? ERR_INVALID : ERR_OK));
+    }
+}
+
+static void whole_cb(void *ctx, struct columns *columns)
+{
+    (void)ctx;
+    cr_assert_eq(columns->columns[0].values[columns->rows - 1], columns->rows - 1);
+    cr_assert_eq(columns->columns[1].values[columns->rows - 1], 1);
+    batch_rows += columns->rows;
+}
+
+/* A job would have to discard the work, and to query the shards again for each part. */
+Test(query, only_an_encoded_aggregate_is_limited_to_the_rows_of_a_batch, .timeout = 120)
+{
+    struct message_query message = plain();
+
+    node.options.limits.query_bytes = 256 << 20;
+    message.query.agg = QUERY_COUNT;
+    message.query.every_ns = 1;
+    for (int is_whole = 0; is_whole <= 1; is_whole++) {
+        struct query_sink sink = {
+            .batch = batch_cb, .end = end_cb, .whole = is_whole ? whole_cb : NULL};
+
+        batch_rows = end_count = asked_total = 0;
+        cr_assert_eq(query_start(&worker, &message, &sink, &run), ERR_OK);
+        answer_counts(COLUMNS_ROWS_MAX + 1, 0);
+        while (held_count > 0)
+            answer(0, ERR_OK);
+        while (pooled != NULL) {
+            struct pool_job *job = pooled;
+
+            cr_assert_eq(pooled_queue, QUERY_QUEUE_STEPS);
+            pooled = NULL;
+            job->run(job);
+            job->done(job);
+        }
+        cr_assert_eq(end.code, is_whole ? ERR_OK : ERR_LIMIT, "%s", end_text);
+        cr_assert_eq(batch_rows, is_whole ? COLUMNS_ROWS_MAX + 1 : 0);
+        cr_assert_eq(asked_total, SHARDS);
     }
 }
 
