@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 #include <uv.h>
@@ -17,6 +18,10 @@ enum {
     PAUSE_MS_MIN = 5,
     PAUSE_MS_MAX = 1000,
     LINE_MS = 60000,
+    OVERSIZE_BYTES = 8 << 20,  /* jemalloc has a separate arena for blocks from this size on. */
+    OVERSIZE_DECAY_MS = 10000, /* As in the other arenas. */
+    /* Under a lower memory.limit, a few such blocks are too large a share to keep. */
+    OVERSIZE_LIMIT_MIN = 1 << 30,
 };
 
 /* This is jemalloc's control function. It is NULL with another allocator. */
@@ -89,6 +94,26 @@ static void run(void *arg)
     uv_mutex_unlock(&watch.lock);
 }
 
+/* jemalloc returns a very large block to the kernel as soon as it is freed. A large query would
+ * then spend a third of its time on page faults, for the arrays of each shard and each part. Let
+ * that arena keep its free pages for a moment, as the others do. check_memory() purges it too. */
+static void keep_oversize_pages(void)
+{
+    void *block = malloc(OVERSIZE_BYTES);
+    ssize_t decay_ms = OVERSIZE_DECAY_MS;
+    unsigned arena = 0;
+    size_t size = sizeof arena, never = SIZE_MAX;
+    char name[64];
+
+    if (block != NULL && mallctl("arenas.lookup", &arena, &size, &block, sizeof block) == 0) {
+        (void)snprintf(name, sizeof name, "arena.%u.dirty_decay_ms", arena);
+        (void)mallctl(name, NULL, NULL, &decay_ms, sizeof decay_ms);
+        (void)snprintf(name, sizeof name, "arena.%u.oversize_threshold", arena);
+        (void)mallctl(name, NULL, NULL, &never, sizeof never);
+    }
+    free(block);
+}
+
 enum err memory_watch_start(uint64_t limit)
 {
     watch.limit = limit;
@@ -96,6 +121,8 @@ enum err memory_watch_start(uint64_t limit)
     watch.statm = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
     if (watch.statm < 0)
         log_warn("cannot read /proc/self/statm: memory.limit is enforced only through its budgets");
+    if (watch.statm >= 0 && mallctl != NULL && limit >= OVERSIZE_LIMIT_MIN)
+        keep_oversize_pages();
     if (uv_mutex_init(&watch.lock) != 0 || uv_cond_init(&watch.wake) != 0 ||
         uv_thread_create(&watch.thread, run, NULL) != 0)
         return err_set(ERR_NO_MEMORY, "no thread to watch the memory");
