@@ -25,6 +25,12 @@ uint32_t key_map_find(const struct key_map *map, uint64_t hash, const void *key,
     return KEY_MAP_NONE;
 }
 
+void key_map_prefetch(const struct key_map *map, uint64_t hash)
+{
+    if (map->capacity > 0)
+        __builtin_prefetch(&map->slots[first_slot(map, hash)]);
+}
+
 static void put_slot(struct key_map *map, uint64_t slot)
 {
     uint32_t mask = 2 * map->capacity - 1;

@@ -26,6 +26,9 @@ struct key_map {
 /** The number of a key, or KEY_MAP_NONE. */
 uint32_t key_map_find(const struct key_map *map, uint64_t hash, const void *key, size_t size);
 
+/** Start fetching the memory that finding or adding a key will read. */
+void key_map_prefetch(const struct key_map *map, uint64_t hash);
+
 /** Add a copy of a key that is not in the map; its number is map->count. False: no memory. */
 bool key_map_add(struct key_map *map, struct block_arena *arena, uint64_t hash, const void *key,
                  size_t size);

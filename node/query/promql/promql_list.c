@@ -8,6 +8,7 @@
 #include "node/query/metric_names/metric_reader.h"
 #include "node/query/promql/promql_json.h"
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 #include "storage/block/key_map.h"
 #include "storage/codec/column_string.h"
 #include "storage/query/list_text.h"
@@ -16,11 +17,12 @@
 #include "storage/text/quoted_text.h"
 
 enum {
-    TEXT_BYTES = 64,    /* The memory that `texts` needs for an entry besides its bytes. */
-    BRIEF_BYTES = 256,  /* The longest selector that a brief step parses. */
-    STEP_SERIES = 4096, /* The listed series that one step of the job takes in. */
-    SPELLINGS_MAX = 8,  /* The most tags that one label name may stand for. */
-    HELPS_MAX = 16,     /* Fields that the metadata of one metric names. */
+    TEXT_BYTES = 64,   /* The memory that `texts` needs for an entry besides its bytes. */
+    BRIEF_BYTES = 256, /* The longest selector that a brief step parses. */
+    STEP_ROWS = 4096,  /* The rows of a response that one step of the job takes in. */
+    AHEAD = 8,         /* Rows by which a value's place in `texts` is fetched early. */
+    SPELLINGS_MAX = 8, /* The most tags that one label name may stand for. */
+    HELPS_MAX = 16,    /* Fields that the metadata of one metric names. */
 };
 
 /* Where the entries of a list come from, cheapest first. */
@@ -40,12 +42,13 @@ struct work {
     struct metric_finder finder;
     struct metric_batch batch;
     struct query model;
-    const struct columns *series; /* FROM_FIELDS: a response that is taken in from `row` on. */
+    const struct columns *response; /* It is being taken in from `row` on. NULL: none is. */
     uint32_t row;
+    bool classic;                 /* Its tags get their classic names. */
     struct metric_reader *reader; /* Owned. */
     struct job_request tags;      /* FROM_INDEXES: those of the database. */
     struct job_request *values;   /* Owned. FROM_INDEXES: one for each spelling of the label. */
-    uint32_t value_count;
+    uint32_t value_count, values_taken;
     struct arena spellings;
     bool has_requested;
 
@@ -105,18 +108,20 @@ static struct slice text_at(const struct columns *columns, uint32_t row)
     return (struct slice){"", 0};
 }
 
-/* Add the tags or the values in a list from the shards, as they appear in labels. */
-static enum err add_all(struct list_job *self, struct job_memory *memory,
-                        const struct columns *columns, bool classic)
+/* Add the tags or the values in some rows of a list from the shards, as they appear in labels. */
+static enum err add_texts(struct list_job *self, struct job_memory *memory,
+                          const struct columns *columns, uint32_t row, uint32_t end, bool classic)
 {
     static const struct slice any = {"x", 1};
     bool are_tags = self->list.kind == PROMQL_LIST_LABELS;
     enum err err = ERR_OK;
 
-    for (uint32_t row = 0; row < columns->rows && err == ERR_OK; row++) {
+    for (; row < end && err == ERR_OK; row++) {
         struct slice text = text_at(columns, row);
+        struct slice later = row + AHEAD < end ? text_at(columns, row + AHEAD) : text;
         struct tag tag = {are_tags ? text : any, are_tags ? any : text};
 
+        key_map_prefetch(&self->work.texts, key_hash(later.data, later.size));
         if (text.size == 0)
             continue;
         if (!are_tags && encoding_valid(text) == text.size) {
@@ -129,6 +134,45 @@ static enum err add_all(struct list_job *self, struct job_memory *memory,
                       are_tags ? self->labels.labels[i].name : self->labels.labels[i].value);
     }
     return err;
+}
+
+static enum err add_listed_series(struct work *work, struct job_memory *memory, uint32_t row,
+                                  uint32_t end)
+{
+    enum err err = ERR_OK;
+
+    for (; row < end && err == ERR_OK; row++) {
+        struct slice labels;
+
+        err = range_row_get(work->response, row, 1, 1, &labels, &(double){0});
+        if (err == ERR_OK)
+            err = add(work, memory, labels);
+    }
+    return err;
+}
+
+/* Take in the next rows of the current response, which may have a million. */
+static enum err take_rows(struct list_job *self, struct job_memory *memory)
+{
+    struct work *work = &self->work;
+    uint32_t end = min_u32(work->response->rows, work->row + STEP_ROWS);
+    enum err err = self->list.kind == PROMQL_LIST_SERIES
+                       ? add_listed_series(work, memory, work->row, end)
+                       : add_texts(self, memory, work->response, work->row, end, work->classic);
+
+    work->row = end;
+    if (end == work->response->rows)
+        work->response = NULL;
+    return err;
+}
+
+static enum err take_response(struct list_job *self, struct job_memory *memory,
+                              const struct columns *response, bool classic)
+{
+    self->work.response = response;
+    self->work.row = 0;
+    self->work.classic = classic;
+    return take_rows(self, memory);
 }
 
 /* ---- Collecting. ERR_END: *next says how the step ends. ------------------------------------- */
@@ -226,30 +270,16 @@ static enum err from_indexes(struct list_job *self, struct job_env *env, enum jo
     if (err == ERR_OK && lists_labels && work->finder.list.count > 0) {
         err = add(work, &env->memory, slice_from_text(SELECTOR_NAME));
         for (int classic = 0; classic <= has_converted_tags(work) && err == ERR_OK; classic++)
-            err = add_all(self, &env->memory, &work->tags.columns, classic);
+            err = add_texts(self, &env->memory, &work->tags.columns, 0, work->tags.columns.rows,
+                            classic);
     }
-    for (uint32_t i = 0; i < work->value_count && err == ERR_OK; i++) {
-        err = err_restore(&work->values[i].outcome);
-        if (err == ERR_OK)
-            err = add_all(self, &env->memory, &work->values[i].columns, false);
+    if (err == ERR_OK && work->values_taken < work->value_count) {
+        const struct job_request *values = &work->values[work->values_taken++];
+
+        err = err_restore(&values->outcome);
+        return err != ERR_OK ? err : take_response(self, &env->memory, &values->columns, false);
     }
     *next = JOB_DONE;
-    return err;
-}
-
-static enum err take_series(struct work *work, struct job_memory *memory)
-{
-    enum err err = ERR_OK;
-
-    for (uint32_t i = 0; i < STEP_SERIES && work->row < work->series->rows && err == ERR_OK; i++) {
-        struct slice labels;
-
-        err = range_row_get(work->series, work->row++, 1, 1, &labels, &(double){0});
-        if (err == ERR_OK)
-            err = add(work, memory, labels);
-    }
-    if (work->row == work->series->rows)
-        work->series = NULL;
     return err;
 }
 
@@ -257,22 +287,15 @@ static enum err from_fields(struct list_job *self, struct job_env *env, enum job
 {
     const struct metric_entry *entry;
     const struct columns *columns;
-    enum err err;
+    enum err err = metric_batch_next(&self->work.batch, env, &entry, &columns, next);
 
-    if (self->work.series != NULL)
-        return take_series(&self->work, &env->memory);
-    err = metric_batch_next(&self->work.batch, env, &entry, &columns, next);
     if (err != ERR_OK || columns->rows == 0)
         return err;
-    if (self->list.kind == PROMQL_LIST_SERIES) {
-        self->work.series = columns;
-        self->work.row = 0;
-        return take_series(&self->work, &env->memory);
-    }
     return lists_names(&self->list)
                ? add(&self->work, &env->memory, slice_from_text(entry->name))
-               : add_all(self, &env->memory, columns,
-                         metric_list_converts(&self->list.scope, entry, METRIC_LABELS_AS_SELECTED));
+               : take_response(
+                     self, &env->memory, columns,
+                     metric_list_converts(&self->list.scope, entry, METRIC_LABELS_AS_SELECTED));
 }
 
 static enum err add_series(struct list_job *self, struct job_env *env,
@@ -320,6 +343,8 @@ static enum err collect(struct list_job *self, struct job_env *env, enum job_nex
     struct work *work = &self->work;
     enum err err;
 
+    if (work->response != NULL)
+        return take_rows(self, &env->memory);
     if (work->strategy == FROM_SERIES)
         return from_series(self, env, next);
     err = work->finder.done ? ERR_OK : metric_finder_step(&work->finder, env, next);
