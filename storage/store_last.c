@@ -122,6 +122,11 @@ void store_last_learn(struct store *store, const struct query *query,
 {
     if (!found->wanted || found->failed || store_lacks_catalog(store) || is_outdated(store, found))
         return;
+    /* A wider result is never served from memory, and keeping it would hold the worker for a time
+     * that grows with the square of its columns. */
+    if (query->field_count > STORE_LAST_COLUMNS_MAX ||
+        found->cell_count > found->id_count * STORE_LAST_COLUMNS_MAX)
+        return;
     /* The cache follows writes by the names that they have. */
     for (uint32_t i = 0; i < query->field_count; i++)
         if (shown_name_has_sign(query->fields[i]))

@@ -23,6 +23,10 @@
 #include "storage/scan/scan.h"
 #include "storage/store.h"
 
+/* The most columns of a result from memory. For LAST_SERIES_MAX series, they take less than a
+ * millisecond. */
+enum { STORE_LAST_COLUMNS_MAX = 64 };
+
 /** Whether a query is of a kind that is served from memory: last values, or the aggregate `last`
  * without windows, of series whose tags equal given values. */
 bool store_last_serves(const struct query *query);

@@ -17,8 +17,6 @@
 enum {
     /* New series that are compared with a query's conditions. If there are more, a scan answers. */
     NEW_SERIES_MAX = 64,
-    /* For LAST_SERIES_MAX series, this many columns take less than a millisecond. */
-    KNOWN_COLUMNS_MAX = 64,
     LOOKS_MAX = 32, /* Values that one query looks up in the head: about 50 us. */
 };
 
@@ -107,27 +105,27 @@ struct known {
     const struct query *query;
     const struct last_set *set;
     int64_t from_ns; /* Earlier values are left out. */
-    uint32_t fields[KNOWN_COLUMNS_MAX];
-    struct scan_column columns[KNOWN_COLUMNS_MAX];
+    uint32_t fields[STORE_LAST_COLUMNS_MAX];
+    struct scan_column columns[STORE_LAST_COLUMNS_MAX];
     uint32_t column_count;
 };
 
-/* The column of a field; KNOWN_COLUMNS_MAX: there is none. */
+/* The column of a field; STORE_LAST_COLUMNS_MAX: there is none. */
 static uint32_t find_column(const struct known *known, uint32_t field)
 {
     uint32_t column = 0;
 
     while (column < known->column_count && known->fields[column] != field)
         column++;
-    return column < known->column_count ? column : KNOWN_COLUMNS_MAX;
+    return column < known->column_count ? column : STORE_LAST_COLUMNS_MAX;
 }
 
 static bool add_column(struct known *known, uint32_t field)
 {
     uint32_t column = known->column_count;
 
-    if (field == LAST_NO_FIELD || column == KNOWN_COLUMNS_MAX ||
-        find_column(known, field) < KNOWN_COLUMNS_MAX)
+    if (field == LAST_NO_FIELD || column == STORE_LAST_COLUMNS_MAX ||
+        find_column(known, field) < STORE_LAST_COLUMNS_MAX)
         return false; /* A scan answers queries that list a field twice. */
     known->fields[column] = field;
     known->columns[column] = (struct scan_column){known->store->last.names.keys[field], 0};
@@ -177,9 +175,10 @@ static bool see_all(struct known *known, uint32_t line)
 
         if (answer == LAST_NONE || value.time_ns < known->from_ns)
             continue;
-        if (column == KNOWN_COLUMNS_MAX && !add_column(known, field))
+        if (column == STORE_LAST_COLUMNS_MAX && !add_column(known, field))
             return false;
-        if (!see(known, column == KNOWN_COLUMNS_MAX ? known->column_count - 1 : column, &value))
+        if (!see(known, column == STORE_LAST_COLUMNS_MAX ? known->column_count - 1 : column,
+                 &value))
             return false;
     }
     return true;

@@ -346,6 +346,45 @@ Test(store_last, a_field_that_is_new_is_in_the_answer_to_a_question_for_all)
     lines_free(&lines);
 }
 
+static enum err ignore_rows(void *arg, const struct columns *batch)
+{
+    (void)arg;
+    (void)batch;
+    return ERR_OK;
+}
+
+Test(store_last, a_result_that_is_too_wide_to_be_served_is_not_kept)
+{
+    struct entries_value values[STORE_LAST_COLUMNS_MAX + 1];
+    char names[STORE_LAST_COLUMNS_MAX + 1][16];
+
+    for (uint32_t more = 0; more <= 1; more++) {
+        struct query query = last_of("cpu", hosts[more]);
+        uint32_t count = STORE_LAST_COLUMNS_MAX + more;
+        struct query_place next;
+        struct beside beside;
+        bool known;
+
+        for (uint32_t i = 0; i < count; i++) {
+            (void)snprintf(names[i], sizeof names[i], "f%02u", i);
+            values[i] =
+                (struct entries_value){"cpu", hosts[more], 9, names[i], FIELD_INT, i, NULL, 0};
+        }
+        store_rig_write(&replica, &(struct entries_from){0}, values, count);
+        begin(&beside, &query);
+        cr_assert_eq(
+            scan_found(beside.snapshot, &query, &limits, ignore_rows, NULL, &next, &beside.found),
+            ERR_OK);
+        snapshot_free(beside.snapshot);
+        store_last_learn(replica.store, &query, &beside.found);
+        last_found_fini(&beside.found);
+        cr_assert_eq(store_last_query(replica.store, &query, &limits, ignore_rows, NULL, &known),
+                     ERR_OK);
+        cr_assert_eq(known, more == 0);
+        cr_assert_eq(known_series(), 1);
+    }
+}
+
 Test(store_last, that_no_series_is_asked_for_is_known_too)
 {
     struct query query = last_of("cpu", "z");
