@@ -69,7 +69,7 @@ list(FILTER RE2_LINK_LIBRARIES EXCLUDE REGEX "/libre2\\.[^/]*$")
 target_link_libraries(re2_interface PRIVATE ${RE2_LIBRARY} ${RE2_LINK_LIBRARIES} Threads::Threads)
 
 add_folders(storage
-    aggregate range catalog segment snapshot compaction last_values scan . verify)
+    aggregate range catalog segment snapshot compaction last_values scan . verify split)
 target_link_libraries(storage
     PUBLIC block base PRIVATE
     re2_interface PkgConfig::XXHASH PkgConfig::PCRE2 ${ROARING} ${LZ4_STATIC})

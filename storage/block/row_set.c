@@ -175,6 +175,17 @@ uint32_t row_set_series_count(struct slice set)
     return count;
 }
 
+uint32_t row_set_series(struct slice set, uint32_t *ret_ids)
+{
+    uint32_t count = 0;
+
+    for (size_t i = 0; i < run_count(set); i++) {
+        if (begins_series(set, i))
+            ret_ids[count++] = run_at(set, i).series;
+    }
+    return count;
+}
+
 static int compare_runs(const void *left, const void *right)
 {
     const struct run *a = left, *b = right;

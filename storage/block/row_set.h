@@ -45,6 +45,8 @@ void row_set_times(struct slice set, int64_t *ret_first_ns, int64_t *ret_last_ns
 
 /** The number of different series in a set. */
 uint32_t row_set_series_count(struct slice set);
+/** List those series, in their order, and return their number. It is at most ROW_SET_RUNS_MAX. */
+uint32_t row_set_series(struct slice set, uint32_t *ret_ids);
 /** Copy a set into the empty `out`, with different series IDs. `ids` has one for each series of the
  * set, in their order, and ROW_SET_NONE omits a series. The result is valid if it is not empty and
  * the IDs are distinct. */
