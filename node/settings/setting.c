@@ -52,7 +52,7 @@ const struct setting settings[] = {
      "from connecting to each other."},
     {"cluster.shards", SETTING_COUNT, AT(cluster.shards), 1, 1024, "4", NULL,
      "Number of shards that series are distributed over. It must be the same on all nodes and "
-     "cannot be changed later."},
+     "changes only with millrace restore --split."},
     {"cluster.join", SETTING_SWITCH, AT(cluster.join), 0, 0, "false", NULL,
      "With an empty data directory, never found a site: get the site map from the nodes in "
      "cluster.nodes, and wait for millrace cluster add. A node that has data ignores it."},

@@ -1,6 +1,7 @@
 #include "client/cli/offline/cli_copy.h"
 
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,14 +9,13 @@
 #include <unistd.h>
 
 #include "client/cli/offline/cli_reserve.h"
+#include "client/common/protocol/fixed_settings.h"
 #include "replication/log/log.h"
 #include "storage/base/bytes.h"
 #include "storage/disk/meta_format.h"
 #include "storage/disk/twin.h"
 #include "storage/segment/segment.h"
 #include "storage/verify/shard_files.h"
-
-#define FIXED_SETTINGS_FILE "charter" /* node/cluster/repair/state/fixed_settings_file.h */
 
 enum {
     PATH_SIZE = 4096,
@@ -33,6 +33,13 @@ struct folder {
 static enum err copy_file(const char *from, const char *to)
 {
     return disk_copy(disk_system(), from, to);
+}
+
+static bool refer(const char *from, const char *to)
+{
+    char whole[PATH_MAX];
+
+    return realpath(from, whole) != NULL && symlink(whole, to) == 0;
 }
 
 /* Another file system, or one without hard links, gets a copy. */
@@ -54,6 +61,8 @@ static enum err copy_name(void *arg, const char *name)
     if (snprintf(from, sizeof from, "%s/%s", folder->from, source) >= PATH_SIZE ||
         snprintf(to, sizeof to, "%s/%s", folder->to, name) >= PATH_SIZE)
         return err_set(ERR_INVALID, "the path %.64s... is too long", folder->to);
+    if (folder->copy->refers && text_has_suffix(name, ".mrs") && refer(from, to))
+        return ERR_OK;
     if (folder->copy->link && link(from, to) == 0)
         return ERR_OK;
     if (folder->copy->reserve_dir != NULL && stat(from, &status) == 0 &&
@@ -111,8 +120,8 @@ static enum err copy_twin(const struct folder *folder, const char *name)
 
 /* ---- Groups -------------------------------------------------------------------------------- */
 
-static enum err copy_shard(const struct cli_copy *copy, const char *to, uint32_t shard,
-                           uint64_t *ret_stored)
+enum err cli_copy_folder(const struct cli_copy *copy, const char *to, uint32_t shard,
+                         uint64_t *ret_stored)
 {
     const struct disk *disk = disk_system();
     struct folder folder;
@@ -177,7 +186,7 @@ static enum err copy_groups(const struct cli_copy *copy, const char *to, struct 
 
     for (uint32_t g = 1; g < copy->group_count && err == ERR_OK; g++) {
         if (copy->from[g] != NULL)
-            err = copy_shard(copy, to, g - 1, &groups[g].stored);
+            err = cli_copy_folder(copy, to, g - 1, &groups[g].stored);
     }
     if (err == ERR_OK)
         err = cli_copy_log(copy, groups, 1, copy->group_count - 1, log);

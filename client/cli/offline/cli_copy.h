@@ -21,7 +21,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "client/common/protocol/site_map.h"
+#include "client/common/protocol/site_recovery.h"
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
 
@@ -35,13 +35,15 @@ struct cli_acked {
     struct cli_acked_group groups[SITE_GROUPS_MAX]; /* 0: the meta group; 1 + S: shard S. */
 };
 
+struct buf;
 struct log;
 
 struct cli_copy {
     uint32_t group_count;
     /* By group: the directory to copy it from, borrowed. NULL: it is absent in the copy. */
     const char *from[SITE_GROUPS_MAX];
-    bool link; /* Hard links in place of copies, where the file system has them. */
+    bool link;   /* Hard links in place of copies, where the file system has them. */
+    bool refers; /* Symbolic links in place of segments, for a copy that is only read. */
     /* A directory on the copy's disk, whose reserve (cli_reserve.h) must stay free. May be NULL. */
     const char *reserve_dir;
     uint64_t node;    /* Whose directory it becomes. */
@@ -52,6 +54,8 @@ struct cli_copy {
     /* Called between the shards and the meta group, and may add absent shards to the new directory
      * and its log, and raise `need`. May be NULL. */
     enum err (*before_meta)(void *arg, const char *to, struct log *log);
+    /* Called with each counted command of the meta group, and may replace it. May be NULL. */
+    enum err (*edit_meta)(void *arg, struct buf **command);
     void *arg;
 };
 
@@ -72,11 +76,20 @@ MUST_CHECK enum err cli_copy_run(const struct cli_copy *copy, const char *like, 
  * `dir`, where they replace any of the same groups. Errors as above. */
 MUST_CHECK enum err cli_copy_shards(const struct cli_copy *copy, const char *to, const char *dir);
 
+/** Copy the folder of one shard into `to`, without its log. *ret_stored is its sealed index, if it
+ * has a manifest. Errors as above. */
+MUST_CHECK enum err cli_copy_folder(const struct cli_copy *copy, const char *to, uint32_t shard,
+                                    uint64_t *ret_stored);
+
 /* ---- The log: cli_copy_log.c ----------------------------------------------------------------- */
 
 /** Open the log of `dir` for writing, or create it. The caller closes it. */
 MUST_CHECK enum err cli_copy_log_open(const struct cli_copy *copy, const char *dir,
                                       struct log **ret_log);
+/** Append entries to the meta group's log in `dir`, after its last one. For each, `list` has a u8
+ * with its kind, and its body as a string. */
+MUST_CHECK enum err cli_copy_log_append(const struct cli_copy *copy, const char *dir,
+                                        struct site_log_end end, struct slice list);
 /** Record that the directory has no replica of a group. */
 MUST_CHECK enum err cli_copy_log_drop(struct log *log, uint32_t group);
 /** Copy the records of the groups from `first` to `last`, whose `stored` is set. */

@@ -13,6 +13,8 @@
 #include "client/cli/offline/cli_reserve.h"
 #include "replication/log/log.h"
 #include "replication/log/log_format.h"
+#include "replication/raft/group_message.h"
+#include "storage/block/entry.h"
 #include "storage/disk/dry_disk.h"
 
 enum {
@@ -107,6 +109,12 @@ static bool has_enough(const struct log_copy *copy)
     return true;
 }
 
+static bool is_meta_command(const struct log_record *record)
+{
+    return record->group == 0 && record->kind == LOG_ENTRY && record->type == GROUP_COMMAND &&
+           record->payload != NULL;
+}
+
 static enum err take_record(void *arg, const struct log_record *record)
 {
     struct log_copy *copy = arg;
@@ -125,6 +133,9 @@ static enum err take_record(void *arg, const struct log_record *record)
         copy->pending_bytes += own->payload->size;
     }
     copy->pending++;
+    if (copy->copy->edit_meta != NULL && is_meta_command(own) &&
+        (err = copy->copy->edit_meta(copy->copy->arg, &own->payload)) != ERR_OK)
+        return err;
     if (copy->pending < RECORDS_MAX && copy->pending_bytes < PENDING_BYTES)
         return ERR_OK;
     err = write_pending(copy);
@@ -226,4 +237,47 @@ enum err cli_copy_log_drop(struct log *log, uint32_t group)
     struct log_record record = {.group = group, .kind = LOG_DROP};
 
     return log_write(log, (struct log_record *const[]){&record}, 1);
+}
+
+static enum err write_entry(struct log *log, struct site_log_end at, uint8_t kind,
+                            struct slice body)
+{
+    struct entry_header header = {.kind = kind, .size = (uint32_t)(sizeof header + body.size)};
+    struct log_record record = {.kind = LOG_ENTRY,
+                                .type = GROUP_COMMAND,
+                                .index = at.index,
+                                .term = at.term,
+                                .payload = buf_new(header.size)};
+    enum err err;
+
+    if (record.payload == NULL)
+        return err_set(ERR_NO_MEMORY, "an entry of %zu bytes", body.size);
+    entry_stamp(&header);
+    memcpy(record.payload->bytes, &header, sizeof header);
+    memcpy(record.payload->bytes + sizeof header, body.data, body.size);
+    record.payload->size = header.size;
+    err = log_write(log, (struct log_record *const[]){&record}, 1);
+    buf_unref(record.payload);
+    return err;
+}
+
+enum err cli_copy_log_append(const struct cli_copy *copy, const char *dir, struct site_log_end end,
+                             struct slice list)
+{
+    struct reader entries = reader_on(list.data, list.size);
+    struct log *log;
+    enum err err = cli_copy_log_open(copy, dir, &log);
+
+    if (err != ERR_OK)
+        return err;
+    while (err == ERR_OK && reader_left(&entries) > 0) {
+        uint8_t kind = reader_u8(&entries);
+
+        end.index++;
+        err = write_entry(log, end, kind, reader_slice(&entries, ENTRY_SIZE_MAX));
+    }
+    if (err == ERR_OK)
+        err = log_finish(log);
+    log_close(log);
+    return err;
 }

@@ -18,9 +18,10 @@ int cli_fsck_run(const char *dir, bool json);
 /** What the log says of a group: indexes of entries; 0: none. */
 struct cli_fsck_group {
     uint64_t snapshot, last;
-    uint64_t term;     /* That of entry `last`. */
-    bool dropped;      /* A replica of it has been deleted. */
-    struct bytes cuts; /* Owned: the places where later records replace earlier entries. */
+    uint64_t term;             /* That of entry `last`. */
+    bool dropped;              /* A replica of it has been deleted. */
+    struct buf *configuration; /* Counted: the last one in the log, or NULL. */
+    struct bytes cuts;         /* Owned: the places where later records replace earlier entries. */
 };
 
 struct cli_fsck_log {

@@ -94,6 +94,14 @@ static void add_cut(struct cli_fsck_group *group, struct cut cut)
     bytes_put(&group->cuts, &cut, sizeof cut);
 }
 
+static void note_configuration(struct cli_fsck_group *group, const struct log_record *record)
+{
+    if (record->payload == NULL || (record->kind == LOG_ENTRY && record->type != GROUP_CHANGE))
+        return;
+    buf_unref(group->configuration);
+    group->configuration = buf_ref(record->payload);
+}
+
 static enum err replay(void *arg, const struct log_record *record)
 {
     struct cli_fsck_log *log = arg;
@@ -108,7 +116,9 @@ static enum err replay(void *arg, const struct log_record *record)
         add_cut(group, (struct cut){log->records, record->index});
     if (group->cuts.failed)
         return err_set(ERR_NO_MEMORY, "no memory to follow the log");
+    note_configuration(group, record);
     if (record->kind == LOG_DROP) {
+        buf_unref(group->configuration);
         *group = (struct cli_fsck_group){.dropped = true, .cuts = group->cuts};
     } else if (record->kind == LOG_INSTALL ||
                (record->kind == LOG_SNAPSHOT && record->index > group->snapshot)) {
@@ -126,8 +136,10 @@ static enum err replay(void *arg, const struct log_record *record)
 
 void cli_fsck_log_fini(struct cli_fsck_log *log)
 {
-    for (uint32_t g = 0; g < log->group_count; g++)
+    for (uint32_t g = 0; g < log->group_count; g++) {
+        buf_unref(log->groups[g].configuration);
         bytes_fini(&log->groups[g].cuts);
+    }
     free(log->groups);
     *log = (struct cli_fsck_log){0};
 }

@@ -7,7 +7,8 @@
  *    --shards                  shards without a replica go to a stopped node of the site
  *
  * The last two leave a command (client/common/protocol/site_recovery.h) in the restart history,
- * which the node follows at its next start.
+ * which the node follows at its next start. With --nodes, --split rewrites the shards on the way
+ * (cli_split.h).
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -22,9 +23,11 @@
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_numbers.h"
 #include "client/cli/offline/cli_copy.h"
+#include "client/cli/offline/cli_former.h"
 #include "client/cli/offline/cli_offline.h"
 #include "client/cli/offline/cli_part.h"
 #include "client/cli/offline/cli_revocations.h"
+#include "client/cli/offline/cli_split.h"
 #include "client/cli/offline/cli_target.h"
 #include "replication/restart/restart_report.h"
 #include "storage/base/rand.h"
@@ -32,7 +35,7 @@
 
 static const char usage[] =
     "millrace restore --id ID --cluster NAME BACKUP DATA_DIR\n"
-    "millrace restore --id ID --cluster NAME --nodes ID,... BACKUP... DATA_DIR\n"
+    "millrace restore --id ID --cluster NAME --nodes ID,... [--split N] BACKUP... DATA_DIR\n"
     "millrace restore --shards N,... BACKUP... DATA_DIR\n"
     "\n"
     "The first two forms restore a site. Run the command for every node of the new site, with the\n"
@@ -43,6 +46,13 @@ static const char usage[] =
     "nodes: each shard goes to one of them, and the site then copies it to the others.\n"
     "\n"
     "Restore a managed site onto one node, then run millrace init there, and join the others.\n"
+    "\n"
+    "--split gives the new site more shards. Each old shard is rewritten into several, on the "
+    "node\n"
+    "that gets it. Pass the same N on every node, and set cluster.shards to it; millrace init "
+    "does\n"
+    "that by itself. Limits on the size and the series of databases are raised where a new shard\n"
+    "would otherwise evict rows or refuse series sooner.\n"
     "\n"
     "A backup has the tokens, roles and CA of its time. If a newer backup or a data directory of\n"
     "the same site lies beside BACKUP or DATA_DIR, its revocations, restrictions and CA stay in\n"
@@ -60,6 +70,7 @@ static const char usage[] =
     "                  next one shard 1, and so on in turn\n"
     "  --arbiter ID    with three --nodes: this one becomes the arbiter, and gets no data\n"
     "  --own-shards    with --nodes: the backups need to have only the shards of this node\n"
+    "  --split N       with --nodes: restore into N shards, a multiple of the backup's number\n"
     "  --shards N,...  the lost shards\n"
     "  --empty         with --shards, in place of BACKUP: continue without their rows\n"
     "  --revocations-from DIR\n"
@@ -72,6 +83,7 @@ static const char usage[] =
     "Examples\n"
     "  millrace restore --id 1 --cluster plant-7b /var/backups/millrace-monday /var/lib/millrace\n"
     "  millrace restore --id 2 --cluster plant-7b --nodes 1,2,3 /mnt/monday/* /var/lib/millrace\n"
+    "  millrace restore --id 1 --cluster hq-b --nodes 1 --split 16 /mnt/monday /var/lib/millrace\n"
     "  millrace restore --shards 5 /mnt/monday/* /var/lib/millrace\n"
     "\n"
     "Exit codes: 0 success, 1 failure, 2 usage error\n";
@@ -81,6 +93,7 @@ enum { NODE_ID_MAX = 65535 };
 struct restore {
     uint64_t node;
     uint64_t arbiter; /* Its ID, or 0 if there is none. */
+    uint64_t split;   /* The new number of shards, or 0 without --split. */
     const char *cluster;
     struct cli_numbers nodes, shards;
     bool own_shards, empty, json;
@@ -256,6 +269,22 @@ static enum err choose_share(struct restore *restore)
     return err;
 }
 
+/* The generation's number is the factor. A client that still holds series IDs of another number of
+ * shards thus refuses this site, even if an earlier restore has used the same name. */
+static enum err plan_split(struct restore *restore)
+{
+    uint32_t shards = restore->copy.group_count - 1, factor = (uint32_t)restore->split / shards;
+
+    if (restore->split % shards != 0)
+        return err_set(ERR_INVALID,
+                       "the backup has %" PRIu32
+                       " shards, so --split must be a multiple of %" PRIu32 ", not %" PRIu64,
+                       shards, shards, restore->split);
+    site_recovery_split(&restore->recovery, factor);
+    restore->history.next_generation.number = factor;
+    return ERR_OK;
+}
+
 /* A directory that a node has set aside lacks the file of immutable settings. */
 static const char *find_fixed_settings(const struct restore *restore)
 {
@@ -317,6 +346,7 @@ static enum err prepare_revocations(struct restore *restore)
 static enum err restore_site(struct restore *restore)
 {
     bool shares = restore->nodes.count > 0;
+    const char *like = find_fixed_settings(restore);
     struct cli_target target;
     enum err err;
 
@@ -324,16 +354,26 @@ static enum err restore_site(struct restore *restore)
     err = check_managed(restore);
     if (err == ERR_OK)
         err = shares ? choose_share(restore) : choose_all(restore);
+    if (err == ERR_OK && restore->split != 0)
+        err = plan_split(restore);
     if (err == ERR_OK)
         err = prepare_revocations(restore);
+    if (err == ERR_OK)
+        err = cli_former_check(restore->revocations.backup->dir, restore->copy.cluster,
+                               restore->split != 0);
     if (err == ERR_OK)
         err = cli_target_begin(restore->to, &target);
     if (err != ERR_OK)
         return err;
     warn_of_servers(restore);
-    err = cli_copy_run(&restore->copy, find_fixed_settings(restore), target.partial);
+    err = restore->split != 0
+              ? cli_split_run(&restore->copy, (uint32_t)restore->split, like, target.partial)
+              : cli_copy_run(&restore->copy, like, target.partial);
     if (err == ERR_OK)
         err = cli_revocations_apply(&restore->revocations, target.partial);
+    /* Only now, since the search for revocations compares the ends of logs. */
+    if (err == ERR_OK && restore->split != 0 && restore->copy.from[0] != NULL)
+        err = cli_former_add(&restore->copy, target.partial, restore->parts[0].cluster);
     if (err == ERR_OK && shares)
         err = leave_command(restore, target.partial);
     return cli_target_end(&target, err, false);
@@ -349,6 +389,12 @@ static enum err choose_lost(struct restore *restore)
     if (restore->part_count > 0 && restore->parts[0].map.site != own->map.site)
         return err_set(ERR_INVALID, "%s is not a backup of the site of %s", restore->parts[0].dir,
                        own->dir);
+    if (restore->part_count > 0 && restore->parts[0].group_count != own->group_count)
+        return err_set(ERR_INVALID,
+                       "%s has %" PRIu32 " shards, but the site has %" PRIu32
+                       ": use a backup from the same side of the split",
+                       restore->parts[0].dir, restore->parts[0].group_count - 1,
+                       own->group_count - 1);
     site_recovery_init(&restore->recovery, &own->map);
     restore->recovery.restored = true;
     for (uint32_t i = 0; i < restore->shards.count && err == ERR_OK; i++) {
@@ -476,6 +522,8 @@ static int check_usage(const struct restore *restore, int argc)
         return cli_usage("restore", "--arbiter must be one of exactly three --nodes");
     if (restore->revocations.ignores && restore->revocations.from_count > 0)
         return cli_usage("restore", "--ignore-revocations conflicts with --revocations-from");
+    if (restore->split != 0 && nodes->count == 0)
+        return cli_usage("restore", "--split needs --nodes, with the IDs of all nodes of the site");
     if (restore->shards.count > 0) {
         if (restore->revocations.ignores || restore->revocations.from_count > 0)
             return cli_usage("restore", "--shards restores no clients, so it has no revocations");
@@ -546,6 +594,7 @@ int cli_restore(int argc, char **argv)
         {"nodes", .parse = cli_numbers_parse_ids, .ctx = &restore.nodes},
         {"arbiter", .parse = parse_id, .ctx = &restore.arbiter},
         {"own-shards", .flag = &restore.own_shards},
+        {"split", .number = &restore.split, .min = 1, .max = SITE_GROUPS_MAX - 1},
         {"shards", .parse = cli_numbers_parse_shards, .ctx = &restore.shards},
         {"empty", .flag = &restore.empty},
         {"revocations-from", .parse = parse_revocations_from, .ctx = &restore.revocations},

@@ -7,8 +7,6 @@
 #include "client/cli/offline/cli_carry.h"
 #include "client/cli/offline/cli_later.h"
 #include "client/common/net/site_ca.h"
-#include "replication/log/log.h"
-#include "replication/raft/group_message.h"
 #include "storage/base/clk.h"
 
 struct job {
@@ -73,50 +71,6 @@ static enum err plan(struct job *job)
     if (err == ERR_OK)
         err = carry_named(job);
     return err == ERR_OK ? cli_carry_documents(&job->carry, &job->state, later, &job->record) : err;
-}
-
-/* ---- The log --------------------------------------------------------------------------------- */
-
-static enum err write_entry(struct log *log, struct site_log_end at, uint8_t kind,
-                            struct slice body)
-{
-    struct entry_header header = {.kind = kind, .size = (uint32_t)(sizeof header + body.size)};
-    struct log_record record = {.kind = LOG_ENTRY,
-                                .type = GROUP_COMMAND,
-                                .index = at.index,
-                                .term = at.term,
-                                .payload = buf_new(header.size)};
-    enum err err;
-
-    if (record.payload == NULL)
-        return err_set(ERR_NO_MEMORY, "an entry of %zu bytes", body.size);
-    entry_stamp(&header);
-    memcpy(record.payload->bytes, &header, sizeof header);
-    memcpy(record.payload->bytes + sizeof header, body.data, body.size);
-    record.payload->size = header.size;
-    err = log_write(log, (struct log_record *const[]){&record}, 1);
-    buf_unref(record.payload);
-    return err;
-}
-
-static enum err append(struct job *job, const char *dir)
-{
-    struct reader entries = reader_on(job->carry.entries.data, job->carry.entries.size);
-    struct log *log;
-    enum err err = cli_copy_log_open(job->options->copy, dir, &log);
-
-    if (err != ERR_OK)
-        return err;
-    while (err == ERR_OK && reader_left(&entries) > 0) {
-        uint8_t kind = reader_u8(&entries);
-
-        job->state.end.index++;
-        err = write_entry(log, job->state.end, kind, reader_slice(&entries, ENTRY_SIZE_MAX));
-    }
-    if (err == ERR_OK)
-        err = log_finish(log);
-    log_close(log);
-    return err;
 }
 
 /* ---- The report ------------------------------------------------------------------------------ */
@@ -191,7 +145,8 @@ enum err cli_revocations_apply(const struct cli_revocations *revocations, const 
     if (err == ERR_OK && has_meta)
         err = plan(&job);
     if (err == ERR_OK && job.carry.entries.size > 0 && !revocations->is_replicated)
-        err = append(&job, dir);
+        err = cli_copy_log_append(revocations->copy, dir, job.state.end,
+                                  bytes_slice(&job.carry.entries));
     if (err == ERR_OK && has_meta && (had_credentials || job.carry.entries.size > 0))
         print_result(&job);
     cli_carry_fini(&job.carry);

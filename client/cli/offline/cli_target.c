@@ -68,7 +68,8 @@ static enum err choose_target(const char *path, struct cli_target *ret_target)
         return err_set(ERR_INVALID, "%s: %s", path, strerror(errno));
     while (dir != NULL && (entry = readdir(dir)) != NULL)
         empty &= strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
-                 strcmp(entry->d_name, "lost+found") == 0;
+                 strcmp(entry->d_name, "lost+found") == 0 ||
+                 strcmp(entry->d_name, "partial") == 0; /* cli_target_begin() explains that one. */
     ret_target->path = path;
     ret_target->exists = dir != NULL;
     if (dir != NULL)

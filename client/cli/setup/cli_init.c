@@ -29,7 +29,7 @@ static const char usage[] =
     "  --nodes N               print a token with which the site grows to N nodes (default: 1)\n"
     "  --host HOST             the address at which others reach this machine (default: its only\n"
     "                          one)\n"
-    "  --shards N              the number of shards, which can never change (default: 4)\n"
+    "  --shards N              the number of shards, which only a restore changes (default: 4)\n"
     "  --site-key FILE         after millrace restore: the copy of the old site's site.key\n"
     "  --yes                   do not ask before converting a node that has data\n"
     "  --force                 even if that cuts off clients that write without a token or TLS\n"

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/base/crc32c.h"
 
 enum { IDS_TEXT_MAX = FIXED_SETTINGS_NODES_MAX * 21 }; /* 20 digits, and a comma or the NUL. */
 
@@ -109,6 +110,47 @@ bool fixed_settings_parse(struct slice text, struct fixed_settings *ret_settings
         return false;
     *ret_settings = settings;
     return true;
+}
+
+/* ---- The file ------------------------------------------------------------------------------ */
+
+enum { VERSION_WITHOUT_SITE = 1, VERSION = 2, SUM_SIZE = 14 };
+
+static void put_sum(const void *text, size_t size, char ret_sum[SUM_SIZE + 1])
+{
+    (void)snprintf(ret_sum, SUM_SIZE + 1, " crc=%08" PRIx32 "\n", crc32c(0, text, size));
+}
+
+size_t fixed_settings_encode(const struct fixed_settings *settings,
+                             char ret_text[FIXED_SETTINGS_FILE_MAX])
+{
+    char words[FIXED_SETTINGS_TEXT_MAX];
+    size_t size;
+
+    fixed_settings_print(settings, words);
+    size = (size_t)snprintf(ret_text, FIXED_SETTINGS_FILE_MAX, "version=%d %s",
+                            settings->site != 0 ? VERSION : VERSION_WITHOUT_SITE, words);
+    put_sum(ret_text, size, ret_text + size);
+    return size + SUM_SIZE;
+}
+
+enum err fixed_settings_decode(const char *bytes, size_t size, struct fixed_settings *ret_settings)
+{
+    struct slice text = {bytes, size < SUM_SIZE ? 0 : size - SUM_SIZE};
+    uint64_t version = fixed_settings_number(text, "version");
+    char sum[SUM_SIZE + 1];
+
+    put_sum(text.data, text.size, sum);
+    if (size < SUM_SIZE || memcmp(sum, bytes + text.size, SUM_SIZE) != 0)
+        return err_set(ERR_CORRUPT, "bad checksum");
+    if (version != VERSION_WITHOUT_SITE && version != VERSION)
+        return err_set(ERR_VERSION,
+                       "unsupported format version %" PRIu64 "; this release reads version %d",
+                       version, VERSION);
+    return fixed_settings_parse(text, ret_settings) &&
+                   (ret_settings->site != 0) == (version == VERSION)
+               ? ERR_OK
+               : err_set(ERR_CORRUPT, "not a file of immutable cluster settings");
 }
 
 /* ---- Comparing ----------------------------------------------------------------------------- */

@@ -24,7 +24,13 @@
 #include "storage/base/err.h"
 #include "storage/base/types.h"
 
-enum { FIXED_SETTINGS_NODES_MAX = 32, FIXED_SETTINGS_TEXT_MAX = 768 /* Bytes with the NUL. */ };
+#define FIXED_SETTINGS_FILE "charter"
+
+enum {
+    FIXED_SETTINGS_NODES_MAX = 32,
+    FIXED_SETTINGS_TEXT_MAX = 768, /* Bytes with the NUL. */
+    FIXED_SETTINGS_FILE_MAX = 4096,
+};
 
 struct fixed_settings {
     uint32_t shards;        /* cluster.shards */
@@ -46,6 +52,13 @@ bool fixed_settings_parse(struct slice text, struct fixed_settings *ret_settings
 
 /** Return the value of the word NAME=NUMBER in untrusted text, or 0 if there is none. */
 uint64_t fixed_settings_number(struct slice text, const char *name);
+
+/** Write the contents of FIXED_SETTINGS_FILE, and return their size. */
+size_t fixed_settings_encode(const struct fixed_settings *settings,
+                             char ret_text[FIXED_SETTINGS_FILE_MAX]);
+/** Decode the untrusted contents of that file. ERR_CORRUPT, ERR_VERSION. */
+MUST_CHECK enum err fixed_settings_decode(const char *bytes, size_t size,
+                                          struct fixed_settings *ret_settings);
 
 /** ERR_INVALID names the first setting that differs: "cluster.shards is 8 here, but 4 WHERE". */
 MUST_CHECK enum err fixed_settings_compare(const struct fixed_settings *here,

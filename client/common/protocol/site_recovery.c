@@ -93,6 +93,27 @@ void site_recovery_found(const struct site_map *map, const uint64_t *ids, uint32
     }
 }
 
+static uint32_t parent_of(uint32_t group, uint32_t factor)
+{
+    return (group - 1) / factor + 1;
+}
+
+void site_recovery_split_map(struct site_map *map, uint32_t factor)
+{
+    CHECK(factor >= 1);
+    CHECK((uint64_t)(map->group_count - 1) * factor < SITE_GROUPS_MAX);
+    map->group_count = (map->group_count - 1) * factor + 1;
+    for (uint32_t g = map->group_count - 1; g > META; g--)
+        map->groups[g] = map->groups[parent_of(g, factor)];
+}
+
+void site_recovery_split(struct site_recovery *command, uint32_t factor)
+{
+    site_recovery_split_map(&command->map, factor);
+    for (uint32_t g = command->map.group_count - 1; g > META; g--)
+        command->groups[g] = command->groups[parent_of(g, factor)];
+}
+
 /* ---- Choosing ------------------------------------------------------------------------------ */
 
 void site_recovery_begin_survey(struct bytes *survey)

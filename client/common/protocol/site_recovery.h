@@ -90,6 +90,11 @@ void site_recovery_keep(struct site_recovery *command, uint32_t group, uint64_t 
 void site_recovery_found(const struct site_map *map, const uint64_t *ids, uint32_t count,
                          uint64_t arbiter, struct site_recovery *ret_command);
 
+/** Replace each shard of a map by `factor` consecutive ones on the same nodes. They must fit. */
+void site_recovery_split_map(struct site_map *map, uint32_t factor);
+/** The same for a command, in which each new shard then has the keeper of the old one. */
+void site_recovery_split(struct site_recovery *command, uint32_t factor);
+
 /* ---- The bytes ----------------------------------------------------------------------------- */
 
 void site_recovery_encode(const struct site_recovery *command, struct bytes *out);

@@ -10,46 +10,15 @@
 #include "client/common/protocol/message.h"
 #include "node/cluster/repair/state/rejoin_list.h"
 #include "replication/raft/group.h"
-#include "storage/base/crc32c.h"
 #include "storage/base/integers.h"
 #include "storage/base/log_line.h"
 #include "storage/compaction/manifest.h"
 #include "storage/disk/dry_disk.h"
 #include "storage/disk/twin.h"
 
-enum {
-    VERSION_WITHOUT_SITE = 1,
-    VERSION = 2,
-    FILE_SIZE_MAX = 4096,
-    PATH_SIZE = 4096,
-    SUM_SIZE = 14
-};
+enum { PATH_SIZE = 4096 };
 
 /* ---- The file ------------------------------------------------------------------------------ */
-
-static void put_sum(const void *text, size_t size, char ret_sum[SUM_SIZE + 1])
-{
-    (void)snprintf(ret_sum, SUM_SIZE + 1, " crc=%08" PRIx32 "\n", crc32c(0, text, size));
-}
-
-static enum err decode(const char *bytes, size_t size, struct fixed_settings *ret_settings)
-{
-    struct slice text = {bytes, size < SUM_SIZE ? 0 : size - SUM_SIZE};
-    uint64_t version = fixed_settings_number(text, "version");
-    char sum[SUM_SIZE + 1];
-
-    put_sum(text.data, text.size, sum);
-    if (size < SUM_SIZE || memcmp(sum, bytes + text.size, SUM_SIZE) != 0)
-        return err_set(ERR_CORRUPT, "bad checksum");
-    if (version != VERSION_WITHOUT_SITE && version != VERSION)
-        return err_set(ERR_VERSION,
-                       "unsupported format version %" PRIu64 "; this release reads version %d",
-                       version, VERSION);
-    return fixed_settings_parse(text, ret_settings) &&
-                   (ret_settings->site != 0) == (version == VERSION)
-               ? ERR_OK
-               : err_set(ERR_CORRUPT, "not a file of immutable cluster settings");
-}
 
 /* A corrupt file is logged, and also yields ERR_NOT_FOUND. */
 static enum err load(const struct disk *disk, const char *dir, struct fixed_settings *ret_settings)
@@ -60,9 +29,9 @@ static enum err load(const struct disk *disk, const char *dir, struct fixed_sett
     enum err err;
 
     (void)snprintf(path, sizeof path, "%s/" FIXED_SETTINGS_FILE, dir);
-    err = disk_read_all(disk, path, FILE_SIZE_MAX, &bytes, &size);
+    err = disk_read_all(disk, path, FIXED_SETTINGS_FILE_MAX, &bytes, &size);
     if (err == ERR_OK) {
-        err = decode((const char *)bytes, size, ret_settings);
+        err = fixed_settings_decode((const char *)bytes, size, ret_settings);
         free(bytes);
     }
     if (err != ERR_CORRUPT && err != ERR_TOO_LARGE && err != ERR_IO)
@@ -74,14 +43,10 @@ static enum err load(const struct disk *disk, const char *dir, struct fixed_sett
 enum err fixed_settings_file_save(const struct disk *disk, const char *dir,
                                   const struct fixed_settings *settings)
 {
-    char words[FIXED_SETTINGS_TEXT_MAX], text[FILE_SIZE_MAX];
-    size_t size;
+    char text[FIXED_SETTINGS_FILE_MAX];
+    size_t size = fixed_settings_encode(settings, text);
 
-    fixed_settings_print(settings, words);
-    size = (size_t)snprintf(text, sizeof text, "version=%d %s",
-                            settings->site != 0 ? VERSION : VERSION_WITHOUT_SITE, words);
-    put_sum(text, size, text + size);
-    return disk_replace(disk, dir, FIXED_SETTINGS_FILE, text, size + SUM_SIZE);
+    return disk_replace(disk, dir, FIXED_SETTINGS_FILE, text, size);
 }
 
 /* ---- Inferring the settings from the log and the shards ------------------------------------ */
@@ -253,6 +218,12 @@ static enum err compare(const struct fixed_settings *configured, const struct fi
     err_save(&note, fixed_settings_compare(configured, kept, "in the data directory"));
     if (note.code == ERR_OK)
         return ERR_OK;
+    if (configured->shards != kept->shards && configured->site == kept->site && kept->site != 0)
+        return err_set(note.code,
+                       "%s. Set it to %" PRIu32
+                       "; only millrace restore --split changes it. If the "
+                       "other nodes have %" PRIu32 " and all rows, move this directory away",
+                       note.detail, kept->shards, configured->shards);
     return err_set(note.code,
                    "%s. Revert it. To change it, use millrace export and import with a new site. "
                    "If the other nodes have the new value and all rows, move this directory away",

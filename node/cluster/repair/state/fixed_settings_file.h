@@ -25,8 +25,6 @@
 #include "client/common/protocol/fixed_settings.h"
 #include "replication/log/log.h"
 
-#define FIXED_SETTINGS_FILE "charter"
-
 /**
  * Check the directory against the configured settings, and persist them if they are new. If the
  * disk is full, that is left to the next start.
