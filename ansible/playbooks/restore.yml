@@ -6,6 +6,8 @@
 # A backup in parts is named by its folder. From feature level 6 on, the site may have other hosts than it had. Machines
 # that have data are refused without -e millrace_restore_erase=true.
 #
+# With -e millrace_restore_split=N, the site gets N shards, a multiple of those that it had.
+#
 # A managed site also takes millrace_restore_from=scheduled, and sets the old data aside.
 #
 # Any other site needs a new name first, as millrace_site in the inventory, so that nodes of the old site can never mix

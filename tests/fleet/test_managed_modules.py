@@ -204,10 +204,11 @@ def test_a_restore_checks_the_key_and_learns_later_revocations_from_the_running_
     def prepare(key_of):
         job.begin(0, 0, 0)
         shutil.copytree(tmp_path / "backup", job.parts()[0], dirs_exist_ok=True)
-        job.prepare_managed(1, "plant-7", (key_of.node.dir / "keys/site.key").read_text())
+        job.prepare_managed(1, "plant-7", (key_of.node.dir / "keys/site.key").read_text(), split=6)
 
     with pytest.raises(restore.Refusal, match="is not that of the restored site"):
         prepare(site.center)
     assert not job.ready.exists()
     prepare(site)
     assert (job.ready / "log").is_dir() and not (job.ready / "keys").exists() and str(data) in job.warnings[-1]
+    assert len(list(job.ready.glob("shard-*"))) == 6

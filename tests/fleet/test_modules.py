@@ -122,6 +122,16 @@ def test_a_node_with_another_id_is_prepared_with_its_share_of_the_shards(job, ba
     assert sorted(path.name for path in job.ready.glob("shard-*")) == ["shard-1", "shard-3"]
 
 
+def test_a_split_gives_a_node_the_children_of_its_shards_if_the_inventory_has_their_number(job, backup):
+    unpack(job, backup)
+    with pytest.raises(restore.Refusal, match="Set cluster.shards to 8"):
+        job.prepare(settings_of(job.data, ids=(8, 7), join=True), [7, 8], 8)
+    with pytest.raises(restore.Refusal, match="must be a multiple of 4"):
+        job.prepare(settings_of(job.data, ids=(8, 7), join=True, shards=6), [7, 8], 6)
+    job.prepare(settings_of(job.data, ids=(8, 7), join=True, shards=8), [7, 8], 8)
+    assert sorted(path.name for path in job.ready.glob("shard-*")) == ["shard-2", "shard-3", "shard-6", "shard-7"]
+
+
 def test_a_removed_node_is_erased_without_its_local_backups(job):
     job.discard()
     assert os.listdir(job.data) == ["backups"] and os.listdir(job.backup_dir) == ["monday"]

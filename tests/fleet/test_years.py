@@ -187,7 +187,8 @@ class TestFleet:
         boot_again(fleet.lab, "s13n1", fleet.lab.wipe)
         output = fleet.play("site", only(SMALL), fails=True)
         assert "so it was founded before" in output and changes(output) == 0
-        fleet.play("restore", only(SMALL), millrace_restore_from=str(archive))
+        fleet.play("restore", only(SMALL), millrace_restore_from=str(archive), millrace_restore_split=8)
+        assert "shards: 8" in fleet.file("s13n1", "/etc/millrace/member.yaml").read_text()
         with ledger.load(SMALL):
             assert "stolen" not in clients(fleet, "s13n1")
         expect_all_kept(ledger)

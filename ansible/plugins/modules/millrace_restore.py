@@ -77,6 +77,10 @@ options:
     description: For C(prepare) with a backup that has a site map, the data nodes of the new site.
     type: list
     elements: int
+  split:
+    description: For C(prepare), the number of shards of the new site, a multiple of the backup's. 0 keeps that number.
+    type: int
+    default: 0
 """
 
 EXAMPLES = """
@@ -101,6 +105,7 @@ DATA = pathlib.Path("/var/lib/millrace")
 MEMBERSHIP_FILES = (pathlib.Path("/etc/millrace/member.yaml"), pathlib.Path("/var/lib/millrace-membership/site"))
 CONFIG = pathlib.Path("/etc/millrace/millraced.yaml")
 FILES_OF_A_NODE = {"charter", "meta.mrc", "shard-0"}
+DEFAULT_SHARDS = 4
 MIB = 1 << 20
 START_SECONDS_MAX = 1800
 STOP_SECONDS_MAX = 300
@@ -115,6 +120,12 @@ def run(*command: str | pathlib.Path) -> str:
     if done.returncode:
         raise Refusal(f"'{command[0]} {command[1]}' failed: {done.stdout[-2000:].strip()}")
     return done.stdout
+
+
+def split_options(split: int) -> list[str]:
+    if split and "--split" not in run("millrace", "restore", "--help"):
+        raise Refusal("millrace_restore_split needs release 0.11.0 or later. Raise millrace_version.")
+    return ["--split", str(split)] if split else []
 
 
 def nearest_existing(path: pathlib.Path) -> pathlib.Path:
@@ -173,6 +184,7 @@ class Restore:
         self.data, self.backup_dir = data.resolve(), backup_dir.resolve()
         self.work = self.backup_dir / ".millrace-restore"
         self.backup, self.trial, self.ready = (self.work / name for name in ("backup", "trial", "ready"))
+        self.warnings: list[str] = []
 
     def old_data(self) -> list[pathlib.Path]:
         return [path for path in (self.data.iterdir() if self.data.exists() else [])
@@ -216,14 +228,21 @@ class Restore:
     def parts(self) -> list[pathlib.Path]:
         return sorted(self.backup.glob("*"))
 
-    def prepare(self, settings: dict[str, Any], node_ids: list[int] | None = None) -> None:
+    def prepare(self, settings: dict[str, Any], node_ids: list[int] | None = None, split: int = 0) -> None:
         if pathlib.Path(settings["node"]["data_dir"]).resolve() != self.data:
             raise Refusal(f"The playbooks keep the data in {self.data}. Remove node.data_dir from millrace_settings.")
+        if split and int(settings["cluster"].get("shards", DEFAULT_SHARDS)) != split:
+            raise Refusal(f"Set cluster.shards to {split} in millrace_settings, like millrace_restore_split.")
+        if split and not node_ids:
+            raise Refusal("The backup is too old to be split. Restore it without millrace_restore_split, upgrade the "
+                          "site, and split a new backup.")
         for part in self.parts():
             run("millrace", "fsck", part)
         placement = ["--nodes", ",".join(map(str, node_ids)), "--own-shards"] if node_ids else []
-        run("millrace", "restore", "--id", str(settings["node"]["id"]), "--cluster", str(settings["cluster"]["id"]),
-            *placement, *self.parts(), self.trial)
+        said = run("millrace", "restore", "--id", str(settings["node"]["id"]),
+                   "--cluster", str(settings["cluster"]["id"]), *placement, *split_options(split), *self.parts(),
+                   self.trial)
+        self.warnings += [line for line in said.splitlines() if "warning: raised" in line]
         shutil.rmtree(self.backup)
         start_isolated(settings, self.trial)
         self.trial.rename(self.ready)
@@ -274,7 +293,6 @@ class ManagedRestore(Restore):
     def __init__(self, data: pathlib.Path, backup_dir: pathlib.Path) -> None:
         super().__init__(data, backup_dir)
         self.note, self.cluster = self.data / ".restoring", self.work / "cluster"
-        self.warnings: list[str] = []
 
     def old_data(self) -> list[pathlib.Path]:
         return [path for path in super().old_data() if not path.name.startswith((".", "former"))]
@@ -299,7 +317,7 @@ class ManagedRestore(Restore):
         new.replace(self.note)
         run("sync", self.data)
 
-    def prepare_managed(self, node_id: int, name: str, site_key: str) -> None:
+    def prepare_managed(self, node_id: int, name: str, site_key: str, split: int = 0) -> None:
         """The new cluster.id has the time, since it must differ from that of any backup."""
         cluster = f"{name[:48]}-{time.strftime('%Y%m%d%H%M%S', time.gmtime())}"
         for part in self.parts():
@@ -307,7 +325,7 @@ class ManagedRestore(Restore):
         knows_later = (site_id_of(self.data) == site_id_of(self.parts()[0]) != [] and (self.data / "keys").exists()
                        and "--revocations-from" in run("millrace", "restore", "--help"))
         said = run("millrace", "restore", "--id", str(node_id), "--cluster", cluster, "--nodes", str(node_id),
-                   *[f"--revocations-from={self.data}"] * knows_later, *self.parts(), self.trial)
+                   *[f"--revocations-from={self.data}"] * knows_later, *split_options(split), *self.parts(), self.trial)
         self.warnings.append(" ".join(said.split()))
         shutil.rmtree(self.backup)
         if site_key:
@@ -386,6 +404,7 @@ def main() -> None:
          "managed": {"type": "bool", "default": False}, "founds": {"type": "bool", "default": False},
          "site_key": {"type": "str", "default": "", "no_log": True},
          "parts": {"type": "int", "default": 1}, "node_ids": {"type": "list", "elements": "int"},
+         "split": {"type": "int", "default": 0},
          "backup_dir": {"type": "path", "required": True}, "archive_bytes": {"type": "int"},
          "data_bytes": {"type": "int"}, "reserve_mib": {"type": "int"}, "settings": {"type": "dict"}},
         required_if=[("step", "begin", ["archive_bytes", "data_bytes", "reserve_mib"]),
@@ -399,9 +418,10 @@ def main() -> None:
                 restore.begin(given["archive_bytes"], given["data_bytes"], given["reserve_mib"], given["parts"])
             case "prepare" if given["managed"]:
                 settings = given["settings"]
-                managed.prepare_managed(settings["node"]["id"], settings["cluster"]["id"], given["site_key"])
+                managed.prepare_managed(settings["node"]["id"], settings["cluster"]["id"], given["site_key"],
+                                        given["split"])
             case "prepare":
-                restore.prepare(given["settings"], given["node_ids"])
+                restore.prepare(given["settings"], given["node_ids"], given["split"])
             case "cancel":
                 restore.cancel()
             case "erase":
@@ -419,7 +439,7 @@ def main() -> None:
     except (Refusal, OSError) as error:
         module.fail_json(msg=str(error))
     module.exit_json(changed=True, unpack_to=list(map(str, restore.parts())), cluster=cluster,
-                     warnings=managed.warnings)
+                     warnings=managed.warnings if restore is managed else managed.warnings + restore.warnings)
 
 
 if __name__ == "__main__":

@@ -49,6 +49,11 @@ argument_specs:
         description: >-
           The archive on the controller, or the folder of a backup in parts. For a managed site also the directory of a
           backup on the controller, or C(scheduled) for the newest scheduled backup on its hosts.
+      millrace_restore_split:
+        type: int
+        description: >-
+          The number of shards of the restored site, a multiple of the backup's. A site that is not managed also needs
+          it as C(cluster.shards) in C(millrace_settings). Requires release 0.11.0.
       millrace_restore_without_key:
         type: bool
         description: Restore a managed site although the controller lacks its C(site.key). It loses its CA and secrets.

@@ -45,3 +45,4 @@
         backup_dir: "{{ millrace_backup_dir }}"
         settings: {node: {id: "{{ millrace_node_id }}"}, cluster: {id: "{{ millrace_site }}"}}
         site_key: "{{ millrace_backup_site_key }}"
+        split: "{{ millrace_restore_split | default(0) }}"

@@ -37,6 +37,7 @@
         backup_dir: "{{ millrace_backup_dir }}"
         settings: "{{ millrace_config_all }}"
         node_ids: "{{ millrace_backup_archive.parts_by_node | map('int') | list if millrace_backup_archive.has_map else omit }}"
+        split: "{{ millrace_restore_split | default(0) }}"
       when: parts | length > 0
 
     - name: Note the success
