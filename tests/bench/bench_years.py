@@ -34,8 +34,9 @@ def main() -> int:
     parser.add_argument("bin", type=pathlib.Path, help="directory with the programs")
     parser.add_argument("--only", nargs="+", choices=names, default=names, help="the loads to run")
     parser.add_argument("--generator", type=pathlib.Path, help="the program bench.years, if it is not in BIN")
-    parser.add_argument("--span-days", type=int, default=years_history.SPAN_DAYS,
-                        help="days in each past segment; 1 is the layout of days that are too large to merge")
+    parser.add_argument("--span-days", type=int, metavar="N",
+                        help="generate segments of N days, instead of daily ones that the node merges; 1 is the "
+                             "layout of days that are too large for that")
     years_forgetting.add_arguments(parser)
     arguments = parser.parse_args()
 

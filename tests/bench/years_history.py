@@ -2,6 +2,7 @@
 
 Each site has one node, one shard, and ten databases with a retention of 4000 days. In each of these, the series
 `pump,id=1` has a row for every hour up to today's midnight, whose field `v` is the number of that hour since 1970.
+The history is generated with a file for each day, as seals leave it, and the node then merges those.
 """
 import os
 import pathlib
@@ -20,9 +21,13 @@ HOUR, DAY = 3600, 86400
 MIDNIGHT = int(time.time()) // DAY * DAY
 SEAL_BYTES = 64 * 1024
 SETTINGS = f"storage: {{seal_bytes: {SEAL_BYTES}, scrub_rate: 0, erase_after: 1s}}\n"
-SPAN_DAYS = 32
+SPAN_DAYS = 32  # What the node merges under this retention.
 ROUNDS = 5  # Other processes can only add to a CPU time, so short loads count with their best round.
 LONG_S = 1800  # The deadline of work that reads or writes every file.
+
+
+def segment_names(data_dir: pathlib.Path) -> set[str]:
+    return {path.name for path in data_dir.glob("shard-0/*.mrs")}
 
 
 class Site:
@@ -32,7 +37,7 @@ class Site:
         self.first = MIDNIGHT - days * DAY  # The timestamp of the oldest row.
         self.days = days
 
-    def age(self, generator: pathlib.Path, span_days: int) -> None:
+    def age(self, generator: pathlib.Path, span_days: int | None) -> None:
         """Create the site and its history. The node is stopped afterwards."""
         self.cluster.start()
         for database in DATABASES:
@@ -41,9 +46,25 @@ class Site:
             self.node.write(f"/write?db={database}&precision=s", f"pump,id=1 v={MIDNIGHT // HOUR}i {MIDNIGHT}")
         self.await_seal(self.delete_nothing)
         assert self.node.stop() == 0
-        result = run(generator, self.node.dir / "shard-0", self.days, span_days, timeout=LONG_S)
+        result = run(generator, self.node.dir / "shard-0", self.days, span_days or 1, timeout=LONG_S)
         assert result.returncode == 0, result.stderr
         os.sync()
+        if span_days is None:
+            self.merge()
+        elif span_days == 1:
+            self.cluster.environment = {"MILLRACE_FAULT": "rule.spans:broken:1"}
+
+    def merge(self) -> None:
+        """Let the node merge the days of all past spans, without waiting for them to become quiet."""
+        today = MIDNIGHT // DAY
+        spans = today // SPAN_DAYS - (today - self.days) // SPAN_DAYS
+        expected = len(DATABASES) * (spans + today % SPAN_DAYS + 1)
+        self.node.start(environment={"MILLRACE_FAULT": "rule.quiet:broken:1"})
+        self.cluster.wait_ready()
+        wait_until(lambda: 0 < self.shard()["segments"] <= expected, self.shard, LONG_S, 0.5)
+        for database in DATABASES:
+            self.check_rows(self.node, database, self.first)
+        assert self.node.stop() == 0
 
     def shard(self) -> dict[str, Any]:
         return dict(self.node.status()["shards"][0])
@@ -137,8 +158,8 @@ class Site:
         wait_until((new.dir / "shard-0/manifest.mrm.copy").exists, new.tail, LONG_S, 0.1)
         ms = cpu_ms(self.node) + cpu_ms(new) - before
         self.cluster.wait_settled()
-        assert self.cluster.wait_equal()
-        assert len(list(new.dir.glob("shard-0/*.mrs"))) >= self.days // SPAN_DAYS * (len(DATABASES) - 1)
+        self.cluster.wait_equal()
+        wait_until(lambda: segment_names(new.dir) == segment_names(self.node.dir), "the replicas have different files")
         self.check_rows(new, "db0", self.first)
         return ms
 
@@ -149,7 +170,7 @@ class Site:
             return [seconds, seconds // HOUR]
 
         yield figure("start", "ms", self.start_ms(), 12)
-        yield figure("segments", "", len(list(self.node.dir.glob("shard-0/*.mrs"))))
+        yield figure("segments", "", len(segment_names(self.node.dir)))
         time.sleep(1)
         yield figure("idle", "ms/s", self.idle_ms(), 2)
         day = range(MIDNIGHT - DAY, MIDNIGHT, HOUR)
@@ -176,11 +197,13 @@ class Site:
         assert self.node.stop() == 0
 
     def files(self) -> Iterator[Row]:
-        backup = self.cluster.dir / "backup"
+        backup, restored = self.cluster.dir / "backup", self.cluster.dir / "restored"
         yield figure("fsck", "ms", self.command_ms("fsck", self.node.dir), 12)
         yield figure("backup", "ms", self.command_ms("backup", self.node.dir, backup), 12)
-        assert len(list(backup.glob("shard-0/*.mrs"))) == len(list(self.node.dir.glob("shard-0/*.mrs")))
-        shutil.rmtree(backup)
+        yield figure("restore", "ms", self.command_ms("restore", "--id", 1, "--cluster", "new", backup, restored), 12)
+        for copy in backup, restored:
+            assert segment_names(copy) == segment_names(self.node.dir)
+            shutil.rmtree(copy)
         self.cluster.start()
         yield figure("scrub", "ms", self.scrub_ms(), 12)
         assert self.node.stop() == 0
@@ -203,7 +226,7 @@ def figure(load: str, unit: str, value: float, ratio_max: float | None = None) -
     return Row(load, unit, value, value, ratio_max)
 
 
-def rows(programs: pathlib.Path, directory: pathlib.Path, generator: pathlib.Path, span_days: int,
+def rows(programs: pathlib.Path, directory: pathlib.Path, generator: pathlib.Path, span_days: int | None,
          groups: list[str]) -> Iterator[Row]:
     young, aged = Site(programs, directory / "young", 365), Site(programs, directory / "aged", 3650)
     with young.cluster, aged.cluster:
