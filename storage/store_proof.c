@@ -176,7 +176,9 @@ enum err store_plan_cleans(const struct store *store, struct seal_clean *ret_cle
     enum err err;
 
     *ret_count = 0;
-    if (store->seals != NULL) /* An order that is not sealed yet may name these segments already. */
+    /* An order that is not sealed yet may name these segments already. Without tombstones, a clean
+     * index has no effect. */
+    if (store->seals != NULL || store->tombstones.size == 0)
         return ERR_OK;
     err = compactions_inputs(&store->compactions, &inputs, &input_count);
     for (uint32_t i = 0; i < store->segment_count && err == ERR_OK && count < SEAL_CLEANS_MAX;
