@@ -506,6 +506,47 @@ Test(scan_period, first_and_last_rows_equal_those_of_a_table_of_all_values)
     }
 }
 
+Test(scan_period, an_old_value_does_not_end_the_search_behind_the_nans_of_another_series)
+{
+    struct question question = question_of(QUERY_LAST, -1);
+
+    put(0, 0, 0, 1);
+    for (int day = 0; day < 30; day++) {
+        put(1, day * DAY_TICKS, 0, day < 10 ? 2 : (double)NAN);
+        seal();
+    }
+    question.query.skip_nan = true;
+    check_aggregate(&question);
+}
+
+/* A compressed block with one row. */
+static void write_padded(int host, int tick)
+{
+    static char padding[4000];
+
+    memset(padding, 'x', sizeof padding - 1);
+    put(host, tick, 0, tick);
+    values[value_count++] = (struct entries_value){
+        "cpu", hosts[host], tick * TICK_NS, "text", FIELD_STRING, 0, padding, 0};
+    write_block();
+}
+
+/* The first period has four segments, and the second five, so the older block takes the place that
+ * the newer one has had among the sources. */
+Test(scan_period, head_blocks_of_two_periods_are_told_apart)
+{
+    struct question question = question_of(QUERY_RAW, -1);
+
+    for (int day = 0; day < 9; day++) {
+        put(0, day * DAY_TICKS, 0, day);
+        put(1, day * DAY_TICKS, 1, day);
+        seal();
+    }
+    write_padded(1, 1);
+    write_padded(0, 9 * DAY_TICKS);
+    check_last_rows(&question);
+}
+
 /* ---- The work ------------------------------------------------------------------------------ */
 
 enum { STEADY = 0, ENDED = 1, LATE = 2, FEW = 8 };

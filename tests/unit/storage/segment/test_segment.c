@@ -247,6 +247,9 @@ static void expect_single_values(struct segment_cursor *cursor, uint32_t chunk, 
         cr_assert_eq(strings != NULL, fields[field].type == FIELD_STRING);
         if (present[row] && strings == NULL)
             cr_assert_eq(values[row], rows.values[field][first + row]);
+        if (chunk == 0 && row == 0 && strings == NULL &&
+            memchr(rows.present[field] + first, 0, cursor->chunks[0].rows) == NULL)
+            cr_assert_not(cursor->columns[SEGMENT_COLUMNS + field]->has_frame, "the index has it");
     }
 }
 
@@ -280,8 +283,8 @@ static void expect_chunk(struct segment_cursor *cursor, uint32_t chunk, uint32_t
     cr_assert_arr_eq(times_ns, rows.times_ns + first, info->rows * sizeof *times_ns);
     for (uint32_t field = 0; field < FIELDS; field++) {
         expect_stats(cursor, chunk, field, first);
-        expect_field(cursor, chunk, field, first);
         expect_single_values(cursor, chunk, field, first);
+        expect_field(cursor, chunk, field, first);
     }
     expect_some_times(cursor, chunk, first, counts);
 }
