@@ -57,6 +57,8 @@ def expect_only(cluster, lines):
     """Each way to read finds these rows, and no earlier one."""
     times = sorted(int(line.split()[-1]) // 10**9 for line in lines)
     assert export(cluster) == lines
+    # Uplinks and rollups read changes as this does.
+    assert sorted(set(must(cluster.run("tail", "--db", "plant", "--all", "--once")).splitlines())) == lines
     assert influxql(cluster, "SELECT count(v) FROM d")[0][1] == len(lines)
     assert influxql(cluster, "SELECT first(v) FROM d")[0][0] == times[0]
     assert influxql(cluster, "SELECT v FROM d LIMIT 1")[0][0] == times[0]

@@ -309,3 +309,27 @@ Test(shard_compact, old_segments_are_converted_from_level_7_within_the_write_bud
     cr_assert_eq(shard.converted_ms, now_ms, "the allowance starts anew");
     shard_compact_cancel(&shard);
 }
+
+Test(shard_compact, days_under_a_retention_are_merged_from_level_10_within_the_write_budget)
+{
+    struct schema_database database = {.retention_ns = 4000 * (uint64_t)SEAL_WINDOW_DEFAULT_NS};
+    struct seal_compaction compactions[SEAL_COMPACTIONS_MAX];
+
+    cr_assert_eq(schema_map_set_database(&worker.schema, (struct slice){"db", 2}, &database),
+                 ERR_OK);
+    worker.access_current = true;
+    put(1);
+    put(SEAL_WINDOW_DEFAULT_NS);
+    apply(seal_order_entry(0, stored.log_count, &(struct seal_content){.upgrades = true}));
+    shard.quiet.index = UINT64_MAX;
+    replica.led_since_ms = now_ms;
+    node.options.log.writes_per_day = 1000000000; /* Spans get 578 bytes a second. */
+    node.level = LEVEL_SPANS;
+    now_ms += 400 * 1000;
+    cr_assert_eq(shard_compact_plan(&shard, compactions), 0);
+    now_ms += 100 * 1000;
+    cr_assert_eq(shard_compact_plan(&shard, compactions), 1);
+    node.level = LEVEL_SPANS - 1;
+    cr_assert_eq(shard_compact_plan(&shard, compactions), 0);
+    schema_map_fini(&worker.schema);
+}

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "node/cluster/shard/shard_internal.h"
 #include "storage/base/clk.h"
@@ -424,6 +425,30 @@ Test(shard_retention, a_deleted_table_has_its_types_asked_for_again)
     cr_assert_eq(schema_map_find(&worker.schema, mem, v), FIELD_INT);
     cr_assert_eq(schema_map_add(&worker.schema, cpu, v, FIELD_STRING), ERR_OK);
     cr_assert_eq(schema_map_find(&worker.schema, cpu, v), FIELD_STRING);
+}
+
+Test(shard_retention, commands_are_extended_and_drop_empty_segments_from_level_10)
+{
+    enum store_outcome outcome;
+
+    put("cpu", 1);
+    seal();
+    cr_assert_eq(store_rig_apply(&replica, entries_delete(0, 0, "cpu", NULL, 0, 9), &outcome),
+                 ERR_OK);
+    cr_assert_eq(store_rig_prove(&replica, replica.log_count), ERR_OK);
+    for (uint32_t level = LEVEL_SPANS - 1; level <= LEVEL_SPANS; level++) {
+        struct seal_order order;
+        struct buf *entry;
+        bool drops;
+
+        node.level = level;
+        entry = shard_seal_order(&shard, (struct slice){NULL, 0}, &drops);
+        cr_assert_eq(seal_order_read(entry, &order), ERR_OK);
+        cr_assert_eq(order.extended, level == LEVEL_SPANS);
+        cr_assert_eq(order.empties_left, order.extended);
+        cr_assert_eq(drops, order.extended);
+        buf_unref(entry);
+    }
 }
 
 Test(shard_retention, wide_deletes_need_level_4_and_wait_when_there_are_many)
