@@ -80,8 +80,8 @@ struct compact_job {
  * anything is written; ERR_CORRUPT names the damaged input; ERR_IO, ERR_NO_MEMORY. */
 MUST_CHECK enum err compact_run(struct compact_job *job);
 
-/** After compact_run(), while no seal of the shard runs: put the segments into the manifest in place
- * of their inputs. ERR_IO, ERR_DISK_FULL, ERR_NO_MEMORY: the inputs still count. */
+/** After compact_run(), while no seal of the shard runs: put the segments into the manifest in
+ * place of their inputs. ERR_IO, ERR_DISK_FULL, ERR_NO_MEMORY: the inputs still count. */
 MUST_CHECK enum err compact_adopt(struct compact_job *job);
 
 void compact_job_free(struct compact_job *job); /* NULL is allowed. */

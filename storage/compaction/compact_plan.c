@@ -266,8 +266,8 @@ static uint32_t count_tier(const struct planner *planner, const uint32_t *places
 
 /* Merge a run of one tier and smaller segments, as long as it has enough of that tier.
  *
- * A run before a larger segment is `closed`: it gets no more members. If those were left alone, each
- * gap of one tier could hold nearly `fanout` gaps of the next lower one. */
+ * A run before a larger segment is `closed`: it gets no more members. If those were left alone,
+ * each gap of one tier could hold nearly `fanout` gaps of the next lower one. */
 static void merge_tier(struct planner *planner, struct run run, unsigned tier, bool closed)
 {
     uint32_t equal = count_tier(planner, run.places, run.count, tier);

@@ -78,7 +78,7 @@ struct compact_rules {
     uint64_t bytes_max;     /* The largest size of a merged segment. */
     int64_t now_ns;         /* Windows that end before it are over. */
     uint64_t quiet_index;   /* Segments up to this log index are old enough for OVER, above. */
-    uint64_t convert_bytes; /* The bytes that may be written for OUTDATED, above. */
+    uint64_t convert_bytes; /* The bytes that may be written for OUTDATED and BUDGET. */
     bool has_budget;        /* BUDGET, above. */
     bool extended;          /* The plan is for an extended seal command (seal_order.h). */
     /* What a database keeps, for store_plan_compactions(). NULL: that is not known. */

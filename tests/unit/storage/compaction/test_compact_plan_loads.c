@@ -1,6 +1,6 @@
 /*
  * The planner under steady loads: the number of segments follows the live data and not the number
- * of seals, and a byte is rewritten only a few times. Segments are modeled by the bytes of each day.
+ * of seals, and a byte is rewritten only a few times. A segment is modeled by its bytes per day.
  */
 #include <criterion/criterion.h>
 #include <stdlib.h>
