@@ -327,16 +327,27 @@ static uint32_t choose(const struct store *store, const struct catalog_view *vie
     return chosen;
 }
 
+static _Atomic uint64_t forgotten_total; /* Relaxed: it only guides caches. */
+
+uint64_t store_forgetting_total(void)
+{
+    return atomic_load_explicit(&forgotten_total, memory_order_relaxed);
+}
+
 static enum err forget(struct store *store, uint64_t index, const struct buf *set)
 {
     struct catalog_view view;
+    uint32_t before;
     enum err err;
 
     /* A former leader may still have tentative keys. */
     catalog_retract(store->catalog, catalog_count(store->catalog));
+    before = catalog_series(store->catalog);
     err = catalog_drop(store->catalog, set);
     if (err != ERR_OK)
         return err;
+    atomic_fetch_add_explicit(&forgotten_total, before - catalog_series(store->catalog),
+                              memory_order_relaxed);
     store->forgetting.index = index;
     view = catalog_view(store->catalog);
     err = database_map_extend(&store->databases, &view);

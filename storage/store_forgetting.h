@@ -31,6 +31,8 @@ uint32_t store_forgetting_backlog(const struct store *store);
 uint32_t store_forgetting_unerased(const struct store *store);
 /** Whether series are forgotten, but still in the files that the manifest lists. */
 bool store_forgetting_is_pending(const struct store *store);
+/** How many series all stores of this process have forgotten since it started. Any thread. */
+uint64_t store_forgetting_total(void);
 
 /** Create a job. *ret_job is NULL if nothing has changed since the last one, or if its result is
  * not sealed yet. ERR_NO_MEMORY. */

@@ -20,6 +20,7 @@ DEAD_BATCH = 20_000
 SERIES_PER_TABLE = 4
 ROUNDS, TIMES = 5, 20  # Other processes can only add to a CPU time, so a query counts with its best round.
 LONG_S = 600
+DECAY_S = 15  # The allocator returns free pages to the system over ten seconds.
 
 
 class Site:
@@ -115,6 +116,7 @@ def compare(prefix: str, young: Site, aged: Site, now: int) -> Iterator[Row]:
         rounds = [(best_ms(young, query), best_ms(aged, query)) for _ in range(ROUNDS)]
         yield Row(f"{prefix}: {name}", "ms", min(ms for ms, _ in rounds), min(ms for _, ms in rounds), 2)
     yield Row(f"{prefix}: catalog", "KB", young.catalog_kb(), aged.catalog_kb(), 2)
+    time.sleep(DECAY_S)
     yield Row(f"{prefix}: memory", "MiB", young.memory_mib(), aged.memory_mib(), 2)
     for site in young, aged:
         assert site.node.stop() == 0

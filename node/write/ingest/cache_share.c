@@ -82,5 +82,15 @@ uint64_t cache_share_update(struct cache_share *share, uint64_t bytes, uint32_t 
         set_full_until(share, 0);
     share->overflows = overflows;
     memory_hold(BUDGET_SERIES_CACHE, &share->counted, bytes);
-    return limit_of(share);
+    return share->starts_over ? CACHE_SHARE_BYTES_MIN : limit_of(share);
+}
+
+void cache_share_note_forgotten(struct cache_share *share, uint32_t series, uint64_t forgotten)
+{
+    if (series <= CACHE_SHARE_KEPT_SERIES) {
+        share->starts_over = false;
+    } else if (forgotten - share->forgotten >= series / 2) {
+        share->starts_over = true;
+        share->forgotten = forgotten;
+    }
 }

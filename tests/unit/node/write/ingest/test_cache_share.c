@@ -87,3 +87,20 @@ Test(cache_share, borrowed_memory_is_returned_when_it_becomes_tight)
     (void)run(3);
     cr_assert_leq(run(3), 100);
 }
+
+static bool starts_over(uint32_t series, uint64_t forgotten)
+{
+    cache_share_note_forgotten(&caches[0].share, series, forgotten);
+    return cache_share_update(&caches[0].share, 200 * (uint64_t)series, 0, now_ms) ==
+           CACHE_SHARE_BYTES_MIN;
+}
+
+Test(cache_share, a_cache_starts_over_once_half_as_many_series_are_forgotten)
+{
+    cr_assert_not(starts_over(100000, 49999));
+    cr_assert(starts_over(100000, 50000));
+    cr_assert(starts_over(20000, 50000), "it shrinks in several steps");
+    cr_assert_not(starts_over(500, 50000));
+    cr_assert_not(starts_over(100000, 99999), "only later ones count");
+    cr_assert_not(starts_over(CACHE_SHARE_KEPT_SERIES, 1000000), "a small cache is kept");
+}
