@@ -101,7 +101,8 @@ MUST_CHECK enum err section_read_runs(struct section_reader *reader, uint32_t *i
                                       uint32_t *counts);
 /** The times of all rows. The array has room for section.rows. */
 MUST_CHECK enum err section_read_times(struct section_reader *reader, int64_t *times_ns);
-/** Read only the times of runs `first` to `end` - 1, and put them where section_read_times() would. */
+/** Read only the times of runs `first` to `end` - 1, and put them where section_read_times()
+ * would. */
 MUST_CHECK enum err section_read_some_times(struct section_reader *reader, uint32_t first,
                                             uint32_t end, int64_t *times_ns);
 /** Read the values of rows `first` to `end` - 1 in the same way. */

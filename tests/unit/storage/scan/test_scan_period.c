@@ -190,7 +190,7 @@ static void live_a_day(int day, bool has_nans)
 
 /* ---- Queries ------------------------------------------------------------------------------- */
 
-struct question {
+struct request {
     struct query query;
     int host;        /* -1: all. */
     int first, last; /* Ticks. */
@@ -198,63 +198,63 @@ struct question {
     int least; /* The filter is w >= least. -1: there is none. */
 };
 
-static struct question question_of(uint32_t agg, int host)
+static struct request request_of(uint32_t agg, int host)
 {
-    return (struct question){.query = {.database = "db",
-                                       .table = "cpu",
-                                       .fields = {fields[0]},
-                                       .field_count = 1,
-                                       .where = {{"host", hosts[host < 0 ? 0 : host], QUERY_EQUAL}},
-                                       .where_count = host >= 0,
-                                       .group_by = {"host"},
-                                       .from_ns = INT64_MIN,
-                                       .to_ns = INT64_MAX,
-                                       .agg = agg,
-                                       .times = agg != QUERY_RAW},
-                             .host = host,
-                             .last = TICKS - 1,
-                             .least = -1};
+    return (struct request){.query = {.database = "db",
+                                      .table = "cpu",
+                                      .fields = {fields[0]},
+                                      .field_count = 1,
+                                      .where = {{"host", hosts[host < 0 ? 0 : host], QUERY_EQUAL}},
+                                      .where_count = host >= 0,
+                                      .group_by = {"host"},
+                                      .from_ns = INT64_MIN,
+                                      .to_ns = INT64_MAX,
+                                      .agg = agg,
+                                      .times = agg != QUERY_RAW},
+                            .host = host,
+                            .last = TICKS - 1,
+                            .least = -1};
 }
 
-static struct question any_question(uint32_t agg, struct bytes *filter)
+static struct request any_request(uint32_t agg, struct bytes *filter)
 {
-    struct question question = question_of(agg, below(4) == 0 ? below(HOSTS) : -1);
-    struct query *query = &question.query;
+    struct request request = request_of(agg, below(4) == 0 ? below(HOSTS) : -1);
+    struct query *query = &request.query;
 
-    question.fields[0] = below(FIELDS);
-    question.fields[1] = 1 - question.fields[0];
+    request.fields[0] = below(FIELDS);
+    request.fields[1] = 1 - request.fields[0];
     query->field_count = 1 + (uint32_t)below(FIELDS);
     for (int i = 0; i < FIELDS; i++)
-        query->fields[i] = fields[question.fields[i]];
+        query->fields[i] = fields[request.fields[i]];
     query->group_count = (uint32_t)below(2);
     if (below(3) == 0) {
-        question.first = below(TICKS);
-        query->from_ns = question.first * TICK_NS;
+        request.first = below(TICKS);
+        query->from_ns = request.first * TICK_NS;
     }
     if (below(3) == 0) {
-        question.last = below(TICKS);
-        query->to_ns = question.last * TICK_NS + 1 + below(2) * (TICK_NS - 1);
+        request.last = below(TICKS);
+        query->to_ns = request.last * TICK_NS + 1 + below(2) * (TICK_NS - 1);
     }
     if (filter != NULL && below(3) == 0) {
-        question.least = VALUES - 1 - below(below(2) == 0 ? 3 : VALUES);
+        request.least = VALUES - 1 - below(below(2) == 0 ? 3 : VALUES);
         row_filter_put_text(filter, ROW_FILTER_FIELD, slice_from_text("w"));
-        row_filter_put_bits(filter, ROW_FILTER_INT, (uint64_t)question.least);
+        row_filter_put_bits(filter, ROW_FILTER_INT, (uint64_t)request.least);
         row_filter_put(filter, ROW_FILTER_GREATER_EQUAL);
         query->filter = bytes_slice(filter);
     }
-    return question;
+    return request;
 }
 
 /* The value of a column of the query, or NULL if the query does not select one. */
-static const double *selected(const struct question *question, int host, int tick, uint32_t column)
+static const double *selected(const struct request *request, int host, int tick, uint32_t column)
 {
-    const struct cell *row = model[host][tick], *cell = &row[question->fields[column]];
+    const struct cell *row = model[host][tick], *cell = &row[request->fields[column]];
 
-    if ((question->host >= 0 && host != question->host) || tick < question->first ||
-        tick > question->last || !cell->is_set || (question->query.skip_nan && isnan(cell->value)))
+    if ((request->host >= 0 && host != request->host) || tick < request->first ||
+        tick > request->last || !cell->is_set || (request->query.skip_nan && isnan(cell->value)))
         return NULL;
-    return question->least < 0 || (row[1].is_set && row[1].value >= question->least) ? &cell->value
-                                                                                     : NULL;
+    return request->least < 0 || (row[1].is_set && row[1].value >= request->least) ? &cell->value
+                                                                                   : NULL;
 }
 
 static struct snapshot *load(const struct query *query)
@@ -293,16 +293,16 @@ static int host_of(const struct columns *columns, uint32_t row)
 }
 
 /* The first or last value of one host, or of all (-1). Of several at one time, the largest wins. */
-static const double *find_end(const struct question *question, int group, uint32_t column,
+static const double *find_end(const struct request *request, int group, uint32_t column,
                               int *ret_tick)
 {
     const double *best = NULL;
 
     for (int i = 0; i < TICKS && best == NULL; i++) {
-        *ret_tick = question->query.agg == QUERY_FIRST ? i : TICKS - 1 - i;
+        *ret_tick = request->query.agg == QUERY_FIRST ? i : TICKS - 1 - i;
         for (int host = 0; host < HOSTS; host++) {
             const double *value =
-                group < 0 || host == group ? selected(question, host, *ret_tick, column) : NULL;
+                group < 0 || host == group ? selected(request, host, *ret_tick, column) : NULL;
 
             if (value != NULL && (best == NULL || *value > *best))
                 best = value;
@@ -311,26 +311,26 @@ static const double *find_end(const struct question *question, int group, uint32
     return best;
 }
 
-static bool has_end(const struct question *question, int group)
+static bool has_end(const struct request *request, int group)
 {
     int tick;
 
-    return find_end(question, group, 0, &tick) != NULL ||
-           (question->query.field_count > 1 && find_end(question, group, 1, &tick) != NULL);
+    return find_end(request, group, 0, &tick) != NULL ||
+           (request->query.field_count > 1 && find_end(request, group, 1, &tick) != NULL);
 }
 
-static void expect_ends(const struct question *question, const struct columns *result, bool by_host)
+static void expect_ends(const struct request *request, const struct columns *result, bool by_host)
 {
-    const struct query *query = &question->query;
+    const struct query *query = &request->query;
     uint32_t groups = 0;
 
     for (int group = by_host ? 0 : -1; group < (by_host ? HOSTS : 0); group++)
-        groups += has_end(question, group);
+        groups += has_end(request, group);
     cr_assert_eq(result->rows, groups);
     for (uint32_t row = 0; row < result->rows; row++) {
         for (uint32_t i = 0; i < query->field_count; i++) {
             int tick;
-            const double *value = find_end(question, by_host ? host_of(result, row) : -1, i, &tick);
+            const double *value = find_end(request, by_host ? host_of(result, row) : -1, i, &tick);
 
             expect_value(result, row, query->fields[i], value);
             if (value != NULL && query->times)
@@ -341,24 +341,24 @@ static void expect_ends(const struct question *question, const struct columns *r
 }
 
 /* Whatever a scan leaves for the cache of last values has to be all of them. */
-static void expect_found(const struct question *question, const struct last_found *found)
+static void expect_found(const struct request *request, const struct last_found *found)
 {
-    struct question with_nans = *question;
+    struct request with_nans = *request;
     uint32_t count = 0;
     int tick;
 
     with_nans.query.skip_nan = false;
     for (int host = 0; host < HOSTS; host++)
-        for (uint32_t i = 0; i < question->query.field_count; i++)
+        for (uint32_t i = 0; i < request->query.field_count; i++)
             count += find_end(&with_nans, host, i, &tick) != NULL;
     cr_assert(found->failed || found->cell_count == count);
 }
 
-static void check_aggregate(const struct question *question)
+static void check_aggregate(const struct request *request)
 {
-    const struct query *query = &question->query;
+    const struct query *query = &request->query;
     struct snapshot *snapshot = load(query);
-    bool learns = query->agg == QUERY_LAST && question->least < 0;
+    bool learns = query->agg == QUERY_LAST && request->least < 0;
     struct last_found found = {0};
     struct aggregate *aggregate;
     struct columns result = {0};
@@ -367,9 +367,9 @@ static void check_aggregate(const struct question *question)
     cr_assert_eq(scan_aggregate_found(snapshot, query, &limits, aggregate, learns ? &found : NULL),
                  ERR_OK, "%s", err_detail());
     cr_assert_eq(aggregate_finish(aggregate, &result), ERR_OK);
-    expect_ends(question, &result, query->group_count > 0 && query->group_by[0][0] == 'h');
+    expect_ends(request, &result, query->group_count > 0 && query->group_by[0][0] == 'h');
     if (learns)
-        expect_found(question, &found);
+        expect_found(request, &found);
     last_found_fini(&found);
     columns_fini(&result);
     aggregate_free(aggregate);
@@ -381,27 +381,27 @@ static enum err take_batch(void *arg, const struct columns *batch)
     return columns_append(arg, batch);
 }
 
-static void check_last_rows(struct question *question)
+static void check_last_rows(struct request *request)
 {
     struct columns result = {0};
     struct snapshot *snapshot;
     struct query_place next;
 
-    question->query.last = true;
-    question->query.group_count = 0;
-    snapshot = load(&question->query);
-    cr_assert_eq(scan_found(snapshot, &question->query, &limits, take_batch, &result, &next, NULL),
+    request->query.last = true;
+    request->query.group_count = 0;
+    snapshot = load(&request->query);
+    cr_assert_eq(scan_found(snapshot, &request->query, &limits, take_batch, &result, &next, NULL),
                  ERR_OK, "%s", err_detail());
-    expect_ends(question, &result, true);
+    expect_ends(request, &result, true);
     columns_fini(&result);
     snapshot_free(snapshot);
 }
 
 /* Compare the rows of one host, or of all (-1), from *row on. */
-static void expect_group(const struct question *question, int group, const struct columns *result,
+static void expect_group(const struct request *request, int group, const struct columns *result,
                          uint32_t *row)
 {
-    const struct query *query = &question->query;
+    const struct query *query = &request->query;
     uint64_t left = query->limit;
 
     for (int i = 0; i < TICKS * HOSTS && left > 0; i++) {
@@ -409,12 +409,12 @@ static void expect_group(const struct question *question, int group, const struc
         int tick = at / HOSTS, host = at % HOSTS;
 
         if ((group >= 0 && host != group) ||
-            (selected(question, host, tick, 0) == NULL &&
-             (query->field_count == 1 || selected(question, host, tick, 1) == NULL)))
+            (selected(request, host, tick, 0) == NULL &&
+             (query->field_count == 1 || selected(request, host, tick, 1) == NULL)))
             continue;
         for (uint32_t column = 0; column < query->field_count; column++)
             expect_value(result, *row, query->fields[column],
-                         selected(question, host, tick, column));
+                         selected(request, host, tick, column));
         cr_assert_eq(result->columns[ORDER_TIME].values[*row], (uint64_t)(tick * TICK_NS));
         ++*row;
         left--;
@@ -447,10 +447,10 @@ static bool read_slice(struct query *query, struct columns *result, char after[O
     return next.series != QUERY_PLACE_END;
 }
 
-static void check_slices(struct question *question, uint64_t limit, bool descending, uint32_t bytes)
+static void check_slices(struct request *request, uint64_t limit, bool descending, uint32_t bytes)
 {
     static char after[ORDER_KEY_MAX];
-    struct query *query = &question->query;
+    struct query *query = &request->query;
     struct columns result = {0};
     uint32_t row = 0;
 
@@ -460,9 +460,9 @@ static void check_slices(struct question *question, uint64_t limit, bool descend
     while (read_slice(query, &result, after))
         cr_assert_leq(result.rows, HOSTS * limit);
     for (int i = 0; i < HOSTS && query->group_count > 0; i++)
-        expect_group(question, descending ? HOSTS - 1 - i : i, &result, &row);
+        expect_group(request, descending ? HOSTS - 1 - i : i, &result, &row);
     if (query->group_count == 0)
-        expect_group(question, -1, &result, &row);
+        expect_group(request, -1, &result, &row);
     cr_assert_eq(result.rows, row);
     columns_fini(&result);
 }
@@ -472,20 +472,20 @@ static void check_any_query(bool has_nans)
     static const uint32_t aggregates[] = {QUERY_FIRST, QUERY_LAST, QUERY_RAW, QUERY_RAW, QUERY_RAW};
     int kind = below(5);
     struct bytes filter = {0};
-    struct question question = any_question(aggregates[kind], kind != 2 ? &filter : NULL);
+    struct request request = any_request(aggregates[kind], kind != 2 ? &filter : NULL);
 
     /* With so little memory, the last values of a few series are found at a time. */
     limits.memory_bytes =
         (kind == 2 || (kind == 1 && !has_nans && filter.size == 0)) && below(2) == 0 ? 200
                                                                                      : 16 << 20;
     if (kind < 2) {
-        question.query.skip_nan = has_nans;
-        question.query.group_by[0] = below(3) == 0 ? "absent" : "host";
-        check_aggregate(&question);
+        request.query.skip_nan = has_nans;
+        request.query.group_by[0] = below(3) == 0 ? "absent" : "host";
+        check_aggregate(&request);
     } else if (kind == 2) {
-        check_last_rows(&question);
+        check_last_rows(&request);
     } else {
-        check_slices(&question, 1 + (uint64_t)below(below(3) == 0 ? 40 : 2), below(2) == 0,
+        check_slices(&request, 1 + (uint64_t)below(below(3) == 0 ? 40 : 2), below(2) == 0,
                      below(3) == 0 ? 600 : 1 << 20);
     }
     bytes_fini(&filter);
@@ -508,19 +508,19 @@ Test(scan_period, first_and_last_rows_equal_those_of_a_table_of_all_values)
 
 Test(scan_period, an_old_value_does_not_end_the_search_behind_the_nans_of_another_series)
 {
-    struct question question = question_of(QUERY_LAST, -1);
+    struct request request = request_of(QUERY_LAST, -1);
 
     put(0, 0, 0, 1);
     for (int day = 0; day < 30; day++) {
         put(1, day * DAY_TICKS, 0, day < 10 ? 2 : (double)NAN);
         seal();
     }
-    question.query.skip_nan = true;
-    check_aggregate(&question);
+    request.query.skip_nan = true;
+    check_aggregate(&request);
 }
 
-/* A compressed block with one row. */
-static void write_padded(int host, int tick)
+/* A compressed block with a row of one host, and one of host 2. */
+static void write_padded(int host, int tick, int other_tick)
 {
     static char padding[4000];
 
@@ -528,6 +528,7 @@ static void write_padded(int host, int tick)
     put(host, tick, 0, tick);
     values[value_count++] = (struct entries_value){
         "cpu", hosts[host], tick * TICK_NS, "text", FIELD_STRING, 0, padding, 0};
+    put(2, other_tick, 0, 0);
     write_block();
 }
 
@@ -535,16 +536,17 @@ static void write_padded(int host, int tick)
  * the newer one has had among the sources. */
 Test(scan_period, head_blocks_of_two_periods_are_told_apart)
 {
-    struct question question = question_of(QUERY_RAW, -1);
+    struct request request = request_of(QUERY_RAW, -1);
 
     for (int day = 0; day < 9; day++) {
         put(0, day * DAY_TICKS, 0, day);
         put(1, day * DAY_TICKS, 1, day);
+        put(2, day * DAY_TICKS, 0, day);
         seal();
     }
-    write_padded(1, 1);
-    write_padded(0, 9 * DAY_TICKS);
-    check_last_rows(&question);
+    write_padded(1, 1, 1);
+    write_padded(0, 2, 9 * DAY_TICKS);
+    check_last_rows(&request);
 }
 
 /* ---- The work ------------------------------------------------------------------------------ */
@@ -564,16 +566,16 @@ static void write_days(void)
 /* Run a query with no file open, and count those that it opens. */
 static uint64_t count_opened(uint32_t agg, int host, uint32_t group_count, bool descending)
 {
-    struct question question = question_of(agg, host);
+    struct request request = request_of(agg, host);
     uint64_t before = mem_disk_calls(rig.disk, MEM_DISK_OPEN);
 
     segment_cache_limit(SEGMENT_CACHE_DIRECTORIES, 0);
     (void)segment_cache_close_idle();
-    question.query.group_count = group_count;
+    request.query.group_count = group_count;
     if (agg == QUERY_RAW)
-        check_slices(&question, 1, descending, 1 << 20);
+        check_slices(&request, 1, descending, 1 << 20);
     else
-        check_aggregate(&question);
+        check_aggregate(&request);
     return mem_disk_calls(rig.disk, MEM_DISK_OPEN) - before;
 }
 
@@ -610,21 +612,21 @@ Test(scan_period, a_late_row_adds_only_its_own_segment)
 
 Test(scan_period, a_snapshot_keeps_its_segments_through_a_drop)
 {
-    struct question question = question_of(QUERY_RAW, -1);
+    struct request request = request_of(QUERY_RAW, -1);
     struct seal_database database = {{"db", 2}, SEAL_WINDOW_DEFAULT_NS, INT64_MIN, 1, 0};
     struct columns result = {0};
     struct snapshot *snapshot;
     struct query_place next;
 
     write_days();
-    question.query.last = true;
-    snapshot = load(&question.query);
+    request.query.last = true;
+    snapshot = load(&request.query);
     cr_assert_eq(snapshot->segment_count + snapshot->source_count, 0);
     apply(entries_drop(0, 0, &database, 1));
     (void)segment_cache_close_idle();
-    cr_assert_eq(scan_found(snapshot, &question.query, &limits, take_batch, &result, &next, NULL),
+    cr_assert_eq(scan_found(snapshot, &request.query, &limits, take_batch, &result, &next, NULL),
                  ERR_OK, "%s", err_detail());
-    expect_ends(&question, &result, true);
+    expect_ends(&request, &result, true);
     columns_fini(&result);
     snapshot_free(snapshot);
 }
