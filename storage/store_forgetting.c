@@ -153,8 +153,8 @@ static void job_free(struct forgetting_job *job)
     free(job);
 }
 
-/* The retired series that may be forgotten. A view has pending ones here only if there was no memory
- * to adopt a run. */
+/* The retired series that may be forgotten. A view has pending ones here only if there was no
+ * memory to adopt a run. */
 static enum err find_retired(const struct store *store, const struct catalog_view *view,
                              struct buf **ret_set)
 {

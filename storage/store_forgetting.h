@@ -13,8 +13,8 @@
  * storage/catalog/README.md explains why this is safe.
  *
  * STATE      The search is neither replicated nor stored, and may be interrupted at any point.
- * WRITES     Writes continue during the search, and a series that appears in a block is spared. From
- *            the command until it is applied, the leader admits no new keys and no retired series.
+ * WRITES     Writes continue during the search, and a series that appears in a block is spared.
+ *            Until the command is applied, the leader admits no new keys and no retired series.
  * MEMORY     Two bits for each series of the catalog, and 4 bytes for each table.
  * Thread     The worker's, except for store_forgetting_run().
  */

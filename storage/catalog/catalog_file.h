@@ -60,7 +60,8 @@ uint32_t catalog_files_series(const struct catalog_files *files);
 /** The id of the next new series. */
 uint32_t catalog_files_end(const struct catalog_files *files);
 /** Append u32 count, then for each file u32 first, u32 count, u64 size, u32 crc. If any ids are
- * forgotten, each file also has u32 holes, u32 forgotten; and u32 forgotten, u32 table_end follow. */
+ * forgotten, each file also has u32 holes, u32 forgotten; and u32 forgotten, u32 table_end
+ * follow. */
 void catalog_files_encode(const struct catalog_files *files, struct bytes *out);
 /** Read what catalog_files_encode() wrote, with or without forgotten ids. ERR_CORRUPT. */
 MUST_CHECK enum err catalog_files_decode(struct reader *reader, bool has_forgotten,

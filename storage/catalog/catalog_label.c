@@ -60,11 +60,11 @@ static void take_keys(const struct catalog_view *view, uint32_t first, uint32_t 
                       struct slice database, struct catalog_label *widest)
 {
     struct sample sample = {0};
-    char room[CATALOG_KEY_ROOM];
+    char buffer[CATALOG_KEY_ROOM];
 
     first = end - first > KEYS_MAX ? end - KEYS_MAX : first;
     for (uint32_t id = first; id < end; id++)
-        take_key(&sample, catalog_view_key(view, id, room), database);
+        take_key(&sample, catalog_view_key(view, id, buffer), database);
     for (uint32_t i = 0; i < sample.names.count && i < NAMES_MAX; i++)
         take(sample.names.keys[i], sample.values[i].count, widest);
     block_arena_fini(&sample.arena);

@@ -1,9 +1,9 @@
 /*
  * catalog_parts.h - the list of a catalog's parts, with its tables and its pending series.
  *
- * The catalog and its views share a list, which never changes once it is in use: a seal or a command
- * to forget creates a new one. So a view keeps reading the parts that it began with. The last part
- * is young, and takes the new series.
+ * The catalog and its views share a list, which never changes once it is in use: a seal or a
+ * command to forget creates a new one. So a view keeps reading the parts that it began with. The
+ * last part is young, and takes the new series.
  *
  * Private to catalog.c.
  *

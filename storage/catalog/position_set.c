@@ -34,8 +34,12 @@ uint32_t position_set_next(const struct buf *set, uint32_t first, uint32_t end)
 
 void position_set_clear(struct buf *set, uint32_t first, uint32_t end)
 {
-    while ((first = position_set_next(set, first, end)) < end)
+    for (; first < end && first % 8 != 0; first++)
         (void)position_set_remove(set, first);
+    for (; first < end && end % 8 != 0; end--)
+        (void)position_set_remove(set, end - 1);
+    if (first < end)
+        memset(set->bytes + first / 8, 0, (end - first) / 8);
 }
 
 enum err position_set_squeeze(const struct buf *set, uint32_t count, const struct buf *gone,

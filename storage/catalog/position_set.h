@@ -42,7 +42,7 @@ MUST_CHECK enum err position_set_copy(const struct buf *set, uint32_t count, str
 
 /** The first position of the set from `first` up to `end`; `end` if there is none. */
 uint32_t position_set_next(const struct buf *set, uint32_t first, uint32_t end);
-/** Remove the positions from `first` up to `end`. */
+/** Remove the positions from `first` up to `end`, which the set has bits for. */
 void position_set_clear(struct buf *set, uint32_t first, uint32_t end);
 
 /** Renumber a set of `count` positions as if the `gone_count` of `gone` did not exist. The result

@@ -21,7 +21,7 @@ enum {
     MANY_SERIES = 1024,
     MANY_PAUSE_MS = 1000,
     FEW_PAUSE_MS = 60 * 1000,
-    /* The pause after a search is at least this many times its work, which may span all segments. */
+    /* The pause after a search is at least this many times its work, which may span many files. */
     PAUSE_FACTOR = 50,
     /* So many series that only wait for storage.erase_after have their rows erased at once. */
     UNERASED_MAX = 64 * 1024,

@@ -147,10 +147,10 @@ static enum err follow(uint64_t index, bool runs_seals)
     return err;
 }
 
-static void report(void *arg, const struct damage *damage)
+static void report(void *arg, const struct damage *found)
 {
     (void)arg;
-    cr_assert(damage->harmless, "%s: %s", damage->path, damage->what);
+    cr_assert(found->harmless, "%s: %s", found->path, found->what);
 }
 
 static void restart(struct store_rig *rig, enum mem_disk_crash how, uint64_t seed)

@@ -15,7 +15,7 @@
 #include "tests/support/mem_disk.h"
 #include "tests/support/seed.h"
 
-enum { IDS_MAX = 40000, KEY_ROOM = 256 };
+enum { IDS_MAX = 40000, TEXT_SIZE = 256 };
 enum state { LIVE, DEAD, FORGOTTEN };
 
 static struct mem_disk *disk;
@@ -51,21 +51,21 @@ static void tear_down(void)
 TestSuite(catalog_worth, .init = set_up, .fini = tear_down);
 
 /* Neighbors alternate between two tables, so a table has series in several runs. */
-static struct slice key_of(uint32_t id, char *room)
+static struct slice key_of(uint32_t id, char *text)
 {
     uint32_t table = id / series_a_table * 2 + id % 2;
     char name[32], host[16];
 
     (void)snprintf(name, sizeof name, "d%u/t%u", table / 6, table);
     (void)snprintf(host, sizeof host, "h%u", id);
-    return (struct slice){room, entries_key(name, host, room)};
+    return (struct slice){text, entries_key(name, host, text)};
 }
 
 static void add(uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
-        char room[KEY_ROOM];
-        struct slice key = key_of(catalog_count(catalog), room);
+        char text[TEXT_SIZE];
+        struct slice key = key_of(catalog_count(catalog), text);
 
         cr_assert_lt(catalog_count(catalog), IDS_MAX);
         cr_assert_eq(catalog_add(catalog, key, key_table_size(key.data, key.size),
@@ -137,8 +137,8 @@ static uint32_t forget(void)
 
 static bool agrees(const struct catalog_view *view, uint32_t id)
 {
-    char room[KEY_ROOM], buffer[CATALOG_KEY_ROOM];
-    struct slice key = key_of(id, room), table = {key.data, key_table_size(key.data, key.size)};
+    char text[TEXT_SIZE], buffer[CATALOG_KEY_ROOM];
+    struct slice key = key_of(id, text), table = {key.data, key_table_size(key.data, key.size)};
     uint32_t found = catalog_find(catalog, key.data, key.size, key_hash(key.data, key.size));
     uint32_t position = catalog_view_position(view, id);
 
