@@ -17,7 +17,7 @@ from harness.ledger import DAY, Key, RollupLedger, UplinkLedger
 from harness.machines import Machines
 from harness.managed import ManagedSite
 from harness.stored_uplink import Managed, ManagedCenter
-from harness.uplink import End
+from harness.uplink import Center, End, Site
 from harness.waiting import COMMAND_PAUSE
 
 SMALL = "storage: {seal_bytes: 64KiB, head_bytes_max: 8MiB}\n"
@@ -259,6 +259,22 @@ def test_limits_neither_evict_nor_refuse_and_a_position_within_a_pass_misses_not
     assert site.export() == sorted(rows + added)
     site.admin("db", "alter", "sized", "--retention-bytes", "1MiB", "--yes")  # The old limit would have evicted rows.
     wait_until(lambda: len(site.export()) < len(rows), "no rows are evicted", pause_max=COMMAND_PAUSE)
+
+
+def test_an_uplink_that_stopped_within_a_pass_sends_the_rest(make_cluster, tmp_path):
+    center = Center(make_cluster(nodes=1, shards=1, workers=1), tls=True)
+    site = Site(make_cluster(nodes=1, shards=1, workers=1), center)
+    node = site.cluster.nodes[0]
+    site.write("".join(f'log,id={n % 40} text="{os.urandom(500).hex()}" {n}\n' for n in range(2000)))
+    with site.gateway(bytes_per_second="200kB"):
+        wait_until(lambda: len(center.rows_of(site.name)) > 500, "nothing is sent", pause_max=COMMAND_PAUSE)
+    site.admin("backup", node.dir, tmp_path / "backup")
+    assert node.stop() == 0
+    must(restore([tmp_path / "backup"], renamed(site.cluster, 4).nodes[0].dir, 4))
+    site.start()
+    with site.gateway():
+        site.wait_equal()
+        assert not site.wait_sent()["refused"]
 
 
 def test_a_full_disk_leaves_nothing_behind(make_disk, make_cluster, tmp_path):
