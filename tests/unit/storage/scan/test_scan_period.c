@@ -519,16 +519,15 @@ Test(scan_period, an_old_value_does_not_end_the_search_behind_the_nans_of_anothe
     check_aggregate(&request);
 }
 
-/* A compressed block with a row of one host, and one of host 2. */
-static void write_padded(int host, int tick, int other_tick)
+/* A compressed block with one row. */
+static void write_padded(int host, int tick, int field)
 {
     static char padding[4000];
 
     memset(padding, 'x', sizeof padding - 1);
-    put(host, tick, 0, tick);
+    put(host, tick, field, tick);
     values[value_count++] = (struct entries_value){
         "cpu", hosts[host], tick * TICK_NS, "text", FIELD_STRING, 0, padding, 0};
-    put(2, other_tick, 0, 0);
     write_block();
 }
 
@@ -541,11 +540,10 @@ Test(scan_period, head_blocks_of_two_periods_are_told_apart)
     for (int day = 0; day < 9; day++) {
         put(0, day * DAY_TICKS, 0, day);
         put(1, day * DAY_TICKS, 1, day);
-        put(2, day * DAY_TICKS, 0, day);
         seal();
     }
-    write_padded(1, 1, 1);
-    write_padded(0, 2, 9 * DAY_TICKS);
+    write_padded(1, 1, 0);
+    write_padded(0, 9 * DAY_TICKS, 1);
     check_last_rows(&request);
 }
 
