@@ -2,13 +2,15 @@
 import contextlib
 import itertools
 import signal
+import struct
 import subprocess
 import time
 
-from harness import BIN, TIMEOUT, releases, replica_files, spawn, total, wait_until
+from harness import BIN, TIMEOUT, millrace, must, releases, replica_files, spawn, total, wait_until
+from harness.frames import crc32c
 from harness.messages import STORED, Device
 from harness.mqtt import Client
-from harness.problems import wait_problem
+from harness.problems import listed, wait_problem
 from harness.rollups import do, values
 from harness.uplink import Center, End, Site
 from harness.waiting import COMMAND_PAUSE
@@ -16,6 +18,7 @@ from harness.waiting import COMMAND_PAUSE
 START_S = (int(time.time()) - 86400) // 3600 * 3600
 SERIES = 12  # Of each writer.
 MANY = 2500  # So many series make two shards forget them at once, instead of after a minute.
+IDS_MAX = 4294967280
 SETTINGS = "storage: {erase_after: 1s}\n"
 SUMS = "SELECT sum(v) AS v {} FROM pump GROUP BY time(1h), * fill(none)"
 
@@ -37,7 +40,7 @@ class Ledger:
         first, end = ((START_S + each * 3600) * 10**9 for each in (hour, hour + 1))
         do(next(node for node in self.end.cluster.nodes if node.is_up()), self.end.database,
            f"DELETE WHERE time >= {first} AND time < {end}")
-        del self.lines[hour]
+        self.lines.pop(hour, None)
 
     def expected(self):
         return sorted(itertools.chain(*self.lines.values()))
@@ -73,11 +76,9 @@ def post(node, lines):
 def wait_series(cluster, live, retired=0):
     """Wait until the catalogs of each node have so many series with rows, and so many without."""
     def found():
-        try:
-            return list(zip(total(cluster, "series"), total(cluster, "retired_series")))
-        except (OSError, ValueError):  # A node is starting.
-            return [(0, None)]
+        return list(zip(total(cluster, "series"), total(cluster, "retired_series")))
 
+    cluster.wait_equal()  # An earlier status could lack the series altogether.
     audit = 2 * len(cluster.nodes)  # The audit trail may have so many.
     wait_until(lambda: all(without == retired and 0 <= series - retired - live <= audit for series, without in found()),
                found, TIMEOUT + 60, COMMAND_PAUSE)
@@ -122,9 +123,9 @@ def test_forgotten_series_return_through_every_writer_and_reach_every_reader(mak
         ledger.delete(hour)
         assert victim.wait_exit() == -signal.SIGKILL
         victim.start()
+        cluster.wait_ready()
         wait_series(cluster, 2 * SERIES)  # The steady ones, and their rollups.
         wait_series(center.cluster, SERIES)
-        cluster.wait_ready()
         check()
 
     with library(old, cluster) as for_old_library, library(BIN, cluster) as for_library, Device(other) as device, \
@@ -148,6 +149,7 @@ def test_forgotten_series_return_through_every_writer_and_reach_every_reader(mak
                 check()
                 follow()
                 written += ledger.lines[hour + 1]
+            assert ("has forgotten" in gateway.said()) == (programs == old), "only an old uplink has to claim again"
     assert sorted(followed) == sorted(written)
     replica_files(cluster)
 
@@ -188,3 +190,57 @@ def test_an_upgraded_site_keeps_the_ids_of_an_old_library_until_it_is_silent(mak
     with library(old, cluster) as for_old_library:
         for_old_library(ledger.rows("old", 4))
     ledger.wait_stored()
+
+
+def skip_ids(node, left):
+    """Make a stopped node's only shard lack all but `left` IDs, as if their series had come and gone."""
+    for name in ("manifest.mrm", "manifest.mrm.copy"):
+        path = node.dir / "shard-0" / name
+        data = bytearray(path.read_bytes())
+        files, = struct.unpack_from("<I", data, 64)
+        series = sum(struct.unpack_from("<I", data, 72 + 28 * at)[0] for at in range(files))
+        struct.pack_into("<I", data, 68 + 28 * files, IDS_MAX - left - series)
+        struct.pack_into("<I", data, 4, crc32c(data[8:]))
+        path.write_bytes(data)
+
+
+def test_a_shard_without_ids_warns_rejects_only_new_series_and_is_renumbered_by_a_restore(make_cluster, tmp_path):
+    cluster = make_cluster(nodes=1, shards=1, workers=1, settings=SETTINGS)
+    site, node = End(cluster, "plant"), cluster.nodes[0]
+    site.start()
+    ledger = Ledger(site)
+
+    def forget_many():
+        post(node, ledger.rows("bulk", 1, MANY))
+        ledger.delete(1)
+        wait_series(cluster, SERIES)
+        ledger.delete(1)  # This seals the shard.
+
+    post(node, ledger.rows("steady", 0))
+    forget_many()
+    wait_until(lambda: total(cluster, "head_rows") == [0], "the rows are not sealed")
+    assert node.stop() == 0
+    skip_ids(node, MANY + 100)
+    cluster.start()
+    assert "restore --split" in wait_problem(node, "limit", f"of {IDS_MAX} series IDs are used")["remedy"]
+    forget_many()
+
+    last = ledger.rows("last", 2, 200)
+    status, body = node.post("/write?db=plant", "\n".join(last + ledger.rows("steady", 3)).encode())
+    assert status == 400 and f"it has used all {IDS_MAX} series IDs" in body, body
+    ledger.lines[2] = [line for line in site.export() if ",id=last-" in line]
+    assert 98 <= len(ledger.lines[2]) <= 100 and set(ledger.lines[2]) <= set(last)  # The audit trail may take two.
+    ledger.wait_stored()
+    ledger.delete(0)
+    assert node.stop() == 0
+    cluster.start()
+    ledger.wait_stored()
+
+    must(node.run("backup", node.dir, tmp_path / "backup"))
+    again = make_cluster(nodes=1, shards=1, workers=1, name="again")
+    must(millrace("restore", "--id", 1, "--cluster", "again", "--nodes", 1, "--split", 1, tmp_path / "backup",
+                  again.nodes[0].dir))
+    ledger.end = End(again.start(), "plant")
+    post(again.nodes[0], ledger.rows("new", 4))
+    ledger.wait_stored()
+    assert not [each for each in listed(again.nodes[0])[1] if each["kind"] == "limit"]
