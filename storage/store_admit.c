@@ -30,6 +30,8 @@
 #include "storage/store_forgetting.h"
 #include "storage/store_internal.h"
 
+enum { IDS_AT_ONCE = 256 };
+
 /* ---- Checking ------------------------------------------------------------------------------ */
 
 /* The header of an entry that has passed entry_check() on its way here. */
@@ -92,22 +94,71 @@ static enum err check_room(const struct store *store)
     return ERR_OK;
 }
 
+/* A walk through the catalog by ascending ids. Writers send the same series again and again, so the
+ * next id of a block is usually in the next slot, and needs no search. */
+struct id_walk {
+    struct catalog_view view;
+    const struct catalog_part *part;
+    uint32_t end, size; /* The id after the part's range, and its slots. */
+    uint32_t slot;      /* The one to try first. */
+    bool has_pending;
+};
+
+static void walk_to_part(struct id_walk *walk, uint32_t id)
+{
+    uint32_t count, at = 0;
+    const struct catalog_part *parts = catalog_view_parts(&walk->view, &count);
+
+    while (at + 1 < count && parts[at + 1].first <= id)
+        at++;
+    walk->part = &parts[at];
+    walk->end = at + 1 < count ? parts[at + 1].first : UINT32_MAX;
+    walk->size = catalog_view_part_size(&walk->view, at);
+    walk->slot = 0;
+}
+
+static inline bool walk_finds(struct id_walk *walk, uint32_t id)
+{
+    uint32_t slot;
+
+    if (id >= walk->end)
+        walk_to_part(walk, id);
+    slot = walk->slot;
+    if (slot >= walk->size || catalog_part_id(walk->part, slot) != id) {
+        slot = id < walk->part->first ? walk->size : catalog_part_slot(walk->part, id);
+        if (slot >= walk->size || catalog_part_id(walk->part, slot) != id)
+            return false;
+    }
+    walk->slot = slot + 1;
+    return !walk->has_pending ||
+           !catalog_view_is_forgotten(&walk->view, walk->part->position + slot);
+}
+
 uint32_t store_forgotten_ids(const struct store *store, const struct block_view *view,
                              uint32_t *ret_ids)
 {
-    uint32_t known = catalog_has_holes(store->catalog) ? view->header.known : 0;
-    uint32_t count = 0, last = BLOCK_ID_NONE;
+    uint32_t known = view->header.known, count = 0, last = BLOCK_ID_NONE, ids[IDS_AT_ONCE];
+    struct id_walk walk;
 
-    for (uint32_t place = 0; place < known; place++) {
-        uint32_t id = block_view_id(view, place);
+    if (known == 0 || !catalog_has_holes(store->catalog))
+        return 0;
+    walk = (struct id_walk){.view = catalog_view(store->catalog)};
+    walk.has_pending = catalog_view_pending(&walk.view) > 0;
+    walk_to_part(&walk, 0);
+    for (uint32_t first = 0; first < known; first += IDS_AT_ONCE) {
+        uint32_t size = known - first < IDS_AT_ONCE ? known - first : IDS_AT_ONCE;
 
-        if (id == last || catalog_knows(store->catalog, id))
-            continue;
-        if (ret_ids != NULL)
-            ret_ids[count] = id;
-        count++;
-        last = id;
+        block_view_ids(view, first, first + size, ids);
+        for (uint32_t i = 0; i < size; i++) {
+            if (walk_finds(&walk, ids[i]) || ids[i] == last)
+                continue;
+            if (ret_ids != NULL)
+                ret_ids[count] = ids[i];
+            count++;
+            last = ids[i];
+        }
     }
+    catalog_view_fini(&walk.view);
     return count;
 }
 

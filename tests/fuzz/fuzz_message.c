@@ -8,11 +8,23 @@
 
 #include "client/common/protocol/at_index.h"
 #include "client/common/protocol/fixed_settings.h"
+#include "client/common/protocol/forgotten_ids.h"
 #include "client/common/protocol/message.h"
 #include "client/common/protocol/statement.h"
 #include "storage/base/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void read_forgotten_ids(const struct message_error *error)
+{
+    struct forgotten_ids list;
+
+    if (forgotten_ids_init(&list, error->ids, error->id_count) != ERR_OK)
+        return;
+    for (uint32_t i = 0; i < list.count; i++)
+        CHECK(forgotten_ids_find(&list, list.keys[i].id) == i);
+    forgotten_ids_fini(&list);
+}
 
 static enum err again_at_index(unsigned which, const void *bytes, size_t size, struct bytes *out)
 {
@@ -68,6 +80,8 @@ static enum err again(unsigned which, const void *bytes, size_t size, struct byt
     AGAIN(8, database)
     AGAIN(10, delete)
 #undef AGAIN
+    if (which == 2 && err == ERR_OK)
+        read_forgotten_ids(&m.error);
     if (which == 6 && (err = message_get_query(bytes, size, &m.query)) == ERR_OK) {
         message_put_query(&m.query.query, m.query.shard, m.query.timeout_ms, out);
         message_query_fini(&m.query);

@@ -148,3 +148,21 @@ Test(store_quota, a_drop_frees_the_quota_however_many_series_are_retired)
         drop_database();
     }
 }
+
+Test(store_quota, a_fleet_stays_active_when_earlier_series_are_forgotten)
+{
+    struct seal_database drop = {{"apps", 4}, SEAL_WINDOW_MIN_NS, INT64_MIN, 1, SEAL_RETIRES};
+    enum store_outcome outcome;
+    unsigned first;
+
+    cr_assert_eq(fill_tables("apps"), SERIES_MAX);
+    cr_assert_eq(store_rig_apply(&replica, entries_drop(0, 0, &drop, 1), &outcome), ERR_OK);
+    first = next_id;
+    cr_assert_eq(fill(), SERIES_MAX / 2);
+    for (unsigned id = first; id < next_id; id++)
+        cr_assert_eq(write_id(id), ERR_OK);
+    cr_assert(store_rig_forget(&replica));
+    cr_assert_eq(store_rig_seal(&replica), ERR_OK);
+    (void)store_quota_tick(replica.store);
+    cr_assert_geq(fill(), SERIES_MAX / 3);
+}
