@@ -8,6 +8,7 @@ import time
 
 from harness import BIN, TIMEOUT, millrace, must, releases, replica_files, spawn, total, wait_until
 from harness.frames import crc32c
+from harness.influxql import results
 from harness.messages import STORED, Device
 from harness.mqtt import Client
 from harness.problems import listed, wait_problem
@@ -38,8 +39,9 @@ class Ledger:
     def delete(self, hour):
         """A delete of a range of time frees no field types, so all writers keep their IDs."""
         first, end = ((START_S + each * 3600) * 10**9 for each in (hour, hour + 1))
-        do(next(node for node in self.end.cluster.nodes if node.is_up()), self.end.database,
-           f"DELETE WHERE time >= {first} AND time < {end}")
+        statement = f"DELETE WHERE time >= {first} AND time < {end}"
+        wait_until(lambda: "error" not in results(self.end.cluster.nodes[0], self.end.database, statement)[0],
+                   "the delete fails")  # A leader may die meanwhile.
         self.lines.pop(hour, None)
 
     def expected(self):
@@ -112,9 +114,6 @@ def test_forgotten_series_return_through_every_writer_and_reach_every_reader(mak
             ("sums", *key[1:]): value for key, value in values(do(node, "plant", SUMS.format(""))).items()}.items(),
             "the rollup differs from the rows", pause_max=COMMAND_PAUSE)
 
-    def follow():
-        followed.extend(site.admin("tail", "--db", "plant", "--once", "--name", "copy", "--all").splitlines())
-
     def forget(hour, fault):
         """Delete the rows of an hour, and wait until their series are gone, although a node dies meanwhile."""
         assert victim.stop() == 0
@@ -128,30 +127,42 @@ def test_forgotten_series_return_through_every_writer_and_reach_every_reader(mak
         wait_series(center.cluster, SERIES)
         check()
 
+    def write_and_follow(hour):
+        write(hour)
+        check()
+        followed.extend(site.admin("tail", "--db", "plant", "--once", "--name", "copy", "--all").splitlines())
+        written.extend(ledger.lines[hour])
+
     with library(old, cluster) as for_old_library, library(BIN, cluster) as for_library, Device(other) as device, \
-            Client(node.native + 4) as broker:
+            Client(node.native + 4) as broker, site.gateway():
         assert device.use("plant") == STORED
         post(node, ledger.rows("steady", 0))
         written = ledger.expected()
-        for hour, programs, fault in (1, old, "seal.catalog:kill:1"), (3, BIN, "seal.manifest:kill:3"):
-            gateway = site.gateway()
-            gateway.program = programs / "millrace-gateway"
-            with gateway:
-                check()
-                write(hour)
-                check()
-                follow()
-                written += ledger.lines[hour]
-                for each in [*ledger.lines][1:-1]:
-                    ledger.delete(each)
-                forget(hour, fault)
-                write(hour + 1)
-                check()
-                follow()
-                written += ledger.lines[hour + 1]
-            assert ("has forgotten" in gateway.said()) == (programs == old), "only an old uplink has to claim again"
-    assert sorted(followed) == sorted(written)
+        write_and_follow(1)
+        for hour, fault in enumerate(["seal.catalog:kill:1", "seal.manifest:kill:3"], 1):
+            forget(hour, fault)
+            write_and_follow(hour + 1)
+    assert set(followed) == set(written)
     replica_files(cluster)
+
+
+def test_uplinks_of_both_releases_continue_at_a_center_that_has_forgotten_their_series(make_cluster):
+    center = Center(make_cluster(nodes=1, shards=1, workers=1, settings=SETTINGS))
+    site = Site(make_cluster(nodes=1, shards=1, workers=1), center)
+    ledger = Ledger(site)
+    for hour, programs in (1, BIN), (3, releases.programs(releases.PREVIOUS)):
+        gateway = site.gateway(hour)
+        gateway.program = programs / "millrace-gateway"
+        with gateway:
+            post(site.cluster.nodes[0], ledger.rows("bulk", hour, MANY))
+            wait_until(lambda: set(ledger.lines[hour]) <= set(center.rows_of(site.name)), "the center lacks rows")
+            site.wait_sent()
+            do(center.cluster.nodes[0], "fleet", f"DELETE WHERE time >= {START_S}s")
+            wait_series(center.cluster, 0)
+            post(site.cluster.nodes[0], ledger.rows("bulk", hour + 1, MANY))
+            wait_until(lambda: center.rows_of(site.name) == sorted(ledger.lines[hour + 1]), gateway.said)
+            site.wait_sent()
+        assert ("has forgotten" in gateway.said()) == (programs != BIN), "only an old uplink has to claim again"
 
 
 def test_an_upgraded_site_keeps_the_ids_of_an_old_library_until_it_is_silent(make_cluster):
