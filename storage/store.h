@@ -80,10 +80,10 @@ uint64_t store_applied_index(const struct store *store);
  * exist and belong to the table whose section uses them. Ids for new keys are tentative:
  * propose the entry next, or call store_retract(). The ids are written into the entry's bytes.
  *
- * Errors  ERR_INVALID, ERR_TOO_OLD (a row has expired), ERR_LIMIT (too many series),
- *         ERR_BUSY (the head is full, or series are being forgotten), ERR_SEQUENCE (an entry is
- *         missing before it, or its epoch is over), ERR_DENIED (a series lacks the tag that the header names), ERR_NOT_FOUND (a
- *         series is forgotten), ERR_NO_MEMORY. On an error the store is as it was.
+ * Errors  ERR_INVALID, ERR_TOO_OLD (a row has expired), ERR_LIMIT (too many series), ERR_BUSY (the
+ *         head is full, or series are being forgotten), ERR_SEQUENCE (an entry is missing before
+ *         it, or its epoch is over), ERR_DENIED (a series lacks the tag that the header names),
+ *         ERR_NOT_FOUND (a series is forgotten), ERR_NO_MEMORY. On an error the store is as it was.
  * ret_duplicate  the sequence was committed or is in flight already: do not propose. Answer when
  *         the group has applied everything proposed so far: store_has_applied().
  */

@@ -54,8 +54,8 @@ static uint32_t first_moved(const struct catalog_view *before, const struct cata
     return low;
 }
 
-/* Forgetting moves series to lower positions, and their bits have to follow. Otherwise a fleet would
- * count toward its quota again whenever any series is forgotten. */
+/* Forgetting moves series to lower positions, and their bits have to follow. Otherwise a fleet
+ * would count toward its quota again whenever any series is forgotten. */
 static void follow_positions(struct store *store)
 {
     struct store_quota *quota = &store->quota;
@@ -111,7 +111,8 @@ static void track_older(struct store *store, uint32_t newer)
             memset(bits, 0, more);
         quota->active.failed = false;
     }
-    /* After forgetting, new series would get the bits at the end, and their first row would set them. */
+    /* After forgetting, new series would get the bits at the end, and their first row would set
+     * them. */
     for (; quota->active.size > size; quota->active.size--)
         quota->active_count -=
             (uint32_t)__builtin_popcount(quota->active.data[quota->active.size - 1]);

@@ -10,8 +10,8 @@
  * RELAY      While the leader cannot be reached, another node forwards the batches (site.h).
  * TOO OLD    A refusal may name the time from which on rows are kept. Then the older rows are
  *            reported as not stored, and the others are sent again as the same batch.
- * FORGOTTEN  A refusal may list series that the shard has forgotten. The batch is then sent again with
- *            their keys, and the caller notices nothing.
+ * FORGOTTEN  A refusal may list series that the shard has forgotten. The batch is then sent again
+ *            with their keys, and the caller notices nothing.
  * GIVEN UP   After the client's timeout the caller is told: MILLRACE_UNAVAILABLE for a batch that
  *            is certainly not stored, MILLRACE_TIMEOUT for one that may or may not be. The latter
  *            is sent on until it is answered.

@@ -44,7 +44,8 @@ struct table {
 };
 
 struct series {
-    /* The series' id in its shard; BLOCK_ID_NONE until it is known, and again once the shard has forgotten it. Relaxed, since no other data depends on it. */
+    /* The series' id in its shard; BLOCK_ID_NONE until it is known, and again once the shard has
+     * forgotten it. Relaxed, since no other data depends on it. */
     _Atomic uint32_t id;
     uint32_t shard;
     uint32_t batch; /* Number of the batch in which `place` is valid (rows.c). */

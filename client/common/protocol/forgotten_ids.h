@@ -1,10 +1,10 @@
 /*
- * forgotten_ids.h - what a sender does with a block that names series which the shard has forgotten.
+ * forgotten_ids.h - what a sender does with a block that names forgotten series.
  *
  * A shard forgets series that have no rows, and never uses their IDs again. It rejects a block with
- * such IDs as a whole, and lists them in its error. The sender looks up their keys, replaces the IDs
- * with them, and sends the block again under the same sequence number. The rows are the same, so it
- * does not matter which of the two versions is stored.
+ * such IDs as a whole, and lists them in its error. The sender looks up their keys, replaces the
+ * IDs with them, and sends the block again under the same sequence number. The rows are the same,
+ * so it does not matter which of the two versions is stored.
  *
  * Limits   Keys make a block larger. Senders end a block once the keys behind its IDs have
  *          FORGOTTEN_IDS_KEY_BYTES, so that it still fits into an entry with all of them.

@@ -16,7 +16,7 @@ enum {
     COUNTER_PERCENT = 50,
     CAPACITY_PERCENT = 90,
     RAFT_DIGITS_MAX = 20,   /* Of an index and a term together: replication/raft/group_start.c. */
-    OLD_SERIES_MIN = 10000, /* Fewer series without rows cost too little to ask for a restart. */
+    OLD_SERIES_MIN = 10000, /* Fewer series without rows cost too little to warrant a restart. */
 };
 
 #define RENUMBER "back up the site, and restore it with millrace restore --split, which renumbers"

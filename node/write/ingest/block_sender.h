@@ -25,9 +25,9 @@
  * SERIES LIMIT   Rows of series that the shard has no room for are taken out of their block and
  *                reported one by one. The rest is sent again
  *                (client/common/protocol/series_limit.h).
- * FORGOTTEN      If the shard has forgotten series of a block, the block is sent again with their keys
- *                (client/common/protocol/forgotten_ids.h). Each worker with rows in it is asked for
- *                them in turn. The block counts as in flight meanwhile.
+ * FORGOTTEN      If the shard has forgotten series of a block, the block is sent again with their
+ *                keys (client/common/protocol/forgotten_ids.h). Each worker with rows in it is
+ *                asked for them in turn. The block counts as in flight meanwhile.
  * WRITE BUDGET   While commits are paced, the rows of small requests stay in the builder until just
  *                before the next write of the logs (node/worker/pacing.h).
  * FULL DISK      ERR_DISK_FULL is passed on at once, and rows are refused with it until a block has

@@ -1,7 +1,7 @@
 /*
  * evicted_keys.h - the keys of series that left the cache while blocks in flight have their IDs.
  *
- * A shard may still ask for such a key (client/common/protocol/forgotten_ids.h). Each key is kept
+ * A shard may still request such a key (client/common/protocol/forgotten_ids.h). Each key is kept
  * until the last block that has its series is done. Blocks are numbered by the sender's rounds.
  *
  * Memory   Keys are freed in two generations, so there are at most about twice as many as the

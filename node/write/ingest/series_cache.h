@@ -18,8 +18,8 @@
  *           clears out series that have ended (ADR 157). A table leaves with its last series.
  * IN USE    The owner says which series are in use, such as those in an unfinished block. Eviction
  *           avoids them. If one is removed nevertheless, `generation` changes.
- * LEAVING   Blocks in flight may have the ID of a series that is removed. The owner is told first, so
- *           that it can keep the key.
+ * LEAVING   Blocks in flight may have the ID of a series that is removed. The owner is told first,
+ *           so that it can keep the key.
  * Memory    About bytes_max, which is checked for each new chunk. A pointer from the cache is valid
  *           until the next series_cache_add(), series_cache_limit() or series_cache_follow(). To
  *           refer to a series for longer, keep its tag. While the tag is found, the series, its
