@@ -27,7 +27,8 @@ MUST_CHECK enum err catalog_deleted_new(const struct catalog_view *view,
 void catalog_deleted_free(struct catalog_deleted *deleted); /* NULL is allowed. */
 
 /** Whether a tombstone selects a series, by its tags or in a set of rows. The tombstone must be one
- * of the cache's, and the series must be in one of its tables. A forgotten series has no tags any more, but all its rows were deleted, so any condition selects it. ERR_CORRUPT, ERR_NO_MEMORY. */
+ * of the cache's, and the series must be in one of its tables. A forgotten series has no tags any
+ * more, but all its rows were deleted, so any condition selects it. ERR_CORRUPT, ERR_NO_MEMORY. */
 MUST_CHECK enum err catalog_deleted_has(struct catalog_deleted *deleted,
                                         const struct tombstone *tombstone, uint32_t id,
                                         bool *ret_has);

@@ -6,7 +6,8 @@
  *
  * Each value is looked at once, and not for each series. Series are compared as packed numbers.
  * That takes about a nanosecond a series and condition, and less where groups are skipped. A narrow
- * range of values visits only its own series (catalog_ranks.h), and a value that the run lacks visits none.
+ * range of values visits only its own series (catalog_ranks.h), and a value that the run lacks
+ * visits none.
  *
  * Thread   The scan's.
  */

@@ -7,8 +7,9 @@
  *
  * An order belongs to a table and a way of grouping. It has all series that queries have needed so
  * far, so a caller has to skip those that it did not request. The key of an ID never changes, so an
- * order usually only lacks series. Those are merged into a copy that replaces it. Once series have been forgotten, the positions differ and the order is made anew.
- * What is cached affects the cost of a query, and never its result.
+ * order usually only lacks series. Those are merged into a copy that replaces it. Once series have
+ * been forgotten, the positions differ and the order is made anew. What is cached affects the cost
+ * of a query, and never its result.
  *
  * Each slice would also have to find the series that satisfy its conditions again. An order
  * therefore has the *selection* of the last query that had more slices to read. Conditions on tags

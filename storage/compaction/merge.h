@@ -11,7 +11,7 @@
  * Steps 2 and 3 repeat until no series is left. The result depends on the rows alone, not on the
  * memory: all replicas write the same bytes.
  *
- * FORGOTTEN A replica that lags behind may still have rows of series that the catalog has forgotten.
+ * FORGOTTEN A lagging replica may still have rows of series that the catalog has forgotten.
  *           They were all hidden, so they are left out, as they were on the leader.
  * MEMORY    `memory` bounds the copied rows. On top come 4 bytes for each series of the shard, one
  *           open source, and one group of the new segment. A series that is too large is cut by

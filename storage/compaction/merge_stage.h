@@ -34,7 +34,7 @@ struct merge_stage {
     struct bytes *texts; /* Owned: for each field of the table, the bytes of its strings. */
     bool has_buckets;
     uint32_t end_bucket; /* With buckets: the number after that of the last one. */
-    uint16_t *tags;      /* With buckets: each row's position, minus the first of its bucket. */
+    uint16_t *tags;      /* With buckets: each row's position minus its bucket's first. */
 };
 
 /** A zeroed struct is valid. */

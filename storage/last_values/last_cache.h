@@ -18,8 +18,8 @@
  *           questions end.
  * BOUNDED   Lines and texts share the memory. When it is used up, a hand goes round the lines,
  *           takes credit away on its way, and drops the first series that has none.
- * FILTER    Each applied block has to find its cached series, and most of its series are not cached.
- *           A filter with a bit for each value of an ID's lowest bits rules out nearly all of them.
+ * FILTER    Each applied block has to find its cached series, which are usually few.
+ *           A filter with a bit for each value of an ID's lowest bits rules out most others.
  *           IDs share bits, so dropping a series clears none; the filter is rebuilt when it fills.
  * FORGET    last_cache_forget() makes all values unknown at once, by beginning a new epoch.
  *

@@ -1,8 +1,9 @@
 /*
  * last_sets.h - remember which series match a question, so that asking again needs no search.
  *
- * A set is what scan_match.h has found for a table and conditions. The key of an id never changes, so a set stays right except for newer series and forgotten ones: both have to be checked before it is used. When the
- * memory is used up, the oldest set is dropped.
+ * A set is what scan_match.h has found for a table and conditions. The key of an id never changes,
+ * so a set stays right except for newer series and forgotten ones: both have to be checked before
+ * it is used. When the memory is used up, the oldest set is dropped.
  *
  * Thread    The worker's.
  */

@@ -294,16 +294,17 @@ enum err scan_series_add(const struct catalog_view *view, const struct catalog_p
                             .texts = texts,
                             .count = count};
     struct catalog_group group;
+    const struct catalog_part own = *part; /* A copy need not be loaded again for each series. */
     uint32_t opened = CATALOG_NONE;
     enum err err = part->run != NULL ? prepare(&search) : ERR_OK;
 
     for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
-        uint32_t slot = part->ids == NULL ? ids[i] - part->first : catalog_part_slot(part, ids[i]);
+        uint32_t slot = own.ids == NULL ? ids[i] - own.first : catalog_part_slot(part, ids[i]);
         uint32_t number = slot / CATALOG_GROUP;
 
-        if (part->run == NULL)
+        if (own.run == NULL)
             err = add_key(&search, ids[i]);
-        else if ((i > 0 && number == opened) || catalog_run_group(part->run, number, &group))
+        else if ((i > 0 && number == opened) || catalog_run_group(own.run, number, &group))
             err = add_coded(&search, &group, ids[i], slot % CATALOG_GROUP);
         else
             err = corrupt(ids[i]);
