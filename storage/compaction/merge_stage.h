@@ -43,7 +43,7 @@ struct merge_stages {
     struct merge_stage *stages;  /* Owned: for the plan's tables from place `first` on. */
     uint32_t first, count;
     struct key_index by_key; /* The table numbers of the stages, by their table keys. */
-    /* Owned. By position: where the series' next row goes, or the number of its bucket until that is
+    /* Owned. By position: where the series' next row goes, or its bucket's number until that is
      * sorted. UINT32_MAX: the series is not in the slice. */
     uint32_t *cursor;
     struct merge_bucket *buckets; /* Owned: those of all stages, in the order of the plan. */
