@@ -311,7 +311,7 @@ def test_the_previous_release_is_split_and_its_writer_cannot_use_its_old_ids(mak
         must(restore([backup], renamed(cluster, 4).nodes[0].dir, 4))
         cluster.start()
         said = writer.communicate(mixed_rows(7000, 122))[1]
-    assert writer.returncode != 0, said
+    assert writer.returncode != 0 and "was recovered" in said, said
     assert site.export() == rows
 
     site.admin("backup", node.dir, tmp_path / "later")
