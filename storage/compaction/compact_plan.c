@@ -22,6 +22,7 @@ enum {
     EXPIRED_PART = 8,
     /* Removing segments rewrites the manifest, its copy and their spares, at 112 bytes a record. */
     MANIFEST_BYTES_PER_SEGMENT = 4 * 112,
+    BATCH_OVERHEADS = 3, /* A batch of spans writes this many times its overhead, if it can. */
 };
 
 #define DAY_NS  SEAL_WINDOW_DEFAULT_NS
@@ -81,6 +82,9 @@ struct state {
     bool taken;   /* It is in a chosen compaction. */
     bool blocked; /* TIERS wanted to merge it with the next ones of its window, but could not. */
     bool crowded; /* At least `fanout` windows begin where its own does. */
+    /* If it is the earliest in the log of a run for SPANS: 1 more than the run's start in
+     * planner.order. Otherwise 0. */
+    uint32_t span;
 };
 
 struct planner {
@@ -95,6 +99,8 @@ struct planner {
     struct seal_compaction *compactions;
     uint32_t chosen;
     uint64_t bytes[SEAL_COMPACTIONS_MAX + 1]; /* At N: the input of the first N compactions. */
+    uint32_t starts[SEAL_COMPACTIONS_MAX];    /* The place of each compaction's first input. */
+    uint64_t needed_bytes;                    /* For compact_rules.ret_needed_bytes. */
 };
 
 /* Segments in log order that may become one or more segments of at most `bytes_max`. */
@@ -230,12 +236,23 @@ static void choose(struct planner *planner, const uint32_t *places, uint32_t cou
     CHECK(planner->chosen < planner->most);
     CHECK(count <= SEAL_INPUTS_MAX);
     compaction->count = count;
+    planner->starts[planner->chosen] = places[0];
     for (uint32_t i = 0; i < count; i++) {
         compaction->inputs[i] = planner->segments[places[i]].number;
         planner->states[places[i]].taken = true;
         bytes += planner->segments[places[i]].bytes;
     }
     planner->bytes[++planner->chosen] = bytes;
+}
+
+/* Whether the allowance covers these bytes. If it does not, the caller of the plan is told. */
+static bool can_afford(struct planner *planner, uint64_t bytes)
+{
+    if (bytes <= planner->rules->convert_bytes)
+        return true;
+    if (planner->needed_bytes == 0 || bytes < planner->needed_bytes)
+        planner->needed_bytes = bytes;
+    return false;
 }
 
 /* Merge what can be merged of a run, except where one input would be nearly all of the result. */
@@ -528,62 +545,73 @@ static bool joins_span(const struct planner *planner, const struct compact_segme
            segment->bytes <= (width_of(segment) / DAY_NS + 1) * SMALL_BYTES;
 }
 
-/* Merge the small segments from planner.order[first] on, and return how many there are. One that is
- * not small ends the run. A merged segment that covered its window could otherwise come to lie
- * between it and a later one of that window, and keep the two apart. */
-static uint32_t merge_span(struct planner *planner, uint32_t first)
+/* Collect the small segments from planner.order[first] on, and return how many were passed. One
+ * that is not small ends the run. A merged segment that covered its window could otherwise come to
+ * lie between it and a later one of that window, and keep the two apart. */
+static uint32_t find_span(struct planner *planner, uint32_t first, struct run *ret_run)
 {
     const struct compact_segment *start = in_order(planner, first);
-    struct run run = {planner->places, 0, planner->rules->bytes_max};
     int64_t width_ns = SPAN_NS;
     uint32_t at = first;
 
+    *ret_run = (struct run){planner->places, 0, planner->rules->bytes_max};
     if (!is_far_ahead(planner, start)) {
         width_ns = span_width(&start->retention);
-        run.bytes_max = bytes_max_across(planner, start);
+        ret_run->bytes_max = bytes_max_across(planner, start);
         if (width_ns == 0 || floor_divide(start->window_first_ns, width_ns) >=
                                  floor_divide(planner->rules->now_ns, width_ns))
             return 0;
     }
     for (uint64_t bytes = 0; at < planner->count; at++) {
         bytes += in_order(planner, at)->bytes;
-        if (bytes > run.bytes_max || !joins_span(planner, start, width_ns, planner->order[at]))
+        if (bytes > ret_run->bytes_max || !joins_span(planner, start, width_ns, planner->order[at]))
             break;
         if (is_quiet(planner, planner->order[at]))
-            planner->places[run.count++] = planner->order[at];
+            planner->places[ret_run->count++] = planner->order[at];
     }
-    qsort(planner->places, run.count, sizeof *planner->places, array_compare_u32);
-    merge_rest(planner, run, LAST_GROWS_BY, FILE_BYTES);
+    qsort(planner->places, ret_run->count, sizeof *planner->places, array_compare_u32);
     return at - first;
 }
 
-/* The bytes that the compactions from `first` to before `end` write into segments. */
-static uint64_t cost_of(const struct planner *planner, uint32_t first, uint32_t end)
-{
-    return planner->bytes[end] - planner->bytes[first] + (uint64_t)(end - first) * FILE_BYTES;
-}
-
-/* Take back the compactions from `first` on that the budget does not cover. If the rest would write
- * less than its manifests, it waits too. */
+/* Keep the longest batch of the compactions from `first` on that the allowance covers. A batch that
+ * leaves some of them out must be worth its overhead. */
 static void keep_to_budget(struct planner *planner, uint32_t first)
 {
-    uint64_t overhead =
-        COMPACT_CONVERT_OVERHEAD + (uint64_t)planner->count * MANIFEST_BYTES_PER_SEGMENT;
-    uint32_t end = planner->chosen;
+    uint32_t start = planner->count, removed = 0, kept = first;
 
-    while (end > first && overhead + cost_of(planner, first, end) > planner->rules->convert_bytes)
-        end--;
-    if (end < planner->chosen)
-        planner->chosen = cost_of(planner, first, end) >= overhead ? end : first;
+    for (uint32_t end = first + 1; end <= planner->chosen; end++) {
+        uint64_t bytes =
+            planner->bytes[end] - planner->bytes[first] + (uint64_t)(end - first) * FILE_BYTES;
+        uint64_t overhead;
+
+        start = min_u32(start, planner->starts[end - 1]);
+        removed += planner->compactions[end - 1].count - 1;
+        overhead = COMPACT_CONVERT_OVERHEAD +
+                   (uint64_t)(planner->count - start - removed) * MANIFEST_BYTES_PER_SEGMENT;
+        if ((end == planner->chosen || bytes >= BATCH_OVERHEADS * overhead) &&
+            can_afford(planner, bytes + overhead))
+            kept = end;
+    }
+    planner->chosen = kept;
 }
 
 /* Returns whether any span is due, even if it has to wait. */
 static bool plan_spans(struct planner *planner)
 {
     uint32_t before = planner->chosen;
+    struct run run;
 
-    for (uint32_t first = 0; first < planner->count && has_capacity(planner);)
-        first += max_u32(merge_span(planner, first), 1);
+    for (uint32_t first = 0, passed; first < planner->count; first += max_u32(passed, 1)) {
+        passed = find_span(planner, first, &run);
+        if (run.count >= 2)
+            planner->states[run.places[0]].span = first + 1;
+    }
+    for (uint32_t place = planner->count; place-- > 0 && has_capacity(planner);) {
+        if (planner->states[place].span == 0)
+            continue;
+        (void)find_span(planner, planner->states[place].span - 1, &run);
+        merge_rest(planner, run, LAST_GROWS_BY, FILE_BYTES);
+    }
     if (planner->chosen == before)
         return false;
     if (planner->rules->has_budget)
@@ -593,13 +621,15 @@ static bool plan_spans(struct planner *planner)
 
 /* ---- Single segments ----------------------------------------------------------------------- */
 
-/* A span that expires day by day is not rewritten, since it is soon dropped as a whole. */
+/* A span that expires day by day is not rewritten, since it is soon dropped as a whole. Neither is a
+ * corrupt segment, whose compaction would hold up all later ones until it is repaired. */
 static bool has_expired_rows(const struct compact_segment *segment)
 {
     uint64_t age_ns = segment->retention.age_ns;
 
-    if (segment->expired_ns == 0 || (age_ns > 0 && width_of(segment) >= (uint64_t)DAY_NS &&
-                                     width_of(segment) < (uint64_t)span_width(&segment->retention)))
+    if (segment->expired_ns == 0 || segment->corrupt ||
+        (age_ns > 0 && width_of(segment) >= (uint64_t)DAY_NS &&
+         width_of(segment) < (uint64_t)span_width(&segment->retention)))
         return false;
     return segment->expired_ns >
                ((uint64_t)segment->time_max_ns - (uint64_t)segment->time_min_ns) / 2 ||
@@ -616,16 +646,16 @@ static void rewrite_dead(struct planner *planner)
 
 static void convert_outdated(struct planner *planner)
 {
-    uint64_t left = planner->rules->convert_bytes;
+    uint64_t spent = 0;
 
     for (uint32_t i = planner->count; i-- > 0 && has_capacity(planner);) {
         const struct compact_segment *segment = &planner->segments[i];
+        uint64_t bytes = segment->bytes + COMPACT_CONVERT_OVERHEAD;
 
-        if (!segment->outdated || segment->busy || segment->corrupt ||
-            segment->bytes + COMPACT_CONVERT_OVERHEAD > left || !is_quiet(planner, i) ||
-            find_obstacle(planner, &i, 1) != UINT32_MAX)
+        if (!segment->outdated || segment->busy || segment->corrupt || !is_quiet(planner, i) ||
+            find_obstacle(planner, &i, 1) != UINT32_MAX || !can_afford(planner, spent + bytes))
             continue;
-        left -= segment->bytes + COMPACT_CONVERT_OVERHEAD;
+        spent += bytes;
         choose(planner, &i, 1);
     }
 }
@@ -668,6 +698,8 @@ enum err compact_plan(const struct compact_segment *segments, uint32_t count,
     if (err == ERR_OK) {
         plan(&planner);
         *ret_count = planner.chosen;
+        if (rules->ret_needed_bytes != NULL)
+            *rules->ret_needed_bytes = planner.needed_bytes;
     }
     free(planner.order);
     free(planner.states);

@@ -33,6 +33,7 @@
  *           parts before and after it are considered on their own.
  * BATCHES   Removing a segment from a large manifest rewrites all of it. A plan therefore has many
  *           compactions if they are small, and a replica adopts them together (compact.h).
+ *           Only the records after the first removed one move, so the latest SPANS come first.
  * BUDGET    With a write budget, SPANS wait until `convert_bytes` pays for them and the manifests.
  *
  * The number of segments thus follows the windows that have rows, and the bytes, but not the number
@@ -68,7 +69,7 @@ struct compact_segment {
     uint64_t expired_ns;              /* How far the cutoff is after `time_min_ns`; 0: it is not. */
     struct compact_retention retention; /* Of its database. */
     bool busy;     /* Not to be chosen: it is not made yet, or waits to be dropped. */
-    bool corrupt;  /* It is left out of SPANS, PILES and OUTDATED, which can wait for its repair. */
+    bool corrupt;  /* It is left out of all rules that can wait for its repair. */
     bool dead;     /* It has rows that are due to be erased: DEAD, above. */
     bool outdated; /* It may shrink in the current version: OUTDATED, above. */
 };
@@ -81,6 +82,9 @@ struct compact_rules {
     uint64_t convert_bytes; /* The bytes that may be written for OUTDATED and BUDGET. */
     bool has_budget;        /* BUDGET, above. */
     bool extended;          /* The plan is for an extended seal command (seal_order.h). */
+    /* Unless it is NULL, compact_plan() stores here the least `convert_bytes` with which more could
+     * be planned, or 0 if nothing waits for that. */
+    uint64_t *ret_needed_bytes;
     /* What a database keeps, for store_plan_compactions(). NULL: that is not known. */
     struct compact_retention (*retention)(const void *ctx, struct slice database);
     /* The bytes that a database may have in this shard, or UINT64_MAX. NULL: none has a limit. */

@@ -52,8 +52,8 @@ struct shard_removals {
 
 /** The inputs for which the leader knows the result of its periodic checks (shard_idle.c). */
 struct shard_idle {
-    uint64_t plan_digest;    /* The plan was empty with these inputs. 0: it was not. */
-    uint64_t plan_allowance; /* A larger allowance for conversions may change that plan. */
+    uint64_t plan_digest;  /* The plan was empty with these inputs. 0: it was not. */
+    uint64_t needed_bytes; /* An allowance of this size would change that plan. 0: none would. */
     /* The values of store_changes() at which there was no clean segment, and no empty one. */
     uint64_t cleans_changes, empties_changes;
     uint64_t limits_digest; /* The inputs of the last check of the size limits. */

@@ -15,6 +15,7 @@
 #include "storage/base/fault.h"
 #include "storage/base/integers.h"
 #include "storage/base/log_line.h"
+#include "storage/compaction/compact_allowance.h"
 #include "storage/store_damage.h"
 #include "storage/store_proof.h"
 #include "storage/store_repack.h"
@@ -33,8 +34,6 @@ enum {
     CONVERT_BYTES_PER_S = 1 << 20,
     CONVERT_BUDGET_PART = 20,
     SECONDS_PER_DAY = 86400,
-    /* Work that waits for the allowance is planned again when that has grown by this part. */
-    ALLOWANCE_STEP_PART = 8,
 };
 
 /* ---- A task of the compactor's thread ------------------------------------------------------- */
@@ -308,37 +307,40 @@ static uint64_t size_limit(const void *ctx, struct slice name)
     return shard_size_limit(worker, schema_map_database(&worker->schema, name));
 }
 
-/* The allowance is saved up before it is spent, so restarts and new leaders cannot exceed it. */
+/* The bytes that may be written now for the work that waits; 0: it has to wait longer. */
 static uint64_t convert_allowance(const struct shard *shard)
 {
     const struct node *node = shard->worker->node;
     uint64_t budget = node->options.log.writes_per_day, rate = CONVERT_BYTES_PER_S;
     uint64_t since_ms = max_u64(shard->converted_ms, shard->replica->led_since_ms);
+    uint64_t now_ms = worker_now_ms();
 
-    if (shard->replica->led_since_ms == 0 || worker_now_ms() < since_ms)
+    if (shard->idle.needed_bytes == 0 || node_level(node) < LEVEL_GRIDS ||
+        shard->replica->led_since_ms == 0 || now_ms < since_ms)
         return 0;
     if (budget > 0)
         rate = min_u64(rate, budget / CONVERT_BUDGET_PART / SECONDS_PER_DAY);
-    return (worker_now_ms() - since_ms) / 1000 * rate / node->shards;
+    return compact_allowance_bytes(
+        (struct compact_allowance){.bytes_per_s = max_u64(rate / node->shards, 1),
+                                   .now_s = clk_wall_ns() / NS_PER_S,
+                                   .waited_s = (now_ms - since_ms) / 1000},
+        shard->idle.needed_bytes);
 }
 
-/* Most plans are empty whatever the allowance, so try an unlimited one first. *ret_limit: an empty
- * plan needs no update until the allowance exceeds this. */
-static enum err plan(const struct store *store, struct compact_rules rules,
-                     struct seal_compaction *ret_compactions, uint32_t *ret_count,
-                     uint64_t *ret_limit)
+/* The allowance depends on the size of the work that waits, which a plan without one finds out. */
+static enum err plan(struct shard *shard, struct compact_rules rules,
+                     struct seal_compaction *ret_compactions, uint32_t *ret_count)
 {
-    uint64_t allowance = rules.convert_bytes;
     enum err err;
 
-    rules.convert_bytes = UINT64_MAX;
-    err = store_plan_compactions(store, &rules, ret_compactions, ret_count);
-    *ret_limit = UINT64_MAX;
-    if (err != ERR_OK || *ret_count == 0)
+    shard->idle.needed_bytes = 0;
+    rules.ret_needed_bytes = &shard->idle.needed_bytes;
+    err = store_plan_compactions(shard->store, &rules, ret_compactions, ret_count);
+    rules.ret_needed_bytes = NULL;
+    rules.convert_bytes = convert_allowance(shard);
+    if (err != ERR_OK || rules.convert_bytes == 0)
         return err;
-    rules.convert_bytes = allowance;
-    *ret_limit = allowance + allowance / ALLOWANCE_STEP_PART;
-    return store_plan_compactions(store, &rules, ret_compactions, ret_count);
+    return store_plan_compactions(shard->store, &rules, ret_compactions, ret_count);
 }
 
 uint32_t shard_compact_plan(struct shard *shard, struct seal_compaction *ret_compactions)
@@ -356,17 +358,16 @@ uint32_t shard_compact_plan(struct shard *shard, struct seal_compaction *ret_com
         .size_limit = shard->reclaim_ms != 0 ? size_limit : NULL,
         .ctx = shard->worker,
     };
-    uint64_t digest = shard_idle_digest(shard), limit = 0;
+    uint64_t digest = shard_idle_digest(shard);
     uint32_t count = 0;
 
-    if (node_level(node) >= LEVEL_GRIDS)
-        rules.convert_bytes = convert_allowance(shard);
-    if (digest == shard->idle.plan_digest && rules.convert_bytes <= shard->idle.plan_allowance)
+    if (digest == shard->idle.plan_digest && convert_allowance(shard) == 0)
         return 0;
-    if (plan(shard->store, rules, ret_compactions, &count, &limit) != ERR_OK)
+    shard->idle.plan_digest = 0;
+    if (plan(shard, rules, ret_compactions, &count) != ERR_OK)
         return 0; /* There is no memory. The next seal tries again. */
-    shard->idle.plan_digest = count == 0 ? digest : 0;
-    shard->idle.plan_allowance = limit;
+    if (count == 0)
+        shard->idle.plan_digest = digest;
     return count;
 }
 

@@ -175,9 +175,9 @@ Test(compact_batches, an_output_that_expires_meanwhile_is_left_out)
     job = run_spans();
     apply(entries_drop(0, 0, &database, 1));
     cr_assert_eq(store_rig_read(&replica, &before), ERR_OK);
-    cr_assert(mem_disk_exists(replica.disk, "data/00000013.mrs"));
+    cr_assert(mem_disk_exists(replica.disk, "data/00000015.mrs"));
     adopt(job);
-    cr_assert_not(mem_disk_exists(replica.disk, "data/00000013.mrs"));
+    cr_assert_not(mem_disk_exists(replica.disk, "data/00000015.mrs"));
     expect_segments(2);
     expect(&before);
     contents_fini(&before);

@@ -126,8 +126,8 @@ Test(compact_plan, merges_adjacent_small_days_of_a_span_that_is_over)
     by.quiet_index = 7;
     cr_assert_eq(plan(segments, 7, &by, compactions), 2);
     cr_assert(compactions[0].count == 2 && compactions[1].count == 2);
-    cr_assert_arr_eq(compactions[0].inputs, ((uint64_t[]){1, 2}), 2 * sizeof(uint64_t));
-    cr_assert_arr_eq(compactions[1].inputs, ((uint64_t[]){4, 5}), 2 * sizeof(uint64_t));
+    cr_assert_arr_eq(compactions[1].inputs, ((uint64_t[]){1, 2}), 2 * sizeof(uint64_t));
+    cr_assert_arr_eq(compactions[0].inputs, ((uint64_t[]){4, 5}), 2 * sizeof(uint64_t));
     segments[0].retention.allows_spans = segments[1].retention.allows_spans = false;
     segments[4].stretch = 1;
     cr_assert_eq(plan(segments, 7, &by, compactions), 0);
@@ -172,28 +172,44 @@ Test(compact_plan, a_refused_merge_does_not_block_later_ones)
     cr_assert(compactions[0].count == 5 && compactions[0].inputs[0] == 3);
 }
 
-Test(compact_plan, spans_wait_until_the_budget_pays_for_a_batch)
+Test(compact_plan, spans_wait_until_the_budget_pays_for_a_batch_and_the_latest_come_first)
 {
-    enum { SPANS = 6, SPAN_COST = 2 * 32000 + 4096 };
+    enum { SPANS = 20, BATCH = 12, SPAN_COST = 2 * 32000 + 4096 + 4 * 112 };
     struct compact_segment segments[2 * SPANS];
     struct seal_compaction compactions[MOST];
     struct compact_rules by = rules;
-    uint64_t overhead = COMPACT_CONVERT_OVERHEAD + 2 * SPANS * 4 * 112;
+    uint64_t needed = 0;
 
     for (uint32_t i = 0; i < 2 * SPANS; i++) {
         segments[i] = of_day(i + 1, i * 16, 32000);
-        segments[i].outdated = true; /* A conversion must not take what the spans save up. */
+        segments[i].outdated = true; /* A conversion must not take what the spans wait for. */
     }
     by.now_ns = INT64_MAX;
     by.quiet_index = UINT64_MAX;
+    by.ret_needed_bytes = &needed;
     cr_assert_eq(plan(segments, 2 * SPANS, &by, compactions), SPANS);
+    cr_assert_eq(needed, 0);
     by.has_budget = true;
-    by.convert_bytes = overhead + 3 * SPAN_COST;
+    by.convert_bytes = COMPACT_CONVERT_OVERHEAD + BATCH * SPAN_COST - 1;
     cr_assert_eq(plan(segments, 2 * SPANS, &by, compactions), 0);
-    by.convert_bytes += SPAN_COST;
-    cr_assert_eq(plan(segments, 2 * SPANS, &by, compactions), 4);
-    by.convert_bytes += 2 * SPAN_COST;
+    cr_assert_eq(needed, ++by.convert_bytes);
+    cr_assert_eq(plan(segments, 2 * SPANS, &by, compactions), BATCH);
+    for (uint32_t i = 0; i < BATCH; i++)
+        cr_assert_eq(compactions[i].inputs[1], 2 * (SPANS - i));
+    by.convert_bytes += (SPANS - BATCH) * SPAN_COST;
     cr_assert_eq(plan(segments, 2 * SPANS, &by, compactions), SPANS);
+}
+
+Test(compact_plan, a_corrupt_segment_keeps_its_expired_rows)
+{
+    struct compact_segment expired = of_day(1, 0, 1000);
+    struct seal_compaction compactions[MOST];
+
+    expired.time_max_ns = 100;
+    expired.expired_ns = 90;
+    cr_assert_eq(plan(&expired, 1, &rules, compactions), 1);
+    expired.corrupt = true;
+    cr_assert_eq(plan(&expired, 1, &rules, compactions), 0);
 }
 
 Test(compact_plan, has_many_compactions_only_if_they_are_small)

@@ -8,8 +8,11 @@
 #include "node/cluster/shard/shard_internal.h"
 #include "node/cluster/shard/shard_memory.h"
 #include "node/worker/compactor.h"
+#include "storage/base/clk.h"
 #include "storage/base/fault.h"
 #include "tests/support/store_rig.h"
+
+enum { START_MS = 1000000 };
 
 static struct store_rig stored;
 static struct node node = {.shards = 1, .groups = 2, .worker_count = 1};
@@ -84,6 +87,37 @@ uint64_t worker_now_ms(void)
     return now_ms;
 }
 
+uint64_t clk_now_ns(void)
+{
+    return now_ms * NS_PER_MS;
+}
+
+uint64_t clk_coarse_ms(void)
+{
+    return now_ms;
+}
+
+uint64_t clk_boot_ns(void)
+{
+    return clk_now_ns();
+}
+
+bool clk_is_synchronized(void)
+{
+    return true;
+}
+
+int64_t clk_thread_ms(void)
+{
+    return 0;
+}
+
+/* It begins at a multiple of every period of the allowance. */
+int64_t clk_wall_ns(void)
+{
+    return (INT64_C(1) << 30) * NS_PER_S + ((int64_t)now_ms - START_MS) * NS_PER_MS;
+}
+
 /* ---- Tests --------------------------------------------------------------------------------- */
 
 static void set_up(void)
@@ -94,7 +128,7 @@ static void set_up(void)
     shard.seals_end = &shard.seals;
     node.options.storage.segment_bytes_max = 1 << 30;
     node.options.storage.erase_after_ms = 1000;
-    now_ms = 1000000;
+    now_ms = START_MS;
 }
 
 static void tear_down(void)
@@ -299,7 +333,9 @@ Test(shard_compact, old_segments_are_converted_from_level_7_within_the_write_bud
     cr_assert_eq(shard_compact_plan(&shard, compactions), 1);
     node.options.log.writes_per_day = 1000000000; /* Conversions get 578 bytes a second. */
     cr_assert_eq(shard_compact_plan(&shard, compactions), 0);
-    now_ms += 400 * 1000;
+    replica.led_since_ms = now_ms += 450 * 1000; /* A new leader does not wait any longer. */
+    cr_assert_eq(shard_compact_plan(&shard, compactions), 0);
+    now_ms += 2 * 1000;
     cr_assert_eq(shard_compact_plan(&shard, compactions), 1);
     apply(seal_order_entry(0, 0,
                            &(struct seal_content){.compactions = compactions,
@@ -327,7 +363,7 @@ Test(shard_compact, days_under_a_retention_are_merged_from_level_10_within_the_w
     node.level = LEVEL_SPANS;
     now_ms += 400 * 1000;
     cr_assert_eq(shard_compact_plan(&shard, compactions), 0);
-    now_ms += 100 * 1000;
+    now_ms += 112 * 1000;
     cr_assert_eq(shard_compact_plan(&shard, compactions), 1);
     node.level = LEVEL_SPANS - 1;
     cr_assert_eq(shard_compact_plan(&shard, compactions), 0);
