@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/base/integers.h"
 #include "storage/base/log_line.h"
 #include "storage/compaction/compact_plan.h"
 
@@ -185,6 +186,8 @@ enum err compact_order_clean(struct manifest *manifest, struct seal_order order,
 struct dead {
     uint64_t *numbers; /* Owned, large enough for all segments and compactions. */
     uint32_t count;
+    /* How many remain in the line-up: in all, before the first dropped one, and before the last. */
+    uint32_t kept, kept_before_first, kept_before_last;
 };
 
 static enum err find_dead(const struct manifest *manifest, struct seal_order order,
@@ -205,13 +208,31 @@ static enum err find_dead(const struct manifest *manifest, struct seal_order ord
         const struct seal_rule *rule = &rules[infos[i]->database];
 
         if (rule->gone || infos[i]->bound_ns < rule->cutoff_ns ||
-            (empty_count > 0 && compactions_have(empties, empty_count, infos[i]->number)))
+            (empty_count > 0 && compactions_have(empties, empty_count, infos[i]->number))) {
+            if (dead->count == 0)
+                dead->kept_before_first = dead->kept;
+            dead->kept_before_last = dead->kept;
             dead->numbers[dead->count++] = infos[i]->number;
+        } else {
+            dead->kept++;
+        }
     }
     compactions_sort(dead->numbers, dead->count);
     free(infos);
     free(empties);
     return err;
+}
+
+/* SLOTS in manifest.h. A drop moves either the records before it or those after it, whichever are
+ * fewer. The slots are given up once they would take a third of the file. */
+static uint32_t count_slots(uint32_t slots, const struct dead *dead)
+{
+    if (dead->kept < MANIFEST_SLOTS_FROM)
+        return 0;
+    slots = max_u32(slots, MANIFEST_SLOTS_MIN);
+    if (dead->kept_before_last < dead->kept - dead->kept_before_first)
+        slots += dead->count;
+    return slots > dead->kept / 2 ? MANIFEST_SLOTS_MIN : slots;
 }
 
 /* Drop the inputs of dropped compactions, too. Inputs have lower numbers, so going from high to low
@@ -248,6 +269,8 @@ enum err compact_order_drop(struct manifest *manifest, struct seal_order order,
         free(dropped);
         return err;
     }
+    if (order.extended)
+        manifest->slots = count_slots(manifest->slots, &dead);
     drop_compactions(&manifest->compactions, &dead);
     for (uint32_t i = 0; i < manifest->segment_count && dead.count > 0; i++)
         if (compactions_have(dead.numbers, dead.count, manifest->segments[i].number))

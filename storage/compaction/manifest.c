@@ -17,6 +17,10 @@ enum {
     SUMMED_FROM = 8,
     SIZE_AT = 16,
     COMPACTION_SIZE = 10 * 8 + 2 * 4, /* A compaction without its inputs. */
+
+    /* The flags of version 12. */
+    FLAG_SLOTS = 1,
+    FLAG_NOTHING_FORGOTTEN = 2, /* The catalog's files are listed as in earlier versions. */
 };
 
 void manifest_fini(struct manifest *manifest)
@@ -322,10 +326,34 @@ static uint16_t version_of_contents(const struct manifest *manifest)
 
 static uint16_t version_for(const struct manifest *manifest)
 {
-    if (manifest->catalog.forgotten > 0)
+    if (manifest->catalog.forgotten > 0 || manifest->slots > 0)
         return MANIFEST_VERSION_FORGETTING;
     return manifest->next_segment > SEGMENT_NAME_WRAP ? MANIFEST_VERSION_LONG_NAMES
                                                       : version_of_contents(manifest);
+}
+
+static uint16_t flags_for(const struct manifest *manifest)
+{
+    if (manifest->slots == 0)
+        return 0;
+    return manifest->catalog.forgotten > 0 ? FLAG_SLOTS : FLAG_SLOTS | FLAG_NOTHING_FORGOTTEN;
+}
+
+/* The list of the catalog's files, and the rest of the slots that it begins. */
+static void put_catalog(const struct manifest *manifest, struct bytes *out)
+{
+    size_t end = out->size + (size_t)manifest->slots * MANIFEST_SEGMENT_SIZE, size;
+    uint8_t *zeros;
+
+    catalog_files_encode(&manifest->catalog, out);
+    if (manifest->slots == 0)
+        return;
+    bytes_put_u32(out, manifest->slots);
+    CHECK(out->size < end);
+    size = end - out->size;
+    zeros = bytes_add(out, size);
+    if (zeros != NULL)
+        memset(zeros, 0, size);
 }
 
 /* The size of the set in memory depends on when this replica has squeezed it, so version 12 omits
@@ -352,7 +380,7 @@ void manifest_encode(const struct manifest *manifest, struct bytes *out)
     bytes_put_u32(out, MANIFEST_MAGIC);
     bytes_put_u32(out, 0);
     bytes_put_u16(out, version);
-    bytes_put_u16(out, 0);
+    bytes_put_u16(out, flags_for(manifest));
     bytes_put_u32(out, manifest->shard);
     bytes_put_u64(out, 0);
     bytes_put_u64(out, manifest->sealed_index);
@@ -360,7 +388,7 @@ void manifest_encode(const struct manifest *manifest, struct bytes *out)
     bytes_put_u64(out, manifest->chain);
     bytes_put_u64(out, manifest->rows);
     bytes_put_u64(out, manifest->points);
-    catalog_files_encode(&manifest->catalog, out);
+    put_catalog(manifest, out);
     bytes_put_u32(out, manifest->segment_count);
     put_segments(manifest->segments, manifest->segment_count, out);
     bytes_put_u32(out, manifest->compactions.count);
@@ -392,6 +420,30 @@ static bool is_sound(const struct manifest *manifest, const struct segment_info 
            info->clean_index <= manifest->sealed_index && info->time_min_ns <= info->time_max_ns &&
            info->window_first_ns <= info->time_min_ns &&
            info->time_max_ns <= info->window_last_ns && info->time_max_ns <= info->bound_ns;
+}
+
+static enum err get_catalog(struct manifest *manifest, struct reader *reader, uint16_t version,
+                            uint16_t flags)
+{
+    bool has_forgotten =
+        version >= MANIFEST_VERSION_FORGETTING && (flags & FLAG_NOTHING_FORGOTTEN) == 0;
+    size_t left = reader_left(reader), size;
+    const uint8_t *zeros;
+    enum err err = catalog_files_decode(reader, has_forgotten, &manifest->catalog);
+
+    if (err != ERR_OK || flags == 0)
+        return err;
+    manifest->slots = reader_u32(reader);
+    if (reader->bad || flags != flags_for(manifest) || manifest->slots < MANIFEST_SLOTS_MIN ||
+        manifest->slots > left / MANIFEST_SEGMENT_SIZE)
+        return err_set(ERR_CORRUPT, "%u slots with the flags %u do not fit", manifest->slots,
+                       flags);
+    size = (size_t)manifest->slots * MANIFEST_SEGMENT_SIZE - (left - reader_left(reader));
+    zeros = reader_take(reader, size);
+    for (size_t i = 0; i < size; i++)
+        if (zeros[i] != 0)
+            return err_set(ERR_CORRUPT, "its %u slots are not empty", manifest->slots);
+    return ERR_OK;
 }
 
 static enum err get_segments(struct manifest *manifest, struct reader *reader)
@@ -541,7 +593,8 @@ static enum err get_retired(struct manifest *manifest, struct reader *reader, ui
     return ERR_OK;
 }
 
-static enum err get_body(struct manifest *manifest, struct reader *reader, uint16_t version)
+static enum err get_body(struct manifest *manifest, struct reader *reader, uint16_t version,
+                         uint16_t flags)
 {
     enum err err;
 
@@ -550,7 +603,7 @@ static enum err get_body(struct manifest *manifest, struct reader *reader, uint1
     manifest->chain = reader_u64(reader);
     manifest->rows = reader_u64(reader);
     manifest->points = reader_u64(reader);
-    err = catalog_files_decode(reader, version >= MANIFEST_VERSION_FORGETTING, &manifest->catalog);
+    err = get_catalog(manifest, reader, version, flags);
     if (err == ERR_OK)
         err = get_segments(manifest, reader);
     if (err == ERR_OK)
@@ -594,7 +647,7 @@ enum err manifest_decode(const void *bytes, size_t size, struct manifest *ret_ma
 {
     struct reader reader = reader_on(bytes, size);
     struct manifest manifest = {0};
-    uint16_t version;
+    uint16_t version, flags;
     enum err err = manifest_check(bytes, size);
 
     if (err != ERR_OK)
@@ -605,11 +658,11 @@ enum err manifest_decode(const void *bytes, size_t size, struct manifest *ret_ma
         return err_set(ERR_VERSION,
                        "unsupported format version %u; this release reads versions %d to %d",
                        version, MANIFEST_VERSION, MANIFEST_VERSION_FORGETTING);
-    (void)reader_u16(&reader);
+    flags = reader_u16(&reader);
     manifest.shard = reader_u32(&reader);
     if (reader_u64(&reader) != size)
         return err_set(ERR_CORRUPT, "the size of %zu bytes does not match the header", size);
-    err = get_body(&manifest, &reader, version);
+    err = get_body(&manifest, &reader, version, version >= MANIFEST_VERSION_FORGETTING ? flags : 0);
     if (err != ERR_OK) {
         manifest_fini(&manifest);
         return err;

@@ -6,9 +6,10 @@
  * removes them. What a seal changes is at the start and at the end of the file, so only a few pages
  * of a large manifest are written (disk/spare.h).
  *
- *     header: u32 magic "MRM1", u32 crc (of all that follows), u16 version, u16 0, u32 shard
+ *     header: u32 magic "MRM1", u32 crc (of all that follows), u16 version, u16 flags, u32 shard
  *     u64 size of the file | sealed index | next segment | chain | rows | points
  *     files of the catalog (catalog_file.h), from version 12 on with what it has forgotten
+ *     from version 12 on, if its flag is set: u32 slots, zeros up to their end (SLOTS, below)
  *     u32 segments, then for each: struct segment_info's fields in their order
  *     u32 compactions, then for each: what is known of the segment, cutoff, numbers of its inputs
  *     u32 bytes of cutoffs, cutoffs (cutoffs.h)
@@ -21,6 +22,10 @@
  * ORDER     Segments are in log order: by last index, then by number. If two have a row of the same
  *           series and time, the later segment wins. A merged segment takes the place of its last
  *           input, after all others with the same last index.
+ * SLOTS     Moving the records of the segments rewrites all their pages. A large manifest therefore
+ *           reserves space for some records before the first one. The list of the catalog's files
+ *           grows within that space, and dropping old segments adds to it, so the later records stay
+ *           in place. Only seal commands change the number of slots, so replicas agree on it.
  * LINE-UP   Orders refer to the segments that a shard should have by now. That list depends on the
  *           log alone, whether or not a replica has made them all: manifest_line_up().
  *
@@ -52,7 +57,9 @@ enum {
     /* Only once a segment number has nine digits. The layout is that of version 10. Releases up to
      * 0.8.1 would remove the files with such names, so this keeps them from opening the shard. */
     MANIFEST_VERSION_LONG_NAMES = 11,
-    MANIFEST_VERSION_FORGETTING = 12, /* Only once the catalog has forgotten a series. */
+    MANIFEST_VERSION_FORGETTING = 12, /* Only with forgotten series, or with SLOTS. */
+    MANIFEST_SLOTS_MIN = 5,           /* Enough for the longest list of the catalog's files. */
+    MANIFEST_SLOTS_FROM = 1024,       /* A manifest with fewer segments has no slots. */
     MANIFEST_SEGMENTS_MAX = 1 << 20,
     MANIFEST_SIZE_MAX = 256 * 1024 * 1024, /* Bytes: bounds what a reader allocates. */
 };
@@ -65,6 +72,7 @@ struct manifest {
     /** Applied up to sealed_index. A row that was written twice counts twice. */
     uint64_t rows, points;
     struct catalog_files catalog;
+    uint32_t slots; /* SLOTS, above: 0, or at least MANIFEST_SLOTS_MIN. */
     uint32_t segment_count;
     struct segment_info *segments;  /* Owned, in log order. */
     struct compactions compactions; /* Segments that were ordered and are not made here yet. */

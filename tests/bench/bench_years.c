@@ -119,6 +119,8 @@ int main(int argc, char **argv)
             must(segment_open(&disk, argv[1], manifest.shard, info, &models[info->database]));
     }
     add_history(&manifest, argv[1], models, days, span_days);
+    if (manifest.segment_count >= MANIFEST_SLOTS_FROM) /* The seals would have added them. */
+        manifest.slots = MANIFEST_SLOTS_MIN;
     must(manifest_save(&manifest, &disk, argv[1]));
     for (uint32_t i = 0; i < DATABASES_MAX; i++)
         segment_unref(models[i]);

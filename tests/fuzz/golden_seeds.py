@@ -29,6 +29,7 @@ def seeds(golden):
         for path in sorted((golden / store).iterdir()):
             fuzzer = {".mrm": "manifest", ".mrs": "segment", ".mrc": "catalog"}[path.suffix]
             yield fuzzer, f"{store}_{path.stem}", path.read_bytes()
+    yield "manifest", "slots", (golden / "manifest_slots_v12.bin").read_bytes()
     frames = (golden / "frames_v1.bin").read_bytes()
     yield "frame", "frames", frames
     yield "frame_reader", "frames", b"\7" + frames
