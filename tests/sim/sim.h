@@ -34,6 +34,7 @@
 #include "replication/raft/group.h"
 #include "storage/base/bytes.h"
 #include "storage/base/rand.h"
+#include "storage/block/seal_order.h"
 #include "storage/store.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/support/mem_disk.h"
@@ -49,6 +50,7 @@ enum {
     SIM_ELECTION_MS = 300,
     SIM_HEARTBEAT_MS = 60,
     SIM_IDLE_MS = 100,
+    SIM_DAY_MS = 200, /* With options.days, the times of rows advance by a day in this time. */
     SIM_LOG_FILE_BYTES = 64 * 1024,
 };
 
@@ -65,6 +67,7 @@ struct sim_options {
     bool idle;         /* Work comes in bursts, and groups are idle in between: group_idle.h. */
     bool paced;        /* Logs have write budgets whose buckets are empty: group_paced.h. */
     bool store;        /* Use the product's store and clients, instead of a running hash. */
+    bool days;         /* With `store`: rows cover many days, so that there are spans and piles. */
     bool rejoin;       /* Nodes lose their logs, and leaders keep short ones. */
     bool leader_alone; /* A fault: a node that lost its log asks only the leader, not all voters. */
     bool copies;       /* Also old copies, lost states, and sites that go on from one node. */
@@ -85,7 +88,7 @@ struct sim_options {
     X(loads) X(reads) X(messages) X(lost) X(doubled) X(syncs) X(behind)                       \
     X(failovers) X(failover_ms) X(failovers_slow) X(batches) X(resent) X(duplicates) X(gaps) \
     X(cutoffs) X(drops) X(deletes) X(compactions) X(proofs) X(cleans) X(files)               \
-    X(retire_orders) X(forgotten) X(keys_again)                                              \
+    X(retire_orders) X(forgotten) X(keys_again) X(spans) X(piles)                            \
     X(disks_full) X(disks_slow) X(disks_hung) X(disk_trials)                                 \
     X(refused_starts) X(refused_mails)                                                       \
     X(maps) X(configurations) X(staged) X(dropped) X(retired) X(died) X(stranded)            \
@@ -143,7 +146,7 @@ struct sim_client {
     uint64_t sequence;   /* Of `batch`, or of the next one. */
     struct buf *batch;   /* The batch that is being sent; NULL: none. */
     uint32_t rows;       /* In `batch`. */
-    uint64_t made_at_ms; /* When `batch` was made. Its rows have this number as time, in ns. */
+    uint64_t made_at_ms; /* When `batch` was made. No row of it is before sim_row_ns() of this. */
     uint64_t rows_done;  /* Rows of all batches that were acknowledged. */
     struct sim_replica *asked; /* The leader that proposed `batch`; NULL: none, or no answer. */
     uint64_t index;            /* The answer comes when `asked` has applied this entry. */
@@ -296,6 +299,12 @@ static inline uint32_t sim_rand(struct sim *sim, uint32_t below)
 static inline bool sim_chance(struct sim *sim, uint32_t chance, uint32_t of)
 {
     return sim_rand(sim, of) < chance;
+}
+
+/** The timestamp of the rows that are measured at a time of the simulation. */
+static inline int64_t sim_row_ns(const struct sim *sim, int64_t ms)
+{
+    return sim->options.days ? ms * (SEAL_WINDOW_DEFAULT_NS / SIM_DAY_MS) : ms;
 }
 
 /* ---- sim_run.c ----------------------------------------------------------------------------- */

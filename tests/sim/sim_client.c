@@ -14,7 +14,7 @@
 #include "tests/sim/sim.h"
 #include "tests/support/admit.h"
 
-enum { ROWS_MAX = 5, AGAIN_MS = 400 };
+enum { ROWS_MAX = 5, AGAIN_MS = 400, FORECAST_DAYS = 6 };
 
 static uint32_t shards(const struct sim *sim)
 {
@@ -44,6 +44,16 @@ static void make_keys(const struct sim *sim, uint32_t number, struct sim_client 
     }
 }
 
+/* Forecasts overwrite each other, so a merge that reorders segments changes what is read. */
+static int64_t choose_time(struct sim *sim)
+{
+    int64_t ms = (int64_t)sim->now_ms;
+
+    if (sim->options.days && sim_chance(sim, 1, 2))
+        ms = (ms / SIM_DAY_MS + 1 + sim_rand(sim, FORECAST_DAYS)) * SIM_DAY_MS;
+    return sim_row_ns(sim, ms);
+}
+
 static void add_row(struct sim *sim, struct sim_client *client)
 {
     uint32_t at = sim_rand(sim, client->writes);
@@ -55,7 +65,7 @@ static void add_row(struct sim *sim, struct sim_client *client)
         client->batch_ids[at] = id;
     CHECK(block_builder_series(sim->builder, key->bytes, key->size, key->table_size, key->hash, id,
                                &series) == ERR_OK);
-    CHECK(block_builder_row(sim->builder, series, (int64_t)sim->now_ms) == ERR_OK);
+    CHECK(block_builder_row(sim->builder, series, choose_time(sim)) == ERR_OK);
     CHECK(block_builder_value(sim->builder, "usage", 5, FIELD_INT, ++sim->serial) == ERR_OK);
     if (sim->serial % 3 != 0) /* Some rows outlive a delete of the other field. */
         CHECK(block_builder_value(sim->builder, "load", 4, FIELD_INT, at) == ERR_OK);

@@ -94,6 +94,7 @@ static void usage(FILE *out)
              "  --leader-alone  and ask only who leads, not all voters: a fault\n"
              "  --copies        as --rejoin, with old copies and sites that go on from one node\n"
              "  --witness-off   and without this rule of replication/restart/restart_history.h\n"
+             "  --days          as --store, with rows of many days, and forecasts\n"
              "  --files         as --store, with descriptors that run out\n"
              "  --files-off     and without this rule of tests/sim/sim_files.h\n"
              "  --disks         disks are slow, hang or are full\n"
@@ -143,6 +144,7 @@ static bool parse_guards(const char *names)
 static const struct option longs[] = {{"seeds", required_argument, NULL, 's'},
                                       {"jobs", required_argument, NULL, 'j'},
                                       {"store", no_argument, NULL, 'S'},
+                                      {"days", no_argument, NULL, 'Y'},
                                       {"hot", no_argument, NULL, 'h'},
                                       {"idle", no_argument, NULL, 'i'},
                                       {"paced", no_argument, NULL, 'B'},
@@ -189,6 +191,9 @@ static bool take_fault(int option)
         break;
     case 'i':
         options.idle = true;
+        break;
+    case 'Y':
+        options.store = options.days = true;
         break;
     case 'S':
         options.store = true;

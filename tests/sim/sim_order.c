@@ -18,6 +18,7 @@
 #include "storage/snapshot/cutoffs.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/store_compact.h"
+#include "storage/store_internal.h"
 #include "storage/store_proof.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_files.h"
@@ -29,7 +30,7 @@ static struct slice text(const char *string)
 }
 
 /* No batch that is still to be stored has an earlier row. */
-static int64_t oldest_ns(const struct sim *sim, uint32_t number)
+static int64_t oldest_ms(const struct sim *sim, uint32_t number)
 {
     uint64_t oldest = sim->now_ms;
 
@@ -48,6 +49,7 @@ static void add_tombstone(struct sim *sim, uint32_t number, struct bytes *out)
     struct tombstone tombstone = {.first_ns = sim_rand(sim, (uint32_t)sim->now_ms)};
     uint8_t key[64];
     char value[48];
+    bool prunes = false;
 
     tombstone.table_key = (struct slice){
         (const char *)key, key_write_table(text(SIM_DATABASE), text(SIM_TABLE), key, sizeof key)};
@@ -64,9 +66,11 @@ static void add_tombstone(struct sim *sim, uint32_t number, struct bytes *out)
         tombstone.conditions[0].tag = text("host");
         tombstone.conditions[0].value = text(value);
         tombstone.conditions[0].negate = sim_chance(sim, 1, 4);
-    } else if (tombstone.last_ns % 2 == 0) {
-        tombstone.first_ns = INT64_MIN; /* Pruning empties whole segments. */
+    } else {
+        prunes = tombstone.last_ns % 2 == 0; /* Pruning empties whole segments. */
     }
+    tombstone.first_ns = prunes ? INT64_MIN : sim_row_ns(sim, tombstone.first_ns);
+    tombstone.last_ns = sim_row_ns(sim, tombstone.last_ns);
     tombstone_put(&tombstone, out);
     sim->counters->deletes++;
 }
@@ -88,9 +92,11 @@ static void add_partial_tombstone(struct sim *sim, uint32_t number, struct bytes
         int64_t step_ns = 1 + sim_rand(sim, 3);
 
         for (int64_t at = tombstone.first_ns; at <= tombstone.last_ns; at += step_ns)
-            CHECK(row_set_add(&rows, id, at));
+            CHECK(row_set_add(&rows, id, sim_row_ns(sim, at)));
         tombstone.shard = number;
     }
+    tombstone.first_ns = sim_row_ns(sim, tombstone.first_ns);
+    tombstone.last_ns = sim_row_ns(sim, tombstone.last_ns);
     tombstone.table_key = (struct slice){(const char *)key.data, key.size};
     tombstone.tables = (struct slice){(const char *)tables.data, tables.size};
     tombstone.fields = (struct slice){(const char *)fields.data, fields.size};
@@ -130,12 +136,17 @@ static struct seal_database choose_drop(struct sim_replica *replica)
     struct seal_database database = {text(SIM_DATABASE), SEAL_WINDOW_DEFAULT_NS, INT64_MIN, 0, 0};
     struct cutoff cutoff = store_database_cutoff(replica->store.real, database.name);
 
+    /* Windows of several widths overlap, as the oldest parts of large seals do. */
+    if (sim->options.days)
+        database.window_ns *= 1 + sim_rand(sim, 3);
     if (sim_chance(sim, 1, 4)) {
-        int64_t first_ns = cutoff.before_ns == INT64_MIN ? 0 : cutoff.before_ns;
-        int64_t oldest = oldest_ns(sim, replica->number);
+        int64_t first_ms =
+            cutoff.before_ns == INT64_MIN ? 0 : cutoff.before_ns / sim_row_ns(sim, 1);
+        int64_t oldest = oldest_ms(sim, replica->number);
 
-        if (oldest > first_ns)
-            database.cutoff_ns = first_ns + 1 + sim_rand(sim, (uint32_t)(oldest - first_ns));
+        if (oldest > first_ms)
+            database.cutoff_ns =
+                sim_row_ns(sim, first_ms + 1 + sim_rand(sim, (uint32_t)(oldest - first_ms)));
         sim->counters->cutoffs++;
     } else if (sim_chance(sim, 1, 8)) {
         database.drop = cutoff.drop + 1;
@@ -146,6 +157,56 @@ static struct seal_database choose_drop(struct sim_replica *replica)
         database.flags = SEAL_REOPENS;
     }
     return database;
+}
+
+/* The retention only chooses the width of spans, from 2 to 16 days. choose_drop() sets cutoffs. */
+static struct compact_retention retention(const void *ctx, struct slice database)
+{
+    const struct sim_replica *replica = ctx;
+    uint64_t days = UINT64_C(48) << replica->store.index % 4;
+
+    (void)database;
+    return (struct compact_retention){.allows_spans = true,
+                                      .age_ns = days * SEAL_WINDOW_DEFAULT_NS};
+}
+
+static bool crosses_windows(const struct store *store, const struct seal_compaction *compaction)
+{
+    const struct segment_info *first = NULL;
+
+    for (uint32_t i = 0; i < store->segment_count; i++) {
+        const struct segment_info *info = segment_info(store->segments[i]);
+
+        for (uint32_t at = 0; at < compaction->count; at++) {
+            if (info->number != compaction->inputs[at])
+                continue;
+            first = first == NULL ? info : first;
+            if (info->window_first_ns != first->window_first_ns ||
+                info->window_last_ns != first->window_last_ns)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* With --days, some plans have spans. In the others, only piles are merged across windows. */
+static uint32_t plan(struct sim_replica *replica, struct compact_rules rules,
+                     struct seal_compaction *ret_compactions)
+{
+    struct sim *sim = replica->node->sim;
+    uint32_t count = 0;
+
+    if (sim->options.days) {
+        rules.now_ns = sim_row_ns(sim, (int64_t)sim->now_ms);
+        rules.retention = sim_chance(sim, 1, 2) ? retention : NULL;
+        rules.ctx = replica;
+    }
+    CHECK(store_plan_compactions(replica->store.real, &rules, ret_compactions, &count) == ERR_OK);
+    for (uint32_t i = 0; i < count; i++) {
+        if (crosses_windows(replica->store.real, &ret_compactions[i]))
+            ++*(rules.retention != NULL ? &sim->counters->spans : &sim->counters->piles);
+    }
+    return count;
 }
 
 struct buf *sim_order_entry(struct sim_replica *replica)
@@ -173,8 +234,7 @@ struct buf *sim_order_entry(struct sim_replica *replica)
     if (sim_chance(sim, 1, 2))
         prove(replica);
     if (sim_chance(sim, 1, 3))
-        CHECK(store_plan_compactions(replica->store.real, &rules, compactions, &compaction_count) ==
-              ERR_OK);
+        compaction_count = plan(replica, rules, compactions);
     if (sim_chance(sim, 1, 2))
         CHECK(store_plan_cleans(replica->store.real, cleans, &clean_count) == ERR_OK);
     if (rules.extended)
@@ -228,8 +288,10 @@ uint64_t sim_order_digest(struct sim_replica *replica)
     return digest;
 }
 
+enum { NAMES_MAX = 4096 };
+
 struct names {
-    char names[256][48];
+    char names[NAMES_MAX][48];
     uint32_t count;
 };
 
@@ -239,7 +301,7 @@ static void add_name(void *arg, const char *name)
 
     if (strstr(name, SPARE_SUFFIX) != NULL)
         return; /* Spares depend on when a replica has started and merged. */
-    CHECK(names->count < 256 && strlen(name) < 48);
+    CHECK(names->count < NAMES_MAX && strlen(name) < 48);
     memcpy(names->names[names->count++], name, strlen(name) + 1);
 }
 
@@ -248,7 +310,7 @@ static void list_files(struct sim_replica *replica, struct names *ret_names)
     const struct disk *disk = mem_disk_table(replica->node->disk);
     char dir[32];
 
-    *ret_names = (struct names){.count = 0};
+    ret_names->count = 0;
     (void)snprintf(dir, sizeof dir, "/shard-%u", replica->number);
     CHECK(disk->list(disk->ctx, dir, add_name, ret_names) == ERR_OK);
 }

@@ -6,6 +6,8 @@ import time
 from urllib.parse import urlencode
 
 from harness import must, replica_files, total, wait_until
+from harness.rollups import do, values, wait_complete
+from harness.uplink import Center, Site
 
 DAY = 86400
 DAYS = 300
@@ -57,7 +59,6 @@ def expect_only(cluster, lines):
     """Each way to read finds these rows, and no earlier one."""
     times = sorted(int(line.split()[-1]) // 10**9 for line in lines)
     assert export(cluster) == lines
-    # Uplinks and rollups read changes as this does.
     assert sorted(set(must(cluster.run("tail", "--db", "plant", "--all", "--once")).splitlines())) == lines
     assert influxql(cluster, "SELECT count(v) FROM d")[0][1] == len(lines)
     assert influxql(cluster, "SELECT first(v) FROM d")[0][0] == times[0]
@@ -112,3 +113,40 @@ def test_days_are_merged_expired_and_pruned_with_kills(make_cluster):
     settle(cluster, lambda: total(cluster, "segment_rows") == [len(lines)] * 3, deaths=2)
     assert total(cluster, "segments") == [4] * 3
     expect_only(cluster, lines)
+
+
+def test_uplinks_rollups_and_promql_see_no_expired_row_of_a_span(make_cluster):
+    cluster = make_cluster(nodes=1, shards=1, environment={"MILLRACE_FAULT": AT_ONCE})
+    center = Center(make_cluster(nodes=1, shards=1))
+    site, node = Site(cluster, center, retention="4000d"), cluster.nodes[0]
+    first = (int(time.time()) // DAY - 1000) // 32 * 32 * DAY
+    times = [first + day * DAY + 3600 for day in range(40)]
+    node.write("/write?db=plant&precision=s", "".join(f"d,k=a v={at}i {at}\n" for at in times))
+    influxql(cluster, "DELETE FROM d WHERE time = 1")
+    wait_until(lambda: total(cluster, "segments") == [2], lambda: total(cluster, "segments"))
+    must(cluster.run("db", "alter", "plant", "--retention", f"{int(time.time()) - (first + 10 * DAY + DAY // 2)}s"))
+    del times[:10]
+    lines = [f"d,k=a v={at}i {at * 10**9}" for at in times]
+    wait_until(lambda: export(cluster) == lines, "the rows do not expire")
+
+    def promql(route, **form):
+        code, body = node.post(f"/prometheus/plant/api/v1/{route}?" + urlencode(form), b"")
+        assert code == 200, body
+        return json.loads(body)["data"]["result"]
+
+    series, = promql("query_range", query="d_v", start=first + 3600, end=times[-1], step=DAY)
+    assert series["values"] == [[at, str(at)] for at in times]
+    assert promql("query", query="count_over_time(d_v[50d])", time=times[-1])[0]["value"][1] == "30"
+    assert promql("query", query="min_over_time(d_v[50d])", time=times[-1])[0]["value"][1] == str(times[0])
+    assert promql("query", query="last_over_time(d_v[9d])", time=times[0] - 1) == []
+
+    do(node, "", """CREATE DATABASE rolled; CREATE CONTINUOUS QUERY days ON plant RESAMPLE EVERY 300ms BEGIN
+        SELECT min(v) INTO rolled..d FROM d GROUP BY time(1d) END""")
+    wait_complete(cluster, time.time_ns(), "days")
+    assert sorted(values(do(node, "rolled", "SELECT min FROM d")).values()) == times
+
+    with site.gateway():
+        site.wait_equal()
+        assert site.wait_sent()["lost"] is None
+    assert center.rows_of(site.name) == lines
+    assert total(cluster, "segment_rows")[0] >= 40, "the span still has its expired rows"
