@@ -52,7 +52,7 @@
         that: serving | length > 0 and (millrace_plan.has_map or serving | length == millrace_mates | length - 1)
         fail_msg: >-
           {{ 'The' if millrace_plan.has_map else 'All' }} other nodes of site {{ millrace_site }} have to serve. If they have
-          lost their quorum, see docs/operate/disaster-recovery.md. Without them, restore a backup.
+          lost their quorum, see docs/operate/backup.md. Without them, restore a backup.
         quiet: true
       vars:
         serving: >-

@@ -1,4 +1,4 @@
-"""Disks that are full, slow or hang, and seals that fail: docs/operate/disks.md. How soon leadership moves,
+"""Disks that are full, slow or hang, and seals that fail: docs/operate/repair.md. How soon leadership moves,
 and that it stays where all disks are slow, is checked on a simulated clock: tests/sim/sim_disk.c."""
 import random
 import resource
