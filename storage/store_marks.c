@@ -358,8 +358,6 @@ void store_marks_list_cuts(const struct store *store, struct bytes *out)
         struct seal_cuts listed = {.database = store->databases.names[database]};
 
         if (listed.database.size == 0)
-            continue;
-        if (listed.database.size == 0)
             continue; /* The number is free. */
         find_cuts(store, database, store->frozen_index, SEAL_CUTS_PER_DATABASE, &cuts);
         listed.count = cuts.count;

@@ -1,7 +1,7 @@
 /*
- * compact_allowance.h - when a shard may write for compactions that can wait: spans and conversions.
+ * compact_allowance.h - when a shard may begin the compactions that can wait.
  *
- * Such work gets an average rate of bytes, and one batch may take days of that rate. A leader that
+ * Spans and conversions get an average rate, and one batch may take days of it. A leader that
  * saved up for it in memory would lose its savings with each restart, and a site that is switched
  * off every night would never finish. The time of day survives a restart, so it sets the schedule:
  *

@@ -621,8 +621,8 @@ static bool plan_spans(struct planner *planner)
 
 /* ---- Single segments ----------------------------------------------------------------------- */
 
-/* A span that expires day by day is not rewritten, since it is soon dropped as a whole. Neither is a
- * corrupt segment, whose compaction would hold up all later ones until it is repaired. */
+/* A span that expires day by day is not rewritten, since it is soon dropped as a whole. Neither is
+ * a corrupt segment, whose compaction would hold up all later ones until it is repaired. */
 static bool has_expired_rows(const struct compact_segment *segment)
 {
     uint64_t age_ns = segment->retention.age_ns;

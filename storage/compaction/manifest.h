@@ -24,7 +24,7 @@
  *           input, after all others with the same last index.
  * SLOTS     Moving the records of the segments rewrites all their pages. A large manifest therefore
  *           reserves space for some records before the first one. The list of the catalog's files
- *           grows within that space, and dropping old segments adds to it, so the later records stay
+ *           grows within that space, and dropping old segments adds to it, so later records stay
  *           in place. Only seal commands change the number of slots, so replicas agree on it.
  * LINE-UP   Orders refer to the segments that a shard should have by now. That list depends on the
  *           log alone, whether or not a replica has made them all: manifest_line_up().
