@@ -2,6 +2,7 @@
 import json
 import random
 import signal
+import struct
 import time
 from urllib.parse import urlencode
 
@@ -150,3 +151,24 @@ def test_uplinks_rollups_and_promql_see_no_expired_row_of_a_span(make_cluster):
         assert site.wait_sent()["lost"] is None
     assert center.rows_of(site.name) == lines
     assert total(cluster, "segment_rows")[0] >= 40, "the span still has its expired rows"
+
+
+def test_replicas_agree_on_the_slots_of_a_large_manifest(make_cluster):
+    days, pruned, apart = 1080, 20, {"MILLRACE_FAULT": "rule.spans:broken:1"}
+    cluster = make_cluster(shards=1, settings="storage: {erase_after: 1s}\n", environment=apart).start()
+    must(cluster.run("db", "create", "plant"))
+    for start in range(0, days, 60):
+        text = "".join(f"d v={day}i {day * DAY}\n" for day in range(start, start + 60))
+        cluster.nodes[0].write("/write?db=plant&precision=s", text)
+        influxql(cluster, "DELETE FROM d WHERE time = 1")
+    cluster.nodes[2].kill()
+    wait_until(lambda: cluster.run("delete", "--db", "plant", "--table", "d", "--to", f"{pruned * DAY - 1}s",
+                                   "--yes").returncode == 0, "the delete fails")
+    cluster.nodes[2].start(environment=apart)
+    settle(cluster, lambda: total(cluster, "segments") == [days - pruned] * 3)
+    paths = [node.dir / "shard-0/manifest.mrm" for node in cluster.nodes]
+    manifest, = wait_until(lambda: len(found := {path.read_bytes() for path in paths}) == 1 and found,
+                           "the replicas have different manifests")
+    assert struct.unpack_from("<HH", manifest, 8) == (12, 3)
+    assert struct.unpack_from("<I", manifest, 64 + 112 * (5 + pruned)) == (days - pruned,)
+    assert export(cluster) == sorted(f"d v={day}i {day * DAY * 10**9}" for day in range(pruned, days))
