@@ -101,7 +101,7 @@ enum err scan_texts_add(struct scan_texts *texts, struct slice text)
     if (scan_texts_is_beyond(texts, text) || (!is_next && is_recent(texts, text)))
         return ERR_OK;
     copy = block_arena_take(&texts->arena, text.size + 1);
-    if (copy == NULL || !ARRAY_RESERVE(texts->texts, texts->capacity, count + 1))
+    if (copy == NULL || !ARRAY_GROW(texts->texts, texts->capacity, count, 16))
         return no_memory(texts);
     if (text.size > 0)
         memcpy(copy, text.data, text.size);
