@@ -537,7 +537,7 @@ static void prefetch_place(const struct catalog_run *run, uint32_t series)
         __builtin_prefetch(run->places + 8 * (size_t)(series / CATALOG_GROUP));
 }
 
-static void prefetch_group(const struct catalog_run *run, uint32_t series)
+void catalog_run_prefetch(const struct catalog_run *run, uint32_t series)
 {
     uint64_t start;
 
@@ -589,7 +589,7 @@ void catalog_run_find_batch(const struct catalog_run *run, const struct slice *k
         prefetch_place(run, candidate);
     }
     for (uint32_t i = 0; i < likely; i++)
-        prefetch_group(run, candidates[i]);
+        catalog_run_prefetch(run, candidates[i]);
     for (uint32_t i = 0; i < likely; i++)
         prefetch_values(run, candidates[i], false);
     for (uint32_t i = 0; i < likely; i++)

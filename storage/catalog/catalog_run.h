@@ -180,6 +180,8 @@ size_t catalog_run_key_of(const struct catalog_run *run, const struct catalog_co
 uint32_t catalog_run_table(const struct catalog_run *run, uint32_t at);
 /** The codes of series `at`, all of whose ranks exist. False if the bytes are wrong. */
 bool catalog_run_codes(const struct catalog_run *run, uint32_t at, struct catalog_codes *ret_codes);
+/** Start fetching the memory that has the codes of a series, which need not exist. */
+void catalog_run_prefetch(const struct catalog_run *run, uint32_t series);
 /** Group `at` of the run. False if the bytes are wrong. */
 bool catalog_run_group(const struct catalog_run *run, uint32_t at, struct catalog_group *ret_group);
 

@@ -6,6 +6,8 @@
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
 #include "storage/block/radix.h"
+#include "storage/catalog/catalog_parts.h"
+#include "storage/catalog/catalog_run.h"
 
 enum {
     CHECK_EVERY = 1024,        /* The number of keys between two calls of scan_check(). */
@@ -83,6 +85,15 @@ enum err catalog_sort_key(const struct catalog_view *view, const struct query *q
         return err_set(ERR_CORRUPT, "series %u has no canonical key", id);
     *ret_key = order_key_write(&parts, query, buffer);
     return ERR_OK;
+}
+
+void catalog_sort_prefetch(const struct catalog_view *view, uint32_t id)
+{
+    uint32_t slot = 0;
+    const struct catalog_part *part = catalog_parts_locate(view->parts, id, &slot);
+
+    if (part != NULL && part->run != NULL)
+        catalog_run_prefetch(part->run, slot);
 }
 
 static enum err count_work(struct sorter *sorter, uint32_t keys)

@@ -35,6 +35,9 @@ void catalog_sort_fini(struct catalog_sorted *sorted);
 MUST_CHECK enum err catalog_sort_key(const struct catalog_view *view, const struct query *query,
                                      uint32_t id, char buffer[ORDER_KEY_MAX],
                                      struct order_key *ret_key);
+/** Start fetching the memory that catalog_sort_key() reads first. Series that are sorted by key lie
+ * far apart in the catalog. */
+void catalog_sort_prefetch(const struct catalog_view *view, uint32_t id);
 
 /**
  * Sort series for the groups of a query.

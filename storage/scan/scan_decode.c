@@ -13,8 +13,7 @@
 
 enum { ROWS_MIN = SEGMENT_CHUNK_ROWS };
 enum { SEARCHED_NAMES_MAX = 4 }; /* Comparing so many names is faster than hashing one. */
-enum { FEW_SLOTS = 8 };       /* With so many runs for each wanted series, bisection is faster. */
-enum { STRIDE_ROWS_MIN = 8 }; /* Strides that are shorter on average do not save time. */
+enum { STRIDE_ROWS_MIN = 8 };    /* Strides that are shorter on average do not save time. */
 
 /* ---- Requested names ----------------------------------------------------------------------- */
 
@@ -523,9 +522,10 @@ uint32_t scan_decode_slot(const struct scan_decode *decode, uint32_t id)
     return wanted_slot(decode, id, &cursor);
 }
 
-/* As find_slots(), for a chunk that can have only the series in slots `first` up to `end`. It
- * searches for each of these among the runs, whose ids ascend. */
-static uint32_t find_few_slots(struct scan_decode *decode, uint32_t first, uint32_t end)
+/* As find_slots(), for a chunk that can have only the series in slots `first` up to `end`. The ids
+ * of both ascend, so one pass merges them. Each slice of an export and each part of a GROUP BY wants
+ * a few series of every chunk, so this has to be cheap for the runs that are not wanted. */
+static uint32_t merge_slots(struct scan_decode *decode, uint32_t first, uint32_t end)
 {
     const struct scan_region *region = &decode->region;
     const uint32_t *ids = decode->match->ids + region->lo;
@@ -533,11 +533,11 @@ static uint32_t find_few_slots(struct scan_decode *decode, uint32_t first, uint3
     uint32_t *slots = decode->ids, at = 0, found = 0;
 
     for (uint32_t slot = first; slot < end && at < runs; slot++) {
-        uint32_t run = at + scan_match_lower_bound(slots + at, runs - at, ids[slot]);
+        uint32_t id = ids[slot];
 
-        while (at < run)
+        while (at < runs && slots[at] < id)
             slots[at++] = count;
-        if (at < runs && slots[at] == ids[slot] &&
+        if (at < runs && slots[at] == id &&
             (region->only == NULL || region->only[slot] == region->want)) {
             slots[at++] = slot;
             found++;
@@ -559,10 +559,10 @@ static uint32_t find_slots(struct scan_decode *decode, struct block_part part)
     if (decode->source->segment != NULL && range != count - 1) {
         const struct section *section = &decode->reader.section;
         uint32_t low = scan_match_lower_bound(ids, count, section->series_min);
-        uint32_t most = low + section->runs / FEW_SLOTS;
+        uint32_t most = low + section->runs;
 
         if (most >= count || ids[most] > section->series_max)
-            return find_few_slots(decode, low, most < count ? most : count);
+            return merge_slots(decode, low, most < count ? most : count);
     }
     for (uint32_t i = part.first_run, next = 0; i < part.end_run; i++) {
         uint32_t id = slots[i], slot;

@@ -51,6 +51,10 @@
 
 enum { CELL_SIZE = sizeof(uint64_t) + 1 };
 enum { KEYS_A_CHECK = 1024 };
+enum {
+    AHEAD = 8,               /* Rows by which a key is fetched early. */
+    CACHED_SERIES = 1 << 16, /* The keys of this many series stay in the CPU's cache. */
+};
 #define NO_VALUES UINT32_MAX /* The rank of a stored row that has no value. */
 
 static const struct scan_ticks NO_TICKS = {INT64_MAX, INT64_MIN};
@@ -634,6 +638,7 @@ static enum err put_sort_columns(struct scan_top_n *top, struct columns *columns
     int64_t mask = flip_mask(top);
     char buffer[ORDER_KEY_MAX];
     uint32_t at = 0, key_count = 0;
+    uint32_t fetch_end = top->series->count > CACHED_SERIES ? count : 0;
     enum err err = ERR_OK;
 
     /* This loop is separate so that its cache misses overlap. */
@@ -649,6 +654,9 @@ static enum err put_sort_columns(struct scan_top_n *top, struct columns *columns
     for (; at < count && bytes < bytes_max && err == ERR_OK; at++) {
         uint32_t rank = (uint32_t)series[at];
 
+        if (at + AHEAD < fetch_end && ends[series[at + AHEAD] - least] == 0)
+            catalog_sort_prefetch(top->decode->snapshot->series,
+                                  scan_top_n_id(top, (uint32_t)series[at + AHEAD]));
         if (ends[rank - least] == 0) {
             ends[rank - least] = at + 1;
             err = put_key(top, rank, keys, at, buffer);

@@ -74,6 +74,9 @@ static inline uint32_t scan_top_n_group(const struct scan_top_n *top, uint32_t r
 {
     const uint32_t *groups = top->series->groups, last = top->series->count - 1;
 
+    /* Rows arrive in no order of ranks, so with many series each lookup is a cache miss. */
+    if (groups[last] == 0)
+        return 0;
     return top->descending ? groups[last] - groups[last - rank] : groups[rank];
 }
 
