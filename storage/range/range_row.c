@@ -120,3 +120,8 @@ enum err range_row_get(const struct columns *batch, uint32_t row, uint32_t plane
     *ret_labels = cell_of(&batch->columns[LABELS], row);
     return ERR_OK;
 }
+
+size_t range_row_labels_size(const struct columns *batch)
+{
+    return batch->count == COLUMN_COUNT ? batch->columns[LABELS].text.size : 0;
+}

@@ -25,4 +25,7 @@ MUST_CHECK enum err range_row_put(struct columns *batch, struct slice labels, co
 MUST_CHECK enum err range_row_get(const struct columns *batch, uint32_t row, uint32_t plane_count,
                                   uint32_t steps, struct slice *ret_labels, double *ret_planes);
 
+/** The bytes of the labels of all rows of an untrusted batch. */
+size_t range_row_labels_size(const struct columns *batch);
+
 #endif

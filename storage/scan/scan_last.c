@@ -1,5 +1,6 @@
 #include "storage/scan/scan_last.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,6 +8,7 @@
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
 #include "storage/base/shown_name.h"
+#include "storage/catalog/catalog_run.h"
 
 enum {
     FEW = 64, /* With more series than this, nearly every source has some of them. */
@@ -430,6 +432,59 @@ enum err scan_last_region(struct scan_last *last, const struct scan_region *regi
             err = scan_period_leave(times, &left) ? end_period(last, times, &ids) : ERR_END;
     }
     return last->full || err == ERR_END ? ERR_OK : err;
+}
+
+/* ---- Too many groups ----------------------------------------------------------------------- */
+
+/* The most values that a tag of the query's groups has in a run. */
+static uint32_t count_values(const struct catalog_run *run, const struct query *query)
+{
+    uint32_t most = 0;
+
+    for (uint32_t i = 0; i < query->group_count; i++) {
+        struct slice tag = slice_from_text(query->group_by[i]);
+
+        if (shown_name_has_sign(query->group_by[i])) /* It may stand for several names. */
+            continue;
+        for (uint32_t name = 0; name < run->header.names; name++)
+            if (slice_equal(run->names[name].name, tag))
+                most = max_u32(most, run->names[name].values.count);
+    }
+    return most;
+}
+
+/* How many series of a run have a value in the first column that the query does not skip. */
+static uint32_t count_found(const struct scan_last *last, const struct catalog_run *run)
+{
+    const uint32_t *ids = last->decode->match->ids + last->decode->region.lo;
+    uint32_t end = scan_match_lower_bound(ids, last->slots, catalog_run_end(&run->header));
+    uint32_t count = 0;
+    struct last_value value;
+
+    for (uint32_t slot = scan_match_lower_bound(ids, end, run->header.first); slot < end; slot++)
+        count += scan_last_value(last, 0, slot, &value) &&
+                 !scan_group_skips(last->decode->query, &value);
+    return count;
+}
+
+/* Each value in a run belongs to some series. So a series that is left out can take at most one
+ * value with it, and the other values are those of different groups. */
+enum err scan_last_check_groups(const struct scan_last *last)
+{
+    const struct query *query = last->decode->query;
+    uint32_t count = 0, most = query->groups_max;
+    const struct catalog_part *parts = catalog_view_parts(last->decode->snapshot->series, &count);
+
+    if (most == 0 || last->slots <= most || query->but)
+        return ERR_OK;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct catalog_run *run = parts[i].run;
+        uint32_t values = run != NULL ? count_values(run, query) : 0;
+
+        if (values > most && values - most > run->header.count - count_found(last, run))
+            return err_set(ERR_LIMIT, "the aggregate has more than %" PRIu32 " groups", most);
+    }
+    return ERR_OK;
 }
 
 /* ---- Handing out --------------------------------------------------------------------------- */

@@ -54,6 +54,10 @@ void scan_last_fini(struct scan_last *last);
  * of scan_decode_region(), scan_period_enter() and `after_period`. */
 MUST_CHECK enum err scan_last_region(struct scan_last *last, const struct scan_region *region);
 
+/** Fail with ERR_LIMIT if the series that have values are certain to be in more groups than the
+ * query's `groups_max`. This reads no key, so it saves building an aggregate that is discarded. */
+MUST_CHECK enum err scan_last_check_groups(const struct scan_last *last);
+
 /** Hand out one row for each series of the region that has a value, in order of their ids; its time
  * is that of its newest value. Errors: `take`'s; ERR_NO_MEMORY. */
 MUST_CHECK enum err scan_last_run(const struct scan_last *last, scan_merge_cb take, void *arg);

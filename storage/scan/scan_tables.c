@@ -4,11 +4,15 @@
 
 #include "storage/aggregate/aggregate.h"
 #include "storage/scan/scan_match.h"
+#include "storage/segment/segment_ahead.h"
+
+enum { AHEAD_SHARE = 8 }; /* The buffers take at most this fraction of the memory. */
 
 struct tables {
     const struct snapshot *snapshot;
     const struct scan_limits *limits;
     struct aggregate *into;
+    struct segment_ahead ahead;
     /* Owned: the positions of the sources, sorted by table and then by position. The blocks, which
      * may have any table, are the last `block_count`. */
     uint32_t *order;
@@ -64,7 +68,7 @@ static enum err add_table(void *arg, const struct query *query)
         return err_set(ERR_NO_MEMORY, "scan: no memory for the sources of a table");
     err = aggregate_new(query, tables->limits->memory_bytes, &part);
     if (err == ERR_OK)
-        err = scan_aggregate(&own, query, tables->limits, part);
+        err = scan_aggregate_table(&own, query, tables->limits, &tables->ahead, part, NULL);
     if (err == ERR_OK && !aggregate_is_empty(part)) {
         bytes_clear(&tables->encoded);
         aggregate_encode(part, &tables->encoded);
@@ -91,7 +95,10 @@ enum err scan_tables_aggregate(const struct snapshot *snapshot, const struct que
     }
     qsort_r(tables.order, snapshot->source_count, sizeof *tables.order, by_table,
             snapshot->sources);
+    segment_ahead_init(&tables.ahead, snapshot->segments, snapshot->segment_count,
+                       limits->memory_bytes / AHEAD_SHARE);
     err = scan_match_each_table(snapshot->series, query, limits, add_table, &tables);
+    segment_ahead_fini(&tables.ahead);
     bytes_fini(&tables.sources);
     bytes_fini(&tables.encoded);
     free(tables.order);

@@ -10,6 +10,7 @@
 #include "storage/codec/column_int.h"
 #include "storage/codec/column_time.h"
 #include "storage/segment/segment.h"
+#include "storage/segment/segment_ahead.h"
 #include "storage/segment/segment_format.h"
 
 enum { LZ4_RATIO_MAX = 255 };         /* LZ4 never makes more than 255 bytes of one. */
@@ -82,7 +83,7 @@ static enum err read_into(struct segment_cursor *cursor, uint64_t offset, size_t
     bytes_clear(into);
     if (bytes_add(into, size) == NULL)
         return no_memory(cursor, size);
-    err = segment_read(cursor->segment, offset, into->data, size);
+    err = segment_ahead_read(cursor->ahead, cursor->segment, offset, into->data, size);
     if (err != ERR_OK)
         bytes_clear(into);
     return err;

@@ -22,6 +22,8 @@
 #include "storage/base/bytes.h"
 #include "storage/segment/segment.h"
 
+struct segment_ahead; /* storage/segment/segment_ahead.h */
+
 /** A column of the open group: 0 has the runs, 1 the times, 2 + i the values of field i. */
 struct segment_cursor_column {
     bool has_stats;            /* `stats`, `offset` and `size` are those of the open group. */
@@ -47,6 +49,7 @@ struct segment_cursor {
     struct bytes piece;                       /* Owned: a piece of a large group's index. */
     uint64_t numbers[2 * SEGMENT_CHUNK_ROWS]; /* Scratch for a chunk's ids and rows. */
     uint32_t counted; /* The chunk whose rows per run are in `numbers`, plus 1; 0 if none. */
+    struct segment_ahead *ahead; /* Borrowed, or NULL. The caller may set it. A swap leaves it. */
 };
 
 /** A zeroed struct is valid. */
