@@ -12,7 +12,8 @@
  *
  * If the account's limit is reached, the outermost frame with several steps is replaced by one that
  * *gathers* parts (promql_parts.h). Its only operand is its own node, at the steps of one part, and
- * it returns from PASSES to OPERANDS until it has all parts.
+ * it returns from PASSES to OPERANDS until it has all parts. The attempt that fails is lost, so one
+ * that is likely to fail is given up early (expects_twin()).
  */
 #include "node/query/promql/eval/promql_eval.h"
 
@@ -298,6 +299,35 @@ static bool keeps_name(const struct promql_node *node)
            node->function == PROMQL_FN_FIRST_OVER_TIME;
 }
 
+static bool joins_vectors(const struct promql_node *node)
+{
+    return node->kind == PROMQL_BINARY && node->args[0]->type == PROMQL_VECTOR &&
+           node->args[1]->type == PROMQL_VECTOR;
+}
+
+/* Whether a frame loads the first of two operands that are matched one to one, as in `a - a offset
+ * 1h`. Those mostly have the same number of series, so the first shows whether both will fit.
+ *
+ * That is a guess, and a wrong one must cost only time. It is therefore made only where the parts
+ * are sure to fit if the whole does: in the first attempt, outside of subqueries, and if the query
+ * holds no other vector whose result the parts would have to gather. */
+static bool expects_twin(const struct frame *frame)
+{
+    const struct frame *parent = frame->parent;
+    const struct promql_node *node = parent != NULL ? parent->op.node : NULL;
+
+    if (node == NULL || frame->op.grid.count < 2 || parent->arg > 0 || !joins_vectors(node) ||
+        node->cardinality != PROMQL_ONE_TO_ONE || promql_is_set_operator(node->op) ||
+        promql_fetch_selector(node->args[1]) == NULL || node->args[1]->invariant)
+        return false;
+    for (const struct frame *outer = parent; outer != NULL; outer = outer->parent) {
+        if (gathers(outer) || outer->op.node->kind == PROMQL_SUBQUERY ||
+            (outer != parent && joins_vectors(outer->op.node)))
+            return false;
+    }
+    return true;
+}
+
 /* All operands have been evaluated. Start the load if the operator has a selector, and otherwise
  * its passes. */
 static enum err end_operands(struct promql_eval *eval, struct job_env *env)
@@ -317,6 +347,7 @@ static enum err end_operands(struct promql_eval *eval, struct job_env *env)
     }
     frame->stage = LOADING;
     err = promql_fetch_spec(op, frame->parent != NULL ? &frame->parent->op : NULL, &frame->spec);
+    frame->spec.expects_twin = expects_twin(frame);
     return err != ERR_OK ? err : promql_load_new(env, &eval->source, &frame->spec, &eval->load);
 }
 

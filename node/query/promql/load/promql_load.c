@@ -14,6 +14,7 @@ enum {
     STEP_CELLS = 1 << 20, /* Values that one step of the job handles. */
     SERIES_CELLS = 256,   /* Checking and storing the labels of a series counts as this many. */
     RESPELL_CELLS = 256,  /* Respelling the labels of a series counts as this many values. */
+    SERIES_BYTES = 128,   /* What a series takes besides its values and labels, with its indexes. */
 };
 
 struct promql_load {
@@ -360,6 +361,21 @@ static void check_clash(struct promql_load *load)
     load->last = load->entry;
 }
 
+/* Fail if the set with the rows that have arrived would not fit twice. The account holds those rows
+ * now, as it will hold the other load's. Each part has the labels again, so parts are sure to help
+ * only if most of the memory is for values. */
+static enum err check_twin(const struct promql_load *load)
+{
+    const struct job_memory *account = load->account;
+    uint64_t series = load->rows->rows, values = series * load->set.grid.count * sizeof(double);
+    uint64_t rest = series * SERIES_BYTES + range_row_labels_size(load->rows);
+
+    if (values < 2 * rest ||
+        load->set.arena.size + 2 * (values + rest) <= account->limit - account->used)
+        return ERR_OK;
+    return err_set(ERR_LIMIT, "both operands together would exceed limits.query_bytes");
+}
+
 static enum err take_row(struct promql_load *load)
 {
     const struct query_range *range = &load->model.range;
@@ -394,6 +410,8 @@ static enum err take_computed(struct promql_load *load, struct job_env *env, enu
         load->rows = NULL;
         load->row = 0;
         err = metric_batch_next(&load->batch, env, &load->entry, &load->rows, next);
+        if (err == ERR_OK && load->rows != NULL && load->spec.expects_twin)
+            err = check_twin(load);
     }
     if (err == ERR_END && *next == JOB_DONE && load->fold != NULL)
         return range_fold_results(load->fold, add_series, load);

@@ -42,6 +42,9 @@ struct promql_load_spec {
     double parameter;                    /* The parameter of topk, bottomk or quantile. */
     struct promql_names grouping;
     bool without;
+    /* The caller will load about as much again while it holds the set. If the two are unlikely to
+     * fit, the load then fails with ERR_LIMIT as soon as it knows its number of series. */
+    bool expects_twin;
 };
 
 struct promql_loaded {

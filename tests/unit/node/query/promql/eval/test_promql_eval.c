@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "storage/base/metric.h"
 #include "tests/support/promql_rig.h"
 #include "tests/support/seed.h"
 
@@ -161,6 +162,40 @@ Test(promql_eval, a_query_that_exceeds_its_memory_has_the_same_result_in_parts)
                       "%s", texts[i]);
             bytes_fini(&trial.samples);
         }
+        bytes_fini(&whole);
+    }
+    query_rig_free(rig);
+}
+
+/* The series of `a` fit into 1,300 KiB once, but not twice. Two parts take four loads. */
+Test(promql_eval, the_first_of_two_like_operands_shows_whether_parts_are_needed)
+{
+    static const struct {
+        const char *text;
+        uint64_t kib, loads;
+    } cases[] = {
+        {"sum by (x) (a - a offset 10s)", 1300, 1 + 4},
+        {"sum by (x) (a - a offset 10s)", 2000, 2},
+        {"rate(a[30s]) / rate(a{x='1'}[30s])", 1300, 1 + 4}, /* The guess is wrong. */
+        {"a * on () group_left max(a)", 1300, 2},
+        {"a and a{x='1'}", 1300, 2},
+        {"(a - a{x='1'}) or vector(0)", 1300, 2},
+    };
+    struct promql_request request = {.end_ms = 1990000, .step_ms = STEP_MS, .lookback_ms = STEP_MS};
+    struct query_rig *rig = new_churning_site();
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct promql_trial trial = {.text = slice_from_text(cases[i].text),
+                                     .request = request,
+                                     .memory_bytes = cases[i].kib << 10};
+        uint64_t before = metric_sum(METRIC_PROMQL_PUSHED);
+        struct bytes whole = {0};
+
+        cr_assert_eq(promql_rig_run(rig, &trial), ERR_OK, "%s: %s", cases[i].text, err_detail());
+        cr_expect_eq(metric_sum(METRIC_PROMQL_PUSHED) - before, cases[i].loads, "case %zu", i);
+        append_samples(rig, cases[i].text, request, &whole);
+        cr_assert(strcmp((char *)trial.samples.data, (char *)whole.data) == 0, "case %zu", i);
+        bytes_fini(&trial.samples);
         bytes_fini(&whole);
     }
     query_rig_free(rig);
