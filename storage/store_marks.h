@@ -52,7 +52,7 @@ void store_marks_note_reader(struct store *store, struct slice database, uint64_
 /** Forget the readers that have been silent for STORE_READER_MS. */
 void store_marks_expire_readers(struct store *store, uint64_t now_ms);
 
-/** A hash that changes when a cut moves among the segments, so that other merges become possible. */
+/** A hash that changes when a cut moves among the segments, which may allow other merges. */
 uint64_t store_marks_cuts_digest(const struct store *store);
 /** Append the cuts for a seal that is proposed now, as seal_content.cuts. */
 void store_marks_list_cuts(const struct store *store, struct bytes *out);

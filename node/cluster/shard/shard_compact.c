@@ -347,6 +347,8 @@ uint32_t shard_compact_plan(struct shard *shard, struct seal_compaction *ret_com
 {
     const struct node *node = shard->worker->node;
     bool extended = node_level(node) >= LEVEL_SPANS;
+    /* It must not have a later time than the rules, or the end of a window could be missed. */
+    uint64_t digest = shard_idle_digest(shard);
     struct compact_rules rules = {
         .fanout = FANOUT,
         .bytes_max = node->options.storage.segment_bytes_max,
@@ -358,7 +360,6 @@ uint32_t shard_compact_plan(struct shard *shard, struct seal_compaction *ret_com
         .size_limit = shard->reclaim_ms != 0 ? size_limit : NULL,
         .ctx = shard->worker,
     };
-    uint64_t digest = shard_idle_digest(shard);
     uint32_t count = 0;
 
     if (digest == shard->idle.plan_digest && convert_allowance(shard) == 0)
