@@ -174,16 +174,17 @@ class Site:
         time.sleep(1)
         yield figure("idle", "ms/s", self.idle_ms(), 2)
         day = range(MIDNIGHT - DAY, MIDNIGHT, HOUR)
-        for load, q, expected in (
-                ("a day's panel", f"SELECT mean(v) FROM pump WHERE time >= {day.start}s AND time < {day.stop}s "
-                                  "GROUP BY time(1h)", list(map(row, day))),
-                ("first", "SELECT first(v) FROM pump", [row(self.first)]),
-                ("last", "SELECT last(v) FROM pump", [row(MIDNIGHT)]),
-                ("last, with its tag", "SELECT last(v), id FROM pump", [[*row(MIDNIGHT), "1"]]),
-                ("a day's time-weighted mean", f"SELECT time_weighted_mean(v) FROM pump WHERE time >= {day.start}s "
-                                               f"AND time < {day.stop}s", [[day.start, day.start // HOUR + 11.5]]),
-                ("LIMIT 1", "SELECT v FROM pump LIMIT 1", [row(self.first)]),
-                ("LIMIT 1, descending", "SELECT v FROM pump ORDER BY time DESC LIMIT 1", [row(MIDNIGHT)])):
+        queries: list[tuple[str, str, list[list[Any]]]] = [
+            ("a day's panel", f"SELECT mean(v) FROM pump WHERE time >= {day.start}s AND time < {day.stop}s "
+                              "GROUP BY time(1h)", list(map(row, day))),
+            ("first", "SELECT first(v) FROM pump", [row(self.first)]),
+            ("last", "SELECT last(v) FROM pump", [row(MIDNIGHT)]),
+            ("last, with its tag", "SELECT last(v), id FROM pump", [[*row(MIDNIGHT), "1"]]),
+            ("a day's time-weighted mean", f"SELECT time_weighted_mean(v) FROM pump WHERE time >= {day.start}s "
+                                           f"AND time < {day.stop}s", [[day.start, day.start // HOUR + 11.5]]),
+            ("LIMIT 1", "SELECT v FROM pump LIMIT 1", [row(self.first)]),
+            ("LIMIT 1, descending", "SELECT v FROM pump ORDER BY time DESC LIMIT 1", [row(MIDNIGHT)])]
+        for load, q, expected in queries:
             yield figure(load, "ms", self.query_ms(q, expected), 2)
         assert self.node.stop() == 0
 
