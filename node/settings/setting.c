@@ -292,7 +292,9 @@ const struct setting settings[] = {
      NULL, "Maximum size of a segment produced by compaction."},
     {"storage.erase_after", SETTING_TIME, AT(storage.erase_after_ms), SECOND, 30 * DAY, "10m", NULL,
      "Delay before deleted rows are erased from the files; it can take up to twice as long. The "
-     "rows are hidden from queries immediately."},
+     "rows are hidden from queries immediately. They can be erased earlier, to free space or "
+     "series, "
+     "so the delay is no way to recover them."},
     {"storage.last_bytes", SETTING_SIZE, AT(storage.last_bytes), 0, TIB, "",
      "as much as memory.limit allows, at most 1GiB",
      "Memory, across all shards, for caching the last values of queried series, at 100 bytes or "
