@@ -25,7 +25,7 @@
 #include "storage/base/audit_key.h"
 #include "storage/base/check.h"
 #include "storage/base/dead_letter_key.h"
-#include "storage/catalog/catalog.h"
+#include "storage/catalog/catalog_parts.h"
 #include "storage/store_damage.h"
 #include "storage/store_forgetting.h"
 #include "storage/store_internal.h"
@@ -94,13 +94,14 @@ static enum err check_room(const struct store *store)
     return ERR_OK;
 }
 
-/* A walk through the catalog by ascending ids. Writers send the same series again and again, so the
- * next id of a block is usually in the next slot, and needs no search. */
+/* A walk through the catalog by ids. Writers send the same series again and again, so the next id
+ * of a block is usually in the next slot, and needs no search. */
 struct id_walk {
     struct catalog_view view;
     const struct catalog_part *part;
-    uint32_t end, size; /* The id after the part's range, and its slots. */
-    uint32_t slot;      /* The one to try first. */
+    uint32_t first, end; /* The ids that belong to the part, if they exist, without `end`. */
+    uint32_t size;       /* Its slots. */
+    uint32_t slot;       /* The one after the last that was found. */
     bool has_pending;
 };
 
@@ -112,19 +113,28 @@ static void walk_to_part(struct id_walk *walk, uint32_t id)
     while (at + 1 < count && parts[at + 1].first <= id)
         at++;
     walk->part = &parts[at];
+    walk->first = at > 0 ? parts[at].first : 0;
     walk->end = at + 1 < count ? parts[at + 1].first : UINT32_MAX;
     walk->size = catalog_view_part_size(&walk->view, at);
     walk->slot = 0;
 }
 
+/* The walk takes over the view. */
+static struct id_walk walk_begin(struct catalog_view view)
+{
+    struct id_walk walk = {.view = view, .has_pending = catalog_view_pending(&view) > 0};
+
+    walk_to_part(&walk, 0);
+    return walk;
+}
+
 static inline bool walk_finds(struct id_walk *walk, uint32_t id)
 {
-    uint32_t slot;
+    uint32_t slot = walk->slot;
 
-    if (id >= walk->end)
-        walk_to_part(walk, id);
-    slot = walk->slot;
     if (slot >= walk->size || catalog_part_id(walk->part, slot) != id) {
+        if (id < walk->first || id >= walk->end)
+            walk_to_part(walk, id);
         slot = id < walk->part->first ? walk->size : catalog_part_slot(walk->part, id);
         if (slot >= walk->size || catalog_part_id(walk->part, slot) != id)
             return false;
@@ -132,6 +142,26 @@ static inline bool walk_finds(struct id_walk *walk, uint32_t id)
     walk->slot = slot + 1;
     return !walk->has_pending ||
            !catalog_view_is_forgotten(&walk->view, walk->part->position + slot);
+}
+
+/* Whether ascending ids all exist, as far as one comparison can tell. */
+static bool walk_finds_all(struct id_walk *walk, const uint32_t *ids, uint32_t count)
+{
+    uint32_t slot;
+
+    if (walk->has_pending || !walk_finds(walk, ids[0]))
+        return false;
+    slot = walk->slot - 1;
+    if (walk->part->ids == NULL)
+        return ids[count - 1] - walk->part->first < walk->size;
+    return count <= walk->size - slot &&
+           memcmp(ids, walk->part->ids + slot, count * sizeof *ids) == 0;
+}
+
+/* The table of any id. CATALOG_NONE: there is no such series. */
+static inline uint32_t walk_table(struct id_walk *walk, uint32_t id)
+{
+    return walk_finds(walk, id) ? catalog_part_table(walk->part, walk->slot - 1) : CATALOG_NONE;
 }
 
 uint32_t store_forgotten_ids(const struct store *store, const struct block_view *view,
@@ -142,13 +172,13 @@ uint32_t store_forgotten_ids(const struct store *store, const struct block_view 
 
     if (known == 0 || !catalog_has_holes(store->catalog))
         return 0;
-    walk = (struct id_walk){.view = catalog_view(store->catalog)};
-    walk.has_pending = catalog_view_pending(&walk.view) > 0;
-    walk_to_part(&walk, 0);
+    walk = walk_begin(catalog_view(store->catalog));
     for (uint32_t first = 0; first < known; first += IDS_AT_ONCE) {
         uint32_t size = known - first < IDS_AT_ONCE ? known - first : IDS_AT_ONCE;
 
         block_view_ids(view, first, first + size, ids);
+        if (walk_finds_all(&walk, ids, size))
+            continue;
         for (uint32_t i = 0; i < size; i++) {
             if (walk_finds(&walk, ids[i]) || ids[i] == last)
                 continue;
@@ -237,18 +267,21 @@ static enum err check_section(const struct store *store, const struct block_view
         store->catalog, (struct slice){section->table_key, section->table_key_size});
     uint32_t directory = view->header.known + view->header.fresh;
     enum err err = block_read_runs(block, at, places, counts);
+    struct id_walk walk;
 
     if (err != ERR_OK)
         return err_wrap(ERR_INVALID, "section %u", at);
     if (table != CATALOG_NONE && catalog_tables(store->catalog) == 1)
         return ERR_OK; /* Every id is in the catalog by now, so it is of this table. */
-    for (uint32_t run = 0; run < section->runs; run++) {
+    walk = walk_begin(catalog_view_tentative(store->catalog));
+    for (uint32_t run = 0; run < section->runs && err == ERR_OK; run++) {
         uint32_t id = places[run] < directory ? block_view_id(view, places[run]) : BLOCK_ID_NONE;
 
-        if (id == BLOCK_ID_NONE || catalog_table(store->catalog, id) != table)
-            return err_set(ERR_INVALID, "section %u: series %u belongs to another table", at, id);
+        if (id == BLOCK_ID_NONE || walk_table(&walk, id) != table)
+            err = err_set(ERR_INVALID, "section %u: series %u belongs to another table", at, id);
     }
-    return ERR_OK;
+    catalog_view_fini(&walk.view);
+    return err;
 }
 
 /* Reject rows that have expired: no query would see them, or the next seal would drop them. The

@@ -55,7 +55,7 @@ static struct write_request *take_first(struct write_request **first, struct wri
 }
 
 /* Put the ids of the block's fresh keys into the response. */
-static void fill_ids(struct shard *shard, struct write_request *request)
+static void fill_ids(struct shard *shard, struct write_request *request, bool is_applied)
 {
     /* These bytes were checked when the write was admitted. */
     struct block_view view = block_view_again(request->entry->bytes + sizeof(struct entry_header),
@@ -69,7 +69,11 @@ static void fill_ids(struct shard *shard, struct write_request *request)
         /* Without memory the sender goes on with keys, which are longer but just as right. */
         return;
     request->id_count = view.header.fresh;
-    store_fresh_ids(shard->store, &view, request->ids);
+    if (is_applied) /* Its IDs have just been checked against its keys. */
+        block_view_ids(&view, view.header.known, view.header.known + view.header.fresh,
+                       request->ids);
+    else
+        store_fresh_ids(shard->store, &view, request->ids);
 }
 
 /* Describe the limit that admission has just met (client/common/protocol/series_limit.h). True: the
@@ -89,7 +93,7 @@ static bool explain_limit(const struct shard *shard, struct answer *answer)
 
 static void answer_with_ids(struct shard *shard, struct write_request *request, enum err code)
 {
-    fill_ids(shard, request);
+    fill_ids(shard, request, code == ERR_OK && !request->duplicate);
     request->route.answer.code = code;
     router_answer(shard->worker, &request->route);
 }
