@@ -259,6 +259,7 @@ void store_close(struct store *store)
     free(store->retiring.ids);
     store_sweep_fini(store);
     buf_unref(store->forgetting.absent);
+    catalog_tally_fini(&store->forgetting.tally);
     bytes_fini(&store->tombstones);
     marks_fini(&store->marks);
     head_fini(&store->head);

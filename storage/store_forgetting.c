@@ -5,6 +5,7 @@
 
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 #include "storage/block/entry.h"
 #include "storage/block/forget_command.h"
 #include "storage/catalog/catalog_worth.h"
@@ -266,10 +267,8 @@ static void list_ranges(const struct buf *set, const struct catalog_view *view, 
 {
     while ((first = position_set_next(set, first, view->series)) < view->series &&
            writer->ranges.size < FORGET_COMMAND_SIZE_MAX) {
-        uint32_t end = first + 1;
+        uint32_t end = position_set_next_absent(set, first, view->series);
 
-        while (position_set_has(set, end))
-            end++;
         forget_command_add(writer, catalog_view_id(view, first),
                            catalog_view_id(view, end - 1) + 1);
         first = end;
@@ -301,30 +300,67 @@ enum err store_forgetting_command(struct store *store, struct buf **ret_entry)
 
 /* ---- On every replica ------------------------------------------------------------------------ */
 
-/* Add the series that the command makes the catalog forget. Returns how many they are. */
-static uint32_t choose(const struct store *store, const struct catalog_view *view,
-                       struct forget_command command, struct buf *set)
+/* Begin the tally with the listed series that are retired, and that no later block names. */
+static enum err begin_tally(struct store *store, struct forget_command command)
 {
-    uint32_t frozen = catalog_view_seek(view, catalog_frozen(store->catalog)), chosen = 0;
+    struct catalog_view view = catalog_view(store->catalog);
     const struct head_block *blocks;
     uint32_t block_count = head_after(&store->head, command.as_of, &blocks);
+    struct buf *set = NULL;
+    enum err err = position_set_copy(NULL, view.series, &set);
 
-    while (forget_command_next(&command)) {
-        uint32_t end = catalog_view_seek(view, command.end);
-
-        for (uint32_t at = catalog_view_seek(view, command.first); at < end && at < frozen; at++) {
-            if (position_set_has(store->retired.ids, at) && !catalog_view_is_forgotten(view, at)) {
-                position_set_add(set, at);
-                chosen++;
-            }
-        }
-    }
-    for (uint32_t i = 0; i < block_count; i++) {
+    while (err == ERR_OK && forget_command_next(&command))
+        position_set_add_from(set, store->retired.ids, catalog_view_seek(&view, command.first),
+                              catalog_view_seek(&view, command.end));
+    for (uint32_t i = 0; i < block_count && err == ERR_OK; i++) {
         struct block_view block = open_block(&blocks[i]);
 
-        chosen -= remove_named(set, view, &block);
+        (void)remove_named(set, &view, &block);
     }
-    return chosen;
+    if (err == ERR_OK)
+        err = catalog_tally_init(&store->forgetting.tally, store->catalog, set);
+    buf_unref(set);
+    catalog_view_fini(&view);
+    return err;
+}
+
+/* No entry is applied between two calls for one command, so its series stay the same. But a seal
+ * may end, and change their positions. */
+static enum err continue_tally(struct store *store, const struct buf *entry, uint64_t *left_ns)
+{
+    struct catalog_tally *tally = &store->forgetting.tally;
+    uint64_t start_ns = clk_now_ns();
+    struct forget_command command;
+    enum err err = ERR_OK;
+
+    if (!catalog_tally_is_current(tally, store->catalog)) {
+        catalog_tally_fini(tally);
+        err = forget_command_read(entry, &command);
+        if (err != ERR_OK || command.as_of < store->frozen_index)
+            return err;
+        err = begin_tally(store, command);
+    }
+    while (err == ERR_OK && (err = catalog_tally_step(tally)) == ERR_OK)
+        if (clk_now_ns() - start_ns >= *left_ns)
+            err = ERR_TIMEOUT;
+    *left_ns -= min_u64(clk_now_ns() - start_ns, *left_ns);
+    if (err != ERR_END && err != ERR_TIMEOUT)
+        catalog_tally_fini(tally);
+    return err == ERR_END ? ERR_OK : err;
+}
+
+enum err store_forgetting_prepare(struct store *store, const struct buf *entry, uint64_t *left_ns)
+{
+    struct entry_header header;
+    enum err err;
+
+    if (entry == NULL || entry->size < sizeof header)
+        return ERR_OK;
+    memcpy(&header, entry->bytes, sizeof header);
+    if (header.kind != ENTRY_FORGET_SERIES || header.shard != store->options.shard)
+        return ERR_OK;
+    err = *left_ns > 0 ? continue_tally(store, entry, left_ns) : ERR_TIMEOUT;
+    return err == ERR_INVALID ? ERR_OK : err; /* store_apply() rejects a malformed command. */
 }
 
 static _Atomic uint64_t forgotten_total; /* Relaxed: it only guides caches. */
@@ -334,51 +370,40 @@ uint64_t store_forgetting_total(void)
     return atomic_load_explicit(&forgotten_total, memory_order_relaxed);
 }
 
-static enum err forget(struct store *store, uint64_t index, const struct buf *set)
+static enum err forget(struct store *store, uint64_t index, const struct catalog_tally *tally)
 {
     struct catalog_view view;
-    uint32_t before;
     enum err err;
 
     /* A former leader may still have tentative keys. */
     catalog_retract(store->catalog, catalog_count(store->catalog));
-    before = catalog_series(store->catalog);
-    err = catalog_drop(store->catalog, set);
+    err = catalog_drop_tallied(store->catalog, tally);
     if (err != ERR_OK)
         return err;
-    atomic_fetch_add_explicit(&forgotten_total, before - catalog_series(store->catalog),
-                              memory_order_relaxed);
+    atomic_fetch_add_explicit(&forgotten_total, tally->count, memory_order_relaxed);
     store->forgetting.index = index;
+    store_retired_forget(store, tally);
     view = catalog_view(store->catalog);
     err = database_map_extend(&store->databases, &view);
     catalog_view_fini(&view);
-    store_retired_recount(store);
     return err == ERR_OK ? store_databases_changed(store) : err;
 }
 
 enum err store_forgetting_apply(struct store *store, uint64_t index, const struct buf *entry,
                                 enum store_outcome *ret_outcome)
 {
-    struct forget_command command;
-    struct catalog_view view;
-    struct buf *set = NULL;
-    bool has_some;
+    struct catalog_tally *tally = &store->forgetting.tally;
     enum err err;
 
     CHECK(!store_lacks_catalog(store));
     store_forgetting_cancel(store);
-    if (forget_command_read(entry, &command) != ERR_OK) {
+    err = continue_tally(store, entry, &(uint64_t){UINT64_MAX});
+    if (err == ERR_INVALID) {
         *ret_outcome = STORE_REFUSED;
         return ERR_OK;
     }
-    if (command.as_of < store->frozen_index)
-        return ERR_OK;
-    view = catalog_view(store->catalog);
-    err = position_set_copy(NULL, view.series, &set);
-    has_some = err == ERR_OK && choose(store, &view, command, set) > 0;
-    catalog_view_fini(&view);
-    if (has_some)
-        err = forget(store, index, set);
-    buf_unref(set);
+    if (err == ERR_OK && tally->count > 0)
+        err = forget(store, index, tally);
+    catalog_tally_fini(tally);
     return err;
 }

@@ -7,7 +7,8 @@
  *          |
  *     store_forgetting_command(): an entry for those (forget_command.h)      (the leader's worker)
  *          |
- *     store_apply():              the catalog forgets them                   (every replica)
+ *     store_forgetting_prepare(): counts them by table                       (every replica, steps)
+ *     store_apply():              the catalog forgets them
  *     the next seal:              rewrites their runs without them
  *
  * storage/catalog/README.md explains why this is safe.
@@ -48,6 +49,16 @@ void store_forgetting_done(struct store *store, struct forgetting_job *job, bool
 MUST_CHECK enum err store_forgetting_command(struct store *store, struct buf **ret_entry);
 /** Discard the search and its command, so that the next one starts anew. */
 void store_forgetting_cancel(struct store *store);
+
+/**
+ * Prepare for the entry that is applied next, which may be of any kind, or NULL. This has no visible
+ * effect, and store_apply() performs any steps that remain.
+ *
+ * left_ns  about how long this may take; the time that it took is subtracted
+ * Errors   ERR_TIMEOUT: there is more to do; ERR_CORRUPT: the catalog needs a repair; ERR_NO_MEMORY
+ */
+MUST_CHECK enum err store_forgetting_prepare(struct store *store, const struct buf *entry,
+                                             uint64_t *left_ns);
 
 /* ---- For store_apply() ----------------------------------------------------------------------- */
 

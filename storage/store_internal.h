@@ -7,6 +7,7 @@
 #include "storage/base/key_index.h"
 #include "storage/block/block_newest.h"
 #include "storage/catalog/catalog.h"
+#include "storage/catalog/catalog_tally.h"
 #include "storage/catalog/database_map.h"
 #include "storage/compaction/compactions.h"
 #include "storage/compaction/seal.h"
@@ -71,14 +72,16 @@ struct store_forgetting_basis {
 struct store_forgetting {
     uint32_t kept_below; /* As a leader, this replica forgets no series with a lower id. */
     uint64_t index;      /* Of the last command that forgot series. */
-    /* Owned: the positions of retired series that no segment names. Blocks clear their series. NULL:
-     * there is no search and no result. */
+    /* Owned: the positions of retired series that no segment names. Blocks clear their series.
+     * NULL: there is no search and no result. */
     struct buf *absent;
     uint32_t layout;                     /* That of the catalog, for `absent`. */
     uint32_t unerased;                   /* What store_forgetting_unerased() returns. */
     struct store_forgetting_basis basis; /* That of the last search. */
     bool job_out;
     bool in_flight; /* A command was created, and is not applied yet. */
+    /* On every replica: the series that the next entry forgets, once it is being prepared. */
+    struct catalog_tally tally;
 };
 
 /** The last query for changes of some reader: store_marks.h. */
@@ -206,8 +209,8 @@ enum last_answer store_last_look(struct store *store, uint32_t id, uint32_t fiel
 /** Take the retired series of the manifest, after the catalog is loaded. ERR_NO_MEMORY. */
 MUST_CHECK enum err store_retired_load(struct store *store, struct buf *ids);
 void store_retired_fini(struct store *store);
-/** Count the retired series again, after some were forgotten. */
-void store_retired_recount(struct store *store);
+/** Stop counting the series of a tally, which the catalog has forgotten. */
+void store_retired_forget(struct store *store, const struct catalog_tally *tally);
 /** Retire all series of a database. Takes a look at each series of the shard. ERR_NO_MEMORY. */
 MUST_CHECK enum err store_retire(struct store *store, struct slice database);
 /** The same for the series that a checked tombstone retires; those of any other become suspects.

@@ -6,6 +6,7 @@
 
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 #include "storage/block/entry.h"
 #include "storage/block/retire_command.h"
 #include "storage/block/seal_order.h"
@@ -46,18 +47,15 @@ static enum err own(struct store_retired *retired, uint32_t size)
     return ERR_OK;
 }
 
-void store_retired_recount(struct store *store)
+static void count_all(struct store *store)
 {
     struct store_retired *retired = &store->retired;
     struct catalog_view view = catalog_view(store->catalog);
 
-    retired->total = 0;
-    for (uint32_t i = 0; i < retired->databases; i++)
-        retired->counts[i] = 0;
-    for (uint32_t position = 0; retired->ids != NULL && position < view.series; position++) {
+    for (uint32_t position = 0; position < view.series; position++) {
         uint32_t database;
 
-        if (!retired_has(retired->ids, position) || catalog_view_is_forgotten(&view, position))
+        if (!retired_has(retired->ids, position))
             continue;
         database = catalog_database(store->catalog, catalog_view_id(&view, position));
         if (database < retired->databases) /* A corrupt run may name no table. */
@@ -110,8 +108,24 @@ enum err store_retired_load(struct store *store, struct buf *ids)
     if (ids == NULL || err != ERR_OK)
         return err;
     store->retired.ids = buf_ref(ids);
-    store_retired_recount(store);
+    count_all(store);
     return ERR_OK;
+}
+
+void store_retired_forget(struct store *store, const struct catalog_tally *tally)
+{
+    struct store_retired *retired = &store->retired;
+    const struct catalog_view *view = &tally->view;
+
+    CHECK(tally->count <= retired->total);
+    for (uint32_t at = 0; at < view->tables; at++) {
+        uint32_t database = catalog_view_database(view, catalog_view_table_number(view, at));
+
+        /* A run that was corrupt when the series was retired may have named another database. */
+        if (database < retired->databases)
+            retired->counts[database] -= min_u32(retired->counts[database], tally->of_table[at]);
+    }
+    retired->total -= tally->count;
 }
 
 void store_retired_fini(struct store *store)

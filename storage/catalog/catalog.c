@@ -604,30 +604,41 @@ uint32_t catalog_frozen(const struct catalog *catalog)
     return catalog->young.first;
 }
 
-enum err catalog_drop(struct catalog *catalog, const struct buf *positions)
+enum err catalog_drop_tallied(struct catalog *catalog, const struct catalog_tally *tally)
 {
     const struct catalog_tables *tables = catalog->parts->tables;
-    uint32_t *dropped = calloc((size_t)tables->count + 1, sizeof *dropped);
     struct catalog_parts *parts = NULL;
     enum err err;
 
     CHECK(catalog_total(catalog) == catalog->count);
-    if (dropped == NULL)
-        return err_set(ERR_NO_MEMORY, "forgetting series of %u tables", tables->count);
-    err = catalog_parts_drop(catalog->parts, positions, dropped, &parts);
-    for (uint32_t at = 0; at < tables->count && err == ERR_OK; at++) {
-        const struct table_entry *table = catalog_tables_at(tables, at);
-
-        catalog->databases[table->database].series -= dropped[at];
-        if (dropped[at] == table->series)
-            leave_database(catalog, table->database);
-    }
-    free(dropped);
+    CHECK(catalog_tally_is_current(tally, catalog));
+    CHECK(tally->part + 1 == catalog->parts->count);
+    err = catalog_parts_drop(tally, &parts);
     if (err != ERR_OK)
         return err;
+    for (uint32_t at = 0; at < tables->count; at++) {
+        const struct table_entry *table = catalog_tables_at(tables, at);
+
+        catalog->databases[table->database].series -= tally->of_table[at];
+        if (tally->of_table[at] == table->series)
+            leave_database(catalog, table->database);
+    }
     catalog->last_table = CATALOG_NONE;
     take_parts(catalog, parts);
     return ERR_OK;
+}
+
+enum err catalog_drop(struct catalog *catalog, const struct buf *positions)
+{
+    struct catalog_tally tally;
+    enum err err = catalog_tally_init(&tally, catalog, positions);
+
+    while (err == ERR_OK)
+        err = catalog_tally_step(&tally);
+    if (err == ERR_END)
+        err = catalog_drop_tallied(catalog, &tally);
+    catalog_tally_fini(&tally);
+    return err;
 }
 
 enum err catalog_view_squeeze(const struct catalog_view *view, struct buf *positions,

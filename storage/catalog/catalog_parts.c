@@ -91,34 +91,6 @@ const struct catalog_part *catalog_parts_search(const struct catalog_parts *part
 
 /* ---- Forgetting ------------------------------------------------------------------------------ */
 
-/* Add the series at some positions to `forgotten`, and count them by the position of their
- * table. */
-static enum err count_dropped(struct catalog_parts *parts, const struct buf *positions,
-                              uint32_t *dropped)
-{
-    const struct catalog_tables *tables = parts->tables;
-    const struct catalog_part *part = parts->parts;
-
-    for (uint32_t i = 0; i < positions->size; i++) {
-        for (uint32_t bits = positions->bytes[i]; bits != 0; bits &= bits - 1) {
-            uint32_t position = 8 * i + (uint32_t)__builtin_ctz(bits), at;
-
-            CHECK(position < parts->parts[parts->count - 1].position);
-            CHECK(!position_set_has(parts->forgotten, position));
-            while (part[1].position <= position)
-                part++;
-            at = catalog_tables_position(tables, tables->count,
-                                         catalog_part_table(part, position - part->position));
-            if (at == CATALOG_NONE || ++dropped[at] > catalog_tables_at(tables, at)->series)
-                return err_set(ERR_CORRUPT, "the catalog is corrupt at series %u",
-                               catalog_part_id(part, position - part->position));
-            position_set_add(parts->forgotten, position);
-            parts->pending++;
-        }
-    }
-    return ERR_OK;
-}
-
 /* Give the parts a list of their own, without the tables that lose all of their series. */
 static enum err keep_tables(struct catalog_parts *parts, const uint32_t *dropped)
 {
@@ -128,8 +100,10 @@ static enum err keep_tables(struct catalog_parts *parts, const uint32_t *dropped
     for (uint32_t at = 0; at < old->count && err == ERR_OK; at++) {
         struct table_entry table = *catalog_tables_at(old, at);
 
+        if (dropped[at] > table.series)
+            err = err_set(ERR_CORRUPT, "the catalog is corrupt at table %u", table.number);
         table.series -= dropped[at];
-        if (table.series > 0)
+        if (err == ERR_OK && table.series > 0)
             err = catalog_tables_append(kept, &table);
     }
     parts->tables = kept;
@@ -137,46 +111,29 @@ static enum err keep_tables(struct catalog_parts *parts, const uint32_t *dropped
     return err;
 }
 
-/* Give the parts a set of pending series that no view shares. */
-static enum err own_forgotten(struct catalog_parts *parts)
+/* Give the parts a set of pending series that no view shares, with those of the tally. */
+static enum err add_pending(struct catalog_parts *parts, const struct catalog_tally *tally)
 {
+    uint32_t frozen = parts->parts[parts->count - 1].position;
     struct buf *shared = parts->forgotten;
-    enum err err =
-        position_set_copy(shared, parts->parts[parts->count - 1].position, &parts->forgotten);
+    enum err err = position_set_copy(shared, frozen, &parts->forgotten);
 
-    if (err == ERR_OK)
-        buf_unref(shared);
-    return err;
+    if (err != ERR_OK)
+        return err;
+    buf_unref(shared);
+    position_set_add_from(parts->forgotten, tally->positions, 0, frozen);
+    parts->pending += tally->count;
+    return ERR_OK;
 }
 
-/* A replica that counted the series of a corrupt run would keep other tables than the rest. */
-static enum err verify_runs(const struct catalog_parts *parts, const struct buf *positions)
+enum err catalog_parts_drop(const struct catalog_tally *tally, struct catalog_parts **ret_parts)
 {
-    enum err err = ERR_OK;
-
-    for (uint32_t i = 0; i + 1 < parts->count && err == ERR_OK; i++) {
-        const struct catalog_part *part = &parts->parts[i];
-
-        if (part->run != NULL &&
-            position_set_next(positions, part->position, part[1].position) < part[1].position)
-            err = catalog_run_verify(part->run);
-    }
-    return err;
-}
-
-enum err catalog_parts_drop(const struct catalog_parts *old, const struct buf *positions,
-                            uint32_t *dropped, struct catalog_parts **ret_parts)
-{
-    struct catalog_parts *parts = catalog_parts_copy(old);
+    struct catalog_parts *parts = catalog_parts_copy(tally->view.parts);
     enum err err =
-        parts != NULL ? verify_runs(old, positions) : err_set(ERR_NO_MEMORY, "parts of a catalog");
+        parts != NULL ? add_pending(parts, tally) : err_set(ERR_NO_MEMORY, "parts of a catalog");
 
     if (err == ERR_OK)
-        err = own_forgotten(parts);
-    if (err == ERR_OK)
-        err = count_dropped(parts, positions, dropped);
-    if (err == ERR_OK)
-        err = keep_tables(parts, dropped);
+        err = keep_tables(parts, tally->of_table);
     if (err == ERR_OK)
         *ret_parts = parts;
     else
@@ -230,9 +187,12 @@ static enum err shift_positions(const struct catalog_parts *from,
     err = position_set_copy(NULL, count, &gone);
     if (err != ERR_OK)
         return err;
-    find_gone(from, change, gone);
-    if (gone_count < parts->pending)
+    if (gone_count == parts->pending) {
+        position_set_add_from(gone, parts->forgotten, 0, count);
+    } else { /* This replica has applied another command while the seal was running. */
+        find_gone(from, change, gone);
         err = position_set_squeeze(parts->forgotten, count, gone, gone_count, &forgotten);
+    }
     if (err == ERR_OK)
         err = position_set_squeeze(*positions, count, gone, gone_count, &shifted);
     buf_unref(gone);

@@ -5,7 +5,7 @@
  * command to forget creates a new one. So a view keeps reading the parts that it began with. The
  * last part is young, and takes the new series.
  *
- * Private to catalog.c.
+ * Lists are private to storage/catalog. The functions for a single part may be used with any view.
  *
  * Thread   The worker creates lists. Any thread may read one, and drop a reference.
  */
@@ -14,6 +14,7 @@
 
 #include "storage/catalog/catalog_run.h"
 #include "storage/catalog/catalog_tables.h"
+#include "storage/catalog/catalog_tally.h"
 #include "storage/catalog/catalog_young.h"
 
 struct catalog_parts {
@@ -37,10 +38,9 @@ void catalog_parts_unref(struct catalog_parts *parts); /* NULL is allowed. */
 /** Append a part, whose ids follow those of the previous one, and take a reference to it. */
 void catalog_parts_put(struct catalog_parts *parts, const struct catalog_part *part);
 
-/** Create the list for catalog_drop(). `dropped` is zeroed, and gets the number of series that each
- * table of the old list loses, by position. */
-MUST_CHECK enum err catalog_parts_drop(const struct catalog_parts *old, const struct buf *positions,
-                                       uint32_t *dropped, struct catalog_parts **ret_parts);
+/** Create the list for catalog_drop_tallied(). */
+MUST_CHECK enum err catalog_parts_drop(const struct catalog_tally *tally,
+                                       struct catalog_parts **ret_parts);
 /** Create the list for catalog_replace(). */
 MUST_CHECK enum err catalog_parts_replace(const struct catalog_parts *from,
                                           const struct catalog_change *change,

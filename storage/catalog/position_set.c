@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "storage/base/integers.h"
+
 enum err position_set_copy(const struct buf *set, uint32_t count, struct buf **ret_set)
 {
     struct buf *copy = buf_new(count / 8 + 1);
@@ -32,6 +34,35 @@ uint32_t position_set_next(const struct buf *set, uint32_t first, uint32_t end)
     return end;
 }
 
+static uint32_t byte_at(const struct buf *set, uint32_t at)
+{
+    return set != NULL && at < set->size ? set->bytes[at] : 0;
+}
+
+uint32_t position_set_next_absent(const struct buf *set, uint32_t first, uint32_t end)
+{
+    while (first < end && position_set_has(set, first))
+        first += first % 8 == 0 && set->bytes[first / 8] == 0xff ? 8 : 1;
+    return first < end ? first : end;
+}
+
+void position_set_add_from(struct buf *set, const struct buf *from, uint32_t first, uint32_t end)
+{
+    while (first < end) {
+        uint32_t width = min_u32(8 - first % 8, end - first);
+
+        set->bytes[first / 8] |=
+            (uint8_t)(byte_at(from, first / 8) & ((1u << width) - 1) << first % 8);
+        first += width;
+    }
+}
+
+void position_set_subtract(struct buf *set, const struct buf *other)
+{
+    for (uint32_t i = 0; other != NULL && i < other->size && i < set->size; i++)
+        set->bytes[i] &= (uint8_t)~other->bytes[i];
+}
+
 void position_set_clear(struct buf *set, uint32_t first, uint32_t end)
 {
     for (; first < end && first % 8 != 0; first++)
@@ -47,16 +78,18 @@ enum err position_set_squeeze(const struct buf *set, uint32_t count, const struc
 {
     struct buf *squeezed = NULL;
 
-    for (uint32_t from = 0, to = 0; set != NULL && from < count; from++) {
-        if (position_set_has(gone, from))
-            continue;
-        if (position_set_has(set, from)) {
+    /* The worker waits for this, so only the positions that stay in the set are visited. */
+    for (uint32_t from = 0, to = 0; set != NULL && from < count; from += 8) {
+        uint32_t stay = ~byte_at(gone, from / 8) & ((1u << min_u32(8, count - from)) - 1);
+
+        for (uint32_t bits = byte_at(set, from / 8) & stay; bits != 0; bits &= bits - 1) {
             if (squeezed == NULL &&
                 position_set_copy(NULL, count - gone_count, &squeezed) != ERR_OK)
                 return ERR_NO_MEMORY;
-            position_set_add(squeezed, to);
+            position_set_add(squeezed,
+                             to + (uint32_t)__builtin_popcount(stay & ~bits & (bits - 1)));
         }
-        to++;
+        to += (uint32_t)__builtin_popcount(stay);
     }
     *ret_set = squeezed;
     return ERR_OK;

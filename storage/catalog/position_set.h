@@ -42,6 +42,12 @@ MUST_CHECK enum err position_set_copy(const struct buf *set, uint32_t count, str
 
 /** The first position of the set from `first` up to `end`; `end` if there is none. */
 uint32_t position_set_next(const struct buf *set, uint32_t first, uint32_t end);
+/** The first position from `first` up to `end` that is not in the set; `end` if there is none. */
+uint32_t position_set_next_absent(const struct buf *set, uint32_t first, uint32_t end);
+/** Add those positions of `from` that are from `first` up to `end`. The set has bits for them. */
+void position_set_add_from(struct buf *set, const struct buf *from, uint32_t first, uint32_t end);
+/** Remove the positions of another set. */
+void position_set_subtract(struct buf *set, const struct buf *other);
 /** Remove the positions from `first` up to `end`, which the set has bits for. */
 void position_set_clear(struct buf *set, uint32_t first, uint32_t end);
 

@@ -142,10 +142,11 @@ void shard_forget_tick(struct shard *shard, uint64_t now_ms)
 {
     enum err err;
 
-    if (!may_forget(shard)) {
+    /* A leader that is shutting down still admits blocks, so its command has to stay in flight. */
+    if (!group_is_ready(shard->replica->group))
         store_forgetting_cancel(shard->store);
+    if (!may_forget(shard))
         return;
-    }
     store_keep_ids(shard->store, old_ids_are_kept());
     err = propose(shard);
     if (err == ERR_OK && is_due(shard, now_ms))

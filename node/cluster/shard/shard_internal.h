@@ -145,7 +145,8 @@ bool shard_looks_for_drops(struct shard *shard, uint64_t now_ms);
 /** Whether the leader may accept rows of this table. ERR_NOT_FOUND: its database was dropped;
  * ERR_BUSY: rows from before a drop are still to be erased here. */
 MUST_CHECK enum err shard_check_database(const struct shard *shard, struct slice table_key);
-/** store_retired_prepare(), in the time that the worker has left for it in this turn. */
+/** store_retired_prepare() and store_forgetting_prepare(), in the time that the worker has left for
+ * them in this turn. ERR_BUSY: the catalog is corrupt. */
 MUST_CHECK enum err shard_prepare_delete(struct shard *shard, const struct buf *entry);
 /** Propose a delete, whose request ends when it is applied, unless this fails. `deletion` has its
  * flags and its receipt. With a receipt the tombstone may be empty. */

@@ -21,6 +21,7 @@
 #include "storage/block/seal_order.h"
 #include "storage/block/tombstone.h"
 #include "storage/catalog/database_map.h"
+#include "storage/store_forgetting.h"
 #include "storage/store_keyed.h"
 #include "storage/store_marks.h"
 #include "storage/store_proof.h"
@@ -512,6 +513,7 @@ enum err shard_prepare_delete(struct shard *shard, const struct buf *entry)
     static _Thread_local uint64_t turn, left_ns = PREPARE_NS;
     struct seal_database database;
     struct seal_order order;
+    enum err err;
 
     if (store_marks(shard->store)->count > 0 && entry != NULL &&
         entry->size >= sizeof(struct entry_header) &&
@@ -524,7 +526,18 @@ enum err shard_prepare_delete(struct shard *shard, const struct buf *entry)
         turn = shard->worker->turns;
         left_ns = PREPARE_NS;
     }
-    return store_retired_prepare(shard->store, entry, &left_ns);
+    err = store_retired_prepare(shard->store, entry, &left_ns);
+    if (err != ERR_OK)
+        return err;
+    err = store_forgetting_prepare(shard->store, entry, &left_ns);
+    if (err != ERR_CORRUPT)
+        return err;
+    /* The entry is intact, so it can wait for the repair of the catalog. */
+    log_every(60 * 1000, LOG_WARN,
+              "shard=%u cannot apply its log until its catalog is repaired: %s", shard->id,
+              err_detail());
+    shard_suspect(shard, err);
+    return ERR_BUSY;
 }
 
 static void teach(struct shard *shard, struct slice name)
