@@ -102,6 +102,7 @@ static enum err add_output(const struct store *store, const struct compaction *c
     *output = (struct compact_output){
         .info = compaction->info,
         .cutoff_ns = compaction->cutoff_ns,
+        .exact_fields = compaction->exact_fields,
         .upgraded = compactions_is_upgraded(&store->compactions, compaction->info.number)};
     err = hold_inputs(store, compaction, output);
     job->is_optional |= is_optional(store, output);

@@ -112,7 +112,8 @@ static enum err check_room(const struct compact_job *job, const struct compact_o
 static enum err merge_inputs(const struct compact_job *job, const struct compact_output *output,
                              const struct sources *sources, struct segment_writer *writer)
 {
-    struct merge_filter filter = {.from_ns = output->cutoff_ns, .last_ns = INT64_MAX};
+    struct merge_filter filter = {
+        .from_ns = output->cutoff_ns, .last_ns = INT64_MAX, .exact_fields = output->exact_fields};
     struct tombstone *tombstones = NULL;
     /* Leave out the rows that deletes up to the order hide. If the clean index was raised since
      * then, later deletes count as well, but they hide no row of the new segment. */
@@ -250,6 +251,7 @@ static enum err put_in_place(struct compact_output *output, struct manifest *man
     free(compaction->inputs);
     compaction->inputs = NULL;
     compaction->input_count = 0;
+    compaction->exact_fields = false;
     /* The bound is the same on all replicas. The times of the inputs are not: they depend on which
      * inputs a replica has made. */
     compaction->info.time_min_ns = compaction->info.time_max_ns = compaction->info.bound_ns;

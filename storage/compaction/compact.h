@@ -44,6 +44,7 @@ struct compact_output {
     struct segment_info info; /* The new segment: what the order says, then what it became. */
     int64_t cutoff_ns;        /* Rows before it are left out. */
     bool upgraded;            /* The new segment has version 4. */
+    bool exact_fields;        /* As in struct compaction. */
     struct segment **inputs;  /* Owned, counted, in log order: all inputs that have files. */
     uint32_t input_count;
     struct segment *segment; /* The new segment, counted; NULL: not made yet, or without rows. */

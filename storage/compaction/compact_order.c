@@ -95,9 +95,9 @@ static struct segment_info combine(const struct segment_info *infos, const uint3
 
 static enum err take_one(struct manifest *manifest, struct line_up *line_up,
                          const struct seal_compaction *order, uint64_t index,
-                         const struct seal_rule *rules)
+                         const struct seal_rule *rules, bool exact_fields)
 {
-    struct compaction compaction = {.input_count = order->count};
+    struct compaction compaction = {.exact_fields = exact_fields, .input_count = order->count};
     uint32_t at[SEAL_INPUTS_MAX];
 
     if (!compact_plan_allows(line_up->segments, line_up->count, order, at)) {
@@ -123,10 +123,12 @@ enum err compact_order_take(struct manifest *manifest, struct seal_order order, 
 {
     struct seal_compaction compaction;
     struct line_up line_up = {0};
+    /* A new leader may not know the site's level yet, but a shard that has forgotten does. */
+    bool exact_fields = order.extended || manifest->catalog.forgotten > 0;
     enum err err = order.compactions_left > 0 ? line_up_init(&line_up, manifest) : ERR_OK;
 
     while (err == ERR_OK && seal_order_compaction(&order, &compaction))
-        err = take_one(manifest, &line_up, &compaction, index, rules);
+        err = take_one(manifest, &line_up, &compaction, index, rules, exact_fields);
     free(line_up.infos);
     free(line_up.segments);
     return err;

@@ -26,6 +26,7 @@ struct compaction {
      * and groups are not known yet, and 0. */
     struct segment_info info;
     int64_t cutoff_ns;    /* Rows before it are left out; INT64_MIN: none are. */
+    bool exact_fields;    /* It was requested at level 10: FIELDS in merge.h. */
     uint32_t input_count; /* 0: the segment was made, and has no rows. */
     uint64_t *inputs;     /* Owned: the numbers of the inputs, in log order. */
 };

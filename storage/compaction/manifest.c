@@ -21,6 +21,7 @@ enum {
     /* The flags of version 12. */
     FLAG_SLOTS = 1,
     FLAG_NOTHING_FORGOTTEN = 2, /* The catalog's files are listed as in earlier versions. */
+    FLAG_EXACT_FIELDS = 4,      /* Each compaction ends with its `exact_fields`. */
 };
 
 void manifest_fini(struct manifest *manifest)
@@ -264,7 +265,7 @@ struct segment_info manifest_get_segment(struct reader *reader)
     return info;
 }
 
-static void put_compaction(const struct compaction *compaction, struct bytes *out)
+static void put_compaction(const struct compaction *compaction, uint16_t flags, struct bytes *out)
 {
     const struct segment_info *info = &compaction->info;
 
@@ -282,6 +283,8 @@ static void put_compaction(const struct compaction *compaction, struct bytes *ou
     bytes_put_u32(out, compaction->input_count);
     for (uint32_t i = 0; i < compaction->input_count; i++)
         bytes_put_u64(out, compaction->inputs[i]);
+    if ((flags & FLAG_EXACT_FIELDS) != 0)
+        bytes_put_u8(out, compaction->exact_fields);
 }
 
 static struct compaction get_compaction(struct reader *reader)
@@ -324,19 +327,22 @@ static uint16_t version_of_contents(const struct manifest *manifest)
                                                         : MANIFEST_VERSION;
 }
 
+static uint16_t flags_for(const struct manifest *manifest)
+{
+    uint16_t flags = manifest->slots > 0 ? FLAG_SLOTS : 0;
+
+    for (uint32_t i = 0; i < manifest->compactions.count; i++)
+        if (manifest->compactions.items[i].exact_fields)
+            flags |= FLAG_EXACT_FIELDS;
+    return flags != 0 && manifest->catalog.forgotten == 0 ? flags | FLAG_NOTHING_FORGOTTEN : flags;
+}
+
 static uint16_t version_for(const struct manifest *manifest)
 {
-    if (manifest->catalog.forgotten > 0 || manifest->slots > 0)
+    if (manifest->catalog.forgotten > 0 || flags_for(manifest) != 0)
         return MANIFEST_VERSION_FORGETTING;
     return manifest->next_segment > SEGMENT_NAME_WRAP ? MANIFEST_VERSION_LONG_NAMES
                                                       : version_of_contents(manifest);
-}
-
-static uint16_t flags_for(const struct manifest *manifest)
-{
-    if (manifest->slots == 0)
-        return 0;
-    return manifest->catalog.forgotten > 0 ? FLAG_SLOTS : FLAG_SLOTS | FLAG_NOTHING_FORGOTTEN;
 }
 
 /* The list of the catalog's files, and the rest of the slots that it begins. */
@@ -372,7 +378,7 @@ static void put_retired(const struct buf *retired, uint16_t version, struct byte
 
 void manifest_encode(const struct manifest *manifest, struct bytes *out)
 {
-    uint16_t version = version_for(manifest);
+    uint16_t version = version_for(manifest), flags = flags_for(manifest);
     size_t start = out->size;
     uint64_t size;
     uint32_t crc;
@@ -380,7 +386,7 @@ void manifest_encode(const struct manifest *manifest, struct bytes *out)
     bytes_put_u32(out, MANIFEST_MAGIC);
     bytes_put_u32(out, 0);
     bytes_put_u16(out, version);
-    bytes_put_u16(out, flags_for(manifest));
+    bytes_put_u16(out, flags);
     bytes_put_u32(out, manifest->shard);
     bytes_put_u64(out, 0);
     bytes_put_u64(out, manifest->sealed_index);
@@ -393,7 +399,7 @@ void manifest_encode(const struct manifest *manifest, struct bytes *out)
     put_segments(manifest->segments, manifest->segment_count, out);
     bytes_put_u32(out, manifest->compactions.count);
     for (uint32_t i = 0; i < manifest->compactions.count; i++)
-        put_compaction(&manifest->compactions.items[i], out);
+        put_compaction(&manifest->compactions.items[i], flags, out);
     bytes_put_u32(out, (uint32_t)manifest->cutoffs.size);
     bytes_put(out, manifest->cutoffs.data, manifest->cutoffs.size);
     bytes_put_u32(out, (uint32_t)manifest->tombstones.size);
@@ -431,10 +437,10 @@ static enum err get_catalog(struct manifest *manifest, struct reader *reader, ui
     const uint8_t *zeros;
     enum err err = catalog_files_decode(reader, has_forgotten, &manifest->catalog);
 
-    if (err != ERR_OK || flags == 0)
+    if (err != ERR_OK || (flags & FLAG_SLOTS) == 0)
         return err;
     manifest->slots = reader_u32(reader);
-    if (reader->bad || flags != flags_for(manifest) || manifest->slots < MANIFEST_SLOTS_MIN ||
+    if (reader->bad || manifest->slots < MANIFEST_SLOTS_MIN ||
         manifest->slots > left / MANIFEST_SEGMENT_SIZE)
         return err_set(ERR_CORRUPT, "%u slots with the flags %u do not fit", manifest->slots,
                        flags);
@@ -481,7 +487,7 @@ static enum err get_inputs(struct compaction *compaction, struct reader *reader)
     return ERR_OK;
 }
 
-static enum err get_compactions(struct manifest *manifest, struct reader *reader)
+static enum err get_compactions(struct manifest *manifest, struct reader *reader, uint16_t flags)
 {
     uint32_t count = reader_u32(reader);
     uint64_t before = 0;
@@ -490,6 +496,7 @@ static enum err get_compactions(struct manifest *manifest, struct reader *reader
         return err_set(ERR_CORRUPT, "%u compactions do not fit", count);
     for (uint32_t i = 0; i < count; i++) {
         struct compaction compaction = get_compaction(reader);
+        uint8_t exact_fields;
         enum err err;
 
         if (reader->bad || !is_sound(manifest, &compaction.info) ||
@@ -497,8 +504,12 @@ static enum err get_compactions(struct manifest *manifest, struct reader *reader
             return err_set(ERR_CORRUPT, "compaction %u of %u: out of order", i, count);
         before = compaction.info.number;
         err = get_inputs(&compaction, reader);
+        exact_fields = (flags & FLAG_EXACT_FIELDS) != 0 ? reader_u8(reader) : 0;
+        compaction.exact_fields = exact_fields != 0;
         if (err == ERR_OK)
             err = compactions_add(&manifest->compactions, &compaction);
+        if (err == ERR_OK && (reader->bad || exact_fields > 1))
+            err = err_set(ERR_CORRUPT, "compaction %u of %u is malformed", i, count);
         if (err != ERR_OK)
             return err;
     }
@@ -607,7 +618,9 @@ static enum err get_body(struct manifest *manifest, struct reader *reader, uint1
     if (err == ERR_OK)
         err = get_segments(manifest, reader);
     if (err == ERR_OK)
-        err = get_compactions(manifest, reader);
+        err = get_compactions(manifest, reader, flags);
+    if (err == ERR_OK && flags != flags_for(manifest))
+        err = err_set(ERR_CORRUPT, "the flags %u do not match the contents", flags);
     if (err == ERR_OK)
         err = check_numbers(manifest);
     if (err == ERR_OK)

@@ -57,7 +57,7 @@ enum {
     /* Only once a segment number has nine digits. The layout is that of version 10. Releases up to
      * 0.8.1 would remove the files with such names, so this keeps them from opening the shard. */
     MANIFEST_VERSION_LONG_NAMES = 11,
-    MANIFEST_VERSION_FORGETTING = 12, /* Only with forgotten series, or with SLOTS. */
+    MANIFEST_VERSION_FORGETTING = 12, /* Only with forgotten series, SLOTS or exact fields. */
     MANIFEST_SLOTS_MIN = 5,           /* Enough for the longest list of the catalog's files. */
     MANIFEST_SLOTS_FROM = 1024,       /* A manifest with fewer segments has no slots. */
     MANIFEST_SEGMENTS_MAX = 1 << 20,

@@ -13,6 +13,10 @@
  *
  * FORGOTTEN A lagging replica may still have rows of series that the catalog has forgotten.
  *           They were all hidden, so they are left out, as they were on the leader.
+ * FIELDS    A table of the new segment lists the fields of every section that contributes a row, in
+ *           the order in which they appear. So omitted rows leave a trace, which a replica cannot
+ *           reproduce once their series are forgotten. With `exact_fields`, it lists only those of
+ *           the rows that remain, by name. Releases before feature level 10 do not know that rule.
  * MEMORY    `memory` bounds the copied rows. On top come 4 bytes for each series of the shard, one
  *           open source, and one group of the new segment. A series that is too large is cut by
  *           time. Text is planned with its mean size, so a slice of very uneven strings may take
@@ -36,6 +40,7 @@ struct merge_filter {
     int64_t from_ns, last_ns; /* Rows from the first to the last time, both included. */
     const struct tombstone *tombstones; /* Borrowed: deletes, whose rows are left out. */
     uint32_t tombstone_count;
+    bool exact_fields; /* FIELDS, above. */
 };
 
 /**

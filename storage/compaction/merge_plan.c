@@ -170,8 +170,33 @@ static uint64_t text_bytes(const struct merge_source *source, uint32_t rows, uin
     return packed * CHUNK_TEXT_GROWS * rows / source->reader.section.rows;
 }
 
+/* Whether a row that count_runs() has counted has a field. It has read the section's times. */
+static enum err check_remains(const struct merge_plan *plan, struct merge_source *source,
+                              uint32_t field, bool *ret_remains)
+{
+    const struct section *section = &source->reader.section;
+    uint64_t *values = malloc(section->rows * (sizeof *values + 1));
+    const char *strings = NULL;
+    uint8_t *present;
+    bool remains = false;
+    enum err err;
+
+    if (values == NULL)
+        return err_set(ERR_NO_MEMORY, "a field of %u rows", section->rows);
+    present = (uint8_t *)(values + section->rows);
+    err = section_read_field(&source->reader, field, present, values, &strings);
+    for (uint32_t run = 0, row = 0; run < section->runs && err == ERR_OK && !remains; run++)
+        for (uint32_t end = row + source->counts[run]; row < end; row++)
+            remains |= present[row] && source->positions[run] != merge_plan_forgotten(plan) &&
+                       in_filter(plan, source->times_ns[row]) && !merge_hidden_row(source, row);
+    free(values);
+    *ret_remains = remains;
+    return err;
+}
+
 /* Add the fields of the section to its table, and the size of its strings to the table's text. */
-static enum err count_fields(struct merge_table *table, struct merge_source *source, uint32_t rows)
+static enum err count_fields(const struct merge_plan *plan, struct merge_table *table,
+                             struct merge_source *source, uint32_t rows)
 {
     struct section_reader *reader = &source->reader;
     uint64_t packed = 0;
@@ -189,6 +214,12 @@ static enum err count_fields(struct merge_table *table, struct merge_source *sou
             continue;
         at = merge_plan_field(table, &field, hint);
         if (at == NONE) {
+            bool remains = true;
+
+            if (plan->filter.exact_fields && rows < reader->section.rows)
+                err = check_remains(plan, source, i, &remains);
+            if (err != ERR_OK || !remains)
+                continue;
             at = table->field_count;
             err = add_field(table, &field);
         }
@@ -234,7 +265,7 @@ static enum err count_section(struct merge_plan *plan, struct merge_source *sour
         return err;
     table->rows += rows;
     table->runs += runs;
-    return count_fields(table, source, rows);
+    return count_fields(plan, table, source, rows);
 }
 
 static enum err count_sources(struct merge_plan *plan)
@@ -269,6 +300,24 @@ static int compare_tables(const void *a, const void *b)
     uint32_t right = (*(struct merge_table *const *)b)->number;
 
     return (left > right) - (left < right);
+}
+
+static int compare_fields(const void *a, const void *b)
+{
+    const struct segment_field *left = a, *right = b;
+    int order = slice_compare(left->name, right->name);
+
+    return order != 0 ? order : (left->type > right->type) - (left->type < right->type);
+}
+
+static void order_fields(struct merge_plan *plan)
+{
+    for (uint32_t t = 0; t < plan->table_count; t++) {
+        struct merge_table *table = plan->tables[t];
+
+        if (table->field_count > 1)
+            qsort(table->fields, table->field_count, sizeof *table->fields, compare_fields);
+    }
 }
 
 uint32_t merge_plan_place(const struct merge_plan *plan, uint32_t table)
@@ -360,6 +409,8 @@ enum err merge_plan_init(struct merge_plan *plan, const struct snapshot_source *
         err = count_sources(plan);
     free(plan->marks);
     plan->marks = NULL;
+    if (err == ERR_OK && filter->exact_fields)
+        order_fields(plan);
     if (err == ERR_OK)
         err = order_series(plan);
     if (err == ERR_OK)

@@ -554,7 +554,8 @@ static void put_columns(struct merge_stage *stage, struct loaded *loaded, bool f
     loaded->column_count = 0;
 }
 
-static enum err copy_fields(struct merge_stage *stage, struct loaded *loaded)
+static enum err copy_fields(const struct merge_plan *plan, struct merge_stage *stage,
+                            struct loaded *loaded)
 {
     struct section_reader *reader = &loaded->source.reader;
     uint32_t hint = 0;
@@ -571,6 +572,8 @@ static enum err copy_fields(struct merge_stage *stage, struct loaded *loaded)
         if (values == 0)
             continue;
         at = merge_plan_field(stage->table, &field, hint);
+        if (at == NONE && plan->filter.exact_fields)
+            continue;      /* Only omitted rows have it. */
         CHECK(at != NONE); /* The plan was made from the same bytes. */
         err = read_column(stage, loaded, i, at, values);
         if (err != ERR_OK)
@@ -629,7 +632,7 @@ static enum err copy_section(const struct merge_plan *plan, const struct merge_s
     if (err != ERR_OK)
         return err;
     find_pieces(slice, stages, stage, loaded);
-    return copy_fields(stage, loaded);
+    return copy_fields(plan, stage, loaded);
 }
 
 static enum err copy_source(const struct merge_plan *plan, const struct merge_slice *slice,

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/block/series_selector.h"
 #include "storage/scan/scan.h"
 #include "storage/snapshot/section.h"
 #include "storage/store.h"
@@ -59,7 +60,7 @@ struct section_rows {
 };
 
 static bool is_deleted(const struct snapshot *snapshot, const struct section_reader *reader,
-                       uint32_t id, int64_t time_ns)
+                       uint32_t id, int64_t time_ns, struct slice field)
 {
     char room[CATALOG_KEY_ROOM];
 
@@ -74,6 +75,7 @@ static bool is_deleted(const struct snapshot *snapshot, const struct section_rea
         if (reader->source->clean_index < tombstone->index && time_ns >= tombstone->first_ns &&
             time_ns <= tombstone->last_ns &&
             tombstone_has_table(tombstone, reader->section.table_key) &&
+            (tombstone->fields.size == 0 || series_selector_set_has(tombstone->fields, field)) &&
             tombstone_matches(tombstone, catalog_view_key(snapshot->series, id, room)))
             return true;
     }
@@ -99,7 +101,7 @@ static enum err read_field(const struct snapshot *snapshot, struct section_reade
         while (left == 0)
             left = rows->counts[run++];
         if (!rows->present[row] || rows->times[row] < rows->cutoff_ns ||
-            is_deleted(snapshot, reader, rows->ids[run - 1], rows->times[row]))
+            is_deleted(snapshot, reader, rows->ids[run - 1], rows->times[row], field.name))
             continue;
         print_key(catalog_view_key(snapshot->series, rows->ids[run - 1], room), key, sizeof key);
         (void)snprintf(place, sizeof place, "%s %020" PRId64 " %.*s", key, rows->times[row],

@@ -17,6 +17,7 @@
 #include "storage/block/series_selector.h"
 #include "storage/block/tombstone.h"
 #include "storage/compaction/manifest.h"
+#include "storage/store_damage.h"
 #include "storage/store_marks.h"
 #include "storage/store_removal.h"
 #include "tests/support/store_rig.h"
@@ -649,4 +650,39 @@ Test(formats, a_catalog_that_has_forgotten_series_is_written_as_the_golden_one_a
     contents_fini(&contents);
     store_rig_fini(&writer);
     store_rig_fini(&reader);
+}
+
+Test(formats, a_compaction_with_exact_fields_is_written_as_the_golden_one_and_read_back)
+{
+    struct seal_compaction compaction = {1, {1}};
+    struct seal_content content = {
+        .compactions = &compaction, .compaction_count = 1, .upgrades = true, .extended = true};
+    struct store_rig writer;
+    struct manifest manifest;
+    struct bytes written = {0};
+    enum store_outcome outcome;
+    uint64_t index;
+    uint8_t *golden;
+    size_t size;
+
+    store_rig_init(&writer);
+    cr_assert_eq(store_rig_open(&writer), ERR_OK, "%s", err_detail());
+    store_rig_write(&writer, &(struct entries_from){0},
+                    &(struct entries_value){"cpu", "a", 7, "v", FIELD_INT, 1, NULL, 0}, 1);
+    cr_assert_eq(store_rig_seal(&writer), ERR_OK, "%s", err_detail());
+    cr_assert_eq(store_rig_apply(&writer, seal_order_entry(0, 0, &content), &outcome), ERR_OK);
+    cr_assert_eq(store_manifest(writer.store, &written, &index), ERR_OK);
+    cr_assert_eq(
+        disk_read_all(disk_system(), GOLDEN_DIR "/manifest_exact_v12.bin", 4096, &golden, &size),
+        ERR_OK);
+    cr_assert_eq(written.size, size);
+    cr_assert_arr_eq(written.data, golden, size);
+    cr_assert_eq(golden[8], MANIFEST_VERSION_FORGETTING);
+    cr_assert_eq(manifest_decode(golden, size, &manifest), ERR_OK, "%s", err_detail());
+    cr_assert_eq(manifest.compactions.count, 1);
+    cr_assert(manifest.compactions.items[0].exact_fields);
+    manifest_fini(&manifest);
+    free(golden);
+    bytes_fini(&written);
+    store_rig_fini(&writer);
 }

@@ -69,6 +69,21 @@ static void put(const char *table, const char *host, int64_t time_ns)
     store_rig_write(&control, &(struct entries_from){0}, &value, 1);
 }
 
+/* A row with a field that only this host has. */
+static void put_own_field(const char *table, const char *host, int64_t time_ns)
+{
+    struct entries_value value = {table, host, time_ns, host, FIELD_STRING, 0, table, 0};
+
+    store_rig_write(&leader, &(struct entries_from){0}, &value, 1);
+    store_rig_write(&control, &(struct entries_from){0}, &value, 1);
+}
+
+static void erase_field(const char *host, const char *field)
+{
+    request(entries_delete_part(&(struct entries_part){
+        .host = host, .field = field, .first_ns = INT64_MIN, .last_ns = INT64_MAX}));
+}
+
 static void erase(const char *table, const char *host)
 {
     request(entries_delete(0, 0, table, host, INT64_MIN, INT64_MAX));
@@ -91,7 +106,11 @@ static void order_rewrite(uint32_t at)
 {
     struct seal_compaction compaction = {1, {segment_info(leader.store->segments[at])->number}};
 
-    apply(&leader, entries_compact(0, 0, &compaction, 1));
+    apply(&leader, seal_order_entry(0, 0,
+                                    &(struct seal_content){.compactions = &compaction,
+                                                           .compaction_count = 1,
+                                                           .upgrades = true,
+                                                           .extended = true}));
 }
 
 /* Build what is pending, as a node does. */
@@ -414,6 +433,146 @@ Test(store_forgetting, a_run_with_holes_is_repaired_from_another_replica)
     expect_replicas_to_agree();
 }
 
+Test(store_forgetting, a_late_compaction_omits_the_fields_and_tables_of_forgotten_series)
+{
+    put_own_field("cpu", "a", 1);
+    put("cpu", "b", 1);
+    put_own_field("cpu", "c", 1);
+    put_own_field("mem", "a", 1);
+    seal();
+    erase("cpu", "a");
+    erase_field("c", "c");
+    erase("mem", NULL);
+    store_rig_sweep(&leader);
+    rewrite_all();
+    cr_assert(store_rig_forget(&leader));
+    cr_assert_eq(catalog_series(leader.store->catalog), 1);
+    expect_replicas_to_agree();
+}
+
+/* The follower builds both compactions after the forgetting, so already its first lacks host a. */
+Test(store_forgetting, two_late_compactions_list_the_same_fields_as_on_the_leader)
+{
+    put_own_field("cpu", "a", 1);
+    put_own_field("cpu", "c", 1);
+    put("cpu", "c", 1);
+    put("cpu", "b", 1);
+    seal();
+    rewrite_all();
+    erase("cpu", "a");
+    store_rig_sweep(&leader);
+    rewrite_all();
+    apply(&leader, command_for(0, 1, leader.log_count));
+    cr_assert_eq(id_of(&leader, "cpu", "a"), BLOCK_ID_NONE);
+    seal();
+    cr_assert_eq(follow(leader.log_count, true), ERR_OK);
+    restart(&follower, MEM_DISK_POWER, 0);
+    cr_assert_eq(follower.store->compactions.count, 2);
+    expect_replicas_to_agree();
+}
+
+/* The follower cannot tell any more that the delete of the field has spared host a. */
+Test(store_forgetting, a_late_compaction_needs_no_forgotten_key_to_list_its_fields)
+{
+    put_own_field("cpu", "a", 1);
+    put("cpu", "b", 1);
+    seal();
+    erase_field("b", "a");
+    erase("cpu", "a");
+    store_rig_sweep(&leader);
+    rewrite_all();
+    apply(&leader, command_for(0, 1, leader.log_count));
+    cr_assert_eq(id_of(&leader, "cpu", "a"), BLOCK_ID_NONE);
+    expect_replicas_to_agree();
+}
+
+/* ---- Steps ----------------------------------------------------------------------------------- */
+
+enum { MANY = 3 * CATALOG_TALLY_STEP_SERIES };
+
+/* Returns the index of a command that forgets MANY series. The follower has all before it. */
+static uint64_t forget_many(void)
+{
+    static struct entries_value values[MANY];
+    static char hosts[MANY][8];
+
+    for (uint32_t i = 0; i < MANY; i++) {
+        (void)snprintf(hosts[i], sizeof hosts[i], "%u", (unsigned)i);
+        values[i] = (struct entries_value){"old/cpu", hosts[i], 1, "v", FIELD_INT, i, NULL, 0};
+    }
+    store_rig_write(&leader, &(struct entries_from){0}, values, MANY);
+    put("cpu", "a", 1);
+    seal();
+    drop("old");
+    cr_assert_eq(follow(leader.log_count - 1, true), ERR_OK);
+    cr_assert_eq(follow(leader.log_count, false), ERR_OK);
+    cr_assert(store_rig_forget(&leader));
+    return leader.log_count;
+}
+
+static enum err prepare_one_step(uint64_t index)
+{
+    return store_forgetting_prepare(follower.store, leader.log[index - 1], &(uint64_t){1});
+}
+
+Test(store_forgetting, a_command_is_prepared_in_steps_that_change_nothing)
+{
+    uint64_t index = forget_many();
+    uint32_t steps = 0;
+    enum err err;
+
+    while ((err = prepare_one_step(index)) == ERR_TIMEOUT) {
+        cr_assert_leq(follower.store->forgetting.tally.count, ++steps * CATALOG_TALLY_STEP_SERIES);
+        cr_assert_eq(catalog_series(follower.store->catalog), MANY + 1);
+    }
+    cr_assert_eq(err, ERR_OK, "%s", err_detail());
+    cr_assert_eq(follower.store->forgetting.tally.count, MANY);
+    cr_assert_eq(follow(index, true), ERR_OK);
+    cr_assert_eq(catalog_series(follower.store->catalog), 1);
+    cr_assert_eq(store_forgetting_backlog(follower.store), 0);
+    expect_replicas_to_agree();
+}
+
+Test(store_forgetting, the_steps_begin_again_after_a_seal_has_moved_the_positions)
+{
+    struct seal_job *job;
+    enum store_outcome outcome;
+    uint64_t index = forget_many();
+
+    put("other/cpu", "a", 1);
+    drop("other");
+    cr_assert(store_rig_forget(&leader));
+    cr_assert_eq(follow(index + 1, true), ERR_OK);
+    cr_assert_eq(store_apply(follower.store, index + 2, leader.log[index + 1], &outcome, &job),
+                 ERR_OK);
+    while (store_applied_index(follower.store) + 1 < leader.log_count)
+        cr_assert_eq(follow(store_applied_index(follower.store) + 1, true), ERR_OK);
+    while (prepare_one_step(leader.log_count) == ERR_TIMEOUT)
+        continue;
+    cr_assert_eq(follower.store->forgetting.tally.count, 1);
+    cr_assert_eq(seal_run(job), ERR_OK, "%s", err_detail());
+    store_seal_done(follower.store, job, false);
+    cr_assert_eq(follow(leader.log_count, true), ERR_OK);
+    cr_assert_eq(id_of(&follower, "other/cpu", "a"), BLOCK_ID_NONE);
+    cr_assert_eq(id_of(&follower, "cpu", "a"), MANY);
+    expect_replicas_to_agree();
+}
+
+Test(store_forgetting, a_command_waits_while_a_run_is_corrupt)
+{
+    uint64_t index = forget_many();
+    const struct catalog_run *run = follower.store->sealer.runs[0];
+    uint8_t *last = (uint8_t *)(uintptr_t)run->bytes + run->header.size - 1;
+
+    *last ^= 1;
+    cr_assert_eq(
+        store_forgetting_prepare(follower.store, leader.log[index - 1], &(uint64_t){UINT64_MAX}),
+        ERR_CORRUPT);
+    cr_assert_eq(catalog_series(follower.store->catalog), MANY + 1);
+    *last ^= 1;
+    expect_replicas_to_agree();
+}
+
 /* ---- Any history ----------------------------------------------------------------------------- */
 
 static void lead(uint64_t *random, uint32_t *forgotten)
@@ -423,9 +582,13 @@ static void lead(uint64_t *random, uint32_t *forgotten)
     char table[16], host[] = {(char)('a' + seed_below(random, 4)), '\0'};
     uint64_t choice = seed_below(random, 100);
 
-    (void)snprintf(table, sizeof table, "%s/t%u", database, (unsigned)seed_below(random, 2));
-    if (choice < 45) {
+    (void)snprintf(table, sizeof table, "%s/%s", database, seed_below(random, 2) ? "cpu" : "mem");
+    if (choice < 27) {
         put(table, host, (int64_t)seed_below(random, 4) * (DAY / 2));
+    } else if (choice < 40) {
+        put_own_field(table, host, (int64_t)seed_below(random, 4) * (DAY / 2));
+    } else if (choice < 45) {
+        erase_field(choice < 43 ? host : NULL, seed_below(random, 2) ? host : "v");
     } else if (choice < 57) {
         erase(table, choice < 52 ? host : NULL);
     } else if (choice < 62) {
