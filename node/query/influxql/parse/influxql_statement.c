@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "node/query/influxql/parse/influxql_parse.h"
+#include "storage/base/check.h"
 
 static void read_select(struct influxql_parser *parser, struct influxql_clauses *clauses);
 
@@ -555,30 +556,55 @@ static const struct form {
 
 /* ---- The first words ----------------------------------------------------------------------- */
 
+enum { WORD_SIZE = 16 };
+
+/* Copy the word that follows the first `known` bytes of a form's title. False: the form does not
+ * share those bytes with `first`, or is past the last one. */
+static bool next_word(const struct form *form, const struct form *first, size_t known,
+                      char word[WORD_SIZE])
+{
+    size_t size;
+
+    if (form == forms + sizeof forms / sizeof *forms ||
+        strncmp(form->title, first->title, known) != 0)
+        return false;
+    size = strcspn(form->title + known, " ");
+    CHECK(size < WORD_SIZE);
+    memcpy(word, form->title + known, size);
+    word[size] = '\0';
+    return true;
+}
+
+/* The error lists the same words as that of InfluxDB, which has no frozen windows. */
+static void expect_words(const struct token *token, const struct form *first, size_t known)
+{
+    char expected[ERR_DETAIL_MAX] = "", word[WORD_SIZE] = "", before[WORD_SIZE] = "";
+
+    for (const struct form *form = first; next_word(form, first, known, word); form++) {
+        size_t used = strlen(expected);
+
+        if (strcmp(word, before) != 0 && (form == first || !is_about_frozen(form->kind)))
+            (void)snprintf(expected + used, sizeof expected - used, "%s%s", used > 0 ? ", " : "",
+                           word);
+        memcpy(before, word, sizeof word);
+    }
+    (void)token_expected(token, expected);
+}
+
 /* Among the forms that share the first `*known` bytes of `first`, find one that continues with this
  * token, and consume the token. Returns NULL, with the error's detail set, if none does. */
 static const struct form *take_word(struct token *token, const struct form *first, size_t *known)
 {
-    const struct form *end = forms + sizeof forms / sizeof *forms;
-    char expected[ERR_DETAIL_MAX] = "", word[16], before[sizeof word] = "";
+    char word[WORD_SIZE];
 
-    for (const struct form *form = first;
-         form < end && strncmp(form->title, first->title, *known) == 0; form++) {
-        const char *rest = form->title + *known;
-        size_t size = strcspn(rest, " "), used = strlen(expected);
-
-        (void)snprintf(word, sizeof word, "%.*s", (int)size, rest);
+    for (const struct form *form = first; next_word(form, first, *known, word); form++) {
         if (token_take(token, word)) {
-            *known += size + (rest[size] == ' ');
+            *known += strlen(word);
+            *known += form->title[*known] == ' ';
             return form;
         }
-        /* The error lists the same words as that of InfluxDB, which has no frozen windows. */
-        if (strcmp(word, before) != 0 && (form == first || !is_about_frozen(form->kind)))
-            (void)snprintf(expected + used, sizeof expected - used, "%s%s", used > 0 ? ", " : "",
-                           word);
-        memcpy(before, word, size + 1);
     }
-    (void)token_expected(token, expected);
+    expect_words(token, first, *known);
     return NULL;
 }
 

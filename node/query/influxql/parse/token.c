@@ -136,6 +136,9 @@ struct token token_first(struct slice query)
 
 bool token_is(const struct token *token, const char *word)
 {
+    /* The parser tries dozens of words for each token. Cases differ only in the bit 0x20. */
+    if (token->text.size > 0 && (token->text.data[0] | 0x20) != (word[0] | 0x20))
+        return false;
     return slice_is_any_case(token->text, word);
 }
 
