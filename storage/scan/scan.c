@@ -89,11 +89,43 @@ static enum err last_rows(void *arg, const struct scan_region *region, enum scan
     return scan_last_run(&to->last, scan_batch_add, &to->batch);
 }
 
+/* Rows come by series, so a query with a limit usually ends among the oldest rows of its first
+ * series. Only if that has too few are all segments loaded. */
+static enum err first_rows(struct rows_to *to)
+{
+    struct scan_regions *regions = to->regions;
+    const struct scan_match *match = &regions->match;
+    struct timeline_range all, left, times;
+    struct scan_region region;
+    enum err err;
+
+    if (match->count == 0 || !scan_regions_times(regions, &all))
+        return ERR_OK;
+    left = all;
+    do {
+        times = left;
+        err = scan_period_enter(&regions->period, false,
+                                (struct scan_period_ids){match->ids[0], match->ids[0]}, &times);
+        region = (struct scan_region){.hi = 1, .from_ns = times.from_ns, .last_ns = times.last_ns};
+        if (err == ERR_OK)
+            err = scan_regions_run_part(regions, &region, SCAN_BY_SERIES, all_rows, to);
+    } while (err == ERR_OK && to->batch.rows_left > 0 && scan_period_leave(times, &left));
+    if (err != ERR_OK || to->batch.rows_left == 0 || match->count == 1)
+        return err;
+    region = (struct scan_region){
+        .lo = 1, .hi = match->count, .from_ns = all.from_ns, .last_ns = all.last_ns};
+    err = scan_period_load(&regions->period, all);
+    return err == ERR_OK ? scan_regions_run_part(regions, &region, SCAN_BY_SERIES, all_rows, to)
+                         : err;
+}
+
 static enum err run_rows(struct rows_to *to)
 {
     struct scan_regions *regions = to->regions;
     enum err err;
 
+    if (!regions->query->last && regions->decode.snapshot->timeline != NULL)
+        return first_rows(to);
     if (!regions->query->last)
         return scan_regions_run(regions, SCAN_BY_SERIES, all_rows, to);
     regions->row_size = 0;

@@ -188,6 +188,16 @@ static bool has_list(const struct scan_decode *decode)
     return decode->query != NULL && decode->query->field_count > 0;
 }
 
+uint32_t scan_decode_column(const struct scan_decode *decode, struct slice name)
+{
+    uint32_t column;
+
+    if (has_list(decode))
+        return find_asked(decode, name);
+    column = key_map_find(&decode->names, key_hash(name.data, name.size), name.data, name.size);
+    return column != KEY_MAP_NONE ? column : SCAN_COLUMN_NONE;
+}
+
 static enum err find_column(struct scan_decode *decode, struct scan_field *asked)
 {
     struct segment_field field = section_field(&decode->reader, asked->field);

@@ -123,6 +123,10 @@ MUST_CHECK enum err scan_decode_init(struct scan_decode *decode, const struct sn
                                      const struct scan_match *match);
 void scan_decode_fini(struct scan_decode *decode);
 
+/** The column of a field with this stored name. SCAN_COLUMN_NONE: the query does not read it, or
+ * lists no fields and has not met it yet. The query must not be NULL. */
+uint32_t scan_decode_column(const struct scan_decode *decode, struct slice name);
+
 /** Whether a source and a region may have rows in common, by their series, times and tables. */
 bool scan_decode_overlaps(const struct scan_decode *decode, const struct scan_region *region,
                           const struct snapshot_source *source);

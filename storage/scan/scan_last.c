@@ -363,12 +363,30 @@ static enum err take_some(void *arg, struct scan_decode *decode)
     return err;
 }
 
+/* Without a list of fields, a series may always lack one that has not been met yet. */
 static bool lacks_value(const struct scan_last *last, uint32_t slot)
 {
     for (uint32_t column = 0; column < last->decode->query->field_count; column++)
         if (cell_at(last, column, slot) == NULL)
             return true;
-    return false;
+    return last->decode->query->field_count == 0;
+}
+
+/* Settle the columns that none of the remaining series lacks. */
+static void settle_columns(struct scan_last *last)
+{
+    struct scan_fields *fields = &last->period->fields;
+
+    for (uint32_t column = 0; column < last->decode->column_count; column++) {
+        bool is_lacking = false;
+
+        for (uint32_t slot = 0; slot < last->slots && !is_lacking; slot++)
+            is_lacking = last->lacks[slot] && cell_at(last, column, slot) == NULL;
+        if (is_lacking)
+            last->is_partial |= scan_fields_is_settled(fields, column);
+        else
+            scan_fields_settle(fields, column);
+    }
 }
 
 /* Decide for which series the next period is read. ERR_END: for none, or that exceeds the
@@ -394,6 +412,7 @@ static enum err end_period(struct scan_last *last, struct timeline_range times,
         else
             last->is_partial |= lacks_value(last, slot);
     }
+    settle_columns(last);
     *ret_ids = lacking;
     return err == ERR_OK && lacking.min > lacking.max ? ERR_END : err;
 }
@@ -420,6 +439,7 @@ enum err scan_last_region(struct scan_last *last, const struct scan_region *regi
 
     CHECK(region->only == NULL);
     forget(last);
+    scan_period_restart(last->period);
     last->slots = region->hi - region->lo;
     last->known_ns = INT64_MIN;
     while (err == ERR_OK) {

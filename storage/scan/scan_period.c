@@ -18,11 +18,11 @@ static void set_sources(struct scan_period *period, struct bytes *sources)
 }
 
 void scan_period_init(struct scan_period *period, const struct snapshot *snapshot,
-                      const struct query *query, const struct scan_limits *limits, uint32_t table,
+                      const struct query *query, const struct scan_decode *decode,
                       struct bytes *sources)
 {
     *period = (struct scan_period){
-        .snapshot = *snapshot, .head_size = sources->size, .limits = limits, .table = table};
+        .snapshot = *snapshot, .head_size = sources->size, .fields.decode = decode};
     period->snapshot.head = (struct head_view){0};
     set_sources(period, sources);
     if (snapshot->timeline == NULL)
@@ -34,21 +34,32 @@ void scan_period_init(struct scan_period *period, const struct snapshot *snapsho
 void scan_period_fini(struct scan_period *period)
 {
     bytes_fini(&period->sources);
+    scan_fields_fini(&period->fields);
+}
+
+void scan_period_restart(struct scan_period *period)
+{
+    if (period->fields.is_settled == NULL)
+        return;
+    scan_fields_fini(&period->fields);
+    period->segments = 0;
 }
 
 /* ---- Loading ------------------------------------------------------------------------------- */
 
-/* Whether a segment may have rows of these series, as far as that is known without opening it. */
-static bool is_needed(const struct scan_period *period, const struct segment *segment,
+/* Whether a segment may have needed values of these series. */
+static bool is_needed(struct scan_period *period, const struct segment *segment,
                       struct scan_period_ids ids)
 {
     return segment_may_have_series(segment, ids.min, ids.max) &&
-           segment_info(segment)->last_index >= period->cutoff.erased_index;
+           segment_info(segment)->last_index >= period->cutoff.erased_index &&
+           scan_fields_needs(&period->fields, segment);
 }
 
 static enum err load(struct scan_period *period, struct timeline_range times,
                      struct scan_period_ids ids)
 {
+    const struct scan_decode *decode = period->fields.decode;
     struct bytes sources = {0};
     struct segment *segment;
     uint32_t at = 0;
@@ -58,9 +69,9 @@ static enum err load(struct scan_period *period, struct timeline_range times,
            (segment = timeline_next(period->snapshot.timeline, times, &at)) != NULL) {
         if (!is_needed(period, segment, ids))
             continue;
-        err = scan_check(period->limits);
+        err = scan_check(decode->limits);
         if (err == ERR_OK)
-            err = snapshot_list_groups(segment, period->table, &sources);
+            err = snapshot_list_groups(segment, decode->match->table, &sources);
     }
     if (period->head_size > 0)
         bytes_put(&sources, period->sources.data + period->sources.size - period->head_size,
@@ -80,14 +91,20 @@ enum err scan_period_load(struct scan_period *period, struct timeline_range time
 {
     if (period->snapshot.timeline == NULL)
         return ERR_OK;
+    scan_period_restart(period);
     period->segments = SEGMENTS_FIRST;
     return load(period, times, (struct scan_period_ids){0, UINT32_MAX});
 }
 
 /* ---- Choosing the next period -------------------------------------------------------------- */
 
+static uint32_t doubled(uint32_t count)
+{
+    return (uint32_t)min_u64(2 * (uint64_t)count, UINT32_MAX);
+}
+
 /* Shrink a range to the times of the segments that are needed. False: none is. */
-static bool clip_to_needed(const struct scan_period *period, struct scan_period_ids ids,
+static bool clip_to_needed(struct scan_period *period, struct scan_period_ids ids,
                            struct timeline_range *times)
 {
     struct timeline_range found = {INT64_MAX, INT64_MIN};
@@ -105,22 +122,37 @@ static bool clip_to_needed(const struct scan_period *period, struct scan_period_
     return found.from_ns <= found.last_ns;
 }
 
-/* A series that began late is in none of the oldest segments. If the periods doubled on the way
- * to it, the one that reaches it would have years of its rows. So the segments that are known to
- * lack the series do not count. */
-static struct timeline_range choose(const struct scan_period *period, bool newest,
+/* Remove the segments that are not needed from one end of a range. This examines about as many as
+ * it removes, and not the whole range. False: none is needed. */
+static bool skip_to_needed(struct scan_period *period, bool newest, struct scan_period_ids ids,
+                           struct timeline_range *times)
+{
+    for (uint32_t count = period->segments;; count = doubled(count)) {
+        struct timeline_range edge =
+            timeline_edge(period->snapshot.timeline, *times, newest, count);
+        struct timeline_range needed = edge;
+
+        if (clip_to_needed(period, ids, &needed)) {
+            *times = newest ? (struct timeline_range){times->from_ns, needed.last_ns}
+                            : (struct timeline_range){needed.from_ns, times->last_ns};
+            return true;
+        }
+        if (!scan_period_leave(edge, times))
+            return false;
+    }
+}
+
+/* A series or a field that began late is in none of the oldest segments. If the periods doubled on
+ * the way to it, the one that reaches it would have years of its rows. So the segments that are
+ * known to lack it do not count. */
+static struct timeline_range choose(struct scan_period *period, bool newest,
                                     struct scan_period_ids ids, struct timeline_range times)
 {
-    const struct timeline *timeline = period->snapshot.timeline;
-    struct timeline_range edge = timeline_edge(timeline, times, newest, period->segments);
-    struct timeline_range needed = edge;
+    struct timeline_range rest = times, edge;
 
-    if (clip_to_needed(period, ids, &needed))
-        return edge;
-    needed = times;
-    if (!clip_to_needed(period, ids, &needed))
+    if (!skip_to_needed(period, newest, ids, &rest))
         return times;
-    edge = timeline_edge(timeline, needed, newest, period->segments);
+    edge = timeline_edge(period->snapshot.timeline, rest, newest, period->segments);
     return newest ? (struct timeline_range){edge.from_ns, times.last_ns}
                   : (struct timeline_range){times.from_ns, edge.last_ns};
 }
@@ -139,8 +171,7 @@ enum err scan_period_enter(struct scan_period *period, bool newest, struct scan_
     if (period->segments == 0 || is_before || is_after || !has_series) {
         bool continues = period->segments > 0 && (newest ? is_before : is_after);
 
-        period->segments = continues ? (uint32_t)min_u64(2 * (uint64_t)period->segments, UINT32_MAX)
-                                     : SEGMENTS_FIRST;
+        period->segments = continues ? doubled(period->segments) : SEGMENTS_FIRST;
         err = load(period, choose(period, newest, ids, *times), ids);
     }
     times->from_ns = max_i64(times->from_ns, period->times.from_ns);

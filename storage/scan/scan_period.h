@@ -9,6 +9,7 @@
  * those of the head, and the groups of every segment that overlaps it. So each row of the period is
  * seen with all its overwrites, and the scan treats it like any other region. The first period has
  * a few segments, and each later one twice as many. The scan stops as soon as no other row can win.
+ * Segments are left out if they are known to lack the series or the fields that it still needs.
  *
  * A snapshot without a timeline (snapshot.h) has all its sources already, and is one period.
  *
@@ -18,7 +19,7 @@
 #ifndef STORAGE_SCAN_SCAN_PERIOD_H
 #define STORAGE_SCAN_SCAN_PERIOD_H
 
-#include "storage/scan/scan.h"
+#include "storage/scan/scan_fields.h"
 #include "storage/snapshot/timeline.h"
 
 /** The series that a scan still needs have IDs in this range. Both ends are inclusive. */
@@ -32,22 +33,24 @@ struct scan_period {
     struct bytes sources; /* Owned. They borrow from the scan's snapshot. */
     size_t head_size;     /* The size of those at their end, which belong to every period. */
 
-    const struct scan_limits *limits; /* Borrowed. */
-    uint32_t table;
     struct cutoff cutoff;
+    struct scan_fields fields; /* The caller settles columns here. */
 
-    /* The sources have all rows of these times and series, unless `segments` is 0. */
+    /* Unless `segments` is 0, the sources have all needed values of these times and series. */
     struct timeline_range times;
     struct scan_period_ids ids;
     uint32_t segments; /* The number of segments for which the times were chosen. */
 };
 
 /** Take over `sources`, which are all that the scan needs apart from the snapshot's timeline. All
- * pointers are borrowed. `query` may be NULL if there is no timeline. */
+ * pointers are borrowed. `decode` has to be initialized before the first period is entered. */
 void scan_period_init(struct scan_period *period, const struct snapshot *snapshot,
-                      const struct query *query, const struct scan_limits *limits, uint32_t table,
+                      const struct query *query, const struct scan_decode *decode,
                       struct bytes *sources);
 void scan_period_fini(struct scan_period *period); /* A zeroed struct is valid. */
+
+/** Begin another search, which needs all columns again. A zeroed struct is valid. */
+void scan_period_restart(struct scan_period *period);
 
 /**
  * Load the period at one end of a range, unless it is loaded. Earlier sources become invalid.

@@ -131,6 +131,8 @@ static enum err read_tables(const struct reading *from, const struct segment_foo
             return bad_directory(footer, "tables", i);
         fields += table->field_count;
     }
+    from->directory->table_count = footer->tables;
+    from->directory->layout_hash = key_hash(from->directory->bytes, size) | UINT64_C(1) << 63;
     return reader_done(&reader) ? ERR_OK : bad_directory(footer, "tables", footer->tables);
 }
 

@@ -18,6 +18,8 @@ struct segment_directory {
     struct segment_table *tables; /* Owned. */
     struct segment_field *fields; /* Owned: the fields of all tables. */
     struct segment_group *groups; /* Owned: an array of info.groups elements. */
+    uint32_t table_count;
+    uint64_t layout_hash; /* The hash of the stored tables and fields. It is not 0. */
 };
 
 struct segment {
@@ -36,6 +38,7 @@ struct segment {
     /* No series is outside these IDs. They narrow when the directory is first read, and outlast it.
      * Each is true by itself, so they need no ordering. */
     _Atomic uint32_t series_min, series_max;
+    _Atomic uint64_t layout_hash; /* 0 at first, and then likewise that of the directory. */
     _Atomic uint32_t refs;
     uint32_t shard;
     char path[];

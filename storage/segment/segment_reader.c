@@ -78,7 +78,7 @@ static enum err hold_file(struct segment *segment, struct open_file **ret_open)
     return err == ERR_OK ? take_file(segment, file, ret_open) : err;
 }
 
-static void note_series(struct segment *segment, const struct segment_directory *directory)
+static void remember(struct segment *segment, const struct segment_directory *directory)
 {
     uint32_t id_min = UINT32_MAX, id_max = 0;
 
@@ -88,6 +88,7 @@ static void note_series(struct segment *segment, const struct segment_directory 
     }
     atomic_store_explicit(&segment->series_min, id_min, memory_order_relaxed);
     atomic_store_explicit(&segment->series_max, id_max, memory_order_relaxed);
+    atomic_store_explicit(&segment->layout_hash, directory->layout_hash, memory_order_relaxed);
 }
 
 bool segment_may_have_series(const struct segment *segment, uint32_t id_min, uint32_t id_max)
@@ -110,8 +111,8 @@ static enum err hold_directory(struct segment *segment)
     err = segment_read_directory(segment, open->file, &directory);
     segment_cache_release(&open->item);
     if (err == ERR_OK)
-        note_series(segment,
-                    (struct segment_directory *)segment_cache_put(&segment->directory, directory));
+        remember(segment,
+                 (struct segment_directory *)segment_cache_put(&segment->directory, directory));
     return err == ERR_END ? err_set(ERR_CORRUPT, "the file was truncated") : err;
 }
 
@@ -146,6 +147,7 @@ static enum err new_at(const struct disk *disk, const char *path, uint32_t shard
     atomic_init(&segment->refs, 1);
     atomic_init(&segment->series_min, 0);
     atomic_init(&segment->series_max, UINT32_MAX);
+    atomic_init(&segment->layout_hash, 0);
     atomic_init(&segment->clean_index, info->clean_index);
     segment->disk = disk;
     segment->info = *info;

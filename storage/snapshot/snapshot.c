@@ -10,6 +10,10 @@
 #include "storage/snapshot/head_segment.h"
 #include "storage/snapshot/timeline.h"
 
+/* Up to so many segments, listing them once for all tables of a query is faster than a search for
+ * each table. */
+enum { SHARED_SEGMENTS_MAX = 16 };
+
 void snapshot_free(struct snapshot *snapshot)
 {
     if (snapshot == NULL)
@@ -35,18 +39,17 @@ void snapshot_free(struct snapshot *snapshot)
     free(snapshot);
 }
 
-/* Whether a scan may stop before it has seen the whole time range. Without a list of fields it
- * cannot, because any segment may have a field that no other has. */
-static bool reads_one_end(const struct query *query)
+/* Whether a scan may stop before it has seen all of these segments. */
+static bool reads_one_end(const struct query *query, uint32_t segments)
 {
-    if (query->about != QUERY_ROWS || query->changes.on || query->tables.names.size > 0 ||
-        query->computed.size > 0 || query->functions.size > 0 || query->range.on || query->row_set)
+    if (query->about != QUERY_ROWS || query->changes.on || query->computed.size > 0 ||
+        query->functions.size > 0 || query->range.on || query->row_set)
+        return false;
+    if (query->tables.names.size > 0 && segments <= SHARED_SEGMENTS_MAX)
         return false;
     if (query->agg == QUERY_FIRST || query->agg == QUERY_LAST)
-        return query->every_ns == 0 && query->field_count > 0;
-    if (query->agg != QUERY_RAW)
-        return false;
-    return query->slice.on ? query->limit > 0 : query->last && query->field_count > 0;
+        return query->every_ns == 0;
+    return query->agg == QUERY_RAW && (query->limit > 0 || (query->last && !query->slice.on));
 }
 
 bool snapshot_select(struct snapshot *snapshot, struct timeline *timeline,
@@ -55,18 +58,18 @@ bool snapshot_select(struct snapshot *snapshot, struct timeline *timeline,
     struct cutoff cutoff = cutoffs_find(&snapshot->cutoffs, slice_from_text(query->database));
     struct timeline_range range = {query->from_ns, query->to_ns};
     struct segment *segment;
-    uint32_t at = 0;
+    uint32_t at = 0, count;
 
     CHECK(snapshot->segments == NULL);
-    if (reads_one_end(query)) {
-        snapshot->timeline = timeline_ref(timeline);
-        return true;
-    }
     if (query->to_ns == INT64_MIN)
         return true;
     range.last_ns -= query->to_ns != INT64_MAX;
-    snapshot->segments =
-        malloc(((size_t)timeline_count(timeline, range) + 1) * sizeof(struct segment *));
+    count = timeline_count(timeline, range);
+    if (reads_one_end(query, count)) {
+        snapshot->timeline = timeline_ref(timeline);
+        return true;
+    }
+    snapshot->segments = malloc(((size_t)count + 1) * sizeof(struct segment *));
     while (snapshot->segments != NULL && (segment = timeline_next(timeline, range, &at)) != NULL) {
         const struct segment_info *info = segment_info(segment);
 

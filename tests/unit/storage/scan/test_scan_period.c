@@ -10,6 +10,7 @@
 #include "storage/last_values/last_cache.h"
 #include "storage/query/order_key.h"
 #include "storage/query/row_filter.h"
+#include "storage/scan/scan_period.h"
 #include "storage/scan/scan_slice.h"
 #include "storage/segment/segment.h"
 #include "storage/segment/segment_cache.h"
@@ -22,6 +23,7 @@ enum { HOSTS = 8, FIELDS = 2, DAYS = 120, DAY_TICKS = 3, TICKS = DAYS * DAY_TICK
 
 static const char *const hosts[HOSTS] = {"a", "b", "c", "d", "e", "f", "g", "h"};
 static const char *const fields[FIELDS] = {"v", "w"};
+static const char absent[] = "absent";
 
 struct cell {
     bool is_set;
@@ -32,12 +34,14 @@ static struct cell model[HOSTS][TICKS][FIELDS];
 static struct store_rig rig;
 static struct scan_limits limits;
 static uint64_t seed, drops;
-static int cutoff; /* In ticks. */
+static int cutoff;     /* In ticks. */
+static bool has_texts; /* The first field has its values as strings of two digits. */
 
 static void set_up(void)
 {
     memset(model, 0, sizeof model);
     cutoff = 0;
+    has_texts = false;
     limits = (struct scan_limits){.memory_bytes = 16 << 20, .result_bytes = 16 << 20};
     store_rig_init(&rig);
     cr_assert_eq(store_rig_open(&rig), ERR_OK, "%s", err_detail());
@@ -67,6 +71,13 @@ static void put(int host, int tick, int field, double value)
     values[value_count++] =
         (struct entries_value){"cpu",       hosts[host],          tick * TICK_NS, fields[field],
                                FIELD_FLOAT, float_to_bits(value), NULL,           0};
+    if (has_texts && field == 0) {
+        static char texts[VALUES][3];
+
+        (void)snprintf(texts[(int)value], sizeof *texts, "%02u", (unsigned)value % VALUES);
+        values[value_count - 1].type = FIELD_STRING;
+        values[value_count - 1].text = texts[(int)value];
+    }
     model[host][tick][field] = (struct cell){true, value};
 }
 
@@ -151,14 +162,17 @@ static struct {
     int first, last;
 } lives[HOSTS][FIELDS];
 
-static void choose_lives(void)
+/* If `is_shared`, no host has the second field outside of the first host's days. */
+static void choose_lives(bool is_shared)
 {
     for (int i = 0; i < HOSTS * FIELDS; i++) {
         int first = below(2) == 0 ? 0 : below(DAYS);
 
         lives[i / FIELDS][i % FIELDS].first = first;
         lives[i / FIELDS][i % FIELDS].last = below(2) == 0 ? DAYS : first + below(DAYS - first);
-        if (i % FIELDS > 0 && below(2) == 0)
+        if (i % FIELDS > 0 && is_shared)
+            lives[i / FIELDS][i % FIELDS] = lives[0][i % FIELDS];
+        else if (i % FIELDS > 0 && below(2) == 0)
             lives[i / FIELDS][i % FIELDS] = lives[i / FIELDS][0];
     }
 }
@@ -195,7 +209,8 @@ struct request {
     int host;        /* -1: all. */
     int first, last; /* Ticks. */
     int fields[FIELDS];
-    int least; /* The filter is w >= least. -1: there is none. */
+    int columns; /* How many of these it selects. */
+    int least;   /* The filter is w >= least. -1: there is none. */
 };
 
 static struct request request_of(uint32_t agg, int host)
@@ -213,6 +228,7 @@ static struct request request_of(uint32_t agg, int host)
                                       .times = agg != QUERY_RAW},
                             .host = host,
                             .last = TICKS - 1,
+                            .columns = 1,
                             .least = -1};
 }
 
@@ -223,9 +239,14 @@ static struct request any_request(uint32_t agg, struct bytes *filter)
 
     request.fields[0] = below(FIELDS);
     request.fields[1] = 1 - request.fields[0];
-    query->field_count = 1 + (uint32_t)below(FIELDS);
+    request.columns = 1 + below(FIELDS);
+    query->field_count = (uint32_t)request.columns;
     for (int i = 0; i < FIELDS; i++)
         query->fields[i] = fields[request.fields[i]];
+    if (below(4) == 0)
+        query->fields[query->field_count++] = absent;
+    else if (request.columns == FIELDS && below(2) == 0)
+        query->field_count = 0;
     query->group_count = (uint32_t)below(2);
     if (below(3) == 0) {
         request.first = below(TICKS);
@@ -283,8 +304,14 @@ static void expect_value(const struct columns *columns, uint32_t row, const char
 
     cr_assert_lt(row, columns->rows);
     cr_assert_eq(column != NULL && column->present[row], value != NULL);
-    if (value != NULL)
+    if (value != NULL && has_texts && field == fields[0]) {
+        struct slice text = columns_text(column, row);
+
+        cr_assert_eq(text.size, 2);
+        cr_assert_eq(10 * (text.data[0] - '0') + text.data[1] - '0', (int)*value);
+    } else if (value != NULL) {
         cr_assert_eq(column->values[row], float_to_bits(*value));
+    }
 }
 
 static int host_of(const struct columns *columns, uint32_t row)
@@ -316,7 +343,7 @@ static bool has_end(const struct request *request, int group)
     int tick;
 
     return find_end(request, group, 0, &tick) != NULL ||
-           (request->query.field_count > 1 && find_end(request, group, 1, &tick) != NULL);
+           (request->columns > 1 && find_end(request, group, 1, &tick) != NULL);
 }
 
 static void expect_ends(const struct request *request, const struct columns *result, bool by_host)
@@ -328,7 +355,7 @@ static void expect_ends(const struct request *request, const struct columns *res
         groups += has_end(request, group);
     cr_assert_eq(result->rows, groups);
     for (uint32_t row = 0; row < result->rows; row++) {
-        for (uint32_t i = 0; i < query->field_count; i++) {
+        for (uint32_t i = 0; i < (uint32_t)request->columns; i++) {
             int tick;
             const double *value = find_end(request, by_host ? host_of(result, row) : -1, i, &tick);
 
@@ -349,7 +376,7 @@ static void expect_found(const struct request *request, const struct last_found 
 
     with_nans.query.skip_nan = false;
     for (int host = 0; host < HOSTS; host++)
-        for (uint32_t i = 0; i < request->query.field_count; i++)
+        for (uint32_t i = 0; i < (uint32_t)request->columns; i++)
             count += find_end(&with_nans, host, i, &tick) != NULL;
     cr_assert(found->failed || found->cell_count == count);
 }
@@ -397,6 +424,39 @@ static void check_last_rows(struct request *request)
     snapshot_free(snapshot);
 }
 
+/* Rows come by series, in the order of their IDs. The model does not know those, but a scan without
+ * a limit does not use periods. */
+static void check_first_rows(struct request *request, uint64_t limit)
+{
+    struct columns results[2] = {0};
+    struct query_place next;
+
+    request->query.group_count = 0;
+    for (int i = 0; i < 2; i++) {
+        struct snapshot *snapshot;
+
+        request->query.limit = i == 0 ? 0 : limit;
+        snapshot = load(&request->query);
+        cr_assert_eq(
+            scan_found(snapshot, &request->query, &limits, take_batch, &results[i], &next, NULL),
+            ERR_OK, "%s", err_detail());
+        snapshot_free(snapshot);
+    }
+    cr_assert_eq(results[1].rows, results[0].rows < limit ? results[0].rows : limit);
+    for (uint32_t row = 0; row < results[1].rows; row++) {
+        uint64_t time_ns = results[1].columns[0].values[row];
+        int host = host_of(&results[1], row);
+
+        cr_assert_eq(time_ns, results[0].columns[0].values[row]);
+        cr_assert_eq(host, host_of(&results[0], row));
+        for (uint32_t i = 0; i < (uint32_t)request->columns; i++)
+            expect_value(&results[1], row, request->query.fields[i],
+                         selected(request, host, (int)(time_ns / TICK_NS), i));
+    }
+    columns_fini(&results[0]);
+    columns_fini(&results[1]);
+}
+
 /* Compare the rows of one host, or of all (-1), from *row on. */
 static void expect_group(const struct request *request, int group, const struct columns *result,
                          uint32_t *row)
@@ -410,9 +470,9 @@ static void expect_group(const struct request *request, int group, const struct 
 
         if ((group >= 0 && host != group) ||
             (selected(request, host, tick, 0) == NULL &&
-             (query->field_count == 1 || selected(request, host, tick, 1) == NULL)))
+             (request->columns == 1 || selected(request, host, tick, 1) == NULL)))
             continue;
-        for (uint32_t column = 0; column < query->field_count; column++)
+        for (uint32_t column = 0; column < (uint32_t)request->columns; column++)
             expect_value(result, *row, query->fields[column],
                          selected(request, host, tick, column));
         cr_assert_eq(result->columns[ORDER_TIME].values[*row], (uint64_t)(tick * TICK_NS));
@@ -469,8 +529,9 @@ static void check_slices(struct request *request, uint64_t limit, bool descendin
 
 static void check_any_query(bool has_nans)
 {
-    static const uint32_t aggregates[] = {QUERY_FIRST, QUERY_LAST, QUERY_RAW, QUERY_RAW, QUERY_RAW};
-    int kind = below(5);
+    static const uint32_t aggregates[] = {QUERY_FIRST, QUERY_LAST, QUERY_RAW,
+                                          QUERY_RAW,   QUERY_RAW,  QUERY_RAW};
+    int kind = below(6);
     struct bytes filter = {0};
     struct request request = any_request(aggregates[kind], kind != 2 ? &filter : NULL);
 
@@ -484,6 +545,8 @@ static void check_any_query(bool has_nans)
         check_aggregate(&request);
     } else if (kind == 2) {
         check_last_rows(&request);
+    } else if (kind == 3) {
+        check_first_rows(&request, 1 + (uint64_t)below(below(2) == 0 ? TICKS : 3));
     } else {
         check_slices(&request, 1 + (uint64_t)below(below(3) == 0 ? 40 : 2), below(2) == 0,
                      below(3) == 0 ? 600 : 1 << 20);
@@ -497,10 +560,11 @@ Test(scan_period, first_and_last_rows_equal_those_of_a_table_of_all_values)
     for (int round = 0; round < 8; round++) {
         tear_down();
         set_up();
-        choose_lives();
+        has_texts = round % 2 == 0 && round >= 4;
+        choose_lives(round % 4 >= 2);
         for (int day = 0; day < DAYS; day++) {
             live_a_day(day, round % 2 == 1);
-            for (int i = 0; i < day / 40; i++)
+            for (int i = 0; i < day / 10; i++)
                 check_any_query(round % 2 == 1);
         }
     }
@@ -517,6 +581,35 @@ Test(scan_period, an_old_value_does_not_end_the_search_behind_the_nans_of_anothe
     }
     request.query.skip_nan = true;
     check_aggregate(&request);
+}
+
+/* Each region has one series. That of host 1 loads the newest period without the segments of the
+ * later hosts. */
+Test(scan_period, a_period_is_loaded_again_for_other_series)
+{
+    struct request request = request_of(QUERY_RAW, -1);
+
+    for (int day = 0; day < 20; day++) {
+        put(day == 0 ? 0 : 1, day * DAY_TICKS, 0, day);
+        seal();
+    }
+    for (int host = 2; host < 4; host++) {
+        put(host, 19 * DAY_TICKS, 0, host);
+        seal();
+    }
+    limits.memory_bytes = 40;
+    check_last_rows(&request);
+}
+
+Test(scan_period, periods_leave_no_nanosecond_out)
+{
+    struct timeline_range times = {INT64_MIN, INT64_MAX};
+
+    cr_assert(scan_period_leave((struct timeline_range){10, INT64_MAX}, &times));
+    cr_assert(scan_period_leave((struct timeline_range){INT64_MIN, 8}, &times));
+    cr_expect_eq(times.from_ns, 9);
+    cr_expect_eq(times.last_ns, 9);
+    cr_expect_not(scan_period_leave(times, &times));
 }
 
 /* A compressed block with one row. */
@@ -561,14 +654,20 @@ static void write_days(void)
     }
 }
 
+/* Close all files, and return how often one has been opened. */
+static uint64_t close_files(void)
+{
+    segment_cache_limit(SEGMENT_CACHE_DIRECTORIES, 0);
+    (void)segment_cache_close_idle();
+    return mem_disk_calls(rig.disk, MEM_DISK_OPEN);
+}
+
 /* Run a query with no file open, and count those that it opens. */
 static uint64_t count_opened(uint32_t agg, int host, uint32_t group_count, bool descending)
 {
     struct request request = request_of(agg, host);
-    uint64_t before = mem_disk_calls(rig.disk, MEM_DISK_OPEN);
+    uint64_t before = close_files();
 
-    segment_cache_limit(SEGMENT_CACHE_DIRECTORIES, 0);
-    (void)segment_cache_close_idle();
     request.query.group_count = group_count;
     if (agg == QUERY_RAW)
         check_slices(&request, 1, descending, 1 << 20);
@@ -606,6 +705,87 @@ Test(scan_period, a_late_row_adds_only_its_own_segment)
     cr_expect_leq(count_opened(QUERY_FIRST, -1, 0, false), FEW);
     cr_expect_leq(count_opened(QUERY_LAST, -1, 0, false), FEW);
     cr_expect_leq(count_opened(QUERY_RAW, -1, 0, true), FEW);
+}
+
+/* The first and the last values, as aggregates and as rows. */
+static void expect_few_opened(struct request request)
+{
+    uint64_t before = close_files();
+
+    request.query.agg = QUERY_FIRST;
+    check_aggregate(&request);
+    cr_expect_leq(close_files() - before, 3 * FEW, "first");
+    before = close_files();
+    request.query.agg = QUERY_LAST;
+    check_aggregate(&request);
+    cr_expect_leq(close_files() - before, 3 * FEW, "last");
+    before = close_files();
+    request.query.agg = QUERY_RAW;
+    request.query.times = false;
+    check_last_rows(&request);
+    cr_expect_leq(close_files() - before, 3 * FEW, "last rows");
+}
+
+Test(scan_period, a_search_skips_the_segments_without_the_fields_that_it_lacks)
+{
+    struct request request = request_of(QUERY_FIRST, -1);
+
+    for (int day = 0; day < DAYS; day++) {
+        put(STEADY, day * DAY_TICKS, 0, day);
+        if (day == DAYS / 2)
+            put(STEADY, day * DAY_TICKS, 1, -1);
+        seal();
+    }
+    request.query.fields[1] = fields[1];
+    request.query.fields[2] = absent;
+    request.fields[1] = 1;
+    request.columns = FIELDS;
+    for (uint32_t count = 0; count <= FIELDS + 1; count += count == 0 ? FIELDS : 1) {
+        request.query.field_count = count;
+        expect_few_opened(request);
+    }
+}
+
+Test(scan_period, rows_by_series_end_with_their_limit)
+{
+    struct request request = request_of(QUERY_RAW, -1);
+    struct columns result = {0};
+    struct snapshot *snapshot;
+    struct query_place next;
+    uint64_t before;
+
+    write_days();
+    before = close_files();
+    request.query.limit = 3;
+    snapshot = load(&request.query);
+    cr_assert_eq(scan_found(snapshot, &request.query, &limits, take_batch, &result, &next, NULL),
+                 ERR_OK);
+    cr_expect_eq(result.rows, 3);
+    snapshot_free(snapshot);
+    cr_expect_leq(close_files() - before, FEW);
+    columns_fini(&result);
+}
+
+/* The scan has to read the directory to learn whether the segment has the field. */
+Test(scan_period, a_segment_that_cannot_be_examined_is_not_skipped)
+{
+    struct request request = request_of(QUERY_LAST, -1);
+    struct aggregate *aggregate;
+    struct snapshot *snapshot;
+    const char *path;
+
+    put(STEADY, 0, 1, -1);
+    write_days();
+    path = segment_path(rig.store->segments[0]);
+    (void)close_files();
+    cr_assert_eq(rig.store->options.disk->remove(rig.store->options.disk->ctx, path), ERR_OK);
+    request.query.fields[0] = fields[1];
+    snapshot = load(&request.query);
+    cr_assert_eq(aggregate_new(&request.query, 1 << 20, &aggregate), ERR_OK);
+    cr_expect_eq(scan_aggregate(snapshot, &request.query, &limits, aggregate), ERR_CORRUPT);
+    cr_expect_not_null(strstr(err_detail(), path), "%s", err_detail());
+    aggregate_free(aggregate);
+    snapshot_free(snapshot);
 }
 
 Test(scan_period, a_snapshot_keeps_its_segments_through_a_drop)

@@ -14,7 +14,7 @@ enum { DAYS = 100, FEW = 8 };
 static struct query_rig *rig;
 
 /* Each day has a segment. Hall a has one pump all the time, and in hall b one replaces another on
- * day 50. A value is 1000 times its pump's number, plus the day. */
+ * day 50. A value is 1000 times its pump's number, plus the day. A valve's is the day. */
 static void set_up(void)
 {
     rig = query_rig_new(1);
@@ -22,10 +22,11 @@ static void set_up(void)
         int pump = day < DAYS / 2 ? 2 : 3;
         char lines[200];
 
-        (void)snprintf(lines, sizeof lines,
-                       "pump,hall=a,id=1 v=%di %lld\npump,hall=b,id=%d v=%di %lld\n", 1000 + day,
-                       (long long)(day * DAY_NS), pump, 1000 * pump + day,
-                       (long long)(day * DAY_NS + 1));
+        (void)snprintf(
+            lines, sizeof lines,
+            "valve v=%di %lld\npump,hall=a,id=1 v=%di %lld\npump,hall=b,id=%d v=%di %lld\n", day,
+            (long long)(day * DAY_NS), 1000 + day, (long long)(day * DAY_NS), pump,
+            1000 * pump + day, (long long)(day * DAY_NS + 1));
         query_rig_write(rig, "db", slice_from_text(lines));
         query_rig_seal(rig);
     }
@@ -71,6 +72,8 @@ Test(long_history, selectors_and_limits_open_few_segments)
         {"SELECT last(v), id FROM pump", "pump,,99,3099,3\n"},
         {"SELECT first(v) FROM pump WHERE v > 2001", "pump,,2,2002\n"},
         {"SELECT last(v) FROM pump WHERE time < 30d", "pump,,29,2029\n"},
+        {"SELECT first(v) FROM /.*/", "pump,,0,1000\nvalve,,0,0\n"},
+        {"SELECT last(v) FROM /.*/", "pump,,99,3099\nvalve,,99,99\n"},
         {"SELECT v FROM pump LIMIT 2", "pump,,0,1000\npump,,0,2000\n"},
         {"SELECT v FROM pump ORDER BY time DESC LIMIT 1 OFFSET 2", "pump,,98,3098\n"},
         {"SELECT time_weighted_mean(v) FROM pump WHERE id = '1' AND time >= 98d AND time < 100d",
