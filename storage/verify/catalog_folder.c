@@ -65,5 +65,7 @@ struct slice catalog_folder_key(const struct catalog_folder *folder, uint32_t id
 
 struct slice catalog_folder_table_key(const struct catalog_folder *folder, uint32_t table)
 {
+    if (table >= folder->view.table_end) /* A zeroed folder has no tables to search. */
+        return (struct slice){"", 0};
     return catalog_view_table_key(&folder->view, table);
 }
