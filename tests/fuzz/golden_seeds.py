@@ -29,6 +29,7 @@ def seeds(golden):
         for path in sorted((golden / store).iterdir()):
             fuzzer = {".mrm": "manifest", ".mrs": "segment", ".mrc": "catalog"}[path.suffix]
             yield fuzzer, f"{store}_{path.stem}", path.read_bytes()
+    yield "manifest", "exact", (golden / "manifest_exact_v12.bin").read_bytes()
     yield "manifest", "slots", (golden / "manifest_slots_v12.bin").read_bytes()
     frames = (golden / "frames_v1.bin").read_bytes()
     yield "frame", "frames", frames
@@ -64,7 +65,7 @@ def seeds(golden):
     yield "identity", "site_ca_v2", (golden / "site_ca_v2.bin").read_bytes()
     yield "site_directory", "directory", (golden / "directory_v1.txt").read_bytes()
     yield "map_file", "map", (golden / "site_map_v1.bin").read_bytes()
-    for name in ("report_v1", "cutoffs_v1"):
+    for name in ("report_v1", "report_next_id_v1", "cutoffs_v1"):
         yield "reports", name, (golden / f"{name}.bin").read_bytes()
     yield "problems", "ledger", (golden / "problems_v1.json").read_bytes()
     for name in ("fleet_v1", "contacts_v1"):

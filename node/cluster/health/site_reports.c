@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "client/common/protocol/level.h"
 #include "node/cluster/health/peer_reports.h"
 #include "node/cluster/health/remote_cutoffs.h"
 #include "node/cluster/health/trust.h"
@@ -99,11 +100,16 @@ static void note_group(struct worker *worker, uint32_t group, const struct board
                                   .term = status->group.term,
                                   .at_ms = now_ms,
                                   .bytes = status->store.segment_bytes,
+                                  .series = (uint32_t)status->store.series,
                                   .drop = status->drops_done};
 
-    if (group != META_GROUP) /* Other nodes tell new series from old ones by the next id. */
-        report.series =
+    /* Other nodes tell new series from old ones by the next ID, which forgetting does not lower. */
+    if (group != META_GROUP && node_level(node) >= LEVEL_FORGETTING) {
+        uint32_t next_id =
             atomic_load_explicit(&node->series[shard_of_group(group)], memory_order_relaxed);
+
+        report.next_id = next_id > report.series ? next_id : 0;
+    }
     describe_configuration(node, &status->group, &report);
     if (report.voters == 0 || !reports_put_group(&node->reports, group, &report))
         return;
@@ -283,7 +289,8 @@ static void take_group(struct worker *worker, uint32_t group, const struct group
     follow(node, group, is_outside(node, group, report) ? report->leader : 0);
     if (group == META_GROUP || node_hosts(node, group))
         return;
-    atomic_store_explicit(&node->series[shard_of_group(group)], report->series,
+    atomic_store_explicit(&node->series[shard_of_group(group)],
+                          report->next_id != 0 ? report->next_id : report->series,
                           memory_order_relaxed);
     remote_cutoffs_compare(worker, shard_of_group(group), report->leader, report->cutoffs);
 }

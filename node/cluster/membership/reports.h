@@ -42,7 +42,8 @@ struct group_report {
     uint64_t index;
     uint32_t voters, learners;
     uint64_t bytes;   /* The size of the leader's replica on disk. */
-    uint32_t series;  /* How many series ids the shard has assigned. */
+    uint32_t series;  /* How many the shard has, without forgotten ones. */
+    uint32_t next_id; /* The ID of its next new series, from level 10 on. 0: that is `series`. */
     uint64_t drop;    /* The shard has applied the drops of databases up to this number. */
     uint64_t cutoffs; /* A digest of the shard's cutoffs. 0 in this node's own report. */
 };

@@ -1,5 +1,10 @@
 #include "node/cluster/membership/reports_wire.h"
 
+#include <assert.h>
+
+enum { HAS_NEXT_ID = 1 << 15 };
+static_assert((int)SITE_GROUPS_MAX <= (int)HAS_NEXT_ID, "the flag is no part of a group's number");
+
 void reports_wire_put_node(const struct node_report *report, struct bytes *out)
 {
     bytes_put_u64(out, report->disk_total_bytes);
@@ -12,7 +17,7 @@ void reports_wire_put_node(const struct node_report *report, struct bytes *out)
 
 void reports_wire_put_group(uint32_t group, const struct group_report *report, struct bytes *out)
 {
-    bytes_put_u16(out, (uint16_t)group);
+    bytes_put_u16(out, (uint16_t)(report->next_id != 0 ? group + HAS_NEXT_ID : group));
     bytes_put_u64(out, report->term);
     bytes_put_u64(out, report->map_version);
     bytes_put_u64(out, report->index);
@@ -22,6 +27,8 @@ void reports_wire_put_group(uint32_t group, const struct group_report *report, s
     bytes_put_u32(out, report->series);
     bytes_put_u64(out, report->drop);
     bytes_put_u64(out, report->cutoffs);
+    if (report->next_id != 0)
+        bytes_put_u32(out, report->next_id);
 }
 
 bool reports_wire_next_group(struct reader *rest, uint32_t *ret_group,
@@ -42,6 +49,11 @@ bool reports_wire_next_group(struct reader *rest, uint32_t *ret_group,
     report.series = reader_u32(rest);
     report.drop = reader_u64(rest);
     report.cutoffs = reader_u64(rest);
+    if (group >= HAS_NEXT_ID) {
+        group -= HAS_NEXT_ID;
+        report.next_id = reader_u32(rest);
+        rest->bad |= report.next_id <= report.series;
+    }
     if (rest->bad)
         return false;
     *ret_group = group;

@@ -5,7 +5,7 @@
  *                       u64 bytes copied, u64 bytes to copy; then for each group that the sender
  *                       leads, by ascending number: u16 group, u64 term, u64 map version,
  *                       u64 index, u32 voters, u32 learners, u64 bytes, u32 series, u64 drop,
- *                       u64 cutoffs
+ *                       u64 cutoffs; if 2^15 was added to the group, u32 next series ID
  *    FRAME_CUTOFFS_OK   u32 shard, then for each database that has a cutoff in it:
  *                       string name, u64 drop, i64 cutoff
  *

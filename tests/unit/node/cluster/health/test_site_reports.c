@@ -206,6 +206,9 @@ Test(site_reports, the_highest_term_leads_an_absent_shard_until_its_link_or_repo
 {
     receive(2, ABSENT, (struct group_report){.term = 5, .series = 40});
     cr_assert(leaders[ABSENT] == 2 && node.series[shard_of_group(ABSENT)] == 40);
+    receive(2, ABSENT, (struct group_report){.term = 5, .series = 10, .next_id = 45});
+    cr_assert_eq(node.series[shard_of_group(ABSENT)], 45);
+    cr_assert_eq(reports_group(&node.reports, ABSENT).series, 10);
     cr_assert_eq(reports_node(&node.reports, 2).disk_free_bytes, 5);
     receive(3, ABSENT, (struct group_report){.term = 6});
     receive(2, ABSENT, (struct group_report){.term = 5});

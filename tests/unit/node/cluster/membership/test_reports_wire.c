@@ -77,6 +77,25 @@ Test(reports_wire, writes_and_reads_the_golden_report)
     expect_golden(GOLDEN_DIR "/report_v1.bin");
 }
 
+Test(reports_wire, a_shard_that_has_forgotten_series_also_reports_its_next_id)
+{
+    struct group_report report = shard;
+    uint32_t group;
+
+    report.next_id = 5000;
+    put(0, 2, &report);
+    expect_golden(GOLDEN_DIR "/report_next_id_v1.bin");
+    cr_assert_eq(open_report(bytes.size - 1), ERR_INVALID);
+    cr_assert_eq(open_report(bytes.size), ERR_OK);
+    cr_assert(reports_wire_next_group(&rest, &group, &report) && report.next_id == 0);
+    cr_assert(reports_wire_next_group(&rest, &group, &report) && group == 2);
+    cr_assert_eq(report.series, 900);
+    cr_assert_eq(report.next_id, 5000);
+    report.next_id = report.series;
+    put(0, 2, &report);
+    cr_assert_eq(open_report(bytes.size), ERR_INVALID);
+}
+
 Test(reports_wire, rejects_a_report_that_is_truncated_or_impossible)
 {
     put(0, 2, &shard);
