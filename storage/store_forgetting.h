@@ -51,8 +51,8 @@ MUST_CHECK enum err store_forgetting_command(struct store *store, struct buf **r
 void store_forgetting_cancel(struct store *store);
 
 /**
- * Prepare for the entry that is applied next, which may be of any kind, or NULL. This has no visible
- * effect, and store_apply() performs any steps that remain.
+ * Prepare for the entry that is applied next, which may be of any kind, or NULL. This has no
+ * visible effect, and store_apply() performs any steps that remain.
  *
  * left_ns  about how long this may take; the time that it took is subtracted
  * Errors   ERR_TIMEOUT: there is more to do; ERR_CORRUPT: the catalog needs a repair; ERR_NO_MEMORY
