@@ -12,7 +12,7 @@ import statistics
 import sys
 import tempfile
 
-from .loads import LOADS, Load, Query
+from .loads import GROWTH_LOADS, Load, Query
 from .servers import Millrace, Request, Server
 
 GROWTH_MAX = 13
@@ -55,7 +55,7 @@ def start(stack: contextlib.ExitStack, programs: pathlib.Path, folder: pathlib.P
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("programs", type=pathlib.Path, help="the folder of millraced")
-    parser.add_argument("--loads", nargs="+", choices=LOADS, default=list(LOADS))
+    parser.add_argument("--loads", nargs="+", choices=GROWTH_LOADS, default=list(GROWTH_LOADS))
     parser.add_argument("--only", default="", help="a regular expression for the names of queries")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--keep", type=pathlib.Path, help="as for run.py")
@@ -63,7 +63,7 @@ def main() -> None:
     worst = 0.0
     print("| Load | Query | Scale 1, ms | Scale 10, ms | Growth |\n" + "|---" * 5 + "|")
     for name in options.loads:
-        loads = {scale: LOADS[name](scale) for scale in (1, 10)}
+        loads = {scale: GROWTH_LOADS[name](scale) for scale in (1, 10)}
         with contextlib.ExitStack() as stack:
             root = (options.keep or pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))).resolve()
             small, large = (start(stack, options.programs, root / f"{name}-{scale}-{Millrace.name}", load)
