@@ -1,8 +1,10 @@
 """memory.limit: a node stays within it while it runs, replays and follows, and tells clients when to retry."""
 import base64
 import http.client
+import json
 import pathlib
 import random
+import urllib.parse
 
 from harness import TIMEOUT, replica_files, total, wait_until
 
@@ -12,10 +14,17 @@ SMALL = ("--set", f"memory.limit={LIMIT}")
 ROWS = 16  # Of a MiB of text.
 
 
+def has_jemalloc(node):
+    """A sanitizer's allocator takes much more."""
+    return "jemalloc" in pathlib.Path(f"/proc/{node.process.pid}/maps").read_text()
+
+
+def resident(node, what):
+    return int(pathlib.Path(f"/proc/{node.process.pid}/status").read_text().split(what)[1].split()[0]) * 1024
+
+
 def assert_within_limit(node, what="VmHWM:"):
-    process = pathlib.Path(f"/proc/{node.process.pid}")
-    if "jemalloc" in (process / "maps").read_text():  # A sanitizer takes much more.
-        assert int((process / "status").read_text().split(what)[1].split()[0]) * 1024 < LIMIT
+    assert not has_jemalloc(node) or resident(node, what) < LIMIT
 
 
 def write(node, mibs):
@@ -108,3 +117,23 @@ def test_wide_rows_are_written_and_read_back_within_the_limit(make_cluster):
                         "--verify")
     load.verified()
     assert_within_limit(cluster.nodes[0])
+
+
+def test_large_queries_stay_within_the_limit_and_their_memory_is_returned(make_cluster):
+    """From this limit on, the allocator keeps freed blocks of 8 MiB or more for a while."""
+    limit, hosts, seconds = 1024 * MIB, 1100, 1000
+    cluster = make_cluster(nodes=1, settings=f"memory: {{limit: {limit}}}\n")
+    node = cluster.start().nodes[0]
+    for first in range(0, hosts, 100):
+        node.write("/write?db=d&precision=s", "".join(f"t,host={host:04} v={host + time}i {time}\n"
+                                                      for host in range(first, first + 100) for time in range(seconds)))
+    before = resident(node, "RssAnon:")
+    for end in (seconds, seconds - 300, seconds - 10):  # A block of one size does not serve the next.
+        last = hosts - 1
+        text = f"SELECT max(v) FROM t WHERE time >= 0 AND time < {end}s GROUP BY time(1s), host SLIMIT 1 SOFFSET {last}"
+        status, body = node.get("/query?db=d&epoch=s&q=" + urllib.parse.quote(text), node.http)
+        assert status == 200, body
+        assert json.loads(body)["results"][0]["series"][0]["values"] == [[time, last + time] for time in range(end)]
+    if has_jemalloc(node):
+        assert before + 64 * MIB < resident(node, "VmHWM:") < limit
+        wait_until(lambda: resident(node, "RssAnon:") < before + 16 * MIB, "the memory is not returned")
