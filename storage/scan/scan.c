@@ -5,10 +5,12 @@
 
 #include "storage/base/check.h"
 #include "storage/scan/scan_batch.h"
+#include "storage/scan/scan_computed.h"
 #include "storage/scan/scan_last.h"
 #include "storage/scan/scan_match.h"
 #include "storage/scan/scan_regions.h"
 #include "storage/scan/scan_stream.h"
+#include "storage/scan/scan_tables.h"
 #include "storage/segment/segment.h"
 
 /* ---- Loading ------------------------------------------------------------------------------- */
@@ -161,4 +163,23 @@ enum err scan_found(const struct snapshot *snapshot, const struct query *query,
     scan_batch_fini(&to.batch);
     scan_regions_fini(&regions);
     return err;
+}
+
+/* ---- Aggregates ---------------------------------------------------------------------------- */
+
+enum err scan_aggregate_found(const struct snapshot *snapshot, const struct query *query,
+                              const struct scan_limits *limits, struct aggregate *into,
+                              struct last_found *found)
+{
+    if (query->computed.size > 0)
+        return scan_computed(snapshot, query, limits, into);
+    if (scan_tables_are_several(query))
+        return scan_tables_aggregate(snapshot, query, limits, into);
+    return scan_aggregate_table(snapshot, query, limits, NULL, into, found);
+}
+
+enum err scan_aggregate(const struct snapshot *snapshot, const struct query *query,
+                        const struct scan_limits *limits, struct aggregate *into)
+{
+    return scan_aggregate_found(snapshot, query, limits, into, NULL);
 }

@@ -533,8 +533,8 @@ uint32_t scan_decode_slot(const struct scan_decode *decode, uint32_t id)
 }
 
 /* As find_slots(), for a chunk that can have only the series in slots `first` up to `end`. The ids
- * of both ascend, so one pass merges them. Each slice of an export and each part of a GROUP BY wants
- * a few series of every chunk, so this has to be cheap for the runs that are not wanted. */
+ * of both ascend, so one pass merges them. Each slice of an export and each part of a GROUP BY
+ * wants a few series of every chunk, so this has to be cheap for the runs that are not wanted. */
 static uint32_t merge_slots(struct scan_decode *decode, uint32_t first, uint32_t end)
 {
     const struct scan_region *region = &decode->region;

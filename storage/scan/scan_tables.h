@@ -3,8 +3,8 @@
  *
  * A query for each of hundreds of small tables would spend its time on messages, snapshots and
  * searches of the catalog. Here those happen once. Each table that has matching series is then
- * scanned as if it were alone, with only its own groups of the segments. The scans share buffers that
- * read ahead in those (segment_ahead.h).
+ * scanned as if it were alone, with only its own groups of the segments. The scans share buffers
+ * that read ahead in those (segment_ahead.h).
  *
  * Memory   That of one table's scan and its aggregate, besides the result, and an eighth of
  *          limits->memory_bytes for the buffers.

@@ -2,9 +2,9 @@
  * segment_ahead.h - reads ahead in some segments, for a scan that goes from table to table.
  *
  * The groups of a segment are sorted by table. With hundreds of small tables, a group has a few
- * hundred bytes, and its system call costs more than its rows. Each segment therefore gets a buffer,
- * which is filled once two reads lie close together. A scan of a few distant tables reads only what
- * it needs.
+ * hundred bytes, and its system call costs more than its rows. Each segment therefore gets a
+ * buffer, which is filled once two reads lie close together. A scan of a few distant tables reads
+ * only what it needs.
  *
  * The bytes are not checked here. The caller verifies those that it uses.
  *
