@@ -13,7 +13,7 @@
  * If the account's limit is reached, the outermost frame with several steps is replaced by one that
  * *gathers* parts (promql_parts.h). Its only operand is its own node, at the steps of one part, and
  * it returns from PASSES to OPERANDS until it has all parts. The attempt that fails is lost, so one
- * that is likely to fail is given up early (expects_twin()).
+ * that is likely to fail is abandoned early (expects_second()).
  */
 #include "node/query/promql/eval/promql_eval.h"
 
@@ -311,7 +311,7 @@ static bool joins_vectors(const struct promql_node *node)
  * That is a guess, and a wrong one must cost only time. It is therefore made only where the parts
  * are sure to fit if the whole does: in the first attempt, outside of subqueries, and if the query
  * holds no other vector whose result the parts would have to gather. */
-static bool expects_twin(const struct frame *frame)
+static bool expects_second(const struct frame *frame)
 {
     const struct frame *parent = frame->parent;
     const struct promql_node *node = parent != NULL ? parent->op.node : NULL;
@@ -347,7 +347,7 @@ static enum err end_operands(struct promql_eval *eval, struct job_env *env)
     }
     frame->stage = LOADING;
     err = promql_fetch_spec(op, frame->parent != NULL ? &frame->parent->op : NULL, &frame->spec);
-    frame->spec.expects_twin = expects_twin(frame);
+    frame->spec.expects_second = expects_second(frame);
     return err != ERR_OK ? err : promql_load_new(env, &eval->source, &frame->spec, &eval->load);
 }
 

@@ -364,7 +364,7 @@ static void check_clash(struct promql_load *load)
 /* Fail if the set with the rows that have arrived would not fit twice. The account holds those rows
  * now, as it will hold the other load's. Each part has the labels again, so parts are sure to help
  * only if most of the memory is for values. */
-static enum err check_twin(const struct promql_load *load)
+static enum err check_second(const struct promql_load *load)
 {
     const struct job_memory *account = load->account;
     uint64_t series = load->rows->rows, values = series * load->set.grid.count * sizeof(double);
@@ -410,8 +410,8 @@ static enum err take_computed(struct promql_load *load, struct job_env *env, enu
         load->rows = NULL;
         load->row = 0;
         err = metric_batch_next(&load->batch, env, &load->entry, &load->rows, next);
-        if (err == ERR_OK && load->rows != NULL && load->spec.expects_twin)
-            err = check_twin(load);
+        if (err == ERR_OK && load->rows != NULL && load->spec.expects_second)
+            err = check_second(load);
     }
     if (err == ERR_END && *next == JOB_DONE && load->fold != NULL)
         return range_fold_results(load->fold, add_series, load);

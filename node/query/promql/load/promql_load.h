@@ -44,7 +44,7 @@ struct promql_load_spec {
     bool without;
     /* The caller will load about as much again while it holds the set. If the two are unlikely to
      * fit, the load then fails with ERR_LIMIT as soon as it knows its number of series. */
-    bool expects_twin;
+    bool expects_second;
 };
 
 struct promql_loaded {
