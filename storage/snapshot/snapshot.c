@@ -10,9 +10,9 @@
 #include "storage/snapshot/head_segment.h"
 #include "storage/snapshot/timeline.h"
 
-/* Up to so many segments, listing them once for all tables of a query is faster than a search for
- * each table. */
-enum { SHARED_SEGMENTS_MAX = 16 };
+/* Up to so many segments, listing them once is faster than a search that is repeated: for each
+ * table of an aggregate, or for the first series of raw rows and then for the others. */
+enum { FEW_SEGMENTS = 16 };
 
 void snapshot_free(struct snapshot *snapshot)
 {
@@ -45,11 +45,15 @@ static bool reads_one_end(const struct query *query, uint32_t segments)
     if (query->about != QUERY_ROWS || query->changes.on || query->computed.size > 0 ||
         query->functions.size > 0 || query->range.on || query->row_set)
         return false;
-    if (query->tables.names.size > 0 && segments <= SHARED_SEGMENTS_MAX)
+    if (query->tables.names.size > 0 && segments <= FEW_SEGMENTS)
         return false;
     if (query->agg == QUERY_FIRST || query->agg == QUERY_LAST)
         return query->every_ns == 0;
-    return query->agg == QUERY_RAW && (query->limit > 0 || (query->last && !query->slice.on));
+    if (query->agg != QUERY_RAW)
+        return false;
+    if (query->slice.on)
+        return query->limit > 0;
+    return query->last || (query->limit > 0 && segments > FEW_SEGMENTS);
 }
 
 bool snapshot_select(struct snapshot *snapshot, struct timeline *timeline,
