@@ -12,8 +12,8 @@
 #define AGGREGATE_COMPLETE_NO_GROUP UINT32_MAX
 
 /** Whether a group has a value of a field that beats all rows beyond `edge_ns`: later ones for
- * `first`, and earlier ones for `last`. A number that is not a field's has none. The query must have
- * no windows. */
+ * `first`, and earlier ones for `last`. A number that is not a field's has none. The query must
+ * have no windows. */
 bool aggregate_complete_field(const struct aggregate *aggregate, uint32_t group, uint32_t field,
                               int64_t edge_ns);
 
