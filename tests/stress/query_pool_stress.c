@@ -6,7 +6,7 @@
 #include "node/query/executor/query_turn.h"
 #include "node/worker/query_pool.h"
 
-enum { WORKERS = 3, TURNS = 2, JOBS = 3000 };
+enum { WORKERS = 3, TURNS = 2, JOBS = 3000, QUEUES = QUERY_QUEUE_SHORT_STEPS + 1 };
 
 static struct node node = {.worker_count = WORKERS, .options.pool_threads = 2};
 static atomic_uint running;
@@ -47,7 +47,7 @@ static void work(void *arg)
         query_turn_want(&caller->turn, TURNS);
         if (caller->turn.state == QUERY_TURN_HAS && caller->worker.pool_jobs == 0) {
             CHECK(++running <= TURNS);
-            query_pool_run(&caller->worker, (enum query_queue)(caller->ends % QUERY_QUEUES),
+            query_pool_run(&caller->worker, (enum query_queue)(caller->ends % QUEUES),
                            &caller->job);
         }
         (void)uv_run(&caller->worker.loop, UV_RUN_ONCE);
