@@ -6,8 +6,10 @@
 #include <string.h>
 
 #include "client/cli/offline/cli_part.h"
+#include "client/common/protocol/drop_number.h"
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/policy_order.h"
+#include "storage/base/integers.h"
 #include "storage/block/entry.h"
 #include "storage/catalog/database_map.h"
 #include "storage/disk/meta_format.h"
@@ -99,6 +101,7 @@ static void get_database(struct cli_schema *schema, struct reader *reader, uint3
     retention_bytes = reader_u64(reader);
     (void)reader_u64(reader); /* The limit on series. */
     database.drop = reader_u64(reader);
+    schema->drop_max = max_u64(schema->drop_max, database.drop);
     database.is_dropped = reader_bool(reader);
     if (version >= META_VERSION_5)
         policy_get(reader, &database.policies);
@@ -180,8 +183,11 @@ static enum err apply_database(struct cli_schema *schema, struct slice body)
     if (message.op == DATABASE_CREATE || message.sets_bytes)
         database->is_policy = policy_take_mark(message.name, &message.retention_bytes);
     database->is_dropped = message.op == DATABASE_DROP;
-    if (database->is_dropped)
-        database->drop = schema->applied;
+    if (database->is_dropped) {
+        database->drop =
+            drop_number_decide(&message, schema->level, schema->applied, schema->drop_max);
+        schema->drop_max = database->drop;
+    }
     owner = find(schema, policy_owner(message.name));
     if (database->is_policy && is_listed(owner))
         (void)policy_order_change_default(&message, &owner->policies);

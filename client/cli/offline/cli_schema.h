@@ -16,7 +16,8 @@
 
 /** A zeroed struct is empty and valid. All members but `applied` are private. */
 struct cli_schema {
-    uint64_t applied; /* The last log index that it covers. */
+    uint64_t applied;  /* The last log index that it covers. */
+    uint64_t drop_max; /* The number of the last drop. */
     uint32_t level;
     uint8_t *saved;                          /* Owned: meta.mrc. */
     struct bytes entries, databases, fields; /* Owned arrays. */
@@ -32,7 +33,7 @@ MUST_CHECK enum err cli_schema_decode(struct cli_schema *schema, uint8_t *bytes,
 MUST_CHECK enum err cli_schema_apply(struct cli_schema *schema, struct buf *command);
 void cli_schema_fini(struct cli_schema *schema);
 
-/** Find where the rows of "database" or "database/policy" are stored, and the log index of the last
+/** Find where the rows of "database" or "database/policy" are stored, and the number of the last
  * drop of that name. ERR_NOT_FOUND lists the names that exist; ERR_INVALID. */
 MUST_CHECK enum err cli_schema_resolve(const struct cli_schema *schema, struct slice name,
                                        struct policy_storage *ret_storage, uint64_t *ret_drop);

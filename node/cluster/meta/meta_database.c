@@ -14,6 +14,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "client/common/protocol/drop_number.h"
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "client/common/protocol/policy_order.h"
@@ -21,6 +22,7 @@
 #include "node/rollups/state/rollup_list.h"
 #include "node/worker/gate_audit.h"
 #include "storage/base/audit_key.h"
+#include "storage/base/clk.h"
 
 /* Wait this long after a drop before the name may be used again. A shard that learns of the drop
  * later would erase rows of the new database together with the old ones. While every node has every
@@ -173,6 +175,16 @@ static void respond_list(struct meta *meta, struct order_request *request, bool 
 
 /* ---- Proposing ----------------------------------------------------------------------------- */
 
+/* The node has the map of a recovery before the meta group has committed it. */
+static void number_drop(const struct meta *meta, struct message_database *message)
+{
+    const struct node *node = meta->replica->worker->node;
+    int64_t now_ns = site_time_now(&node->time);
+
+    drop_number_propose(message, meta->state.level, members_version(&node->members),
+                        now_ns > 0 ? now_ns : clk_wall_ns());
+}
+
 static enum err propose(struct meta *meta, struct message_database *message, uint64_t *ret_index)
 {
     const struct options *options = worker_options(meta->replica->worker);
@@ -188,6 +200,8 @@ static enum err propose(struct meta *meta, struct message_database *message, uin
         message->series_max = 0;
     if (message->op == DATABASE_ALTER && message->sets_bytes && known->is_policy)
         message->retention_bytes = policy_mark(message->retention_bytes);
+    if (message->op == DATABASE_DROP)
+        number_drop(meta, message);
     message_put_database(message, &bytes);
     err = meta_propose(meta, ENTRY_DATABASE, &bytes, ret_index);
     bytes_fini(&bytes);
@@ -338,7 +352,8 @@ static enum err change(struct meta *meta, uint64_t index, const struct message_d
         rollup_list_drop_database(&meta->state.rollups, index, message->name);
     database.dropped = message->op == DATABASE_DROP;
     if (database.dropped) {
-        database.drop = index;
+        database.drop =
+            drop_number_decide(message, meta->state.level, index, meta->state.map.drop_max);
         database.dropped_ms = worker_now_ms();
     }
     return store(meta, message->name, &database);

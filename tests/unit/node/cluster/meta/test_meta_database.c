@@ -4,6 +4,7 @@
  */
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/policy.h"
+#include "client/common/protocol/site_recovery.h"
 #include "tests/unit/node/cluster/meta/meta_fake.h"
 
 #define MINUTE_NS UINT64_C(60000000000)
@@ -213,6 +214,34 @@ Test(meta_database, with_a_map_a_dropped_name_waits_for_the_report_of_every_shar
     cr_assert(reports_put_group(&node.reports, group_of_shard(0), &report));
     change(DATABASE_CREATE, "db", 0);
     cr_assert_eq(last_code, ERR_OK, "%s", last_text);
+    close_meta();
+}
+
+static uint64_t create_and_drop(const char *name)
+{
+    change(DATABASE_CREATE, name, 0);
+    change(DATABASE_DROP, name, UINT64_MAX);
+    cr_assert_eq(last_code, ERR_OK, "%s", last_text);
+    return known(name)->drop;
+}
+
+Test(meta_database, from_level_10_a_drop_is_numbered_by_the_time_and_the_recoveries)
+{
+    uint64_t first, recovered;
+
+    open_meta();
+    meta->state.level = LEVEL_FORGETTING - 1;
+    cr_assert_eq(create_and_drop("old"), 2);
+    meta->state.level = LEVEL_FORGETTING;
+    first = create_and_drop("a");
+    cr_assert_gt(first, UINT64_C(1) << 40);
+    cr_assert_lt(first, UINT64_C(1) << 44);
+    cr_assert_gt(create_and_drop("b"), first);
+    node.members.version = SITE_RECOVERY_STEP;
+    recovered = create_and_drop("c");
+    cr_assert_eq(recovered >> 44, 1);
+    node.members.version = 0;
+    cr_assert_eq(create_and_drop("d"), recovered + 1, "a lower proposal is raised");
     close_meta();
 }
 
