@@ -2,7 +2,9 @@
 
 #include <stdlib.h>
 
-/* No database has this name, and it sorts first. Its entry has the newest drop that was evicted. */
+#include "storage/base/integers.h"
+
+/* No database has this name, and it sorts first. Its entry stands for all that were evicted. */
 static const struct slice evicted = {"\0", 1};
 
 /* False at the end, or where the bytes make no sense. */
@@ -32,8 +34,7 @@ static void put(const struct cutoff *cutoff, struct bytes *out)
 struct cutoff cutoffs_find(const struct bytes *list, struct slice database)
 {
     struct reader reader = reader_on(list->data, list->size);
-    struct cutoff cutoff;
-    uint64_t drop = 0;
+    struct cutoff cutoff, found = {.before_ns = INT64_MIN};
 
     while (next(&reader, &cutoff)) {
         int order = slice_compare(cutoff.database, database);
@@ -41,11 +42,11 @@ struct cutoff cutoffs_find(const struct bytes *list, struct slice database)
         if (order == 0)
             return cutoff;
         if (slice_equal(cutoff.database, evicted))
-            drop = cutoff.drop;
+            found = cutoff;
         else if (order > 0)
             break;
     }
-    return (struct cutoff){.database = database, .before_ns = INT64_MIN, .drop = drop};
+    return (struct cutoff){database, INT64_MIN, found.drop, found.erased_index};
 }
 
 /* Write the list with `cutoff` in it, and without the entry of `skip`. Returns its length. */
@@ -84,12 +85,14 @@ static bool evict(struct bytes *list, uint32_t *count)
     struct bytes out = {0};
 
     while (next(&reader, &other)) {
-        if (other.erased_index != 0 && other.before_ns == INT64_MIN && other.drop < oldest.drop)
+        if (other.erased_index != 0 && other.before_ns == INT64_MIN && other.drop < oldest.drop &&
+            !slice_equal(other.database, evicted))
             oldest = other;
     }
     if (oldest.drop == UINT64_MAX)
         return false;
     note.drop = oldest.drop > note.drop ? oldest.drop : note.drop;
+    note.erased_index = 0; /* The database may have rows from before that index. */
     *count = merge(list, &note, oldest.database, &out);
     bytes_fini(list);
     *list = out;
@@ -125,7 +128,7 @@ static int64_t keep_held(const struct bytes *list, const struct slice *held, uin
                          struct cutoff *note, struct bytes *out)
 {
     struct reader reader = reader_on(list->data, list->size);
-    struct cutoff entry, added = {.before_ns = INT64_MIN, .drop = note->drop};
+    struct cutoff entry, added = *note;
     bool has_entry = next(&reader, &entry);
     int64_t saved = 0;
 
@@ -143,7 +146,8 @@ static int64_t keep_held(const struct bytes *list, const struct slice *held, uin
         } else if (order == 0 || entry.before_ns != INT64_MIN) {
             put(&entry, out);
         } else {
-            note->drop = entry.drop > note->drop ? entry.drop : note->drop;
+            note->drop = max_u64(note->drop, entry.drop);
+            note->erased_index = max_u64(note->erased_index, entry.erased_index);
             saved++;
         }
         if (order <= 0)

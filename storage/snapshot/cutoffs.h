@@ -32,7 +32,7 @@ struct cutoff {
     uint64_t erased_index; /* The log index of that drop: rows from before it are gone. 0: none. */
 };
 
-/** The cutoff of a database. If it is not in the list, all of its rows are there. */
+/** The cutoff of a database. If it is not in the list, it has that of the evicted drops. */
 struct cutoff cutoffs_find(const struct bytes *list, struct slice database);
 
 /** Put in a cutoff, or replace the one of its database. A full list evicts its oldest drop, whose
@@ -46,6 +46,9 @@ MUST_CHECK enum err cutoffs_put(struct bytes *list, const struct cutoff *cutoff)
  *
  * A drop with a lower number than the evicted ones may still be on its way. So that it takes
  * effect, each held database without an entry gets one first, with the `drop` that it had so far.
+ *
+ * A replica whose seals lag still has the rows of an evicted drop. They stay hidden, because a
+ * database without an entry gets the highest evicted `erased_index`. Its live rows are all later.
  *
  * held    the names of the databases that have series or marks, in any order and with repeats; this
  *         sorts them

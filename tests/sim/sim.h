@@ -88,7 +88,7 @@ struct sim_options {
     X(loads) X(reads) X(messages) X(lost) X(doubled) X(syncs) X(behind)                       \
     X(failovers) X(failover_ms) X(failovers_slow) X(batches) X(resent) X(duplicates) X(gaps) \
     X(cutoffs) X(drops) X(deletes) X(compactions) X(proofs) X(cleans) X(files)               \
-    X(retire_orders) X(forgotten) X(keys_again) X(spans) X(piles)                            \
+    X(retire_orders) X(forgotten) X(keys_again) X(spans) X(piles) X(drops_forgotten)         \
     X(disks_full) X(disks_slow) X(disks_hung) X(disk_trials)                                 \
     X(refused_starts) X(refused_mails)                                                       \
     X(maps) X(configurations) X(staged) X(dropped) X(retired) X(died) X(stranded)            \
@@ -366,6 +366,16 @@ void sim_rejoin_fini(struct sim_node *node);
 
 /* ---- sim_order.c --------------------------------------------------------------------------- */
 
+/** What a replica knows of the drops of databases. */
+struct sim_order_drops {
+    uint64_t last;      /* The number of the last drop of SIM_DATABASE. */
+    uint64_t forgotten; /* The highest number of a forgotten drop. */
+    bool is_held;       /* The catalog has SIM_DATABASE. */
+};
+struct sim_order_drops sim_order_drops(const struct sim_replica *replica);
+/** After entry `index`: check that forgetting neither repeats a drop nor hides one. */
+void sim_order_check_drops(struct sim_replica *replica, uint64_t index,
+                           struct sim_order_drops before);
 /** A seal's order, with drops and deletes by chance. */
 struct buf *sim_order_entry(struct sim_replica *replica);
 /** A hash of all rows that can be read. */

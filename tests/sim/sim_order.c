@@ -129,6 +129,8 @@ static void prove(struct sim_replica *replica)
     replica->node->sim->counters->proofs++;
 }
 
+enum { UNUSED_DROPS = 6, UNUSED_NAME_SIZE = 32 };
+
 /* Now and then raise or lower the database's cutoff, or drop it. */
 static struct seal_database choose_drop(struct sim_replica *replica)
 {
@@ -157,6 +159,48 @@ static struct seal_database choose_drop(struct sim_replica *replica)
         database.flags = SEAL_REOPENS;
     }
     return database;
+}
+
+/* With --days, each command also drops databases that never had rows, so that shards forget drops.
+ * Their numbers run ahead of those of SIM_DATABASE, whose drops thus arrive late. */
+static uint32_t add_unused_drops(const struct sim_replica *replica,
+                                 char names[UNUSED_DROPS][UNUSED_NAME_SIZE],
+                                 struct seal_database *ret_databases)
+{
+    if (!replica->node->sim->options.days)
+        return 0;
+    for (uint32_t i = 0; i < UNUSED_DROPS; i++) {
+        uint64_t drop = (replica->store.index + 1) * UNUSED_DROPS + i;
+
+        (void)snprintf(names[i], UNUSED_NAME_SIZE, "unused%020" PRIu64, drop);
+        ret_databases[i] =
+            (struct seal_database){text(names[i]), SEAL_WINDOW_DEFAULT_NS, INT64_MIN, drop, 0};
+    }
+    return UNUSED_DROPS;
+}
+
+struct sim_order_drops sim_order_drops(const struct sim_replica *replica)
+{
+    const struct store *store = replica->store.real;
+
+    return (struct sim_order_drops){.last = store_database_cutoff(store, text(SIM_DATABASE)).drop,
+                                    .forgotten = store_database_cutoff(store, text("unknown")).drop,
+                                    .is_held = store_database_find(store, text(SIM_DATABASE)) !=
+                                               DATABASE_NONE};
+}
+
+void sim_order_check_drops(struct sim_replica *replica, uint64_t index,
+                           struct sim_order_drops before)
+{
+    struct sim *sim = replica->node->sim;
+    struct sim_order_drops after = sim_order_drops(replica);
+
+    sim->counters->drops_forgotten += after.forgotten != before.forgotten;
+    if (after.last < before.last || after.forgotten < before.forgotten)
+        sim_found(sim, replica, "DROPS: a drop could be applied twice");
+    if (after.is_held && before.is_held && after.last != before.last &&
+        store_database_cutoff(replica->store.real, text(SIM_DATABASE)).erased_index != index)
+        sim_found(sim, replica, "DROPS: a drop counts as applied, but has not erased the rows");
 }
 
 /* The retention only chooses the width of spans, from 2 to 16 days. choose_drop() sets cutoffs. */
@@ -212,7 +256,9 @@ static uint32_t plan(struct sim_replica *replica, struct compact_rules rules,
 struct buf *sim_order_entry(struct sim_replica *replica)
 {
     struct sim *sim = replica->node->sim;
-    struct seal_database database = choose_drop(replica);
+    char names[UNUSED_DROPS][UNUSED_NAME_SIZE];
+    struct seal_database databases[1 + UNUSED_DROPS] = {choose_drop(replica)};
+    uint32_t database_count = 1 + add_unused_drops(replica, names, databases + 1);
     struct compact_rules rules = {
         .fanout = 3,
         .bytes_max = 1 << 20,
@@ -244,12 +290,12 @@ struct buf *sim_order_entry(struct sim_replica *replica)
     if (replica->store.index > 4 && replica->store.index % 3 == 0)
         seal_order_put_cuts(
             &(struct seal_cuts){
-                database.name, 2, {replica->store.index - 4, replica->store.index - 1}},
+                databases[0].name, 2, {replica->store.index - 4, replica->store.index - 1}},
             &cuts);
     entry = seal_order_entry(
         replica->number, replica->store.index,
-        &(struct seal_content){.databases = &database,
-                               .database_count = 1,
+        &(struct seal_content){.databases = databases,
+                               .database_count = database_count,
                                .tombstone = {(const char *)tombstone.data, tombstone.size},
                                .compactions = compactions,
                                .compaction_count = compaction_count,

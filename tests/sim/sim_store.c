@@ -89,6 +89,7 @@ static enum err apply_real(struct sim_replica *replica, uint64_t index, struct b
     struct seal_job *seal = NULL;
     enum store_outcome outcome;
     uint8_t kind = payload != NULL ? payload->bytes[offsetof(struct entry_header, kind)] : 0;
+    struct sim_order_drops drops = sim_order_drops(replica);
     enum err err = kind == ENTRY_FORGET_SERIES
                        ? sim_forget_apply(replica, index, payload, &outcome, &seal)
                        : store_apply(replica->store.real, index, payload, &outcome, &seal);
@@ -107,6 +108,7 @@ static enum err apply_real(struct sim_replica *replica, uint64_t index, struct b
         CHECK(*end != NULL);
         **end = (struct sim_job){.job = seal, .at_ms = sim->now_ms + 1 + sim_rand(sim, 200)};
     }
+    sim_order_check_drops(replica, index, drops);
     if (kind == ENTRY_RETIRE)
         sim_sweep_check(replica);
     look(replica);

@@ -209,7 +209,7 @@ Test(store_databases, a_forgotten_drop_is_not_repeated_and_does_not_hide_a_late_
     write_row(0, 1);
     drop_by_name("b", 5, true);
     drop_empty_databases(100, 2 * CUTOFFS_SLACK, true);
-    cr_assert_eq(store_database_cutoff(rig.store, slice_from_text("b")).erased_index, 0);
+    cr_assert_geq(store_database_cutoff(rig.store, slice_from_text("b")).drop, 100);
     write_row(1, 1);
     store_rig_close(&rig);
     cr_assert_eq(store_rig_open(&rig), ERR_OK);

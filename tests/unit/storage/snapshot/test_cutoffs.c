@@ -161,11 +161,37 @@ Test(cutoffs, forgetting_keeps_all_that_is_known_of_held_databases_and_of_retent
     cr_assert_eq(cutoffs_find(&list, text("a")).drop, 0);
     cr_assert_eq(cutoffs_find(&list, text("z")).drop, 0);
     cr_assert_eq(cutoffs_find(&list, text("db100")).drop, 200);
-    cr_assert_eq(cutoffs_find(&list, text("db100")).erased_index, 0);
+    cr_assert_eq(cutoffs_find(&list, text("db100")).erased_index, 200, "its rows stay hidden");
+    cr_assert_eq(cutoffs_find(&list, text("a")).erased_index, 0, "its rows stay visible");
 
     put_drops(&list, 300, CUTOFFS_SLACK);
     cr_assert_eq(cutoffs_forget(&list, (struct slice[]){text("db100")}, 1), ERR_OK);
     cr_assert_eq(cutoffs_find(&list, text("db100")).drop, 200);
+    cr_assert_eq(cutoffs_find(&list, text("db100")).erased_index, 200);
     cr_assert_eq(cutoffs_find(&list, text("a")).drop, 300 + CUTOFFS_SLACK - 1);
+    bytes_fini(&list);
+}
+
+Test(cutoffs, a_held_database_that_a_full_list_evicts_keeps_its_rows)
+{
+    struct slice held = text("db100");
+    struct bytes list = {0};
+
+    put_drops(&list, 100, CUTOFFS_SLACK + 2);
+    cr_assert_eq(cutoffs_forget(&list, &held, 1), ERR_OK);
+    cr_assert_gt(cutoffs_find(&list, text("other")).erased_index, 100);
+    for (uint32_t count = 2; count < CUTOFFS_MAX; count++) {
+        char name[16];
+
+        (void)snprintf(name, sizeof name, "z%06u", count);
+        bytes_put_string(&list, name, strlen(name));
+        bytes_put_u64(&list, 7); /* A cutoff, and no drop. */
+        bytes_put_u64(&list, 0);
+        bytes_put_u64(&list, 0);
+    }
+    put(&list, "one more", 7);
+    cr_assert_eq(cutoffs_check(list.data, list.size), ERR_OK);
+    cr_assert_eq(cutoffs_find(&list, held).drop, 100 + CUTOFFS_SLACK + 1);
+    cr_assert_eq(cutoffs_find(&list, held).erased_index, 0);
     bytes_fini(&list);
 }
