@@ -235,8 +235,10 @@ static uint32_t list_empties(struct shard *shard, uint64_t *ret_numbers)
 {
     uint32_t count = 0;
 
+    /* Empty segments wait for the check of all others, except corrupt ones. Any thread may find a
+     * segment corrupt, which store_changes() does not count. */
     if (node_level(shard->worker->node) < LEVEL_SPANS ||
-        shard->idle.empties_changes == store_changes(shard->store))
+        (shard->idle.empties_changes == store_changes(shard->store) && !segment_any_damaged()))
         return 0;
     if (store_plan_empties(shard->store, ret_numbers, &count) != ERR_OK)
         return 0; /* Without memory, the next seal tries again. */

@@ -184,3 +184,20 @@ Test(shard_idle, days_are_merged_when_the_retention_allows_it)
     set_database((struct schema_database){0});
     cr_assert(check());
 }
+
+Test(shard_idle, an_empty_segment_is_dropped_when_the_one_that_it_waits_for_turns_out_corrupt)
+{
+    struct proof_job *proof;
+
+    cr_assert_eq(store_rig_apply(&rig, entries_delete(0, 0, "cpu", NULL, wall_ns, wall_ns + 1),
+                                 &(enum store_outcome){0}),
+                 ERR_OK);
+    cr_assert_eq(store_proof_begin(rig.store, rig.log_count, &proof), ERR_OK);
+    cr_assert_eq(proof_run(proof), ERR_OK);
+    cr_assert_eq(proof->count, 2);
+    proof->items[1].asked = false;
+    store_proof_done(rig.store, proof, false);
+    expect_idle();
+    segment_set_damaged(rig.store->segments[1]);
+    cr_assert(check());
+}
