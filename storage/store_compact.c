@@ -316,7 +316,7 @@ static enum err list_segments(const struct store *store, bool drops_empties,
                               struct compact_segment **ret_segments, uint32_t *ret_count)
 {
     struct compact_segment *segments =
-        calloc((size_t)store->segment_count + store->compactions.count + 1, sizeof *segments);
+        malloc(((size_t)store->segment_count + store->compactions.count + 1) * sizeof *segments);
     uint64_t *inputs = NULL;
     uint32_t input_count = 0, count = 0;
     enum err err = compactions_inputs(&store->compactions, &inputs, &input_count);

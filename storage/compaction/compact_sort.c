@@ -37,25 +37,40 @@ static void sort_windows(const struct compact_segment *segments, uint32_t *order
             merge(segments, order + first, width, min_u32(2 * width, count - first), scratch);
 }
 
+/* What the first pass finds out about a database. */
+struct group {
+    const struct compact_segment *last; /* Its latest segment so far. */
+    uint32_t count, end;
+    bool is_unsorted; /* Usually, its windows are in the order of the log already. */
+};
+
 enum err compact_sort(const struct compact_segment *segments, uint32_t count, uint32_t *scratch,
                       uint32_t *ret_order)
 {
-    uint32_t databases = 0, *ends;
+    struct group *groups;
+    uint32_t databases = 0;
 
     for (uint32_t i = 0; i < count; i++)
         databases = max_u32(databases, segments[i].database + 1);
-    ends = calloc((size_t)databases + 1, sizeof *ends);
-    if (ends == NULL)
+    groups = calloc((size_t)databases + 1, sizeof *groups);
+    if (groups == NULL)
         return err_set(ERR_NO_MEMORY, "a plan for %u databases", databases);
-    for (uint32_t i = 0; i < count; i++)
-        ends[segments[i].database + 1]++;
+    for (uint32_t i = 0; i < count; i++) {
+        struct group *group = &groups[segments[i].database];
+
+        group->is_unsorted |= group->last != NULL && is_before(&segments[i], group->last);
+        group->last = &segments[i];
+        group->count++;
+    }
     for (uint32_t i = 1; i < databases; i++)
-        ends[i] += ends[i - 1];
-    /* Each element is where its database starts, and this advances it to where that ends. */
+        groups[i].end = groups[i - 1].end + groups[i - 1].count;
+    /* Each `end` is where its database starts, and this advances it to where that ends. */
     for (uint32_t i = 0; i < count; i++)
-        ret_order[ends[segments[i].database]++] = i;
-    for (uint32_t i = 0, first = 0; i < databases; first = ends[i++])
-        sort_windows(segments, ret_order + first, ends[i] - first, scratch);
-    free(ends);
+        ret_order[groups[segments[i].database].end++] = i;
+    for (uint32_t i = 0; i < databases; i++)
+        if (groups[i].is_unsorted)
+            sort_windows(segments, ret_order + groups[i].end - groups[i].count, groups[i].count,
+                         scratch);
+    free(groups);
     return ERR_OK;
 }

@@ -373,10 +373,12 @@ enum err seal_save_manifest(struct sealer *sealer, struct manifest *copy)
     const struct manifest *now = &sealer->manifest;
 
     for (uint32_t from = 0, to = 0; from < now->segment_count && to < copy->segment_count;) {
-        int order = manifest_compare(&now->segments[from], &copy->segments[to]);
+        const struct segment_info *current = &now->segments[from];
+        struct segment_info *copied = &copy->segments[to];
+        int order = current->number == copied->number ? 0 : manifest_compare(current, copied);
 
         if (order == 0)
-            copy->segments[to].size = now->segments[from].size;
+            copied->size = current->size;
         from += order <= 0;
         to += order >= 0;
     }
