@@ -38,7 +38,7 @@ struct schema_database {
     uint64_t retention_ns;    /* How long rows are kept; 0: forever. */
     uint64_t retention_bytes; /* Limit for the segments of one copy of all shards; 0: none. */
     uint64_t series_max;      /* Limit for the series of all shards together; 0: none. */
-    /* Index of the last drop in the log of the meta group; 0: it was never dropped. */
+    /* The number of the last drop (drop_number.h); 0: it was never dropped. */
     uint64_t drop;
     bool dropped;   /* It was dropped, and not made again since. */
     bool is_policy; /* It was made as a retention policy (client/common/protocol/policy.h). */
