@@ -20,13 +20,13 @@ static void set_up(void)
     rig = query_rig_new(1);
     for (int day = 0; day < DAYS; day++) {
         int pump = day < DAYS / 2 ? 2 : 3;
+        long long midnight = day * (long long)DAY_NS;
         char lines[200];
 
         (void)snprintf(
             lines, sizeof lines,
             "valve v=%di %lld\npump,hall=a,id=1 v=%di %lld\npump,hall=b,id=%d v=%di %lld\n", day,
-            (long long)(day * DAY_NS), 1000 + day, (long long)(day * DAY_NS), pump,
-            1000 * pump + day, (long long)(day * DAY_NS + 1));
+            midnight, 1000 + day, midnight, pump, 1000 * pump + day, midnight + 1);
         query_rig_write(rig, "db", slice_from_text(lines));
         query_rig_seal(rig);
     }
