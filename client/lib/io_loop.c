@@ -81,7 +81,9 @@ static enum err ready_cb(void *ctx, struct session *session, const struct messag
 
     io->now_ns = uv_hrtime();
     if (io->cluster != 0 && hello->cluster != io->cluster)
-        return err_set(ERR_INVALID, "the node belongs to a different cluster than the first node");
+        return err_set(ERR_INVALID,
+                       "the node belongs to a different cluster than the first node; check the "
+                       "addresses, or restart this program if the site was restored");
     if (hello->server == 0)
         return err_set(ERR_INVALID, "the node has no server id");
     if (site_check_greeting(io, session) != ERR_OK)
