@@ -36,6 +36,7 @@ def pytest_runtest_makereport(item):
     has_passed = hasattr(item, "report_call") and item.report_call.passed
     if report.when == "teardown" and report.passed and has_passed and "tmp_path" in item.funcargs:
         shutil.rmtree(item.funcargs["tmp_path"], ignore_errors=True)
+        item.funcargs["tmp_path"].mkdir(exist_ok=True)  # Otherwise, a later test could get the same name.
 
 
 @pytest.fixture
