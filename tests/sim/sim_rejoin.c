@@ -17,6 +17,7 @@
 
 #include "replication/raft/group_alone.h"
 #include "storage/base/check.h"
+#include "storage/compaction/manifest.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_copies.h"
 
@@ -350,6 +351,25 @@ static void take_state(struct sim_replica *replica, struct sim_replica *leading)
                                         .sealed_hash = leading->store.sealed_hash};
 }
 
+/* A seal that lacks a descriptor after it has replaced the manifest leaves the folder ahead of the
+ * store. A node offers the manifest in its memory then, but take_state() copies the folder. */
+static bool folder_is_ahead(const struct sim_replica *leading)
+{
+    struct manifest manifest = {0};
+    char path[2 * NAME_SIZE];
+    size_t size = 0;
+    uint8_t *bytes;
+    bool is_ahead;
+
+    (void)snprintf(path, sizeof path, "/shard-%u/" MANIFEST_NAME, leading->number);
+    bytes = mem_disk_get(leading->node->disk, path, &size);
+    is_ahead = bytes != NULL && manifest_decode(bytes, size, &manifest) == ERR_OK &&
+               manifest.sealed_index > leading->store.sealed_index;
+    manifest_fini(&manifest);
+    free(bytes);
+    return is_ahead;
+}
+
 /* The news that it is behind was old: its log has the leader's last sealed entry. */
 static bool has_entry(const struct sim_replica *replica, const struct group_install *install)
 {
@@ -371,7 +391,7 @@ static void fetch(struct sim_replica *replica)
 
     rejoin->asking = false;
     if (!sim_node_runs(leading->node) || leading->rejoin.waiting ||
-        !sim_copies_trusts(replica->node, rejoin->leader))
+        !sim_copies_trusts(replica->node, rejoin->leader) || folder_is_ahead(leading))
         return;
     install.index = leading->store.sealed_index > 0 ? leading->store.sealed_index : 1;
     if (rejoin->bare) {
