@@ -101,14 +101,19 @@ enum {
     LEVEL_FORGETTING = 10,  /* The catalog forgets series, tables and databases without rows. */
     LEVEL_SPANS = 10,       /* Small days are merged under a retention, too. */
 
-    LEVEL = 10, /* The highest level that this program supports. */
+    /* Release 0.12.0. */
+    LEVEL_EDITORS = 11, /* The role "editor", whose rules stay within its databases. */
+    LEVEL_ALARMS = 11,  /* Alarms that read text, and keep firing while their sensor is silent. */
+    LEVEL_MARKERS = 11, /* A query can ask for staleness markers. */
+
+    LEVEL = 11, /* The highest level that this program supports. */
 };
 
 /* The words of an agent string. The recovery generation and the site's level precede the end. */
 #define AGENT_ERA  " era="
 #define AGENT_SITE " site="
 #define AGENT_ID   " id="
-#define LEVEL_SAID " level 10"
+#define LEVEL_SAID " level 11"
 
 /** The level that an agent string reports; LEVEL_FIRST if it reports none. */
 uint32_t level_of(struct slice agent);

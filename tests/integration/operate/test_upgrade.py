@@ -10,7 +10,7 @@ import pytest
 from harness import BIN, Load, mqtt, must, releases, run, wait_success
 
 REFUSED = 1  # Exit code of a program that cannot run with these files.
-LEVEL = 10
+LEVEL = 11
 # What it says then, by the level that it speaks.
 # Releases that know the charter read it first. It has its new version once the node has the site map.
 REFUSAL = (r"(meta.mrc|charter): (written in version \d+, this program|unsupported format version \d+; this release) "
