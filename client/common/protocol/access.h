@@ -14,6 +14,8 @@
  *          the book until it is dropped, so that its holder can be told why it is refused.
  * BOUND    From level 6 on, a writer may be bound to a tag, as the uplink of a site is. It then has
  *          ACCESS_BOUND in place of its role, so only code that checks the tag lets it in.
+ * EDITOR   From level 11 on, an editor is a reader that may also change the dashboards and alarms
+ *          of its databases.
  * LIMITS   ACCESS_CLIENTS_MAX clients, ACCESS_DATABASES_BYTES of names of databases for each, and
  *          ACCESS_TEXT_BYTES in all. The meta group adds the limits of the level and of memory.
  * SHARING  Clients are immutable and indexed by tries (storage/base/trie.h). Workers hold snapshots
@@ -52,9 +54,34 @@ enum {
 };
 
 /* Bits: a client may have several roles. docs/operate/security.md has their permissions. */
-enum access_role { ACCESS_READER = 1, ACCESS_WRITER = 2, ACCESS_ADMIN = 4, ACCESS_ROLES = 7 };
+enum access_role {
+    ACCESS_READER = 1,
+    ACCESS_WRITER = 2,
+    ACCESS_ADMIN = 4,
+    ACCESS_EDITOR = 8,
+    ACCESS_ROLES = 15,
+};
 /* Bits only for access_judge() and access_allows(). */
-enum { ACCESS_BOUND = 8, ACCESS_ANY = ACCESS_ROLES | ACCESS_BOUND };
+enum { ACCESS_BOUND = 16, ACCESS_ANY = ACCESS_ROLES | ACCESS_BOUND };
+
+#define ACCESS_EDITOR_RULE                                                                     \
+    "the editor role requires feature level 11: upgrade all nodes, then run millrace cluster " \
+    "finalize"
+
+/** The name of one role, such as "reader". Static memory. */
+const char *access_role_name(enum access_role role);
+
+/** Add the roles that these imply: an editor is also a reader. */
+static inline unsigned access_implied_roles(unsigned roles)
+{
+    return (roles & ACCESS_EDITOR) != 0 ? roles | ACCESS_READER : roles;
+}
+
+/** The roles as a program below LEVEL_EDITORS is told them, since it rejects an unknown one. */
+static inline uint8_t access_roles_without_editor(unsigned roles)
+{
+    return (uint8_t)(access_implied_roles(roles) & ~(unsigned)ACCESS_EDITOR);
+}
 
 /* What a client may use of each node (node/worker/allowance.h). The numbers are sent. */
 enum access_limit { ACCESS_ROWS, ACCESS_BYTES, ACCESS_SERIES, ACCESS_CONNECTIONS, ACCESS_LIMITS };
