@@ -1,0 +1,5 @@
+\echo Use "ALTER EXTENSION millrace UPDATE" to load this file. \quit
+
+-- Users' views depend on the public routines, so those are only ever replaced. Internal ones are dropped here if they
+-- are gone, or if their parameters or results have changed.
+
