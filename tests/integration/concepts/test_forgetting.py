@@ -146,11 +146,12 @@ def test_forgotten_series_return_through_every_writer_and_reach_every_reader(mak
     replica_files(cluster)
 
 
+@releases.needs("0.10.0")
 def test_uplinks_of_both_releases_continue_at_a_center_that_has_forgotten_their_series(make_cluster):
     center = Center(make_cluster(nodes=1, shards=1, workers=1, settings=SETTINGS))
     site = Site(make_cluster(nodes=1, shards=1, workers=1), center)
     ledger = Ledger(site)
-    for hour, programs in (1, BIN), (3, releases.programs(releases.PREVIOUS)):
+    for hour, programs in (1, BIN), (3, releases.programs("0.10.0")):
         gateway = site.gateway(hour)
         gateway.program = programs / "millrace-gateway"
         with gateway:
@@ -165,8 +166,9 @@ def test_uplinks_of_both_releases_continue_at_a_center_that_has_forgotten_their_
         assert ("has forgotten" in gateway.said()) == (programs != BIN), "only an old uplink has to claim again"
 
 
+@releases.needs("0.10.0")
 def test_an_upgraded_site_keeps_the_ids_of_an_old_library_until_it_is_silent(make_cluster):
-    old = releases.programs(releases.PREVIOUS)
+    old = releases.programs("0.10.0")
     cluster = make_cluster(nodes=1, shards=2, workers=1, programs=old, settings=SETTINGS)
     site, node = End(cluster, "plant"), cluster.nodes[0]
     site.start()

@@ -288,9 +288,10 @@ def test_a_database_of_that_name_stays_its_users_and_an_open_site_has_no_trail(m
     assert [row["action"] for row in events(node, STORAGE)][:3] == ["create database", "configure", "drop database"]
 
 
+@releases.needs("0.10.0")
 def test_a_database_with_the_storage_name_stays_usable_and_prevents_finalizing(make_cluster):
     cluster = make_cluster(nodes=1, shards=1, workers=1, settings=REQUIRED,
-                           programs=releases.programs(releases.PREVIOUS))
+                           programs=releases.programs("0.10.0"))
     node = cluster.nodes[0]
     node.start()
     admin(node, "write", "--db", STORAGE, data="events action=1 1\n")

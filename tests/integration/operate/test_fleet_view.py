@@ -115,8 +115,9 @@ def test_a_site_speaks_only_for_itself_and_its_text_stays_text(make_cluster):
     assert "millrace_fleet_sites_silent 2" in get("/metrics", reader)[1]
 
 
-def test_either_end_may_run_the_previous_release(make_cluster):
-    old = releases.programs(releases.PREVIOUS)
+@releases.needs("0.10.0")
+def test_either_end_may_run_an_older_release(make_cluster):
+    old = releases.programs("0.10.0")
     center = Center(make_cluster(nodes=1, shards=1, workers=1, programs=old))
     older = Site(make_cluster(nodes=1, shards=1, workers=1, programs=old), center, "older")
     newer = Site(make_cluster(nodes=1, shards=1, workers=1), center, "newer")
@@ -132,7 +133,7 @@ def test_either_end_may_run_the_previous_release(make_cluster):
         wait_until(lambda: "needs feature level 10" in center.run("fleet").stderr, lambda: center.run("fleet"))
         center.admin("cluster", "finalize")
         shown = wait_site(center, "older", lambda each: each["state"] == "connected")
-        assert (shown["version"], shown["lag_s"], shown["problems"]) == (releases.PREVIOUS, None, None)
+        assert (shown["version"], shown["lag_s"], shown["problems"]) == ("0.10.0", None, None)
         wait_site(center, "newer", lambda each: each["problems"] == [])
         older.write("pump v=2 2")
         older.wait_equal()

@@ -129,8 +129,9 @@ def test_the_gateway_of_a_node_tries_loopback(new_cluster):
                    "the gateway has not reached its node")
 
 
-def test_the_previous_release_and_this_one_share_a_client_file(tmp_path):
-    old = releases.programs(releases.PREVIOUS)
+@releases.needs("0.10.0")
+def test_an_older_release_and_this_one_share_a_client_file(tmp_path):
+    old = releases.programs("0.10.0")
     with ManagedSite(tmp_path, shards=1, programs=old) as cluster:
         node = cluster.found()
         laptop = Laptop(cluster)

@@ -290,9 +290,10 @@ def test_a_full_disk_leaves_nothing_behind(make_disk, make_cluster, tmp_path):
     assert [path for path in node.dir.iterdir() if path.name != "lost+found"] == []
 
 
-def test_the_previous_release_is_split_and_its_writer_cannot_use_its_old_ids(make_cluster, tmp_path):
+@releases.needs("0.10.0")
+def test_an_older_release_is_split_and_its_writer_cannot_use_its_old_ids(make_cluster, tmp_path):
     """Both restores have one name, so the writer cannot tell the sites apart by that."""
-    old = releases.programs(releases.PREVIOUS)
+    old = releases.programs("0.10.0")
     cluster = make_cluster(nodes=1, shards=2, workers=1, settings=SMALL, programs=old).start()
     site, node, backup = End(cluster, "default"), cluster.nodes[0], tmp_path / "backup"
     site.write(mixed_rows(0, 6000))

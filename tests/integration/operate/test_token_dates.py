@@ -129,9 +129,10 @@ def test_an_expired_token_is_refused_on_every_port_whatever_the_clock_says(make_
     wait_token(node, "probe", lambda token: token["created_unix_s"] < time.time() + 60)
 
 
+@releases.needs("0.10.0")
 def test_a_token_of_an_older_release_has_no_creation_time(make_cluster):
     cluster = make_cluster(nodes=1, shards=1, workers=1, settings=REQUIRED,
-                           programs=releases.programs(releases.PREVIOUS))
+                           programs=releases.programs("0.10.0"))
     node = cluster.nodes[0]
     node.start()
     token = add(node, "meter")
@@ -157,10 +158,11 @@ def test_a_token_of_an_older_release_has_no_creation_time(make_cluster):
     assert admin(node, "role", "list", "--json") == roles
 
 
+@releases.needs("0.10.0")
 def test_an_older_leader_makes_the_cli_advise_an_upgrade(tmp_path):
     with Machines(tmp_path) as machines:
         machine = machines.add()
-        machine.bin = releases.programs(releases.PREVIOUS)
+        machine.bin = releases.programs("0.10.0")
         machine.complete("init", "--name", "p")
         assert "upgrade all nodes" in machine.sudo("ca", "show", "--browser").stderr
 

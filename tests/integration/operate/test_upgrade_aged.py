@@ -60,7 +60,7 @@ def export(node):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("release", [releases.param("0.8.1"), releases.param(releases.PREVIOUS)])
+@pytest.mark.parametrize("release", [releases.param("0.8.1"), releases.param("0.10.0")])
 def test_an_aged_site_is_upgraded_and_then_shrinks(make_cluster, release):
     cluster = make_cluster(shards=1, settings="storage: {erase_after: 1s}\n")
     for node in cluster.nodes:
