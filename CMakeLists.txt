@@ -112,7 +112,7 @@ if(GATEWAY AND NOT LIBRARY_ONLY)
     pkg_check_modules(OPEN62541 open62541>=1.4.11)
     if(NOT OPEN62541_VERSION MATCHES "^1\\.4\\.")
         message(FATAL_ERROR "The gateway needs open62541 1.4, from 1.4.11 on. On Debian and Ubuntu, "
-            "run tests/support/install_deps.sh build. Elsewhere, see docs/start/installation.md")
+            "run tests/support/install_deps.sh build. Elsewhere, see docs/internals/building.md")
     endif()
     # pkg-config's flags do not link: Debian's are malformed, and the static library's lack OpenSSL.
     find_library(OPEN62541_LIBRARY open62541 HINTS ${OPEN62541_LIBDIR} REQUIRED)

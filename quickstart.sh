@@ -133,7 +133,7 @@ NEXT
 else
     cat <<NEXT
 ./quickstart.sh --keep       run this again, and leave the nodes and their web UI running
-docs/start/quick-start.md    write, query and delete your own data
+docs/start/quick-start.md    from a sensor to a chart, an alarm and a CSV file
 docs/README.md               the manual
 NEXT
 fi

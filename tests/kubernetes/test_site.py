@@ -13,7 +13,7 @@ from harness import ROOT, TIMEOUT, millrace, must, output_of, run, spawn, wait_s
 from harness.mqtt import Client
 from release import CHART, Ledger, Release, repeating
 
-EXAMPLES = re.findall(r"^```sh kubernetes\n(.*?)^```\n", (ROOT / "docs/start/kubernetes.md").read_text(),
+EXAMPLES = re.findall(r"^```sh kubernetes\n(.*?)^```\n", (ROOT / "docs/start/containers.md").read_text(),
                       re.DOTALL | re.MULTILINE)
 # Release forwards the ports already.
 PRELUDE = 'kubectl() { [ "$1" = port-forward ] || command kubectl "$@"; }\n'

@@ -18,7 +18,7 @@ mirror=$(apt-get indextargets --format '$(REPO_URI)|$(LABEL)' |
     sed -nE 's/[|](Debian|Ubuntu)$//p' | head -n 1)
 for release in $releases ""; do
     if [ -z "$release" ]; then
-        echo "cannot download open62541; docs/start/installation.md says how to build it" >&2
+        echo "cannot download open62541; docs/internals/building.md says how to build it" >&2
         exit 1
     fi
     version=${release%:*}

@@ -231,7 +231,7 @@ build_raft() {
         sed -nE 's/[|](Debian|Ubuntu)$//p' | head -n 1)
     for component in main universe ""; do
         if [ -z "$component" ]; then
-            echo "cannot download libraft $raft_version; docs/start/installation.md says how to build it" >&2
+            echo "cannot download libraft $raft_version; docs/internals/building.md says how to build it" >&2
             exit 1
         fi
         ! /usr/lib/apt/apt-helper -o APT::Sandbox::User="$(id -un)" download-file \

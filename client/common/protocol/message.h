@@ -244,7 +244,7 @@ MUST_CHECK enum err message_get_database_info(const void *bytes, size_t size, si
  *
  * After an error with retry_ms 0, the row is not stored and would be rejected again. After any
  * other error or a lost connection it may or may not be stored, and the device retries it. A row
- * with a timestamp then replaces itself (docs/concepts/durability.md).
+ * with a timestamp then replaces itself (docs/concepts/replication.md).
  */
 struct message_use {
     struct slice database;  /* 1 to NAME_SIZE_MAX bytes, none of them 0. */

@@ -1,4 +1,4 @@
-# docs/start/kubernetes.md explains these values.
+# README.md explains these values.
 
 image: "" # Required. Build it from the Containerfile, and push it to your registry.
 imagePullSecrets: []

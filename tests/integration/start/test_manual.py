@@ -121,7 +121,7 @@ def block(page, language):
 
 def test_telegraf_output_of_the_manual_writes(make_cluster):
     """As the plugin does: gzip, a token, an organization, times in ns."""
-    output, = tomllib.loads(block("docs/start/quick-start.md", "toml"))["outputs"]["influxdb_v2"]
+    output, = tomllib.loads(block("docs/write/line-protocol.md", "toml"))["outputs"]["influxdb_v2"]
     cluster = make_cluster(nodes=1)
     cluster.start()
     assert urllib.parse.urlsplit(output["urls"][0]).path == ""

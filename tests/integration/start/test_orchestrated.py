@@ -11,7 +11,7 @@ def test_the_chart_and_its_manual_have_the_version_of_the_project():
     version, = re.findall(r"^project\(millrace VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text(), re.MULTILINE)
     chart = (ROOT / "node/package/helm/Chart.yaml").read_text()
     assert re.findall(r"^(?:version|appVersion): (.*)", chart, re.MULTILINE) == [version, version]
-    assert set(re.findall(r"/millrace:(\S+)", (ROOT / "docs/start/kubernetes.md").read_text())) == {version}
+    assert set(re.findall(r"/millrace:(\S+)", (ROOT / "docs/start/containers.md").read_text())) == {version}
 
 
 def test_a_host_keeps_its_id_until_it_is_removed(make_cluster):
