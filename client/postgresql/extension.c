@@ -6,7 +6,9 @@
 #include <foreign/fdwapi.h>
 
 #include "client/postgresql/analyze.h"
+#include "client/postgresql/commit.h"
 #include "client/postgresql/grouping.h"
+#include "client/postgresql/guard.h"
 #include "client/postgresql/influxql.h"
 #include "client/postgresql/options.h"
 #include "client/postgresql/paths.h"
@@ -36,6 +38,7 @@ PGDLLEXPORT void _PG_init(void);
 void _PG_init(void)
 {
     grouping_install();
+    guard_install();
 }
 
 static Datum make_routine(FunctionCallInfo fcinfo)
@@ -57,6 +60,7 @@ static Datum make_routine(FunctionCallInfo fcinfo)
 
 SQL_FUNCTION(millrace_sql_handler, make_routine)
 SQL_FUNCTION(millrace_sql_validator, options_validate)
+SQL_FUNCTION(millrace_sql_commit, commit_if_allowed)
 SQL_FUNCTION(millrace_sql_influxql, influxql_records)
 SQL_FUNCTION(millrace_sql_site_tags, influxql_tags)
 SQL_FUNCTION(millrace_sql_first_add, selector_first_add)
