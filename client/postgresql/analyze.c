@@ -134,12 +134,13 @@ static int take_sample(Relation relation, int log_level, HeapTuple *tuples, int 
                             .descriptor = RelationGetDescr(relation),
                             .tuples = tuples,
                             .capacity = capacity};
-    struct extent extent;
+    struct extent extent = {0};
     int count;
 
     sample.rows = rows_new(sample.source);
     where_init(&sample.where, sample.source, NULL);
-    extent = measure(&sample);
+    if (sample.source->fields != NIL)
+        extent = measure(&sample);
     if (extent.rows > 0)
         read_slices(&sample, extent);
     count = (int)Min(sample.seen, (uint64)capacity);

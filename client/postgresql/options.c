@@ -29,6 +29,7 @@ static const struct option {
     {"tls_cert", UserMappingRelationId, FORM_FILE},
     {"tls_key", UserMappingRelationId, FORM_FILE},
     {"name", ForeignTableRelationId, FORM_TEXT},
+    {"policy", ForeignTableRelationId, FORM_TEXT},
     {"name", AttributeRelationId, FORM_TEXT},
     {"kind", AttributeRelationId, FORM_KIND},
 };

@@ -179,14 +179,16 @@ static char *make_key(const struct millrace_options *options, const struct millr
     return key;
 }
 
-struct millrace *pool_acquire(Oid server, Oid user)
+struct millrace *pool_acquire(Oid server, Oid user, const char *policy)
 {
     const ForeignServer *site = GetForeignServer(server);
+    const char *database = required_option(site, "database");
     List *mapping = GetUserMapping(user, server)->options;
-    struct millrace_options options = {.nodes = required_option(site, "nodes"),
-                                       .database =
-                                           strings_to_utf8(required_option(site, "database")),
-                                       .timeout_ms = options_timeout_ms(site->options)};
+    struct millrace_options options = {
+        .nodes = required_option(site, "nodes"),
+        .database =
+            strings_to_utf8(policy != NULL ? psprintf("%s/%s", database, policy) : database),
+        .timeout_ms = options_timeout_ms(site->options)};
     /* For NULL instead of "", the library would use the credentials of the server's account. */
     struct millrace_login login = {.size = sizeof login,
                                    .tls_ca = options_get(site->options, "tls_ca", ""),

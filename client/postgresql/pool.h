@@ -16,8 +16,9 @@
 #include "client/millrace_arrow.h"
 
 /** Return a client for a role's mapping, which the caller must release even after an error. Raises
- * an error if there is no mapping, or the site is unreachable, refuses the login or is too old. */
-struct millrace *pool_acquire(Oid server, Oid user);
+ * an error if there is no mapping, or the site is unreachable, refuses the login or is too old.
+ * `policy` is a retention policy of the server's database, or NULL. */
+struct millrace *pool_acquire(Oid server, Oid user, const char *policy);
 
 /** Give a client back. It never raises an error. */
 void pool_release(struct millrace *client);

@@ -65,7 +65,7 @@ void remote_start(struct remote *remote, const char *statement, const char *para
 
     remote_stop(remote);
     statement = strings_to_utf8(statement);
-    remote->client = pool_acquire(remote->server, remote->user);
+    remote->client = pool_acquire(remote->server, remote->user, remote->policy);
     remote->level = millrace_feature_level(remote->client);
     code = millrace_influxql(remote->client, statement, &options, &remote->cursor);
     if (code == MILLRACE_OK)

@@ -212,7 +212,7 @@ static void start_run(struct scan *scan)
         if (!where_add(&where, condition->filter))
             scan->rechecks = lappend(scan->rechecks, condition);
     }
-    if (where.range.from_ns < where.range.to_ns)
+    if (where.range.from_ns < where.range.to_ns && scan->source->fields != NIL)
         add_statements(scan, &where);
     MemoryContextSwitchTo(outer);
     scan->next_statement = 0;

@@ -1,10 +1,12 @@
 #include "client/postgresql/source.h"
 
 #include <catalog/pg_type.h>
+#include <foreign/foreign.h>
 #include <utils/builtins.h>
 #include <utils/lsyscache.h>
 
 #include "client/postgresql/cells.h"
+#include "client/postgresql/options.h"
 #include "client/postgresql/strings.h"
 
 enum { LEVEL_ROWS = 8 };
@@ -26,7 +28,7 @@ static void note_field(struct source *source, char *name, Oid type, Bitmapset **
 }
 
 /* Returns the prefix of a table's name that keeps SHOW from covering all retention policies. */
-static const char *find_policy(struct remote *remote)
+static const char *find_default_policy(struct remote *remote)
 {
     const char *prefix = "";
 
@@ -41,6 +43,28 @@ static const char *find_policy(struct remote *remote)
         }
     }
     return prefix;
+}
+
+/* The same for a table that names its policy. SHOW would read the default for one that is gone. */
+static const char *find_named_policy(struct remote *remote, const struct table *table)
+{
+    const char *database =
+        strings_quote_name(options_get(GetForeignServer(table->server)->options, "database", ""));
+    bool exists = false;
+
+    remote_start(remote, "SHOW RETENTION POLICIES", NULL);
+    while (remote_next(remote)) {
+        struct cells names = cells_bind(remote, cells_find(remote, "name", 0, INT_MAX));
+
+        for (int64 row = 0; row < remote->batch.length; row++)
+            exists |= strcmp(cells_string(&names, row), table->policy) == 0;
+    }
+    if (!exists)
+        ereport(ERROR, errcode(ERRCODE_FDW_SCHEMA_NOT_FOUND),
+                errmsg("retention policy \"%s\" does not exist in Millrace", table->policy),
+                errhint("If it was dropped, drop its schemas too."));
+    remote->policy = table->policy;
+    return psprintf("%s.%s.", database, strings_quote_name(table->policy));
 }
 
 List *source_list_tags(const struct source *source)
@@ -97,12 +121,14 @@ struct source *source_open(const struct table *table, Oid user)
 {
     struct source *source = palloc0(sizeof *source);
     struct remote *remote = remote_new(table->server, user);
+    const char *prefix =
+        table->policy != NULL ? find_named_policy(remote, table) : find_default_policy(remote);
     Bitmapset *matching = NULL;
 
     source->table = table;
     source->remote = remote;
     source->memory = CurrentMemoryContext;
-    source->qualified_name = psprintf("%s%s", find_policy(remote), strings_quote_name(table->name));
+    source->qualified_name = psprintf("%s%s", prefix, strings_quote_name(table->name));
     remote_start(remote, psprintf("SHOW FIELD KEYS FROM %s", source->qualified_name), NULL);
     while (remote_next(remote)) {
         struct cells names = cells_bind(remote, KEYS_NAME), types = cells_bind(remote, KEYS_TYPE);
@@ -111,13 +137,15 @@ struct source *source_open(const struct table *table, Oid user)
             note_field(source, cells_string(&names, row),
                        table_field_type(cells_string(&types, row)), &matching);
     }
-    if (source->fields == NIL)
-        ereport(ERROR, errcode(ERRCODE_FDW_TABLE_NOT_FOUND),
-                errmsg("table \"%s\" does not exist in Millrace", table->name),
-                errhint("If it was dropped, drop the foreign table too."));
     source->changed = bms_del_members(source->changed, matching);
     source->has_rows = remote->level >= LEVEL_ROWS;
-    compare_kinds(source, matching);
+    /* This is no error, because a table also vanishes when its last rows expire. */
+    if (source->fields == NIL)
+        ereport(WARNING, errcode(ERRCODE_FDW_TABLE_NOT_FOUND),
+                errmsg("table \"%s\" has no rows in Millrace", table->name),
+                errhint("It was emptied or dropped, or has never existed."));
+    else
+        compare_kinds(source, matching);
     return source;
 }
 

@@ -29,8 +29,8 @@ struct source {
     Bitmapset *probed, *mixed;  /* Tags that were searched for invalid UTF-8; those that have it. */
 };
 
-/** Connect with a role's user mapping. The source ends with the current memory context. Raises an
- * error if the site does not have the table. */
+/** Connect with a role's user mapping. The source ends with the current memory context. If the site
+ * does not have the table, it warns and leaves `fields` empty, and the caller reads no rows. */
 struct source *source_open(const struct table *table, Oid user);
 
 /** Return the names of the tags that the table has now, in the policy that scans read. */

@@ -88,6 +88,7 @@ struct table *table_describe(Oid id)
     table->id = id;
     table->server = foreign->serverid;
     table->name = options_get(foreign->options, "name", pstrdup(RelationGetRelationName(relation)));
+    table->policy = options_get(foreign->options, "policy", NULL);
     table->column_count = RelationGetNumberOfAttributes(relation);
     table->columns = palloc0(((size_t)table->column_count + 1) * sizeof *table->columns);
     for (int i = 0; i < table->column_count; i++) {

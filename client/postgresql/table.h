@@ -25,7 +25,8 @@ struct column {
 
 struct table {
     Oid id, server;
-    const char *name; /* Its name in Millrace, in the database's encoding. */
+    const char *name;   /* Its name in Millrace, in the database's encoding. */
+    const char *policy; /* Its retention policy, or NULL for that of the server's database. */
     int column_count;
     struct column *columns; /* Indexed by attribute number, from 1. */
 };

@@ -265,10 +265,11 @@ def test_refresh_keeps_views_and_grants(db):
         (1, 3, True)]
 
 
-def test_dropped_table_and_changed_type_are_errors(db):
+def test_dropped_table_has_no_rows_and_changed_type_is_an_error(db):
     sql = db.attach("t f=1,g=1 1\n")
     db.influxql("DROP MEASUREMENT t")
-    assert 'table "t" does not exist in Millrace' in sql.error("SELECT count(*) FROM t")
+    assert sql("SELECT count(*), sum(f) FROM t") == [(0, None)] and 'table "t" has no rows' in sql.warnings()
+    assert sql("ANALYZE millrace_public.t; TABLE t") == []
     db.write('t f="text",g=2 1\n')
     for query in "SELECT f FROM t", "SELECT g FROM t WHERE f > 0", "SELECT avg(f) FROM t":
         assert '"f" of table "t" is not of type double precision' in sql.error(query)
@@ -287,7 +288,7 @@ def test_tag_that_becomes_a_field_or_the_reverse_is_an_error(db):
             assert f"is a {kind} in Millrace" in sql.error(query.replace("@", column))
     sql("CALL millrace.refresh()")
     warnings = sql.warnings()
-    assert all(text in warnings for text in ["has become a field", "has become a tag", "gone no longer exists"])
+    assert all(text in warnings for text in ["has become a field", "has become a tag"])
     sql("CREATE FOREIGN TABLE own (s text, f float8, typo float8) SERVER millrace_public OPTIONS (name 't')")
     assert "OPTIONS (kind 'tag')" in sql.error("TABLE own")
     sql.warnings()
