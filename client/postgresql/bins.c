@@ -1,10 +1,13 @@
 #include "client/postgresql/bins.h"
 
+#include <math.h>
+
+#include <catalog/pg_type.h>
 #include <nodes/nodeFuncs.h>
 #include <optimizer/optimizer.h>
 #include <utils/builtins.h>
+#include <utils/date.h>
 #include <utils/fmgroids.h>
-#include <utils/lsyscache.h>
 #include <utils/numeric.h>
 #include <utils/timestamp.h>
 
@@ -13,17 +16,24 @@
 /* Wider bins would gain nothing, and InfluxQL's durations end at 292 years. */
 #define WIDTH_US_MAX (3660 * USECS_PER_DAY)
 
+/* The offsets of two zones differ by less than this: a POSIX rule allows 167 hours. */
+#define STEP_REACH_US (16 * USECS_PER_DAY)
+
 enum bucket_kind {
     BUCKET_DATE,   /* time::date */
     BUCKET_UNIT,   /* date_trunc(size, time), extract(size FROM time) */
+    BUCKET_FORMAT, /* to_char(time, size) */
+    BUCKET_CLOCK,  /* time::time < size, time::time >= size */
     BUCKET_STRIDE, /* date_bin(size, time, origin) */
     BUCKET_EPOCH,  /* floor(extract(epoch FROM time) / size), which Grafana writes */
 };
 
 struct bucket {
     enum bucket_kind kind;
-    bool is_local; /* Its boundaries are on the clock of `zone`. */
-    struct operand size, origin, zone;
+    struct operand size, origin;
+    List *zones;   /* Operands: the clocks that it and its steps use. */
+    List *shifts;  /* Operands: the intervals that its steps add or subtract. */
+    int steps_far; /* The steps that do more than read the time on a local clock. */
 };
 
 /* Returns the interval at whose multiples a unit can change, or 0. */
@@ -42,16 +52,78 @@ static int64 unit_width_us(Datum unit)
     return pg_strcasecmp(name, "minute") == 0 ? USECS_PER_MINUTE : 0;
 }
 
+/* The same for a format. Every pattern for seconds or their parts has an S or FF. TZ is the zone's
+ * abbreviation, which can change without its offset. */
+static int64 format_width_us(Datum format)
+{
+    char *letters = TextDatumGetCString(format);
+
+    for (char *at = letters; *at != '\0'; at++)
+        *at = (char)pg_ascii_toupper((unsigned char)*at);
+    if (strpbrk(letters, "SZ") != NULL || strstr(letters, "FF") != NULL)
+        return 0;
+    if (strstr(letters, "MI") != NULL)
+        return USECS_PER_MINUTE;
+    return strpbrk(letters, "HP") != NULL || strstr(letters, "AM") != NULL ||
+                   strstr(letters, "A.M.") != NULL
+               ? USECS_PER_HOUR
+               : USECS_PER_DAY;
+}
+
 /* ---- Parsing ---- */
 
 /* Unlike the operand of a condition, an argument cannot come from another table: a bucket may be
  * evaluated above the join. */
-static bool parse_argument(const struct scope *scope, const FuncExpr *call, int at,
-                           struct operand *ret_operand)
+static bool parse_argument(const struct scope *scope, Node *node, struct operand *ret_operand)
 {
-    Node *node = list_nth(call->args, at);
-
     return !contain_var_clause(node) && scope_operand(scope, node, ret_operand);
+}
+
+/* NULL stands for the session's zone. */
+static bool add_argument(const struct scope *scope, Node *node, List **operands)
+{
+    struct operand *operand = palloc0(sizeof *operand);
+
+    *operands = lappend(*operands, operand);
+    return node == NULL || parse_argument(scope, node, operand);
+}
+
+/* Parse the time column after any number of steps. */
+static bool parse_time(const struct scope *scope, const Node *node, struct bucket *bucket)
+{
+    List *args;
+    Oid function = scope_call(node, &args);
+
+    check_stack_depth();
+    switch (function) {
+    case F_TIMESTAMP_TIMESTAMPTZ:
+    case F_TIMESTAMPTZ_TIMESTAMP:
+        bucket->steps_far += function == F_TIMESTAMPTZ_TIMESTAMP;
+        return add_argument(scope, NULL, &bucket->zones) &&
+               parse_time(scope, linitial(args), bucket);
+    case F_TIMEZONE_TEXT_TIMESTAMPTZ:
+    case F_TIMEZONE_TEXT_TIMESTAMP:
+        bucket->steps_far += function == F_TIMEZONE_TEXT_TIMESTAMP;
+        return add_argument(scope, linitial(args), &bucket->zones) &&
+               parse_time(scope, lsecond(args), bucket);
+    case F_TIMESTAMPTZ_PL_INTERVAL:
+    case F_TIMESTAMPTZ_MI_INTERVAL:
+    case F_TIMESTAMP_PL_INTERVAL:
+    case F_TIMESTAMP_MI_INTERVAL:
+        bucket->steps_far++;
+        return (exprType(node) == TIMESTAMPOID || add_argument(scope, NULL, &bucket->zones)) &&
+               add_argument(scope, lsecond(args), &bucket->shifts) &&
+               parse_time(scope, linitial(args), bucket);
+    default:
+        return zone_is_time(scope, node);
+    }
+}
+
+/* The same for a function that reads a timestamptz on the session's clock. */
+static bool parse_local_time(const struct scope *scope, const Node *node, struct bucket *bucket)
+{
+    return parse_time(scope, node, bucket) &&
+           (exprType(node) == TIMESTAMPOID || add_argument(scope, NULL, &bucket->zones));
 }
 
 static bool is_constant(const void *node, const char *word)
@@ -62,46 +134,63 @@ static bool is_constant(const void *node, const char *word)
            pg_strcasecmp(TextDatumGetCString(constant->constvalue), word) == 0;
 }
 
-static bool parse_epoch(const struct scope *scope, const FuncExpr *call, struct bucket *bucket)
+static bool parse_epoch(const struct scope *scope, const Node *quotient, struct bucket *bucket)
 {
-    const OpExpr *division = linitial(call->args);
-    const FuncExpr *extract;
+    List *division, *extract;
 
-    if (!IsA(division, OpExpr) || get_opcode(division->opno) != F_NUMERIC_DIV)
+    return scope_call(quotient, &division) == F_NUMERIC_DIV &&
+           scope_call(linitial(division), &extract) == F_EXTRACT_TEXT_TIMESTAMPTZ &&
+           is_constant(linitial(extract), "epoch") && parse_time(scope, lsecond(extract), bucket) &&
+           parse_argument(scope, lsecond(division), &bucket->size);
+}
+
+/* Parse a unit or a format. A constant that has no width is refused at once. */
+static bool parse_size(const struct scope *scope, Node *node, int64 (*width_us)(Datum),
+                       struct bucket *bucket)
+{
+    const Const *size = (const Const *)node;
+
+    if (IsA(node, Const) && (size->constisnull || width_us(size->constvalue) == 0))
         return false;
-    extract = linitial(division->args);
-    return IsA(extract, FuncExpr) && extract->funcid == F_EXTRACT_TEXT_TIMESTAMPTZ &&
-           is_constant(linitial(extract->args), "epoch") &&
-           zone_is_time(scope, lsecond(extract->args)) &&
-           !contain_var_clause(lsecond(division->args)) &&
-           scope_operand(scope, lsecond(division->args), &bucket->size);
+    return parse_argument(scope, node, &bucket->size);
 }
 
-static bool parse_unit(const struct scope *scope, const FuncExpr *call, struct bucket *bucket)
+static bool parse_unit(const struct scope *scope, const List *args, struct bucket *bucket)
 {
-    const Const *unit = linitial(call->args);
-    const Node *time = lsecond(call->args);
-
-    if (IsA(unit, Const) && (unit->constisnull || unit_width_us(unit->constvalue) == 0))
+    if (!parse_size(scope, linitial(args), unit_width_us, bucket))
         return false;
-    return parse_argument(scope, call, 0, &bucket->size) &&
-           (zone_is_time(scope, time) || zone_parse_local(scope, time, &bucket->zone)) &&
-           (list_length(call->args) == 2 || parse_argument(scope, call, 2, &bucket->zone));
+    if (list_length(args) == 2)
+        return parse_local_time(scope, lsecond(args), bucket);
+    return parse_time(scope, lsecond(args), bucket) &&
+           add_argument(scope, lthird(args), &bucket->zones);
 }
 
-static bool parse_stride(const struct scope *scope, const FuncExpr *call, struct bucket *bucket)
+static bool parse_clock(const struct scope *scope, const List *args, struct bucket *bucket)
 {
-    const Node *time = lsecond(call->args);
+    List *cast;
+    Oid function = scope_call(linitial(args), &cast);
 
-    bucket->is_local = zone_parse_local(scope, time, &bucket->zone);
-    return (bucket->is_local || zone_is_time(scope, time)) &&
-           parse_argument(scope, call, 0, &bucket->size) &&
-           parse_argument(scope, call, 2, &bucket->origin);
+    return (function == F_TIME_TIMESTAMPTZ || function == F_TIME_TIMESTAMP) &&
+           parse_local_time(scope, linitial(cast), bucket) &&
+           parse_argument(scope, lsecond(args), &bucket->size);
 }
 
-static bool parse_bucket(const struct scope *scope, const FuncExpr *call, struct bucket *bucket)
+static bool parse_stride(const struct scope *scope, const List *args, struct bucket *bucket)
 {
-    switch (call->funcid) {
+    return parse_time(scope, lsecond(args), bucket) &&
+           parse_argument(scope, linitial(args), &bucket->size) &&
+           parse_argument(scope, lthird(args), &bucket->origin);
+}
+
+static bool parse_bucket(const struct scope *scope, const Node *node, struct bucket *bucket)
+{
+    List *args;
+
+    switch (scope_call(node, &args)) {
+    case F_DATE_TIMESTAMPTZ:
+    case F_DATE_TIMESTAMP:
+        *bucket = (struct bucket){.kind = BUCKET_DATE};
+        return parse_local_time(scope, linitial(args), bucket);
     case F_DATE_TRUNC_TEXT_TIMESTAMPTZ:
     case F_DATE_TRUNC_TEXT_TIMESTAMPTZ_TEXT:
     case F_DATE_TRUNC_TEXT_TIMESTAMP:
@@ -109,18 +198,26 @@ static bool parse_bucket(const struct scope *scope, const FuncExpr *call, struct
     case F_EXTRACT_TEXT_TIMESTAMP:
     case F_DATE_PART_TEXT_TIMESTAMPTZ:
     case F_DATE_PART_TEXT_TIMESTAMP:
-        *bucket = (struct bucket){.kind = BUCKET_UNIT, .is_local = true};
-        return parse_unit(scope, call, bucket);
+        *bucket = (struct bucket){.kind = BUCKET_UNIT};
+        return parse_unit(scope, args, bucket);
+    case F_TO_CHAR_TIMESTAMPTZ_TEXT:
+    case F_TO_CHAR_TIMESTAMP_TEXT:
+        *bucket = (struct bucket){.kind = BUCKET_FORMAT};
+        return parse_local_time(scope, linitial(args), bucket) &&
+               parse_size(scope, lsecond(args), format_width_us, bucket);
+    case F_TIME_LT:
+    case F_TIME_GE:
+        *bucket = (struct bucket){.kind = BUCKET_CLOCK};
+        return parse_clock(scope, args, bucket);
     case F_DATE_BIN_INTERVAL_TIMESTAMPTZ_TIMESTAMPTZ:
     case F_DATE_BIN_INTERVAL_TIMESTAMP_TIMESTAMP:
         *bucket = (struct bucket){.kind = BUCKET_STRIDE};
-        return parse_stride(scope, call, bucket);
+        return parse_stride(scope, args, bucket);
     case F_FLOOR_NUMERIC:
         *bucket = (struct bucket){.kind = BUCKET_EPOCH};
-        return parse_epoch(scope, call, bucket);
+        return parse_epoch(scope, linitial(args), bucket);
     default:
-        *bucket = (struct bucket){.kind = BUCKET_DATE, .is_local = true};
-        return zone_parse_date(scope, call, &bucket->zone);
+        return false;
     }
 }
 
@@ -132,7 +229,7 @@ List *bins_parse(const struct scope *scope, List *calls)
     foreach (cell, calls) {
         struct bucket *bucket = palloc(sizeof *bucket);
 
-        if (!parse_bucket(scope, lfirst_node(FuncExpr, cell), bucket))
+        if (!parse_bucket(scope, lfirst(cell), bucket))
             elog(ERROR, "the plan has a call that is not a bucket");
         buckets = lappend(buckets, bucket);
     }
@@ -159,7 +256,7 @@ static bool varies(Node *node, void *ctx)
     if (IsA(node, Var))
         return !scope_is(proof->scope, node, COLUMN_TAG) &&
                !scope_operand(proof->scope, node, &of_another_table);
-    if (!IsA(node, FuncExpr) || !parse_bucket(proof->scope, (FuncExpr *)node, &bucket))
+    if (!parse_bucket(proof->scope, node, &bucket))
         return expression_tree_walker(node, varies, proof);
     *proof->calls = list_append_unique(*proof->calls, node);
     return false;
@@ -217,11 +314,54 @@ static int64 bucket_width_us(struct bucket *bucket, PlanState *scan)
         return 0;
     if (bucket->kind == BUCKET_UNIT)
         return unit_width_us(size);
+    if (bucket->kind == BUCKET_FORMAT)
+        return format_width_us(size);
+    if (bucket->kind == BUCKET_CLOCK)
+        return nanos_gcd(USECS_PER_DAY, DatumGetTimeADT(size));
     if (bucket->kind == BUCKET_EPOCH)
         return epoch_width_us(size);
     if (!scope_evaluate(&bucket->origin, scan, &origin))
         return 0;
     return stride_width_us(DatumGetIntervalP(size), DatumGetTimestamp(origin));
+}
+
+static bool add_zones(struct bins *bins, const struct bucket *bucket, PlanState *scan)
+{
+    ListCell *cell;
+
+    foreach (cell, bucket->zones) {
+        pg_tz *zone = zone_evaluate(lfirst(cell), scan);
+
+        if (zone == NULL)
+            return false;
+        bins->zones = list_append_unique_ptr(bins->zones, zone);
+    }
+    return true;
+}
+
+/* The limit on the reach also excludes infinite intervals, and sums that are out of range. */
+static bool add_steps(struct bins *bins, const struct bucket *bucket, PlanState *scan)
+{
+    double reach_us = (double)bucket->steps_far * STEP_REACH_US;
+    ListCell *cell;
+
+    if (bucket->steps_far > 0)
+        bins->width_us = nanos_gcd(bins->width_us, USECS_PER_DAY);
+    foreach (cell, bucket->shifts) {
+        const Interval *shift;
+        Datum value;
+
+        if (!scope_evaluate(lfirst(cell), scan, &value))
+            return false;
+        shift = DatumGetIntervalP(value);
+        reach_us += (fabs(shift->month * 31.0) + fabs((double)shift->day)) * USECS_PER_DAY +
+                    fabs((double)shift->time);
+        bins->width_us = nanos_gcd(bins->width_us, shift->time % USECS_PER_DAY);
+    }
+    if (reach_us > WIDTH_US_MAX)
+        return false;
+    bins->reach_us = Max(bins->reach_us, (int64)reach_us);
+    return true;
 }
 
 bool bins_add(struct bins *bins, List *buckets, PlanState *scan)
@@ -231,13 +371,10 @@ bool bins_add(struct bins *bins, List *buckets, PlanState *scan)
     foreach (cell, buckets) {
         struct bucket *bucket = lfirst(cell);
         int64 width_us = bucket_width_us(bucket, scan);
-        pg_tz *zone = bucket->is_local ? zone_evaluate(&bucket->zone, scan) : NULL;
 
-        if (width_us == 0 || (bucket->is_local && zone == NULL))
+        if (width_us == 0 || !add_zones(bins, bucket, scan) || !add_steps(bins, bucket, scan))
             return false;
         bins->width_us = nanos_gcd(bins->width_us, width_us);
-        if (zone != NULL)
-            bins->zones = list_append_unique_ptr(bins->zones, zone);
     }
     return true;
 }
@@ -247,7 +384,11 @@ int64 bins_width_us(const struct bins *bins, struct range range)
     int64 width_us = bins->width_us;
     ListCell *cell;
 
-    foreach (cell, bins->zones)
-        width_us = nanos_gcd(width_us, zone_survey(lfirst(cell), range).divisor * USECS_PER_SEC);
+    foreach (cell, bins->zones) {
+        struct zone_survey survey =
+            zone_survey_around(lfirst(cell), range, bins->reach_us / USECS_PER_SEC);
+
+        width_us = nanos_gcd(width_us, survey.divisor * USECS_PER_SEC);
+    }
     return width_us;
 }

@@ -6,6 +6,10 @@
  * the table only through tags and buckets is constant within bins that contain no such boundary.
  * PostgreSQL can then evaluate it once for each bin, on its first instant within the scan's range.
  *
+ * A bucket may take the time after any number of *steps*, each of which adds an interval or changes
+ * to or from a local clock. If the width divides a day, the intervals, and the offsets and changes
+ * of the zones, a step moves all times of a bin by the same multiple of the width.
+ *
  * The planner finds the buckets. Their arguments may be parameters, so the width is computed when
  * the scan starts.
  */
@@ -29,6 +33,7 @@ List *bins_parse(const struct scope *scope, List *calls);
 struct bins {
     int64 width_us; /* Boundaries are at multiples of it, in UTC or in a zone. 0: there are none. */
     List *zones;    /* The pg_tz of buckets on a local clock. */
+    int64 reach_us; /* How far from a row's time the steps may consult those zones. */
 };
 
 /** Evaluate the arguments of buckets, and add their boundaries if those are known. */

@@ -2,6 +2,7 @@
 
 #include <optimizer/clauses.h>
 #include <optimizer/optimizer.h>
+#include <utils/lsyscache.h>
 
 #define ALL_LEAVES (PVC_INCLUDE_AGGREGATES | PVC_RECURSE_WINDOWFUNCS | PVC_INCLUDE_PLACEHOLDERS)
 
@@ -48,6 +49,19 @@ Bitmapset *scope_columns(const struct scope *scope, const void *node)
             columns = bms_add_range(columns, 1, scope->table->column_count);
     }
     return columns;
+}
+
+Oid scope_call(const void *node, List **ret_args)
+{
+    *ret_args = NIL;
+    if (IsA(node, FuncExpr)) {
+        *ret_args = ((const FuncExpr *)node)->args;
+        return ((const FuncExpr *)node)->funcid;
+    }
+    if (!IsA(node, OpExpr))
+        return InvalidOid;
+    *ret_args = ((const OpExpr *)node)->args;
+    return get_opcode(((const OpExpr *)node)->opno);
 }
 
 /* A subplan could hide a volatile function, and must not be initialized twice. */

@@ -31,6 +31,10 @@ bool scope_is(const struct scope *scope, const void *node, enum column_kind kind
 /** Return the attribute numbers of the columns in an expression or a list, outside aggregates. */
 Bitmapset *scope_columns(const struct scope *scope, const void *node);
 
+/** Return the function that a call or an operator runs, and its arguments. For any other node, the
+ * result is InvalidOid and the list is empty. */
+Oid scope_call(const void *node, List **ret_args);
+
 /** Whether an expression always gives the same result for the same inputs during a scan. */
 bool scope_is_repeatable(const void *node);
 

@@ -64,8 +64,14 @@ pg_tz *zone_evaluate(struct operand *name, PlanState *scan)
 
 struct zone_survey zone_survey(const pg_tz *zone, struct range range)
 {
+    return zone_survey_around(zone, range, 0);
+}
+
+struct zone_survey zone_survey_around(const pg_tz *zone, struct range range, int64 margin_s)
+{
     struct zone_survey survey = {.offset_min = PG_INT64_MAX, .offset_max = PG_INT64_MIN};
-    pg_time_t time = range.from_ns / NANOS_PER_SECOND - 1, end = range.to_ns / NANOS_PER_SECOND;
+    pg_time_t time = range.from_ns / NANOS_PER_SECOND - 1 - margin_s;
+    pg_time_t end = range.to_ns / NANOS_PER_SECOND + margin_s;
 
     for (;;) {
         pg_time_t change;

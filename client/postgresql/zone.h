@@ -33,4 +33,7 @@ pg_tz *zone_evaluate(struct operand *name, PlanState *scan);
 
 struct zone_survey zone_survey(const pg_tz *zone, struct range range);
 
+/** The same for a range that is wider by `margin_s` on both sides. */
+struct zone_survey zone_survey_around(const pg_tz *zone, struct range range, int64 margin_s);
+
 #endif
