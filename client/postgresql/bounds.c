@@ -1,22 +1,13 @@
 #include "client/postgresql/bounds.h"
 
+#include <math.h>
+
 #include <catalog/pg_type.h>
+#include <utils/array.h>
 #include <utils/date.h>
 #include <utils/timestamp.h>
 
-#include "client/postgresql/zone.h"
-
-/* No zone is further from UTC: a POSIX rule allows 167 hours. */
-#define OFFSET_US_MAX (7 * USECS_PER_DAY)
-
-/* `equal` has the times that compare as equal to the value. */
-static void narrow(struct range *range, enum filter_test test, struct range equal)
-{
-    if (test >= TEST_EQ)
-        range->from_ns = Max(range->from_ns, test == TEST_GT ? equal.to_ns : equal.from_ns);
-    if (test <= TEST_EQ)
-        range->to_ns = Min(range->to_ns, test == TEST_LT ? equal.from_ns : equal.to_ns);
-}
+/* ---- The time itself ---- */
 
 int64 bounds_integer(Datum value, Oid type)
 {
@@ -49,48 +40,104 @@ static struct range equal_times(const struct filter *filter, Datum value)
     return (struct range){nanos_from_timestamp(time, 0), nanos_from_timestamp(time, 1)};
 }
 
-/* Each bound uses the offset that is most generous to it. */
-static void narrow_locally(struct range *range, const struct filter *filter, Datum value,
-                           const pg_tz *zone)
+static struct range compare_time(const struct filter *filter, Datum value)
 {
-    int64 length_us = filter->kind == FILTER_LOCAL_DATE ? USECS_PER_DAY : 1;
-    int overflow;
-    Timestamp local = filter->value_type == DATEOID
-                          ? date2timestamp_opt_overflow(DatumGetDateADT(value), &overflow)
-                          : DatumGetTimestamp(value);
-    struct zone_survey survey =
-        zone_survey(zone, (struct range){nanos_from_timestamp(local, -OFFSET_US_MAX),
-                                         nanos_from_timestamp(local, length_us + OFFSET_US_MAX)});
+    struct range range = NANOS_ALL_TIME, equal = equal_times(filter, value);
 
-    if (filter->test >= TEST_EQ) {
-        int64 start_us = filter->test == TEST_GT ? length_us : 0;
-        int64 from_ns = nanos_from_timestamp(local, start_us - survey.offset_max * USECS_PER_SEC);
-
-        range->from_ns = Max(range->from_ns, from_ns);
-    }
-    if (filter->test <= TEST_EQ) {
-        int64 end_us = filter->test == TEST_LT ? 0 : length_us;
-        int64 to_ns = nanos_from_timestamp(local, end_us - survey.offset_min * USECS_PER_SEC);
-
-        range->to_ns = Min(range->to_ns, to_ns);
-    }
+    if (filter->test >= TEST_EQ)
+        range.from_ns = filter->test == TEST_GT ? equal.to_ns : equal.from_ns;
+    if (filter->test <= TEST_EQ)
+        range.to_ns = filter->test == TEST_LT ? equal.from_ns : equal.to_ns;
+    return range;
 }
 
-bool bounds_narrow(struct range *range, struct filter *filter, PlanState *scan)
+/* ---- Expressions that follow the time ---- */
+
+/* Return the times at which a band includes a value. */
+static struct range cross(struct band band, double value)
 {
-    const pg_tz *zone;
+    double a = (value - band.high) / band.slope, b = (value - band.low) / band.slope;
+
+    return trend_range(Min(a, b), Max(a, b));
+}
+
+/* Return the nearest value that passes the test. */
+static double measure_limit(const struct filter *filter, Datum value)
+{
+    double sign = filter->test == TEST_GT ? 1 : filter->test == TEST_LT ? -1 : 0;
+
+    if (filter->subject_type == TIMESTAMPTZOID)
+        return (double)to_timestamptz(value, filter->value_type) + sign;
+    if (filter->subject_type == DATEOID && filter->value_type == DATEOID)
+        return trend_measure(value, DATEOID) + sign * USECS_PER_DAY;
+    return trend_measure(value, filter->value_type) +
+           (filter->subject_type == TIMESTAMPOID ? sign : 0);
+}
+
+/* A first band decides the test for all times but those near the value. A second one needs only the
+ * offsets that the zones have there, and so is narrower. */
+static struct range compare_trend(const struct filter *filter, Datum value, PlanState *scan)
+{
+    double limit = measure_limit(filter, value);
+    struct range range = NANOS_ALL_TIME, near;
+    struct band band;
+
+    if (isnan(limit) || !trend_band(filter->trend, scan, NANOS_ALL_TIME, &band))
+        return range;
+    near = cross(band, limit);
+    if (trend_band(filter->trend, scan, near, &band))
+        near = cross(band, limit);
+    if (filter->test == TEST_EQ)
+        return near;
+    if ((filter->test > TEST_EQ) == (band.slope > 0))
+        range.from_ns = near.from_ns;
+    else
+        range.to_ns = near.to_ns;
+    return range;
+}
+
+/* ---- Filters ---- */
+
+static List *compare(const struct filter *filter, Datum value, PlanState *scan)
+{
+    return ranges_of(filter->trend != NULL ? compare_trend(filter, value, scan)
+                                           : compare_time(filter, value));
+}
+
+static List *compare_list(const struct filter *filter, Datum array, PlanState *scan)
+{
+    ArrayIterator items = array_create_iterator(DatumGetArrayTypeP(array), 0, NULL);
+    List *ranges = NIL;
+    Datum item;
+    bool is_null;
+
+    while (array_iterate(items, &item, &is_null)) {
+        CHECK_FOR_INTERRUPTS();
+        if (!is_null)
+            ranges = list_concat(ranges, compare(filter, item, scan));
+    }
+    return ranges_unite(ranges);
+}
+
+List *bounds_find(struct filter *filter, PlanState *scan, bool *is_exact)
+{
+    List *set = filter->kind == FILTER_OR && filter->has_time ? NIL : ranges_of(NANOS_ALL_TIME);
+    ListCell *cell;
     Datum value;
 
-    if (!scope_evaluate(&filter->value, scan, &value)) {
-        range->to_ns = PG_INT64_MIN;
-        return true;
+    if (!filter->has_time)
+        return set;
+    if (filter->kind == FILTER_TIME || filter->kind == FILTER_ANY_TIME) {
+        if (!scope_evaluate(&filter->value, scan, &value))
+            return NIL;
+        *is_exact &= filter->trend == NULL;
+        return filter->kind == FILTER_TIME ? compare(filter, value, scan)
+                                           : compare_list(filter, value, scan);
     }
-    if (filter->kind == FILTER_TIME) {
-        narrow(range, filter->test, equal_times(filter, value));
-        return true;
+    foreach (cell, filter->operands) {
+        List *other = bounds_find(lfirst(cell), scan, is_exact);
+
+        set = filter->kind == FILTER_OR ? list_concat(set, other) : ranges_intersect(set, other);
     }
-    zone = zone_evaluate(&filter->zone, scan);
-    if (zone != NULL)
-        narrow_locally(range, filter, value, zone);
-    return false;
+    return ranges_unite(set);
 }

@@ -1,5 +1,5 @@
 /*
- * bounds.h - a condition on the time as a range of nanoseconds.
+ * bounds.h - the times that a filter can accept, as a set of ranges (ranges.h).
  *
  * SQL sees a row's time rounded down to a microsecond, so `time <= X` is `time < X + 1 µs`.
  */
@@ -7,11 +7,11 @@
 #define CLIENT_POSTGRESQL_BOUNDS_H
 
 #include "client/postgresql/filter.h"
-#include "client/postgresql/nanos.h"
+#include "client/postgresql/ranges.h"
 
-/** Narrow a range to the times that a filter on the time can accept. Returns whether it accepts all
- * of them. That is not known for a local time, which can repeat. */
-bool bounds_narrow(struct range *range, struct filter *filter, PlanState *scan);
+/** Return a set that has the time of each row that a filter accepts. Clears `*is_exact` if a
+ * condition on the time may reject a row within the set. Other conditions count as true. */
+List *bounds_find(struct filter *filter, PlanState *scan, bool *is_exact);
 
 /** Return the value of an int2, int4 or int8. */
 int64 bounds_integer(Datum value, Oid type);

@@ -7,6 +7,7 @@
 
 #include "client/postgresql/analyze.h"
 #include "client/postgresql/commit.h"
+#include "client/postgresql/estimate.h"
 #include "client/postgresql/grouping.h"
 #include "client/postgresql/guard.h"
 #include "client/postgresql/influxql.h"
@@ -37,6 +38,7 @@ PGDLLEXPORT void _PG_init(void);
 /* The postmaster may run this and fork afterwards, so it must not start a thread. */
 void _PG_init(void)
 {
+    estimate_install();
     grouping_install();
     guard_install();
 }
@@ -51,8 +53,8 @@ static Datum make_routine(FunctionCallInfo fcinfo)
     routine->GetForeignPlan = plan_make;
     routine->BeginForeignScan = scan_begin;
     routine->IterateForeignScan = scan_next;
-    routine->ReScanForeignScan = scan_stop;
-    routine->EndForeignScan = scan_stop;
+    routine->ReScanForeignScan = scan_restart;
+    routine->EndForeignScan = scan_end;
     routine->ExplainForeignScan = scan_explain;
     routine->AnalyzeForeignTable = analyze_table;
     PG_RETURN_POINTER(routine);

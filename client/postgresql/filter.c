@@ -3,10 +3,9 @@
 #include <access/stratnum.h>
 #include <catalog/pg_type.h>
 #include <nodes/nodeFuncs.h>
+#include <optimizer/optimizer.h>
 #include <utils/lsyscache.h>
 #include <utils/typcache.h>
-
-#include "client/postgresql/zone.h"
 
 enum { DEPTH_MAX = 20 }; /* InfluxQL allows 100 levels. */
 
@@ -18,6 +17,9 @@ static struct filter *make(enum filter_kind kind, const struct column *column)
 
     filter->kind = kind;
     filter->column = column;
+    filter->has_time = filter->limits_time = kind >= FILTER_TIME;
+    filter->has_rest = kind > FILTER_OR && kind < FILTER_TIME;
+    filter->limits_rest = filter->has_rest && kind != FILTER_UNKNOWN;
     return filter;
 }
 
@@ -28,11 +30,12 @@ static bool is_comparable(Oid type, Oid value_type)
 {
     switch (type) {
     case TIMESTAMPTZOID:
-        return value_type == type || value_type == TIMESTAMPOID || value_type == DATEOID;
     case TIMESTAMPOID:
-        return value_type == type || value_type == DATEOID;
+    case DATEOID:
+        return value_type == TIMESTAMPTZOID || value_type == TIMESTAMPOID || value_type == DATEOID;
     case INT8OID:
-        return value_type == type || value_type == INT4OID || value_type == INT2OID;
+    case INT4OID:
+        return value_type == INT8OID || value_type == INT4OID || value_type == INT2OID;
     case FLOAT8OID:
         return value_type == type || value_type == FLOAT4OID;
     default:
@@ -62,31 +65,33 @@ static bool parse_operator(Oid id, Oid type, Oid collation, struct filter *filte
            (type == BOOLOID || (OidIsValid(collation) && get_collation_isdeterministic(collation)));
 }
 
-static struct filter *parse_subject(const struct scope *scope, const Node *node)
+static struct filter *parse_subject(const struct scope *scope, Node *node)
 {
-    struct filter *filter = make(FILTER_COMPARE, scope_column(scope, node));
+    const struct column *column = scope_column(scope, node);
+    struct trend *trend = column == NULL ? trend_parse(scope, node) : NULL;
+    struct filter *filter;
 
-    if (filter->column != NULL)
-        filter->kind = filter->column->kind == COLUMN_TIME ? FILTER_TIME : FILTER_COMPARE;
-    else if (zone_parse_local(scope, node, &filter->zone))
-        filter->kind = FILTER_LOCAL_TIME;
-    else if (zone_parse_date(scope, node, &filter->zone))
-        filter->kind = FILTER_LOCAL_DATE;
-    else
+    if (column == NULL && trend == NULL)
         return NULL;
+    filter =
+        make(trend != NULL || column->kind == COLUMN_TIME ? FILTER_TIME : FILTER_COMPARE, column);
+    filter->trend = trend;
+    filter->subject_type = column != NULL ? column->type : exprType(node);
     return filter;
 }
 
 static struct filter *parse_comparison(const struct scope *scope, Oid id, Oid collation,
-                                       const Node *subject, Node *value)
+                                       Node *subject, Node *value)
 {
     struct filter *filter = OidIsValid(id) ? parse_subject(scope, subject) : NULL;
 
-    if (filter == NULL || !scope_operand(scope, value, &filter->value))
+    if (filter == NULL || !scope_operand(scope, value, &filter->value) ||
+        !parse_operator(id, filter->subject_type, collation, filter))
         return NULL;
-    if (!parse_operator(id, filter->column != NULL ? filter->column->type : exprType(subject),
-                        collation, filter))
-        return NULL;
+    if (filter->value_type == TIMESTAMPTZOID && filter->subject_type != TIMESTAMPTZOID) {
+        trend_to_session_zone(filter->trend);
+        filter->subject_type = TIMESTAMPTZOID;
+    }
     return filter->kind == FILTER_COMPARE || filter->test != TEST_NE ? filter : NULL;
 }
 
@@ -109,6 +114,10 @@ static struct filter *parse_list(const struct scope *scope, const ScalarArrayOpE
     struct filter *filter =
         parse_comparison(scope, op->opno, op->inputcollid, linitial(op->args), lsecond(op->args));
 
+    if (filter != NULL && filter->kind == FILTER_TIME && op->useOr) {
+        filter->kind = FILTER_ANY_TIME;
+        return filter;
+    }
     if (filter == NULL || filter->kind != FILTER_COMPARE ||
         filter->test != (op->useOr ? TEST_EQ : TEST_NE))
         return NULL;
@@ -137,9 +146,27 @@ static struct filter *parse_flag(const struct scope *scope, const Expr *flag, bo
     return make(wanted ? FILTER_TRUE : FILTER_FALSE, scope_column(scope, flag));
 }
 
+/* Whether the scan can recheck a condition. Its tuples have no system columns yet. */
+static bool is_recheckable(const struct scope *scope, Expr *clause)
+{
+    List *leaves =
+        pull_var_clause((Node *)clause, PVC_INCLUDE_AGGREGATES | PVC_INCLUDE_PLACEHOLDERS);
+    struct operand operand;
+    ListCell *cell;
+
+    foreach (cell, leaves) {
+        if (scope_column(scope, lfirst(cell)) == NULL &&
+            !scope_operand(scope, lfirst(cell), &operand))
+            return false;
+    }
+    return scope_is_repeatable(clause);
+}
+
 static struct filter *parse_junction(const struct scope *scope, const BoolExpr *junction, int depth)
 {
-    struct filter *filter = make(junction->boolop == AND_EXPR ? FILTER_AND : FILTER_OR, NULL);
+    bool is_or = junction->boolop == OR_EXPR;
+    struct filter *filter = make(is_or ? FILTER_OR : FILTER_AND, NULL);
+    int limiting_time = 0, limiting_rest = 0, needed = is_or ? list_length(junction->args) : 1;
     ListCell *cell;
 
     if (junction->boolop == NOT_EXPR)
@@ -147,14 +174,21 @@ static struct filter *parse_junction(const struct scope *scope, const BoolExpr *
     foreach (cell, junction->args) {
         struct filter *operand = depth < DEPTH_MAX ? parse(scope, lfirst(cell), depth + 1) : NULL;
 
-        if (operand == NULL || operand->kind >= FILTER_TIME)
+        if (operand == NULL && (is_or || !is_recheckable(scope, lfirst(cell))))
             return NULL;
+        operand = operand != NULL ? operand : make(FILTER_UNKNOWN, NULL);
         filter->operands = lappend(filter->operands, operand);
+        filter->has_time |= operand->has_time;
+        filter->has_rest |= operand->has_rest;
+        limiting_time += operand->limits_time;
+        limiting_rest += operand->limits_rest;
     }
-    return filter;
+    filter->limits_time = limiting_time >= needed;
+    filter->limits_rest = limiting_rest >= needed;
+    return filter->limits_time || filter->limits_rest ? filter : NULL;
 }
 
-static struct filter *parse(const struct scope *scope, Expr *clause, int depth)
+static struct filter *parse_known(const struct scope *scope, Expr *clause, int depth)
 {
     const BooleanTest *test = (const BooleanTest *)clause;
 
@@ -174,6 +208,18 @@ static struct filter *parse(const struct scope *scope, Expr *clause, int depth)
     default:
         return parse_flag(scope, clause, true);
     }
+}
+
+static struct filter *parse(const struct scope *scope, Expr *clause, int depth)
+{
+    struct filter *filter = parse_known(scope, clause, depth);
+    struct tag_test *test = filter == NULL ? tag_test_parse(scope, clause) : NULL;
+
+    if (test != NULL) {
+        filter = make(FILTER_TAG, test->tag);
+        filter->tag_test = test;
+    }
+    return filter;
 }
 
 struct filter *filter_parse(const struct scope *scope, Expr *clause)

@@ -7,11 +7,12 @@
 #include <optimizer/restrictinfo.h>
 #include <utils/typcache.h>
 
-#include "client/postgresql/bins.h"
+#include "client/postgresql/distinct.h"
+#include "client/postgresql/estimate.h"
 #include "client/postgresql/filter.h"
+#include "client/postgresql/implied.h"
 #include "client/postgresql/plan.h"
 
-#define ASSUMED_ROWS   1e7
 #define ASSUMED_SERIES 1000.0
 
 /* Costs are in PostgreSQL's unit, in which processing a tuple costs 0.01. */
@@ -25,17 +26,15 @@
 void paths_estimate(PlannerInfo *root, RelOptInfo *rel, Oid id)
 {
     rel->fdw_private = table_describe(id);
-    if (rel->tuples <= 0)
-        rel->tuples = ASSUMED_ROWS;
-    set_baserel_size_estimates(root, rel);
+    implied_add(root, rel);
+    estimate_table(root, rel);
 }
 
 static void add_scan(PlannerInfo *root, RelOptInfo *rel, struct shape shape, List *order)
 {
-    double rows = shape.by_series ? Min(rel->rows, ASSUMED_SERIES) : rel->rows;
-    Cost total = STATEMENT_COST + rows * ROW_COST * (order != NIL ? MERGE_FACTOR : 1);
+    Cost total = STATEMENT_COST + rel->rows * ROW_COST * (order != NIL ? MERGE_FACTOR : 1);
 
-    add_path(rel, compat_scan_path(root, rel, rows, STATEMENT_COST, total, order,
+    add_path(rel, compat_scan_path(root, rel, rel->rows, STATEMENT_COST, total, order,
                                    rel->lateral_relids, plan_describe(shape, NIL)));
 }
 
@@ -77,27 +76,6 @@ static int find_limit(const PlannerInfo *root, const RelOptInfo *rel, const List
     return (int)root->limit_tuples;
 }
 
-/* DISTINCT on tags needs one row of each series. Returns the direction in which that row is the
- * first, or 0 if the query needs more. */
-static int distinct_direction(const PlannerInfo *root, const RelOptInfo *rel, const List *local)
-{
-    const Query *query = root->parse;
-    struct scope scope = plan_scope(rel);
-    int key_count = list_length(root->distinct_pathkeys);
-
-    if (query->distinctClause == NIL || !is_only_relation(root, rel) || query->hasAggs ||
-        query->groupClause != NIL || query->groupingSets != NIL || root->hasHavingQual ||
-        query->hasWindowFuncs || query->hasTargetSRFs || !bins_needs_only_tags(&scope, local) ||
-        !bins_needs_only_tags(&scope,
-                              get_sortgrouplist_exprs(query->distinctClause, query->targetList)))
-        return 0;
-    if (list_length(root->sort_pathkeys) <= key_count)
-        return -1;
-    if (list_length(root->sort_pathkeys) > key_count + 1)
-        return 0;
-    return time_direction(&scope, llast(root->sort_pathkeys));
-}
-
 /* ---- A statement for each outer row ---- */
 
 static bool is_column_member(PlannerInfo *root, RelOptInfo *rel, EquivalenceClass *class,
@@ -134,12 +112,14 @@ static void add_parameterized_scans(PlannerInfo *root, RelOptInfo *rel)
         RestrictInfo *clause = lfirst(cell);
         Relids outer =
             bms_del_member(bms_union(clause->clause_relids, rel->lateral_relids), scope.relation);
+        ParamPathInfo *info;
         double rows;
 
         if (bms_is_empty(outer) || !join_clause_is_movable_to(clause, rel) ||
             filter_parse(&scope, clause->clause) == NULL)
             continue;
-        rows = get_baserel_parampathinfo(root, rel, outer)->ppi_rows;
+        info = get_baserel_parampathinfo(root, rel, outer);
+        rows = info->ppi_rows = Max(info->ppi_rows, ESTIMATE_ROWS_MIN);
         add_path(rel, compat_scan_path(root, rel, rows, STATEMENT_COST,
                                        STATEMENT_COST + rows * ROW_COST * PARAMETER_FACTOR, NIL,
                                        outer, plan_describe((struct shape){0}, NIL)));
@@ -154,6 +134,7 @@ void paths_add(PlannerInfo *root, RelOptInfo *rel, Oid id)
 
     (void)id;
     if (direction != 0) {
+        rel->rows = Min(rel->rows, ASSUMED_SERIES);
         add_scan(root, rel, (struct shape){.direction = direction, .by_series = true}, NIL);
         return;
     }

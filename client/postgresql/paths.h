@@ -1,7 +1,5 @@
 /*
  * paths.h - the ways to read a table's rows, and their costs.
- *
- * Planning never contacts the site. A table that was not analyzed is assumed to be large.
  */
 #ifndef CLIENT_POSTGRESQL_PATHS_H
 #define CLIENT_POSTGRESQL_PATHS_H

@@ -1,10 +1,13 @@
 #include "client/postgresql/plan.h"
 
+#include <nodes/nodeFuncs.h>
 #include <optimizer/optimizer.h>
 #include <optimizer/planmain.h>
 #include <optimizer/tlist.h>
+#include <utils/typcache.h>
 
 #include "client/postgresql/filter.h"
+#include "client/postgresql/top.h"
 
 struct scope plan_scope(const RelOptInfo *rel)
 {
@@ -25,6 +28,14 @@ List *plan_local_clauses(const struct scope *scope, List *restrictions)
     return local;
 }
 
+int plan_direction(const SortGroupClause *order, const Node *key)
+{
+    const TypeCacheEntry *type =
+        lookup_type_cache(exprType(key), TYPECACHE_LT_OPR | TYPECACHE_GT_OPR);
+
+    return order->sortop == type->lt_opr ? 1 : order->sortop == type->gt_opr ? -1 : 0;
+}
+
 List *plan_describe(struct shape shape, List *calls)
 {
     return list_make2(
@@ -40,6 +51,16 @@ static struct shape read_shape(const List *numbers)
 struct shape plan_shape(const ForeignScan *plan)
 {
     return read_shape(linitial(plan->fdw_private));
+}
+
+List *plan_buckets(const ForeignScan *plan)
+{
+    return linitial(plan->fdw_exprs);
+}
+
+List *plan_top(const ForeignScan *plan)
+{
+    return lsecond(plan->fdw_exprs);
 }
 
 Bitmapset *plan_columns(const ForeignScan *plan)
@@ -82,10 +103,10 @@ ForeignScan *plan_make(PlannerInfo *root, RelOptInfo *rel, Oid id, ForeignPath *
     struct scope scope = plan_scope(rel);
     List *shape = linitial(path->fdw_private), *calls = lsecond(path->fdw_private);
     List *local = plan_local_clauses(&scope, restrictions), *pushed = NIL, *scan_list = NIL;
-    List *needed = list_make2(path->path.pathtarget->exprs, local);
+    List *top = local == NIL && read_shape(shape).direction == 0 ? top_plan(root, rel) : NIL;
+    List *needed = list_make3(path->path.pathtarget->exprs, local, top);
     ListCell *cell;
 
-    (void)root;
     (void)id;
     foreach (cell, restrictions) {
         Expr *clause = lfirst_node(RestrictInfo, cell)->clause;
@@ -95,7 +116,7 @@ ForeignScan *plan_make(PlannerInfo *root, RelOptInfo *rel, Oid id, ForeignPath *
     }
     if (read_shape(shape).aggregates)
         scan_list = make_scan_list(&scope, list_make3(needed, pushed, calls));
-    return make_foreignscan(targets, local, rel->relid, calls,
+    return make_foreignscan(targets, local, rel->relid, list_make2(calls, top),
                             list_make2(shape, list_columns(&scope, needed)), scan_list, pushed,
                             outer);
 }

@@ -4,7 +4,7 @@
  *     fdw_recheck_quals   the conditions that filter.h accepts; the scan enforces them
  *     plan.qual           all other conditions, which PostgreSQL evaluates
  *     fdw_scan_tlist      for aggregates: the partial aggregates, and the columns that are used
- *     fdw_exprs           for aggregates: the buckets
+ *     fdw_exprs           two lists: the buckets of aggregates, and the expressions of top.h
  *     fdw_private         the shape, and the columns that PostgreSQL needs
  */
 #ifndef CLIENT_POSTGRESQL_PLAN_H
@@ -27,6 +27,9 @@ struct scope plan_scope(const RelOptInfo *rel);
 /** Return those conditions in a list of RestrictInfo that only PostgreSQL can evaluate. */
 List *plan_local_clauses(const struct scope *scope, List *restrictions);
 
+/** Return 1 or -1 if a key is sorted in its type's own order or in the reverse, and otherwise 0. */
+int plan_direction(const SortGroupClause *order, const Node *key);
+
 /** Return the private list of a path. `calls` are the buckets of an aggregating scan. */
 List *plan_describe(struct shape shape, List *calls);
 
@@ -35,6 +38,8 @@ ForeignScan *plan_make(PlannerInfo *root, RelOptInfo *rel, Oid id, ForeignPath *
                        List *restrictions, Plan *outer);
 
 struct shape plan_shape(const ForeignScan *plan);
+List *plan_buckets(const ForeignScan *plan);
+List *plan_top(const ForeignScan *plan);
 
 /** Return the attribute numbers of the columns that PostgreSQL reads from the scan's tuples. */
 Bitmapset *plan_columns(const ForeignScan *plan);

@@ -5,7 +5,10 @@
 
 #include "client/postgresql/bins.h"
 #include "client/postgresql/plan.h"
+#include "client/postgresql/replay.h"
 #include "client/postgresql/rows.h"
+#include "client/postgresql/strings.h"
+#include "client/postgresql/top.h"
 
 /* Narrower bins would hold about one row each. */
 #define BIN_US_MIN 1000
@@ -34,6 +37,9 @@ struct scan {
     Bitmapset *needed;     /* The columns that PostgreSQL reads. */
     struct source *source; /* NULL until the first start. */
     struct rows *rows;
+    struct top *top;                  /* NULL if the query needs all buckets. */
+    struct replay *replay;            /* NULL until a run is repeated. */
+    int64 statement_count, row_count; /* Those of all runs. */
 
     /* These describe the current run, and are in `run_memory`. They remain for EXPLAIN. */
     MemoryContext run_memory;
@@ -96,7 +102,8 @@ void scan_begin(ForeignScanState *node, int flags)
     scan->shape = plan_shape(plan);
     scan->user = compat_scan_user(node);
     scan->needed = plan_columns(plan);
-    scan->buckets = bins_parse(&scan->scope, plan->fdw_exprs);
+    scan->buckets = bins_parse(&scan->scope, plan_buckets(plan));
+    scan->top = top_parse(&scan->scope, plan_top(plan), scan->node);
     scan->outputs = scan->shape.aggregates ? list_aggregate_outputs(&scan->scope)
                                            : partial_all_columns(scan->scope.table);
     foreach (cell, plan->fdw_recheck_quals)
@@ -170,10 +177,9 @@ static void add_aggregating(struct scan *scan, struct request request, const str
     }
 }
 
-static void add_statements(struct scan *scan, const struct where *where)
+static void add_statements(struct scan *scan, const struct where *where, struct range range)
 {
-    struct request request = {
-        .outputs = choose_outputs(scan), .where = where, .range = where->range};
+    struct request request = {.outputs = choose_outputs(scan), .where = where, .range = range};
     struct bins bins = {0};
 
     if (scan->shape.aggregates && scan->source->has_rows && find_bins(scan, &bins)) {
@@ -192,11 +198,30 @@ static void add_statements(struct scan *scan, const struct where *where)
     add_statement(scan, &request);
 }
 
+static void plan_run(struct scan *scan)
+{
+    struct where where;
+    ListCell *cell;
+
+    where_init(&where, scan->source, scan->node);
+    foreach (cell, scan->conditions) {
+        struct condition *condition = lfirst(cell);
+
+        if (!where_add(&where, condition->filter))
+            scan->rechecks = lappend(scan->rechecks, condition);
+    }
+    if (scan->top != NULL)
+        top_narrow(scan->top, &where, scan->rechecks == NIL, scan->rows);
+    for (int i = 0, count = list_length(where.ranges); i < count; i++) {
+        int at = scan->shape.direction < 0 ? count - 1 - i : i;
+
+        add_statements(scan, &where, *(const struct range *)list_nth(where.ranges, at));
+    }
+}
+
 static void start_run(struct scan *scan)
 {
     MemoryContext outer = MemoryContextSwitchTo(scan->node->state->es_query_cxt);
-    struct where where;
-    ListCell *cell;
 
     if (scan->rows == NULL) {
         scan->source = source_open(scan->scope.table, scan->user);
@@ -205,15 +230,8 @@ static void start_run(struct scan *scan)
     scan->statements = scan->rechecks = NIL;
     MemoryContextReset(scan->run_memory);
     MemoryContextSwitchTo(scan->run_memory);
-    where_init(&where, scan->source, scan->node);
-    foreach (cell, scan->conditions) {
-        struct condition *condition = lfirst(cell);
-
-        if (!where_add(&where, condition->filter))
-            scan->rechecks = lappend(scan->rechecks, condition);
-    }
-    if (where.range.from_ns < where.range.to_ns && scan->source->fields != NIL)
-        add_statements(scan, &where);
+    if (scan->source->fields != NIL)
+        plan_run(scan);
     MemoryContextSwitchTo(outer);
     scan->next_statement = 0;
     scan->is_running = true;
@@ -229,7 +247,9 @@ static bool read_tuple(struct scan *scan, TupleTableSlot *slot)
         if (scan->next_statement == list_length(scan->statements))
             return false;
         rows_start(scan->rows, list_nth(scan->statements, scan->next_statement++));
+        scan->statement_count++;
     }
+    scan->row_count++;
     ExecStoreVirtualTuple(slot);
     return true;
 }
@@ -244,30 +264,54 @@ static bool passes_rechecks(const struct scan *scan, TupleTableSlot *slot)
         if (!ExecQual(((const struct condition *)lfirst(cell))->recheck, context))
             return false;
     }
-    return true;
+    return scan->top == NULL || top_accepts(scan->top);
 }
 
 TupleTableSlot *scan_next(ForeignScanState *node)
 {
     struct scan *scan = node->fdw_state;
-    TupleTableSlot *slot = node->ss.ss_ScanTupleSlot;
+    TupleTableSlot *slot = node->ss.ss_ScanTupleSlot, *kept;
 
     if (!scan->is_running)
         start_run(scan);
+    if (scan->replay != NULL && (kept = replay_next(scan->replay)) != NULL)
+        return kept;
     while (read_tuple(scan, slot) && !passes_rechecks(scan, slot)) {
         ResetExprContext(scan->node->ps_ExprContext);
         CHECK_FOR_INTERRUPTS();
     }
+    if (scan->replay != NULL && !TupIsNull(slot))
+        replay_keep(scan->replay, slot);
     return slot;
 }
 
-void scan_stop(ForeignScanState *node)
+void scan_restart(ForeignScanState *node)
+{
+    struct scan *scan = node->fdw_state;
+    bool is_repeated = node->ss.ps.chgParam == NULL;
+
+    if (!scan->is_running)
+        return;
+    if (is_repeated && scan->replay != NULL) {
+        replay_rewind(scan->replay);
+        return;
+    }
+    if (is_repeated)
+        scan->replay = replay_new(&node->ss);
+    else if (scan->replay != NULL)
+        replay_clear(scan->replay);
+    rows_stop(scan->rows);
+    scan->is_running = false;
+}
+
+void scan_end(ForeignScanState *node)
 {
     struct scan *scan = node->fdw_state;
 
     if (scan->rows != NULL)
         rows_stop(scan->rows);
-    scan->is_running = false;
+    if (scan->replay != NULL)
+        replay_free(scan->replay);
 }
 
 /* ---- EXPLAIN ---- */
@@ -294,11 +338,15 @@ void scan_explain(ForeignScanState *node, ExplainState *state)
         start_run(scan);
     }
     foreach (cell, scan->statements)
-        texts = lappend(texts, ((const struct statement *)lfirst(cell))->text);
+        texts = lappend(texts, strings_printable(((const struct statement *)lfirst(cell))->text));
     ExplainPropertyList("InfluxQL", texts != NIL ? texts : list_make1(pstrdup("(no rows)")), state);
     if (texts != NIL && ((const struct statement *)linitial(scan->statements))->params != NULL)
         ExplainPropertyText("Parameters",
                             ((const struct statement *)linitial(scan->statements))->params, state);
     if (scan->rechecks != NIL)
         ExplainPropertyInteger("Rechecked Conditions", NULL, list_length(scan->rechecks), state);
+    if (state->analyze) {
+        ExplainPropertyInteger("Statements", NULL, scan->statement_count, state);
+        ExplainPropertyInteger("Rows Received", NULL, scan->row_count, state);
+    }
 }

@@ -19,10 +19,13 @@
 void scan_begin(ForeignScanState *node, int flags);
 TupleTableSlot *scan_next(ForeignScanState *node);
 
-/** End the current statement. The next call of scan_next() starts over with new parameters. */
-void scan_stop(ForeignScanState *node);
+/** Let the next call of scan_next() start over, with the parameters that it finds. */
+void scan_restart(ForeignScanState *node);
 
-/** Show the statements that ran last, or that would run if no parameter is needed for them. */
+void scan_end(ForeignScanState *node);
+
+/** Show the statements that ran last, or that would run if no parameter is needed for them. With
+ * ANALYZE, also count those of all runs, and their rows. */
 void scan_explain(ForeignScanState *node, ExplainState *state);
 
 #endif

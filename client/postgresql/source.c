@@ -11,8 +11,9 @@
 
 enum { LEVEL_ROWS = 8 };
 
-/* The columns of SHOW FIELD KEYS. SHOW TAG KEYS has the first two. */
-enum { KEYS_TABLE, KEYS_NAME, KEYS_TYPE };
+/* The columns of SHOW FIELD KEYS. SHOW TAG KEYS has the first two. SHOW TAG VALUES has a value in
+ * place of the type. */
+enum { KEYS_TABLE, KEYS_NAME, KEYS_TYPE, KEYS_VALUE = KEYS_TYPE };
 
 /* A field that is listed with several types counts as changed only if none of them matches. */
 static void note_field(struct source *source, char *name, Oid type, Bitmapset **matching)
@@ -127,7 +128,6 @@ struct source *source_open(const struct table *table, Oid user)
 
     source->table = table;
     source->remote = remote;
-    source->memory = CurrentMemoryContext;
     source->qualified_name = psprintf("%s%s", prefix, strings_quote_name(table->name));
     remote_start(remote, psprintf("SHOW FIELD KEYS FROM %s", source->qualified_name), NULL);
     while (remote_next(remote)) {
@@ -199,26 +199,25 @@ char *source_reference(struct source *source, const struct column *column)
                     column->kind == COLUMN_TAG ? "tag" : "field");
 }
 
-/* A regular expression sees each byte of invalid UTF-8 as U+FFFD. */
-static bool has_invalid_value(struct source *source, const struct column *tag)
+bool source_list_values(struct source *source, const struct column *tag, int count_max,
+                        List **ret_values)
 {
-    remote_start(source->remote,
-                 psprintf("SHOW TAG VALUES FROM %s WITH KEY = %s WHERE %s =~ /\\x{FFFD}/ LIMIT 1",
-                          strings_quote_name(source->table->name), strings_quote_name(tag->name),
-                          source_reference(source, tag)),
+    struct remote *remote = source->remote;
+    List *values = NIL;
+
+    source_check(source, tag);
+    remote_start(remote,
+                 psprintf("SHOW TAG VALUES FROM %s WITH KEY = %s LIMIT %d", source->qualified_name,
+                          strings_quote_name(tag->name), count_max + 1),
                  NULL);
-    return remote_next(source->remote);
-}
+    while (remote_next(remote)) {
+        struct cells cells = cells_bind(remote, KEYS_VALUE);
 
-bool source_is_utf8(struct source *source, const struct column *tag)
-{
-    if (!bms_is_member(tag->number, source->probed)) {
-        MemoryContext outer = MemoryContextSwitchTo(source->memory);
-
-        if (has_invalid_value(source, tag))
-            source->mixed = bms_add_member(source->mixed, tag->number);
-        source->probed = bms_add_member(source->probed, tag->number);
-        MemoryContextSwitchTo(outer);
+        for (int64 row = 0; row < remote->batch.length; row++)
+            values = lappend(values, cells_string(&cells, row));
     }
-    return !bms_is_member(tag->number, source->mixed);
+    if (list_length(values) > count_max)
+        return false;
+    *ret_values = values;
+    return true;
 }

@@ -21,12 +21,10 @@ struct source {
     List *fields; /* The names of all fields, including those that the foreign table lacks. */
 
     /* The other members are private. The sets hold attribute numbers. */
-    MemoryContext memory;
     const char *qualified_name; /* The table in InfluxQL, with the policy that scans read. */
     Bitmapset *changed;         /* Fields that have another type at the site. */
     Bitmapset *miscast;         /* Tags that are fields at the site, and the reverse. */
     Bitmapset *absent;          /* Fields that the site lacks, until a warning has named them. */
-    Bitmapset *probed, *mixed;  /* Tags that were searched for invalid UTF-8; those that have it. */
 };
 
 /** Connect with a role's user mapping. The source ends with the current memory context. If the site
@@ -46,7 +44,8 @@ char *source_reference(struct source *source, const struct column *column);
 void source_fail_type(const struct source *source, const struct column *column)
     pg_attribute_noreturn();
 
-/** Whether all values of a tag are valid UTF-8. The first call for a tag uses the remote. */
-bool source_is_utf8(struct source *source, const struct column *tag);
+/** List the values that a tag has now, as strings. Returns false if it has more than `count_max`. */
+bool source_list_values(struct source *source, const struct column *tag, int count_max,
+                        List **ret_values);
 
 #endif

@@ -51,18 +51,45 @@ char *strings_message(const char *message)
     return copy;
 }
 
-char *strings_quote_name(const char *name)
+static char *quote(const char *string, char mark)
 {
     StringInfoData out;
 
     initStringInfo(&out);
-    appendStringInfoChar(&out, '"');
-    for (; *name != '\0'; name++) {
-        if (*name == '"' || *name == '\\' || *name == '\n')
+    appendStringInfoChar(&out, mark);
+    for (; *string != '\0'; string++) {
+        if (*string == mark || *string == '\\' || *string == '\n')
             appendStringInfoChar(&out, '\\');
-        appendStringInfoChar(&out, *name == '\n' ? 'n' : *name);
+        appendStringInfoChar(&out, *string == '\n' ? 'n' : *string);
     }
-    appendStringInfoChar(&out, '"');
+    appendStringInfoChar(&out, mark);
+    return out.data;
+}
+
+char *strings_quote_name(const char *name)
+{
+    return quote(name, '"');
+}
+
+char *strings_quote_text(const char *string)
+{
+    return quote(string, '\'');
+}
+
+char *strings_printable(const char *statement)
+{
+    int size = (int)strlen(statement);
+    StringInfoData out;
+
+    initStringInfo(&out);
+    for (int at = 0; at < size;) {
+        int valid = pg_encoding_verifymbstr(GetDatabaseEncoding(), statement + at, size - at);
+
+        appendBinaryStringInfo(&out, statement + at, valid);
+        at += valid;
+        if (at < size)
+            appendStringInfo(&out, "\\x%02X", (unsigned char)statement[at++]);
+    }
     return out.data;
 }
 
@@ -79,24 +106,43 @@ char *strings_join(List *strings, const char *separator)
     return out.data;
 }
 
-/* Millrace reads Latin-1 as Windows-1252, all of whose characters are within these ranges. */
-static bool may_be_latin1(pg_wchar character)
+bool strings_has_known_spellings(const char *string)
 {
-    return character <= 0x2dc || (character >= 0x2013 && character <= 0x2122);
+    return pg_is_ascii(string) ||
+           (GetDatabaseEncoding() == PG_UTF8 && strstr(string, REPLACEMENT) == NULL &&
+            pg_verifymbstr(string, (int)strlen(string), true));
 }
 
-enum spelling strings_spelling(const char *string)
+/* Millrace reads Latin-1 as Windows-1252. Returns 0 if that lacks the character. */
+static char latin1_byte(pg_wchar character)
+{
+    static const uint16 from_0x80[] = {
+        0x20ac, 0x0081, 0x201a, 0x0192, 0x201e, 0x2026, 0x2020, 0x2021, 0x02c6, 0x2030, 0x0160,
+        0x2039, 0x0152, 0x008d, 0x017d, 0x008f, 0x0090, 0x2018, 0x2019, 0x201c, 0x201d, 0x2022,
+        0x2013, 0x2014, 0x02dc, 0x2122, 0x0161, 0x203a, 0x0153, 0x009d, 0x017e, 0x0178};
+
+    if (character < 0x80 || (character >= 0xa0 && character <= 0xff))
+        return (char)character;
+    for (size_t i = 0; i < lengthof(from_0x80); i++) {
+        if (from_0x80[i] == character)
+            return (char)(0x80 + i);
+    }
+    return 0;
+}
+
+char *strings_to_latin1(const char *string)
 {
     const unsigned char *at = (const unsigned char *)string;
+    char *bytes;
+    int size = 0;
 
-    if (pg_is_ascii(string))
-        return SPELLING_UNIQUE;
-    if (GetDatabaseEncoding() != PG_UTF8 || strstr(string, REPLACEMENT) != NULL ||
-        !pg_verifymbstr(string, (int)strlen(string), true))
-        return SPELLING_UNKNOWN;
+    if (pg_is_ascii(string) || !strings_has_known_spellings(string))
+        return NULL;
+    bytes = palloc0(strlen(string) + 1);
     for (; *at != '\0'; at += pg_utf_mblen(at)) {
-        if (!may_be_latin1(utf8_to_unicode(at)))
-            return SPELLING_UNIQUE;
+        if ((bytes[size++] = latin1_byte(utf8_to_unicode(at))) == 0)
+            return NULL;
     }
-    return SPELLING_LATIN1;
+    /* The bytes of "Ã¶" are valid UTF-8, and so are shown as "ö". */
+    return pg_verify_mbstr(PG_UTF8, bytes, size, true) ? NULL : bytes;
 }

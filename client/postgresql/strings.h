@@ -24,16 +24,21 @@ char *strings_message(const char *message);
 /** Quote a name for InfluxQL. */
 char *strings_quote_name(const char *name);
 
+/** Quote a string for InfluxQL. */
+char *strings_quote_text(const char *string);
+
+/** Return a statement as valid text of the database: a byte of Latin-1 becomes \xNN. */
+char *strings_printable(const char *statement);
+
 /** Join a list of strings. */
 char *strings_join(List *strings, const char *separator);
 
-/** The stored values that a text of the database can stand for. */
-enum spelling {
-    SPELLING_UNIQUE,  /* Only its own bytes. */
-    SPELLING_LATIN1,  /* Also its Latin-1 form: results show invalid UTF-8 as Latin-1. */
-    SPELLING_UNKNOWN, /* Any number: it has a replacement character, or is not UTF-8. */
-};
+/** Whether a text of the database stands only for stored values with its own bytes, and with those
+ * of strings_to_latin1(). It does not if it has a replacement character, or is not UTF-8. */
+bool strings_has_known_spellings(const char *string);
 
-enum spelling strings_spelling(const char *string);
+/** Results show invalid UTF-8 as Latin-1. Return the bytes that are shown as a text in that way, or
+ * NULL if there are none or its spellings are unknown. */
+char *strings_to_latin1(const char *string);
 
 #endif

@@ -19,6 +19,7 @@ enum {
     PATTERNS_MAX = 32,
     PARAMS_SIZE_MAX = 60 * 1024,
     CHAIN_MAX = 50, /* A longer list of a tag's values is sent as a pattern. */
+    RANGES_MAX = 256,
 };
 
 /* A term is InfluxQL, or one of these two, which are compared by address. */
@@ -99,21 +100,21 @@ static char *json_string(const char *string)
     return out.data;
 }
 
-/* Whether exactly the stored values with these bytes are read as this text. */
-static bool is_unambiguous(struct where *where, const struct column *column, const char *string)
+static const char *text_value(struct where *where, const char *string)
 {
-    enum spelling spelling = strings_spelling(string);
-
-    return spelling == SPELLING_UNIQUE ||
-           (spelling == SPELLING_LATIN1 && column->kind == COLUMN_TAG &&
-            source_is_utf8(where->source, column));
-}
-
-static const char *text_value(struct where *where, const struct column *column, const char *string)
-{
-    if (strlen(string) > PARAMS_SIZE_MAX || !is_unambiguous(where, column, string))
+    if (strlen(string) > PARAMS_SIZE_MAX || !strings_has_known_spellings(string))
         return NULL;
     return add_param(where, json_string(string));
+}
+
+static const char *latin1_value(struct where *where, const char *latin1)
+{
+    const char *literal = strings_quote_text(latin1);
+
+    if (where->params_size + strlen(literal) > PARAMS_SIZE_MAX)
+        return NULL;
+    where->params_size += strlen(literal);
+    return literal;
 }
 
 /* InfluxQL's own numbers have no exponent. A JSON number without a point would be an integer. */
@@ -140,8 +141,6 @@ static const char *unsigned_value(Numeric value)
 static const char *any_value(struct where *where, const struct filter *filter, Datum value)
 {
     switch (filter->value_type) {
-    case TEXTOID:
-        return text_value(where, filter->column, TextDatumGetCString(value));
     case FLOAT8OID:
         return float_value(where, DatumGetFloat8(value));
     case FLOAT4OID:
@@ -157,16 +156,39 @@ static const char *any_value(struct where *where, const struct filter *filter, D
 
 /* ---- Comparisons ---- */
 
+/* Compare with the Latin-1 spelling of a text. Without one, the term changes nothing. */
+static const char *compare_latin1(struct where *where, const struct filter *filter,
+                                  const char *string)
+{
+    const char *latin1 = strings_to_latin1(string);
+    bool is_equal = filter->test != TEST_NE;
+
+    if (latin1 == NULL)
+        return is_equal ? NEVER : ALWAYS;
+    return compare(where, filter->column, is_equal ? "=" : "!=", latin1_value(where, latin1));
+}
+
 /* For a tag, "not equal" also holds where it is missing. The caller excludes those rows. */
+static const char *compare_text(struct where *where, const struct filter *filter,
+                                const char *string)
+{
+    bool is_equal = filter->test != TEST_NE;
+    const char *term;
+
+    if (filter->column->kind == COLUMN_TAG && string[0] == '\0')
+        return is_equal ? NEVER : ALWAYS;
+    term = compare(where, filter->column, is_equal ? "=" : "!=", text_value(where, string));
+    return join_two(term, compare_latin1(where, filter, string), is_equal);
+}
+
 static const char *compare_value(struct where *where, const struct filter *filter, Datum value)
 {
     static const char *const operators[] = {[TEST_LT] = "<",  [TEST_LE] = "<=", [TEST_EQ] = "=",
                                             [TEST_GE] = ">=", [TEST_GT] = ">",  [TEST_NE] = "!="};
-    const struct column *column = filter->column;
 
-    if (column->kind == COLUMN_TAG && TextDatumGetCString(value)[0] == '\0')
-        return filter->test == TEST_EQ ? NEVER : ALWAYS;
-    return compare(where, column, operators[filter->test], any_value(where, filter, value));
+    if (filter->value_type == TEXTOID)
+        return compare_text(where, filter, TextDatumGetCString(value));
+    return compare(where, filter->column, operators[filter->test], any_value(where, filter, value));
 }
 
 /* "Not equal" must not hold for a missing tag, nor for NaN, which is read as null. */
@@ -180,17 +202,18 @@ static const char *exclude_nulls(struct where *where, const struct filter *filte
 }
 
 /* Millrace looks up an anchored list of literals in a set. */
-static const char *match_values(struct where *where, const struct filter *filter, List *values)
+static const char *match_strings(struct where *where, const struct filter *filter, List *strings)
 {
+    bool is_equal = filter->test != TEST_NE;
     StringInfoData pattern;
     ListCell *cell;
 
     initStringInfo(&pattern);
-    foreach (cell, values) {
-        const char *string = TextDatumGetCString(*(Datum *)lfirst(cell));
+    foreach (cell, strings) {
+        const char *string = lfirst(cell);
 
         if ((size_t)pattern.len + strlen(string) > PARAMS_SIZE_MAX ||
-            !is_unambiguous(where, filter->column, string))
+            !strings_has_known_spellings(string))
             return leave_out(where);
         if (string[0] != '\0' && pattern.len > 0)
             appendStringInfoChar(&pattern, '|');
@@ -199,17 +222,33 @@ static const char *match_values(struct where *where, const struct filter *filter
                              *string);
     }
     if (pattern.len == 0)
-        return filter->kind == FILTER_ANY ? NEVER : ALWAYS;
+        return is_equal ? NEVER : ALWAYS;
     if (++where->patterns > PATTERNS_MAX)
         return leave_out(where);
-    return compare(where, filter->column, filter->kind == FILTER_ANY ? "=~" : "!~",
+    return compare(where, filter->column, is_equal ? "=~" : "!~",
                    add_param(where, psprintf("{\"regex\":%s}",
                                              json_string(psprintf("^(%s)$", pattern.data)))));
+}
+
+/* Compare a tag with a list. Unless the filter's test is "not equal", any of them may match. */
+static const char *compare_strings(struct where *where, const struct filter *filter, List *strings)
+{
+    bool is_long = list_length(strings) > CHAIN_MAX;
+    List *terms = is_long ? list_make1((char *)match_strings(where, filter, strings)) : NIL;
+    ListCell *cell;
+
+    if (is_long && linitial(terms) == ALWAYS)
+        return ALWAYS;
+    foreach (cell, strings)
+        terms = lappend(terms, (char *)(is_long ? compare_latin1(where, filter, lfirst(cell))
+                                                : compare_text(where, filter, lfirst(cell))));
+    return join_terms(terms, filter->test != TEST_NE);
 }
 
 static const char *compare_list(struct where *where, const struct filter *filter, Datum array)
 {
     ArrayIterator items = array_create_iterator(DatumGetArrayTypeP(array), 0, NULL);
+    bool is_tag = filter->column->kind == COLUMN_TAG;
     List *values = NIL, *terms = NIL;
     ListCell *cell;
     Datum item;
@@ -219,12 +258,13 @@ static const char *compare_list(struct where *where, const struct filter *filter
         if (is_null && filter->kind == FILTER_NONE)
             return NEVER;
         if (!is_null)
-            values = lappend(values, memcpy(palloc(sizeof item), &item, sizeof item));
+            values = lappend(values, is_tag ? TextDatumGetCString(item)
+                                            : memcpy(palloc(sizeof item), &item, sizeof item));
     }
     if (values == NIL) /* <> ALL of an empty array is true even for null. */
         return filter->kind == FILTER_ANY ? NEVER : ALWAYS;
-    if (filter->column->kind == COLUMN_TAG && list_length(values) > CHAIN_MAX)
-        return exclude_nulls(where, filter, match_values(where, filter, values));
+    if (is_tag)
+        return exclude_nulls(where, filter, compare_strings(where, filter, values));
     if (list_length(values) > FIELD_COMPARISONS_MAX)
         return leave_out(where);
     foreach (cell, values)
@@ -232,8 +272,20 @@ static const char *compare_list(struct where *where, const struct filter *filter
     return exclude_nulls(where, filter, join_terms(terms, filter->kind == FILTER_ANY));
 }
 
+static const char *test_tag(struct where *where, const struct filter *filter)
+{
+    struct tag_test *test = filter->tag_test;
+    const char *term;
+
+    if (!tag_test_run(test, where->source, where->scan))
+        return leave_out(where);
+    term = compare_strings(where, filter, test->passing);
+    return test->passes_null ? join_two(term, compare(where, test->tag, "=", "''"), true) : term;
+}
+
 /* ---- Filters ---- */
 
+/* A condition on the time counts as true. */
 static const char *write_term(struct where *where, struct filter *filter)
 {
     List *terms = NIL;
@@ -246,6 +298,13 @@ static const char *write_term(struct where *where, struct filter *filter)
         foreach (cell, filter->operands)
             terms = lappend(terms, (char *)write_term(where, lfirst(cell)));
         return join_terms(terms, filter->kind == FILTER_OR);
+    case FILTER_TIME:
+    case FILTER_ANY_TIME:
+        return ALWAYS;
+    case FILTER_UNKNOWN:
+        return leave_out(where);
+    case FILTER_TAG:
+        return test_tag(where, filter);
     case FILTER_NULL:
         return compare(where, filter->column, "=", "''");
     case FILTER_PRESENT:
@@ -264,19 +323,42 @@ static const char *write_term(struct where *where, struct filter *filter)
 
 void where_init(struct where *where, struct source *source, PlanState *scan)
 {
-    *where = (struct where){.range = NANOS_ALL_TIME, .source = source, .scan = scan};
+    *where = (struct where){.ranges = ranges_of(NANOS_ALL_TIME),
+                            .range = NANOS_ALL_TIME,
+                            .source = source,
+                            .scan = scan};
 }
 
+void where_restrict(struct where *where, const List *ranges)
+{
+    where->ranges = ranges_intersect(where->ranges, ranges);
+    where->range = ranges_hull(where->ranges);
+}
+
+static void add_times(struct where *where, struct filter *filter)
+{
+    List *ranges =
+        ranges_intersect(where->ranges, bounds_find(filter, where->scan, &where->is_exact));
+
+    /* The gaps of earlier filters open again below, so those filters stay exact. */
+    if (list_length(ranges) > RANGES_MAX) {
+        ranges = ranges_coarsen(ranges, RANGES_MAX);
+        where->is_exact = false;
+    }
+    where_restrict(where, ranges);
+}
+
+/* The times and the terms are independent, so they cannot say which term goes with which range. */
 bool where_add(struct where *where, struct filter *filter)
 {
     const char *term;
 
-    if (filter->kind >= FILTER_TIME)
-        return bounds_narrow(&where->range, filter, where->scan);
-    where->is_exact = true;
-    term = write_term(where, filter);
+    where->is_exact = !(filter->has_time && filter->has_rest);
+    if (filter->limits_time)
+        add_times(where, filter);
+    term = filter->limits_rest ? write_term(where, filter) : ALWAYS;
     if (term == NEVER) {
-        where->range.to_ns = PG_INT64_MIN;
+        where_restrict(where, NIL);
     } else if (term != ALWAYS) {
         where->terms = lappend(where->terms, (char *)term);
         if (filter->column != NULL && filter->column->kind == COLUMN_FIELD)

@@ -5,7 +5,7 @@
  * or that exceeds a limit of its statements, is left out. The clause then selects more rows, and
  * the caller must evaluate the SQL condition itself.
  *
- * A user's text is always a bind parameter, so Millrace never parses it as InfluxQL.
+ * A user's text is a bind parameter. Only its Latin-1 spelling, which JSON cannot hold, is quoted.
  *
  * Memory   Everything is in the current memory context.
  */
@@ -17,7 +17,8 @@
 #include "client/postgresql/source.h"
 
 struct where {
-    struct range range; /* If it is empty, no row can match. */
+    List *ranges;       /* The set of times (ranges.h). Each range needs a statement. */
+    struct range range; /* It encloses them. If it is empty, no row can match. */
     List *terms;        /* Strings, all of which must hold. */
     List *params;       /* Strings: the members of the JSON object of parameters. */
     Bitmapset *present; /* The attribute numbers of fields that every matching row has. */
@@ -32,6 +33,9 @@ struct where {
 
 /** Start a clause that selects all rows. `scan` evaluates operands. */
 void where_init(struct where *where, struct source *source, PlanState *scan);
+
+/** Exclude the times that are not in a set. */
+void where_restrict(struct where *where, const List *ranges);
 
 /** Add a filter. Returns whether the clause selects only rows that the filter accepts. */
 bool where_add(struct where *where, struct filter *filter);

@@ -29,7 +29,23 @@ AGGREGATES = ["count(*)", "count(1)", "count(f)", "count(s)", "count(line)", "su
               "max(time_ns)", "max(line)", "bool_or(b)", "every(b)", "min(s)", "millrace.first(f, time)",
               "millrace.last(s, time)", "millrace.last(u, time)", "count(*) FILTER (WHERE b)"]
 JOINS = ["device = d", "lower(device) = d", "device = d AND time > since", "time::date = since::date",
-         "device = d AND f > 0", "device = d OR line = d"]
+         "device = d AND f > 0", "device = d OR line = d", "device LIKE d || '%'"]
+# Expressions that follow the time. `~` stands for the time, or for one of STEPS.
+STEPS = ["~ + interval '1 day'", "~ - interval '1 month 90 minutes'", "~ + interval '1 year -3 days'", "~::timestamp",
+         "~ AT TIME ZONE 'Europe/Berlin'", "~ AT TIME ZONE 'America/St_Johns'", "~ AT TIME ZONE 'MSK'", "~::date",
+         "~::timestamptz", "~::date + 3", "~::date - interval '1h'", "date_trunc('minute', ~)", "date_trunc('hour', ~)",
+         "date_trunc('day', ~)", "date_trunc('week', ~)", "date_trunc('month', ~)", "date_trunc('quarter', ~)",
+         "date_trunc('year', ~)", "date_trunc('day', ~, 'Australia/Lord_Howe')", "millrace.time_bucket('450s', ~)",
+         "date_bin('7h', ~::timestamp, '2030-01-01')", "millrace.time_bucket('2h', ~, 'Europe/Berlin')",
+         "millrace.time_bucket('20m', ~, 'Australia/Lord_Howe')", "millrace.time_bucket('1d', ~, 'Atlantic/Azores')",
+         "to_timestamp(floor(extract(epoch FROM ~) / 900) * 900)"]
+MEASURES = ["~", "~", "~", "~", "extract(epoch FROM ~)", "date_part('epoch', ~) * -1000", "extract(year FROM ~)",
+            "floor(extract(epoch FROM ~) / 300) * 300", "extract(epoch FROM ~)::int8 / 3600", "time_ns / 1000000000",
+            "round(date_part('epoch', ~) / 7 - 0.1)", "timestamptz '2024-06-01Z' - ~::timestamptz"]
+TAG_TESTS = ["device ~ '^(a|Kühler)$'", "device !~* 'b'", "line LIKE 'S_d'", "line NOT LIKE 'l%'", "device < 'b'",
+             "upper(line) = 'SÜD'", "device IS DISTINCT FROM 'a'", "coalesce(line, 'l1') = 'l1'", "length(device) > 2",
+             "device LIKE ANY ('{a%,%y}')", "device SIMILAR TO '(a|b)%'", "left(device, 1) = 'z'", "device < line",
+             "device ~ (SELECT '\\.|温')"]
 
 
 def make_rows(rng: random.Random, count: int) -> dict[int, dict[str, Any]]:
@@ -87,7 +103,36 @@ class Copy:
                row["s"].replace("\0", "\ufffd") if "s" in row else None) for ns, row in rows.items()))
         sql("ANALYZE copy, asset, hall")
 
+    def trend(self, measures: list[str]) -> str:
+        expression = "time"
+        for step in self.rng.sample(STEPS, self.rng.randrange(3)):
+            expression = f"({step.replace('~', expression)})"
+        return f"({self.rng.choice(measures).replace('~', expression)})"
+
+    def value_of(self, expression: str) -> str:
+        """The value of an expression in some row, so that this row lies exactly on the edge of a comparison."""
+        return f"(SELECT {expression} FROM copy WHERE time_ns = {self.rng.choice(self.times)})"
+
+    def time_condition(self) -> str:
+        pick = self.rng.choice
+        trend, moment, start = self.trend(MEASURES), self.trend(["~"]), time_of(pick(self.times))
+        test, cast = pick(["<", "<=", ">", ">=", "="]), pick(["date", "timestamp", "timestamptz"])
+        return pick([
+            f"{trend} {test} {self.value_of(trend)}", f"{self.value_of(trend)} {test} {trend}",
+            f"{trend} {pick(['', 'NOT'])} BETWEEN {self.value_of(trend)} AND {self.value_of(trend)}",
+            f"{trend} IN ({self.value_of(trend)}, NULL, {self.value_of(trend)})",
+            f"{moment} {test} {self.value_of(moment)}::{cast}", f"{moment} {test} '{pick(['', '-'])}infinity'",
+            f"time BETWEEN '{start}' AND '{start + timedelta(hours=pick([0, 1, 30, 9000]))}'",
+            f"time = ANY (ARRAY(SELECT time FROM copy WHERE time_ns % {pick([2, 50])} = 0))"])
+
     def condition(self) -> str:
+        pick, part = self.rng.choice, self.time_condition
+        return pick([
+            self.plain_condition, self.plain_condition, self.plain_condition, part, part, lambda: pick(TAG_TESTS),
+            lambda: f"({part()} OR {part()} OR {part()})", lambda: f"({pick(TAG_TESTS)} OR {self.plain_condition()})",
+            lambda: f"({part()} AND {self.plain_condition()} OR {part()} AND {pick(TAG_TESTS + ['f + i > 0'])})"])()
+
+    def plain_condition(self) -> str:
         pick = self.rng.choice
         test, ns = pick(["<", "<=", ">", ">=", "=", "<>"]), pick(self.times)
         time, one, other, negation = time_of(ns), literal(pick(DEVICES)), literal(pick(DEVICES)), pick(["", "NOT"])
@@ -119,7 +164,22 @@ class Copy:
         columns = ", ".join(rng.sample(["time", "time_ns", "device", "line", "f", "i", "u", "b", "s"], 2))
         grouped = f"SELECT {keys}, {results} {source} GROUP BY {keys}"
         join = JOINS[0] if side == "FULL" else pick(JOINS)
+        trend, day = self.trend(MEASURES), pick(["time", "time::date", "date_trunc('hour', time)", "time_ns"])
+        limit = pick(["LIMIT 1", "LIMIT 3", "LIMIT 4 OFFSET 5", "LIMIT (SELECT 20)", "FETCH FIRST 2 ROWS WITH TIES"])
+        tag_join = pick([JOINS[0], join])
         return pick([
+            f"SELECT {trend}, {results} {source} GROUP BY 1 ORDER BY 1 {order} {limit}",
+            f"SELECT {trend}, line, {results} {source} GROUP BY 1, 2 ORDER BY 1 {order}, 2 {limit}",
+            f"SELECT {pick(['', 'DISTINCT'])} {trend} {source} ORDER BY 1 {order} {limit}",
+            f"SELECT x.i, y.f FROM (SELECT * {source}) x {side} JOIN @ y USING (time)",
+            f"SELECT x.i, y.f, z.u FROM @ x {side} JOIN @ y USING (time, line) {pick(['', 'LEFT', 'RIGHT'])} JOIN @ z "
+            f"ON z.time = y.time WHERE x.time < {self.value_of('time')}",
+            f"SELECT d, {results} FROM (SELECT DISTINCT {day} FROM copy OFFSET 0) days(d) {side} JOIN @ ON {day} = d "
+            f"WHERE d {pick(['<', '>='])} {self.value_of(day)} GROUP BY 1",
+            f"SELECT i FROM {pick(['@', 'copy'])} x WHERE {self.time_condition()} AND {pick(['', 'NOT'])} EXISTS "
+            f"(SELECT {source} AND time = x.time)",
+            f"SELECT DISTINCT ON (d, line) d, line, {columns}, since FROM @ {side} JOIN asset "
+            f"ON {join if side == 'FULL' else tag_join} WHERE {where} ORDER BY 1, 2, time {order}, since",
             f"SELECT {columns} {source}", f"SELECT {results} {source}", grouped, grouped, grouped,
             f"{grouped} HAVING count(i) > 1", f"SELECT {keys} {source} GROUP BY {keys}",
             f"SELECT DISTINCT {pick(['device', 'line, lower(device)'])} {source}",

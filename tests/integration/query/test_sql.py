@@ -94,10 +94,10 @@ FORMS = {
     "SELECT f FROM @ WHERE device = ANY (ARRAY(SELECT n::text FROM generate_series(1, 10000) n))": "=~ $p1",
     "SELECT count(*) FROM @ WHERE device = ANY (ARRAY(SELECT md5(n::text) FROM generate_series(1, 10000) n))":
         'count(row()) FROM "t" GROUP BY "device" ...Rechecked Conditions: 1',
-    "SELECT count(*) FROM @ WHERE line = 'Süd'": 'GROUP BY "line" ...Rechecked Conditions: 1',
+    "SELECT count(*) FROM @ WHERE line = 'Süd'": r"""("line"::tag = $p1 OR "line"::tag = 'S\xFCd') fill""",
     "SELECT f FROM @ WHERE f > 1 AND b AND u < 5": 'SELECT "f"::field FROM ... = true AND ... > $p1 AND ... < 5',
     "SELECT f FROM @ WHERE f < 'NaN'": "Rechecked Conditions: 1",
-    "SELECT f FROM @ WHERE device < 'b'": "Filter: ",
+    "SELECT f FROM @ WHERE device < line": "Filter: ",
     "SELECT f FROM @ ORDER BY time DESC LIMIT 3 OFFSET 1": "ORDER BY time DESC LIMIT 4",
     "SELECT max(time) FROM @": "ORDER BY time DESC LIMIT 1",
     "SELECT device, max(time) FROM @ GROUP BY 1": 'last_time(row()) FROM "t" GROUP BY "device"',
@@ -112,14 +112,14 @@ FORMS = {
     f"SELECT (time AT TIME ZONE 'Asia/Kathmandu')::date, min(f) FROM @ WHERE {RECENT} GROUP BY 1": "time(900s)",
     "SELECT extract(hour FROM time), count(f) FROM @ GROUP BY 1": "time(3600s)",
     "SELECT floor(extract(epoch FROM time) / 60) * 60, sum(f) FROM @ GROUP BY 1": "time(60s)",
-    "SELECT lower(device), sum(f) FROM @ WHERE line LIKE 'l%' GROUP BY 1": 'GROUP BY "device", "line" fill',
+    "SELECT lower(device), sum(f) FROM @ WHERE line > device GROUP BY 1": 'GROUP BY "device", "line" fill',
     "SELECT since, sum(f) FROM @ LEFT JOIN asset ON device = d GROUP BY 1": 'Join...GROUP BY "device" fill',
     "SELECT d, sum(f) FROM @ JOIN asset ON time::date = since::date GROUP BY 1": "time(86400s)",
     "SELECT since, floor, sum(f) FROM @ LEFT JOIN asset ON device = d LEFT JOIN hall ON line = l GROUP BY 1, 2":
         'sum("f"::field)',
     "SELECT d, sum(f) FROM asset JOIN @ ON device = d AND time >= since WHERE d > 'J' AND d < 'L' GROUP BY 1":
-        'Nested Loop...sum("f"::field)...WHERE time >= 0 AND "device"::tag = $p1',
-    "SELECT * FROM hall, LATERAL (SELECT f FROM @ WHERE device = l ORDER BY time LIMIT 1) x": "$p1 LIMIT 1",
+        'Nested Loop...sum("f"::field)...WHERE time >= 0 AND ("device"::tag = $p1',
+    "SELECT * FROM hall, LATERAL (SELECT f FROM @ WHERE device = l ORDER BY time LIMIT 1) x": "$p1 ... LIMIT 1",
 }
 
 
@@ -192,7 +192,7 @@ def test_generic_plan_follows_its_parameters(copy):
     copy.sql("RESET ALL")
 
 
-def test_collation_that_ignores_case_is_not_pushed_down(copy):
+def test_collation_that_ignores_case_is_respected(copy):
     copy.sql("CREATE COLLATION any_case (provider = icu, locale = 'und-u-ks-level2', deterministic = false)")
     assert not copy.differs("SELECT device, count(*) FROM @ WHERE device COLLATE any_case = 'b' GROUP BY 1")
 

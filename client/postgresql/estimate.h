@@ -1,0 +1,23 @@
+/*
+ * estimate.h - the number of rows that the planner expects from a table, and from its joins.
+ *
+ * Planning never contacts the site. Without statistics, two tags and a time range reduce any table
+ * to one row, and old statistics do the same for today's rows. For one row, PostgreSQL chooses a
+ * nested loop, whose cost is quadratic if there are more. So no estimate falls below a floor. An
+ * estimate that is too high costs at most one hash table, or one pass over the other table.
+ */
+#ifndef CLIENT_POSTGRESQL_ESTIMATE_H
+#define CLIENT_POSTGRESQL_ESTIMATE_H
+
+#include "client/postgresql/compat.h"
+
+/** The fewest rows that any scan is expected to return, also with parameters. */
+#define ESTIMATE_ROWS_MIN 100.0
+
+/** Set the size of a foreign table's relation. One that was not analyzed is assumed to be large. */
+void estimate_table(PlannerInfo *root, RelOptInfo *rel);
+
+/** Install the planner hook that gives joins their floor. */
+void estimate_install(void);
+
+#endif

@@ -1,0 +1,172 @@
+"""What a query reads from the site: its cost must follow the question, and not the size of the table."""
+import re
+
+import pytest
+
+from harness import must
+from harness.postgresql import Postgresql
+
+START, DEVICES, STEPS = 1711497600, 3, 2880  # Every five minutes from 2024-03-27, across a clock change in Berlin.
+HOUR = "BETWEEN '2024-03-31 10:00Z' AND '2024-03-31 10:59Z'"
+OTHER_HOUR = "BETWEEN '2024-04-04 10:00Z' AND '2024-04-04 10:59Z'"
+HOUR_ROWS = 12 * DEVICES
+DAY_ROWS = 24 * HOUR_ROWS
+
+
+@pytest.fixture(scope="module")
+def database(make_shared_cluster):
+    """The tables `a` and `b`, and their copies in the schema `plain`. Half of the faults are stored as Latin-1."""
+    site = make_shared_cluster(nodes=1, shards=2).start()
+    lines = b"".join(
+        f'{table},hall=h{device % 2},device=p{device} temp={(step * 7 + device) % 50},'
+        f'state="{"run" if step % 100 else "Störung"}" {START + 300 * step}\n'.encode(
+            "latin-1" if step % 200 else "utf-8")
+        for table in "ab" for device in range(DEVICES) for step in range(STEPS))
+    lines += "".join(f"many,id=n{n},kind={n if n % 2 else 'x'} f={n} 1\n" for n in range(400)).encode()
+    lines += b"words,w=\x80'\\x f=1 1\nwords,w=\xc3\xb6 f=2 1\nwords,w=\xc3\x83\xc2\xb6 f=4 1\n"
+    done = site.run("write", "--db", "plant", "--encoding", "bytes", "--precision", "s", text=False, data=lines)
+    assert done.returncode == 0, done.stderr
+    must(site.run("write", "--db", "plant", "--precision", "s", data="a,device=stray temp=1 4102444800\n"))
+    with Postgresql() as server:
+        sql = server.new_database()
+        sql("CALL millrace.attach(%s, 'plant')", site.natives())
+        sql("""CREATE SCHEMA plain; CREATE TABLE plain.a AS TABLE a; CREATE TABLE plain.b AS TABLE b;
+               CREATE TABLE plain.many AS TABLE many;
+               CREATE TABLE asset AS SELECT 'p' || n AS device, 'v' || n % 2 AS vendor FROM generate_series(1, 4) n;
+               CREATE TABLE calendar AS SELECT date '2024-01-01' + n AS day FROM generate_series(0, 365) n;
+               ANALYZE plain.a, plain.b, plain.many, asset, calendar""")
+        yield sql
+
+
+@pytest.fixture
+def sql(database):
+    database("RESET ALL; DEALLOCATE ALL; SET timezone = 'Europe/Berlin'")
+    return database
+
+
+def total(plan, name):
+    return sum(map(int, re.findall(rf"{name}: (\d+)", plan)))
+
+
+def checked_plan(sql, query):
+    """The plan of a query that has rows, and the same ones as on the copies."""
+    rows = sql(query)
+    sql("SET search_path = plain, public")
+    assert sorted(rows, key=repr) == sorted(sql(query), key=repr) != []
+    sql("RESET search_path")
+    return sql.plan(query)
+
+
+def view(bucket):
+    return f"SELECT * FROM (SELECT {bucket} AS time, device, max(temp) FROM a GROUP BY 1, 2) v WHERE time"
+
+
+ROWS_NEEDED = {
+    f"SELECT a.temp, b.temp FROM a JOIN b USING (time, device) WHERE time {HOUR}": 2 * HOUR_ROWS,
+    f"SELECT a.temp, b.temp FROM a LEFT JOIN b USING (time, device) WHERE time {HOUR}": 2 * HOUR_ROWS,
+    f"SELECT c.temp FROM a LEFT JOIN b USING (time, device) LEFT JOIN a c ON c.time = b.time WHERE a.time {HOUR}":
+        3 * HOUR_ROWS,
+    f"SELECT temp FROM a WHERE time {HOUR} AND NOT EXISTS (SELECT FROM b WHERE time = a.time AND temp > a.temp)":
+        2 * HOUR_ROWS,
+    f"SELECT b.temp FROM plain.a JOIN b USING (time) WHERE a.time {HOUR} OR a.time {OTHER_HOUR}": 2 * HOUR_ROWS,
+    "SELECT temp FROM a JOIN calendar ON time::date = day WHERE day BETWEEN '2024-04-02' AND '2024-04-03'":
+        2 * DAY_ROWS + HOUR_ROWS,
+    f"""{view("millrace.time_bucket('10m', time)")} {HOUR}""": 7 * DEVICES,
+    f"""{view("date_trunc('minute', time)")} {HOUR}""": HOUR_ROWS,
+    f"""{view("to_timestamp(floor(extract(epoch FROM time) / 600) * 600)")} {HOUR}""": 8 * DEVICES,
+    "SELECT temp FROM a WHERE date_trunc('day', time + interval '2h') = '2024-04-02'": DAY_ROWS + 2 * HOUR_ROWS,
+    "SELECT temp FROM a WHERE time::date IN ('2024-03-28', '2024-04-04')": 2 * (DAY_ROWS + HOUR_ROWS),
+    "SELECT temp FROM a WHERE time::date > timestamptz '2024-04-05 12:00'": DAY_ROWS,
+    f"SELECT temp FROM a WHERE extract(epoch FROM time) < {START + 3599}": HOUR_ROWS,
+    "SELECT temp FROM a WHERE extract(year FROM time) = 2100": 1,
+    "SELECT temp FROM a WHERE timestamptz '2024-05-01' - time < interval '1h'": 1,
+    f"SELECT temp FROM a WHERE time {HOUR} OR time {OTHER_HOUR}": 2 * HOUR_ROWS,
+    f"SELECT max(temp) FROM a WHERE time {HOUR} OR time {OTHER_HOUR}": 2,
+    f"SELECT time FROM a WHERE time {HOUR} OR time {OTHER_HOUR} ORDER BY time DESC LIMIT 2": 2,
+    f"SELECT temp FROM a WHERE time {HOUR} AND device = 'p1' OR time {OTHER_HOUR} AND device = 'p2' AND temp + 1 > 5":
+        4 * 12,
+    "SELECT temp FROM a WHERE device ~ '^(p1)$'": STEPS,
+    "SELECT temp FROM a WHERE upper(device) LIKE '_1' OR hall IS NULL": STEPS + 1,
+    "SELECT time FROM a WHERE device ILIKE 'P%' ORDER BY time DESC LIMIT 1": 1,
+    "SELECT f FROM many WHERE id ~ '^n1'": 111,
+    "SELECT count(*) FROM a WHERE state = 'Störung'": 1,
+    "SELECT count(*) FROM a WHERE state NOT IN ('Störung', 'für')": 1,
+    "SELECT date_trunc('minute', time), max(temp) FROM a GROUP BY 1 ORDER BY 1 DESC LIMIT 5": 10,
+    "SELECT time::date, device, min(temp) FROM a GROUP BY 1, 2 ORDER BY 1, 2 LIMIT 1": 3 * 24 * DEVICES,
+    "SELECT millrace.time_bucket('1h', time), percentile_disc(0.5) WITHIN GROUP (ORDER BY temp) FROM b GROUP BY 1 "
+    "ORDER BY 1 DESC LIMIT 2 OFFSET 1": 7 * HOUR_ROWS,
+    "SELECT DISTINCT ON (device) vendor, temp FROM a JOIN asset USING (device) ORDER BY device, time DESC": DEVICES + 1,
+    "SELECT DISTINCT ON (vendor) vendor, time FROM asset LEFT JOIN a USING (device) ORDER BY 1, time": DEVICES + 1,
+}
+
+
+@pytest.mark.parametrize("query", ROWS_NEEDED, ids=range(len(ROWS_NEEDED)))
+def test_query_reads_only_the_rows_near_its_result(sql, query):
+    plan = checked_plan(sql, query)
+    assert 0 < total(plan, "Rows Received") <= ROWS_NEEDED[query], plan
+    assert total(plan, "Statements") <= 3, plan
+
+
+@pytest.mark.parametrize("query, values, rows_needed", [
+    ("SELECT a.temp FROM a JOIN b USING (time, device) WHERE time >= $1 AND time < $1 + interval '1h'",
+     "'2024-04-01'", 2 * HOUR_ROWS),
+    (view("millrace.time_bucket($1, time)") + " = $2", "'1h', '2024-04-01'", 2 * DEVICES),
+    ("SELECT temp FROM a WHERE time = ANY ($1) OR time > $2", "'{2024-04-01, 2024-04-03}', '2030-01-01'", 7),
+    ("SELECT temp FROM a WHERE device ~ $1 AND state = $2", "'1$', 'Störung'", 29),
+    ("SELECT date_trunc($1, time), max(temp) FROM b GROUP BY 1 ORDER BY 1 DESC LIMIT $2", "'hour', 3", 7),
+], ids=range(5))
+def test_generic_plan_reads_as_few_rows(sql, query, values, rows_needed):
+    sql(f"SET plan_cache_mode = force_generic_plan; PREPARE generic AS {query}")
+    plan = checked_plan(sql, f"EXECUTE generic({values})")
+    assert 0 < total(plan, "Rows Received") <= rows_needed, plan
+
+
+@pytest.mark.parametrize("is_analyzed", [False, True])
+@pytest.mark.parametrize("kind", ["", "LEFT"])
+def test_join_on_time_is_linear(sql, is_analyzed, kind):
+    sql("BEGIN" + "; ANALYZE millrace_public.a, millrace_public.b" * is_analyzed)
+    try:
+        plan = checked_plan(sql, f"""
+            SELECT a.temp, b.temp, c.temp FROM a {kind} JOIN b USING (time, hall, device)
+            {kind} JOIN a c USING (time, hall, device) WHERE hall = 'h1' AND device = 'p1' AND time {HOUR}""")
+    finally:
+        sql("ROLLBACK")
+    assert "Nested Loop" not in plan and total(plan, "Statements") == 3, plan
+
+
+@pytest.mark.parametrize("query", [
+    "SELECT day, temp FROM calendar, b WHERE day < '2024-01-06' AND temp + 1 > extract(day FROM day) * 10",
+    "SELECT day FROM calendar WHERE day < '2024-01-20' AND EXISTS (SELECT FROM b WHERE "
+    "temp + 0 = extract(day FROM day) * 3 AND temp - temp = 0)",
+    "SELECT (SELECT count(*) FROM calendar LEFT JOIN b ON b.device = asset.device AND temp * 9 > extract(day FROM day) "
+    "WHERE day < '2024-01-06') FROM asset"], ids=["inner", "semi", "correlated"])
+def test_nested_loop_does_not_repeat_a_statement_for_each_row(sql, query):
+    sql("SET enable_material = off; SET enable_hashjoin = off; SET enable_mergejoin = off; SET enable_hashagg = off;"
+        "SET enable_sort = off; SET work_mem = 64")
+    plan = checked_plan(sql, query)
+    assert total(plan, "Statements") <= (2 if "asset" not in query else 5), plan
+
+
+def test_side_of_an_outer_join_that_is_kept_gets_no_range(sql):
+    checked_plan(sql, f"SELECT count(*), count(b.temp) FROM a LEFT JOIN b ON a.time = b.time AND b.time {HOUR}")
+    checked_plan(sql, f"SELECT count(*) FROM a FULL JOIN (SELECT * FROM b WHERE time {HOUR}) b USING (time)")
+    checked_plan(sql, f"SELECT count(*) FROM a WHERE NOT EXISTS (SELECT FROM b WHERE time = a.time AND time {HOUR})")
+
+
+def test_last_buckets_are_whole(sql):
+    """A bucket that was cut to one row would divide by zero."""
+    for minutes in range(10, 60, 10):
+        checked_plan(sql, f"SELECT date_bin('{minutes}m', time, '2024-01-01'), 1 / extract(epoch FROM max(time) - "
+                          "min(time)) FROM b WHERE time < '2024-04-04 07:59' GROUP BY 1 ORDER BY 1 DESC LIMIT 3")
+
+
+def test_condition_that_can_fail_sees_only_the_selected_rows(sql):
+    assert sql("SELECT count(*) FROM many WHERE kind <> 'x' AND kind::int < 10") == [(5,)]
+
+
+def test_both_spellings_of_a_text_match_and_no_other(sql):
+    padding = ", ".join(f"'ä{n}'" for n in range(60))
+    for word, value in ("€'\\x", 1), ("ö", 2), ("Ã¶", 4):
+        for test in "w = %s", f"w IN (%s, {padding})", "w || '' = %s":
+            assert sql(f"SELECT sum(f) FROM words WHERE {test}", word) == [(value,)]
+        assert sql(f"SELECT sum(f) FROM words WHERE w NOT IN (%s, {padding})", word) == [(7 - value,)]
