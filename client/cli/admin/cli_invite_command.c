@@ -22,7 +22,7 @@ static const char usage[] =
     "  --uses N                admit up to N nodes, or gateways without a name (default: 1)\n"
     "  --expires DURATION      how long the token is valid (default: 24h)\n"
     "  --host HOST[:PORT],...  up to 3 addresses at which the machine reaches the site\n"
-    "  --role ROLE[,ROLE]      the client's roles: reader, writer or admin\n"
+    "  --role ROLE[,ROLE]      the client's roles: reader, writer, editor or admin\n"
     "  --db DB                 restrict the client to one or more databases (default: all)\n"
     "  --replace               with --client: end its present tokens when the new one is used\n"
     "  --json                  print the result as a JSON object\n"
@@ -66,7 +66,8 @@ static int take_client(struct arguments *arguments)
     if (arguments->roles != NULL)
         invitation->roles = cli_role_parse(arguments->roles);
     if (!arguments->gateway && invitation->roles == 0)
-        return cli_usage("cluster", "--client needs --role reader, writer, reader,writer or admin");
+        return cli_usage("cluster",
+                         "--client needs --role reader, writer, reader,writer, editor or admin");
     if (arguments->client != NULL &&
         (arguments->client[0] == '\0' || strlen(arguments->client) > ACCESS_NAME_MAX))
         return cli_usage("cluster", "a client name has 1 to %d characters", (int)ACCESS_NAME_MAX);

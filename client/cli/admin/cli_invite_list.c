@@ -15,12 +15,11 @@ static json_t *time_json(int64_t time_ns)
 
 static json_t *roles_json(uint8_t roles)
 {
-    static const char *const names[] = {"reader", "writer", "admin"};
     json_t *list = json_array();
 
-    for (unsigned bit = 0; bit < sizeof names / sizeof *names; bit++)
-        if ((roles >> bit & 1) != 0)
-            (void)json_array_append_new(list, json_string(names[bit]));
+    for (unsigned role = ACCESS_READER; role < ACCESS_ROLES; role *= 2)
+        if ((roles & role) != 0)
+            (void)json_array_append_new(list, json_string(access_role_name(role)));
     return list;
 }
 

@@ -34,6 +34,7 @@ static const char usage[] =
     "Each node enforces the limits separately. A limit that is 0 or omitted means no limit.\n"
     "\n"
     "ROLE  reader may query, writer may write rows, and admin may do everything in all databases.\n"
+    "      editor may query, and change the dashboards and alarms of its databases.\n"
     "\n"
     "NAME is the name in the client's certificate, or a name that you choose for a token's owner.\n"
     "\n"
@@ -45,6 +46,7 @@ static const char usage[] =
     "Examples\n"
     "  millrace role set press-7 writer --db plant\n"
     "  millrace token add press-7\n"
+    "  millrace role set shift-lead editor --db plant\n"
     "  millrace role enroll meters.txt writer --db plant > tokens.csv\n"
     "  millrace role set ship-7 writer --db fleet --tag site=ship-7\n"
     "\n" CLI_EXIT_HELP;
@@ -59,13 +61,6 @@ struct arguments {
     bool json;
 };
 
-static const struct {
-    const char *name;
-    uint8_t bit;
-} roles[] = {{"reader", ACCESS_READER}, {"writer", ACCESS_WRITER}, {"admin", ACCESS_ADMIN}};
-
-enum { ROLES = sizeof roles / sizeof *roles };
-
 /* ---- Listing ------------------------------------------------------------------------------- */
 
 static json_t *to_json(const struct access_info *info)
@@ -77,9 +72,9 @@ static json_t *to_json(const struct access_info *info)
     for (enum access_limit i = 0; i < ACCESS_LIMITS; i++)
         (void)json_object_set_new(limits, access_limit_name(i),
                                   json_integer((json_int_t)info->limits[i]));
-    for (size_t i = 0; i < ROLES; i++)
-        if ((info->roles & roles[i].bit) != 0)
-            (void)json_array_append_new(its_roles, json_string(roles[i].name));
+    for (unsigned role = ACCESS_READER; role < ACCESS_ROLES; role *= 2)
+        if ((info->roles & role) != 0)
+            (void)json_array_append_new(its_roles, json_string(access_role_name(role)));
     while (reader_left(&reader) > 0) {
         size_t size;
         const char *name = reader_string(&reader, NAME_SIZE_MAX, &size);
@@ -204,14 +199,14 @@ uint8_t cli_role_parse(const char *text)
     uint8_t bits = 0;
 
     for (;;) {
-        size_t size = strcspn(text, ","), i = 0;
+        size_t size = strcspn(text, ",");
+        unsigned role = ACCESS_READER;
 
-        while (i < ROLES &&
-               (strlen(roles[i].name) != size || memcmp(roles[i].name, text, size) != 0))
-            i++;
-        if (i == ROLES)
+        while (role < ACCESS_ROLES && !slice_is((struct slice){text, size}, access_role_name(role)))
+            role *= 2;
+        if (role > ACCESS_ROLES)
             return 0;
-        bits |= roles[i].bit;
+        bits |= (uint8_t)role;
         if (text[size] == '\0')
             return bits;
         text += size + 1;
@@ -315,7 +310,8 @@ static int run_words(const struct arguments *arguments, int count, char **words)
         order.roles = cli_role_parse(words[2]);
         if (order.roles == 0)
             return cli_usage(
-                "role", "invalid role \"%s\": expected one or more of reader, writer and admin",
+                "role",
+                "invalid role \"%s\": expected one or more of reader, writer, editor and admin",
                 words[2]);
     } else {
         return cli_usage("role", "expected set NAME ROLE, enroll FILE ROLE, drop NAME or list");

@@ -54,7 +54,11 @@ static uint8_t common_roles(uint8_t own, uint8_t later)
 {
     if ((later & ACCESS_ADMIN) != 0)
         return own;
-    return (own & ACCESS_ADMIN) != 0 ? later : own & later;
+    if ((own & ACCESS_ADMIN) != 0)
+        return later;
+    if ((own & later & ACCESS_EDITOR) != 0)
+        return own & (later | ACCESS_READER);
+    return access_roles_without_editor(own) & access_roles_without_editor(later);
 }
 
 /* An empty list stands for all databases. Returns false if the two have none in common. */
@@ -122,6 +126,8 @@ static enum err carry_client(struct cli_carry *carry, struct cli_state *state,
     struct access_order order = intersect(own, access_by_name(later, revoke.name), &databases);
     enum err err = databases.failed ? err_set(ERR_NO_MEMORY, "a list of databases") : ERR_OK;
 
+    if (state->level < LEVEL_EDITORS) /* An admin of the backup may have become an editor. */
+        order.roles = access_roles_without_editor(order.roles);
     if (err == ERR_OK && changes(&order, own)) {
         cli_carry_add_name(
             &carry->names[order.op == ACCESS_DROP ? CLI_CARRY_DROPPED : CLI_CARRY_RESTRICTED],

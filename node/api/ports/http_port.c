@@ -53,7 +53,7 @@ static enum err http_check_access(void *ctx, const struct access_key *key, unsig
     return err != ERR_OK ? err : gate_check(ctx, key, roles, database);
 }
 
-/* Of the requests of a known client, only those that need an admin are actions. */
+/* Of the requests of a known client, only those that need an admin or an editor are actions. */
 static void note_denial(struct worker *worker, const struct audit_peer *peer,
                         const struct access_key *key, unsigned roles, const char *path)
 {
@@ -64,7 +64,7 @@ static void note_denial(struct worker *worker, const struct audit_peer *peer,
     AUDIT_APPEND(action.object, slice_from_text(path));
     if (client == NULL)
         audit_tally_count(&origin);
-    else if (roles == ACCESS_ADMIN && audit_is_on(worker))
+    else if ((roles == ACCESS_ADMIN || roles == ACCESS_EDITOR) && audit_is_on(worker))
         audit_note(worker, &origin, &action, ERR_DENIED, err_detail());
 }
 

@@ -8,7 +8,9 @@
 
 #include "client/common/net/admission.h"
 #include "client/common/net/token.h"
+#include "client/common/protocol/access_list.h"
 #include "client/common/protocol/config_wire.h"
+#include "client/common/protocol/join_wire.h"
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "client/common/protocol/service_call.h"
@@ -312,6 +314,32 @@ bool native_access_is_privileged(const struct native_conn *conn)
     const struct access_client *client = access_find(&conn->server->worker->access, &conn->key);
 
     return conn->admin || (client != NULL && (client->roles & ACCESS_ADMIN) != 0);
+}
+
+/* The leader knows an editor by its name, also where the site requires no authentication. */
+bool native_access_may_configure(const struct native_conn *conn)
+{
+    const struct access_client *client =
+        access_by_name(&conn->server->worker->access, slice_from_text(conn->name));
+
+    return native_access_is_privileged(conn) ||
+           (client != NULL && (client->roles & ACCESS_EDITOR) != 0);
+}
+
+void native_access_hide_editors(const struct native_conn *conn, uint16_t type, struct slice request,
+                                uint8_t *response, size_t size)
+{
+    struct service_call call;
+
+    if (conn->level >= LEVEL_EDITORS || size == 0)
+        return;
+    if (type == FRAME_JOIN)
+        join_wire_hide_editor(response, size);
+    else if (type == FRAME_ACCESS && request.size > 0)
+        access_list_hide_editors((uint8_t)request.data[0], response, size);
+    else if (type == FRAME_INVITE && service_call_get(request, &call) == ERR_OK &&
+             call.payload.size > 0 && call.payload.data[0] == INVITATION_LIST)
+        invitation_hide_editors(response, size);
 }
 
 enum err native_access_sign_call(const struct native_conn *conn, const struct buf *payload,

@@ -111,8 +111,8 @@ void native_audit_serve(struct native_conn *conn, const struct frame_header *hea
     struct worker *worker = conn->server->worker;
     uint16_t type = header->type;
     /* Any reader can send these, so their entries are rationed. The leader denies the first. */
-    bool is_rationed =
-        (type == FRAME_CONFIG || type == FRAME_BACKUP) && !native_access_is_privileged(conn);
+    bool is_rationed = (type == FRAME_CONFIG && !native_access_may_configure(conn)) ||
+                       (type == FRAME_BACKUP && !native_access_is_privileged(conn));
     struct audit_origin origin;
     struct audit_action action;
 
@@ -136,6 +136,7 @@ void native_audit_serve(struct native_conn *conn, const struct frame_header *hea
 static void send_join(struct native_conn *conn, const struct frame_header *header,
                       struct buf *response)
 {
+    native_access_hide_editors(conn, FRAME_JOIN, slice_of(NULL), response->bytes, response->size);
     frame_conn_send(&conn->frames, FRAME_JOIN_OK, header->request, response);
 }
 

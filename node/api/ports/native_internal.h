@@ -197,6 +197,12 @@ bool native_access_allows(struct native_conn *conn, const struct frame_header *h
 bool native_access_may_act(uint16_t type);
 /** As `is_privileged` in struct service_call. */
 bool native_access_is_privileged(const struct native_conn *conn);
+/** Whether the client may change some documents: it is privileged, or an editor. */
+bool native_access_may_configure(const struct native_conn *conn);
+/** A client below LEVEL_EDITORS rejects a response with that role, so tell it of readers instead.
+ * `request` is the message that was forwarded, and `type` its frame type. */
+void native_access_hide_editors(const struct native_conn *conn, uint16_t type, struct slice request,
+                                uint8_t *response, size_t size);
 /** Replace `out` with a MARK request that names the connection's client, whatever it claims itself.
  * ERR_INVALID, ERR_NO_MEMORY. */
 MUST_CHECK enum err native_access_sign_mark(const struct native_conn *conn,

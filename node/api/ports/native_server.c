@@ -477,6 +477,8 @@ static void order_done(struct route *route)
 
         if (order->request.frame == FRAME_REGISTRY)
             native_fleet_registered(conn, bytes_text(&order->request.message), bytes_text(&bytes));
+        native_access_hide_editors(conn, order->request.frame, bytes_text(&order->request.message),
+                                   bytes.data, bytes.size);
         order->request.answer = (struct bytes){0};
         frame_conn_send_bytes(&conn->frames, order->answer, order->number, &bytes);
     } else if (responds) {

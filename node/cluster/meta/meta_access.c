@@ -21,6 +21,8 @@ enum {
 static enum err check_level(uint32_t level, const struct access *access,
                             const struct access_order *order)
 {
+    if (level < LEVEL_EDITORS && (order->roles & ACCESS_EDITOR) != 0)
+        return err_set(ERR_VERSION, ACCESS_EDITOR_RULE);
     if (level < LEVEL_TOKEN_DATES &&
         (order->op >= ACCESS_DATES || order->lifetime_s != 0 || order->time_s != 0))
         return err_set(ERR_VERSION, ACCESS_DATES_RULE);

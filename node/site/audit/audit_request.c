@@ -179,12 +179,11 @@ static bool of_backup(struct request request, struct audit_action *action)
 
 static void add_permissions(unsigned roles, struct slice databases, struct audit_action *action)
 {
-    static const char *const names[] = {"reader", "writer", "admin"};
     struct reader reader = reader_on(databases.data, databases.size);
 
-    for (size_t bit = 0; bit < sizeof names / sizeof *names; bit++) {
-        if ((roles >> bit & 1) != 0)
-            DETAIL(action, "role %s", names[bit]);
+    for (unsigned role = ACCESS_READER; role < ACCESS_ROLES; role *= 2) {
+        if ((roles & role) != 0)
+            DETAIL(action, "role %s", access_role_name(role));
     }
     while (reader_left(&reader) > 0) {
         struct slice name = reader_slice(&reader, NAME_SIZE_MAX);

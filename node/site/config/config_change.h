@@ -14,7 +14,7 @@
 #include "client/common/protocol/config_wire.h"
 #include "node/cluster/meta/meta_service.h"
 
-/** Serve CONFIG_CHANGE for a privileged client, as `serve` of meta_service.h does. */
+/** Serve CONFIG_CHANGE for a client that may make it, as `serve` of meta_service.h does. */
 MUST_CHECK enum err config_change_serve(struct node *node, struct slice client,
                                         const struct config_request *change,
                                         struct order_request *request);

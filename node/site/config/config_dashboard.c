@@ -4,12 +4,19 @@
 #include <string.h>
 
 #include "node/query/influxql/parse/influxql_statement.h"
+#include "node/query/influxql/plan/influxql_from.h"
 #include "storage/text/quote.h"
 
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_"
 #define DIGITS  "0123456789"
 
-enum { TITLE_MAX = 400, UNIT_MAX = 40, VARIABLE_MAX = 32, QUERY_MAX = 8192, DURATION_DIGITS = 4 };
+enum {
+    TITLE_MAX = 400,
+    UNIT_MAX = 40,
+    VARIABLE_MAX = 32,
+    PANEL_QUERY_MAX = 8192,
+    DURATION_DIGITS = 4
+};
 
 /* A member of an object. A list of them ends with a row that has no key. */
 struct member {
@@ -39,7 +46,7 @@ static const struct member variable_members[] = {
 static const struct member panel_members[] = {
     {.key = "kind", .type = CHOICE, .is_required = true, .choices = "chart, value, table"},
     {.key = "db", .type = TEXT, .is_required = true, .least = 1, .most = NAME_SIZE_MAX},
-    {.key = "query", .type = TEXT, .is_required = true, .least = 1, .most = QUERY_MAX},
+    {.key = "query", .type = TEXT, .is_required = true, .least = 1, .most = PANEL_QUERY_MAX},
     {.key = "language", .type = CHOICE, .choices = "influxql, promql, instant"},
     {.key = "policy", .type = TEXT, .most = NAME_SIZE_MAX},
     {.key = "title", .type = TEXT, .most = TITLE_MAX},
@@ -193,7 +200,22 @@ static enum err bind_variables(const json_t *variables, struct influxql_params *
     return err;
 }
 
-static enum err check_influxql(const char *query, const struct influxql_params *params)
+struct visitor {
+    config_dashboard_visit visit;
+    void *ctx;
+};
+
+/* A source without a database uses that of its panel. */
+static enum err visit_source(void *ctx, const char *database, const char *policy, const char *table)
+{
+    const struct visitor *visitor = ctx;
+
+    (void)policy, (void)table;
+    return database[0] == '\0' ? ERR_OK : visitor->visit(visitor->ctx, slice_from_text(database));
+}
+
+static enum err check_influxql(const char *query, const struct influxql_params *params,
+                               struct visitor *visitor)
 {
     struct token token = token_first(slice_from_text(query));
     struct influxql_statement statement;
@@ -203,10 +225,12 @@ static enum err check_influxql(const char *query, const struct influxql_params *
     while ((err = influxql_statement_read(&token, params, &statement)) == ERR_OK) {
         bool reads = statement.kind != INFLUXQL_REFUSED && !influxql_statement_changes(&statement);
 
+        err = reads ? influxql_from_each(&statement, visit_source, visitor)
+                    : err_set(ERR_INVALID, "a dashboard can only read, with SHOW or a SELECT "
+                                           "without INTO");
         influxql_statement_fini(&statement);
-        if (!reads)
-            return err_set(ERR_INVALID, "a dashboard can only read, with SHOW or a SELECT without "
-                                        "INTO");
+        if (err != ERR_OK)
+            return err;
         count++;
     }
     if (err != ERR_END)
@@ -214,29 +238,35 @@ static enum err check_influxql(const char *query, const struct influxql_params *
     return count == 1 ? ERR_OK : err_set(ERR_INVALID, "expected one statement for each panel");
 }
 
-static enum err check_panel(json_t *panel, const struct influxql_params *params)
+static enum err check_panel(json_t *panel, const struct influxql_params *params,
+                            struct visitor *visitor)
 {
     const char *language = text_of(panel, "language");
     enum err err = check_object(panel, panel_members);
 
+    if (err == ERR_OK)
+        err = visit_source(visitor, text_of(panel, "db"), "", NULL);
     if (err != ERR_OK || (language != NULL && strcmp(language, "influxql") != 0))
         return err;
-    err = check_influxql(text_of(panel, "query"), params);
+    err = check_influxql(text_of(panel, "query"), params, visitor);
     return err == ERR_OK ? ERR_OK : err_wrap(err, "query");
 }
 
 /* ---- The document -------------------------------------------------------------------------- */
 
-static enum err check_content(json_t *dashboard)
+static enum err check_content(json_t *dashboard, struct visitor *visitor)
 {
+    const json_t *variables = json_object_get(dashboard, "variables");
     const json_t *panels = json_object_get(dashboard, "panels");
     struct influxql_params *params = NULL;
     enum err err = check_object(dashboard, dashboard_members);
 
     if (err == ERR_OK)
-        err = bind_variables(json_object_get(dashboard, "variables"), &params);
+        err = bind_variables(variables, &params);
+    for (size_t i = 0; i < json_array_size(variables) && err == ERR_OK; i++)
+        err = visit_source(visitor, text_of(json_array_get(variables, i), "db"), "", NULL);
     for (size_t i = 0; i < json_array_size(panels) && err == ERR_OK; i++) {
-        err = check_panel(json_array_get(panels, i), params);
+        err = check_panel(json_array_get(panels, i), params, visitor);
         if (err != ERR_OK)
             err = err_wrap(err, "panel %zu", i + 1);
     }
@@ -244,7 +274,8 @@ static enum err check_content(json_t *dashboard)
     return err;
 }
 
-enum err config_dashboard_check(const char *name, struct slice body)
+enum err config_dashboard_each_database(const char *name, struct slice body,
+                                        config_dashboard_visit visit, void *ctx)
 {
     json_error_t error;
     json_t *json;
@@ -257,9 +288,20 @@ enum err config_dashboard_check(const char *name, struct slice body)
     json = json_loadb(body.data, body.size, JSON_DECODE_ANY | JSON_REJECT_DUPLICATES, &error);
     if (json == NULL)
         return err_set(ERR_INVALID, "%s:%d: invalid JSON: %s", name, error.line, error.text);
-    err = check_content(json);
+    err = check_content(json, &(struct visitor){visit, ctx});
     json_decref(json);
     return err == ERR_OK ? ERR_OK : err_wrap(err, "%s", name);
+}
+
+static enum err allow(void *ctx, struct slice database)
+{
+    (void)ctx, (void)database;
+    return ERR_OK;
+}
+
+enum err config_dashboard_check(const char *name, struct slice body)
+{
+    return config_dashboard_each_database(name, body, allow, NULL);
 }
 
 enum err config_dashboard_check_space(const struct documents *stored, const char *name, size_t size)

@@ -18,6 +18,12 @@
  * ERR_NO_MEMORY. */
 MUST_CHECK enum err config_dashboard_check(const char *name, struct slice body);
 
+typedef enum err (*config_dashboard_visit)(void *ctx, struct slice database);
+/** Check a body likewise, and visit each database that a variable, a panel or a query names, some
+ * perhaps repeatedly. An error of `visit` ends that. */
+MUST_CHECK enum err config_dashboard_each_database(const char *name, struct slice body,
+                                                   config_dashboard_visit visit, void *ctx);
+
 /** Check that a body of this size fits beside the other dashboards. ERR_LIMIT. */
 MUST_CHECK enum err config_dashboard_check_space(const struct documents *stored, const char *name,
                                                  size_t size);

@@ -166,6 +166,9 @@ static enum err create(struct invitations *invitations, struct slice inviter,
 
     if (exists && memcmp(known.secret_hash, invitation->secret_hash, sizeof known.secret_hash) != 0)
         return err_set(ERR_INVALID, "another invitation happens to have the same ID; try again");
+    if ((invitation->roles & ACCESS_EDITOR) != 0 &&
+        invitations_state(invitations)->level < LEVEL_EDITORS)
+        return err_set(ERR_VERSION, ACCESS_EDITOR_RULE);
     invitation->state = INVITATION_OPEN;
     invitation->use_count = 0;
     note_premises(invitations, inviter, invitation);

@@ -46,7 +46,7 @@ static uint32_t rights_of(const struct access_client *client)
     for (size_t i = 0; client != NULL && i < 3; i++) {
         struct slice database = slice_from_text(databases[i]);
 
-        for (unsigned role = ACCESS_READER; role <= ACCESS_ADMIN; role *= 2)
+        for (unsigned role = ACCESS_READER; role <= ACCESS_EDITOR; role *= 2)
             rights = 2 * rights + access_allows(client, role | ACCESS_ADMIN, database);
         for (size_t t = 0; t < 2; t++)
             rights =
@@ -87,7 +87,7 @@ Test(cli_carry, a_client_keeps_exactly_what_both_states_allow)
     uint64_t chance = seed_of_run("cli_carry");
 
     for (int round = 0; round < ROUNDS; round++) {
-        struct cli_state later = {0}, restored = {0};
+        struct cli_state later = {0}, restored = {.level = LEVEL};
         struct cli_carry carry = {0};
         struct access backup;
 

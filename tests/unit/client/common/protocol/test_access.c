@@ -217,7 +217,7 @@ Test(access, an_order_that_makes_no_sense_is_refused)
         {ACCESS_SET, {"a b", 3}, ACCESS_READER, .tag = {0}},
         {ACCESS_SET, {"a\0b", 3}, ACCESS_READER, .tag = {0}},
         {ACCESS_SET, {"a", 1}, 0, .tag = {0}},
-        {ACCESS_SET, {"a", 1}, 8, .tag = {0}},
+        {ACCESS_SET, {"a", 1}, ACCESS_BOUND, .tag = {0}},
         {ACCESS_SET, {"a", 1}, ACCESS_READER, {"\0", 1}, .tag = {0}},
         {ACCESS_SET, {"a", 1}, ACCESS_READER, {"\5plan", 5}, .tag = {0}},
         {ACCESS_SET, {"a", 1}, ACCESS_ADMIN, {"\1x", 2}, .tag = {0}},

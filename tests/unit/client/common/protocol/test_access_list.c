@@ -77,3 +77,32 @@ Test(access_list, an_older_program_gets_all_clients_or_an_error)
     cr_assert_eq(count, 2000);
     cr_assert_eq(access_list_put(&clients, &request, response.size - 1, &listed), ERR_LIMIT);
 }
+
+static void note_roles(void *roles, const struct access_info *client)
+{
+    bytes_put_u8(roles, client->roles);
+}
+
+Test(access_list, an_older_program_is_told_that_an_editor_is_a_reader)
+{
+    const struct access_order sets[] = {
+        {ACCESS_SET, S("ann"), ACCESS_EDITOR, .tag = S("")},
+        {ACCESS_SET, S("boat"), ACCESS_WRITER, .tag = S("site=b")},
+        {ACCESS_SET, S("cy"), ACCESS_EDITOR | ACCESS_WRITER, .tag = S("")}};
+    const uint8_t told[] = {ACCESS_READER, ACCESS_WRITER, ACCESS_READER | ACCESS_WRITER};
+
+    for (size_t i = 0; i < sizeof sets / sizeof *sets; i++)
+        cr_assert_eq(access_apply(&clients, &sets[i]), ERR_OK);
+    for (uint8_t op = ACCESS_LIST; op <= ACCESS_PAGE; op++) {
+        size_t skip = op == ACCESS_PAGE;
+
+        (void)list((struct access_order){.op = op, .name = S("")});
+        access_list_hide_editors(op, response.data, response.size);
+        bytes_clear(&listed);
+        cr_assert_eq(access_list_each(reader_on(response.data + skip, response.size - skip),
+                                      note_roles, &listed),
+                     ERR_OK);
+        cr_assert(
+            slice_equal(bytes_text(&listed), (struct slice){(const char *)told, sizeof told}));
+    }
+}

@@ -276,3 +276,38 @@ Test(meta_access, the_golden_dates_lead_to_the_golden_state)
     free(owned);
     close_meta();
 }
+
+Test(meta_access, an_editor_waits_for_level_11_and_leads_to_the_golden_state)
+{
+    static struct meta_state state;
+    const struct access_client *editor;
+    struct slice entry, golden;
+    struct bytes bytes = {0};
+    uint8_t *owned[2];
+
+    open_meta();
+    meta->state.level = LEVEL_EDITORS - 1;
+    entry = read_golden("access_editor_v1.bin", &owned[0]);
+    order(ACCESS_SET, "ann", ACCESS_EDITOR);
+    cr_assert(answered == ERR_VERSION && proposed_count == 0);
+    cr_assert_eq(meta_apply_access(meta, 1, entry.data, entry.size), ERR_OK);
+    cr_assert_eq(meta->state.access.count, 0);
+
+    meta->state.level = LEVEL_EDITORS;
+    cr_assert_eq(meta_apply_access(meta, 2, entry.data, entry.size), ERR_OK);
+    meta_encode(&meta->state, &bytes);
+    golden = read_golden("meta_v10_editor.bin", &owned[1]);
+    cr_assert(slice_equal(bytes_text(&bytes), golden));
+    cr_assert_eq(meta_decode(golden.data, golden.size, &state), ERR_OK, "%s", err_detail());
+    editor = access_by_name(&state.access, slice_from_text("ann"));
+    for (unsigned role = ACCESS_READER; role < ACCESS_ROLES; role *= 2) {
+        cr_assert_eq(access_allows(editor, role, slice_from_text("plant")),
+                     role == ACCESS_READER || role == ACCESS_EDITOR);
+        cr_assert_not(access_allows(editor, role, slice_from_text("payroll")));
+    }
+    meta_state_fini(&state);
+    bytes_fini(&bytes);
+    free(owned[0]);
+    free(owned[1]);
+    close_meta();
+}
