@@ -2,10 +2,13 @@
  * Parses the same bytes as a template, a rule file, a request for rules, the labels of a
  * checkpoint, the URL and the response of a receiver, and the settings and the queue of a webhook.
  */
+#include <stdlib.h>
+
 #include "node/rules/evaluate/rule_file.h"
 #include "node/rules/evaluate/rule_json.h"
 #include "node/rules/evaluate/rule_rows.h"
 #include "node/rules/notify/webhook_config.h"
+#include "node/rules/notify/webhook_form.h"
 #include "node/rules/notify/webhook_queue.h"
 #include "node/rules/template/template.h"
 #include "storage/base/check.h"
@@ -126,6 +129,23 @@ static void deliver(struct slice text)
     bytes_fini(&out);
 }
 
+/* A form is recognized in its document. */
+static void fill_in(struct slice text)
+{
+    char *scratch = malloc(text.size + 1);
+    struct webhook_form form, found;
+    struct bytes document = {0};
+
+    CHECK(scratch != NULL);
+    if (webhook_form_read(text, scratch, &form) == ERR_OK) {
+        webhook_form_put("a", &form, &document);
+        CHECK(webhook_form_find("a", bytes_text(&document), &found) == ERR_OK);
+        CHECK(found.format == form.format && found.login == form.login);
+    }
+    bytes_fini(&document);
+    free(scratch);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct options_rules options = {.database = "d", .interval_ms = 1000};
@@ -142,6 +162,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     post(set, slice_from_text("{url: 'http://h', headers: {A: '{{ $annotations.summary }}'}}"),
          text);
     deliver(text);
+    fill_in(text);
     if (rule_file_read(set, "r.yml", text) == ERR_OK)
         describe(set, text);
     else

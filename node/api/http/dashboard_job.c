@@ -8,6 +8,7 @@
 #include "client/common/protocol/dashboard.h"
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/service_call.h"
+#include "storage/text/quoted_text.h"
 
 /* The history names this client if there is no authentication. No real name has a space. */
 #define ANONYMOUS "the web UI"
@@ -18,7 +19,7 @@ enum { ATTEMPTS_MAX = 15 };
 struct dashboard_job {
     struct job job;
     enum { LOOKING_UP, CALLING, CALLED, WRITING } phase;
-    bool changes, may_edit;
+    bool changes;
     uint32_t attempts;
     char name[DOCUMENT_NAME_MAX + 2]; /* With the prefix. The extra byte reveals a longer one. */
     struct bytes request, call;       /* Owned: the payload, and the service call that has it. */
@@ -40,7 +41,25 @@ static void put_dashboard(const struct document *document, struct bytes *out)
     bytes_put_u8(out, '}');
 }
 
-static enum err put_listing(struct dashboard_job *self, struct slice payload)
+static void put_permissions(const struct access_client *client, struct bytes *out)
+{
+    bool may_edit = client == NULL || (client->roles & (ACCESS_ADMIN | ACCESS_EDITOR)) != 0;
+    const char *separator = ",\"editable_databases\":[";
+    struct reader names;
+
+    bytes_put_text(out, may_edit ? "{\"may_edit\":true" : "{\"may_edit\":false");
+    if (!may_edit || client == NULL || client->databases.size == 0)
+        return;
+    for (names = reader_on(client->databases.data, client->databases.size); reader_left(&names) > 0;
+         separator = ",") {
+        bytes_put_text(out, separator);
+        quoted_text_json(out, reader_slice(&names, NAME_SIZE_MAX));
+    }
+    bytes_put_u8(out, ']');
+}
+
+static enum err put_listing(struct dashboard_job *self, const struct access_client *client,
+                            struct slice payload)
 {
     bool wants_all = strcmp(self->name, DASHBOARD_PREFIX) == 0;
     const char *separator = "";
@@ -49,7 +68,7 @@ static enum err put_listing(struct dashboard_job *self, struct slice payload)
 
     if (err != ERR_OK)
         return err;
-    bytes_put_text(&self->response, self->may_edit ? "{\"may_edit\":true" : "{\"may_edit\":false");
+    put_permissions(client, &self->response);
     bytes_put_text(&self->response, ",\"dashboards\":[");
     for (uint32_t i = 0; i < listing.documents.count; i++) {
         if (!wants_all && strcmp(listing.documents.items[i].name, self->name) != 0)
@@ -90,11 +109,11 @@ static enum err call_leader(struct dashboard_job *self, struct job_env *env)
                        "dashboards need feature level %d, but the site is at level %" PRIu32
                        "; upgrade all nodes, then run millrace cluster finalize",
                        (int)LEVEL_DOCUMENTS, env->level);
-    self->may_edit = client == NULL || (client->roles & ACCESS_ADMIN) != 0;
     bytes_clear(&self->call);
     service_call_put(
         &(struct service_call){.client = slice_from_text(client == NULL ? ANONYMOUS : client->name),
-                               .is_privileged = self->may_edit,
+                               .is_privileged =
+                                   client == NULL || (client->roles & ACCESS_ADMIN) != 0,
                                .payload = bytes_text(&self->request)},
         &self->call);
     env->command = (struct job_command){
@@ -113,7 +132,8 @@ static enum err take_response(struct dashboard_job *self, struct job_env *env, e
         return ERR_OK;
     }
     if (err == ERR_OK)
-        err = (self->changes ? put_outcome : put_listing)(self, env->command.response);
+        err = self->changes ? put_outcome(self, env->command.response)
+                            : put_listing(self, env->client, env->command.response);
     if (err == ERR_OK && self->response.failed)
         err = err_set(ERR_NO_MEMORY, "no memory for the dashboards");
     if (err == ERR_OK)

@@ -1,10 +1,5 @@
 /*
  * http_dashboards.c - /page/dashboards, where the web UI reads and saves dashboards.
- *
- * A page from another origin must not change a dashboard through its visitor's browser. So a POST
- * needs the header X-Requested-With, which such a page can send only after a preflight request that
- * is never granted. A page whose own name is made to point at the node needs no preflight request.
- * It has no token, and without authentication it is told by that name (http_page.c, ADR 145).
  */
 #include "node/api/http/http_dashboards.h"
 
@@ -18,19 +13,8 @@ enum { VERSION_DIGITS_MAX = 18 };
 
 void http_dashboards_begin(struct http_conn *conn)
 {
-    const struct http_page *page = &conn->request.page;
-
-    if (conn->parser.method != HTTP_POST ||
-        !http_access_allows(conn, ACCESS_ADMIN, (struct slice){"", 0}))
-        return;
-    if (!page->from_script)
-        http_refuse(conn, HTTP_STATUS_FORBIDDEN,
-                    "a change to a dashboard needs the header \"X-Requested-With: millrace\"");
-    else if (conn->server->handlers.judge == NULL && conn->request.from_page &&
-             !page->has_local_origin)
-        http_refuse(conn, HTTP_STATUS_FORBIDDEN,
-                    "without authentication, a browser can save dashboards only at a node's IP "
-                    "address or local name: open the web UI there, or set access.required");
+    if (conn->parser.method == HTTP_POST)
+        (void)http_page_may_change(conn, ACCESS_EDITOR, "a dashboard");
 }
 
 void http_dashboards_body(struct http_conn *conn, const char *text, size_t size)

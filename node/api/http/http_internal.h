@@ -206,6 +206,8 @@ extern const struct http_page_text {
 
 /** Note what a header says, if it matters here. */
 void http_page_header(struct http_page *page, const char *field, const char *value);
+/** Whether the web UI may change `what`, such as "a dashboard". If not, the request is refused. */
+bool http_page_may_change(struct http_conn *conn, unsigned roles, const char *what);
 void http_page_end(struct http_conn *conn);
 
 /* ---- http_url.c ---------------------------------------------------------------------------- */

@@ -3,8 +3,13 @@
  *
  * It has no data, so it needs no permission. Its script requests /page/status, /query and /api/v1
  * by GET, for which a browser sends no `Origin` to the page's own node. So the rules of http_cors.c
- * have no exception for it, and it can change no data (ADR 54). It saves dashboards through
- * http_dashboards.c.
+ * have no exception for it, and it can change no data (ADR 54). It saves documents through
+ * routes of its own.
+ *
+ * A page from another origin must not change those through its visitor's browser. So a change needs
+ * the header X-Requested-With, which such a page can send only after a preflight request that is
+ * never granted. A page whose own name is made to point at the node needs no preflight request. It
+ * has no token, and without authentication it is told by that name (ADR 145).
  */
 #include <stdio.h>
 #include <string.h>
@@ -47,6 +52,28 @@ void http_page_header(struct http_page *page, const char *field, const char *val
         page->from_script = strcmp(value, "millrace") == 0;
     else if (strcasecmp(field, "Origin") == 0)
         page->has_local_origin = is_local_origin(value);
+}
+
+bool http_page_may_change(struct http_conn *conn, unsigned roles, const char *what)
+{
+    const struct http_page *page = &conn->request.page;
+
+    if (!http_access_allows(conn, roles, (struct slice){"", 0}))
+        return false;
+    if (!page->from_script) {
+        http_refuse(conn, HTTP_STATUS_FORBIDDEN,
+                    "a change to %s needs the header \"X-Requested-With: millrace\"", what);
+        return false;
+    }
+    if (conn->server->handlers.judge == NULL && conn->request.from_page &&
+        !page->has_local_origin) {
+        http_refuse(conn, HTTP_STATUS_FORBIDDEN,
+                    "without authentication, a browser can save %s only at a node's IP address or "
+                    "local name: open the web UI there, or set access.required",
+                    what);
+        return false;
+    }
+    return true;
 }
 
 void http_page_end(struct http_conn *conn)

@@ -7,6 +7,7 @@
 #include "node/api/http/http_internal.h"
 #include "node/api/http/http_otlp.h"
 #include "node/api/http/http_promql.h"
+#include "node/api/http/http_webhooks.h"
 
 static void answer_json(struct http_conn *conn, unsigned status, const char *headers,
                         struct bytes *body)
@@ -171,6 +172,8 @@ static const struct http_route data_routes[] = {
     {"/page/status", METHOD(GET) | METHOD(HEAD), NULL, NULL, status, ACCESS_READER},
     {"/page/dashboards", METHOD(GET) | METHOD(POST), http_dashboards_begin, http_dashboards_body,
      http_dashboards_end, ACCESS_READER},
+    {"/page/webhooks", METHOD(GET) | METHOD(POST), http_webhooks_begin, http_webhooks_body,
+     http_webhooks_end, ACCESS_READER},
     {"/page/fleet", METHOD(GET), NULL, NULL, http_fleet_end, ACCESS_ADMIN},
     {NULL, 0, NULL, NULL, NULL, 0},
 };

@@ -189,6 +189,7 @@ const alertsView = {
     borrowTimeBar('alerts-time', () => location.hash = addressFrom({alerts: 1, ...entriesOfRange(readRange())}));
     showRange(range);
     loadAlerts(alertsLoad = {controller: new AbortController(), range, histories: new Map()});
+    showWebhooks();
   },
   close() {
     alertsLoad?.controller.abort();

@@ -6,7 +6,7 @@
 set(scripts dom clock zone session request range timebar lines chart result
     schema suggest completion history explore
     variables value panel dashboard editor
-    health devices tasks silent rejected alerts fleet
+    health devices tasks silent rejected alerts webhooks fleet
     main)
 
 # Appends a file of ours without its indentation and comment lines. No string in it may span lines.

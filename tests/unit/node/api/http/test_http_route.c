@@ -13,6 +13,7 @@
 #include "node/api/http/http_internal.h"
 #include "node/api/http/http_otlp.h"
 #include "node/api/http/http_promql.h"
+#include "node/api/http/http_webhooks.h"
 
 /* ---- What the routes call ------------------------------------------------------------------ */
 
@@ -31,6 +32,17 @@ void http_answer(struct http_conn *conn, const struct http_answer *answer)
     bytes_clear(&body);
     if (answer->body.size > 0)
         bytes_put(&body, answer->body.data, answer->body.size);
+}
+
+void http_refuse(struct http_conn *of, unsigned code, const char *format, ...)
+{
+    (void)of, (void)code, (void)format;
+}
+
+bool http_access_allows(struct http_conn *of, unsigned roles, struct slice database)
+{
+    (void)of, (void)roles, (void)database;
+    return true;
 }
 
 void http_query_body(struct http_conn *of, const char *text, size_t size)
@@ -77,6 +89,21 @@ void http_dashboards_body(struct http_conn *of, const char *text, size_t size)
 }
 
 void http_dashboards_end(struct http_conn *of)
+{
+    (void)of;
+}
+
+void http_webhooks_begin(struct http_conn *of)
+{
+    (void)of;
+}
+
+void http_webhooks_body(struct http_conn *of, const char *text, size_t size)
+{
+    (void)of, (void)text, (void)size;
+}
+
+void http_webhooks_end(struct http_conn *of)
 {
     (void)of;
 }
