@@ -9,10 +9,12 @@
 #include "client/common/yaml/yaml_tree.h"
 #include "node/query/promql/parse/promql_tree.h"
 #include "node/query/promql/series/promql_labels.h"
+#include "node/rules/evaluate/alarm_document.h"
 #include "node/rules/evaluate/rule_builtin.h"
 #include "node/rules/template/template.h"
 #include "node/rules/template/template_value.h"
 #include "storage/disk/file.h"
+#include "storage/text/decimal.h"
 #include "storage/text/quote.h"
 
 enum {
@@ -180,7 +182,7 @@ static enum err check_template(struct file *file, const struct yaml_node *key,
     return err == ERR_LIMIT ? ERR_OK : err;
 }
 
-enum purpose { FOR_RECORD, FOR_ALERT, FOR_ANNOTATIONS };
+enum purpose { AS_TEXT, FOR_ALERT, FOR_ANNOTATIONS };
 
 static enum err read_labels(struct file *file, const struct yaml_node *node, enum purpose purpose,
                             struct slice *ret_labels)
@@ -198,7 +200,7 @@ static enum err read_labels(struct file *file, const struct yaml_node *node, enu
             err = at(file, key, err_set(ERR_INVALID, "invalid name \"%s\"", quote(key->text).text));
         if (err == ERR_OK)
             err = check_scalar(file, value);
-        if (err == ERR_OK && purpose != FOR_RECORD)
+        if (err == ERR_OK && purpose != AS_TEXT)
             err = check_template(file, key, value);
         if (err == ERR_OK)
             rule_set_label(&labels, key->text,
@@ -228,6 +230,126 @@ static enum err read_expression(struct file *file, const struct yaml_node *node,
     while (text->size > 0 && text->data[text->size - 1] == '\n')
         text->size--;
     return err == ERR_OK ? ERR_OK : at(file, node, err_wrap(err, "expr"));
+}
+
+/* ---- Alarms -------------------------------------------------------------------------------- */
+
+static enum err keep_bytes(struct rule_set *set, struct bytes *bytes, enum err err,
+                           struct slice *ret_text)
+{
+    *ret_text = bytes_text(bytes);
+    if (err == ERR_OK)
+        err = bytes->failed ? err_set(ERR_NO_MEMORY, "no memory for rules")
+                            : rule_set_keep(set, ret_text);
+    bytes_fini(bytes);
+    return err;
+}
+
+static enum err read_time(const struct file *file, const struct yaml_node *node, int64_t *ms)
+{
+    const char *end = node != NULL ? node->text.data + node->text.size : NULL;
+    struct decimal decimal;
+
+    if (node == NULL ||
+        (node->text.size > 0 && decimal_read(node->text.data, end, &decimal) == end &&
+         decimal_to_int(&decimal, ms) && *ms >= 0 && *ms <= ALARM_MS_MAX))
+        return ERR_OK;
+    return at(file, node, err_set(ERR_INVALID, "expected a time in milliseconds since 1970"));
+}
+
+/* This does not use check_mapping(), since a tag may be named "<<". alarm_check() counts them. */
+static enum err read_tags(struct file *file, const struct yaml_node *node, struct slice *ret_tags)
+{
+    struct bytes tags = {0};
+    enum err err = ERR_OK;
+
+    if (node == NULL)
+        return ERR_OK;
+    if (node->kind != YAML_MAPPING || node->count / 2 > PAIRS_MAX)
+        return at(file, node, err_set(ERR_INVALID, "tags: expected a few names with values"));
+    for (uint32_t i = 0; i < node->count && err == ERR_OK && tags.size <= RULE_SET_BYTES_MAX;
+         i += 2) {
+        if ((err = check_scalar(file, node->items[i])) == ERR_OK &&
+            (err = check_scalar(file, node->items[i + 1])) == ERR_OK)
+            alarm_put_tag(&tags, (struct tag){node->items[i]->text, node->items[i + 1]->text});
+    }
+    return keep_bytes(file->set, &tags, err, ret_tags);
+}
+
+static enum err read_dismissed(struct file *file, const struct yaml_node *node,
+                               struct slice *ret_dismissed)
+{
+    struct bytes list = {0};
+    enum err err = ERR_OK;
+
+    if (node == NULL)
+        return ERR_OK;
+    if (node->kind != YAML_LIST)
+        return at(file, node, err_set(ERR_INVALID, "expected a list"));
+    for (uint32_t i = 0; i < node->count && err == ERR_OK; i++) {
+        const struct yaml_node *keys[2] = {0};
+        struct slice labels = {"", 0};
+        int64_t time_ms = 0;
+
+        err = read_keys(file, node->items[i], "time, labels", keys);
+        if (err == ERR_OK && keys[0] == NULL)
+            err = at(file, node->items[i], err_set(ERR_INVALID, "the dismissal has no time"));
+        if (err == ERR_OK && (err = read_time(file, keys[0], &time_ms)) == ERR_OK)
+            err = read_labels(file, keys[1], AS_TEXT, &labels);
+        if (err == ERR_OK) {
+            bytes_put_slice(&list, labels);
+            bytes_put_varint(&list, (uint64_t)time_ms);
+        }
+    }
+    return keep_bytes(file->set, &list, err, ret_dismissed);
+}
+
+/* `keys` has the value of each condition, by its number. */
+static enum err read_condition(struct file *file, const struct yaml_node *const *keys,
+                               struct alarm *alarm)
+{
+    for (enum alarm_condition each = ALARM_ABOVE; each <= ALARM_SILENT; each++) {
+        struct slice text = {"", 0};
+        enum err err;
+
+        if (keys[each] == NULL)
+            continue;
+        if (alarm->condition != ALARM_NONE)
+            return at(file, keys[each], err_set(ERR_INVALID, "an alarm has only one condition"));
+        if ((err = read_text(file, keys[each], &text)) != ERR_OK)
+            return err;
+        alarm->condition = each;
+        if (each != ALARM_SILENT)
+            alarm->limit = alarm_limit_of(text, !keys[each]->is_plain);
+        else if (!slice_is(text, "true"))
+            return at(file, keys[each],
+                      err_set(ERR_INVALID, "silent: expected true; the key for has the duration"));
+    }
+    return ERR_OK;
+}
+
+/* The rule must have its duration already. */
+static enum err read_alarm(struct file *file, const struct yaml_node *node, struct rule *rule)
+{
+    enum { TAGS, POLICY = ALARM_SILENT + 1, TABLE, FIELD, CREATED, DISMISSED, ALARM_KEYS };
+    const struct yaml_node *keys[ALARM_KEYS] = {0};
+    struct alarm *alarm = &rule->alarm;
+    struct slice *names[] = {&alarm->policy, &alarm->table, &alarm->field};
+    struct bytes query = {0};
+    enum err err = read_keys(
+        file, node, "tags, above, below, equal, silent, policy, table, field, created, dismissed",
+        keys);
+
+    for (int i = POLICY; i <= FIELD && err == ERR_OK; i++)
+        err = keys[i] != NULL ? read_text(file, keys[i], names[i - POLICY]) : ERR_OK;
+    if (err != ERR_OK || (err = read_tags(file, keys[TAGS], &alarm->tags)) != ERR_OK ||
+        (err = read_condition(file, keys, alarm)) != ERR_OK ||
+        (err = read_time(file, keys[CREATED], &alarm->created_ms)) != ERR_OK ||
+        (err = read_dismissed(file, keys[DISMISSED], &alarm->dismissed)) != ERR_OK ||
+        (err = at(file, node, alarm_check(alarm, rule->for_ms))) != ERR_OK)
+        return err;
+    alarm_put_query(alarm, &query);
+    return keep_bytes(file->set, &query, ERR_OK, &rule->expression);
 }
 
 /* ---- Rules and groups ---------------------------------------------------------------------- */
@@ -301,6 +423,8 @@ static enum err add_rule(struct rule_set *set, struct rule rule)
     rule.first_alike = number;
     rule.spans_databases = false;
     first_id = mix(mix(group->id + rule.is_alert, rule.name), rule.labels);
+    if (rule_set_is_alarm(&rule))
+        first_id ^= alarm_identity(&rule.alarm);
     equal = rule_set_find(set, RULE_KEY_EQUAL_RULE, first_id);
     rule.id = equal != RULE_NONE ? set->rules[equal].id + 1 : first_id;
     if (namesake != RULE_NONE)
@@ -310,18 +434,20 @@ static enum err add_rule(struct rule_set *set, struct rule rule)
     err = rule_set_note(set, RULE_KEY_RULE_NAME, name, number);
     if (err == ERR_OK)
         err = rule_set_note(set, RULE_KEY_EQUAL_RULE, first_id, number);
-    if (err == ERR_OK && rule.is_alert)
+    if (err == ERR_OK && rule.is_alert && !rule_set_is_alarm(&rule))
         err = note_alike(set);
     return err == ERR_OK ? rule_set_note(set, RULE_KEY_RULE, rule.id, number) : err;
 }
 
-enum { RECORD, ALERT, EXPR, FOR, KEEP, LABELS, ANNOTATIONS, RULE_KEYS };
+enum { RECORD, ALERT, EXPR, FOR, KEEP, LABELS, ANNOTATIONS, ALARM, RULE_KEYS };
 
 static enum err check_keys(const struct yaml_node *const keys[RULE_KEYS])
 {
     if ((keys[RECORD] == NULL) == (keys[ALERT] == NULL))
         return err_set(ERR_INVALID, "a rule needs either record or alert");
-    if (keys[EXPR] == NULL)
+    if (keys[ALARM] != NULL && (keys[RECORD] != NULL || keys[EXPR] != NULL || keys[KEEP] != NULL))
+        return err_set(ERR_INVALID, "an alarm cannot have record, expr or keep_firing_for");
+    if (keys[EXPR] == NULL && keys[ALARM] == NULL)
         return err_set(ERR_INVALID, "the rule has no expr");
     if (keys[RECORD] != NULL &&
         (keys[FOR] != NULL || keys[KEEP] != NULL || keys[ANNOTATIONS] != NULL))
@@ -333,8 +459,9 @@ static enum err read_rule(struct file *file, const struct yaml_node *node)
 {
     const struct yaml_node *keys[RULE_KEYS] = {0}, *name;
     struct rule rule = {0};
+    bool has_templates;
     enum err err = read_keys(
-        file, node, "record, alert, expr, for, keep_firing_for, labels, annotations", keys);
+        file, node, "record, alert, expr, for, keep_firing_for, labels, annotations, alarm", keys);
 
     if (err != ERR_OK || (err = at(file, node, check_keys(keys))) != ERR_OK)
         return err;
@@ -344,16 +471,20 @@ static enum err read_rule(struct file *file, const struct yaml_node *node)
     if (err == ERR_OK && (!promql_tree_is_label_name(rule.name) || rule.name.size > NAME_SIZE_MAX ||
                           (!rule.is_alert && strpbrk(rule.name.data, "{}") != NULL)))
         err = at(file, name, err_set(ERR_INVALID, "invalid name \"%s\"", quote(rule.name).text));
-    if (err == ERR_OK)
+    if (err == ERR_OK && keys[EXPR] != NULL)
         err = read_expression(file, keys[EXPR], &rule.expression);
     if (err == ERR_OK)
         err = read_duration(file, keys[FOR], &rule.for_ms);
     if (err == ERR_OK)
         err = read_duration(file, keys[KEEP], &rule.keep_firing_ms);
+    if (err == ERR_OK && keys[ALARM] != NULL)
+        err = read_alarm(file, keys[ALARM], &rule);
+    has_templates = rule.is_alert && keys[ALARM] == NULL;
     if (err == ERR_OK)
-        err = read_labels(file, keys[LABELS], rule.is_alert ? FOR_ALERT : FOR_RECORD, &rule.labels);
+        err = read_labels(file, keys[LABELS], has_templates ? FOR_ALERT : AS_TEXT, &rule.labels);
     if (err == ERR_OK)
-        err = read_labels(file, keys[ANNOTATIONS], FOR_ANNOTATIONS, &rule.annotations);
+        err = read_labels(file, keys[ANNOTATIONS], has_templates ? FOR_ANNOTATIONS : AS_TEXT,
+                          &rule.annotations);
     if (err != ERR_OK)
         return err;
     err = inherit_labels(file->set, file->set->groups[file->set->group_count - 1].labels,
@@ -410,7 +541,7 @@ static enum err read_group(struct file *file, const struct yaml_node *node)
     if (err == ERR_OK)
         err = read_database(file, keys[DATABASE], &group.database);
     if (err == ERR_OK)
-        err = read_labels(file, keys[GROUP_LABELS], FOR_RECORD, &group.labels);
+        err = read_labels(file, keys[GROUP_LABELS], AS_TEXT, &group.labels);
     if (err == ERR_OK)
         err = at(file, node, add_group(file, group));
     return err == ERR_OK ? read_each(file, keys[RULES], read_rule) : err;
@@ -479,7 +610,8 @@ static enum err reserve(struct load *load, struct span span, const char *path)
             const struct rule *rule = &span.set->rules[i];
 
             bytes += rule->name.size + rule->expression.size + rule->labels.size +
-                     rule->annotations.size;
+                     rule->annotations.size + rule->alarm.limit.text.size +
+                     rule->alarm.dismissed.size;
         }
     }
     if (rules > RULE_SET_RULES_MAX || bytes > RULE_SET_BYTES_MAX ||
@@ -493,7 +625,16 @@ static enum err reserve(struct load *load, struct span span, const char *path)
 
 static enum err copy_rule(struct rule_set *set, struct rule rule)
 {
-    struct slice *texts[] = {&rule.name, &rule.expression, &rule.labels, &rule.annotations};
+    struct slice *texts[] = {&rule.name,
+                             &rule.expression,
+                             &rule.labels,
+                             &rule.annotations,
+                             &rule.alarm.policy,
+                             &rule.alarm.table,
+                             &rule.alarm.field,
+                             &rule.alarm.tags,
+                             &rule.alarm.dismissed,
+                             &rule.alarm.limit.text};
     enum err err = ERR_OK;
 
     for (size_t i = 0; i < sizeof texts / sizeof *texts && err == ERR_OK; i++)
@@ -593,7 +734,8 @@ static bool is_replaced(const struct load *load, const char *path)
     char name[DOCUMENT_NAME_MAX + 2];
 
     (void)snprintf(name, sizeof name, RULE_FILE_DOCUMENTS "%s", slash != NULL ? slash + 1 : path);
-    return load->stored != NULL && documents_find(load->stored, slice_from_text(name)) != NULL;
+    return load->stored != NULL && !alarm_document_is_name(slice_from_text(name)) &&
+           documents_find(load->stored, slice_from_text(name)) != NULL;
 }
 
 static enum err load_file(struct load *load, const char *path)
@@ -616,7 +758,7 @@ static enum err load_file(struct load *load, const char *path)
     return err;
 }
 
-static enum err load_stored(struct load *load)
+static enum err load_stored(struct load *load, bool alarms)
 {
     uint32_t count = 0;
     const struct document *first =
@@ -624,8 +766,10 @@ static enum err load_stored(struct load *load)
                              : NULL;
     enum err err = ERR_OK;
 
-    for (uint32_t i = 0; i < count && err == ERR_OK; i++)
-        err = load_one(load, first[i].name, &first[i]);
+    for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
+        if (alarm_document_is_name(slice_from_text(first[i].name)) == alarms)
+            err = load_one(load, first[i].name, &first[i]);
+    }
     return err;
 }
 
@@ -721,9 +865,11 @@ enum err rule_file_load(const struct options_rules *options, const struct docume
     while (err == ERR_OK && rule_set_next_entry(&list, &entry))
         err = load_glob(&load, entry);
     if (err == ERR_OK)
-        err = load_stored(&load);
+        err = load_stored(&load, false);
     if (err == ERR_OK)
         err = load_builtin(&load);
+    if (err == ERR_OK)
+        err = load_stored(&load, true);
     if (err == ERR_OK && (load.set->errors.failed || load.set->files.failed ||
                           load.set->file_digests.failed || load.set->replaced_files.failed))
         err = err_set(ERR_NO_MEMORY, "no memory for rules");

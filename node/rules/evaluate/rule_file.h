@@ -1,7 +1,8 @@
 /*
  * rule_file.h - reads rule files in the format of Prometheus 3.
  *
- * A group may also name its database. Anchors, aliases and merge keys work. Unknown and duplicate
+ * A group may also name its database, and an alerting rule may have the key `alarm` (alarm.h) in
+ * place of `expr`. Anchors, aliases and merge keys work. Unknown and duplicate
  * keys, and expressions and templates with syntax errors, are errors that begin with FILE:LINE. A
  * template that uses something unsupported only adds a line to the set's warnings.
  *
@@ -29,7 +30,8 @@ MUST_CHECK enum err rule_file_check(const char *path, struct slice text, uint64_
  *
  * The documents rules/NAME of `stored`, which may be NULL, are rule files too. Each replaces the
  * files with the base name NAME, and its rules have the same IDs as theirs. The document
- * `monitoring` adds the rules of rule_builtin.h.
+ * `monitoring` adds the rules of rule_builtin.h. Editors can store the documents of alarms
+ * (alarm_document.h), so those replace no file, and come last in case the set is full.
  *
  * A file that is invalid, unreadable or too large for the set does not affect the others. It adds
  * to the set's `errors`, and keeps the rules that it has in `previous`, which may be NULL. Reading

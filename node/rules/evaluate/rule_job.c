@@ -5,14 +5,17 @@
 #include <stdlib.h>
 
 #include "client/common/monitoring/monitoring_document.h"
+#include "node/rules/evaluate/alarm_state.h"
 #include "node/rules/evaluate/rule_queries.h"
 #include "node/rules/evaluate/rule_rows.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 
 /* A step is limited by the clock, because one template can take as long as a thousand others. */
 enum { STEP_MS = 2 };
 enum { WIDENING = 32 }; /* Each further search for checkpoints covers so many times as much. */
+enum { ALARM_STORE_MS = 60 * 1000 }; /* How often an alarm stores alerts that have not changed. */
 enum phase {
     STARTING,
     RESTORING,
@@ -34,8 +37,10 @@ struct rule_job {
     int64_t extra_ms; /* How much further back than usual the checkpoints are searched. */
     struct metric_scope scope;
     struct promql_tree tree;
-    struct promql_eval *eval; /* Owned. */
-    uint32_t labeled;         /* Series of its result. */
+    struct promql_eval *eval;      /* Owned. */
+    uint32_t labeled;              /* Series of its result. */
+    struct alarm_restore *restore; /* Owned. An alarm has these two in place of `eval`. */
+    struct alarm_scan *scan;
     struct rule_queries queries;
     struct rule_labeling labeling;
     struct promql_notes warnings;
@@ -97,6 +102,10 @@ static struct promql_request request_at(const struct rule_job *self, int64_t tim
 
 static void end_query(struct rule_job *self, struct job_env *env)
 {
+    alarm_state_restore_free(self->restore, env);
+    alarm_scan_free(self->scan, env);
+    self->restore = NULL;
+    self->scan = NULL;
     rule_queries_fini(&self->queries, env);
     promql_eval_free(self->eval, env);
     self->eval = NULL;
@@ -118,9 +127,21 @@ static enum err begin_query(struct rule_job *self, struct job_env *env, struct s
     return err == ERR_OK ? promql_eval_new(env, &request, &self->eval) : err;
 }
 
+static enum err begin_scan(struct rule_job *self, struct job_env *env)
+{
+    struct alarm_task task = alarm_state_task(self->request.set, self->rule,
+                                              bytes_slice(&self->state), self->outcome.now_ms);
+
+    end_query(self, env);
+    bytes_fini(&self->result);
+    return alarm_scan_new(env, &task, &self->scan);
+}
+
 static enum err begin_expression(struct rule_job *self, struct job_env *env)
 {
     self->phase = EVALUATING;
+    if (rule_set_is_alarm(self->rule))
+        return begin_scan(self, env);
     return begin_query(self, env, self->rule->expression,
                        self->outcome.now_ms - self->group->offset_ms);
 }
@@ -133,10 +154,13 @@ static enum err begin(struct rule_job *self, struct job_env *env)
     int64_t time_ms = 0;
     enum err err;
 
+    self->phase = RESTORING;
+    if (self->request.restores && rule_set_is_alarm(self->rule))
+        return alarm_state_restore_new(env, self->request.set, self->rule, self->request.site,
+                                       &self->restore);
     if (self->request.restores)
         time_ms = rule_rows_query(self->request.set, self->rule, self->request.site,
                                   self->outcome.now_ms, self->extra_ms, &text);
-    self->phase = RESTORING;
     err = text.failed      ? check_size(self, &text)
           : text.size == 0 ? begin_expression(self, env)
                            : begin_query(self, env, bytes_slice(&text), time_ms);
@@ -197,20 +221,14 @@ static void end_restored(struct rule_job *self, struct job_env *env)
     self->phase = REPORTING;
 }
 
-static enum err restore(struct rule_job *self, struct job_env *env)
+/* Continue with the stored state, which is in `result`. */
+static enum err adopt_stored(struct rule_job *self, struct job_env *env)
 {
     struct bytes merged = {0};
-    bool has_fired;
+    bool has_fired = sift(self);
     struct rule_timing timing;
-    enum err err = rule_rows_restore(self->request.set, self->rule, self->request.site,
-                                     &promql_eval_result(self->eval)->set, &self->outcome.now_ms,
-                                     &self->result);
+    enum err err;
 
-    if (err != ERR_OK)
-        return err;
-    if (self->result.size == 0 && widen(self))
-        return begin(self, env);
-    has_fired = sift(self);
     if (self->result.failed)
         return check_size(self, &self->result);
     timing = timing_of(self);
@@ -226,9 +244,46 @@ static enum err restore(struct rule_job *self, struct job_env *env)
     return ERR_OK;
 }
 
+static enum err restore(struct rule_job *self, struct job_env *env)
+{
+    enum err err = rule_rows_restore(self->request.set, self->rule, self->request.site,
+                                     &promql_eval_result(self->eval)->set, &self->outcome.now_ms,
+                                     &self->result);
+
+    if (err != ERR_OK)
+        return err;
+    return self->result.size == 0 && widen(self) ? begin(self, env) : adopt_stored(self, env);
+}
+
 /* ---- Deciding ------------------------------------------------------------------------------ */
 
-/* Advance the state by the labeled result. Its rows are written next, unless there are none. */
+static enum err check_limit(const struct rule_job *self, uint32_t count)
+{
+    if (self->group->limit == 0 || count <= self->group->limit)
+        return ERR_OK;
+    return err_set(ERR_LIMIT, "exceeded the group's limit of %" PRIu32 " with %" PRIu32 " %s",
+                   self->group->limit, count, self->rule->is_alert ? "alerts" : "series");
+}
+
+/* Take over the new state. With `stores`, its rows are written next. */
+static enum err conclude(struct rule_job *self, struct job_env *env, struct bytes after,
+                         bool stores, enum job_next *next)
+{
+    enum err err = replace_state(self, after);
+
+    if (err != ERR_OK || (err = check_size(self, &after)) != ERR_OK)
+        return err;
+    self->unwritten = bytes_slice(&self->state);
+    self->outcome.is_decided = true;
+    self->phase = stores ? RESOLVING : REPORTING;
+    if (stores && self->request.dry.code != ERR_OK)
+        return err_wrap(err_restore(&self->request.dry), "the result is not stored");
+    env->lookup = (struct job_lookup){.database = NULL};
+    *next = stores ? JOB_LOOKUP : JOB_MORE;
+    return ERR_OK;
+}
+
+/* Advance the state by the labeled result. */
 static enum err decide(struct rule_job *self, struct job_env *env, enum job_next *next)
 {
     struct rule_timing timing = timing_of(self);
@@ -240,16 +295,7 @@ static enum err decide(struct rule_job *self, struct job_env *env, enum job_next
         return err;
     self->outcome.has_transition =
         rule_state_advance(bytes_slice(&self->state), bytes_slice(&self->result), &timing, &after);
-    if ((err = replace_state(self, after)) != ERR_OK || (err = check_size(self, &after)) != ERR_OK)
-        return err;
-    self->unwritten = bytes_slice(&self->state);
-    self->outcome.is_decided = true;
-    self->phase = after.size == 0 ? REPORTING : RESOLVING;
-    if (self->phase == RESOLVING && self->request.dry.code != ERR_OK)
-        return err_wrap(err_restore(&self->request.dry), "the result is not stored");
-    env->lookup = (struct job_lookup){.database = NULL};
-    *next = self->phase == RESOLVING ? JOB_LOOKUP : JOB_MORE;
-    return ERR_OK;
+    return conclude(self, env, after, after.size > 0, next);
 }
 
 /* As in Prometheus, the queries of templates ignore the group's query_offset. */
@@ -301,11 +347,10 @@ static enum err label(struct rule_job *self, struct job_env *env, enum job_next 
 {
     const struct promql_set *set = &promql_eval_result(self->eval)->set;
     uint64_t until_ns = clk_now_ns() + STEP_MS * NS_PER_MS;
-    enum err err;
+    enum err err = check_limit(self, set->count);
 
-    if (self->group->limit > 0 && set->count > self->group->limit)
-        return err_set(ERR_LIMIT, "exceeded the group's limit of %" PRIu32 " with %" PRIu32 " %s",
-                       self->group->limit, set->count, self->rule->is_alert ? "alerts" : "series");
+    if (err != ERR_OK)
+        return err;
     DCHECK(self->labeled <= set->count);
     if (self->labeled == set->count)
         return decide(self, env, next);
@@ -354,6 +399,57 @@ static bool survives(struct rule_job *self, struct job_env *env, enum err err)
         err_save(&queries->stopped, err);
     self->phase = stops ? RESUMING : LABELING;
     return true;
+}
+
+/* ---- Alarms -------------------------------------------------------------------------------- */
+
+/* Whether an alarm stores its active alerts although they have not changed. ALERTS needs a sample
+ * within each lookback, and a rule that cannot write must keep failing. */
+static bool is_store_due(const struct rule_job *self)
+{
+    const struct rule_request *request = &self->request;
+    int64_t period_ms = min_i64(ALARM_STORE_MS, request->lookback_ms / 2 + 1);
+
+    return request->restores || request->dry.code != ERR_OK ||
+           self->outcome.now_ms / period_ms != request->known_ms / period_ms;
+}
+
+static enum err decide_alarm(struct rule_job *self, struct job_env *env, enum job_next *next)
+{
+    const struct alarm_result *result = alarm_scan_result(self->scan);
+    struct alarm_changes changes = alarm_state_advance(self->request.set, self->rule, result,
+                                                       self->outcome.now_ms, &self->result);
+    struct bytes after;
+    enum err err;
+
+    memcpy(self->outcome.no_data, result->no_data, sizeof self->outcome.no_data);
+    end_query(self, env);
+    if ((err = check_limit(self, changes.active)) != ERR_OK ||
+        (err = rule_state_sort(&self->result)) != ERR_OK)
+        return err;
+    self->outcome.has_transition = changes.has_transition;
+    after = self->result;
+    self->result = (struct bytes){0};
+    return conclude(self, env, after,
+                    changes.must_store || (changes.active > 0 && is_store_due(self)), next);
+}
+
+static enum err step_alarm(struct rule_job *self, struct job_env *env, enum job_next *next)
+{
+    enum err err = self->phase == EVALUATING
+                       ? alarm_scan_step(self->scan, env, next)
+                       : alarm_state_restore_step(self->restore, env, &self->outcome.now_ms,
+                                                  &self->result, next);
+
+    if (err == ERR_OK)
+        err = check_size(self, &self->result);
+    if (err != ERR_OK || *next != JOB_DONE)
+        return err;
+    *next = JOB_MORE;
+    if (self->phase == EVALUATING)
+        return decide_alarm(self, env, next);
+    err = rule_state_sort(&self->result);
+    return err == ERR_OK ? adopt_stored(self, env) : err;
 }
 
 /* ---- Writing ------------------------------------------------------------------------------- */
@@ -435,6 +531,8 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
 
     if (self->phase == STARTING) {
         err = begin(self, env);
+    } else if (self->restore != NULL || self->scan != NULL) {
+        err = step_alarm(self, env, &next);
     } else if (self->phase == RESTORING || self->phase == EVALUATING) {
         err = promql_eval_step(self->eval, env, &next);
         if (err == ERR_OK && next == JOB_DONE && self->phase == EVALUATING)

@@ -6,6 +6,9 @@
  *                                 v |
  *                     the queries of templates (rule_queries.h)
  *
+ * An alarm reads its field instead (alarm_state.h), and has no templates. To spare flash storage, it
+ * stores its alerts only when one has changed, and otherwise once a minute.
+ *
  * The job's output is a struct rule_outcome, followed by the rule's new state if `is_decided` is
  * set. Errors are part of the outcome.
  *

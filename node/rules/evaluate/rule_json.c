@@ -2,7 +2,8 @@
 
 #include "node/query/promql/promql_json.h"
 #include "node/query/promql/series/promql_labels.h"
-#include "node/rules/evaluate/rule_state.h"
+#include "node/rules/evaluate/alarm_document.h"
+#include "node/rules/evaluate/alarm_state.h"
 #include "node/rules/template/template_function.h"
 #include "storage/base/clk.h"
 #include "storage/text/number_text.h"
@@ -65,6 +66,82 @@ static void put_labels(struct bytes *out, const char *key, struct slice labels)
 {
     put_key(out, key);
     promql_json_labels(out, labels);
+}
+
+static const char *state_of(const struct rule_run *run)
+{
+    return run->firing > 0 ? "firing" : run->pending > 0 ? "pending" : "inactive";
+}
+
+/* ---- Alarms -------------------------------------------------------------------------------- */
+
+static void put_alarm_alert(struct bytes *out, const struct rule *rule,
+                            const struct rule_alert *alert)
+{
+    bool is_silent = promql_labels_get(alert->annotations, ALARM_SENSOR_ANNOTATION).size > 0;
+    struct bytes labels = {0};
+
+    alarm_state_series_labels(rule, alert->labels, &labels);
+    open_object(out);
+    out->failed |= labels.failed;
+    if (!labels.failed)
+        put_labels(out, "labels", bytes_text(&labels));
+    put_text(out, "state", rule_state_phase(alert) == RULE_FIRING ? "firing" : "pending");
+    put_number(out, "since_ms", (double)alert->ms[RULE_ACTIVE]);
+    put_slice(out, "summary", promql_labels_get(alert->annotations, slice_from_text("summary")));
+    bytes_put_text(out, is_silent ? ",\"silent\":true}" : ",\"silent\":false}");
+    bytes_fini(&labels);
+}
+
+/* Firing alerts come first, in case not all are listed. */
+static void put_alarm(struct bytes *out, const struct rule *rule, const struct rule_run *run,
+                      uint32_t alerts_max)
+{
+    struct rule_alert alert;
+    uint32_t count = 0;
+
+    put_text(out, "state", run->known_ms != 0 ? state_of(run) : "unknown");
+    if (run->error[0] != '\0')
+        put_text(out, "error", run->error);
+    if (run->no_data != NULL)
+        put_text(out, "no_data", run->no_data);
+    bytes_put_text(out, ",\"alerts\":[");
+    for (enum rule_phase phase = RULE_FIRING; phase != RULE_INACTIVE; phase--) {
+        struct slice state = bytes_slice(&run->state);
+
+        while (count < alerts_max && rule_state_next(&state, &alert)) {
+            if (rule_state_phase(&alert) == phase) {
+                put_alarm_alert(out, rule, &alert);
+                count++;
+            }
+        }
+    }
+    bytes_put_text(out, count < run->firing + run->pending ? "],\"more_alerts\":true" : "]");
+}
+
+/* In a storm, the later alarms list no alerts, so that all of them still have their state. */
+static enum err list_alarms(const struct rule_table *table, struct bytes *out)
+{
+    const struct rule_set *set = table->set;
+    struct bytes members = {0};
+
+    bytes_put_u8(out, (uint8_t)(table->alertmanagers + (set != NULL ? set->webhook_count : 0)));
+    for (uint32_t i = 0; set != NULL && i < set->rule_count; i++) {
+        const struct rule *rule = &set->rules[i];
+        struct slice name = set->groups[rule->group].file;
+
+        if (!rule_set_is_alarm(rule) || !alarm_document_is_name(name))
+            continue;
+        bytes_clear(&members);
+        put_alarm(&members, rule, &table->rules[i],
+                  out->size < RULE_JSON_BYTES_MAX / 16 ? RULE_JSON_ALARM_ALERTS_MAX : 0);
+        out->failed |= members.failed;
+        bytes_put_slice(out, name);
+        bytes_put_slice(out, slice_from_text(rule_set_database(set, rule->group)));
+        bytes_put_slice(out, bytes_text(&members));
+    }
+    bytes_fini(&members);
+    return out->failed ? err_set(ERR_NO_MEMORY, "no memory for the response") : ERR_OK;
 }
 
 /* ---- The Prometheus API -------------------------------------------------------------------- */
@@ -148,12 +225,11 @@ static void put_rule(struct bytes *out, const struct rule *rule, const struct ru
     put_text(out, "type", rule->is_alert ? "alerting" : "recording");
     put_slice(out, "name", rule->name);
     put_slice(out, "query", rule->expression);
+    if (rule_set_is_alarm(rule))
+        bytes_put_text(out, ",\"alarm\":true");
     put_templates(out, "labels", rule->labels);
     if (rule->is_alert) {
-        put_text(out, "state",
-                 run->firing > 0    ? "firing"
-                 : run->pending > 0 ? "pending"
-                                    : "inactive");
+        put_text(out, "state", state_of(run));
         put_number(out, "duration", (double)rule->for_ms / 1000);
         put_number(out, "keepFiringFor", (double)rule->keep_firing_ms / 1000);
         put_templates(out, "annotations", rule->annotations);
@@ -226,6 +302,8 @@ enum err rule_json_describe(const struct rule_table *table, struct slice request
     if (!reader_done(&reader))
         return err_set(ERR_INVALID, "malformed request for rules, or a filter over %d bytes",
                        RULE_JSON_FILTER_MAX);
+    if (read.flags & RULE_JSON_ALARMS)
+        return list_alarms(table, out);
     template_value_put(out, PROMQL_JSON_START "{\"%s\":[", is_alerts ? "alerts" : "groups");
     for (uint32_t i = 0; set != NULL && is_alerts && i < set->rule_count; i++) {
         if (set->rules[i].is_alert && is_shown(set, set->rules[i].group, &read))
@@ -251,7 +329,8 @@ void rule_json_link(const struct rule_set *set, const struct rule *rule, struct 
     if (url[0] == '\0')
         return;
     bytes_put(generator, url, strlen(url) - (url[strlen(url) - 1] == '/'));
-    bytes_put_text(generator, "/#language=promql&db=");
+    bytes_put_text(generator,
+                   rule_set_is_alarm(rule) ? "/#language=influxql&db=" : "/#language=promql&db=");
     template_function_escape(generator, slice_from_text(rule_set_database(set, rule->group)));
     bytes_put_text(generator, "&q=");
     template_function_escape(generator, rule->expression);

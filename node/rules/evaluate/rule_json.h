@@ -16,6 +16,7 @@ enum {
     RULE_JSON_BYTES_MAX = 8 << 20,
     RULE_JSON_FILTER_MAX = 16 * 1024,
     RULE_JSON_BATCH_BYTES = 256 * 1024,
+    RULE_JSON_ALARM_ALERTS_MAX = 100, /* Listed for each alarm. */
 };
 
 enum rule_json_flag {
@@ -23,6 +24,11 @@ enum rule_json_flag {
     RULE_JSON_NO_RECORDING = 2,
     RULE_JSON_NO_ALERTING = 4,
     RULE_JSON_EXCLUDE_ALERTS = 8,
+    /* From LEVEL_ALARMS on. The rest of the request is ignored, and the response is not JSON. It
+     * has the number of webhooks and Alertmanagers as a u8, and then three strings for each alarm
+     * that has a document of its own: its name, its database, and its state as the members of a
+     * JSON object. */
+    RULE_JSON_ALARMS = 16,
 };
 
 enum rule_json_filter { RULE_JSON_NAMES, RULE_JSON_GROUPS, RULE_JSON_FILES, RULE_JSON_FILTERS };

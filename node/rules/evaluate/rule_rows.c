@@ -11,11 +11,24 @@
 #include "storage/text/quote.h"
 #include "storage/text/quoted_text.h"
 
-#define CHECKPOINT  "ALERTS_CHECKPOINT"
 #define TIME_MAX_MS 9e12 /* In nanoseconds, it fits 63 bits. */
 
-static const char *const fields[RULE_TIMES + 1] = {"evaluated", "active",  "fired",
-                                                   "resolved",  "missing", "sample"};
+enum { SAMPLE = RULE_TIMES, SEEN, NANOS, SINCE, STATUS };
+enum { STATUS_UNKNOWN = 4 };
+
+static const char *const fields[RULE_ROWS_ALARM_FIELDS] = {
+    "evaluated", "active", "fired", "resolved", "missing",
+    "sample",    "seen",   "nanos", "since",    "status"};
+
+const char *rule_rows_field(uint32_t at)
+{
+    return fields[at];
+}
+
+void rule_rows_id(const struct rule *rule, uint64_t site, char ret_id[RULE_ROWS_ID_SIZE])
+{
+    (void)snprintf(ret_id, RULE_ROWS_ID_SIZE, "%016" PRIx64, rule->id ^ site);
+}
 
 /* ---- Labels and annotations ---------------------------------------------------------------- */
 
@@ -193,11 +206,21 @@ static void put_sample(struct job_rows *rows, struct slice metric, struct slice 
     put_float(rows, "value", bits);
 }
 
-static void put_checkpoint(struct job_rows *rows, uint64_t rule_id, const struct rule_alert *alert,
-                           int64_t now_ms)
+static void put_track(struct job_rows *rows, const struct alarm_track *track)
+{
+    const int64_t values[] = {track->seen_ns / NS_PER_MS, track->seen_ns % NS_PER_MS,
+                              track->since_ms,
+                              (int)track->phase + (track->is_unknown ? STATUS_UNKNOWN : 0)};
+
+    for (int i = SEEN; i <= STATUS; i++)
+        put_float(rows, fields[i], float_to_bits((double)values[i - SEEN]));
+}
+
+static void put_checkpoint(struct job_rows *rows, const struct rule *rule, uint64_t site,
+                           const struct rule_alert *alert, int64_t now_ms)
 {
     struct bytes text = {0};
-    char id[17];
+    char id[RULE_ROWS_ID_SIZE];
 
     for (struct slice rest = alert->labels; rest.size > 0;) {
         struct slice part = promql_labels_take(&rest);
@@ -206,8 +229,8 @@ static void put_checkpoint(struct job_rows *rows, uint64_t rule_id, const struct
         bytes_put(&text, part.data, part.size);
         bytes_put_u8(&text, ',');
     }
-    (void)snprintf(id, sizeof id, "%016" PRIx64, rule_id);
-    job_rows_series(rows, slice_from_text(CHECKPOINT),
+    rule_rows_id(rule, site, id);
+    job_rows_series(rows, slice_from_text(RULE_ROWS_CHECKPOINTS),
                     (struct tag[]){{slice_from_text("alert"), bytes_slice(&text)},
                                    {slice_from_text("rule"), slice_from_text(id)}},
                     2);
@@ -215,6 +238,8 @@ static void put_checkpoint(struct job_rows *rows, uint64_t rule_id, const struct
     for (int i = 0; i <= RULE_TIMES; i++)
         put_float(rows, fields[i],
                   float_to_bits(i < RULE_TIMES ? (double)alert->ms[i] : alert->value));
+    if (rule_set_is_alarm(rule))
+        put_track(rows, &alert->track);
     rows->bytes.failed |= text.failed;
     bytes_fini(&text);
 }
@@ -235,7 +260,7 @@ void rule_rows_put(const struct rule_set *set, const struct rule *rule, uint64_t
                    phase != RULE_INACTIVE ? float_to_bits(alert->value) : PROMQL_ABSENT_BITS);
         return;
     }
-    put_checkpoint(rows, rule->id ^ site, alert, now_ms);
+    put_checkpoint(rows, rule, site, alert, now_ms);
     if (alert->left != RULE_INACTIVE)
         put_sample(rows, alerts, alert->labels, alert->left, time_ms, PROMQL_ABSENT_BITS);
     if (phase != RULE_INACTIVE)
@@ -253,8 +278,8 @@ int64_t rule_rows_query(const struct rule_set *set, const struct rule *rule, uin
 
     if (rule->is_alert) {
         template_value_put(text,
-                           "last_over_time({__table__=\"" CHECKPOINT "\", rule=\"%016" PRIx64
-                           "\"}[%" PRId64 "ms])",
+                           "last_over_time({__table__=\"" RULE_ROWS_CHECKPOINTS
+                           "\", rule=\"%016" PRIx64 "\"}[%" PRId64 "ms])",
                            rule->id ^ site,
                            RULE_OUTAGE_MS + RULE_AHEAD_MS + 2 * group->interval_ms + extra_ms);
         /* The present is up to an interval later, and the previous one may have been shorter. */
@@ -316,6 +341,32 @@ static bool read_labels(struct slice text, struct bytes *labels)
         last = name;
     }
     return last.size > 0;
+}
+
+bool rule_rows_read_alarm(struct slice text, const double values[RULE_ROWS_ALARM_FIELDS],
+                          struct bytes *labels, struct rule_alert *ret_alert)
+{
+    struct rule_alert alert = {.value = values[SAMPLE]};
+    int64_t whole[RULE_ROWS_ALARM_FIELDS] = {0};
+
+    for (int i = 0; i < RULE_ROWS_ALARM_FIELDS; i++) {
+        if (i == SAMPLE)
+            continue;
+        if (!(values[i] >= 0 && values[i] < TIME_MAX_MS))
+            return false;
+        whole[i] = (int64_t)values[i];
+    }
+    if (whole[RULE_EVALUATED] == 0 || (whole[STATUS] & ~STATUS_UNKNOWN) > ALARM_FIRING ||
+        !read_labels(text, labels) || labels->failed)
+        return false;
+    memcpy(alert.ms, whole, sizeof alert.ms);
+    alert.labels = bytes_slice(labels);
+    alert.track = (struct alarm_track){.seen_ns = whole[SEEN] * NS_PER_MS + whole[NANOS],
+                                       .since_ms = whole[SINCE],
+                                       .phase = (enum alarm_phase)(whole[STATUS] & ~STATUS_UNKNOWN),
+                                       .is_unknown = (whole[STATUS] & STATUS_UNKNOWN) != 0};
+    *ret_alert = alert;
+    return true;
 }
 
 static struct slice alert_text(const struct promql_series *series)

@@ -12,6 +12,10 @@
  * name and value of the alert's labels as SIZE:BYTES and a comma. A series that ends gets a
  * staleness marker.
  *
+ * The checkpoint of an alarm also has its track (alarm_track.h): `seen` in milliseconds with the
+ * remaining `nanos`, `since` in milliseconds, and `status`, which is its phase, plus 4 if its value
+ * is unknown.
+ *
  * Thread   Any.
  */
 #ifndef NODE_RULES_EVALUATE_RULE_ROWS_H
@@ -27,6 +31,10 @@
 /* A checkpoint is ignored once it is older than RULE_OUTAGE_MS and an interval. RULE_AHEAD_MS is
  * how far ahead the clock of a previous evaluator may have been. */
 enum { RULE_OUTAGE_MS = 60 * 60 * 1000, RULE_AHEAD_MS = 60 * 1000 };
+
+#define RULE_ROWS_CHECKPOINTS "ALERTS_CHECKPOINT"
+
+enum { RULE_ROWS_ID_SIZE = 17, RULE_ROWS_ALARM_FIELDS = RULE_TIMES + 5 };
 
 /* Bytes of the previous state that one evaluation searches for alerts whose labels have failed. */
 enum { RULE_SEARCH_BYTES_MAX = 64 << 20 };
@@ -71,5 +79,14 @@ int64_t rule_rows_query(const struct rule_set *set, const struct rule *rule, uin
 MUST_CHECK enum err rule_rows_restore(const struct rule_set *set, const struct rule *rule,
                                       uint64_t site, const struct promql_set *found,
                                       int64_t *latest_ms, struct bytes *state);
+
+/** Write the value of the tag `rule` in a rule's checkpoints. */
+void rule_rows_id(const struct rule *rule, uint64_t site, char ret_id[RULE_ROWS_ID_SIZE]);
+/** The name of a field of a checkpoint. Static memory. */
+const char *rule_rows_field(uint32_t at);
+/** Decode the checkpoint of an alarm from its tag `alert` and its fields. The alert has no
+ * annotations, and borrows from `labels`, an empty buffer. Returns false if it is malformed. */
+bool rule_rows_read_alarm(struct slice text, const double values[RULE_ROWS_ALARM_FIELDS],
+                          struct bytes *labels, struct rule_alert *ret_alert);
 
 #endif

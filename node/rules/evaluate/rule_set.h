@@ -14,6 +14,7 @@
 #include <stdatomic.h>
 
 #include "node/query/core/arena.h"
+#include "node/rules/evaluate/alarm.h"
 #include "node/settings/options.h"
 #include "storage/base/bytes.h"
 #include "storage/block/key_map.h"
@@ -41,7 +42,14 @@ struct rule {
     /* For an alerting rule, these are templates. `labels` includes those of the group. */
     struct slice labels, annotations;
     int64_t for_ms, keep_firing_ms;
+    /* If the rule is an alarm, its expression is only for people, and it has no templates. */
+    struct alarm alarm;
 };
+
+static inline bool rule_set_is_alarm(const struct rule *rule)
+{
+    return rule->alarm.condition != ALARM_NONE;
+}
 
 struct rule_group {
     uint64_t id; /* A hash of its name and the last component of its file's path. */

@@ -5,6 +5,8 @@
 #include "storage/base/check.h"
 #include "storage/base/types.h"
 
+enum { HAS_TRACK = 0x80 }; /* A flag in the byte that has `left`. */
+
 /* Walks over two states, and pairs the alerts that have the same labels. */
 struct pairs {
     struct slice rest[2];
@@ -21,12 +23,19 @@ void rule_state_put(struct bytes *out, const struct rule_alert *alert)
     bytes_put_u64(out, float_to_bits(alert->value));
     for (int i = 0; i < RULE_TIMES; i++)
         bytes_put_varint(out, (uint64_t)alert->ms[i]);
-    bytes_put_u8(out, (uint8_t)alert->left);
+    bytes_put_u8(out, (uint8_t)(alert->left | (alert->track.seen_ns != 0 ? HAS_TRACK : 0)));
+    if (alert->track.seen_ns == 0)
+        return;
+    bytes_put_u64(out, (uint64_t)alert->track.seen_ns);
+    bytes_put_varint(out, (uint64_t)alert->track.since_ms);
+    bytes_put_u8(out, (uint8_t)alert->track.phase);
+    bytes_put_u8(out, alert->track.is_unknown);
 }
 
 bool rule_state_next(struct slice *state, struct rule_alert *ret_alert)
 {
     struct reader reader = reader_on(state->data, state->size);
+    uint8_t left;
 
     if (state->size == 0)
         return false;
@@ -35,7 +44,15 @@ bool rule_state_next(struct slice *state, struct rule_alert *ret_alert)
     ret_alert->value = float_from_bits(reader_u64(&reader));
     for (int i = 0; i < RULE_TIMES; i++)
         ret_alert->ms[i] = (int64_t)reader_varint(&reader);
-    ret_alert->left = (enum rule_phase)reader_u8(&reader);
+    left = reader_u8(&reader);
+    ret_alert->left = (enum rule_phase)(left & ~HAS_TRACK);
+    ret_alert->track = (struct alarm_track){.seen_ns = 0};
+    if (left & HAS_TRACK) {
+        ret_alert->track.seen_ns = (int64_t)reader_u64(&reader);
+        ret_alert->track.since_ms = (int64_t)reader_varint(&reader);
+        ret_alert->track.phase = (enum alarm_phase)reader_u8(&reader);
+        ret_alert->track.is_unknown = reader_bool(&reader);
+    }
     DCHECK(!reader.bad);
     *state = (struct slice){(const char *)reader.at, reader_left(&reader)};
     return true;

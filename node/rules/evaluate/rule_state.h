@@ -19,6 +19,7 @@
 #ifndef NODE_RULES_EVALUATE_RULE_STATE_H
 #define NODE_RULES_EVALUATE_RULE_STATE_H
 
+#include "node/rules/evaluate/alarm_track.h"
 #include "storage/base/bytes.h"
 #include "storage/base/err.h"
 
@@ -39,7 +40,8 @@ struct rule_alert {
     struct slice labels, annotations; /* As in promql_labels.h. Borrowed from the state. */
     double value;
     int64_t ms[RULE_TIMES];
-    enum rule_phase left; /* The phase that it left in the last evaluation; inactive: none. */
+    enum rule_phase left;     /* The phase that it left in the last evaluation; inactive: none. */
+    struct alarm_track track; /* Zeroed unless the rule is an alarm. */
 };
 
 struct rule_timing {

@@ -77,6 +77,7 @@ struct rule_group_run {
 struct rule_table {
     uint64_t site; /* The hash of cluster.id. */
     int64_t resend_ms;
+    uint32_t alertmanagers;           /* Set by the owner: how many there are. */
     size_t bytes_max, bytes;          /* The limit and the size of all states together. */
     uint32_t heavy_max;               /* 1 to RULE_JOBS_MAX - 2. */
     uint32_t running[RULE_RUN_KINDS]; /* Jobs of each kind. */

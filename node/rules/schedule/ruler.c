@@ -438,6 +438,7 @@ static enum err open_notifiers(struct ruler *ruler)
                         &ruler->notifier_count);
     if (err != ERR_OK)
         free_notifiers(ruler);
+    table->alertmanagers = ruler->notifier_count;
     for (uint32_t i = 0; table->set != NULL && i < table->set->rule_count; i++)
         table->rules[i].unsent |= table->rules[i].firing > 0 ? UINT8_MAX : 0;
     return err;

@@ -7,6 +7,7 @@
 #include "client/common/protocol/config_wire.h"
 #include "client/common/uplink/uplink_document.h"
 #include "node/cluster/meta/meta_service.h"
+#include "node/rules/evaluate/alarm_document.h"
 #include "node/rules/notify/webhook_config.h"
 #include "node/site/config/config_dashboard.h"
 #include "node/site/settings/site_settings_check.h"
@@ -18,6 +19,15 @@ enum { SECRET_SIZE_MAX = 64 * 1024 };
 static enum err check_applied(struct node *node, const char *name, struct slice body)
 {
     return site_settings_check(node, slice_from_text(name), body);
+}
+
+static enum err check_rules(struct node *node, const char *name, struct slice body)
+{
+    enum err err = check_applied(node, name, body);
+
+    return err != ERR_OK ? err
+                         : alarm_document_check(&meta_state(node->meta)->documents,
+                                                node_level(node), name, body);
 }
 
 static enum err check_dashboard(struct node *node, const char *name, struct slice body)
@@ -77,7 +87,7 @@ static const struct kind {
     const char *name;
     enum err (*check)(struct node *node, const char *name, struct slice body);
 } kinds[] = {
-    {DOCUMENT_SETTINGS, check_applied},  {"rules/", check_applied},
+    {DOCUMENT_SETTINGS, check_applied},  {RULE_FILE_DOCUMENTS, check_rules},
     {DASHBOARD_PREFIX, check_dashboard}, {UPLINK_DOCUMENT_PREFIX, check_uplink},
     {CONFIG_WEBHOOKS, check_webhook},    {MONITORING_DOCUMENT, check_monitoring},
     {DOCUMENT_SECRETS, check_secret},

@@ -1,0 +1,78 @@
+/*
+ * alarm.h - the condition of an alarm: an alerting rule that watches one field, without PromQL.
+ *
+ * PromQL reads only numbers, forgets a value after the lookback, and takes a missing series for a
+ * healthy one. An alarm instead classifies each stored value of its field (alarm_track.h).
+ *
+ * Owner    All texts are borrowed. A NUL follows each name.
+ * Thread   Any.
+ */
+#ifndef NODE_RULES_EVALUATE_ALARM_H
+#define NODE_RULES_EVALUATE_ALARM_H
+
+#include "storage/base/bytes.h"
+#include "storage/base/err.h"
+#include "storage/scan/scan_value.h"
+
+enum { ALARM_SILENCE_MS_MIN = 1000, ALARM_SERIES_MAX = 10000 };
+
+/* No time or duration is larger, so each fits 63 bits in nanoseconds. */
+#define ALARM_MS_MAX INT64_C(9000000000000)
+
+/* The numbers are part of the IDs of rules. */
+enum alarm_condition { ALARM_NONE, ALARM_ABOVE, ALARM_BELOW, ALARM_EQUAL, ALARM_SILENT };
+
+/** What one value says about the condition. */
+enum alarm_reading { ALARM_GOOD, ALARM_BAD, ALARM_UNKNOWN };
+
+struct alarm_limit {
+    enum { ALARM_LIMIT_NONE, ALARM_LIMIT_NUMBER, ALARM_LIMIT_BOOL, ALARM_LIMIT_TEXT } kind;
+    struct slice text; /* As it was written. */
+    double number;     /* NaN if the text is neither a number nor a boolean. */
+    bool is_integer;   /* `integer` has the exact number. */
+    int64_t integer;
+};
+
+struct alarm {
+    enum alarm_condition condition; /* ALARM_NONE: the rule is not an alarm. */
+    struct alarm_limit limit;
+    struct slice policy; /* Empty: the default policy. */
+    struct slice table, field;
+    struct slice tags; /* See alarm_put_tag(). */
+    /* For each dismissed series, its labels (promql_labels.h) as a string and a varint time in ms.
+     * Its values up to that time are ignored. */
+    struct slice dismissed;
+    int64_t created_ms; /* Only the last value before this time counts; 0: it is unknown. */
+};
+
+/** "above", "below", "equal" or "silent". Static memory. */
+const char *alarm_condition_name(enum alarm_condition condition);
+
+/** Interpret the text of a limit. One that was in quotes is always text. */
+struct alarm_limit alarm_limit_of(struct slice text, bool is_quoted);
+
+/** Append a condition on a tag to a list. An empty value selects the series without that tag. */
+void alarm_put_tag(struct bytes *tags, struct tag tag);
+/** Take the next entry off a list. These return false at its end. */
+bool alarm_next_tag(struct slice *tags, struct tag *ret_tag);
+bool alarm_next_dismissed(struct slice *dismissed, struct slice *ret_labels, int64_t *ret_time_ms);
+
+/** Validate an alarm with its duration. ERR_INVALID names the member. */
+MUST_CHECK enum err alarm_check(const struct alarm *alarm, int64_t for_ms);
+
+/** A hash of what the alarm watches, which is equal on all machines and must never change. It
+ * leaves out the limit and the dismissals, so that editing those keeps the alerts. */
+uint64_t alarm_identity(const struct alarm *alarm);
+
+/** Classify a value that is not null. *ret_number is the value as a number, or NaN. */
+enum alarm_reading alarm_classify(const struct alarm *alarm, struct scan_value value,
+                                  double *ret_number);
+
+/** Append an InfluxQL query for the values that the alarm watches, to be shown to people. */
+void alarm_put_query(const struct alarm *alarm, struct bytes *out);
+/** Append a duration as in rule files: 1h30m. */
+void alarm_put_duration(int64_t ms, struct bytes *out);
+/** Append a limit that is a number or a boolean, in a form that is valid in JSON and in YAML. */
+void alarm_put_number(const struct alarm_limit *limit, struct bytes *out);
+
+#endif

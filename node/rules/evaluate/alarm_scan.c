@@ -1,0 +1,426 @@
+#include "node/rules/evaluate/alarm_scan.h"
+
+#include <math.h>
+#include <stdio.h>
+
+#include "node/query/promql/series/promql_labels.h"
+#include "node/rules/evaluate/alarm_rows.h"
+#include "storage/base/clk.h"
+#include "storage/base/integers.h"
+#include "storage/codec/column_string.h"
+#include "storage/range/range_labels.h"
+#include "storage/text/nearest_name.h"
+#include "storage/text/quote.h"
+
+enum {
+    STEP_WORK = 1 << 16, /* A step takes about this many values. */
+    SERIES_WORK = 128,   /* Finding a series costs as much as this many. */
+    KEY_BYTES = 96,      /* What a key_map takes for each key, besides its bytes. */
+};
+
+enum stage { STARTING, PLANNING, NEWEST, SEEDS, ROWS, FINISHED };
+
+static const char WHAT[] = "the series of an alarm";
+
+struct alarm_scan {
+    struct alarm_task task;
+    struct alarm_timer timer;
+    struct alarm_result result;
+    uint32_t capacity; /* Of result.series. */
+    enum stage stage;
+    struct job_memory *memory;
+
+    struct alarm_rows rows;
+    struct job_field fields[2]; /* The watched field, and the one with its markers, if any. */
+    uint32_t field_count;
+    int64_t floor_ns, end_ns;    /* The time range of the task. The end is exclusive. */
+    int64_t resume_ns;           /* The earliest time that a track which is behind has not seen. */
+    uint32_t stored, unreadable; /* Series with a value, and those whose text is not a number. */
+
+    struct key_map map; /* The positions of the series, by their labels. */
+    struct block_arena map_arena;
+    uint64_t map_charged;
+    uint32_t current;    /* The series of the current run, or KEY_MAP_NONE. */
+    struct bytes labels; /* Scratch space. */
+};
+
+/* ---- Series -------------------------------------------------------------------------------- */
+
+static enum err add_series(struct alarm_scan *scan, struct slice labels)
+{
+    struct alarm_result *result = &scan->result;
+    enum err err;
+
+    if (result->count == scan->capacity) {
+        struct alarm_series *series = job_memory_resize(
+            scan->memory, result->series, 2 * scan->capacity + 4, sizeof *series, WHAT);
+
+        if (series == NULL)
+            return scan->memory->refused;
+        result->series = series;
+        scan->capacity = 2 * scan->capacity + 4;
+    }
+    if ((err = job_memory_charge(scan->memory, labels.size + KEY_BYTES, WHAT)) != ERR_OK)
+        return err;
+    scan->map_charged += labels.size + KEY_BYTES;
+    if (!key_map_add(&scan->map, &scan->map_arena, key_hash(labels.data, labels.size), labels.data,
+                     labels.size))
+        return err_set(ERR_NO_MEMORY, "no memory for %s", WHAT);
+    scan->current = result->count++;
+    result->series[scan->current].alert.labels = scan->map.keys[scan->current];
+    return ERR_OK;
+}
+
+/* Make the series with the labels in the scratch space the current one. */
+static enum err find_series(struct alarm_scan *scan, bool may_add)
+{
+    struct slice labels = bytes_text(&scan->labels);
+
+    if (scan->labels.failed)
+        return err_set(ERR_NO_MEMORY, "no memory for %s", WHAT);
+    scan->current =
+        key_map_find(&scan->map, key_hash(labels.data, labels.size), labels.data, labels.size);
+    return scan->current == KEY_MAP_NONE && may_add ? add_series(scan, labels) : ERR_OK;
+}
+
+static void set_rule_labels(struct alarm_scan *scan)
+{
+    struct tag label;
+
+    for (struct slice rest = scan->task.rule->labels; promql_labels_next(&rest, &label);) {
+        if (!slice_equal(label.value, RULE_EMPTY_VALUE))
+            rule_set_label(&scan->labels, label.name, label.value);
+    }
+    rule_set_label(&scan->labels, slice_from_text("alertname"), scan->task.rule->name);
+}
+
+static bool is_taken(const struct bytes *labels, struct slice name)
+{
+    return promql_labels_get(bytes_text(labels), name).size > 0 || slice_is(name, "alertstate") ||
+           slice_equal(name, PROMQL_NAME_LABEL) || slice_equal(name, RULE_DATABASE_LABEL);
+}
+
+static enum err enter_series(struct alarm_scan *scan)
+{
+    const struct order_tags *tags = row_reader_series_tags(scan->rows.reader, 0);
+    char text[2 * NAME_SIZE_MAX];
+
+    bytes_clear(&scan->labels);
+    set_rule_labels(scan);
+    for (uint32_t i = 0; i < tags->count && !scan->labels.failed; i++) {
+        struct slice name = {text, range_labels_put_classic(text, 0, tags->tags[i].name, false)};
+
+        while (name.size < sizeof text && is_taken(&scan->labels, name))
+            text[name.size++] = '_';
+        rule_set_label(&scan->labels, name, tags->tags[i].value);
+    }
+    return find_series(scan, scan->stage == NEWEST);
+}
+
+static enum err add_known(struct alarm_scan *scan)
+{
+    struct slice rest = scan->task.state;
+    struct rule_alert alert;
+
+    while (rule_state_next(&rest, &alert)) {
+        enum err err = add_series(scan, alert.labels);
+
+        if (err != ERR_OK)
+            return err;
+        scan->result.series[scan->current].alert = alert;
+        scan->result.series[scan->current].before = alert.track;
+    }
+    return ERR_OK;
+}
+
+/* A dismissal acts as a last value that is neither bad nor stored. */
+static enum err dismiss(struct alarm_scan *scan)
+{
+    struct slice rest = scan->task.dismissed, labels;
+    int64_t time_ms;
+
+    while (alarm_next_dismissed(&rest, &labels, &time_ms)) {
+        struct alarm_track *track;
+        enum err err;
+
+        bytes_clear(&scan->labels);
+        bytes_put(&scan->labels, labels.data, labels.size);
+        set_rule_labels(scan);
+        if ((err = find_series(scan, true)) != ERR_OK)
+            return err;
+        track = &scan->result.series[scan->current].alert.track;
+        if (track->seen_ns <= time_ms * NS_PER_MS)
+            *track = (struct alarm_track){.seen_ns = time_ms * NS_PER_MS + 1, .is_unknown = true};
+    }
+    return ERR_OK;
+}
+
+static void note_change(struct alarm_timer *timer, struct alarm_track *track, int64_t time_ms)
+{
+    struct alarm_scan *scan = CONTAINER_OF(timer, struct alarm_scan, timer);
+    struct alarm_series *series = CONTAINER_OF(track, struct alarm_series, alert.track);
+
+    series->has_fired |= track->phase == ALARM_FIRING;
+    if (scan->task.changed != NULL)
+        scan->task.changed(scan->task.ctx, series, time_ms);
+}
+
+/* ---- Values -------------------------------------------------------------------------------- */
+
+static struct scan_value value_of(const struct points *points, uint32_t row)
+{
+    struct scan_value value = {.type = points->type, .bits = points->bits[row]};
+
+    if (points->type == FIELD_STRING) {
+        value.size = column_string_size(points->bits[row]);
+        value.text = value.size > 0 ? points->text + column_string_offset(points->bits[row]) : "";
+    }
+    return value;
+}
+
+/* A row without the watched field has a marker. */
+static enum alarm_reading classify(const struct alarm_scan *scan, const struct row_run *run,
+                                   uint32_t row, double *ret_number)
+{
+    *ret_number = NAN;
+    return run->columns[0].present[row] == 0
+               ? ALARM_UNKNOWN
+               : alarm_classify(&scan->task.rule->alarm, value_of(run->columns, row), ret_number);
+}
+
+static void take(struct alarm_scan *scan, struct alarm_series *series, const struct row_run *run,
+                 uint32_t row)
+{
+    double number;
+    enum alarm_reading reading = classify(scan, run, row, &number);
+
+    alarm_track_take(&series->alert.track, &scan->timer, run->times_ns[row], reading,
+                     scan->stage != ROWS);
+    /* A spike is reported with its own value, even if the series is already pending again. */
+    if (reading == ALARM_BAD && (!series->has_fired || series->alert.track.phase == ALARM_FIRING))
+        series->alert.value = isnan(number) ? 1 : number;
+}
+
+/* The value that a track has already taken is classified again, since the limit may have
+ * changed. */
+static enum err take_newest(struct alarm_scan *scan, struct alarm_series *series,
+                            const struct row_run *run)
+{
+    struct alarm_track *track = &series->alert.track;
+    int64_t time_ns = run->times_ns[0];
+    double number;
+
+    if (series->is_stored)
+        return err_set(ERR_INVALID, "two series have the same labels after their tag names are "
+                                    "converted: select only one of them by its tags");
+    if (++scan->stored > ALARM_SERIES_MAX)
+        return err_set(ERR_LIMIT, "an alarm watches at most %d series: select fewer by their tags",
+                       ALARM_SERIES_MAX);
+    series->is_stored = true;
+    scan->unreadable += run->columns[0].present[0] != 0 && run->columns[0].type == FIELD_STRING &&
+                        classify(scan, run, 0, &number) == ALARM_UNKNOWN;
+    if (time_ns < track->seen_ns) {
+        alarm_track_lose(track, &scan->timer);
+    } else if (time_ns == track->seen_ns || time_ns < scan->floor_ns) {
+        take(scan, series, run, 0);
+    } else {
+        series->is_behind = true;
+        scan->resume_ns = min_i64(scan->resume_ns, track->seen_ns + 1);
+    }
+    return ERR_OK;
+}
+
+static enum err take_run(struct alarm_scan *scan, const struct row_run *run)
+{
+    struct alarm_series *series;
+
+    if (scan->current == KEY_MAP_NONE) /* It has appeared since the first read. */
+        return ERR_OK;
+    series = &scan->result.series[scan->current];
+    if (scan->stage == NEWEST)
+        return take_newest(scan, series, run);
+    for (uint32_t row = 0; series->is_behind && row < run->count; row++) {
+        if (run->times_ns[row] > series->alert.track.seen_ns)
+            take(scan, series, run, row);
+    }
+    return ERR_OK;
+}
+
+/* ---- Stages -------------------------------------------------------------------------------- */
+
+static enum err begin_read(struct alarm_scan *scan, struct job_env *env, enum stage stage,
+                           int64_t from_ns, int64_t to_ns)
+{
+    scan->stage = stage;
+    return alarm_rows_open(&scan->rows, env, scan->fields, scan->field_count, from_ns, to_ns,
+                           stage != ROWS);
+}
+
+static void finish(struct alarm_scan *scan)
+{
+    for (uint32_t i = 0; i < scan->result.count; i++) {
+        struct alarm_series *series = &scan->result.series[i];
+
+        if (!series->is_stored)
+            alarm_track_lose(&series->alert.track, &scan->timer);
+        alarm_track_wait(&series->alert.track, &scan->timer, scan->task.to_ms);
+    }
+    scan->stage = FINISHED;
+}
+
+/* Finish with the reason in err_detail(). Alerts that fire keep firing. */
+static enum err finish_without_data(struct alarm_scan *scan, enum err reason)
+{
+    DCHECK(reason != ERR_OK);
+    (void)reason;
+    (void)snprintf(scan->result.no_data, sizeof scan->result.no_data, "%s", err_detail());
+    finish(scan);
+    return ERR_OK;
+}
+
+static enum err lacks_field(const struct job_table *table, struct slice field)
+{
+    struct nearest_name nearest = nearest_name_of(field);
+    const char *meant = NULL;
+
+    for (uint32_t i = 0; i < table->field_count; i++) {
+        if (nearest_name_offer(&nearest, slice_from_text(table->fields[i].name)))
+            meant = table->fields[i].name;
+    }
+    return err_set(ERR_NOT_FOUND, "the table \"%s\" has no field \"%s\"%s%s%s",
+                   quote(slice_from_text(table->name)).text, quote(field).text,
+                   meant != NULL ? "; did you mean \"" : "",
+                   quote(slice_from_text(meant != NULL ? meant : "")).text,
+                   meant != NULL ? "\"?" : "");
+}
+
+static enum err plan(struct alarm_scan *scan, struct job_env *env)
+{
+    const struct alarm *alarm = &scan->task.rule->alarm;
+    const struct job_table *table;
+    const struct job_field *field;
+    enum err err = alarm_rows_find(&scan->rows, env, scan->task.database, alarm->policy, &table);
+
+    if (err != ERR_OK)
+        return err;
+    if (table == NULL)
+        return finish_without_data(
+            scan, err_set(ERR_NOT_FOUND, "there is no table \"%s\"", quote(alarm->table).text));
+    if ((field = job_schema_field(table, alarm->field.data)) == NULL)
+        return finish_without_data(scan, lacks_field(table, alarm->field));
+    if (field->type != FIELD_STRING && isnan(alarm->limit.number))
+        return finish_without_data(
+            scan, err_set(ERR_INVALID, "the field \"%s\" has no text, so it never equals \"%s\"",
+                          quote(alarm->field).text, quote(alarm->limit.text).text));
+    scan->fields[scan->field_count++] = (struct job_field){alarm->field.data, field->type};
+    return begin_read(scan, env, NEWEST, 1, scan->end_ns);
+}
+
+static enum err end_read(struct alarm_scan *scan, struct job_env *env)
+{
+    const struct alarm *alarm = &scan->task.rule->alarm;
+
+    if (scan->stage == NEWEST && scan->resume_ns < scan->floor_ns)
+        return begin_read(scan, env, SEEDS, scan->resume_ns, scan->floor_ns);
+    if (scan->stage != ROWS && scan->resume_ns < scan->end_ns)
+        return begin_read(scan, env, ROWS, max_i64(scan->resume_ns, scan->floor_ns), scan->end_ns);
+    if (scan->stored == 0)
+        return finish_without_data(scan, err_set(ERR_NOT_FOUND, "no series%s has a value of \"%s\"",
+                                                 alarm->tags.size > 0 ? " with these tags" : "",
+                                                 quote(alarm->field).text));
+    if (scan->unreadable == scan->stored)
+        return finish_without_data(scan, err_set(ERR_INVALID,
+                                                 "the field \"%s\" has text that is not a number",
+                                                 quote(alarm->field).text));
+    finish(scan);
+    return ERR_OK;
+}
+
+static enum err read_more(struct alarm_scan *scan, struct job_env *env, enum job_next *next)
+{
+    enum err err = ERR_OK;
+
+    for (uint32_t work = 0; work < STEP_WORK && err == ERR_OK;) {
+        enum row_next found;
+        struct row_run run;
+
+        if ((err = row_reader_read(scan->rows.reader, env, &found, &run)) != ERR_OK)
+            return err;
+        if (found == ROW_END)
+            return end_read(scan, env);
+        if (found == ROW_REQUEST) {
+            *next = JOB_REQUEST;
+            break;
+        }
+        if (found == ROW_FIRST)
+            err = enter_series(scan);
+        if (err == ERR_OK)
+            err = take_run(scan, &run);
+        work += SERIES_WORK + run.count;
+    }
+    return err;
+}
+
+enum err alarm_scan_step(struct alarm_scan *scan, struct job_env *env, enum job_next *ret_next)
+{
+    enum err err;
+
+    *ret_next = JOB_MORE;
+    if (scan->stage == STARTING) {
+        scan->stage = PLANNING;
+        *ret_next = JOB_LOOKUP;
+        if ((err = add_known(scan)) != ERR_OK || (err = dismiss(scan)) != ERR_OK)
+            return err;
+        return alarm_rows_look_up(&scan->rows, env, scan->task.database);
+    }
+    CHECK(scan->stage != FINISHED);
+    err = scan->stage == PLANNING ? plan(scan, env) : read_more(scan, env, ret_next);
+    if (scan->stage == FINISHED)
+        *ret_next = JOB_DONE;
+    return err;
+}
+
+const struct alarm_result *alarm_scan_result(const struct alarm_scan *scan)
+{
+    CHECK(scan->stage == FINISHED);
+    return &scan->result;
+}
+
+enum err alarm_scan_new(struct job_env *env, const struct alarm_task *task,
+                        struct alarm_scan **ret_scan)
+{
+    struct alarm_scan *scan = job_memory_take(&env->memory, 1, sizeof *scan, WHAT);
+    const struct alarm *alarm = &task->rule->alarm;
+    struct query *query;
+    struct tag tag;
+
+    if (scan == NULL)
+        return env->memory.refused;
+    scan->task = *task;
+    scan->memory = &env->memory;
+    scan->timer = (struct alarm_timer){.is_silence = alarm->condition == ALARM_SILENT,
+                                       .for_ms = task->rule->for_ms,
+                                       .changed = note_change};
+    scan->floor_ns = task->from_ms * NS_PER_MS;
+    scan->resume_ns = scan->end_ns = (task->to_ms + 1) * NS_PER_MS;
+    query = &scan->rows.query;
+    query->table = alarm->table.data;
+    query->skip_nan = scan->timer.is_silence; /* A marker is no sign of life. */
+    for (struct slice rest = alarm->tags; alarm_next_tag(&rest, &tag);)
+        query->where[query->where_count++] =
+            (struct query_match){tag.name.data, tag.value.data, QUERY_EQUAL};
+    *ret_scan = scan;
+    return ERR_OK;
+}
+
+void alarm_scan_free(struct alarm_scan *scan, struct job_env *env)
+{
+    if (scan == NULL)
+        return;
+    alarm_rows_fini(&scan->rows, env);
+    bytes_fini(&scan->labels);
+    block_arena_fini(&scan->map_arena);
+    job_memory_refund(&env->memory, scan->map_charged);
+    job_memory_free(&env->memory, scan->result.series);
+    job_memory_free(&env->memory, scan);
+}

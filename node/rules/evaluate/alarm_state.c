@@ -1,0 +1,309 @@
+#include "node/rules/evaluate/alarm_state.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "node/query/promql/series/promql_labels.h"
+#include "node/rules/evaluate/alarm_rows.h"
+#include "node/rules/evaluate/rule_rows.h"
+#include "storage/base/clk.h"
+#include "storage/base/integers.h"
+#include "storage/text/number_text.h"
+
+enum { RESTORED_PER_STEP = 256 };
+
+static_assert((int)RULE_ROWS_ALARM_FIELDS <= (int)ALARM_ROWS_FIELDS_MAX, "one read has them all");
+
+/* ---- Annotations --------------------------------------------------------------------------- */
+
+void alarm_state_series_labels(const struct rule *rule, struct slice labels, struct bytes *out)
+{
+    struct tag label;
+
+    while (promql_labels_next(&labels, &label)) {
+        if (!slice_is(label.name, "alertname") &&
+            !slice_equal(promql_labels_get(rule->labels, label.name), label.value))
+            promql_labels_put(out, label.name, label.value);
+    }
+}
+
+static void put_part(struct bytes *out, const char *before, struct slice text)
+{
+    bytes_put_text(out, before);
+    bytes_put(out, text.data, text.size);
+}
+
+/* temp of oven (hall=a, id=7) */
+static void put_subject(const struct rule *rule, struct slice labels, struct bytes *out)
+{
+    struct bytes own = {0};
+    const char *separator = " (";
+    struct tag label;
+
+    put_part(out, "", rule->alarm.field);
+    put_part(out, " of ", rule->alarm.table);
+    alarm_state_series_labels(rule, labels, &own);
+    out->failed |= own.failed;
+    for (labels = bytes_text(&own); !own.failed && promql_labels_next(&labels, &label);) {
+        put_part(out, separator, label.name);
+        put_part(out, "=", label.value);
+        separator = ", ";
+    }
+    bytes_put_text(out, own.size > 0 ? ")" : "");
+    bytes_fini(&own);
+}
+
+static void put_condition(const struct rule *rule, double value, struct bytes *out)
+{
+    const struct alarm *alarm = &rule->alarm;
+
+    bytes_put_text(out, " is ");
+    if (alarm->condition == ALARM_SILENT) {
+        bytes_put_text(out, "silent");
+    } else if (alarm->condition == ALARM_EQUAL) {
+        put_part(out, "", alarm->limit.text);
+    } else {
+        alarm_put_number(&(struct alarm_limit){.number = value}, out);
+        template_value_put(out, ", %s ", alarm_condition_name(alarm->condition));
+        alarm_put_number(&alarm->limit, out);
+    }
+    if (rule->for_ms > 0) {
+        bytes_put_text(out, " for ");
+        alarm_put_duration(rule->for_ms, out);
+    }
+    bytes_put_u8(out, '.');
+}
+
+static bool is_silent(const struct rule *rule, const struct alarm_track *track, int64_t time_ms)
+{
+    if (rule->alarm.condition == ALARM_SILENT)
+        return track->phase == ALARM_FIRING;
+    return track->phase != ALARM_CLEAR &&
+           (track->is_unknown || time_ms - track->seen_ns / NS_PER_MS > ALARM_QUIET_MS);
+}
+
+/* The database is always named, so that an alarm cannot pose as an alert of another one. */
+static void annotate(const struct rule_set *set, const struct rule *rule,
+                     const struct rule_alert *alert, struct bytes *out)
+{
+    int64_t time_ms = alert->ms[RULE_EVALUATED] - set->groups[rule->group].offset_ms;
+    char seen[NUMBER_TEXT_SIZE];
+    struct bytes summary = {0};
+    struct tag each;
+
+    put_subject(rule, alert->labels, &summary);
+    put_condition(rule, alert->value, &summary);
+    if (is_silent(rule, &alert->track, time_ms)) {
+        number_text_utc(alert->track.seen_ns / NS_PER_MS / 1000, 0, seen);
+        template_value_put(&summary, " Its sensor has been silent since %s.", seen);
+        rule_set_label(out, ALARM_SENSOR_ANNOTATION, slice_from_text("silent"));
+    }
+    out->failed |= summary.failed;
+    rule_set_label(out, slice_from_text("summary"), bytes_text(&summary));
+    bytes_fini(&summary);
+    for (struct slice rest = rule->annotations; promql_labels_next(&rest, &each);)
+        rule_set_label(out, each.name,
+                       slice_equal(each.value, RULE_EMPTY_VALUE) ? (struct slice){"", 0}
+                                                                 : each.value);
+    rule_set_label(out, RULE_DATABASE_LABEL, slice_from_text(rule_set_database(set, rule->group)));
+}
+
+/* A resolved alert keeps the annotations that it had, which name the limit that it broke. */
+static void put_alert(const struct rule_set *set, const struct rule *rule, struct rule_alert alert,
+                      struct bytes *out)
+{
+    struct bytes annotations = {0};
+
+    if (alert.ms[RULE_ACTIVE] != 0 || (alert.ms[RULE_FIRED] != 0 && alert.annotations.size == 0)) {
+        annotate(set, rule, &alert, &annotations);
+        alert.annotations = bytes_text(&annotations);
+    } else if (alert.ms[RULE_FIRED] == 0) {
+        alert.annotations.size = 0;
+    }
+    out->failed |= annotations.failed;
+    rule_state_put(out, &alert);
+    bytes_fini(&annotations);
+}
+
+/* ---- Decisions ----------------------------------------------------------------------------- */
+
+struct alarm_task alarm_state_task(const struct rule_set *set, const struct rule *rule,
+                                   struct slice state, int64_t now_ms)
+{
+    const struct rule_group *group = &set->groups[rule->group];
+    int64_t to_ms = max_i64(now_ms - group->offset_ms, 0);
+    int64_t from_ms = max_i64(to_ms - group->interval_ms - ALARM_LATE_MS, rule->alarm.created_ms);
+
+    return (struct alarm_task){.rule = rule,
+                               .database = rule_set_database(set, rule->group),
+                               .state = state,
+                               .dismissed = rule->alarm.dismissed,
+                               .from_ms = min_i64(from_ms, to_ms),
+                               .to_ms = to_ms};
+}
+
+static void follow(const struct rule *rule, const struct alarm_series *series, int64_t now_ms,
+                   struct rule_alert *alert)
+{
+    const struct alarm_track *track = &alert->track;
+    bool fires = track->phase == ALARM_FIRING || series->has_fired;
+    bool is_pending = track->phase == ALARM_HOLDING && rule->alarm.condition != ALARM_SILENT;
+    bool has_fired = rule_state_phase(alert) == RULE_FIRING;
+    int64_t *ms = alert->ms;
+
+    ms[RULE_EVALUATED] = now_ms;
+    if (fires && !has_fired) {
+        ms[RULE_ACTIVE] = track->phase == ALARM_FIRING ? max_i64(track->since_ms, 1) : now_ms;
+        ms[RULE_FIRED] = now_ms;
+        ms[RULE_RESOLVED] = 0;
+    } else if (!fires) {
+        ms[RULE_ACTIVE] = is_pending ? max_i64(track->since_ms, 1) : 0;
+        ms[RULE_RESOLVED] = has_fired ? now_ms : ms[RULE_RESOLVED];
+    }
+    if (ms[RULE_RESOLVED] != 0 && now_ms - ms[RULE_RESOLVED] > RULE_RESOLVED_KEPT_MS)
+        ms[RULE_FIRED] = ms[RULE_RESOLVED] = 0;
+}
+
+static bool has_moved(const struct alarm_track *a, const struct alarm_track *b)
+{
+    return a->phase != b->phase || a->since_ms != b->since_ms || a->is_unknown != b->is_unknown;
+}
+
+struct alarm_changes alarm_state_advance(const struct rule_set *set, const struct rule *rule,
+                                         const struct alarm_result *result, int64_t now_ms,
+                                         struct bytes *out)
+{
+    struct alarm_changes changes = {.active = 0};
+
+    for (uint32_t i = 0; i < result->count; i++) {
+        const struct alarm_series *series = &result->series[i];
+        struct rule_alert alert = series->alert;
+        enum rule_phase was = rule_state_phase(&alert), is;
+
+        /* What was decided for this time may have been sent already, so it stands. */
+        if (alert.ms[RULE_EVALUATED] < now_ms)
+            follow(rule, series, now_ms, &alert);
+        else
+            alert.track = series->before;
+        is = rule_state_phase(&alert);
+        alert.left = is != was ? was : RULE_INACTIVE;
+        changes.has_transition |= (is == RULE_FIRING) != (was == RULE_FIRING);
+        changes.must_store |=
+            is != was || (is != RULE_INACTIVE && has_moved(&series->before, &alert.track));
+        changes.active += is != RULE_INACTIVE;
+        if (series->is_stored || alert.track.phase != ALARM_CLEAR || rule_state_has_rows(&alert) ||
+            alert.ms[RULE_RESOLVED] != 0)
+            put_alert(set, rule, alert, out);
+    }
+    return changes;
+}
+
+/* ---- Restoring ----------------------------------------------------------------------------- */
+
+struct alarm_restore {
+    const struct rule_set *set;
+    const struct rule *rule;
+    char id[RULE_ROWS_ID_SIZE];
+    bool has_looked_up;
+    struct alarm_rows rows;
+};
+
+enum err alarm_state_restore_new(struct job_env *env, const struct rule_set *set,
+                                 const struct rule *rule, uint64_t site,
+                                 struct alarm_restore **ret_restore)
+{
+    struct alarm_restore *restore =
+        job_memory_take(&env->memory, 1, sizeof *restore, "the state of an alarm");
+
+    if (restore == NULL)
+        return env->memory.refused;
+    restore->set = set;
+    restore->rule = rule;
+    rule_rows_id(rule, site, restore->id);
+    restore->rows.query.table = RULE_ROWS_CHECKPOINTS;
+    restore->rows.query.where[0] = (struct query_match){"rule", restore->id, QUERY_EQUAL};
+    restore->rows.query.where_count = 1;
+    *ret_restore = restore;
+    return ERR_OK;
+}
+
+static enum err open_checkpoints(struct alarm_restore *restore, struct job_env *env,
+                                 const char *database, int64_t now_ms, enum job_next *next)
+{
+    int64_t last_ms =
+        now_ms + restore->set->groups[restore->rule->group].interval_ms + RULE_AHEAD_MS;
+    struct job_field fields[RULE_ROWS_ALARM_FIELDS];
+    const struct job_table *table;
+    enum err err = alarm_rows_find(&restore->rows, env, database, (struct slice){"", 0}, &table);
+
+    if (err != ERR_OK)
+        return err;
+    if (table == NULL) {
+        *next = JOB_DONE;
+        return ERR_OK;
+    }
+    for (uint32_t i = 0; i < RULE_ROWS_ALARM_FIELDS; i++)
+        fields[i] = (struct job_field){rule_rows_field(i), FIELD_FLOAT};
+    return alarm_rows_open(&restore->rows, env, fields, RULE_ROWS_ALARM_FIELDS, 0,
+                           min_i64(last_ms, ALARM_MS_MAX) * NS_PER_MS + 1, true);
+}
+
+static void take_checkpoint(struct alarm_restore *restore, const struct row_run *run,
+                            int64_t *now_ms, struct bytes *out)
+{
+    const struct order_tags *tags = row_reader_series_tags(restore->rows.reader, 0);
+    double values[RULE_ROWS_ALARM_FIELDS];
+    struct bytes labels = {0};
+    struct rule_alert alert;
+
+    for (uint32_t i = 0; i < RULE_ROWS_ALARM_FIELDS; i++)
+        values[i] = run->columns[i].present[0] != 0 ? float_from_bits(run->columns[i].bits[0]) : 0;
+    /* Anyone who may write to the database can add rows, which must not fail the rule. */
+    if (tags->count == 2 &&
+        rule_rows_read_alarm(order_key_tag(tags, slice_from_text("alert")), values, &labels,
+                             &alert) &&
+        alert.ms[RULE_EVALUATED] == run->times_ns[0] / NS_PER_MS) {
+        *now_ms = max_i64(*now_ms, alert.ms[RULE_EVALUATED]);
+        put_alert(restore->set, restore->rule, alert, out);
+    }
+    out->failed |= labels.failed;
+    bytes_fini(&labels);
+}
+
+enum err alarm_state_restore_step(struct alarm_restore *restore, struct job_env *env,
+                                  int64_t *now_ms, struct bytes *out, enum job_next *ret_next)
+{
+    const char *database = rule_set_database(restore->set, restore->rule->group);
+
+    *ret_next = JOB_MORE;
+    if (!restore->has_looked_up) {
+        enum err err = alarm_rows_look_up(&restore->rows, env, database);
+
+        restore->has_looked_up = true;
+        *ret_next = JOB_LOOKUP;
+        return err;
+    }
+    if (restore->rows.reader == NULL)
+        return open_checkpoints(restore, env, database, *now_ms, ret_next);
+    for (uint32_t i = 0; i < RESTORED_PER_STEP && *ret_next == JOB_MORE; i++) {
+        enum row_next found;
+        struct row_run run;
+        enum err err = row_reader_read(restore->rows.reader, env, &found, &run);
+
+        if (err != ERR_OK)
+            return err;
+        if (found == ROW_END || found == ROW_REQUEST)
+            *ret_next = found == ROW_END ? JOB_DONE : JOB_REQUEST;
+        else
+            take_checkpoint(restore, &run, now_ms, out);
+    }
+    return ERR_OK;
+}
+
+void alarm_state_restore_free(struct alarm_restore *restore, struct job_env *env)
+{
+    if (restore == NULL)
+        return;
+    alarm_rows_fini(&restore->rows, env);
+    job_memory_free(&env->memory, restore);
+}

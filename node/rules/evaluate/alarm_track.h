@@ -1,0 +1,48 @@
+/*
+ * alarm_track.h - follows one series of an alarm, value by value. It does no I/O.
+ *
+ *     clear --a bad value--> holding --for the duration--> firing --a good value--> clear
+ *       ^--good or unknown------'
+ *
+ * A value holds until the next one. Only a good value ends the firing, so a sensor that dies does
+ * not resolve its alarm. In an alarm for silence, each value starts the holding anew.
+ *
+ * Times are those of the rows, not of evaluations. So it does not matter how the values are divided
+ * among evaluations, and a preview that reads them all at once finds the same changes.
+ *
+ * Thread   Any.
+ */
+#ifndef NODE_RULES_EVALUATE_ALARM_TRACK_H
+#define NODE_RULES_EVALUATE_ALARM_TRACK_H
+
+#include "node/rules/evaluate/alarm.h"
+
+/* The numbers are stored in checkpoints. */
+enum alarm_phase { ALARM_CLEAR = 0, ALARM_HOLDING = 1, ALARM_FIRING = 2 };
+
+/** A zeroed track has seen no value. */
+struct alarm_track {
+    int64_t seen_ns;  /* The timestamp of the last value that it has taken. */
+    int64_t since_ms; /* Since when the condition holds; 0 while it is clear. */
+    enum alarm_phase phase;
+    bool is_unknown; /* The last value was unknown, or is no longer stored. */
+};
+
+/** What the tracks of an alarm share. */
+struct alarm_timer {
+    bool is_silence;
+    int64_t for_ms;
+    /* Called whenever a track begins or ceases to fire, with the time of that change. */
+    void (*changed)(struct alarm_timer *timer, struct alarm_track *track, int64_t time_ms);
+};
+
+/** Take a value that is not older than the last one. With `follows_gap`, values before it may have
+ * been skipped, so the last one is not known to have held until this one. */
+void alarm_track_take(struct alarm_track *track, struct alarm_timer *timer, int64_t time_ns,
+                      enum alarm_reading reading, bool follows_gap);
+/** Record that there is no further value up to and including this time. */
+void alarm_track_wait(struct alarm_track *track, struct alarm_timer *timer, int64_t time_ms);
+/** Record that the last value is no longer stored. */
+void alarm_track_lose(struct alarm_track *track, const struct alarm_timer *timer);
+
+#endif
