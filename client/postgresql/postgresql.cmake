@@ -31,7 +31,7 @@ target_link_libraries(millrace_postgresql PRIVATE millrace_static warnings -Wl,-
 # Both scripts end with the same routines, which the update replaces in place. README.md has the rules.
 set(extension ${tree}${pg_sharedir}/extension)
 set(sql ${CMAKE_CURRENT_LIST_DIR}/sql)
-set(parts wrapper.sql functions.sql refresh.sql attach.sql held.sql)
+set(parts wrapper.sql functions.sql imported.sql tables.sql refresh.sql attach.sql held.sql)
 list(TRANSFORM parts PREPEND ${sql}/)
 set(scripts ${extension}/millrace--2.sql ${extension}/millrace--1--2.sql)
 configure_file(${CMAKE_CURRENT_LIST_DIR}/millrace.control ${extension}/millrace.control COPYONLY)

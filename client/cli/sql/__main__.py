@@ -5,6 +5,7 @@
     private.py      the server behind the prompt
     relay.py        its way to root's admin socket
     serve.py        the server for BI tools
+    roles.py        the privileges and limits of its users
 
 It needs only the standard library.
 """

@@ -27,6 +27,7 @@ import ssl
 import time
 
 import postgresql
+import roles
 from connection import UNTRUSTED, Connection, digest
 from postgresql import Failure, Server, as_server, attempt, identifier, literal, run, warn
 
@@ -259,7 +260,7 @@ def restart(server: Server, settings: dict[str, str]) -> bool:
 def start(server: Server, listen: str, running: Server | None) -> None:
     """`running` is the server as it runs now, if it does."""
     settings = {"listen_addresses": listen, "port": str(server.port), "hba_file": f"{ETC}/pg_hba.conf", "ssl": "on",
-                "ssl_cert_file": f"{ETC}/server.crt", "ssl_key_file": f"{ETC}/server.key", "jit": "off"}
+                "ssl_cert_file": f"{ETC}/server.crt", "ssl_key_file": f"{ETC}/server.key", **postgresql.SETTINGS}
     if not (ETC / "pg_hba.conf").exists():
         write(ETC / "pg_hba.conf", HBA.encode())
     old = {name: running.sql("template1", f"SHOW {name}") for name in settings} if running else {}
@@ -367,18 +368,16 @@ def scram_verifier(password: str, salt: bytes) -> str:
     return "SCRAM-SHA-256$4096:{}${}:{}".format(*(base64.b64encode(key).decode() for key in keys))
 
 
-def make_role(server: Server, role: str, password_file: pathlib.Path) -> None:
+def set_password(server: Server, role: str, password_file: pathlib.Path) -> None:
     if not password_file.exists():
         write(password_file, secrets.token_hex(16).encode() + b"\n", 0o600)
     password = password_file.read_text(encoding="latin-1").rstrip("\r\n")
     if not re.fullmatch(r"[ -~]{8,256}", password):  # Clients normalize other characters in different ways.
         raise Failure(f"{password_file} must hold 8 to 256 printable ASCII characters; correct or remove it")
-    stored = server.sql("template1", f"SELECT '=' || coalesce(rolpassword, '') FROM pg_authid "
-                        f"WHERE rolname = {literal(role)}")
-    salt = re.match(r"=SCRAM-SHA-256\$4096:(.*?)\$", stored)
-    if not salt or stored[1:] != scram_verifier(password, base64.b64decode(salt[1])):
-        # Only CREATE USER implies LOGIN, so a role that the operator has shut out stays so.
-        server.sql("template1", f"{'ALTER' if stored else 'CREATE'} USER {identifier(role)} "
+    stored = server.sql("template1", f"SELECT rolpassword FROM pg_authid WHERE rolname = {literal(role)}")
+    salt = re.match(r"SCRAM-SHA-256\$4096:(.*?)\$", stored)
+    if not salt or stored != scram_verifier(password, base64.b64decode(salt[1])):
+        server.sql("template1", f"ALTER ROLE {identifier(role)} "
                    f"PASSWORD {literal(scram_verifier(password, secrets.token_bytes(16)))}")
         changes.append(f"set the password of {role}")
     if server.sql("template1", f"SELECT rolcanlogin FROM pg_roles WHERE rolname = {literal(role)}") != "t":
@@ -386,21 +385,15 @@ def make_role(server: Server, role: str, password_file: pathlib.Path) -> None:
              + owner_command(server, f"ALTER ROLE {identifier(role)} LOGIN"))
 
 
-def grant(server: Server, reader: Connection, role: str) -> None:
-    """Privileges make the role read-only, since a session can change default_transaction_read_only."""
-    database, role = identifier(reader.name), identifier(role)
-    server.sql(reader.name, f"""
-        BEGIN;
-        REVOKE ALL ON DATABASE {database}, template1 FROM PUBLIC;
-        SELECT 'REVOKE ALL ON DATABASE postgres FROM PUBLIC' FROM pg_database WHERE datname = 'postgres' \\gexec
-        REVOKE ALL ON FUNCTION lo_creat, lo_create, lo_from_bytea FROM PUBLIC;
-        GRANT CONNECT ON DATABASE {database} TO {role};
-        GRANT USAGE ON SCHEMA public, millrace_public TO {role};
-        GRANT SELECT ON ALL TABLES IN SCHEMA public, millrace_public TO {role};
-        ALTER DEFAULT PRIVILEGES IN SCHEMA public, millrace_public GRANT SELECT ON TABLES TO {role};
-        DROP USER MAPPING IF EXISTS FOR PUBLIC SERVER millrace_public;
-        CREATE USER MAPPING FOR PUBLIC SERVER millrace_public OPTIONS (token {literal(reader.token)});
-        COMMIT""", secret=reader.token)
+def admit(server: Server, reader: Connection, password_file: pathlib.Path) -> None:
+    """A new role gets its password last, so it cannot log in without its limits."""
+    role = roles.name_for(reader.name)
+    if roles.grant(server, reader.name, reader.token):
+        changes.append(f"let {role} read {reader.name}")
+    if roles.limit(server, reader.name):
+        changes.append(f"set the limits of {role}")
+    set_password(server, role, password_file)
+    roles.warn_of_leaks(server, reader.name)
 
 
 # ---- Commands ----
@@ -455,9 +448,8 @@ def serve(admin: Connection, listen: str, port: int) -> None:
         client = f"sql-{admin.name}-{digest(system.encode())[:8]}"
         reader = with_lasting_ca(enroll(admin, reader, server, client))
         reader.attach(server)
-        role, password_file = f"{admin.name}_reader", ETC / f"{admin.name}.password"
-        make_role(server, role, password_file)
-        grant(server, reader, role)
+        role, password_file = roles.name_for(admin.name), ETC / f"{admin.name}.password"
+        admit(server, reader, password_file)
         if not is_active(TIMER):
             changes.append(f"started {TIMER}")
         run("systemctl", "enable", "--now", TIMER)
@@ -486,8 +478,22 @@ def remedy(server: Server, name: str, reason: str) -> str:
     if UNTRUSTED in reason:
         return ("If the site's CA was rotated, run sudo millrace join on a node; on another machine, repeat "
                 "millrace sql serve with the present CA (millrace ca show) as --tls-ca.")
-    return ("Check that the site is up. If its addresses have changed, or the token was revoked, repeat "
-            "millrace sql serve for this database.")
+    if "lock timeout" in reason:
+        return ("An open transaction has changed the tables, or is refreshing them. To find it, run:\n  "
+                + owner_command(server, "SELECT pid, usename, xact_start, query FROM pg_stat_activity "
+                                "WHERE backend_xid IS NOT NULL"))
+    if re.search(r'^(ERROR:  )?server "', reason, re.M):
+        return ("Check that the site is up. If its addresses have changed, or the token was revoked, repeat "
+                "millrace sql serve for this database.")
+    return "The error is PostgreSQL's own. Correct its cause, and run sudo millrace sql refresh."
+
+
+def refresh_database(server: Server, name: str) -> None:
+    """This also completes the upgrade of a database that an earlier release has served."""
+    if server.sql(name, "SELECT 1 FROM pg_foreign_server WHERE srvname = 'millrace_public'"):
+        server.sql(name, "ALTER EXTENSION millrace UPDATE")
+        roles.limit(server, name)
+        server.sql(name, "CALL millrace.refresh()")
 
 
 def refresh() -> None:
@@ -497,11 +503,11 @@ def refresh() -> None:
         raise Failure("refresh changes the server's tables; run it with sudo")
     if not is_active(unit_of(server)) and not runs_with(server, {"port": str(server.port)}):
         raise Failure(f"the cluster {server.version}/{CLUSTER} is stopped. {how_to_start()}")
+    roles.end_long_transactions(server)
     names = server.sql("template1", "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate")
     for name in names.splitlines():
         try:
-            server.sql(name, "SELECT 'CALL millrace.refresh()' FROM pg_foreign_server "
-                       "WHERE srvname = 'millrace_public' \\gexec")
+            refresh_database(server, name)
         except Failure as failure:
             failures.append(f"{name} was not refreshed: {failure}\n{remedy(server, name, str(failure))}")
     if failures:

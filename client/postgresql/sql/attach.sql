@@ -69,13 +69,15 @@ BEGIN
     END IF;
 END $$;
 
-CREATE PROCEDURE millrace.attach(connection text, database text DEFAULT NULL, schema name DEFAULT current_schema(),
-                                 token text DEFAULT NULL)
+-- All that attach does before it imports tables. Returns the server to refresh.
+CREATE FUNCTION millrace._connect(connection text, database text, schema name, token text) RETURNS name
     LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     options jsonb := jsonb_strip_nulls(millrace._parse_connection(connection))
         || jsonb_strip_nulls(jsonb_build_object('database', database, 'schema', schema, 'token', nullif(token, '')));
-    server name;
+    server name := millrace._home(schema);
+    starts_over bool := NOT EXISTS (SELECT FROM pg_foreign_server WHERE srvname = server);
+    parent record; -- The server that has made this schema for one of its retention policies.
     name name;
     hint text;
 BEGIN
@@ -83,15 +85,29 @@ BEGIN
         RAISE EXCEPTION 'millrace.attach needs the addresses of nodes, a database and a schema'
             USING ERRCODE = 'null_value_not_allowed';
     END IF;
-    server := millrace._short_name('millrace_' || schema);
+    SELECT srvname, millrace._option(srvoptions, 'database') || '/' || policy AS source INTO parent
+    FROM millrace._all_imported i JOIN pg_foreign_server ON srvname = i.server
+    WHERE table_name = '' AND local = schema;
+    IF parent.source <> options ->> 'database' THEN
+        RAISE EXCEPTION 'schema "%" already has the tables of database "%"', schema, parent.source
+            USING ERRCODE = 'duplicate_object', HINT = 'Choose another one with schema => ''NAME''.';
+    ELSIF FOUND THEN
+        RAISE WARNING 'schema "%" already has these tables, and reads them through the server "%"', schema,
+            parent.srvname;
+        options := options - 'schema';
+    END IF;
     BEGIN
         CALL millrace._define_server(server, options);
+        PERFORM FROM millrace.influxql('SHOW RETENTION POLICIES', NULL, server) policy("default" bool);
+        IF parent.srvname IS NOT NULL THEN
+            RETURN parent.srvname;
+        END IF;
         FOREACH name IN ARRAY ARRAY[schema, server] LOOP
             IF to_regnamespace(quote_ident(name)) IS NULL THEN
                 EXECUTE format('CREATE SCHEMA %I', name);
+                starts_over := true;
             END IF;
         END LOOP;
-        CALL millrace._refresh_server(server);
     EXCEPTION WHEN OTHERS THEN
         -- The context of the original error quotes internal statements, and one of them has the token.
         GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
@@ -100,6 +116,19 @@ BEGIN
         END IF;
         RAISE EXCEPTION USING MESSAGE = SQLERRM, ERRCODE = SQLSTATE, HINT = hint;
     END;
+    IF starts_over THEN
+        PERFORM millrace._forget(server, NULL, NULL);
+    END IF;
+    RETURN server;
+END $$;
+
+CREATE PROCEDURE millrace.attach(connection text, database text DEFAULT NULL, schema name DEFAULT current_schema(),
+                                 token text DEFAULT NULL)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    server pg_catalog.name := millrace._connect(connection, database, schema, token);
+BEGIN
+    CALL millrace._refresh_server(server);
 END $$;
 COMMENT ON PROCEDURE millrace.attach IS 'Make the tables of a Millrace database available as views in a schema';
 

@@ -1,202 +1,215 @@
--- A server has a schema of the same name for its foreign tables. Many tools do not list those, so each also has a view
--- in the schema that the server's option "schema" names. Refreshing only ever adds to both.
+-- A server has a schema of the same name for its foreign tables, their home. Many tools do not list those, so each also
+-- has a view in the schema that the server's option "schema" names. Each other retention policy gets such a pair of
+-- schemas too. A refresh only ever adds to them.
+--
+-- A procedure with a SET clause cannot commit. So those that do have no search_path of their own, and must use neither
+-- operators nor unqualified names.
 
--- PostgreSQL would cut a name after 63 bytes, and two names could then be equal.
-CREATE FUNCTION millrace._short_name(name text) RETURNS name
-    LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
-DECLARE
-    start text := left(name, 54);
-BEGIN
-    IF octet_length(name) <= 63 THEN
-        RETURN name;
-    END IF;
-    WHILE octet_length(start) > 54 LOOP
-        start := left(start, -1);
-    END LOOP;
-    RETURN start || '_' || left(encode(sha256(convert_to(name, 'UTF8')), 'hex'), 8);
-END $$;
+CREATE PROCEDURE millrace._commit() LANGUAGE c AS 'MODULE_PATHNAME', 'millrace_sql_commit';
 
-CREATE FUNCTION millrace._free_name(name text, suffix text, taken name[]) RETURNS name
-    LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, pg_temp AS $$
+-- The servers that attach has created, and that the caller owns.
+CREATE FUNCTION millrace._servers() RETURNS TABLE (server name, schema name, database text)
+    LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
-    WHILE millrace._short_name(name) = ANY (taken) LOOP
-        name := name || '_' || suffix;
-    END LOOP;
-    RETURN millrace._short_name(name);
-END $$;
-
--- A name that is stored as Latin-1 is listed as UTF-8, and a statement with that spelling would find no values.
-CREATE FUNCTION millrace._is_latin1(server name, table_name text, kind text, name text) RETURNS bool
-    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
-DECLARE
-    params jsonb := jsonb_build_object('table', jsonb_build_object('identifier', table_name),
-                                       'name', jsonb_build_object('identifier', name));
-BEGIN
-    IF kind = 'tag' THEN
-        RETURN NOT EXISTS (SELECT FROM millrace.influxql('SHOW TAG KEYS FROM $table WITH KEY = $name', params, server)
-                           tag("tagKey" text));
-    END IF;
-    -- A regular expression sees invalid UTF-8 as U+FFFD. The result's columns are the fields that match.
-    params := params || jsonb_build_object('name', jsonb_build_object('regex', '\x{FFFD}'));
-    EXECUTE format('SELECT FROM millrace.influxql($1, $2, $3) field(%I text)', name)
-        USING 'SELECT $name FROM $table LIMIT 1', params, server;
-    RETURN EXISTS (SELECT FROM millrace.influxql('SELECT $name FROM $table LIMIT 1', params, server) field(time text));
-EXCEPTION WHEN undefined_column THEN
-    RETURN false;
-END $$;
-
--- The tags and fields of a server's database. Without a policy, SHOW would cover all of them.
-CREATE FUNCTION millrace._site_columns(server name)
-    RETURNS TABLE (table_name text, kind text, name text, type regtype, is_readable bool)
-    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
-DECLARE
-    source jsonb := (SELECT jsonb_build_object('policy', jsonb_build_object('identifier', policy.name))
-                     FROM millrace.influxql('SHOW RETENTION POLICIES', NULL, server) policy(name text, "default" bool)
-                     WHERE "default");
-BEGIN
-    RETURN QUERY
-    WITH listed(table_name, kind, name, type) AS MATERIALIZED (
-        SELECT "table", 'tag', "tagKey", 'text'::regtype
-        FROM millrace.influxql('SHOW TAG KEYS FROM $policy./.*/', source, server) tag("table" text, "tagKey" text)
-        UNION ALL
-        SELECT "table", 'field', "fieldKey",
-               CASE "fieldType" WHEN 'float' THEN 'float8' WHEN 'integer' THEN 'int8' WHEN 'unsigned' THEN 'numeric'
-                                WHEN 'boolean' THEN 'bool' ELSE 'text' END::regtype
-        FROM millrace.influxql('SHOW FIELD KEYS FROM $policy./.*/', source, server)
-            field("table" text, "fieldKey" text, "fieldType" text))
-    SELECT listed.*, lower(listed.name) <> 'time' AND (listed.name !~ '[^\x01-\x7f]' OR NOT millrace._is_latin1(
-        server, listed.table_name, listed.kind, listed.name))
-    FROM listed;
-END $$;
-
--- The definitions of the columns that a foreign table lacks. If it does not exist yet, it will get two for the time.
-CREATE FUNCTION millrace._new_columns(qualified_name text, columns jsonb) RETURNS text[]
-    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_nestloop = off SET jit = off AS $$
-DECLARE
-    relation regclass := to_regclass(qualified_name);
-    taken name[] := coalesce((SELECT array_agg(attname) FROM pg_attribute WHERE attrelid = relation),
-                             '{tableoid,ctid,xmin,xmax,cmin,cmax,time,time_ns}');
-    space int := 1600 - coalesce((SELECT relnatts FROM pg_class WHERE oid = relation), 2);
-    local name;
-    definitions text[] := '{}';
-    omitted text[];
-    c record;
-BEGIN
-    FOR c IN WITH site AS (SELECT * FROM jsonb_to_recordset(columns) site(kind text, name text))
-             SELECT name, site.kind, gone.kind AS former
-             FROM (SELECT kind, name FROM millrace._columns(relation) WHERE kind <> 'time' EXCEPT TABLE site) gone
-             JOIN site USING (name) ORDER BY 1 LOOP
-        RAISE WARNING '% "%" of % has become a %', c.former, c.name, qualified_name, c.kind
-            USING HINT = format('Run DROP FOREIGN TABLE %s CASCADE, and refresh again.', qualified_name);
-    END LOOP;
-    FOR c IN SELECT site.*, have.type AS present
-             FROM jsonb_to_recordset(columns) site(kind text, name text, type regtype, is_readable bool)
-             LEFT JOIN millrace._columns(relation) have USING (kind, name)
-             WHERE have.type IS DISTINCT FROM site.type
-             ORDER BY site.kind DESC, site.name COLLATE "C" LOOP
-        IF c.present IS NOT NULL THEN
-            RAISE WARNING 'field "%" of % has changed its type from % to %', c.name, qualified_name, c.present, c.type
-                USING HINT = format('Run DROP FOREIGN TABLE %s CASCADE, and refresh again.', qualified_name);
-        ELSIF NOT c.is_readable THEN
-            RAISE WARNING '% omits the % "%", which InfluxQL cannot name', qualified_name, c.kind, c.name;
-        ELSIF cardinality(definitions) = space THEN
-            omitted := omitted || c.name;
-        ELSE
-            local := millrace._free_name(c.name, c.kind, taken);
-            taken := taken || local;
-            -- PostgreSQL reloads the table for each column with options, so a plain field has none.
-            definitions := definitions || (format('%I %s', local, c.type) || CASE
-                WHEN c.kind = 'field' AND local::text = c.name THEN ''
-                ELSE format(' OPTIONS (kind %L, name %L)', c.kind, c.name) END);
-        END IF;
-    END LOOP;
-    IF omitted IS NOT NULL THEN
-        RAISE WARNING '% omits % columns from "%" on, because PostgreSQL allows only 1600', qualified_name,
-            cardinality(omitted), omitted[1] USING HINT = 'Define another foreign table for those that you need.';
-    END IF;
-    RETURN definitions;
-END $$;
-
--- Create or extend the view of a foreign table. It has all columns but the time in nanoseconds.
-CREATE PROCEDURE millrace._update_view(relation regclass, schema name)
-    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
-DECLARE
-    view_name text := format('%I.%I', schema, (SELECT relname FROM pg_class WHERE oid = relation));
-    view regclass := to_regclass(view_name);
-    columns text[] := ARRAY(SELECT quote_ident(local) FROM millrace._columns(relation)
-                            WHERE (kind, type) <> ('time', 'int8'::regtype) ORDER BY number);
-BEGIN
-    IF view IS NOT NULL AND millrace._foreign_table(view) IS DISTINCT FROM relation THEN
-        RAISE WARNING '% has no view, because % is something else', relation, view_name;
-    ELSIF view IS NULL OR (SELECT relnatts FROM pg_class WHERE oid = view) < cardinality(columns) THEN
-        BEGIN
-            EXECUTE format('CREATE OR REPLACE VIEW %s WITH (security_invoker) AS SELECT %s FROM %s', view_name,
-                           array_to_string(columns, ', '), relation);
-        EXCEPTION WHEN invalid_table_definition OR duplicate_object THEN
-            RAISE WARNING 'cannot update the view %: %', view_name, SQLERRM;
-        END;
-    END IF;
-END $$;
-
-CREATE PROCEDURE millrace._refresh_server(server name)
-    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
-DECLARE
-    id oid;
-    schema name;
-    times text[] := ARRAY['"time" timestamptz NOT NULL', $t$time_ns int8 OPTIONS (kind 'time') NOT NULL$t$];
-    local name;
-    relation text;
-    definitions text[];
-    t record;
-BEGIN
-    SELECT oid, millrace._option(srvoptions, 'schema') INTO id, schema FROM pg_foreign_server WHERE srvname = server;
-    -- Two sessions that refresh at once would both add the same tables.
-    PERFORM pg_advisory_xact_lock('pg_foreign_server'::regclass::oid::int4, id::int4);
-    FOR t IN SELECT site.*, have.local
-             FROM (SELECT table_name, jsonb_agg(c) AS columns FROM millrace._site_columns(server) c
-                   GROUP BY 1 HAVING bool_or(kind = 'field')) site
-             FULL JOIN (SELECT relname AS local,
-                               coalesce(millrace._option(ftoptions, 'name'), relname::text COLLATE "default") AS name
-                        FROM pg_foreign_table JOIN pg_class ON oid = ftrelid
-                        WHERE ftserver = id AND relnamespace = quote_ident(server)::regnamespace) have
-                 ON have.name = table_name
-             ORDER BY table_name COLLATE "C" LOOP
-        IF t.table_name IS NULL THEN
-            RAISE WARNING 'the table of % no longer exists in Millrace', format('%I.%I', server, t.local)
-                USING HINT = 'If it was dropped, drop the foreign table too.';
-            CONTINUE;
-        END IF;
-        local := coalesce(t.local, millrace._short_name(t.table_name));
-        WHILE t.local IS NULL AND to_regclass(format('%I.%I', server, local)) IS NOT NULL LOOP
-            local := millrace._short_name(local || '_table');
-        END LOOP;
-        relation := format('%I.%I', server, local);
-        definitions := millrace._new_columns(relation, t.columns);
-        IF t.local IS NULL THEN
-            EXECUTE format('CREATE FOREIGN TABLE %s (%s) SERVER %I OPTIONS (name %L)', relation,
-                           array_to_string(times || definitions, ', '), server, t.table_name);
-        ELSIF definitions <> '{}' THEN
-            EXECUTE format('ALTER FOREIGN TABLE %s ADD %s', relation, array_to_string(definitions, ', ADD '));
-        END IF;
-        CALL millrace._update_view(relation::regclass, schema);
-    END LOOP;
-END $$;
-
-CREATE PROCEDURE millrace.refresh()
-    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
-DECLARE
-    server name;
-BEGIN
-    FOR server IN SELECT srvname FROM pg_foreign_server JOIN pg_foreign_data_wrapper wrapper ON wrapper.oid = srvfdw
-                  WHERE fdwname = 'millrace' AND millrace._option(srvoptions, 'schema') IS NOT NULL
-                    AND pg_has_role(srvowner, 'USAGE')
-                  ORDER BY 1 LOOP
-        CALL millrace._refresh_server(server);
-    END LOOP;
+    RETURN QUERY SELECT srvname, millrace._option(srvoptions, 'schema')::name, millrace._option(srvoptions, 'database')
+                 FROM pg_foreign_server JOIN pg_foreign_data_wrapper wrapper ON wrapper.oid = srvfdw
+                 WHERE fdwname = 'millrace' AND millrace._option(srvoptions, 'schema') IS NOT NULL
+                   AND pg_has_role(srvowner, 'USAGE')
+                 ORDER BY 1;
     IF NOT FOUND THEN
         RAISE EXCEPTION 'role "%" has attached no Millrace database', current_user
             USING ERRCODE = 'undefined_object', HINT = 'Call millrace.attach first.';
     END IF;
 END $$;
+
+-- ---- The schemas of retention policies ----
+
+CREATE FUNCTION millrace._home(schema name) RETURNS name
+    LANGUAGE sql IMMUTABLE
+    RETURN millrace._short_name('millrace_' || schema);
+
+-- Create a schema, unless it exists. Whoever may use `model`, and read its future tables, may do the same there.
+CREATE PROCEDURE millrace._create_schema(schema name, model name)
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    statement text;
+BEGIN
+    IF to_regnamespace(quote_ident(schema)) IS NOT NULL THEN
+        RETURN;
+    END IF;
+    EXECUTE format('CREATE SCHEMA %I', schema);
+    FOR statement IN
+        SELECT format('GRANT USAGE ON SCHEMA %I TO %s', schema, millrace._grantee(grantee))
+        FROM pg_namespace, aclexplode(nspacl) WHERE nspname = model AND privilege_type = 'USAGE' AND grantee <> nspowner
+        UNION ALL
+        SELECT format('ALTER DEFAULT PRIVILEGES IN SCHEMA %I GRANT SELECT ON TABLES TO %s', schema,
+                      millrace._grantee(grantee))
+        FROM pg_default_acl, aclexplode(defaclacl)
+        WHERE defaclnamespace = to_regnamespace(quote_ident(model)) AND defaclrole = quote_ident(current_user)::regrole
+          AND defaclobjtype = 'r' AND privilege_type = 'SELECT'
+    LOOP
+        EXECUTE statement;
+    END LOOP;
+END $$;
+
+-- Give a new policy its schemas. One that had a role's name would come first in that role's search path.
+CREATE PROCEDURE millrace._add_policy(of_server name, raw_schema name, new_policy text)
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    wanted text := CASE raw_schema WHEN 'public' THEN new_policy ELSE raw_schema || '_' || new_policy END;
+    schema name;
+BEGIN
+    INSERT INTO millrace._imported (server, policy, table_name) VALUES (of_server, new_policy, '')
+        ON CONFLICT DO NOTHING;
+    IF NOT FOUND THEN
+        RETURN;
+    END IF;
+    LOOP
+        schema := millrace._short_name(wanted);
+        EXIT WHEN NOT starts_with(schema, 'pg_') AND NOT EXISTS (SELECT FROM pg_roles WHERE rolname = schema)
+              AND NOT EXISTS (SELECT FROM pg_namespace WHERE nspname IN (schema, millrace._home(schema)));
+        wanted := 'policy_' || wanted;
+    END LOOP;
+    CALL millrace._create_schema(schema, raw_schema);
+    CALL millrace._create_schema(millrace._home(schema), of_server);
+    UPDATE millrace._imported SET local = schema WHERE (server, policy, table_name) = (of_server, new_policy, '');
+EXCEPTION WHEN insufficient_privilege THEN
+    RAISE WARNING 'the retention policy "%" has no schema: %', new_policy, SQLERRM;
+END $$;
+
+-- Where a server's tables belong, with its own policy first. `source` is the policy's name at the site. A policy whose
+-- schemas were dropped is left out, and so is that for rejected messages.
+CREATE FUNCTION millrace._places(of_server name)
+    RETURNS TABLE (server name, policy text, source text, schema name, home name)
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    raw_schema name := (SELECT s.schema FROM millrace._servers() s WHERE s.server = of_server);
+    is_default bool;
+BEGIN
+    server := of_server;
+    FOR source, is_default IN
+        SELECT * FROM millrace.influxql('SHOW RETENTION POLICIES', NULL, server) listed(name text, "default" bool)
+        WHERE name !~ '(^|/)_rejected$' ORDER BY 2 DESC, name COLLATE "C"
+    LOOP
+        IF is_default THEN
+            SELECT '', raw_schema, server INTO policy, schema, home;
+            RETURN NEXT;
+        ELSE
+            CALL millrace._add_policy(server, raw_schema, source);
+        END IF;
+        -- A policy keeps its schemas when it becomes the default.
+        RETURN QUERY SELECT of_server, source, source, local, millrace._home(local) FROM millrace._imported i
+                     WHERE (i.server, i.policy, table_name) = (of_server, source, '')
+                       AND to_regnamespace(quote_ident(local)) IS NOT NULL
+                       AND to_regnamespace(quote_ident(millrace._home(local))) IS NOT NULL;
+    END LOOP;
+END $$;
+
+-- ---- Refreshing ----
+
+-- The tables of a place whose columns in Millrace have changed, or whose foreign table is missing. The common case is
+-- that there are none among thousands, so all but the digests is computed only for those that are found.
+--
+-- `candidate` is a foreign table that reads the table: one that was renamed, written by hand or made by version 1.
+-- New tables are committed in batches, since each keeps its locks until then.
+CREATE FUNCTION millrace._changed_tables(place record)
+    RETURNS TABLE (table_name text, digest int8, columns jsonb, candidate name, ends_batch bool)
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_nestloop = off SET enable_mergejoin = off
+    SET jit = off SET work_mem = '64MB' AS $$
+#variable_conflict use_column
+DECLARE
+    params jsonb := jsonb_build_object('policy', jsonb_build_object('identifier', place.source));
+    home oid := quote_ident(place.home)::regnamespace;
+BEGIN
+    RETURN QUERY
+    WITH listed(table_name, name, type) AS MATERIALIZED (
+        SELECT "table" COLLATE "C", "tagKey", 'tag'
+        FROM millrace.influxql('SHOW TAG KEYS FROM $policy./.*/', params, place.server) tag("table" text, "tagKey" text)
+        UNION ALL
+        SELECT * FROM millrace.influxql('SHOW FIELD KEYS FROM $policy./.*/', params, place.server)
+            field("table" text, "fieldKey" text, "fieldType" text)
+    ), site AS (
+        SELECT table_name, bit_xor(hashtextextended(name, hashtext(type))) AS digest
+        FROM listed GROUP BY 1 HAVING bool_or(type <> 'tag')
+    ), changed AS MATERIALIZED (
+        SELECT table_name, site.digest
+        FROM site LEFT JOIN (SELECT table_name, local, digest, is_dropped FROM millrace._imported
+                             WHERE server = place.server AND policy = place.policy) state USING (table_name)
+        LEFT JOIN pg_class ON relnamespace = home AND relkind = 'f' AND relname = state.local
+        WHERE is_dropped IS NOT TRUE AND (site.digest IS DISTINCT FROM state.digest OR relname IS NULL)
+    ), details AS (
+        SELECT table_name, jsonb_agg(jsonb_build_object(
+                   'kind', CASE type WHEN 'tag' THEN 'tag' ELSE 'field' END, 'name', name,
+                   'type', CASE type WHEN 'float' THEN 'double precision' WHEN 'integer' THEN 'bigint'
+                                     WHEN 'unsigned' THEN 'numeric' WHEN 'boolean' THEN 'boolean' ELSE 'text' END))
+        FROM listed JOIN changed USING (table_name) GROUP BY 1
+    ), candidates AS (
+        SELECT coalesce(millrace._option(ftoptions, 'name'), relname::text) COLLATE "C" AS table_name,
+               (array_agg(relname ORDER BY relnatts DESC, oid))[1] AS relname
+        FROM pg_foreign_table JOIN pg_class ON oid = ftrelid
+        WHERE relnamespace = home AND ftserver = (SELECT oid FROM pg_foreign_server WHERE srvname = place.server)
+          AND coalesce(millrace._option(ftoptions, 'policy'), '') = place.policy
+        GROUP BY 1)
+    SELECT table_name, digest, jsonb_agg, relname, row_number() OVER (ORDER BY table_name) % 50 = 0
+    FROM changed JOIN details USING (table_name) LEFT JOIN candidates USING (table_name)
+    WHERE EXISTS (TABLE changed) ORDER BY table_name;
+END $$;
+
+CREATE PROCEDURE millrace._refresh_server(server name)
+    LANGUAGE plpgsql AS $$
+DECLARE
+    place record;
+    change record;
+BEGIN
+    FOR place IN SELECT * FROM millrace._places(server) LOOP
+        FOR change IN SELECT * FROM millrace._changed_tables(place) LOOP
+            IF millrace._refresh_table(place, change) OR change.ends_batch THEN
+                CALL millrace._commit();
+            END IF;
+        END LOOP;
+        CALL millrace._commit();
+    END LOOP;
+END $$;
+
+CREATE PROCEDURE millrace.refresh()
+    LANGUAGE plpgsql AS $$
+DECLARE
+    attached record;
+BEGIN
+    FOR attached IN SELECT * FROM millrace._servers() LOOP
+        CALL millrace._refresh_server(attached.server);
+    END LOOP;
+END $$;
 COMMENT ON PROCEDURE millrace.refresh IS 'Add the new tables, tags and fields of all attached databases';
+
+-- Returns the server of the schema.
+CREATE FUNCTION millrace._forget_drops(of_schema name, of_table text) RETURNS name
+    LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    place record;
+BEGIN
+    SELECT * INTO place FROM (
+        SELECT server, '' AS policy, schema AS raw_schema FROM millrace._servers() WHERE schema = of_schema
+        UNION ALL
+        SELECT server, policy, schema FROM millrace._servers() JOIN millrace._imported USING (server)
+        WHERE table_name = '' AND local = of_schema) places;
+    IF NOT FOUND THEN
+        RAISE EXCEPTION 'schema "%" is not one that you have attached', of_schema USING ERRCODE = 'undefined_object';
+    END IF;
+    IF NOT millrace._forget(place.server, place.policy, of_table) AND of_table IS NOT NULL THEN
+        RAISE EXCEPTION 'schema "%" has never had the table "%"', of_schema, of_table USING ERRCODE = 'undefined_table';
+    END IF;
+    IF place.policy <> '' THEN
+        CALL millrace._create_schema(of_schema, place.raw_schema);
+        CALL millrace._create_schema(millrace._home(of_schema), place.server);
+    END IF;
+    RETURN place.server;
+END $$;
+
+CREATE PROCEDURE millrace.reimport(schema name, "table" text DEFAULT NULL)
+    LANGUAGE plpgsql AS $$
+BEGIN
+    CALL millrace._refresh_server(millrace._forget_drops(schema, "table"));
+END $$;
+COMMENT ON PROCEDURE millrace.reimport IS 'Get back the tables, views and columns that were dropped in a schema';
 

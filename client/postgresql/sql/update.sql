@@ -3,3 +3,7 @@
 -- Users' views depend on the public routines, so those are only ever replaced. Internal ones are dropped here if they
 -- are gone, or if their parameters or results have changed.
 
+DROP FUNCTION millrace._is_latin1(name, text, text, text), millrace._site_columns(name),
+    millrace._new_columns(text, jsonb);
+DROP PROCEDURE millrace._update_view(regclass, name);
+

@@ -1,0 +1,112 @@
+"""The roles that BI tools log in with: their privileges and their limits.
+
+Privileges are granted once, and are the owner's from then on. So are the settings of a role.
+
+A session can change its own timeouts, so they are only defaults. What bounds it is the extension's guard.h, which
+applies to the members of millrace_bi, and end_long_transactions(), which the timer calls.
+"""
+from postgresql import Server, identifier, literal, warn
+
+GROUP = "millrace_bi"
+CONNECTIONS_MAX = 40  # Of PostgreSQL's 100.
+SETTINGS = {
+    "session_preload_libraries": "$libdir/millrace",
+    "statement_timeout": "5min",
+    "idle_in_transaction_session_timeout": "5min",
+    "client_connection_check_interval": "10s",
+    # Otherwise a session could write any amount of text to the server's log.
+    "log_min_messages": "fatal",
+    "log_min_error_statement": "panic",
+}
+
+MEMBERS = f"""
+    SELECT role.oid, role.rolname, role.rolconfig FROM pg_roles role, pg_roles bi
+    WHERE bi.rolname = '{GROUP}' AND role.rolcanlogin AND NOT role.rolsuper AND pg_has_role(role.oid, bi.oid, 'MEMBER')"""
+IS_GUARDED = "coalesce(array_to_string(rolconfig, ' ') LIKE '%session_preload_libraries=%millrace%', false)"
+
+
+def name_for(database: str) -> str:
+    return f"{database}_reader"
+
+
+def grant(server: Server, database: str, token: str) -> bool:
+    """Give everyone the token. If the role or the database is new, let the role read all of it, and return True."""
+    role = name_for(database)
+    is_new = not server.sql(database, f"SELECT 1 FROM pg_roles WHERE rolname = {literal(role)}")
+    is_first = is_new or server.sql(
+        database, "SELECT datacl IS NULL FROM pg_database WHERE datname = current_database()") == "t"
+    privileges = f"""
+        REVOKE ALL ON DATABASE {identifier(database)}, template1 FROM PUBLIC;
+        SELECT 'REVOKE ALL ON DATABASE postgres FROM PUBLIC' FROM pg_database WHERE datname = 'postgres' \\gexec
+        REVOKE ALL ON FUNCTION lo_creat, lo_create, lo_from_bytea FROM PUBLIC;
+        GRANT CONNECT ON DATABASE {identifier(database)} TO {identifier(role)};
+        SELECT format(statement, name, {literal(role)})
+        FROM millrace._places('millrace_public') place, unnest(ARRAY[place.schema, place.home]) schemas(name),
+             unnest(ARRAY['GRANT USAGE ON SCHEMA %I TO %I', 'GRANT SELECT ON ALL TABLES IN SCHEMA %I TO %I',
+                          'ALTER DEFAULT PRIVILEGES IN SCHEMA %I GRANT SELECT ON TABLES TO %I']) statement \\gexec"""
+    server.sql(database, f"""
+        BEGIN;
+        {f'CREATE USER {identifier(role)};' if is_new else ''}
+        {privileges if is_first else ''}
+        DROP USER MAPPING IF EXISTS FOR PUBLIC SERVER millrace_public;
+        CREATE USER MAPPING FOR PUBLIC SERVER millrace_public OPTIONS (token {literal(token)});
+        COMMIT""", secret=token)
+    return is_first
+
+
+def limit(server: Server, database: str) -> bool:
+    """Put the database's role under the guard, and any that the owner has added to the group. Returns whether one was
+    not yet. A session that is open has not loaded the guard, so it is ended."""
+    role = literal(name_for(database))
+    settings = ", ".join(literal(f"SET {name} = {literal(value)}") for name, value in SETTINGS.items())
+    return bool(server.sql(database, f"""
+        BEGIN;
+        SELECT 'CREATE ROLE {GROUP}' WHERE to_regrole('{GROUP}') IS NULL \\gexec
+        SELECT format('GRANT {GROUP} TO %I', rolname) FROM pg_roles WHERE rolname = {role} AND NOT {IS_GUARDED} \\gexec
+        SELECT coalesce(array_agg(oid), '{{}}') AS new FROM ({MEMBERS}) members WHERE NOT {IS_GUARDED} \\gset
+        SELECT format('ALTER ROLE %I %s', rolname, action) FROM pg_roles, unnest(ARRAY[{settings},
+            CASE rolconnlimit WHEN -1 THEN 'CONNECTION LIMIT {CONNECTIONS_MAX}' END]) action
+        WHERE oid = ANY (:'new') AND action IS NOT NULL \\gexec
+        SELECT 'REVOKE ALL ON millrace._imported FROM PUBLIC'
+        WHERE has_any_column_privilege('public', 'millrace._imported', 'UPDATE') \\gexec
+        COMMIT;
+        SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE usesysid = ANY (:'new')
+        HAVING :'new' <> '{{}}'"""))
+
+
+def end_long_transactions(server: Server) -> None:
+    """End the sessions whose transaction or statement has lasted for twice the statement_timeout of their role."""
+    ended = server.sql("template1", f"""
+        WITH limits AS (
+            SELECT oid, 2 * regexp_replace(substr(setting, 19), '^[0-9.]+$', '\\&ms')::interval AS longest
+            FROM ({MEMBERS}) members, unnest(rolconfig) setting WHERE starts_with(setting, 'statement_timeout=')
+        ), overdue AS MATERIALIZED (
+            SELECT pid, usename, longest FROM pg_stat_activity JOIN limits ON usesysid = oid
+            WHERE longest > '0' AND leader_pid IS NULL
+              AND now() - least(xact_start, CASE state WHEN 'active' THEN query_start END) > longest)
+        SELECT format('ended process %s of %s, whose transaction lasted over %s', pid, usename, longest)
+        FROM overdue WHERE pg_terminate_backend(pid, 5000)""")
+    for line in ended.splitlines():
+        warn(line)
+
+
+def warn_of_leaks(server: Server, database: str) -> None:
+    """A REVOKE on a view, or on one of several policies, looks as if it had hidden the table."""
+    role = name_for(database)
+    leaks = server.sql(database, f"""
+        WITH tables AS (
+            SELECT table_name, millrace._find(schema, local) AS view, millrace._find(home, local) AS relation
+            FROM millrace._places('millrace_public') JOIN millrace._all_imported USING (server, policy)
+            WHERE table_name <> ''
+        ), hidden AS (
+            SELECT table_name FROM tables WHERE NOT has_table_privilege({literal(role)}, view, 'SELECT')
+                                             OR NOT has_table_privilege({literal(role)}, relation, 'SELECT'))
+        SELECT 'ALL ON ' || string_agg(relation::text, ', ' ORDER BY relation::text) FROM tables
+        WHERE table_name IN (TABLE hidden) AND has_table_privilege({literal(role)}, relation, 'SELECT')
+        HAVING count(*) > 0
+        UNION ALL
+        SELECT 'USAGE ON FOREIGN SERVER millrace_public'
+        WHERE has_server_privilege({literal(role)}, 'millrace_public', 'USAGE') AND EXISTS (TABLE hidden)""")
+    for leak in leaks.splitlines():
+        warn(f"{role} can still read a table that was revoked from it. To hide it, run in {database}:\n  "
+             f"REVOKE {leak} FROM {identifier(role)}")
