@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/api/http/http_alarms.h"
 #include "node/api/http/http_dashboards.h"
 #include "node/api/http/http_fleet.h"
 #include "node/api/http/http_internal.h"
@@ -172,6 +173,10 @@ static const struct http_route data_routes[] = {
     {"/page/status", METHOD(GET) | METHOD(HEAD), NULL, NULL, status, ACCESS_READER},
     {"/page/dashboards", METHOD(GET) | METHOD(POST), http_dashboards_begin, http_dashboards_body,
      http_dashboards_end, ACCESS_READER},
+    {"/page/alarms", METHOD(GET) | METHOD(POST), http_alarms_begin, http_alarms_body,
+     http_alarms_end, ACCESS_READER},
+    {"/page/alarms/preview", METHOD(POST), NULL, http_alarms_body, http_alarms_preview,
+     ACCESS_READER},
     {"/page/webhooks", METHOD(GET) | METHOD(POST), http_webhooks_begin, http_webhooks_body,
      http_webhooks_end, ACCESS_READER},
     {"/page/fleet", METHOD(GET), NULL, NULL, http_fleet_end, ACCESS_ADMIN},

@@ -1,0 +1,343 @@
+#include "node/api/http/alarm_job.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "client/common/protocol/config_wire.h"
+#include "client/common/protocol/level.h"
+#include "client/common/protocol/service_call.h"
+#include "node/api/http/alarm_json.h"
+#include "node/rules/evaluate/rule_json.h"
+#include "node/rules/template/template_value.h"
+#include "storage/base/audit_key.h"
+#include "storage/base/clk.h"
+#include "storage/base/integers.h"
+#include "storage/text/quoted_text.h"
+
+/* The history names this client if there is no authentication. No real name has a space. */
+#define ANONYMOUS "the web UI"
+
+enum {
+    ATTEMPTS_MAX = 15, /* With the pauses between them, the attempts outlast an election. */
+    PARSED_PER_STEP = 32,
+};
+
+/* While the job is reading, changing or describing, a request to the leader is in flight. */
+enum phase { LOOKING_UP, STARTING, READING, CHANGING, DESCRIBING, WRITING };
+
+struct alarm_job {
+    struct job job;
+    struct alarm_request request; /* Without its texts, which are in `name` and `body`. */
+    enum phase phase;
+    uint32_t attempts;
+    bool has_paused;                  /* The request in `message` is to be sent again. */
+    char name[DOCUMENT_NAME_MAX + 1]; /* That of the document, or the prefix of all. */
+    struct bytes body, message;
+    struct config_listing listing; /* Owned, and charged as `charged`. */
+    size_t charged;
+    struct slice states; /* Borrowed from the last response. */
+    uint32_t next, written;
+};
+
+static bool may_edit(const struct access_client *client, struct slice database)
+{
+    return client == NULL || access_allows(client, ACCESS_EDITOR | ACCESS_ADMIN, database);
+}
+
+static bool may_see(const struct access_client *client, struct slice database)
+{
+    bool is_trail =
+        audit_key_is_storage(database) || audit_key_is_within(database, AUDIT_KEY_ALIAS);
+
+    return client == NULL ||
+           access_allows(client, is_trail ? ACCESS_ADMIN : ACCESS_READER | ACCESS_ADMIN, database);
+}
+
+/* ---- Requests to the leader ---------------------------------------------------------------- */
+
+static enum err send_message(struct alarm_job *self, struct job_env *env, enum job_next *next)
+{
+    env->command =
+        (struct job_command){.frame = self->phase == DESCRIBING ? FRAME_RULES : FRAME_CONFIG,
+                             .message = bytes_text(&self->message),
+                             .database = {"", 0}};
+    self->has_paused = false;
+    *next = JOB_COMMAND;
+    return self->message.failed ? err_set(ERR_NO_MEMORY, "no memory for a request") : ERR_OK;
+}
+
+static void put_call(struct alarm_job *self, const struct access_client *client,
+                     const struct config_request *request)
+{
+    struct bytes payload = {0};
+
+    config_wire_put_request(request, &payload);
+    bytes_clear(&self->message);
+    service_call_put(
+        &(struct service_call){.client = slice_from_text(client == NULL ? ANONYMOUS : client->name),
+                               .is_privileged = request->op == CONFIG_READ || client == NULL ||
+                                                (client->roles & ACCESS_ADMIN) != 0,
+                               .payload = bytes_text(&payload)},
+        &self->message);
+    self->message.failed |= payload.failed;
+    bytes_fini(&payload);
+}
+
+/* ---- Changes ------------------------------------------------------------------------------- */
+
+static int64_t creation_of(const struct alarm_job *self, struct alarm_document edited,
+                           int64_t now_ms)
+{
+    const struct document *stored =
+        documents_find(&self->listing.documents, slice_from_text(self->name));
+    struct alarm_document old;
+    bool is_same;
+
+    if (stored == NULL || alarm_document_read(self->name, document_body(stored), &old) != ERR_OK)
+        return now_ms;
+    edited.alarm.created_ms = old.alarm.created_ms;
+    is_same = slice_equal(old.name, edited.name) && slice_equal(old.database, edited.database) &&
+              alarm_identity(&old.alarm) == alarm_identity(&edited.alarm);
+    alarm_document_fini(&old);
+    return is_same ? edited.alarm.created_ms : now_ms;
+}
+
+static enum err write_document(struct alarm_job *self, int64_t now_ms, struct bytes *text)
+{
+    struct alarm_json form = {.document.set = NULL};
+    enum err err = alarm_json_read(&form, bytes_text(&self->body), now_ms);
+
+    if (err == ERR_OK) {
+        form.document.alarm.created_ms = creation_of(self, form.document, now_ms);
+        err = alarm_document_put(self->name, &form.document, text);
+    }
+    alarm_json_fini(&form);
+    return err;
+}
+
+static enum err put_change(struct alarm_job *self, const struct job_env *env)
+{
+    struct config_edit edit = {
+        .edit = {.name = slice_from_text(self->name), .drop = self->request.op == ALARM_DROP},
+        .base = self->request.base};
+    struct bytes text = {0};
+    enum err err =
+        edit.edit.drop ? ERR_OK : write_document(self, max_i64(env->now_ns / NS_PER_MS, 0), &text);
+
+    edit.edit.body = bytes_text(&text);
+    if (err == ERR_OK)
+        put_call(self, env->client,
+                 &(struct config_request){.op = CONFIG_CHANGE, .edits = &edit, .count = 1});
+    bytes_fini(&text);
+    return err;
+}
+
+static enum err write_outcome(const struct alarm_job *self, struct job_env *env)
+{
+    struct config_outcome outcome;
+    enum err err = config_wire_get_outcome(env->command.response, &outcome);
+
+    if (err != ERR_OK)
+        return err;
+    if (outcome.result == CONFIG_CONFLICT)
+        return err_set(ERR_SEQUENCE,
+                       "%s is not at the version in base, so nothing was changed; read it again",
+                       self->name);
+    bytes_put_text(&env->out, outcome.result == CONFIG_CHANGED ? "{\"changed\":true}\n"
+                                                               : "{\"changed\":false}\n");
+    return ERR_OK;
+}
+
+/* ---- The list ------------------------------------------------------------------------------ */
+
+/* The leader may still evaluate an earlier version, whose alerts belong to another database. */
+static struct slice find_state(struct slice states, const char *name, struct slice database)
+{
+    struct reader reader = reader_on(states.data, states.size);
+
+    while (reader_left(&reader) > 0 && !reader.bad) {
+        struct slice own_name = reader_slice(&reader, SIZE_MAX);
+        struct slice own_database = reader_slice(&reader, SIZE_MAX);
+        struct slice members = reader_slice(&reader, SIZE_MAX);
+
+        if (!reader.bad && slice_is(own_name, name) && slice_equal(own_database, database))
+            return members;
+    }
+    return slice_from_text("\"state\":\"unknown\",\"alerts\":[]");
+}
+
+static void write_alarm(struct alarm_job *self, struct job_env *env, const struct document *stored,
+                        const struct alarm_document *document)
+{
+    struct slice state = find_state(self->states, stored->name, document->database);
+
+    bytes_put_text(&env->out, self->written++ > 0 ? ",{\"id\":" : "{\"id\":");
+    quoted_text_json(&env->out, alarm_document_id(stored->name));
+    template_value_put(
+        &env->out,
+        ",\"version\":%" PRIu64 ",\"may_edit\":%s,\"customized\":%s,\"alarm\":", stored->version,
+        may_edit(env->client, document->database) ? "true" : "false",
+        document->is_customized ? "true" : "false");
+    alarm_json_put(document, &env->out);
+    bytes_put_u8(&env->out, ',');
+    bytes_put(&env->out, state.data, state.size);
+    bytes_put_u8(&env->out, '}');
+}
+
+static void write_head(struct alarm_job *self, struct job_env *env, struct slice response)
+{
+    struct reader reader = reader_on(response.data, response.size);
+
+    template_value_put(&env->out, "{\"may_edit\":%s,\"receivers\":%d,\"alarms\":[",
+                       may_edit(env->client, (struct slice){"", 0}) ? "true" : "false",
+                       reader_u8(&reader));
+    self->states = (struct slice){(const char *)reader.at, reader_left(&reader)};
+    self->phase = WRITING;
+}
+
+/* A rule file of an older release may have such a name without being an alarm. */
+static enum err write_alarms(struct alarm_job *self, struct job_env *env, enum job_next *next)
+{
+    const struct documents *all = &self->listing.documents;
+    uint32_t end = min_u32(all->count, self->next + PARSED_PER_STEP);
+
+    for (; self->next < end && !job_is_full(env); self->next++) {
+        const struct document *stored = &all->items[self->next];
+        struct alarm_document document;
+        enum err err;
+
+        if (!alarm_document_is_name(slice_from_text(stored->name)) ||
+            (strcmp(self->name, RULE_FILE_DOCUMENTS) != 0 && strcmp(self->name, stored->name) != 0))
+            continue;
+        err = alarm_document_read(stored->name, document_body(stored), &document);
+        if (err == ERR_NO_MEMORY)
+            return err;
+        if (err != ERR_OK)
+            continue;
+        if (may_see(env->client, document.database))
+            write_alarm(self, env, stored, &document);
+        alarm_document_fini(&document);
+    }
+    if (self->next == all->count) {
+        bytes_put_text(&env->out, "]}\n");
+        *next = JOB_DONE;
+    }
+    return ERR_OK;
+}
+
+/* ---- The steps ----------------------------------------------------------------------------- */
+
+static enum err start(struct alarm_job *self, struct job_env *env, enum job_next *next)
+{
+    if (env->level < LEVEL_ALARMS && self->request.op == ALARM_LIST) {
+        write_head(self, env, (struct slice){"", 1});
+        return ERR_OK;
+    }
+    if (env->level < LEVEL_ALARMS)
+        return alarm_document_check_level(env->level);
+    self->phase = READING;
+    put_call(self, env->client,
+             &(struct config_request){.op = CONFIG_READ, .prefix = slice_from_text(self->name)});
+    return send_message(self, env, next);
+}
+
+static enum err take_documents(struct alarm_job *self, struct job_env *env, enum job_next *next)
+{
+    struct slice response = env->command.response;
+    struct config_listing listing;
+    enum err err = job_memory_charge(&env->memory, response.size, "the alarms");
+
+    if (err != ERR_OK)
+        return err;
+    self->charged = response.size;
+    if ((err = config_wire_get_listing(response, &listing)) != ERR_OK)
+        return err;
+    self->listing = listing;
+    self->phase = self->request.op == ALARM_LIST ? DESCRIBING : CHANGING;
+    bytes_clear(&self->message);
+    if (self->phase == DESCRIBING)
+        rule_json_put_request(&(struct rule_json_request){.flags = RULE_JSON_ALARMS},
+                              &self->message);
+    else
+        err = put_change(self, env);
+    return err == ERR_OK ? send_message(self, env, next) : err;
+}
+
+static enum err take_response(struct alarm_job *self, struct job_env *env, enum job_next *next)
+{
+    enum err err = err_restore(&env->command.outcome);
+
+    if ((err == ERR_BUSY || err == ERR_UNAVAILABLE || err == ERR_NOT_LEADER) &&
+        ++self->attempts < ATTEMPTS_MAX) {
+        self->has_paused = true;
+        *next = JOB_PAUSE;
+        return ERR_OK;
+    }
+    if (err != ERR_OK)
+        return err == ERR_NOT_LEADER ? ERR_UNAVAILABLE : err;
+    if (self->phase == READING)
+        return take_documents(self, env, next);
+    if (self->phase == DESCRIBING) {
+        write_head(self, env, env->command.response);
+        return ERR_OK;
+    }
+    *next = JOB_DONE;
+    return write_outcome(self, env);
+}
+
+static enum err step(struct job *job, struct job_env *env, enum job_next *ret_next)
+{
+    struct alarm_job *self = (struct alarm_job *)job;
+
+    *ret_next = JOB_MORE;
+    if (self->phase == LOOKING_UP) { /* A lookup also tells who the client is. */
+        env->changes = self->request.op != ALARM_LIST;
+        env->lookup = (struct job_lookup){0};
+        self->phase = STARTING;
+        *ret_next = JOB_LOOKUP;
+        return ERR_OK;
+    }
+    if (self->phase == STARTING)
+        return start(self, env, ret_next);
+    if (self->phase == WRITING)
+        return write_alarms(self, env, ret_next);
+    return self->has_paused ? send_message(self, env, ret_next)
+                            : take_response(self, env, ret_next);
+}
+
+static void free_job(struct job *job, struct job_env *env)
+{
+    struct alarm_job *self = (struct alarm_job *)job;
+
+    if (self->charged > 0)
+        job_memory_refund(&env->memory, self->charged);
+    documents_fini(&self->listing.documents);
+    bytes_fini(&self->message);
+    bytes_fini(&self->body);
+    free(self);
+}
+
+enum err alarm_job_new(const struct alarm_request *request, uint64_t *ret_bytes,
+                       struct job **ret_job)
+{
+    char name[DOCUMENT_NAME_MAX + 1] = RULE_FILE_DOCUMENTS;
+    struct alarm_job *self;
+
+    if ((request->op != ALARM_LIST || request->id[0] != '\0') &&
+        alarm_document_name(request->id, name) != ERR_OK)
+        return err_wrap(ERR_INVALID, "parameter id");
+    self = calloc(1, sizeof *self);
+    if (self != NULL)
+        bytes_put(&self->body, request->body.data, request->body.size);
+    if (self == NULL || self->body.failed) {
+        free(self);
+        return err_set(ERR_NO_MEMORY, "no memory for a request");
+    }
+    self->job = (struct job){.step = step, .free = free_job};
+    self->request = (struct alarm_request){.op = request->op, .base = request->base};
+    memcpy(self->name, name, sizeof name);
+    *ret_bytes = sizeof *self + 2 * self->body.capacity; /* The message has the texts again. */
+    *ret_job = &self->job;
+    return ERR_OK;
+}
