@@ -79,9 +79,9 @@ class Session:
 class Postgresql:
     """As a context manager it stops itself, and checks that no backend has crashed."""
 
-    def __init__(self, environment: Optional[dict[str, str]] = None) -> None:
-        modules = sorted(TREE.glob("usr/lib/postgresql/*/lib/millrace.so"))
-        programs = pathlib.Path("/", modules[-1].relative_to(TREE)).parents[1] / "bin" if modules else TREE
+    def __init__(self, environment: Optional[dict[str, str]] = None, tree: pathlib.Path = TREE) -> None:
+        modules = sorted(tree.glob("usr/lib/postgresql/*/lib/millrace.so"))
+        programs = pathlib.Path("/", modules[-1].relative_to(tree)).parents[1] / "bin" if modules else tree
         if not (programs / "postgres").exists():
             cannot_run("it needs PostgreSQL and its headers: run tests/support/install_deps.sh test")
         self.sessions: list[Session] = []
@@ -90,7 +90,7 @@ class Postgresql:
         account: dict[str, Any] = {"user": "postgres", "group": "postgres"} if os.geteuid() == 0 else {}
         if account:
             shutil.chown(self.dir, **account)
-        shutil.copytree(TREE, self.dir / "extension")
+        shutil.copytree(tree, self.dir / "extension")
         output_of(programs / "initdb", "--no-sync", "--encoding=UTF8", "--locale=C.UTF-8", "--username=postgres",
                   "--auth=trust", self.dir / "data", cwd=self.dir, **account)
         environment = sanitizer_environment(modules[-1], self.dir) | (environment or {})
