@@ -69,7 +69,8 @@ def grant_of(client: dict[str, Any]) -> Grant:
 
 def covers(wide: Grant, narrow: Grant) -> bool:
     """Whether `wide` allows all that `narrow` does. No database, no tag and a limit of 0 restrict nothing."""
-    return (("admin" in wide["roles"] or set(narrow["roles"]) <= set(wide["roles"]))
+    roles = {*wide["roles"], "reader"} if "editor" in wide["roles"] else set(wide["roles"])
+    return (("admin" in roles or set(narrow["roles"]) <= roles)
             and (not wide["databases"] or set() < set(narrow["databases"]) <= set(wide["databases"]))
             and wide["tag"] in ("", narrow["tag"])
             and all(not limit or 0 < narrow["limits"][name] <= limit for name, limit in wide["limits"].items()))

@@ -25,8 +25,8 @@ argument_specs:
             type: list
             elements: str
             required: true
-            choices: [reader, writer, admin]
-            description: What it may do. An empty list removes the client.
+            choices: [reader, writer, editor, admin]
+            description: What it may do. An empty list removes the client. C(editor) needs release 0.12.0.
           databases:
             type: list
             elements: str
