@@ -33,10 +33,9 @@ $('webhooks').style.marginTop = '12px';
 document.body.append(make('dialog', {id: 'webhook-dialog', class: 'card', 'aria-labelledby': 'webhook-heading'},
   make('form', {id: 'webhook-form'},
     make('h2', {id: 'webhook-heading'}),
-    make('div', {class: 'row'},
-      webhookInput('Name', 'name', {required: '', maxlength: 64, pattern: '[A-Za-z0-9][A-Za-z0-9._\\-]*',
-        title: 'Letters, digits, dots, hyphens and underscores', placeholder: 'phone'}),
-      webhookChoice('Format', 'format', WEBHOOK_FORMATS)),
+    webhookInput('Name', 'name', {required: '', maxlength: 64, pattern: '[A-Za-z0-9][A-Za-z0-9._\\-]*',
+      title: 'Letters, digits, dots, hyphens and underscores', placeholder: 'phone'}),
+    webhookChoice('Format', 'format', WEBHOOK_FORMATS),
     webhookInput('URL', 'url', {type: 'url'}),
     webhookChoice('Authentication', 'login', WEBHOOK_LOGINS),
     webhookInput('Token', 'token'),
@@ -77,6 +76,9 @@ function editWebhook(webhook) {
   form.resolved.checked = webhook?.send_resolved ?? true;
   (form.login.onchange = showSecrets)();
   openDialog('webhook-dialog', async () => {
+    // The node would let a stored webhook replace a file of the same name.
+    if (!webhook && storedWebhooks.some(({name}) => name == form.name.value))
+      throw Error('A webhook of this name exists; choose another name.');
     const secrets = Object.keys(WEBHOOK_SECRETS).filter(key => !form[key].disabled).map(key => [key, form[key].value]);
     await callWebhooks({name: form.name.value, base: webhook?.version ?? 0}, JSON.stringify({format: form.format.value,
       login: form.login.value, send_resolved: form.resolved.checked, ...Object.fromEntries(secrets)}));
@@ -97,10 +99,9 @@ async function testWebhook(name) {
   if (webhookTests.has(name) && !webhookTests.get(name).style) return;
   webhookTests.set(name, {text: 'Sending a test alert…'});
   drawWebhooks();
-  const {delivered, status, error} = await callWebhooks({name, test: true}, '')
-    .catch(({message}) => ({error: message}));
-  webhookTests.set(name, delivered ? {style: 'good', text: `Delivered, with HTTP status ${status}.`}
-    : {style: 'bad', text: `Not delivered: ${error}`});
+  webhookTests.set(name, await callWebhooks({name, test: true}, '').then(({delivered, status, error}) => delivered
+    ? {style: 'good', text: `Delivered, with HTTP status ${status}.`} : {style: 'bad', text: `Not delivered: ${error}`},
+  ({message}) => ({style: 'bad', text: `The test has no result: ${message}`})));
   drawWebhooks();
 }
 
@@ -112,9 +113,9 @@ function webhookRow(webhook) {
   const action = (title, onclick) => button(title, onclick, {class: 'small', 'aria-label': `${title} ${name}`});
   return [name, WEBHOOK_FORMATS[format] ?? (version ? 'Its own, from millrace config' : 'A file on the nodes'),
     make('div', {class: 'detail ' + style, role: 'status'}, text),
-    make('div', {class: 'actions'}, action('Test', () => testWebhook(name)),
-      ...WEBHOOK_FORMATS[format] ? [action('Change', () => editWebhook(webhook))] : [],
-      ...version ? [action('Remove', () => removeWebhook(webhook))] : [])];
+    make('div', {}, action('Test', () => testWebhook(name)),
+      ...WEBHOOK_FORMATS[format] ? [' ', action('Change', () => editWebhook(webhook))] : [],
+      ...version ? [' ', action('Remove', () => removeWebhook(webhook))] : [])];
 }
 
 function drawWebhooks() {
