@@ -38,6 +38,9 @@ enum millrace_code client_access(struct millrace *m, const struct access_order *
     if (err == ERR_INVALID && (order->lifetime_s != 0 || order->op == ACCESS_DATES) &&
         strstr(err_detail(), "ACCESS frame") != NULL)
         err = err_set(ERR_VERSION, ACCESS_DATES_RULE);
+    if (err == ERR_INVALID && (order->roles & ACCESS_EDITOR) != 0 &&
+        strstr(err_detail(), "invalid roles") != NULL)
+        err = err_set(ERR_VERSION, ACCESS_EDITOR_RULE);
     return err == ERR_OK ? MILLRACE_OK : client_fail(m, err);
 }
 

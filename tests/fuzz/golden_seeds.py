@@ -48,7 +48,7 @@ def seeds(golden):
             yield "column_float", f"{name}_{len(rest)}", b"\xff\3" + rest[4:end]
             rest = rest[end:]
     for name in ("meta_v2", "meta_v3", "meta_v3_clients", "meta_v4", "meta_v5", "meta_v6", "meta_v7", "meta_v8",
-                 "meta_v9", "meta_v10"):
+                 "meta_v9", "meta_v10", "meta_v10_editor"):
         yield "meta", name, (golden / f"{name}.bin").read_bytes()
         yield "cli_state", name, (golden / f"{name}.bin").read_bytes()
         yield "backup", name, (golden / f"{name}.bin").read_bytes()

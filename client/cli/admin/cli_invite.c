@@ -36,6 +36,10 @@ int cli_invite_send(const char *command, struct millrace *m,
 {
     enum err err = send_request(m, request, ret_response);
 
+    /* An older leader does not know the role. */
+    if (err == ERR_INVALID && (request->invitation.roles & ACCESS_EDITOR) != 0 &&
+        strstr(err_detail(), "invalid roles") != NULL)
+        err = err_set(ERR_VERSION, ACCESS_EDITOR_RULE);
     return err == ERR_OK ? CLI_OK : cli_failed(command, m, client_fail(m, err));
 }
 

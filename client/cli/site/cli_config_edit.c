@@ -6,6 +6,7 @@
 #include "client/cli/site/cli_config.h"
 #include "client/cli/site/cli_config_rules.h"
 #include "client/cli/site/cli_config_settings.h"
+#include "client/common/protocol/dashboard.h"
 #include "storage/text/quote.h"
 
 static const char *file_name(const char *file)
@@ -210,5 +211,8 @@ int cli_config_edit_drop(struct cli_config *config)
      * the history is refused instead. */
     struct cli_config_planner planner = {"", .needs_history = true, .plan = plan_drop};
 
+    /* An editor may list all dashboards and drop one, but may not read the history. */
+    if (config->count == 1 && text_starts_with(config->words[0], DASHBOARD_PREFIX))
+        planner = (struct cli_config_planner){DASHBOARD_PREFIX, .plan = plan_drop};
     return cli_config_apply(config, &planner);
 }

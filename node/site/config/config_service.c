@@ -7,6 +7,7 @@
 #include "node/site/config/config_backups.h"
 #include "node/site/config/config_centers.h"
 #include "node/site/config/config_change.h"
+#include "node/site/config/config_editor.h"
 #include "node/site/config/config_gateways.h"
 #include "node/site/config/config_kind.h"
 #include "node/site/config/config_problems.h"
@@ -18,6 +19,7 @@ struct config_service {
     struct node *node;
     const struct worker *worker;
     uint64_t gateway_until_ms; /* Until then, a gateway counts as running. */
+    struct config_editors editors;
 };
 
 static bool may_read(const struct service_call *call, struct slice name)
@@ -69,7 +71,8 @@ static enum err put_listing(const struct documents *all, const struct service_ca
 
 /* A reader that lists everything gets what it may read. The requests of gateways are checked
  * where they are served. */
-static enum err check_permission(const struct service_call *call,
+static enum err check_permission(const struct config_service *service,
+                                 const struct service_call *call,
                                  const struct config_request *config)
 {
     if (call->is_privileged || config->op == CONFIG_UPLINKS || config->op == CONFIG_CENTER ||
@@ -77,6 +80,10 @@ static enum err check_permission(const struct service_call *call,
         (config->op == CONFIG_READ && config->flags == 0 &&
          (config->prefix.size == 0 || may_read(call, config->prefix))))
         return ERR_OK;
+    if (config->op == CONFIG_CHANGE && config_editor_is(service->worker, call->client))
+        return config_editor_check(&service->editors, service->worker,
+                                   &meta_state(service->node->meta)->documents, call->client,
+                                   config);
     return err_set(ERR_DENIED,
                    "this needs a node's admin socket (sudo, or --node /PATH/admin.sock), or an "
                    "admin on a site that requires authentication");
@@ -114,9 +121,11 @@ static enum err serve(struct meta_service *service, const struct service_call *c
 
     if (err != ERR_OK)
         return err;
-    err = check_permission(call, &config);
+    err = check_permission(own, call, &config);
     if (err == ERR_OK && config.op == CONFIG_CHANGE) {
         err = config_change_serve(node, call->client, &config, request);
+        if (err == ERR_OK && !call->is_privileged)
+            config_editor_count(&own->editors, own->worker, call->client, &config);
     } else if (err == ERR_OK && config.op >= CONFIG_TEST_FIRING && config.op <= CONFIG_DISMISS) {
         err = ruler_serve_webhook(&config, request);
     } else if (err == ERR_OK && config.op == CONFIG_CENTER) {
