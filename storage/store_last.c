@@ -48,7 +48,8 @@ bool store_last_serves(const struct query *query)
         if (query->where[i].op != QUERY_EQUAL)
             return false;
     if (query->about != QUERY_ROWS || query->filter.size > 0 || query->changes.on ||
-        query->tables.names.size > 0 || query->computed.size > 0 || query->row_field)
+        query->tables.names.size > 0 || query->computed.size > 0 || query->row_field ||
+        query->markers)
         return false;
     return query->agg == QUERY_RAW ? query->last : query->agg == QUERY_LAST && query->every_ns == 0;
 }

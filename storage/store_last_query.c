@@ -128,7 +128,7 @@ static bool add_column(struct known *known, uint32_t field)
         find_column(known, field) < STORE_LAST_COLUMNS_MAX)
         return false; /* A scan answers queries that list a field twice. */
     known->fields[column] = field;
-    known->columns[column] = (struct scan_column){known->store->last.names.keys[field], 0};
+    known->columns[column] = (struct scan_column){.name = known->store->last.names.keys[field]};
     known->column_count++;
     return true;
 }

@@ -10,6 +10,7 @@
 #include "storage/base/check.h"
 #include "storage/codec/column_int.h"
 #include "storage/codec/column_time.h"
+#include "storage/query/marker.h"
 
 /* ---- Groups, rows, fields ------------------------------------------------------------------ */
 
@@ -306,12 +307,20 @@ static enum err add_to_cells(struct aggregate *aggregate, const struct aggregate
     return ERR_OK;
 }
 
-/* How many values there are before the first NaN. */
-static uint32_t count_numbers(const uint64_t *bits, uint32_t count)
+bool aggregate_skips_some(const struct query *query)
+{
+    return query->skip_nan ||
+           (query->markers &&
+            (query->agg == QUERY_COUNT || query->agg == QUERY_SUM || query->agg == QUERY_MEAN));
+}
+
+/* How many values there are before the first NaN that is to be skipped. */
+static uint32_t count_numbers(const struct query *query, const uint64_t *bits, uint32_t count)
 {
     uint32_t at = 0;
 
-    while (at < count && !aggregate_order_nan(bits[at]))
+    while (at < count &&
+           !(aggregate_order_nan(bits[at]) && (query->skip_nan || marker_is(bits[at]))))
         at++;
     return at;
 }
@@ -322,11 +331,13 @@ static enum err add_column(struct aggregate *aggregate, const struct aggregate_f
                            const struct aggregate_column *column)
 {
     const uint64_t *bits = column->bits;
+    const struct query *query = aggregate->query;
     uint32_t i =
-        aggregate->query->skip_nan && field->type == FIELD_FLOAT && bits != NULL ? 0 : run_count;
+        aggregate_skips_some(query) && field->type == FIELD_FLOAT && bits != NULL ? 0 : run_count;
     enum err err;
 
-    while (i < run_count && count_numbers(bits + runs[i].start, runs[i].rows) == runs[i].rows)
+    while (i < run_count &&
+           count_numbers(query, bits + runs[i].start, runs[i].rows) == runs[i].rows)
         i++;
     err = add_to_cells(aggregate, field, runs, i, column);
     for (; i < run_count; i++) {
@@ -334,7 +345,7 @@ static enum err add_column(struct aggregate *aggregate, const struct aggregate_f
 
         for (uint32_t end = piece.start + piece.rows; piece.start < end && err == ERR_OK;
              piece.start += piece.rows + 1) {
-            piece.rows = count_numbers(bits + piece.start, end - piece.start);
+            piece.rows = count_numbers(query, bits + piece.start, end - piece.start);
             err = add_to_cells(aggregate, field, &piece, piece.rows > 0, column);
         }
     }

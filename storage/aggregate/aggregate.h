@@ -157,4 +157,7 @@ MUST_CHECK enum err aggregate_finish(struct aggregate *aggregate, struct columns
 MUST_CHECK enum err aggregate_finish_large(struct aggregate *aggregate,
                                            struct columns *ret_columns);
 
+/** Whether the query's aggregate leaves out all NaNs, or those that are staleness markers. */
+bool aggregate_skips_some(const struct query *query);
+
 #endif

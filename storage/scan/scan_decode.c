@@ -8,6 +8,7 @@
 #include "storage/base/check.h"
 #include "storage/base/shown_name.h"
 #include "storage/codec/simd.h"
+#include "storage/query/marker.h"
 #include "storage/scan/scan_filter.h"
 #include "storage/snapshot/section_mask.h"
 
@@ -78,8 +79,11 @@ enum err scan_decode_init(struct scan_decode *decode, const struct snapshot *sna
     };
     if (decode->columns == NULL)
         return err_set(ERR_NO_MEMORY, "scan: no memory for %" PRIu32 " fields", asked);
-    for (uint32_t i = 0; i < asked; i++)
+    for (uint32_t i = 0; i < asked; i++) {
         decode->columns[i].name = slice_from_text(query->fields[i]);
+        decode->columns[i].is_marker = query->markers && marker_is_field(query->fields[i]);
+        decode->has_markers |= decode->columns[i].is_marker;
+    }
     for (uint32_t i = 0; i < more; i++)
         if (find_asked(decode, filtered[i]) == SCAN_COLUMN_NONE)
             decode->columns[decode->column_count++].name = filtered[i];
@@ -155,7 +159,7 @@ static enum err add_column(struct scan_decode *decode, uint64_t hash, struct sli
         return err_set(ERR_NO_MEMORY, "scan: no memory for a field's name");
     /* The name is the end of the key. */
     name.data = decode->names.keys[decode->column_count].data + key->size - name.size;
-    decode->columns[decode->column_count++] = (struct scan_column){name, type};
+    decode->columns[decode->column_count++] = (struct scan_column){.name = name, .type = type};
     return ERR_OK;
 }
 
@@ -242,6 +246,27 @@ enum err scan_decode_fields(struct scan_decode *decode, uint32_t sections)
     return err;
 }
 
+enum err scan_decode_skip_markers(struct scan_decode *decode, bool *ret_has_values)
+{
+    bool has_values = !decode->has_markers;
+
+    for (uint32_t i = 0; i < decode->asked_count && decode->has_markers; i++) {
+        struct scan_field *asked = &decode->asked[i];
+        const struct segment_stats *stats = NULL;
+        enum err err = section_is_markers(asked->field)
+                           ? section_stats(&decode->reader, asked->field - SECTION_MARKERS, &stats)
+                           : ERR_OK;
+
+        if (err != ERR_OK)
+            return err;
+        if (stats != NULL && stats->sum_form != SEGMENT_SUM_NONE)
+            asked->values = 0;
+        has_values |= asked->values > 0;
+    }
+    *ret_has_values = has_values;
+    return ERR_OK;
+}
+
 /* Two names may be shown alike. Only the first one fills their column. */
 static bool is_asked(struct scan_decode *decode, struct slice name)
 {
@@ -264,6 +289,28 @@ static void list_field(struct scan_decode *decode, uint32_t at, struct segment_f
             (struct scan_field){.field = at, .column = SCAN_COLUMN_NONE, .type = field.type};
 }
 
+static void list_markers(struct scan_decode *decode, uint32_t at, struct segment_field field)
+{
+    char name[NAME_SIZE_MAX];
+    uint32_t column;
+
+    if (field.type != FIELD_FLOAT || field.name.size > sizeof name - MARKER_PREFIX_SIZE)
+        return;
+    memcpy(name, MARKER_PREFIX, MARKER_PREFIX_SIZE);
+    memcpy(name + MARKER_PREFIX_SIZE, field.name.data, field.name.size);
+    column = find_asked(decode, (struct slice){name, MARKER_PREFIX_SIZE + field.name.size});
+    if (column == SCAN_COLUMN_NONE || !decode->columns[column].is_marker)
+        return;
+    /* Two names may be shown alike here too. */
+    for (uint32_t i = 0; i < decode->asked_count; i++) {
+        if (decode->asked[i].column == column)
+            return;
+    }
+    decode->columns[column].type = FIELD_BOOL;
+    decode->asked[decode->asked_count++] =
+        (struct scan_field){.field = SECTION_MARKERS + at, .column = column, .type = FIELD_BOOL};
+}
+
 /* List the fields of the section that the query asks for. The list stays valid for the next
  * sections of the same table. */
 static enum err list_asked(struct scan_decode *decode)
@@ -276,13 +323,19 @@ static enum err list_asked(struct scan_decode *decode)
         return ERR_OK;
     decode->asked_count = 0;
     decode->asked_of = NULL;
-    if (!ARRAY_RESERVE(decode->asked, decode->asked_capacity, fields + row_field))
+    if (!ARRAY_RESERVE(decode->asked, decode->asked_capacity,
+                       fields * (1u + decode->has_markers) + row_field))
         return err_set(ERR_NO_MEMORY, "scan: no memory for %" PRIu32 " fields", fields);
     if (row_field)
         list_field(decode, SECTION_ROW_FIELD, section_field(reader, SECTION_ROW_FIELD));
     for (uint32_t i = 0; i < fields; i++) {
         struct segment_field field = section_field(reader, i);
 
+        if (decode->has_markers && field.name.size >= MARKER_PREFIX_SIZE &&
+            marker_is_field(field.name.data))
+            continue;
+        if (decode->has_markers)
+            list_markers(decode, i, field);
         if (!row_field || !slice_equal(field.name, reader->row_name))
             list_field(decode, i, field);
     }

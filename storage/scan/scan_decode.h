@@ -14,6 +14,9 @@
  *
  * STRIDES   Where rows come at fixed intervals, their runs are found from strides (column_time.h),
  *           and the time of each row is only computed if the caller needs it.
+ * MARKERS   A later reading must overwrite a marker, so a marker field (marker.h) is read as false
+ *           where its field has a reading. Callers drop those values once rows are merged, as they
+ *           do with NaNs.
  * COLUMNS   Fields have the same number during the whole scan: their position in the query's list,
  *           or the order in which they are found. A digest reads all tables, so there a column is a
  *           table, a name and a type.
@@ -53,6 +56,7 @@ struct scan_run {
 struct scan_column {
     struct slice name;    /* Borrowed from the query or the arena. */
     enum field_type type; /* 0: the query lists it, but no section had it yet. */
+    bool is_marker;       /* It is a marker field. */
 };
 
 #define SCAN_COLUMN_NONE UINT32_MAX
@@ -76,6 +80,7 @@ struct scan_decode {
 
     struct scan_column *columns; /* Owned. */
     uint32_t column_count, column_capacity;
+    bool has_markers;         /* One of the columns is a marker field. */
     uint32_t hidden_count;    /* So many columns at the end are read only for the filter. */
     struct block_arena arena; /* The memory of `names`. */
     struct key_map names;     /* Numbers of columns by name, or positions in `listed`. */
@@ -126,6 +131,10 @@ void scan_decode_fini(struct scan_decode *decode);
 /** The column of a field with this stored name. SCAN_COLUMN_NONE: the query does not read it, or
  * lists no fields and has not met it yet. The query must not be NULL. */
 uint32_t scan_decode_column(const struct scan_decode *decode, struct slice name);
+
+/** After scan_decode_fields(), for rows that need no merging: set `values` to 0 for each marker
+ * field whose index rules out a NaN. *ret_has_values tells whether any field is left to read. */
+MUST_CHECK enum err scan_decode_skip_markers(struct scan_decode *decode, bool *ret_has_values);
 
 /** Whether a source and a region may have rows in common, by their series, times and tables. */
 bool scan_decode_overlaps(const struct scan_decode *decode, const struct scan_region *region,

@@ -38,6 +38,8 @@ static bool needs_field(const struct scan_fields *fields, struct slice name)
 
 static bool needs_table(const struct scan_fields *fields, const struct segment_table *table)
 {
+    if (fields->decode->has_markers)
+        return true;
     if (fields->decode->query->row_field && needs_field(fields, slice_from_text(QUERY_ROW_FIELD)))
         return true;
     for (uint32_t i = 0; i < table->field_count; i++)

@@ -89,7 +89,7 @@ static enum err read_fields(struct scan_stream *stream, struct scan_decode *deco
 static enum err hand_out(void *arg, struct scan_decode *decode)
 {
     struct scan_stream *stream = arg;
-    bool is_excluded = false;
+    bool is_excluded = false, has_values = true;
     enum err err = scan_filter_excludes(decode, &is_excluded);
 
     if (err == ERR_OK && !is_excluded)
@@ -101,7 +101,9 @@ static enum err hand_out(void *arg, struct scan_decode *decode)
         return ERR_OK;
     if (err == ERR_OK)
         err = scan_filter_section(decode);
-    if (err != ERR_OK || decode->kept == 0)
+    if (err == ERR_OK)
+        err = scan_decode_skip_markers(decode, &has_values);
+    if (err != ERR_OK || decode->kept == 0 || !has_values)
         return err;
     err = scan_decode_strides(decode);
     if (err == ERR_OK)

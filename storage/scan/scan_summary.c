@@ -149,6 +149,20 @@ static enum err add_some(struct summarizer *own, const struct summary_rows *rows
     return scan_check(own->regions.limits);
 }
 
+/* A marker cuts the line of an integral, which only the sorted rows of all shards can show. */
+static bool has_marker(const struct scan_decode *decode, const struct scan_chunk *chunk,
+                       uint32_t start, uint32_t count)
+{
+    for (uint32_t i = 0; i < chunk->field_count && decode->has_markers; i++) {
+        const struct scan_values *values = &chunk->fields[i];
+
+        if (decode->columns[values->column].is_marker &&
+            memchr(values->present + start, 1, count) != NULL)
+            return true;
+    }
+    return false;
+}
+
 static enum err add_rows(void *arg, uint32_t id, const struct scan_chunk *chunk, uint32_t start,
                          uint32_t count)
 {
@@ -159,6 +173,8 @@ static enum err add_rows(void *arg, uint32_t id, const struct scan_chunk *chunk,
     uint32_t field_count = decode->query->field_count;
     enum err err;
 
+    if (has_marker(decode, chunk, start, count))
+        return ERR_END;
     go_to(own, id);
     err = find_group(own, &rows.group);
     for (uint32_t i = 0; i < field_count; i++)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/query/marker.h"
 #include "storage/snapshot/section_mask.h"
 
 /* To look for a series costs about as much as to pass over a table. So many are always worth it. */
@@ -188,6 +189,20 @@ static enum err read_row_field(uint32_t first, uint32_t end, uint8_t *present, u
     return ERR_OK;
 }
 
+/* ---- Staleness markers --------------------------------------------------------------------- */
+
+static enum err read_markers(struct section_reader *reader, uint32_t field, uint32_t first,
+                             uint32_t end, uint8_t *present, uint64_t *values,
+                             const char **ret_strings)
+{
+    enum err err = section_read_some_values(reader, field - SECTION_MARKERS, first, end, present,
+                                            values, ret_strings);
+
+    for (uint32_t row = first; row < end && err == ERR_OK; row++)
+        values[row] = marker_is(values[row]);
+    return err;
+}
+
 /* ---- Columns ------------------------------------------------------------------------------- */
 
 struct segment_field section_field(const struct section_reader *reader, uint32_t field)
@@ -196,6 +211,8 @@ struct segment_field section_field(const struct section_reader *reader, uint32_t
 
     if (field == SECTION_ROW_FIELD)
         return (struct segment_field){reader->row_name, FIELD_BOOL};
+    if (section_is_markers(field))
+        return (struct segment_field){{"", 0}, FIELD_BOOL};
     CHECK(field < reader->section.fields);
     if (reader->block == NULL)
         return reader->cursor.table->fields[field];
@@ -213,6 +230,7 @@ enum err section_values(struct section_reader *reader, uint32_t field, uint32_t 
         *ret_values = reader->section.rows;
         return ERR_OK;
     }
+    field &= ~SECTION_MARKERS;
     hidden = section_mask_count(reader, field);
     if (reader->block != NULL) {
         *ret_values = block_field(reader->block, reader->at, field)->values - hidden;
@@ -230,7 +248,7 @@ enum err section_stats(struct section_reader *reader, uint32_t field,
     *ret_stats = NULL;
     if (reader->block == NULL && field == SECTION_ROW_FIELD)
         *ret_stats = find_row_stats(reader);
-    if (reader->block != NULL || field == SECTION_ROW_FIELD ||
+    if (reader->block != NULL || field == SECTION_ROW_FIELD || section_is_markers(field) ||
         section_mask_count(reader, field) > 0)
         return ERR_OK;
     return segment_cursor_stats(&reader->cursor, reader->at, field, ret_stats);
@@ -273,6 +291,8 @@ enum err section_read_field(struct section_reader *reader, uint32_t field, uint8
 
     if (field == SECTION_ROW_FIELD)
         return read_row_field(0, reader->section.rows, present, values, ret_strings);
+    if (section_is_markers(field))
+        return read_markers(reader, field, 0, reader->section.rows, present, values, ret_strings);
     if (reader->block == NULL)
         err =
             segment_cursor_field(&reader->cursor, reader->at, field, present, values, ret_strings);
@@ -310,6 +330,8 @@ enum err section_read_some_values(struct section_reader *reader, uint32_t field,
 
     if (field == SECTION_ROW_FIELD)
         return read_row_field(first, end, present, values, ret_strings);
+    if (section_is_markers(field))
+        return read_markers(reader, field, first, end, present, values, ret_strings);
     if (reader->block == NULL)
         err = segment_cursor_some_values(&reader->cursor, reader->at, field, first, end, present,
                                          values, ret_strings);

@@ -25,6 +25,15 @@
  * not among section.fields, and has no packed form. */
 #define SECTION_ROW_FIELD UINT32_MAX
 
+/** This plus the number of a float field is a boolean field with the same rows, which tells whether
+ * each value is a staleness marker. It has no name, no index and no packed form. */
+#define SECTION_MARKERS (UINT32_C(1) << 31)
+
+static inline bool section_is_markers(uint32_t field)
+{
+    return field >= SECTION_MARKERS && field != SECTION_ROW_FIELD;
+}
+
 /** What is known of a section before anything of it is decoded. */
 struct section {
     struct slice table_key; /* Borrowed from the block or the catalog. */

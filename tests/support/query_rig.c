@@ -13,6 +13,7 @@
 #include "storage/block/block_builder.h"
 #include "storage/block/keyed_rows.h"
 #include "storage/block/removal.h"
+#include "storage/query/marker.h"
 #include "storage/scan/scan.h"
 #include "storage/scan/scan_changes.h"
 #include "storage/scan/scan_databases.h"
@@ -204,6 +205,10 @@ void query_rig_write(struct query_rig *rig, const char *database, struct slice l
     line_parser_feed(&parser, lines.data, lines.size, 0);
     while ((err = line_parser_next(&parser, &row)) != ERR_END) {
         must(err);
+        for (uint32_t i = 0; i < row.field_count; i++) {
+            if (row.fields[i].type == FIELD_FLOAT && row.fields[i].bits == float_to_bits(-999.25))
+                row.fields[i].bits = MARKER_BITS;
+        }
         add_row(rig, builders, name, &row);
     }
     line_parser_fini(&parser);

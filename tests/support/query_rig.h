@@ -32,7 +32,8 @@ void query_rig_delete_locally(struct query_rig *rig, bool is_local);
  * `place` instead of being output. NULL ends that. */
 void query_rig_stop_at_place(struct query_rig *rig, struct bytes *place);
 
-/** Write line protocol with timestamps in ns. The database is created if it does not exist. */
+/** Write line protocol with timestamps in ns. The database is created if it does not exist. The
+ * float -999.25 stands for a staleness marker. */
 void query_rig_write(struct query_rig *rig, const char *database, struct slice lines);
 /** Move all rows from the heads to segments. */
 void query_rig_seal(struct query_rig *rig);

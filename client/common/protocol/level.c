@@ -87,6 +87,8 @@ uint32_t level_of_query(const struct query *query)
 {
     bool is_new = query_has_tail(query) || (query->about < QUERY_TABLES && query->table[0] == '\0');
 
+    if (query->markers)
+        return LEVEL_MARKERS;
     if (query->row_field || query->exact_sums)
         return LEVEL_SQL;
     for (uint32_t i = 0; i < query->where_count; i++) {

@@ -29,6 +29,7 @@ enum section {
     SECTION_GROUPS = 7,
     SECTION_ROW_FIELD = 8,
     SECTION_EXACT_SUMS = 9,
+    SECTION_MARKERS = 10,
 };
 
 static void put_name(const char *name, struct bytes *out)
@@ -101,6 +102,8 @@ static void put_sections(const struct query *query, struct bytes *out)
         bytes_put_u8(out, SECTION_ROW_FIELD);
     if (query->exact_sums)
         bytes_put_u8(out, SECTION_EXACT_SUMS);
+    if (query->markers)
+        bytes_put_u8(out, SECTION_MARKERS);
 }
 
 void message_put_query(const struct query *query, uint32_t shard, uint32_t timeout_ms,
@@ -305,6 +308,9 @@ static void get_sections(struct reader *r, struct query *query, struct bytes *ro
             break;
         case SECTION_EXACT_SUMS:
             query->exact_sums = true;
+            break;
+        case SECTION_MARKERS:
+            query->markers = true;
             break;
         default:
             r->bad = true;

@@ -105,6 +105,15 @@ static enum err resolve(const struct native_conn *conn, struct message_query *me
     return err;
 }
 
+/* A staleness marker is no reading, so it must not be counted or added, whichever release the client
+ * has. The other aggregates return a marker only to say that the value is unknown. */
+static void skip_markers(const struct worker *worker, struct query *query)
+{
+    if (node_level(worker->node) >= LEVEL_MARKERS && !query_has_tail(query) &&
+        (query->agg == QUERY_COUNT || query->agg == QUERY_SUM || query->agg == QUERY_MEAN))
+        query->markers = true;
+}
+
 void native_query_start(struct native_conn *conn, const struct frame_header *header,
                         const struct buf *payload)
 {
@@ -127,6 +136,7 @@ void native_query_start(struct native_conn *conn, const struct frame_header *hea
         native_refuse(conn, header->request, err, err == ERR_UNAVAILABLE ? NATIVE_RETRY_MS : 0);
         return;
     }
+    skip_markers(conn->server->worker, &message.query);
     query->conn = conn;
     query->number = header->request;
     query->next = conn->queries;

@@ -39,6 +39,8 @@ struct collect {
     struct arena arena;  /* Owns the arrays of this struct and of the plan. */
     const char **fields; /* The distinct fields of all rules. */
     uint32_t field_count;
+    uint32_t
+        *markers; /* The marker field of each rule, or ROW_NO_FIELD. NULL if no rule has one. */
     struct summary_plan plan;
     struct summary_memory memory;
     struct summary *summary; /* Owned. */
@@ -119,6 +121,25 @@ static uint32_t list_stretches(const struct collect *collect, struct windows_str
     return count;
 }
 
+static enum err plan_markers(struct collect *collect)
+{
+    uint32_t count = collect->task.rule_count, at = 0;
+
+    while (at < count && collect->task.rules[at]->marker == NULL)
+        at++;
+    if (at == count)
+        return ERR_OK;
+    collect->markers = arena_take(&collect->arena, count, sizeof *collect->markers);
+    if (collect->markers == NULL)
+        return collect->arena.memory->refused;
+    for (uint32_t i = 0; i < count; i++) {
+        const char *marker = collect->task.rules[i]->marker;
+
+        collect->markers[i] = marker != NULL ? find_field(collect, marker) : ROW_NO_FIELD;
+    }
+    return ERR_OK;
+}
+
 static enum err make_plan(struct collect *collect)
 {
     const struct collect_rule *first = first_rule(collect);
@@ -133,7 +154,7 @@ static enum err make_plan(struct collect *collect)
     plan->calls = arena_take(arena, plan->call_count, sizeof *plan->calls);
     plan->aux = arena_take(arena, plan->aux_count, sizeof *plan->aux);
     plan->stretches = arena_take(arena, plan->stretch_count, sizeof *plan->stretches);
-    collect->fields = arena_take(arena, plan->call_count + plan->aux_count, sizeof(void *));
+    collect->fields = arena_take(arena, 2 * plan->call_count + plan->aux_count, sizeof(void *));
     if (plan->calls == NULL || plan->aux == NULL || plan->stretches == NULL ||
         collect->fields == NULL)
         return arena->memory->refused;
@@ -157,7 +178,7 @@ static enum err make_plan(struct collect *collect)
         else
             plan->aux[i].type = 0;
     }
-    return ERR_OK;
+    return plan_markers(collect);
 }
 
 /* ---- The summary --------------------------------------------------------------------------- */
@@ -186,9 +207,15 @@ static enum err begin_summary(struct collect *collect)
 
 /* ---- Sorted rows --------------------------------------------------------------------------- */
 
-static uint32_t column_count(const struct collect *collect)
+/* The reader's columns are the calls, the auxiliary columns, and the markers of the calls. */
+static uint32_t first_marker(const struct collect *collect)
 {
     return collect->plan.call_count + collect->plan.aux_count;
+}
+
+static uint32_t column_count(const struct collect *collect)
+{
+    return first_marker(collect) + (collect->markers != NULL ? collect->plan.call_count : 0);
 }
 
 /* The reader casts values and decodes tags, so the plan's fields become the reader's columns. */
@@ -217,6 +244,9 @@ static enum err plan_columns(struct collect *collect)
                                 aux->type != 0 ? aux->field : ROW_NO_FIELD, aux->type};
         *aux = (struct summary_aux){aux->type, {"", 0}, plan->call_count + i};
     }
+    for (uint32_t i = 0; collect->markers != NULL && i < plan->call_count; i++)
+        columns[first_marker(collect) + i] =
+            (struct row_column){NULL, collect->markers[i], FIELD_BOOL};
     collect->columns = columns;
     return ERR_OK;
 }
@@ -281,25 +311,49 @@ static enum err describe(void *arg, struct summary_series *ret_series)
     return ERR_OK;
 }
 
-/* Add a run, and end all windows before that of its last row. */
-static enum err add_run(struct collect *collect, const struct row_run *run)
+/* Add rows `start` to `end` - 1 of a run, and end all windows before that of the last one. */
+static enum err add_rows(struct collect *collect, const struct row_run *run, uint32_t start,
+                         uint32_t end)
 {
-    struct summary_window window =
-        summary_plan_window(&collect->plan, run->times_ns[run->count - 1]);
-    struct summary_rows rows = {0, 0, 0, run->times_ns, run->columns, true, describe, NULL};
+    struct summary_window window = summary_plan_window(&collect->plan, run->times_ns[end - 1]);
+    struct summary_rows rows = {0, start, 0, run->times_ns, run->columns, true, describe, NULL};
     enum err err = ERR_OK;
 
     if (window.last_ns != collect->last_ns) {
-        while (run->times_ns[rows.count] < window.start_ns)
+        while (run->times_ns[start + rows.count] < window.start_ns)
             rows.count++;
         err = summary_add(collect->summary, &rows);
         if (err == ERR_OK)
             err = end_windows(collect);
     }
     collect->last_ns = window.last_ns;
-    rows.start = rows.count;
-    rows.count = run->count - rows.start;
+    rows.start += rows.count;
+    rows.count = end - rows.start;
     return err == ERR_OK ? summary_add(collect->summary, &rows) : err;
+}
+
+/* Add a run. Each marker ends the pieces of all integrals, and cuts the line of its own. */
+static enum err add_run(struct collect *collect, const struct row_run *run)
+{
+    const struct points *markers = run->columns + first_marker(collect);
+    uint32_t start = 0;
+    enum err err = ERR_OK;
+
+    for (uint32_t row = 0; collect->markers != NULL && row < run->count; row++) {
+        for (uint32_t call = 0; call < collect->plan.call_count; call++) {
+            if (!markers[call].present[row])
+                continue;
+            if (start < row)
+                err = add_rows(collect, run, start, row);
+            if (err == ERR_OK)
+                err = end_windows(collect);
+            if (err != ERR_OK)
+                return err;
+            collect_result_cut(&collect->result, call);
+            start = row;
+        }
+    }
+    return add_rows(collect, run, start, run->count);
 }
 
 /* Take a run, which has one row, of a read that needs only the first timestamp with a value. */
@@ -368,6 +422,7 @@ static enum err send_request(struct collect *collect, struct job_env *env)
     query->times = false;
     query->field_count = collect->field_count;
     memcpy(query->fields, collect->fields, collect->field_count * sizeof *query->fields);
+    query_note_markers(query);
     collect->request.yields = collect->result.request->yields;
     collect->phase = RECEIVING;
     env->requests = &collect->request;

@@ -10,7 +10,8 @@
  *
  * -  below LEVEL_SUMMARIES, for a table of several databases, and for more auxiliary fields than a
  *    query can list;
- * -  for an integral, once the series of a group have turned out to share some time;
+ * -  for an integral, once the series of a group have turned out to share some time, or a
+ *    shard has found a staleness marker;
  * -  for first and last without windows, which need only a few rows of each group.
  *
  * collect_result.h describes the result.
@@ -43,6 +44,8 @@ struct collect_rule {
     enum summary_function function;
     struct collect_weights weights;
     struct collect_name field;
+    /* For an integral or weights: the marker field that ends `field` (marker.h), or NULL. */
+    const char *marker;
     double percent;
     /* Positive: the unit of an integral or a time in ns, or the number of rows to select. */
     int64_t argument;

@@ -8,7 +8,7 @@ static const char WHAT[] = "the results of a function";
 
 /* The latest window of an integral that had points. */
 struct collect_line {
-    bool has_window;
+    bool has_window, is_cut;
     uint32_t row;
     int64_t last_ns;
     struct summary_span span;
@@ -149,7 +149,11 @@ static void add_area(struct collect_result *result, const struct summary_result 
     struct collect_line *line = &result->lines[from->call];
     struct summary_span span = *from->span;
 
-    if (line->has_window) {
+    if (line->has_window && line->row == columns->rows - 1) {
+        if (!line->is_cut)
+            summary_extend(&line->span, span.first_ns, span.first, span.first_ns, unit_ns);
+        span.area += line->span.area;
+    } else if (line->has_window && !line->is_cut) {
         summary_extend(&line->span, span.first_ns, span.first, line->last_ns + 1, unit_ns);
         column->values[line->row] = float_to_bits(line->span.area);
         column->present[line->row] = 1;
@@ -157,10 +161,19 @@ static void add_area(struct collect_result *result, const struct summary_result 
         summary_extend(&line->span, span.first_ns, span.first, span.first_ns, unit_ns);
         span.area += line->span.area;
     }
-    *line = (struct collect_line){true, columns->rows - 1, from->window.last_ns, span};
+    *line = (struct collect_line){true, false, columns->rows - 1, from->window.last_ns, span};
     column->values[line->row] = float_to_bits(span.area);
     column->present[line->row] =
         result->task->windows->every_ns == 0 || span.last_ns != from->window.start_ns;
+}
+
+void collect_result_cut(struct collect_result *result, uint32_t call)
+{
+    struct collect_line *line = &result->lines[call];
+
+    line->is_cut = true;
+    if (line->has_window) /* It may have area, even if the line ends where it begins. */
+        result->request->columns.columns[column_of(result, call)].present[line->row] = 1;
 }
 
 /* ---- Rows ---------------------------------------------------------------------------------- */

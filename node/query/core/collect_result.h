@@ -10,7 +10,8 @@
  *
  * An integral is completed here, because its line crosses the boundaries of windows. As in
  * InfluxDB, the line to the next point is cut where a window ends, and all the rest belongs to the
- * window of that point. A last window has no value if the line ends where it begins.
+ * window of that point. A last window has no value if the line ends where it begins. There is no area
+ * between two points if a staleness marker has cut the line.
  *
  * Memory   The columns are charged to the request.
  * Errors   Those of job_memory.h and columns.h.
@@ -45,6 +46,8 @@ MUST_CHECK enum err collect_result_group(struct collect_result *result,
 /** Add a result of the current group. Windows must not descend. */
 MUST_CHECK enum err collect_result_add(struct collect_result *result,
                                        const struct summary_result *from);
+/** Cut the line of an integral after the results so far. Its window may get further results. */
+void collect_result_cut(struct collect_result *result, uint32_t call);
 /** End the last group. With `reverses`, the groups came in descending order, with one row each. */
 void collect_result_end(struct collect_result *result, bool reverses);
 

@@ -1,5 +1,6 @@
 #include "node/query/core/fill.h"
 
+#include "node/query/core/series_unknown.h"
 #include "storage/base/check.h"
 
 #include <math.h>
@@ -65,6 +66,8 @@ static uint8_t fill_window(const struct fill *fill, int64_t time_ns, uint64_t *b
     if (fill->rule.kind == FILL_VALUE)
         return fill_value(&fill->rule, fill->type, bits);
     *bits = fill->previous;
+    if (series_unknown_has(fill->unknown, time_ns))
+        return 0;
     if (fill->rule.kind == FILL_CARRY)
         return carry(fill, bits);
     if (fill->rule.kind != FILL_LINEAR)

@@ -3,7 +3,7 @@
  *
  * The added rows are generated as they are read, so they take no memory. FILL_PREVIOUS refers to
  * the order of reading, which may be descending. A column without points yields no rows at all,
- * unless it has a start value.
+ * unless it has a start value. Windows that are unknown (series_unknown.h) stay null.
  *
  * Thread   The job's.
  */
@@ -36,6 +36,7 @@ struct fill {
     const struct windows *windows; /* Borrowed. */
     /* As in struct query. Without a lower bound, filling starts at the first point. */
     int64_t from_ns, to_ns;
+    const struct series_run *unknown; /* Borrowed: the unknown periods of the series, or NULL. */
 
     struct series_cursor cursor;
     const struct series_run *start; /* Borrowed. */

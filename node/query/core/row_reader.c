@@ -87,6 +87,7 @@ static void make_query(struct row_reader *reader, const struct job_env *env)
     query->page = (struct query_page){.on = true, .series_last = QUERY_PLACE_END - 1};
     query->field_count = reader->field_count <= QUERY_FIELDS_MAX ? reader->field_count : 0;
     memcpy(query->fields, reader->fields, query->field_count * sizeof *query->fields);
+    query_note_markers(query);
 }
 
 enum err row_reader_new(struct job_env *env, const struct query *query, const char *const *fields,

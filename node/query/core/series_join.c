@@ -1,5 +1,6 @@
 #include "node/query/core/series_join.h"
 
+#include "node/query/core/series_unknown.h"
 #include "storage/base/check.h"
 
 static bool take_points(struct arena *arena, uint32_t capacity, struct points *points)
@@ -44,6 +45,8 @@ void series_join_begin(struct series_join *join, const struct series_set *set,
         struct series_input *input = &join->inputs[i];
         unsigned type = input->fill.type;
 
+        input->fill.unknown =
+            input->unknown_column > 0 ? series->columns[input->unknown_column] : NULL;
         fill_begin(&input->fill, series->columns[i], series_join_start(input, series),
                    join->descending);
         for (uint32_t at = 0; at < input->rule_count; at++) {
@@ -103,6 +106,8 @@ static void close_gaps(const struct series_join *join, struct series_input *inpu
         input->previous_code = fill_value(&join->gaps, points->type, &input->previous);
     for (uint32_t row = 0; row < join->rows; row++) {
         if (!points->present[row]) {
+            if (series_unknown_has(input->fill.unknown, join->times_ns[row]))
+                input->previous_code = 0;
             points->present[row] = input->previous_code;
             points->bits[row] = input->previous;
         } else if (join->gaps.kind == FILL_PREVIOUS) {

@@ -22,7 +22,8 @@ struct series_input {
     struct fill fill;
     const struct transform_rule *rules; /* Borrowed. */
     uint32_t rule_count;
-    uint32_t start_column; /* The column of the set that has the fill's start value, or 0. */
+    uint32_t start_column;   /* The column of the set that has the fill's start value, or 0. */
+    uint32_t unknown_column; /* The one that has its unknown periods (series_unknown.h), or 0. */
 
     struct transform *transforms;
     int64_t *times_ns; /* Rows `at` to `end` of this array and of `points` wait to be joined. */

@@ -1,6 +1,7 @@
 #include "node/query/core/series_load.h"
 
 #include "node/query/core/time_weighted.h"
+#include "storage/base/integers.h"
 
 enum { EMPTY_WINDOWS_MAX = 4 }; /* After this many, it searches for the next row. */
 
@@ -29,7 +30,7 @@ void series_load_reset(struct series_load *load, struct job_env *env)
 static bool name_field(struct query *query, const char *name)
 {
     for (uint32_t i = 0; i < query->field_count; i++) {
-        if (query->fields[i] == name)
+        if (query->fields[i] == name || strcmp(query->fields[i], name) == 0)
             return true;
     }
     if (query->field_count == QUERY_FIELDS_MAX)
@@ -58,8 +59,28 @@ static bool go_together(const struct series_load *load, const struct series_want
             collect_can_share(&a->rule, &b->rule, windows_of(load, a)));
 }
 
-/* Choose the columns of the next request. Returns the first of them, or NULL if all are loaded. */
-static struct series_want *choose(struct series_load *load)
+/* The time of the oldest start value that has one, or INT64_MAX. */
+static int64_t oldest_start(const struct series_load *load)
+{
+    int64_t oldest_ns = INT64_MAX;
+
+    for (uint32_t i = 0; i < load->set->column_count; i++) {
+        const struct series_want *want = &load->wants[i];
+
+        if (want->stage != SERIES_VALUES || !want->ignores_windows || !want->own_times)
+            continue;
+        for (const struct series *series = load->set->first; series != NULL;
+             series = series->next) {
+            if (series->columns[i] != NULL)
+                oldest_ns = min_i64(oldest_ns, series_set_time(series->columns[i], 0));
+        }
+    }
+    return oldest_ns;
+}
+
+/* Choose columns of a stage for the next request. Returns the first of them, or NULL if all are
+ * loaded. */
+static struct series_want *choose_in(struct series_load *load, enum series_stage stage)
 {
     struct query *query = &load->request.query;
     struct series_want *first = NULL;
@@ -68,14 +89,15 @@ static struct series_want *choose(struct series_load *load)
     for (uint32_t i = 0; i < load->set->column_count; i++) {
         struct series_want *want = &load->wants[i];
 
-        if (want->field == NULL || want->begun ||
+        if (want->field == NULL || want->begun || want->stage != stage ||
             (first != NULL && !go_together(load, first, want)) ||
             !name_field(query, want->field->name))
             continue;
         first = first ? first : want;
         want->begun = true;
         load->rules[load->source_count] = &want->rule;
-        load->sources[load->source_count++] = (struct series_source){.column = i};
+        load->sources[load->source_count++] =
+            (struct series_source){.column = i, .adds_no_series = stage != SERIES_VALUES};
     }
     if (first == NULL)
         return NULL;
@@ -83,8 +105,27 @@ static struct series_want *choose(struct series_load *load)
         load->sources[load->source_count++] =
             (struct series_source){.column = first->aux[i], .with_gaps = true};
     load->at_ns = first->from_ns;
+    if (stage == SERIES_MARKERS && first->ignores_windows)
+        load->at_ns = max_i64(load->at_ns, oldest_start(load));
     load->width = load->empty = 0;
+    query_note_markers(query);
     return first;
+}
+
+static struct series_want *choose(struct series_load *load)
+{
+    for (enum series_stage stage = SERIES_VALUES; stage < SERIES_STAGE_END; stage++) {
+        struct series_want *want;
+
+        if (stage != SERIES_VALUES &&
+            (load->set->count == 0 || (stage == SERIES_IF_MARKED && !load->has_markers)))
+            break;
+        while ((want = choose_in(load, stage)) != NULL) {
+            if (stage != SERIES_MARKERS || load->at_ns < want->to_ns)
+                return want;
+        }
+    }
+    return NULL;
 }
 
 static bool seeks_next_row(const struct series_load *load)
@@ -215,6 +256,7 @@ static void begin(struct series_load *load)
 {
     for (uint32_t i = 0; i < load->set->column_count; i++)
         load->wants[i].begun = load->wants[i].overflowed = false;
+    load->has_markers = false;
     load->want = NULL;
 }
 
@@ -262,6 +304,7 @@ static enum err take_result(struct series_load *load, struct job_env *env)
     if (rows > 0 && err == ERR_OK)
         err = series_set_add(load->set, &load->request.columns, load->sources, load->source_count);
     job_request_clear(env, &load->request);
+    load->has_markers |= rows > 0 && load->want->stage == SERIES_MARKERS;
     load->at_ns = query->to_ns;
     /* Speed up where rows are sparse. `rows_max` creeps upward, so that a larger request is tried
      * now and then. */

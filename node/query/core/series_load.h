@@ -30,12 +30,23 @@ enum series_result {
     SERIES_DIGITS, /* QUERY_SUM of integers, as an exact string. */
 };
 
+/** When a column is loaded. Only the first stage adds series to the set. */
+enum series_stage {
+    SERIES_VALUES,
+    /* Staleness markers. Without windows, none is searched that is older than all start values,
+     * which are the values without windows. */
+    SERIES_MARKERS,
+    SERIES_IF_MARKED, /* Only if a marker has been found. */
+    SERIES_STAGE_END,
+};
+
 /** Describes what to load into one column of the set. */
 struct series_want {
     const struct job_field *field; /* NULL leaves the column empty. */
     int64_t from_ns, to_ns;
     enum query_agg agg; /* What the shards compute. With QUERY_RAW, collect.h applies `rule`. */
     enum series_result result;
+    enum series_stage stage;
     struct collect_rule rule;
     const uint32_t *aux; /* The set's column for each of rule.aux. */
     /* Points keep the timestamps of their rows. Otherwise they get the start of their window or,
@@ -65,6 +76,7 @@ struct series_load {
     uint64_t width;           /* The maximum number of windows in a request, or 0 for any. */
     uint32_t rows_max;        /* The most rows in a result since one was too large. */
     uint32_t empty;           /* The number of consecutive empty calendar windows. */
+    bool has_markers;         /* A column of SERIES_MARKERS has a point. */
     bool by_rows;             /* The functions did not fit together. */
     struct job *collect;      /* Owned. NULL if the shards compute the aggregate. */
 };

@@ -65,21 +65,26 @@ static int compare(const struct series_set *set, const struct series *series,
     return order;
 }
 
-/* Find the series of a group, searching from `next` on, or insert it. Returns NULL if there is no
- * memory. */
-static struct series *series_of(struct series_set *set, struct series *next,
-                                const struct group *group)
+/* Advance *next to the series of a group, or to the one after its place. Returns whether the set has
+ * the series. */
+static bool find_series(const struct series_set *set, struct series **next,
+                        const struct group *group)
 {
-    struct series *series;
-    int order = 0;
+    int order = 1;
 
-    while (next != NULL && (order = compare(set, next, group)) < 0)
-        next = next->next;
-    if (next != NULL && order == 0)
-        return next;
-    series = arena_take(&set->arena, 1,
-                        sizeof *series + set->column_count * sizeof(void *) +
-                            set->label_count * sizeof(struct slice));
+    while (*next != NULL && (order = compare(set, *next, group)) < 0)
+        *next = (*next)->next;
+    return order == 0;
+}
+
+/* Insert the series of a group before `next`. Returns NULL if there is no memory. */
+static struct series *insert_series(struct series_set *set, struct series *next,
+                                    const struct group *group)
+{
+    struct series *series = arena_take(&set->arena, 1,
+                                       sizeof *series + set->column_count * sizeof(void *) +
+                                           set->label_count * sizeof(struct slice));
+
     if (series == NULL)
         return NULL;
     series->labels = (struct slice *)(series->columns + set->column_count);
@@ -217,13 +222,17 @@ enum err series_set_add(struct series_set *set, const struct columns *result,
         }
     }
     for (; group.start < result->rows && err == ERR_OK; group.start = group.end) {
-        struct series *series = series_of(set, next, &group);
+        bool exists = find_series(set, &next, &group);
+        struct series *series;
 
+        group.end = group_end(set, &group, result->rows);
+        if (!exists && source_count > 0 && sources->adds_no_series)
+            continue;
+        series = exists ? next : insert_series(set, next, &group);
         if (series == NULL) {
             err = memory->refused;
             break;
         }
-        group.end = group_end(set, &group, result->rows);
         for (uint32_t i = 0; i < source_count && err == ERR_OK; i++)
             err = sources[i].values ? add_run(set, series, &sources[i], &group) : ERR_OK;
         next = series->next;

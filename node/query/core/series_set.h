@@ -52,6 +52,8 @@ struct series_source {
     const uint64_t *times_ns;    /* One for each row, or NULL if all rows have `time_ns`. */
     int64_t time_ns;
     bool with_gaps; /* Keep null values as points. */
+    /* Skip the rows of series that the set lacks. It is the same in all sources of a result. */
+    bool adds_no_series;
 };
 
 /** Borrow a string from a result. Returns "" if the value is null or `column` is NULL. */

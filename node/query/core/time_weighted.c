@@ -49,6 +49,7 @@ struct time_weighted {
     uint64_t work;           /* That of the current step. */
     int64_t from_ns, end_ns; /* The time that counts. The end is exclusive. */
 
+    const char *fields[2]; /* The field, and its marker field if it has one. */
     struct source within, before;
     int64_t *starts_ns; /* Owned: the starts of the windows that have been reached. */
     uint32_t window_count, window_capacity;
@@ -231,6 +232,8 @@ static enum err take_rows(struct time_weighted *job, struct source *source)
         int64_t time_ns = run->times_ns[source->at], from_ns = max_i64(time_ns, job->from_ns);
         bool has_value = run->columns->present[source->at];
 
+        if (!has_value && run->columns[1].present[source->at])
+            job->until_ns = min_i64(job->until_ns, from_ns);
         if (has_value && max_age_ns > 0)
             job->until_ns = min_i64(job->until_ns, windows_shift(time_ns, 1, max_age_ns));
         if (has_value && from_ns < job->until_ns)
@@ -247,6 +250,8 @@ static enum err open_source(struct time_weighted *job, struct job_env *env, int6
                             int64_t to_ns, struct source *source)
 {
     const struct collect_rule *rule = job->task.rules[0];
+    struct row_column columns[] = {{NULL, 0, rule->field.type},
+                                   {NULL, rule->marker != NULL ? 1 : ROW_NO_FIELD, FIELD_BOOL}};
     struct query query = job->result.request->query;
     uint64_t bytes = env->memory.limit / SLICE_SHARE / env->shards;
     enum err err;
@@ -262,12 +267,14 @@ static enum err open_source(struct time_weighted *job, struct job_env *env, int6
     query.slice =
         (struct query_slice){.descending = true, .bytes = (uint32_t)min_u64(bytes, UINT32_MAX)};
     row_reader_by_series(&query);
-    err =
-        row_reader_new_merged(env, &query, rule->databases, &rule->field.name, 1, &source->reader);
+    job->fields[0] = rule->field.name;
+    job->fields[1] = rule->marker;
+    err = row_reader_new_merged(env, &query, rule->databases, job->fields,
+                                1u + (rule->marker != NULL), &source->reader);
     if (err != ERR_OK)
         return err;
-    return row_reader_select(source->reader, env, &(struct row_column){NULL, 0, rule->field.type},
-                             1, source == &job->before ? 1 : RUN_ROWS_MAX);
+    return row_reader_select(source->reader, env, columns, 2,
+                             source == &job->before ? 1 : RUN_ROWS_MAX);
 }
 
 static bool lacks_rows(const struct source *source)

@@ -5,6 +5,8 @@
  *     series b                |     1-----|--         |  2--        one of its series, or until it
  *                            from       window       window  end    reaches its maximum age.
  *
+ * A staleness marker also ends a value, even if it is the last row before the range.
+ *
  * The end is that of the time range, or now if that is earlier. A window's mean is the area under
  * the lines of all series of its group, divided by their length. Its time in a state is the length
  * of those with that value. A window without any line has no result.

@@ -427,7 +427,7 @@ bool continuous_query_reads(const struct continuous_query *query, struct slice t
 static bool has_field(const struct influxql_expr *expr, struct slice fields)
 {
     for (; expr != NULL; expr = expr->next) {
-        if (influxql_check_is_wild(expr) || expr->cast == INFLUXQL_CAST_ROW ||
+        if (influxql_check_is_wild(expr) || expr->cast >= INFLUXQL_CAST_ROW ||
             has_field(expr->first, fields) ||
             (expr->kind == INFLUXQL_NAME &&
              series_selector_set_has(fields, slice_from_text(expr->text))))

@@ -103,6 +103,18 @@ static void put_duration(struct influxql_shown *shown, int64_t amount)
     put(shown, "%" PRId64 "%s", amount, amount == 0 ? "s" : units[at]);
 }
 
+static void put_expr(struct influxql_shown *shown, const struct influxql_expr *expr, bool inside);
+
+static void put_arguments(struct influxql_shown *shown, const struct influxql_expr *call)
+{
+    put(shown, "(");
+    for (const struct influxql_expr *one = call->first; one != NULL; one = one->next) {
+        put_expr(shown, one, false);
+        put(shown, "%s", one->next != NULL ? ", " : "");
+    }
+    put(shown, ")");
+}
+
 static void put_expr(struct influxql_shown *shown, const struct influxql_expr *expr, bool inside)
 {
     switch (expr->kind) {
@@ -131,18 +143,14 @@ static void put_expr(struct influxql_shown *shown, const struct influxql_expr *e
     case INFLUXQL_NAME:
     case INFLUXQL_WILDCARD:
         put_between(shown, "", expr->kind == INFLUXQL_NAME ? expr->text : "*");
-        if (expr->cast == INFLUXQL_CAST_ROW)
-            put(shown, "()");
+        if (expr->cast >= INFLUXQL_CAST_ROW)
+            put_arguments(shown, expr);
         else if (expr->cast != INFLUXQL_CAST_NONE)
             put(shown, "::%s", influxql_tree_cast_name(expr->cast));
         break;
     case INFLUXQL_CALL:
-        put(shown, "%s(", expr->text);
-        for (const struct influxql_expr *one = expr->first; one != NULL; one = one->next) {
-            put_expr(shown, one, false);
-            put(shown, "%s", one->next != NULL ? ", " : "");
-        }
-        put(shown, ")");
+        put(shown, "%s", expr->text);
+        put_arguments(shown, expr);
         break;
     case INFLUXQL_BINARY:
         put(shown, "%s", inside ? "(" : "");

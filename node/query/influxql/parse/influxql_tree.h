@@ -70,12 +70,14 @@ enum influxql_op {
 };
 
 /** The cast after `::` is one of these, or an enum field_type, whose values lie between the first
- * two. Among the fields of SELECT, row() becomes the name "row" with INFLUXQL_CAST_ROW. */
+ * two. Among the fields of SELECT, row() becomes the name "row" with INFLUXQL_CAST_ROW. Likewise,
+ * stale(x) becomes the name "stale" with INFLUXQL_CAST_STALE, and keeps its operands. */
 enum {
     INFLUXQL_CAST_NONE = 0,
     INFLUXQL_CAST_FIELD = FIELD_TYPE_END,
     INFLUXQL_CAST_TAG,
-    INFLUXQL_CAST_ROW
+    INFLUXQL_CAST_ROW, /* This and the following are fields that no table stores. */
+    INFLUXQL_CAST_STALE,
 };
 
 struct influxql_expr {

@@ -193,7 +193,7 @@ static enum err read_top(const struct influxql_expr *call, struct influxql_input
     input->unique = argument;
     input->unique_count = call->count - 2;
     for (; argument->next != NULL; argument = argument->next) {
-        if (argument->kind != INFLUXQL_NAME || argument->cast == INFLUXQL_CAST_ROW)
+        if (argument->kind != INFLUXQL_NAME || argument->cast >= INFLUXQL_CAST_ROW)
             return err_set(ERR_INVALID, "only fields or tags are allowed in %s(), found %s",
                            call->text, influxql_tree_show(argument).text);
     }

@@ -118,6 +118,24 @@ static enum err check_level(const struct influxql_plan *plan, const char *functi
                    function, LEVEL_SQL, plan->with->env->level);
 }
 
+static enum err check_stale(const struct influxql_plan *plan, const struct influxql_expr *stale)
+{
+    const struct influxql_expr *field = stale->first;
+
+    if (stale->count != 1 || field->kind != INFLUXQL_NAME ||
+        (field->cast != INFLUXQL_CAST_NONE && field->cast != INFLUXQL_CAST_FIELD))
+        return invalid("stale() expects the name of one field");
+    if (plan->clauses->sources->subquery != NULL)
+        return invalid("stale() must read a table, because the rows of a subquery have no "
+                       "staleness markers: move it into the subquery");
+    if (plan->with->env->level >= LEVEL_MARKERS)
+        return ERR_OK;
+    return err_set(ERR_VERSION,
+                   "stale() requires feature level %d, but the site is at level %u: upgrade all "
+                   "nodes to 0.12.0 or later, then run millrace cluster finalize",
+                   LEVEL_MARKERS, plan->with->env->level);
+}
+
 /* A value holds from its row on, so the rows before and between time ranges count too. */
 static enum err check_weighted(const struct influxql_plan *plan, const char *function)
 {
@@ -147,6 +165,8 @@ static enum err check_extensions(const struct influxql_plan *plan, const struct 
         err = check_level(plan, call->text);
     else if (call->first->cast == INFLUXQL_CAST_ROW)
         err = check_level(plan, call->first->text);
+    if (err == ERR_OK && call->first->cast == INFLUXQL_CAST_STALE)
+        err = check_stale(plan, call->first);
     return err == ERR_OK && input->weights.on ? check_weighted(plan, call->text) : err;
 }
 
@@ -200,6 +220,8 @@ static enum err check_expr(struct survey *survey, const struct influxql_expr *ex
     survey->names += expr->kind == INFLUXQL_NAME || influxql_check_is_wild(expr);
     if (expr->cast == INFLUXQL_CAST_ROW)
         return check_level(survey->plan, expr->text);
+    if (expr->cast == INFLUXQL_CAST_STALE)
+        return check_stale(survey->plan, expr);
     if (expr->kind == INFLUXQL_BINARY && op == ARITH_OP_END)
         return err_set(ERR_INVALID, "the operator %s is allowed only in WHERE",
                        influxql_tree_op_name(expr->op));

@@ -2,10 +2,12 @@
 
 #include <stdio.h>
 
+#include "client/common/protocol/level.h"
 #include "node/query/core/series_set.h"
 #include "node/query/influxql/plan/influxql_call.h"
 #include "storage/base/clk.h"
 #include "storage/catalog/pattern.h"
+#include "storage/query/marker.h"
 
 enum { KEYS_MAX = 32768, GROUPS_MAX = 1024, MATCHING_MS_MAX = 250 };
 
@@ -299,7 +301,8 @@ static bool is_same_state(struct scan_value a, struct scan_value b)
 static bool is_same(const struct influxql_input *a, const struct influxql_input *b)
 {
     bool same = a->aggregate == b->aggregate && a->is_tag == b->is_tag && a->type == b->type &&
-                a->is_row == b->is_row && a->weights.max_age_ns == b->weights.max_age_ns &&
+                a->is_row == b->is_row && a->is_stale == b->is_stale &&
+                a->weights.max_age_ns == b->weights.max_age_ns &&
                 is_same_state(a->weights.state, b->weights.state) && a->percent == b->percent &&
                 a->argument == b->argument && a->transform_count == b->transform_count &&
                 strcmp(a->name, b->name) == 0;
@@ -324,8 +327,11 @@ static void resolve(const struct planner *planner, const struct influxql_expr *l
         key.type = key_type(planner->keys, leaf->text);
     else if (leaf->cast == INFLUXQL_CAST_ROW)
         key.type = FIELD_BOOL;
+    else if (leaf->cast == INFLUXQL_CAST_STALE)
+        key = (struct influxql_key){leaf->first->text, FIELD_BOOL};
     input->name = key.name;
     input->is_row = leaf->cast == INFLUXQL_CAST_ROW;
+    input->is_stale = leaf->cast == INFLUXQL_CAST_STALE;
     input->is_tag =
         key.type == INFLUXQL_CAST_TAG && may_be_tag && leaf->cast != INFLUXQL_CAST_FIELD;
     input->type = key.type != INFLUXQL_CAST_TAG ? key.type : input->is_tag ? FIELD_STRING : 0;
@@ -405,6 +411,37 @@ static enum err read_call(const struct planner *planner, const struct influxql_e
     return err == ERR_OK ? check_cast(planner, inner, input) : err;
 }
 
+/* Whether the input has results for times between its readings, which a marker must prevent. */
+static bool bridges_gaps(const struct influxql_plan *plan, const struct influxql_input *input)
+{
+    unsigned fill = plan->clauses->fill;
+
+    return input->weights.on || input->aggregate == INFLUXQL_AGG_INTEGRAL ||
+           fill == INFLUXQL_FILL_PREVIOUS || fill == INFLUXQL_FILL_CARRY ||
+           fill == INFLUXQL_FILL_LINEAR;
+}
+
+static enum err plan_marker(struct planner *planner, struct influxql_input *input)
+{
+    struct influxql_plan *plan = planner->plan;
+    const char *field = key_type(planner->keys, input->name) == FIELD_FLOAT ? input->name
+                        : marker_is_in_value(input->name)                   ? "value"
+                                                                            : "";
+    size_t size = MARKER_PREFIX_SIZE + strlen(field);
+    char *name;
+
+    if (field[0] == '\0' || size > NAME_SIZE_MAX || input->is_row || input->is_tag ||
+        plan->with->env->level < LEVEL_MARKERS || plan->clauses->sources->subquery != NULL ||
+        !(input->is_stale || bridges_gaps(plan, input)))
+        return ERR_OK;
+    name = arena_take(&plan->arena, 1, size + 1);
+    if (name == NULL)
+        return refused(planner);
+    (void)snprintf(name, size + 1, MARKER_PREFIX "%s", field);
+    input->marker = (struct job_field){name, FIELD_BOOL};
+    return ERR_OK;
+}
+
 static enum err plan_input(struct planner *planner, const struct influxql_expr *expr,
                            struct formula_term *term)
 {
@@ -428,6 +465,9 @@ static enum err plan_input(struct planner *planner, const struct influxql_expr *
     if (plan->input_count == INFLUXQL_COLUMNS_MAX)
         return err_set(ERR_LIMIT, "the SELECT exceeds the limit of %d fields and functions",
                        INFLUXQL_COLUMNS_MAX);
+    err = plan_marker(planner, &input);
+    if (err != ERR_OK)
+        return err;
     plan->inputs = grown(planner, plan->inputs, plan->input_count, sizeof input);
     if (plan->inputs == NULL)
         return refused(planner);

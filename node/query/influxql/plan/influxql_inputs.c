@@ -8,7 +8,7 @@
  * APPROACH  Each input gets a column in the series set, which says what to load (struct
  *           series_want), and an input of the join, which says how to fill and transform it. Extra
  *           columns follow: first the minimum of each spread(), then the start value of each fill
- *           with a lookback. A plain aggregate is a request to the shards, and collect.h computes
+ *           with a lookback, then the times that series_unknown.h needs. A plain aggregate is a request to the shards, and collect.h computes
  *           the other columns.
  *
  * EXAMPLE  From 10:00 to 10:03, with GROUP BY time(1m) fill(previous, 1h):
@@ -25,8 +25,8 @@
  *
  * -  Either all inputs are aggregates, or one is a selector and the others are its auxiliary
  *    columns, as in SELECT max(v), host. influxql_check() refuses any other mixture.
- * -  The set has `want_count` columns. Minimums are numbered upward from the last input, and start
- *    values downward from the last column, and the two never overlap.
+ * -  The set has `want_count` columns. Minimums are numbered upward from the last input, and the
+ *    other extra columns downward from the last column, and the two never overlap.
  * -  Only a query with windows fills them.
  */
 #include "node/query/influxql/plan/influxql_inputs.h"
@@ -67,8 +67,12 @@ static const enum summary_function collected[] = {
 
 static struct collect_name name_of(const struct influxql_input *input)
 {
-    return (struct collect_name){input->is_row ? QUERY_ROW_FIELD : input->name, input->is_tag,
-                                 input->type};
+    const char *name = input->is_row ? QUERY_ROW_FIELD : input->name;
+
+    if (!input->is_stale)
+        return (struct collect_name){name, input->is_tag, input->type};
+    return input->marker.name != NULL ? (struct collect_name){input->marker.name, false, FIELD_BOOL}
+                                      : (struct collect_name){name, false, 0};
 }
 
 /* Whether floats are cast to integers. Each must then be truncated before it is compared, which
@@ -112,9 +116,13 @@ static int64_t reach_of(const struct influxql_plan *plan)
 static void want_input(const struct influxql_plan *plan, const struct influxql_input *input,
                        bool alone, struct series_want *want)
 {
+    bool stops_at_markers =
+        !input->is_stale && (input->weights.on || input->aggregate == INFLUXQL_AGG_INTEGRAL);
+
     want->own_times = input->aggregate >= INFLUXQL_AGG_SAMPLE ||
                       (alone && plan->windows.every_ns == 0 && influxql_call_selects(input));
     want->rule = (struct collect_rule){.field = name_of(input),
+                                       .marker = stops_at_markers ? input->marker.name : NULL,
                                        .weights = input->weights,
                                        .percent = input->percent,
                                        .argument = input->argument,
@@ -198,6 +206,33 @@ static enum err check_merged(const struct influxql_plan *plan, const struct infl
     return ERR_OK;
 }
 
+static void aim_times(struct influxql_inputs *inputs, uint32_t column, uint32_t table_at,
+                      const struct job_field *field, enum influxql_aggregate aggregate)
+{
+    struct series_want *want = &inputs->wants[column];
+
+    if (column == 0)
+        return;
+    want->field = field;
+    want->rule.databases = inputs->plan->databases[table_at];
+    set_aggregate(want, aggregate, false);
+}
+
+static void aim_unknown(struct influxql_inputs *inputs, uint32_t input_at, uint32_t table_at)
+{
+    const struct influxql_input *input = &inputs->plan->inputs[input_at];
+    const struct job_table *table = inputs->plan->tables[table_at];
+    const struct job_field *marker = influxql_plan_marker(input, table);
+    const struct job_field *field = marker != NULL ? influxql_plan_field(input, table) : NULL;
+    const struct series_unknown *columns = &inputs->unknown[input_at];
+
+    aim_times(inputs, columns->markers, table_at, marker, INFLUXQL_AGG_LAST);
+    aim_times(inputs, columns->readings, table_at, field, INFLUXQL_AGG_LAST);
+    aim_times(inputs, columns->first_markers, table_at, marker, INFLUXQL_AGG_FIRST);
+    aim_times(inputs, columns->first_readings, table_at, field, INFLUXQL_AGG_FIRST);
+    aim_times(inputs, columns->start_marker, table_at, marker, INFLUXQL_AGG_LAST);
+}
+
 bool influxql_inputs_aim(struct influxql_inputs *inputs, uint32_t table_at)
 {
     const struct influxql_plan *plan = inputs->plan;
@@ -214,6 +249,7 @@ bool influxql_inputs_aim(struct influxql_inputs *inputs, uint32_t table_at)
                           : influxql_plan_field(input, plan->tables[table_at]);
         want->rule.databases = plan->databases[table_at];
         any = any || want->field != NULL;
+        aim_unknown(inputs, i, table_at);
         if (input->aggregate == INFLUXQL_AGG_SPREAD) {
             *minimum = *want;
             set_aggregate(minimum++, INFLUXQL_AGG_MIN, false);
@@ -235,8 +271,10 @@ bool influxql_inputs_aim(struct influxql_inputs *inputs, uint32_t table_at)
     return any;
 }
 
-void influxql_inputs_settle(struct influxql_inputs *inputs, struct series_set *set)
+enum err influxql_inputs_settle(struct influxql_inputs *inputs, struct series_set *set)
 {
+    enum err err = ERR_OK;
+
     DCHECK(set->column_count == inputs->want_count);
     for (uint32_t i = 0, minimum = inputs->plan->input_count; i < inputs->plan->input_count; i++) {
         const struct influxql_input *input = &inputs->plan->inputs[i];
@@ -245,7 +283,10 @@ void influxql_inputs_settle(struct influxql_inputs *inputs, struct series_set *s
             inputs->wants[i].overflowed ? FIELD_FLOAT : influxql_call_type(input);
         if (input->aggregate == INFLUXQL_AGG_SPREAD)
             series_set_subtract(set, i, minimum++, input->type);
+        if (inputs->unknown[i].markers > 0 && err == ERR_OK)
+            err = series_unknown_find(set, &inputs->unknown[i], &inputs->plan->windows);
     }
+    return err;
 }
 
 /* ---- What is filled ---- */
@@ -317,6 +358,67 @@ static struct series_want want_start(const struct influxql_plan *plan,
                                 .ignores_windows = true};
 }
 
+/* ---- Where a fill stops ---- */
+
+/* Whether a window can get its value from a later one. */
+static bool fills_backward(const struct influxql_clauses *clauses)
+{
+    return clauses->fill == INFLUXQL_FILL_LINEAR ||
+           (clauses->fill == INFLUXQL_FILL_PREVIOUS && clauses->descending);
+}
+
+static uint32_t count_unknown_columns(const struct influxql_plan *plan,
+                                      const struct influxql_input *input)
+{
+    enum fill_kind fill = requested_fill(plan->clauses).kind;
+
+    if (input->marker.name == NULL || input->is_stale || plan->windows.every_ns == 0 ||
+        (fill != FILL_PREVIOUS && fill != FILL_CARRY && fill != FILL_LINEAR))
+        return 0;
+    return fills_backward(plan->clauses) ? 4 : 2 + has_start(plan, input);
+}
+
+/* Take the column below *column for the times of a field's rows, in the range of `like`. */
+static uint32_t want_times(struct influxql_inputs *inputs, const struct series_want *like,
+                           struct collect_name field, enum series_stage stage, uint32_t *column)
+{
+    const struct influxql_plan *plan = inputs->plan;
+
+    inputs->wants[--*column] = (struct series_want){
+        .from_ns = like->from_ns,
+        .to_ns = like->to_ns,
+        .stage = stage,
+        .rule = {.field = field, .groups = plan->groups, .group_count = plan->group_count},
+        .own_times = true,
+        .ignores_windows = like->ignores_windows};
+    return *column;
+}
+
+static void want_unknown(struct influxql_inputs *inputs, uint32_t at, uint32_t *column)
+{
+    const struct influxql_input *input = &inputs->plan->inputs[at];
+    const struct collect_name marker = {input->marker.name, false, FIELD_BOOL};
+    const struct series_want *own = &inputs->wants[at];
+    struct series_unknown *unknown = &inputs->unknown[at];
+
+    unknown->markers = want_times(inputs, own, marker, SERIES_MARKERS, column);
+    unknown->readings = want_times(inputs, own, name_of(input), SERIES_IF_MARKED, column);
+    if (fills_backward(inputs->plan->clauses)) {
+        unknown->first_markers = want_times(inputs, own, marker, SERIES_IF_MARKED, column);
+        unknown->first_readings = want_times(inputs, own, name_of(input), SERIES_IF_MARKED, column);
+    }
+    unknown->start = inputs->join.inputs[at].start_column;
+    if (unknown->start > 0) {
+        struct series_want *start = &inputs->wants[unknown->start];
+
+        start->own_times = true;
+        unknown->start_marker = want_times(inputs, start, marker, SERIES_MARKERS, column);
+    }
+    inputs->join.inputs[at].unknown_column = unknown->markers;
+}
+
+/* ---- Limits ---- */
+
 uint64_t influxql_inputs_filled(const struct influxql_inputs *inputs, const struct series *series)
 {
     const struct series_join *join = &inputs->join;
@@ -361,6 +463,7 @@ enum err influxql_inputs_init(struct influxql_inputs *inputs, const struct influ
             return ERR_INVALID;
         inputs->want_count += plan->inputs[i].aggregate == INFLUXQL_AGG_SPREAD;
         inputs->want_count += has_start(plan, &plan->inputs[i]);
+        inputs->want_count += count_unknown_columns(plan, &plan->inputs[i]);
         if (plan->inputs[i].aggregate != INFLUXQL_AGG_NONE) {
             calls++;
             call_at = i;
@@ -368,6 +471,7 @@ enum err influxql_inputs_init(struct influxql_inputs *inputs, const struct influ
     }
     DCHECK(calls == 1 || calls == plan->input_count);
     inputs->wants = arena_take(arena, inputs->want_count, sizeof *inputs->wants);
+    inputs->unknown = arena_take(arena, plan->input_count, sizeof *inputs->unknown);
     inputs->join = (struct series_join){
         .inputs = arena_take(arena, plan->input_count, sizeof(struct series_input)),
         .input_count = plan->input_count,
@@ -377,12 +481,12 @@ enum err influxql_inputs_init(struct influxql_inputs *inputs, const struct influ
         .limit = clauses->limit,
         .gaps = requested_fill(clauses),
     };
-    if (inputs->wants == NULL || inputs->join.inputs == NULL)
+    if (inputs->wants == NULL || inputs->unknown == NULL || inputs->join.inputs == NULL)
         return arena->memory->refused;
     /* The join closes gaps in the order of reading, which with DESC would carry values back. */
     if (inputs->join.gaps.kind == FILL_CARRY && !clauses->descending)
         inputs->join.gaps.kind = FILL_PREVIOUS;
-    for (uint32_t i = 0, start_column = inputs->want_count; i < plan->input_count; i++) {
+    for (uint32_t i = 0, column = inputs->want_count; i < plan->input_count; i++) {
         const struct influxql_input *input = &plan->inputs[i];
         struct series_want *want = &inputs->wants[i];
         struct series_input *joined = &inputs->join.inputs[i];
@@ -395,9 +499,11 @@ enum err influxql_inputs_init(struct influxql_inputs *inputs, const struct influ
         joined->rules = input->transforms;
         joined->rule_count = input->transform_count;
         if (has_start(plan, input)) {
-            joined->start_column = --start_column;
-            inputs->wants[start_column] = want_start(plan, want);
+            joined->start_column = --column;
+            inputs->wants[column] = want_start(plan, want);
         }
+        if (count_unknown_columns(plan, input) > 0)
+            want_unknown(inputs, i, &column);
     }
     if (calls == 1)
         err = want_aux(plan, &plan->inputs[call_at], arena, &inputs->wants[call_at]);

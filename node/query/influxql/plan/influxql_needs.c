@@ -134,7 +134,7 @@ static bool knows_names(const struct job_table *table, const struct influxql_exp
         if (fields && (expr->kind == INFLUXQL_WILDCARD || expr->kind == INFLUXQL_PATTERN))
             return false;
         if (expr->kind == INFLUXQL_NAME && expr->cast != INFLUXQL_CAST_TAG &&
-            expr->cast != INFLUXQL_CAST_ROW && !influxql_tree_is_time(expr) &&
+            expr->cast < INFLUXQL_CAST_ROW && !influxql_tree_is_time(expr) &&
             job_schema_field(table, expr->text) == NULL)
             return false;
         if (!compares_with_text(expr) && !knows_names(table, expr->first, fields))

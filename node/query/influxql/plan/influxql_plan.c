@@ -53,9 +53,19 @@ const struct job_field *influxql_plan_field(const struct influxql_input *input,
 
     if (input->is_row)
         return &row_field;
+    if (input->is_stale)
+        return field != NULL && input->marker.name != NULL ? &input->marker : NULL;
     if (field == NULL || field->type == input->type || field->type == INFLUXQL_TYPE_MIXED)
         return field;
     return field_type_is_number(field->type) && field_type_is_number(input->type) ? field : NULL;
+}
+
+const struct job_field *influxql_plan_marker(const struct influxql_input *input,
+                                             const struct job_table *table)
+{
+    if (input->marker.name == NULL || input->is_stale || influxql_plan_field(input, table) == NULL)
+        return NULL;
+    return &input->marker;
 }
 
 uint32_t influxql_plan_write(const struct influxql_plan *plan, const int64_t *times_ns,

@@ -59,7 +59,11 @@ enum influxql_aggregate {
 struct influxql_input {
     const char *name;
     bool is_tag;
-    bool is_row; /* It is row(), whose field is QUERY_ROW_FIELD. */
+    bool is_row;   /* It is row(), whose field is QUERY_ROW_FIELD. */
+    bool is_stale; /* It is stale(name), whose field is `marker`. */
+    /* The marker field that ends the values of `name` (marker.h). Its name is NULL if there is none,
+     * or if markers cannot change the input's results. */
+    struct job_field marker;
     /* The type to which it is cast (influxql_plan_field()), or 0 if no table has it. A tag is a
      * string. */
     unsigned type;
@@ -148,6 +152,10 @@ MUST_CHECK enum err influxql_plan_query(const struct influxql_plan *plan, uint32
  * tag. */
 const struct job_field *influxql_plan_field(const struct influxql_input *input,
                                             const struct job_table *table);
+
+/** The marker field that ends an input's values in a table, or NULL. stale() itself has none. */
+const struct job_field *influxql_plan_marker(const struct influxql_input *input,
+                                             const struct job_table *table);
 
 /** Write rows `first` to `count` - 1 of the results of arith_formula_run(), until job_is_full(),
  * but at least one. `cells` is scratch space for all columns. Returns the first row that is not

@@ -136,8 +136,9 @@ static bool add_input(struct translation *to, uint32_t source, uint32_t *ret_at)
 
     while (at < computed->input_count && to->sources[at] != source)
         at++;
-    if (at == COMPUTED_INPUTS_MAX || field == NULL || input->is_row || input->transform_count > 1 ||
-        input->transforms[0].grain_ns != 0 || (!to->plan->raw && !add_aggregate(to, input, field)))
+    if (at == COMPUTED_INPUTS_MAX || field == NULL || input->is_row || input->is_stale ||
+        input->transform_count > 1 || input->transforms[0].grain_ns != 0 ||
+        (!to->plan->raw && !add_aggregate(to, input, field)))
         return false;
     to->sources[at] = source;
     computed->inputs[at] =

@@ -98,7 +98,7 @@ static void check_name(struct check *check, const struct influxql_expr *expr)
     const char *meant = NULL;
 
     if (check->left == 0 || expr->kind != INFLUXQL_NAME || expr->cast == INFLUXQL_CAST_TAG ||
-        expr->cast == INFLUXQL_CAST_ROW || influxql_tree_is_time(expr) ||
+        expr->cast >= INFLUXQL_CAST_ROW || influxql_tree_is_time(expr) ||
         bsearch(expr->text, keys->keys, keys->count, sizeof *keys->keys, compare_key) != NULL)
         return;
     nearest = nearest_name_of(slice_from_text(expr->text));

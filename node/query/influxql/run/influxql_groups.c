@@ -553,6 +553,8 @@ static enum err load(struct groups *groups, struct job_env *env, enum job_next *
     err = series_load_step(&groups->load, env, next);
     if (err == ERR_OK && *next != JOB_DONE)
         return ERR_OK;
+    if (err == ERR_OK)
+        err = influxql_inputs_settle(&groups->inputs, &groups->set);
     series_load_reset(&groups->load, env);
     err = err == ERR_BUSY && groups->load.request.yields ? ERR_LIMIT : err;
     if (err == ERR_BUSY && env->taken > 0) { /* It is too late to restart the statement. */
@@ -570,7 +572,6 @@ static enum err load(struct groups *groups, struct job_env *env, enum job_next *
     /* A set that has all groups can be written without loading it again. */
     if (groups->counting && ((err = count_part(groups)) != ERR_OK || !is_whole))
         return err;
-    influxql_inputs_settle(&groups->inputs, &groups->set);
     groups->series = first_series(groups);
     groups->phase = WRITING;
     return check_filled(groups);

@@ -10,6 +10,9 @@
  * that is no number, which all values of a column must share. With a fill, a run is therefore
  * computed and written in *stretches*, in which each such input has only values or only nulls.
  *
+ * fill(previous) must not carry a value across a staleness marker. With it, the reader has a second
+ * column for each input, which has its markers and does not make a row appear.
+ *
  * A piece of the response always ends after a row, which is then its place (influxql_place.h).
  *
  * Memory   The reader's, and one run.
@@ -22,6 +25,7 @@
 #include "node/query/core/row_reader.h"
 #include "storage/base/integers.h"
 #include "storage/codec/column_string.h"
+#include "storage/query/marker.h"
 
 enum {
     STEP_CELLS = 1 << 18, /* A step ends after this many cells, even if it writes none. */
@@ -38,15 +42,17 @@ struct input {
     /* For fill(previous): the last value, and its presence code. A string is in `text`. */
     uint64_t previous;
     uint8_t previous_code;
-    char *text; /* Owned. */
+    char *text;     /* Owned. */
+    bool has_ended; /* The reader has passed a marker, and no value after it. */
 };
 
 struct rows_job {
     struct job job;
     const struct influxql_plan *plan;
     bool transforms;
-    uint64_t end;      /* OFFSET + LIMIT, or UINT64_MAX without a limit. */
-    uint32_t rows_max; /* The most rows in a run. */
+    uint64_t end;          /* OFFSET + LIMIT, or UINT64_MAX without a limit. */
+    uint32_t rows_max;     /* The most rows in a run. */
+    uint32_t column_count; /* Those of the reader: the inputs, and perhaps their markers. */
 
     struct arena arena; /* Owns these arrays. */
     struct input *inputs;
@@ -61,6 +67,7 @@ struct rows_job {
     uint32_t tables_begun;
     const struct job_table *table;
     uint32_t field_count;
+    bool reads_markers;        /* Some of the fields serve only the fill. */
     struct row_reader *reader; /* Owned. NULL between two tables. */
     /* The reader returns one row of each group, until it reaches the group before the first one to
      * show. */
@@ -85,6 +92,41 @@ static bool keeps_empty_rows(const struct rows_job *job)
     return job->plan->clauses->sources->subquery != NULL && !job->transforms;
 }
 
+static uint32_t add_field(struct rows_job *job, const char *name)
+{
+    uint32_t at = 0;
+
+    while (at < job->field_count && job->fields[at] != name &&
+           !(marker_is_field(name) && strcmp(job->fields[at], name) == 0))
+        at++;
+    job->fields[at] = name;
+    job->field_count += at == job->field_count;
+    return at;
+}
+
+/* Shards have marker fields only if the query can list all its fields. */
+static enum err list_markers(struct rows_job *job)
+{
+    const struct influxql_plan *plan = job->plan;
+    uint32_t selected = job->field_count;
+
+    for (uint32_t i = 0; i < plan->input_count; i++) {
+        const struct job_field *marker = influxql_plan_marker(&plan->inputs[i], job->table);
+
+        if (plan->inputs[i].is_stale && selected > QUERY_FIELDS_MAX)
+            return err_set(ERR_LIMIT, "a SELECT with stale() can read at most %d fields",
+                           QUERY_FIELDS_MAX);
+        if (job->column_count > plan->input_count)
+            job->columns[plan->input_count + i] = (struct row_column){
+                NULL,
+                marker != NULL && job->field_count < QUERY_FIELDS_MAX ? add_field(job, marker->name)
+                                                                      : ROW_NO_FIELD,
+                FIELD_BOOL};
+    }
+    job->reads_markers = job->field_count > selected;
+    return ERR_OK;
+}
+
 static void list_fields(struct rows_job *job)
 {
     bool names_a_column = false;
@@ -93,18 +135,12 @@ static void list_fields(struct rows_job *job)
     for (uint32_t i = 0; i < job->plan->input_count; i++) {
         const struct influxql_input *input = &job->plan->inputs[i];
         const struct job_field *field = influxql_plan_field(input, job->table);
-        uint32_t at = 0;
 
         job->columns[i] = (struct row_column){
             input->is_tag && !job->transforms ? input->name : NULL, ROW_NO_FIELD, input->type};
         names_a_column |= field != NULL || input->is_tag;
-        if (field == NULL)
-            continue;
-        while (at < job->field_count && job->fields[at] != field->name)
-            at++;
-        job->fields[at] = field->name;
-        job->field_count += at == job->field_count;
-        job->columns[i].field = at;
+        if (field != NULL)
+            job->columns[i].field = add_field(job, field->name);
     }
     if (names_a_column && keeps_empty_rows(job) && !job->plan->has_row_input)
         job->fields[job->field_count++] = HELD_ROWS_FIELD;
@@ -114,8 +150,8 @@ static void list_fields(struct rows_job *job)
  * that they send becomes a row of the response. */
 static uint64_t reader_limit(const struct rows_job *job)
 {
-    bool sends_others =
-        job->field_count > QUERY_FIELDS_MAX && job->field_count < job->table->field_count;
+    bool sends_others = job->reads_markers || (job->field_count > QUERY_FIELDS_MAX &&
+                                               job->field_count < job->table->field_count);
 
     return job->transforms || sends_others || job->end == UINT64_MAX ? 0 : job->end;
 }
@@ -173,7 +209,9 @@ static enum err begin_table(struct rows_job *job, struct job_env *env)
     list_fields(job);
     if (job->field_count == 0 || compare_with_place(job) < 0)
         return ERR_OK;
-    err = influxql_plan_query(plan, at, &query);
+    err = list_markers(job);
+    if (err == ERR_OK)
+        err = influxql_plan_query(plan, at, &query);
     if (err != ERR_OK)
         return err;
     if (reads_by_series(job)) {
@@ -188,7 +226,7 @@ static enum err begin_table(struct rows_job *job, struct job_env *env)
     err = row_reader_new_merged(env, &query, plan->databases[at], job->fields, job->field_count,
                                 &job->reader);
     if (err == ERR_OK)
-        err = row_reader_select(job->reader, env, job->columns, plan->input_count, job->rows_max);
+        err = row_reader_select(job->reader, env, job->columns, job->column_count, job->rows_max);
     if (err != ERR_OK) {
         end_table(job, env);
         return err;
@@ -234,6 +272,7 @@ static void begin_group(struct rows_job *job)
                                               .ring = input->transform.ring};
         input->results = 0;
         input->previous_code = 0;
+        input->has_ended = false;
     }
 }
 
@@ -281,6 +320,21 @@ static void transform_inputs(struct rows_job *job)
     }
 }
 
+/* A marker's own row may not be shown, so extend each marker to all rows up to the next value. */
+static void extend_markers(struct rows_job *job)
+{
+    uint32_t count = job->plan->input_count;
+
+    for (uint32_t i = 0; count + i < job->column_count; i++) {
+        const uint8_t *present = job->run.columns[i].present;
+        uint8_t *ended = job->run.columns[count + i].present;
+        struct input *input = &job->inputs[i];
+
+        for (uint32_t row = 0; row < job->run.count; row++)
+            ended[row] = input->has_ended = !present[row] && (input->has_ended || ended[row]);
+    }
+}
+
 /* Mark the rows in which a field has a value. Returns whether all have one. */
 static bool mark_kept(struct rows_job *job)
 {
@@ -309,7 +363,7 @@ static void drop_empty_rows(struct rows_job *job)
     job->has_dropped = !keeps_empty_rows(job) && !mark_kept(job);
     if (!job->has_dropped)
         return;
-    for (uint32_t i = 0; i < job->plan->input_count; i++) {
+    for (uint32_t i = 0; i < job->column_count; i++) {
         const struct points points = run->columns[i];
 
         for (uint32_t row = 0, to = 0; row < count; to += kept[row++] != 0) {
@@ -329,6 +383,7 @@ static void take_run(struct rows_job *job)
 
     if (job->transforms)
         transform_inputs(job);
+    extend_markers(job);
     drop_empty_rows(job);
     if (!job->transforms) {
         job->run.count = (uint32_t)min_u64(job->run.count, job->end - job->rows);
@@ -380,8 +435,9 @@ static void fill_with_number(const struct influxql_expr *number, struct points *
     }
 }
 
+/* `ended` tells for each row whether a marker has ended the value. It may be NULL. */
 static enum err fill_with_previous(struct input *input, struct points *points, uint32_t count,
-                                   struct job_memory *memory)
+                                   const uint8_t *ended, struct job_memory *memory)
 {
     bool has_strings = points->type == FIELD_STRING && points->present[0] != 0;
     uint32_t size;
@@ -391,6 +447,8 @@ static enum err fill_with_previous(struct input *input, struct points *points, u
         if (points->present[row] != 0) {
             input->previous = points->bits[row];
             input->previous_code = points->present[row];
+        } else if (ended != NULL && ended[row]) {
+            input->previous_code = 0;
         }
         points->bits[row] = input->previous;
         points->present[row] = input->previous_code;
@@ -424,6 +482,9 @@ static enum err compute_stretch(struct rows_job *job, struct job_memory *memory)
     count = job->next - job->first;
     for (uint32_t i = 0; i < plan->input_count && err == ERR_OK; i++) {
         struct points *points = &job->points[i];
+        const uint8_t *ended = job->column_count > plan->input_count
+                                   ? job->run.columns[plan->input_count + i].present + job->first
+                                   : NULL;
 
         *points = job->run.columns[i];
         points->bits += job->first;
@@ -431,7 +492,7 @@ static enum err compute_stretch(struct rows_job *job, struct job_memory *memory)
         if (by_number)
             fill_with_number(plan->clauses->fill_value, points, count);
         else if (by_previous)
-            err = fill_with_previous(&job->inputs[i], points, count, memory);
+            err = fill_with_previous(&job->inputs[i], points, count, ended, memory);
     }
     if (err == ERR_OK)
         job->values = arith_formula_run(&plan->formula, job->points, count, job->formula_memory);
@@ -561,10 +622,10 @@ static bool take_arrays(struct rows_job *job)
     struct arena *arena = &job->arena;
 
     job->inputs = arena_take(arena, plan->input_count, sizeof *job->inputs);
-    job->columns = arena_take(arena, plan->input_count, sizeof *job->columns);
+    job->columns = arena_take(arena, job->column_count, sizeof *job->columns);
     job->kept = arena_take(arena, job->rows_max, 1);
     job->points = arena_take(arena, plan->input_count, sizeof *job->points);
-    job->fields = arena_take(arena, plan->input_count + 1, sizeof *job->fields);
+    job->fields = arena_take(arena, job->column_count + 1, sizeof *job->fields);
     job->tags = arena_take(arena, plan->group_count, sizeof *job->tags);
     job->cells = arena_take(arena, plan->term_count + 1, sizeof *job->cells);
     job->formula_memory = arena_take(arena, 1, arith_formula_size(&plan->formula, job->rows_max));
@@ -581,6 +642,15 @@ static bool take_arrays(struct rows_job *job)
     return true;
 }
 
+static uint32_t count_columns(const struct influxql_plan *plan)
+{
+    for (uint32_t i = 0; i < plan->input_count; i++) {
+        if (plan->inputs[i].marker.name != NULL && plan->clauses->fill == INFLUXQL_FILL_PREVIOUS)
+            return 2 * plan->input_count;
+    }
+    return plan->input_count;
+}
+
 enum err influxql_rows_new(const struct influxql_plan *plan, struct job **ret_job)
 {
     const struct influxql_clauses *clauses = plan->clauses;
@@ -595,6 +665,7 @@ enum err influxql_rows_new(const struct influxql_plan *plan, struct job **ret_jo
         .plan = plan,
         .transforms = plan->input_count > 0 && plan->inputs[0].transform_count > 0,
         .rows_max = (uint32_t)min_u64(RUN_ROWS_MAX, 1 + cells / (plan->formula.count + 3)),
+        .column_count = count_columns(plan),
         .end = clauses->limit > 0 ? clauses->offset + clauses->limit : UINT64_MAX,
         .arena = {.memory = &env->memory, .what = "a run of rows"},
     };

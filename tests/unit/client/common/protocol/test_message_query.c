@@ -60,6 +60,8 @@ static const struct {
     {ERR_INVALID, 7, {.list = {.on = true, .count = 1}}},
     {ERR_OK, 7, {.agg = QUERY_MAX, .groups_max = 9}},
     {ERR_OK, 8, {.row_field = true}},
+    {ERR_OK, 11, {.agg = QUERY_SUM, .markers = true}},
+    {ERR_INVALID, 11, {.last = true, .markers = true}},
     {ERR_OK, 8, {.agg = QUERY_SUM, .groups_max = 9, .row_field = true, .exact_sums = true}},
     {ERR_INVALID, 8, {.last = true, .row_field = true}},
     {ERR_INVALID, 8, {.agg = QUERY_MEAN, .exact_sums = true}},
@@ -103,6 +105,7 @@ Test(message_query, brings_back_what_makes_sense)
         cr_assert_eq(back.query.origin_ns, sent.origin_ns);
         cr_assert_eq(back.query.but, sent.but);
         cr_assert_eq(back.query.row_field, sent.row_field);
+        cr_assert_eq(back.query.markers, sent.markers);
         cr_assert_eq(back.query.exact_sums, sent.exact_sums);
         cr_assert_eq(back.query.times, sent.times);
         cr_assert_eq(back.query.skip_nan, sent.skip_nan);

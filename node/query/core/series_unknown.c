@@ -1,0 +1,135 @@
+#include "node/query/core/series_unknown.h"
+
+#include "storage/base/check.h"
+#include "storage/base/integers.h"
+
+/* The periods of a series are one run. Each has its start as the timestamp, and its exclusive end
+ * as the value. They ascend, and do not overlap. */
+
+/* ---- The times of two columns, in one order ---- */
+
+struct events {
+    struct series_cursor a, b;
+};
+
+static struct series_run *column_of(const struct series *series, uint32_t column)
+{
+    return column > 0 ? series->columns[column] : NULL;
+}
+
+static struct events events_of(const struct series *series, uint32_t a, uint32_t b)
+{
+    return (struct events){series_set_cursor(column_of(series, a), false),
+                           series_set_cursor(column_of(series, b), false)};
+}
+
+/* No row has the time INT64_MAX, so that stands for the end. */
+static int64_t time_of(const struct series_cursor *cursor)
+{
+    return cursor->run != NULL ? series_set_time(cursor->run, cursor->at) : INT64_MAX;
+}
+
+static int64_t next_time(const struct events *events)
+{
+    return min_i64(time_of(&events->a), time_of(&events->b));
+}
+
+static void skip_event(struct events *events)
+{
+    series_set_advance(time_of(&events->a) <= time_of(&events->b) ? &events->a : &events->b, 1);
+}
+
+static uint64_t count_events(struct events events)
+{
+    uint64_t count = 0;
+
+    for (; next_time(&events) != INT64_MAX; count++)
+        skip_event(&events);
+    return count;
+}
+
+/* ---- Periods ---- */
+
+static bool has_ended_before(const struct series *series, const struct series_unknown *from)
+{
+    const struct series_run *marker = column_of(series, from->start_marker);
+    const struct series_run *start = column_of(series, from->start);
+
+    return marker != NULL && start != NULL &&
+           series_set_time(marker, 0) > series_set_time(start, 0);
+}
+
+/* Add a period that lasts up to the window of a reading. */
+static void add_period(struct series_run *periods, int64_t from_ns, int64_t reading_ns,
+                       const struct windows *windows)
+{
+    int64_t to_ns = reading_ns == INT64_MAX ? INT64_MAX : windows_start(windows, reading_ns);
+
+    if (from_ns >= to_ns ||
+        (periods->count > 0 && from_ns < (int64_t)periods->bits[periods->count - 1]))
+        return;
+    periods->times_ns[periods->count] = (uint64_t)from_ns;
+    periods->bits[periods->count++] = (uint64_t)to_ns;
+}
+
+static void add_periods(struct series_run *periods, const struct series *series,
+                        const struct series_unknown *from, const struct windows *windows)
+{
+    struct events markers = events_of(series, from->markers, from->first_markers);
+    struct events readings = events_of(series, from->readings, from->first_readings);
+    int64_t after_reading_ns = INT64_MIN;
+
+    if (has_ended_before(series, from))
+        add_period(periods, INT64_MIN, next_time(&readings), windows);
+    for (int64_t marker_ns; (marker_ns = next_time(&markers)) != INT64_MAX; skip_event(&markers)) {
+        for (; next_time(&readings) < marker_ns; skip_event(&readings))
+            after_reading_ns = next_time(&readings) + 1;
+        if (next_time(&readings) > marker_ns)
+            add_period(periods,
+                       from->first_markers > 0 ? after_reading_ns
+                                               : windows_start(windows, marker_ns),
+                       next_time(&readings), windows);
+    }
+}
+
+enum err series_unknown_find(struct series_set *set, const struct series_unknown *from,
+                             const struct windows *windows)
+{
+    CHECK(from->markers > 0);
+    CHECK(windows->every_ns > 0);
+    for (struct series *series = set->first; series != NULL; series = series->next) {
+        uint64_t most = count_events(events_of(series, from->markers, from->first_markers)) +
+                        has_ended_before(series, from);
+        struct series_run *periods;
+
+        if (most == 0)
+            continue;
+        periods = arena_take(&set->arena, 1, sizeof *periods + 2 * most * sizeof *periods->bits);
+        if (periods == NULL)
+            return set->arena.memory->refused;
+        *periods = (struct series_run){.later = periods,
+                                       .earlier = periods,
+                                       .type = FIELD_INT,
+                                       .times_ns = periods->bits + most};
+        add_periods(periods, series, from, windows);
+        series->columns[from->markers] = periods->count > 0 ? periods : NULL;
+    }
+    return ERR_OK;
+}
+
+bool series_unknown_has(const struct series_run *periods, int64_t start_ns)
+{
+    uint32_t low = 0, high = periods != NULL ? periods->count : 0;
+
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+
+        if (start_ns < series_set_time(periods, middle))
+            high = middle;
+        else if (start_ns >= (int64_t)periods->bits[middle])
+            low = middle + 1;
+        else
+            return true;
+    }
+    return false;
+}
