@@ -32,9 +32,12 @@ struct extent {
 static struct extent measure(struct sample *sample)
 {
     static const struct column time_ns = {.kind = COLUMN_TIME, .name = "time", .type = INT8OID};
-    struct output outputs[] = {
-        {0, PARTIAL_COUNT, &time_ns}, {1, PARTIAL_MIN, &time_ns}, {2, PARTIAL_MAX, &time_ns}};
-    struct request request = {.outputs = list_make3(&outputs[0], &outputs[1], &outputs[2]),
+    struct output outputs[] = {{.position = 0, .kind = PARTIAL_COUNT, .column = &time_ns},
+                               {.position = 1, .kind = PARTIAL_MIN, .column = &time_ns},
+                               {.position = 2, .kind = PARTIAL_MAX, .column = &time_ns},
+                               {.position = 3, .column = &time_ns}};
+    struct request request = {.outputs =
+                                  list_make4(&outputs[0], &outputs[1], &outputs[2], &outputs[3]),
                               .where = &sample->where,
                               .range = NANOS_ALL_TIME,
                               .is_aggregated = sample->source->has_rows};
@@ -46,7 +49,11 @@ static struct extent measure(struct sample *sample)
     rows_start(sample->rows, statement_write(sample->source, &request));
     outer = MemoryContextSwitchTo(sample->row_memory);
     while (rows_next(sample->rows, values, nulls)) {
-        if (!nulls[0] && !nulls[1] && !nulls[2]) {
+        if (!request.is_aggregated) {
+            values[0] = Int64GetDatum(1);
+            values[1] = values[2] = values[3];
+        }
+        if (!request.is_aggregated || (!nulls[0] && !nulls[1] && !nulls[2])) {
             extent.rows += (double)DatumGetInt64(values[0]);
             extent.range.from_ns = Min(extent.range.from_ns, DatumGetInt64(values[1]));
             extent.range.to_ns = Max(extent.range.to_ns, DatumGetInt64(values[2]) + 1);

@@ -12,7 +12,9 @@
 #include <executor/executor.h>
 #include <miscadmin.h>
 #include <optimizer/pathnode.h>
+#include <optimizer/placeholder.h>
 #include <parser/scansup.h>
+#include <rewrite/rewriteManip.h>
 #include <utils/acl.h>
 #include <utils/datetime.h>
 
@@ -41,6 +43,43 @@ static inline Path *compat_scan_path(PlannerInfo *root, RelOptInfo *rel, double 
                                     private)
                 ->path;
 #endif
+}
+
+/** Return an expression as a scan sees it. From version 16 on, a column records the outer joins
+ * that can make it null. */
+static inline void *compat_below_joins(const PlannerInfo *root, void *node)
+{
+#if PG_VERSION_NUM >= 160000
+    return remove_nulling_relids(node, root->outer_join_rels, NULL);
+#else
+    (void)root;
+    return node;
+#endif
+}
+
+/** Tell the planner of a placeholder that was made after the joins had been planned. */
+static inline void compat_add_placeholder(PlannerInfo *root, PlaceHolderVar *placeholder)
+{
+#if PG_VERSION_NUM >= 160000
+    bool was_frozen = root->placeholdersFrozen;
+
+    root->placeholdersFrozen = false;
+    (void)find_placeholder_info(root, placeholder);
+    root->placeholdersFrozen = was_frozen;
+#else
+    (void)find_placeholder_info(root, placeholder, true);
+#endif
+}
+
+/** Copy the call of an aggregate, for an input in any order. */
+static inline Aggref *compat_copy_aggregate(const Aggref *call)
+{
+    Aggref *copy = copyObjectImpl(call);
+
+#if PG_VERSION_NUM >= 160000
+    copy->aggpresorted = false;
+#endif
+    return copy;
 }
 
 /** Return the role whose user mapping a scan uses. Within a view, that can be the view's owner. */

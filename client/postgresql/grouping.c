@@ -3,87 +3,115 @@
 #include "client/postgresql/compat.h"
 
 #include <foreign/fdwapi.h>
+#include <nodes/nodeFuncs.h>
 #include <optimizer/cost.h>
 #include <optimizer/optimizer.h>
+#include <optimizer/paths.h>
 #include <optimizer/planner.h>
 #include <optimizer/prep.h>
 #include <optimizer/restrictinfo.h>
 #include <optimizer/tlist.h>
 
 #include "client/postgresql/bins.h"
-#include "client/postgresql/partial.h"
 #include "client/postgresql/paths.h"
 #include "client/postgresql/plan.h"
+#include "client/postgresql/relabel.h"
+#include "client/postgresql/rewrite.h"
 
 /* The number of bins is unknown until the scan starts. These guesses make the planner prefer any
  * aggregating scan, since at worst it reads the same rows. */
 #define ROWS_PER_BIN 1000.0
 #define COST_FACTOR  0.01
 
-/* An attempt to aggregate one table first. */
+/* The aggregation above the joins. */
+struct aggregation {
+    struct rewrite rewrite;
+    PathTarget *input, *output;
+    List *labels; /* The query's own expression for each column of the output. */
+};
+
+/* An attempt to aggregate one table first, in one plan of the joins. */
 struct attempt {
     PlannerInfo *root;
     RelOptInfo *rel;
     struct scope scope;
     List *calls;        /* The buckets of all expressions that were proved. */
-    List *expressions;  /* All that is evaluated above the scan and may use the table. */
-    PathTarget *target; /* What the aggregating scan returns. */
+    List *placeholders; /* What the aggregating scan returns besides columns. */
 };
 
 static create_upper_paths_hook_type previous_hook;
 
 static bool prove(struct attempt *attempt, void *node)
 {
-    attempt->expressions = lappend(attempt->expressions, node);
     return bins_prove(&attempt->scope, node, &attempt->calls);
 }
 
-/* ---- The input of the final aggregation ---- */
+/* ---- The aggregation ---- */
 
-/* Add the aggregates of expressions that are evaluated after grouping. Their other columns belong
- * to grouping keys. */
-static bool add_aggregates(struct attempt *attempt, PathTarget *target, List *expressions)
+static bool add_column(struct aggregation *aggregation, Node *label, Expr *expr, Index key)
 {
-    List *leaves =
-        pull_var_clause((Node *)expressions, PVC_INCLUDE_AGGREGATES | PVC_RECURSE_WINDOWFUNCS |
-                                                 PVC_INCLUDE_PLACEHOLDERS);
-    ListCell *cell;
-
-    foreach (cell, leaves) {
-        Expr *leaf = copyObjectImpl(lfirst(cell));
-        struct output output;
-
-        if (IsA(leaf, Aggref) && partial_parse(&attempt->scope, (Aggref *)leaf, &output))
-            mark_partial_aggref((Aggref *)leaf, AGGSPLIT_INITIAL_SERIAL);
-        else if (!IsA(leaf, Var) || scope_is(&attempt->scope, leaf, COLUMN_FIELD))
-            return false;
-        add_new_column_to_pathtarget(target, leaf);
-        attempt->expressions = lappend(attempt->expressions, leaf);
-    }
+    if (expr == NULL)
+        return false;
+    aggregation->labels = lappend(aggregation->labels, label);
+    add_column_to_pathtarget(aggregation->output, expr, key);
+    if (key != 0)
+        add_column_to_pathtarget(aggregation->input, expr, key);
     return true;
 }
 
-/* Returns the grouping keys and the partial aggregates, or NULL. */
-static PathTarget *make_partial_target(struct attempt *attempt, const PathTarget *final,
-                                       Node *having)
+/* Add the parts of an expression that is evaluated after grouping. Returns true on failure. A column
+ * outside the keys comes from any tuple of its group, which has no fields, and which is not made
+ * null for a grouping set. */
+static bool lacks_column(Node *node, void *ctx)
 {
-    PathTarget *target = create_empty_pathtarget();
-    List *others = list_make1(having), *keys = attempt->root->parse->groupClause;
+    struct aggregation *aggregation = ctx;
+    struct rewrite *rewrite = &aggregation->rewrite;
+
+    if (node == NULL || list_member(aggregation->labels, node))
+        return false;
+    if (IsA(node, Aggref))
+        return !add_column(aggregation, node, rewrite_aggregate(rewrite, (Aggref *)node), 0);
+    if (IsA(node, Var) &&
+        (scope_has_field(&rewrite->scope, node) || rewrite->root->parse->groupingSets != NIL))
+        return true;
+    if (IsA(node, Var) || IsA(node, GroupingFunc))
+        return !add_column(aggregation, node, (Expr *)node, 0);
+    return expression_tree_walker(node, lacks_column, aggregation);
+}
+
+/* A constant is never looked up among the labels, so it could not be null for a grouping set. */
+static bool add_keys(struct aggregation *aggregation, const PathTarget *final)
+{
+    const Query *query = aggregation->rewrite.root->parse;
     ListCell *cell;
 
     foreach (cell, final->exprs) {
         Index key = get_pathtarget_sortgroupref(final, foreach_current_index(cell));
 
-        if (key == 0 || get_sortgroupref_clause_noerr(key, keys) == NULL)
-            others = lappend(others, lfirst(cell));
-        else if (prove(attempt, lfirst(cell)))
-            add_column_to_pathtarget(target, lfirst(cell), key);
-        else
-            return NULL;
+        if (key == 0 || get_sortgroupref_clause_noerr(key, query->groupClause) == NULL)
+            continue;
+        if ((query->groupingSets != NIL && IsA(lfirst(cell), Const)) ||
+            !add_column(aggregation, lfirst(cell),
+                        rewrite_uniform(&aggregation->rewrite, lfirst(cell)), key))
+            return false;
     }
-    if (!add_aggregates(attempt, target, others))
-        return NULL;
-    return set_pathtarget_cost_width(attempt->root, target);
+    return true;
+}
+
+static bool rewrite_query(struct aggregation *aggregation, const PathTarget *final, Node *having)
+{
+    PlannerInfo *root = aggregation->rewrite.root;
+
+    aggregation->input = create_empty_pathtarget();
+    aggregation->output = create_empty_pathtarget();
+    if (!add_keys(aggregation, final) ||
+        lacks_column((Node *)list_make2(final->exprs, having), aggregation))
+        return false;
+    add_new_columns_to_pathtarget(
+        aggregation->input, pull_var_clause((Node *)aggregation->output->exprs,
+                                            PVC_RECURSE_AGGREGATES | PVC_INCLUDE_PLACEHOLDERS));
+    set_pathtarget_cost_width(root, aggregation->input);
+    return true;
 }
 
 /* ---- The proof for one plan ---- */
@@ -94,10 +122,11 @@ static bool is_join(const Path *path)
 }
 
 /* Return the member of a path that leads to the table's scan, or NULL if the path does not just
- * repeat or drop the table's rows. */
+ * repeat, drop or add rows. */
 static Path **find_input(const struct attempt *attempt, Path *path)
 {
     JoinPath *join = (JoinPath *)path;
+    bool returns_both;
 
     if (IsA(path, MaterialPath))
         return &((MaterialPath *)path)->subpath;
@@ -105,11 +134,11 @@ static Path **find_input(const struct attempt *attempt, Path *path)
         return &((MemoizePath *)path)->subpath;
     if (!is_join(path))
         return NULL;
+    returns_both = join->jointype == JOIN_INNER || join->jointype == JOIN_LEFT ||
+                   join->jointype == JOIN_RIGHT || join->jointype == JOIN_FULL;
     if (bms_is_member(attempt->scope.relation, join->innerjoinpath->parent->relids))
-        return join->jointype == JOIN_INNER || join->jointype == JOIN_RIGHT ? &join->innerjoinpath
-                                                                            : NULL;
-    return join->jointype == JOIN_INNER || join->jointype == JOIN_LEFT ||
-                   join->jointype == JOIN_SEMI || join->jointype == JOIN_ANTI
+        return returns_both ? &join->innerjoinpath : NULL;
+    return returns_both || join->jointype == JOIN_SEMI || join->jointype == JOIN_ANTI
                ? &join->outerjoinpath
                : NULL;
 }
@@ -165,34 +194,6 @@ static bool prove_path(struct attempt *attempt, Path *path)
 
 /* ---- The copy ---- */
 
-static PathTarget *make_scan_target(const struct attempt *attempt)
-{
-    List *leaves = pull_var_clause((Node *)attempt->expressions, PVC_INCLUDE_AGGREGATES);
-    PathTarget *target = create_empty_pathtarget();
-    ListCell *cell;
-
-    foreach (cell, leaves) {
-        if (IsA(lfirst(cell), Aggref) || scope_column(&attempt->scope, lfirst(cell)) != NULL)
-            add_new_column_to_pathtarget(target, lfirst(cell));
-    }
-    return target;
-}
-
-/* Replace the table's columns in a target with what the aggregating scan returns. */
-static PathTarget *replace_columns(const struct attempt *attempt, const PathTarget *original)
-{
-    PathTarget *target = copy_pathtarget(attempt->target);
-    ListCell *cell;
-
-    foreach (cell, original->exprs) {
-        const Var *var = lfirst(cell);
-
-        if (!IsA(var, Var) || var->varno != attempt->scope.relation)
-            add_new_column_to_pathtarget(target, lfirst(cell));
-    }
-    return set_pathtarget_cost_width(attempt->root, target);
-}
-
 static size_t path_size(const Path *path)
 {
     switch (nodeTag(path)) {
@@ -225,14 +226,15 @@ static Path *copy_path(const struct attempt *attempt, const Path *original)
 {
     Path *path = memcpy(palloc(path_size(original)), original, path_size(original));
 
-    path->pathtarget = replace_columns(attempt, original->pathtarget);
+    path->pathtarget = copy_pathtarget(original->pathtarget);
+    add_new_columns_to_pathtarget(path->pathtarget, attempt->placeholders);
     path->rows = clamp_row_est(path->rows / ROWS_PER_BIN);
     path->startup_cost *= COST_FACTOR;
     path->total_cost *= COST_FACTOR;
     if (IsA(path, ForeignPath)) {
         path->parent = disguise_as_join(attempt->rel);
-        ((ForeignPath *)path)->fdw_private =
-            plan_describe((struct shape){.aggregates = true}, attempt->calls);
+        ((ForeignPath *)path)->fdw_private = plan_describe(
+            (struct shape){.aggregates = true}, compat_below_joins(attempt->root, attempt->calls));
     } else {
         Path **input = find_input(attempt, path);
 
@@ -241,54 +243,121 @@ static Path *copy_path(const struct attempt *attempt, const Path *original)
     return path;
 }
 
-/* ---- The hook ---- */
+/* ---- The plan ---- */
 
-static Path *finalize(PlannerInfo *root, RelOptInfo *output, Path *partial, Node *having)
+static Path *sort_by(PlannerInfo *root, Path *input, List *keys)
+{
+    List *order =
+        make_pathkeys_for_sortclauses(root, keys, make_tlist_from_pathtarget(input->pathtarget));
+
+    return order != NIL ? &create_sort_path(root, input->parent, input, order, -1)->path : input;
+}
+
+/* PostgreSQL has already divided the sets among sorts and hash tables, so its path is copied. The
+ * first of the sorts is that of the input. */
+static Path *aggregate_sets(PlannerInfo *root, const RelOptInfo *output, Path *input,
+                            PathTarget *target)
+{
+    GroupingSetsPath *path;
+    ListCell *cell;
+
+    if (output->pathlist == NIL || !IsA(linitial(output->pathlist), GroupingSetsPath))
+        return NULL;
+    path = memcpy(palloc(sizeof *path), linitial(output->pathlist), sizeof *path);
+    foreach (cell, path->rollups) {
+        if (!lfirst_node(RollupData, cell)->is_hashed) {
+            input = sort_by(root, input, lfirst_node(RollupData, cell)->groupClause);
+            break;
+        }
+    }
+    path->subpath = input;
+    path->qual = path->path.pathkeys = NIL;
+    path->path.pathtarget = target;
+    path->path.rows = Min(path->path.rows, input->rows);
+    path->path.startup_cost = path->path.total_cost = input->total_cost;
+    return &path->path;
+}
+
+/* Returns NULL on failure. The new aggregates are numbered from 0, apart from those of the query. */
+static Path *aggregate(PlannerInfo *root, RelOptInfo *output, Path *input, PathTarget *target)
 {
     List *keys = root->parse->groupClause;
+    PlannerInfo own = *root;
     AggClauseCosts costs = {0};
+    AggStrategy strategy = keys != NIL ? AGG_HASHED : AGG_PLAIN;
 
-    get_agg_clause_costs(root, AGGSPLIT_FINAL_DESERIAL, &costs);
-    return &create_agg_path(root, output, partial, output->reltarget,
-                            keys != NIL ? AGG_HASHED : AGG_PLAIN, AGGSPLIT_FINAL_DESERIAL, keys,
-                            (List *)having, &costs, keys != NIL ? partial->rows : 1)
+    own.agginfos = own.aggtransinfos = NIL;
+    own.numOrderedAggs = 0;
+    preprocess_aggrefs(&own, (Node *)target->exprs);
+    get_agg_clause_costs(&own, AGGSPLIT_SIMPLE, &costs);
+    set_pathtarget_cost_width(root, target);
+    if (root->parse->groupingSets != NIL)
+        return aggregate_sets(root, output, input, target);
+    if (keys != NIL && (own.numOrderedAggs > 0 || !grouping_is_hashable(keys))) {
+        if (!grouping_is_sortable(keys))
+            return NULL;
+        strategy = AGG_SORTED;
+        input = sort_by(root, input, keys);
+    }
+    return &create_agg_path(root, output, input, target, strategy, AGGSPLIT_SIMPLE, keys, NIL,
+                            &costs, keys != NIL ? input->rows : 1)
                 ->path;
 }
+
+static void add_plan(struct attempt *attempt, const struct aggregation *aggregation,
+                     const Path *joins, RelOptInfo *output, Node *having)
+{
+    PlannerInfo *root = attempt->root;
+    Path *path;
+    ListCell *cell;
+
+    foreach (cell, aggregation->input->exprs) {
+        if (IsA(lfirst(cell), PlaceHolderVar)) {
+            compat_add_placeholder(root, lfirst(cell));
+            attempt->placeholders = lappend(attempt->placeholders, lfirst(cell));
+        }
+    }
+    path =
+        &create_projection_path(root, output, copy_path(attempt, joins), aggregation->input)->path;
+    path = aggregate(root, output, path, aggregation->output);
+    if (path != NULL)
+        add_path(output, relabel_path(output, path, aggregation->labels, (List *)having));
+}
+
+/* ---- The hook ---- */
 
 static void try_table(PlannerInfo *root, RelOptInfo *rel, const RelOptInfo *input,
                       RelOptInfo *output, Node *having)
 {
+    struct aggregation aggregation = {.rewrite = {.root = root, .scope = plan_scope(rel)}};
     ListCell *cell;
 
+    if (!rewrite_query(&aggregation, output->reltarget, having))
+        return;
     /* The list is sorted by cost. */
     foreach (cell, input->pathlist) {
-        struct attempt attempt = {.root = root, .rel = rel, .scope = plan_scope(rel)};
-        PathTarget *target = make_partial_target(&attempt, output->reltarget, having);
+        struct attempt attempt = {.root = root,
+                                  .rel = rel,
+                                  .scope = plan_scope(rel),
+                                  .calls = list_copy(aggregation.rewrite.calls)};
         Path *path = lfirst(cell);
 
-        if (target == NULL)
-            return;
         if (IsA(path, ProjectionPath))
             path = ((ProjectionPath *)path)->subpath;
-        if (path->param_info != NULL || !prove_path(&attempt, path))
-            continue;
-        attempt.target = make_scan_target(&attempt);
-        path = &create_projection_path(root, output, copy_path(&attempt, path), target)->path;
-        add_path(output, finalize(root, output, path, having));
-        return;
+        if (path->param_info == NULL && prove_path(&attempt, path)) {
+            add_plan(&attempt, &aggregation, path, output, having);
+            return;
+        }
     }
 }
 
 static void add_paths(PlannerInfo *root, UpperRelationKind stage, RelOptInfo *input,
                       RelOptInfo *output, void *extra)
 {
-    const Query *query = root->parse;
-
     if (previous_hook != NULL)
         previous_hook(root, stage, input, output, extra);
-    if (stage != UPPERREL_GROUP_AGG || IS_OTHER_REL(input) || query->groupingSets != NIL ||
-        query->hasTargetSRFs || root->placeholder_list != NIL ||
-        !grouping_is_hashable(query->groupClause))
+    if (stage != UPPERREL_GROUP_AGG || IS_OTHER_REL(input) || root->parse->hasTargetSRFs ||
+        root->placeholder_list != NIL)
         return;
     for (int i = -1; (i = bms_next_member(root->all_baserels, i)) >= 0;) {
         RelOptInfo *rel = find_base_rel(root, i);
@@ -302,6 +371,7 @@ static void add_paths(PlannerInfo *root, UpperRelationKind stage, RelOptInfo *in
 
 void grouping_install(void)
 {
+    relabel_install();
     previous_hook = create_upper_paths_hook;
     create_upper_paths_hook = add_paths;
 }

@@ -1,15 +1,16 @@
 /*
  * grouping.h - plans in which Millrace aggregates first, even below joins.
  *
- *     Aggregate                         Finalize Aggregate
- *       Join                              Join
- *         Scan of rows         -->          Scan of partial aggregates, by tags and bins
- *         asset                             asset
+ *     Aggregate                         Millrace Aggregates (relabel.h)
+ *       Join                              Aggregate (rewrite.h)
+ *         Scan of rows         -->          Join
+ *         asset                               Scan of partial aggregates, by tags and bins
+ *                                             asset
  *
  * PostgreSQL plans the joins for raw rows. A copy of its best plan gets an aggregating scan in
  * place of that of the table. That is correct if nothing above the scan can tell two rows of one
- * series and bin apart, and no join replaces the table's rows with nulls. A join that repeats a row
- * then repeats a state, and one that drops a row drops the whole state.
+ * group apart. A join that repeats a row then repeats its whole group, one that drops a row drops
+ * the group, and one that finds no row finds no group either.
  */
 #ifndef CLIENT_POSTGRESQL_GROUPING_H
 #define CLIENT_POSTGRESQL_GROUPING_H

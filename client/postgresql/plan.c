@@ -87,11 +87,11 @@ static List *list_columns(const struct scope *scope, List *expressions)
 /* The columns of other tables are parameters, and so are not in the list. */
 static List *make_scan_list(const struct scope *scope, List *expressions)
 {
-    List *leaves = pull_var_clause((Node *)expressions, PVC_INCLUDE_AGGREGATES), *own = NIL;
+    List *leaves = pull_var_clause((Node *)expressions, PVC_INCLUDE_PLACEHOLDERS), *own = NIL;
     ListCell *cell;
 
     foreach (cell, leaves) {
-        if (IsA(lfirst(cell), Aggref) || scope_column(scope, lfirst(cell)) != NULL)
+        if (IsA(lfirst(cell), PlaceHolderVar) || scope_column(scope, lfirst(cell)) != NULL)
             own = lappend(own, lfirst(cell));
     }
     return add_to_flat_tlist(NIL, own);

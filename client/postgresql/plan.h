@@ -3,7 +3,7 @@
  *
  *     fdw_recheck_quals   the conditions that filter.h accepts; the scan enforces them
  *     plan.qual           all other conditions, which PostgreSQL evaluates
- *     fdw_scan_tlist      for aggregates: the partial aggregates, and the columns that are used
+ *     fdw_scan_tlist      for aggregates: the partial aggregates, the tests, and the columns in use
  *     fdw_exprs           two lists: the buckets of aggregates, and the expressions of top.h
  *     fdw_private         the shape, and the columns that PostgreSQL needs
  */

@@ -4,7 +4,6 @@
 #include <utils/builtins.h>
 #include <utils/float.h>
 #include <utils/memutils.h>
-#include <utils/numeric.h>
 
 #include "client/postgresql/cells.h"
 
@@ -12,7 +11,8 @@
 struct binding {
     const struct output *output;
     struct places places;
-    struct cells value, count, time;
+    struct cells value, count;
+    bool is_time;
     int64 from_ns; /* That of the statement. */
 };
 
@@ -51,12 +51,7 @@ void rows_start(struct rows *rows, const struct statement *statement)
 
 /* ---- Batches ---- */
 
-static bool is_sum(const struct output *output)
-{
-    return output->kind == PARTIAL_SUM || output->kind == PARTIAL_MEAN;
-}
-
-static struct cells bind_place(const struct rows *rows, const struct column *column, int place,
+static struct cells bind_place(const struct rows *rows, const struct output *output, int place,
                                Oid type)
 {
     const struct remote *remote = rows->source->remote;
@@ -68,28 +63,44 @@ static struct cells bind_place(const struct rows *rows, const struct column *col
     if (place == PLACE_TIME)
         index = 0;
     else if (place == PLACE_GROUP)
-        index = cells_find(remote, column->name, 1, first_item);
-    else if (place != PLACE_NONE)
+        index = cells_find(remote, output->column->name, 1, first_item);
+    else if (place >= 0)
         index = first_item + place;
     cells = cells_bind(remote, index);
-    if (cells.type != InvalidOid && cells.type != (place == PLACE_TIME ? TIMESTAMPTZOID : type))
-        source_fail_type(rows->source, column);
-    return cells;
+    if (cells.type == InvalidOid || cells.type == (place == PLACE_TIME ? TIMESTAMPTZOID : type))
+        return cells;
+    if (output->column == NULL)
+        elog(ERROR, "a formula has a result of the wrong type in Millrace");
+    source_fail_type(rows->source, output->column);
+}
+
+static bool is_time(const struct output *output)
+{
+    return output->kind >= PARTIAL_FIRST_TIME ||
+           (output->kind != PARTIAL_COUNT && output->column != NULL &&
+            output->column->kind == COLUMN_TIME);
+}
+
+/* Returns the type in which the value of an output arrives. */
+static Oid sent_type(const struct output *output)
+{
+    if (output->kind == PARTIAL_TEST)
+        return InvalidOid;
+    if (output->kind == PARTIAL_COUNT || is_time(output))
+        return INT8OID;
+    if (output->kind == PARTIAL_SUM && partial_operand_type(output) != FLOAT8OID)
+        return TEXTOID; /* An exact sum has digits. */
+    return partial_operand_type(output);
 }
 
 static struct binding bind_output(const struct rows *rows, const struct output *output,
                                   struct places places)
 {
-    const struct column *column = output->column;
-    Oid type = column->kind == COLUMN_TIME ? INT8OID : column->type;
-
-    if (rows->statement->is_aggregated && is_sum(output) && type != FLOAT8OID)
-        type = TEXTOID; /* An exact sum arrives as digits. */
     return (struct binding){.output = output,
                             .places = places,
-                            .value = bind_place(rows, column, places.value, type),
-                            .count = bind_place(rows, column, places.count, INT8OID),
-                            .time = bind_place(rows, column, places.time, INT8OID),
+                            .value = bind_place(rows, output, places.value, sent_type(output)),
+                            .count = bind_place(rows, output, places.count, INT8OID),
+                            .is_time = is_time(output),
                             .from_ns = rows->statement->from_ns};
 }
 
@@ -119,49 +130,42 @@ static bool next_batch(struct rows *rows)
 
 /* ---- Values ---- */
 
-static Datum read_value(const struct binding *binding, int64 row)
+/* The first bin can start before the range, and even before a clock change that its width does not
+ * respect. Its buckets must be evaluated within the range. */
+static Datum read_time(const struct binding *binding, int64 row)
 {
-    const struct column *column = binding->output->column;
-    int64 ns;
+    const struct output *output = binding->output;
+    int64 ns = Max(cells_integer(&binding->value, row), binding->from_ns);
 
-    if (column->kind != COLUMN_TIME)
-        return cells_value(&binding->value, row);
-    /* The first bin can start before the range, and even before a clock change that its width does
-     * not respect. Its buckets must be evaluated within the range. */
-    ns = Max(cells_integer(&binding->value, row), binding->from_ns);
-    return Int64GetDatum(column->type == INT8OID ? ns : nanos_to_timestamp(ns));
+    if (output->kind < PARTIAL_FIRST_TIME && output->column->type == INT8OID)
+        return Int64GetDatum(ns);
+    return TimestampTzGetDatum(nanos_to_timestamp(ns));
 }
 
-static Datum read_sum(const struct binding *binding, int64 row)
+static Datum read_value(const struct binding *binding, int64 row)
 {
-    if (binding->value.type == INT8OID)
-        return NumericGetDatum(int64_to_numeric(cells_integer(&binding->value, row)));
-    if (binding->value.type != TEXTOID)
+    if (binding->is_time)
+        return read_time(binding, row);
+    if (binding->output->kind != PARTIAL_SUM || binding->value.type != TEXTOID)
         return cells_value(&binding->value, row);
     return DirectFunctionCall3(numeric_in, CStringGetDatum(cells_string(&binding->value, row)),
                                ObjectIdGetDatum(InvalidOid), Int32GetDatum(-1));
 }
 
-/* Returns false if there are no values. PostgreSQL skips a state that is null, even in count(). */
-static bool read_partial(const struct binding *binding, int64 row, struct partial *partial)
+/* Returns whether an output has a value although its cell has none. */
+static bool read_implied(const struct binding *binding, int64 row, Datum *value)
 {
-    const struct output *output = binding->output;
-
-    *partial = (struct partial){.count = 1};
-    if (binding->places.count != PLACE_NONE)
-        partial->count =
-            cells_is_null(&binding->count, row) ? 0 : cells_integer(&binding->count, row);
-    if (partial->count == 0 || binding->places.value == PLACE_NONE)
-        return partial->count != 0;
-    if (cells_is_null(&binding->value, row)) {
-        /* If there are floats but no sum, it was that of both infinities. */
-        partial->value = Float8GetDatum(get_float8_nan());
-        return binding->places.count != PLACE_NONE && output->column->type == FLOAT8OID;
+    if (binding->places.value == PLACE_TRUE || binding->places.value == PLACE_FALSE) {
+        *value = BoolGetDatum(binding->places.value == PLACE_TRUE);
+        return true;
     }
-    partial->value = is_sum(output) ? read_sum(binding, row) : read_value(binding, row);
-    if (!cells_is_null(&binding->time, row))
-        partial->time = nanos_to_timestamp(cells_integer(&binding->time, row));
-    return true;
+    /* If there are floats but no sum, it was that of both infinities. */
+    if (!cells_is_null(&binding->count, row) && cells_integer(&binding->count, row) > 0) {
+        *value = Float8GetDatum(get_float8_nan());
+        return true;
+    }
+    *value = 0;
+    return false;
 }
 
 bool rows_next(struct rows *rows, Datum *values, bool *nulls)
@@ -171,14 +175,12 @@ bool rows_next(struct rows *rows, Datum *values, bool *nulls)
     for (int i = 0; i < rows->binding_count; i++) {
         const struct binding *binding = &rows->bindings[i];
         int at = binding->output->position;
-        struct partial partial;
 
-        if (binding->output->kind == PARTIAL_NONE) {
-            nulls[at] = cells_is_null(&binding->value, rows->row);
-            values[at] = nulls[at] ? 0 : read_value(binding, rows->row);
+        if (cells_is_null(&binding->value, rows->row)) {
+            nulls[at] = !read_implied(binding, rows->row, &values[at]);
         } else {
-            nulls[at] = !read_partial(binding, rows->row, &partial);
-            values[at] = nulls[at] ? 0 : partial_state(binding->output, &partial);
+            nulls[at] = false;
+            values[at] = read_value(binding, rows->row);
         }
     }
     rows->row++;

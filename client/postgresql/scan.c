@@ -7,6 +7,7 @@
 #include "client/postgresql/plan.h"
 #include "client/postgresql/replay.h"
 #include "client/postgresql/rows.h"
+#include "client/postgresql/split.h"
 #include "client/postgresql/strings.h"
 #include "client/postgresql/top.h"
 
@@ -37,6 +38,7 @@ struct scan {
     Bitmapset *needed;     /* The columns that PostgreSQL reads. */
     struct source *source; /* NULL until the first start. */
     struct rows *rows;
+    struct split *split;
     struct top *top;                  /* NULL if the query needs all buckets. */
     struct replay *replay;            /* NULL until a run is repeated. */
     int64 statement_count, row_count; /* Those of all runs. */
@@ -50,25 +52,6 @@ struct scan {
 };
 
 /* ---- Preparing ---- */
-
-static List *list_aggregate_outputs(const struct scope *scope)
-{
-    List *outputs = NIL;
-    ListCell *cell;
-
-    foreach (cell, scope->scan_list) {
-        const Expr *expr = lfirst_node(TargetEntry, cell)->expr;
-        struct output *output = palloc0(sizeof *output);
-
-        output->position = foreach_current_index(cell);
-        output->column = scope_column(scope, expr);
-        if (output->column == NULL &&
-            !(IsA(expr, Aggref) && partial_parse(scope, (const Aggref *)expr, output)))
-            elog(ERROR, "the plan has an aggregate that Millrace cannot compute");
-        outputs = lappend(outputs, output);
-    }
-    return outputs;
-}
 
 static struct condition *prepare_condition(struct scan *scan, Expr *clause)
 {
@@ -104,8 +87,9 @@ void scan_begin(ForeignScanState *node, int flags)
     scan->needed = plan_columns(plan);
     scan->buckets = bins_parse(&scan->scope, plan_buckets(plan));
     scan->top = top_parse(&scan->scope, plan_top(plan), scan->node);
-    scan->outputs = scan->shape.aggregates ? list_aggregate_outputs(&scan->scope)
+    scan->outputs = scan->shape.aggregates ? partial_scan_list(&scan->scope)
                                            : partial_all_columns(scan->scope.table);
+    scan->split = split_new(&scan->scope, scan->outputs, scan->node);
     foreach (cell, plan->fdw_recheck_quals)
         scan->conditions = lappend(scan->conditions, prepare_condition(scan, lfirst(cell)));
     scan->run_memory =
@@ -154,9 +138,13 @@ static void add_binned(struct scan *scan, struct request request, const struct b
 {
     request.bin_us = bins_width_us(bins, request.range);
     request.is_aggregated = request.bin_us == 0 || request.bin_us >= BIN_US_MIN;
-    if (!request.is_aggregated)
+    if (request.is_aggregated) {
+        scan->statements =
+            list_concat(scan->statements, split_write(scan->split, scan->source, &request));
+    } else {
         request.bin_us = 0;
-    add_statement(scan, &request);
+        add_statement(scan, &request);
+    }
 }
 
 /* A range is split only where its later part gets wider bins. */
@@ -331,7 +319,9 @@ void scan_explain(ForeignScanState *node, ExplainState *state)
     if (scan->rows == NULL) {
         if (state->analyze)
             return;
-        if (has_parameter((Node *)list_make2(plan->fdw_recheck_quals, plan->fdw_exprs), NULL)) {
+        if (has_parameter(
+                (Node *)list_make3(plan->fdw_recheck_quals, plan->fdw_exprs, plan->fdw_scan_tlist),
+                NULL)) {
             ExplainPropertyList("InfluxQL", list_make1(pstrdup("(depends on parameters)")), state);
             return;
         }

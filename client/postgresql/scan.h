@@ -7,7 +7,7 @@
  *     finding                                        consequence
  *     a condition is not expressed exactly           the scan rechecks it, and sends no limit
  *     ... and it varies within a series or a bin     the scan reads all raw rows
- *     the site is old, or a bucket is unknown        each raw row becomes a partial aggregate
+ *     the site is old, or a bucket is unknown        the scan returns raw rows, and no groups
  */
 #ifndef CLIENT_POSTGRESQL_SCAN_H
 #define CLIENT_POSTGRESQL_SCAN_H

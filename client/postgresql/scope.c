@@ -51,6 +51,25 @@ Bitmapset *scope_columns(const struct scope *scope, const void *node)
     return columns;
 }
 
+bool scope_has_field(const struct scope *scope, const void *node)
+{
+    Bitmapset *columns = scope_columns(scope, node);
+
+    for (int i = -1; (i = bms_next_member(columns, i)) >= 0;) {
+        if (scope->table->columns[i].kind == COLUMN_FIELD)
+            return true;
+    }
+    return false;
+}
+
+bool scope_is_literal(const void *node)
+{
+    while (IsA(node, RelabelType))
+        node = ((const RelabelType *)node)->arg;
+    return IsA(node, Const) ||
+           (IsA(node, Param) && ((const Param *)node)->paramkind == PARAM_EXTERN);
+}
+
 Oid scope_call(const void *node, List **ret_args)
 {
     *ret_args = NIL;

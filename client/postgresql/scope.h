@@ -31,6 +31,12 @@ bool scope_is(const struct scope *scope, const void *node, enum column_kind kind
 /** Return the attribute numbers of the columns in an expression or a list, outside aggregates. */
 Bitmapset *scope_columns(const struct scope *scope, const void *node);
 
+/** Whether an expression uses a field, outside aggregates. */
+bool scope_has_field(const struct scope *scope, const void *node);
+
+/** Whether a node is a constant or a parameter of the statement, whose evaluation cannot fail. */
+bool scope_is_literal(const void *node);
+
 /** Return the function that a call or an operator runs, and its arguments. For any other node, the
  * result is InvalidOid and the list is empty. */
 Oid scope_call(const void *node, List **ret_args);

@@ -4,7 +4,7 @@
 #include <utils/lsyscache.h>
 #include <utils/timestamp.h>
 
-Datum selector_state(TimestampTz time, Datum value, Oid type)
+static Datum make_state(TimestampTz time, Datum value, Oid type)
 {
     int16 length;
     bool by_value;
@@ -51,8 +51,8 @@ static Datum add(FunctionCallInfo fcinfo, bool keeps_last)
 {
     if (!PG_ARGISNULL(1) && !PG_ARGISNULL(2) &&
         (PG_ARGISNULL(0) || replaces(fcinfo, PG_GETARG_TIMESTAMPTZ(2), keeps_last)))
-        return selector_state(PG_GETARG_TIMESTAMPTZ(2), PG_GETARG_DATUM(1),
-                              get_fn_expr_argtype(fcinfo->flinfo, 1));
+        return make_state(PG_GETARG_TIMESTAMPTZ(2), PG_GETARG_DATUM(1),
+                          get_fn_expr_argtype(fcinfo->flinfo, 1));
     fcinfo->isnull = PG_ARGISNULL(0);
     return PG_GETARG_DATUM(0);
 }

@@ -12,9 +12,6 @@
 
 #include <fmgr.h>
 
-/** Return the state after one row. */
-Datum selector_state(TimestampTz time, Datum value, Oid type);
-
 /* The transition functions, combine functions and the final function. */
 Datum selector_first_add(FunctionCallInfo fcinfo);
 Datum selector_last_add(FunctionCallInfo fcinfo);

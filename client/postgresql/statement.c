@@ -10,21 +10,9 @@ struct draft {
     struct source *source;
     const struct request *request;
     List *items, *tags; /* Strings: the SELECT list, and the tags of GROUP BY. */
+    List *columns;      /* Strings: the SELECT list of the subquery, if there is one. */
     bool has_every_row; /* An item has a value in every row or group. */
 };
-
-/* Returns the index of the string. */
-static int add_unique(List **strings, const char *string)
-{
-    ListCell *cell;
-
-    foreach (cell, *strings) {
-        if (strcmp(lfirst(cell), string) == 0)
-            return foreach_current_index(cell);
-    }
-    *strings = lappend(*strings, (char *)string);
-    return list_length(*strings) - 1;
-}
 
 /* ---- Items ---- */
 
@@ -35,64 +23,82 @@ static bool is_merged(const struct request *request)
            (request->direction != 0 || request->limit != 0);
 }
 
-/* Select a column, or a function of it. For the time, that is a function of row(). */
+/* Select a function of a field or a formula, through the subquery. */
+static int add_computed(struct draft *draft, const char *function, const char *value)
+{
+    int number = strings_add_unique(&draft->columns, value);
+
+    return strings_add_unique(&draft->items, psprintf("%s(c%d::field)", function, number));
+}
+
+/* Select a column, or a function of it. For the time, that is a function of row(). Shards cannot
+ * compute row() in a subquery, so a field that all rows have takes its place there. */
 static int add_item(struct draft *draft, const char *function, const struct column *column)
 {
+    const struct column *operand = draft->request->operand;
     bool is_row = column->kind == COLUMN_TIME;
-    const char *name = is_row ? "row()" : source_reference(draft->source, column);
+    const char *name;
 
     draft->has_every_row |= is_row || bms_is_member(column->number, draft->request->where->present);
-    return add_unique(&draft->items, function != NULL ? psprintf("%s(%s)", function, name) : name);
+    if (operand != NULL)
+        return add_computed(draft, function,
+                            source_reference(draft->source, is_row ? operand : column));
+    name = is_row ? "row()" : source_reference(draft->source, column);
+    return strings_add_unique(&draft->items,
+                              function != NULL ? psprintf("%s(%s)", function, name) : name);
 }
 
 static int place_column(struct draft *draft, const struct column *column)
 {
     if (column->kind == COLUMN_TIME)
         return PLACE_TIME;
+    if (column->kind == COLUMN_FIELD && draft->request->is_aggregated)
+        return PLACE_NONE;
     if (column->kind == COLUMN_FIELD || is_merged(draft->request))
         return add_item(draft, NULL, column);
     source_check(draft->source, column);
-    (void)add_unique(&draft->tags, strings_quote_name(column->name));
+    (void)strings_add_unique(&draft->tags, strings_quote_name(column->name));
     return PLACE_GROUP;
 }
 
-static struct places place_field_aggregate(struct draft *draft, const struct output *output)
+static int place_aggregate(struct draft *draft, const char *function, const struct output *output)
 {
-    struct places places = {PLACE_NONE, PLACE_NONE, PLACE_NONE};
-    const struct column *field = output->column;
-    bool is_first = output->kind == PARTIAL_FIRST;
-
-    if (output->kind == PARTIAL_MIN || output->kind == PARTIAL_MAX) {
-        places.value = add_item(draft, output->kind == PARTIAL_MIN ? "min" : "max", field);
-    } else if (is_first || output->kind == PARTIAL_LAST) {
-        places.value = add_item(draft, is_first ? "first" : "last", field);
-        places.time = add_item(draft, is_first ? "first_time" : "last_time", field);
-    } else {
-        if (output->kind != PARTIAL_COUNT)
-            places.value = add_item(draft, field->type == FLOAT8OID ? "sum" : "exact_sum", field);
-        places.count = add_item(draft, "count", field);
-    }
-    return places;
+    if (output->formula == NULL)
+        return add_item(draft, function, output->column);
+    if (draft->request->operand == NULL)
+        return PLACE_NONE;
+    draft->has_every_row = true;
+    return add_computed(draft, function, output->formula->text);
 }
 
 static struct places place_output(struct draft *draft, const struct output *output)
 {
-    struct places places = {PLACE_NONE, PLACE_NONE, PLACE_TIME};
-    const struct column *column = output->column;
+    static const char *const functions[] = {[PARTIAL_COUNT] = "count",
+                                            [PARTIAL_SUM] = "exact_sum",
+                                            [PARTIAL_MIN] = "min",
+                                            [PARTIAL_MAX] = "max",
+                                            [PARTIAL_FIRST] = "first",
+                                            [PARTIAL_LAST] = "last",
+                                            [PARTIAL_FIRST_TIME] = "first_time",
+                                            [PARTIAL_LAST_TIME] = "last_time"};
+    struct places places = {PLACE_NONE, PLACE_NONE};
+    enum partial_kind kind = output->kind;
 
-    if (!draft->request->is_aggregated || output->kind == PARTIAL_NONE) {
-        places.value = place_column(draft, column);
+    if (kind == PARTIAL_NONE)
+        return (struct places){place_column(draft, output->column), PLACE_NONE};
+    if (!draft->request->is_aggregated)
         return places;
-    }
-    if (column->kind == COLUMN_FIELD)
-        return place_field_aggregate(draft, output);
-    if (column->kind == COLUMN_TIME && output->kind != PARTIAL_COUNT)
+    if (kind == PARTIAL_TEST) {
         places.value =
-            add_item(draft, output->kind == PARTIAL_MIN ? "first_time" : "last_time", column);
-    else
-        places.value = place_column(draft, column);
-    if (output->kind == PARTIAL_COUNT)
-        places.count = add_item(draft, "count", &table_time);
+            bms_is_member(output->position, draft->request->outcome) ? PLACE_TRUE : PLACE_FALSE;
+    } else if (kind == PARTIAL_SUM && partial_operand_type(output) == FLOAT8OID) {
+        places.value = place_aggregate(draft, "sum", output);
+        places.count = place_aggregate(draft, "count", output);
+    } else {
+        if (output->column != NULL && output->column->kind == COLUMN_TIME && kind != PARTIAL_COUNT)
+            kind = kind == PARTIAL_MIN ? PARTIAL_FIRST_TIME : PARTIAL_LAST_TIME;
+        places.value = place_aggregate(draft, functions[kind], output);
+    }
     return places;
 }
 
@@ -120,7 +126,7 @@ static void keep_every_row(struct draft *draft)
 /* ---- Clauses ---- */
 
 /* Windows would end at now() without an upper bound. */
-static void append_where(StringInfo out, const struct request *request)
+static List *list_bounds(const struct request *request)
 {
     List *terms = NIL;
 
@@ -128,9 +134,35 @@ static void append_where(StringInfo out, const struct request *request)
         terms = lappend(terms, psprintf("time >= " INT64_FORMAT, request->range.from_ns));
     if (request->range.to_ns != PG_INT64_MAX || request->bin_us != 0)
         terms = lappend(terms, psprintf("time < " INT64_FORMAT, request->range.to_ns));
-    terms = list_concat(terms, request->where->terms);
+    return terms;
+}
+
+static void append_where(StringInfo out, List *terms)
+{
     if (terms != NIL)
         appendStringInfo(out, " WHERE %s", strings_join(terms, " AND "));
+}
+
+/* A subquery inherits the time range and the tags of GROUP BY. */
+static void append_source(StringInfo out, const struct draft *draft)
+{
+    const struct request *request = draft->request;
+    const char *table = strings_quote_name(draft->source->table->name);
+    List *terms = list_concat_copy(request->where->terms, request->terms), *columns = NIL;
+    ListCell *cell;
+
+    if (draft->columns == NIL) {
+        appendStringInfoString(out, table);
+        append_where(out, list_concat(list_bounds(request), terms));
+        return;
+    }
+    foreach (cell, draft->columns)
+        columns = lappend(columns, psprintf("%s AS c%d", (const char *)lfirst(cell),
+                                            foreach_current_index(cell)));
+    appendStringInfo(out, "(SELECT %s FROM %s", strings_join(columns, ", "), table);
+    append_where(out, terms);
+    appendStringInfoChar(out, ')');
+    append_where(out, list_bounds(request));
 }
 
 static void append_groups(StringInfo out, const struct draft *draft)
@@ -153,9 +185,8 @@ static char *write_text(const struct draft *draft)
     StringInfoData out;
 
     initStringInfo(&out);
-    appendStringInfo(&out, "SELECT %s FROM %s", strings_join(draft->items, ", "),
-                     strings_quote_name(draft->source->table->name));
-    append_where(&out, request);
+    appendStringInfo(&out, "SELECT %s FROM ", strings_join(draft->items, ", "));
+    append_source(&out, draft);
     if (request->is_aggregated)
         append_groups(&out, draft);
     else if (!is_merged(request))
@@ -175,7 +206,6 @@ struct statement *statement_write(struct source *source, const struct request *r
 
     statement->outputs = request->outputs;
     statement->from_ns = request->range.from_ns;
-    statement->is_aggregated = request->is_aggregated;
     statement->places = palloc((size_t)list_length(request->outputs) * sizeof *statement->places);
     foreach (cell, request->outputs)
         statement->places[foreach_current_index(cell)] = place_output(&draft, lfirst(cell));

@@ -5,6 +5,9 @@
  * statement also selects row(), or on an older site all fields, unless its condition guarantees one
  * of the selected fields.
  *
+ * InfluxQL allows only a field as the argument of an aggregate. So a statement with formulas reads
+ * a subquery, which computes a column for each formula and field.
+ *
  * The columns of a result are the time, the tags of GROUP BY, and the selected items.
  */
 #ifndef CLIENT_POSTGRESQL_STATEMENT_H
@@ -18,10 +21,14 @@ struct request {
     List *outputs; /* Each is a struct output. */
     const struct where *where;
     struct range range; /* It replaces that of `where`, and is not empty. */
+    List *terms;        /* Strings that must hold besides those of `where`. */
 
     /* Whether Millrace aggregates, by all tags among the outputs. That needs source.has_rows. */
     bool is_aggregated;
-    int64 bin_us; /* 0: one group for the whole range. */
+    int64 bin_us;             /* 0: one group for the whole range. */
+    const Bitmapset *outcome; /* The positions of the tests that are true for these rows. */
+    /* A field of the formulas that all these rows have. NULL: the formulas are null. */
+    const struct column *operand;
 
     /* These are for raw rows. */
     int direction;  /* The order of time: 1, -1, or 0 for any. */
@@ -30,11 +37,11 @@ struct request {
 };
 
 /** A place in a result: the index of a selected item, or one of these. */
-enum { PLACE_NONE = -1, PLACE_TIME = -2, PLACE_GROUP = -3 };
+enum { PLACE_NONE = -1, PLACE_TIME = -2, PLACE_GROUP = -3, PLACE_TRUE = -4, PLACE_FALSE = -5 };
 
-/** The places of the members of struct partial, for one output. */
+/** Where a result has one output. A sum of floats also has the count of its values. */
 struct places {
-    int value, count, time;
+    int value, count;
 };
 
 struct statement {
@@ -43,7 +50,6 @@ struct statement {
     struct places *places; /* One for each output. */
     int item_count;
     int64 from_ns; /* The start of the request's range. */
-    bool is_aggregated;
 };
 
 /** Write a statement in the current memory context. */

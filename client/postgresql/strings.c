@@ -93,6 +93,18 @@ char *strings_printable(const char *statement)
     return out.data;
 }
 
+int strings_add_unique(List **strings, const char *string)
+{
+    ListCell *cell;
+
+    foreach (cell, *strings) {
+        if (strcmp(lfirst(cell), string) == 0)
+            return foreach_current_index(cell);
+    }
+    *strings = lappend(*strings, (char *)string);
+    return list_length(*strings) - 1;
+}
+
 char *strings_join(List *strings, const char *separator)
 {
     StringInfoData out;

@@ -30,6 +30,9 @@ char *strings_quote_text(const char *string);
 /** Return a statement as valid text of the database: a byte of Latin-1 becomes \xNN. */
 char *strings_printable(const char *statement);
 
+/** Append a string to a list that lacks it. Returns its index. */
+int strings_add_unique(List **strings, const char *string);
+
 /** Join a list of strings. */
 char *strings_join(List *strings, const char *separator);
 

@@ -144,4 +144,4 @@ def test_statement_of_a_bi_tool_equals_a_local_copy(served, copy, name):
         rows = must(served.psql(prefix + statement))
         assert rows and rows == must(served.psql(prefix + statement.replace("sensor", "local_copy")))
         plan = must(served.psql(f"{prefix} EXPLAIN (ANALYZE, VERBOSE) {statement}"))
-        assert not is_aggregated or "Partial" in plan or "Finalize" in plan, plan
+        assert not is_aggregated or "Millrace Aggregates" in plan, plan

@@ -23,11 +23,24 @@ KEYS = ["device", "line", "lower(device)", "time::date", "date_trunc('hour', tim
         "date_part('dow', time::timestamp)", "date_bin('8h', time, '2024-01-01 06:00+01')",
         "date_bin('7m', time, '1800-01-01Z')", "millrace.time_bucket('90m', time, 'Europe/Berlin')",
         "millrace.time_bucket('20m', time, 'Australia/Lord_Howe')",
-        "millrace.time_bucket('1d', time)", "floor(extract(epoch FROM time) / 300) * 300", "b"]
+        "millrace.time_bucket('1d', time)", "floor(extract(epoch FROM time) / 300) * 300", "b",
+        "date_trunc('week', time + interval '1 day') + interval '-1 day'", "to_char(time, 'IYYY-IW Dy')",
+        "to_char(time AT TIME ZONE 'Europe/Berlin', 'DD HH12:MI am')", "to_char(time, 'A.M.')", "to_char(time, 'MI:SS')",
+        "(time::time >= '02:30' AND time::time < '14:00')", "date_part('hour', time - interval '6 months 1 day')",
+        "date_trunc('hour', (time::timestamp + interval '25 minutes') AT TIME ZONE 'Australia/Lord_Howe')"]
 AGGREGATES = ["count(*)", "count(1)", "count(f)", "count(s)", "count(line)", "sum(f)", "sum(i)", "sum(u)", "avg(f)",
               "avg(i)", "avg(u)", "min(f)", "max(i)", "min(u)", "max(f) - min(f)", "max(time)", "min(time)",
               "max(time_ns)", "max(line)", "bool_or(b)", "every(b)", "min(s)", "millrace.first(f, time)",
               "millrace.last(s, time)", "millrace.last(u, time)", "count(*) FILTER (WHERE b)"]
+# Conditions and values within aggregates. None of them can fail, and all sums of the floats are exact.
+TESTS = ["f > 0", "f > 50", "f <= -20.25", "f <> 0", "b", "NOT b", "b IS NOT TRUE", "i = 3", "i BETWEEN -5 AND 5", "u < 4",
+         "i IN (1, 2, NULL)", "i NOT IN (1, 2)", "s = 'on'", "s = 'für'", "s <> ''", "s IS NULL", "f IS NOT NULL",
+         "f < 'NaN'", "f > i", "device = 'a'", "line IS NULL", "line LIKE 'l%'", "extract(dow FROM time) < 3"]
+FLOATS = ["f", "f", "f * 1.5 + 32", "(f - 32) * 5 / 8", "-f", "abs(f) * f", "coalesce(f, 1)", "0.25::float8", "f * 0",
+          "length(device)::float8", "CASE WHEN i BETWEEN -9 AND 9 THEN f * i END"]
+INTEGERS = ["1", "0", "NULL::int", "i", "u", "1.50", "i::decimal", "i * 0.125", "length(line)", "coalesce(i, u, 7)",
+            "b::int", "CASE s WHEN 'on' THEN 2 WHEN '' THEN i END", "CASE WHEN i BETWEEN -9 AND 9 THEN 3 - i * i END",
+            "CASE WHEN i BETWEEN -9 AND 9 THEN i / 2 END"]
 JOINS = ["device = d", "lower(device) = d", "device = d AND time > since", "time::date = since::date",
          "device = d AND f > 0", "device = d OR line = d", "device LIKE d || '%'"]
 # Expressions that follow the time. `~` stands for the time, or for one of STEPS.
@@ -154,13 +167,37 @@ class Copy:
             f"u {test} {pick([3, 3.5, -1, 2**64 - 1, 2**64])}", f"s {test} {literal(pick(STRINGS))}",
             f"{negation} b", f"b IS {negation} {pick(['TRUE', 'FALSE'])}", "(f > 0 OR i > 0)", "now() IS NOT NULL"])
 
+    def test(self) -> str:
+        one, other = self.rng.sample(TESTS, 2)
+        return self.rng.choice([one, one, one, f"{one} AND {other}", f"({one} OR {other})", f"NOT ({one} AND {other})"])
+
+    def key(self) -> str:
+        moment = self.trend(["~"])
+        return self.rng.choice([f"({self.test()})", f"CASE WHEN {self.test()} THEN line ELSE 'other' END",
+                                f"{moment}::date", f"extract(hour FROM {moment}::timestamptz)",
+                                *self.rng.sample(KEYS, 8)])
+
+    def aggregate(self) -> str:
+        """The result of a sum of integers is text, which shows its scale."""
+        pick = self.rng.choice
+        values = pick([FLOATS, INTEGERS])
+        value = pick([pick(values), f"CASE WHEN {self.test()} THEN {pick(values)} ELSE {pick(values)} END"])
+        where, shown = pick(["", "", f" FILTER (WHERE {self.test()})"]), "::text" if values is INTEGERS else ""
+        return pick([
+            *self.rng.sample(AGGREGATES, 6), f"sum({value}){where}{shown}", f"avg({value}){where}{shown}",
+            f"{pick(['min', 'max', 'count'])}({value}){where}", f"count(*){where}",
+            f"millrace.{pick(['first', 'last'])}({value}, time){where}",
+            f"{pick(['min', 'max'])}({pick(['f * 1.8 + 32', 'i::float8 / 3', 'f / 7 - i', 'time::date'])}){where}",
+            f"{pick(['count', 'array_agg'])}(DISTINCT {pick(['device', 'line', 'time::date', 'b', 'i'])}){where}",
+            f"{pick(['bool_or', 'every', 'count'])}({self.test()})"])
+
     def query(self) -> str:
         """A query in which @ stands for the table."""
         rng, pick = self.rng, self.rng.choice
         where = " AND ".join(self.condition() for _ in range(rng.randrange(3))) or "true"
         source, order, side = f"FROM @ WHERE {where}", pick(["", "DESC"]), pick(["", "LEFT", "RIGHT", "FULL"])
-        keys = ", ".join(rng.sample(KEYS, rng.randrange(1, 3)))
-        results = ", ".join(rng.sample(AGGREGATES, rng.randrange(1, 4)))
+        keys = ", ".join(self.key() for _ in range(rng.randrange(1, 3)))
+        results = ", ".join(self.aggregate() for _ in range(rng.randrange(1, 4)))
         columns = ", ".join(rng.sample(["time", "time_ns", "device", "line", "f", "i", "u", "b", "s"], 2))
         grouped = f"SELECT {keys}, {results} {source} GROUP BY {keys}"
         join = JOINS[0] if side == "FULL" else pick(JOINS)
@@ -188,10 +225,15 @@ class Copy:
             f"SELECT DISTINCT ON (line) line, {columns} {source} ORDER BY 1, time {order}",
             f"SELECT since, {keys}, {results} FROM @ {side} JOIN asset ON {join} WHERE {where} GROUP BY since, {keys}",
             f"SELECT {results} FROM asset JOIN @ ON {join} WHERE {where}",
+            f"SELECT d, {results}, sum(length(d)) FILTER (WHERE since IS NULL OR {self.test()}) FROM asset LEFT JOIN @ "
+            f"ON {join} AND {where} GROUP BY 1",
+            f"SELECT floor, {keys}, {results} FROM hall LEFT JOIN (@ {side} JOIN asset ON {join}) ON l = line "
+            f"GROUP BY floor, {keys}",
+            f"SELECT {keys}, GROUPING({keys}), {results} {source} GROUP BY {pick(['ROLLUP', 'CUBE'])} ({keys})",
             f"SELECT floor, d, {results} FROM @ {side} JOIN asset ON {join} {pick(['', 'LEFT'])} JOIN hall "
             f"ON l = line WHERE {where} GROUP BY 1, 2",
             f"SELECT {results} {source} AND {pick(['', 'NOT'])} EXISTS (SELECT FROM asset WHERE {join})",
-            f"SELECT d, (SELECT {pick(AGGREGATES)} {source} AND device = d) FROM asset",
+            f"SELECT d, (SELECT {self.aggregate()} {source} AND device = d) FROM asset",
             f"SELECT d, f FROM asset LEFT JOIN (SELECT * {source}) x ON device = d AND time > since",
             f"SELECT d, x.* FROM asset, LATERAL (SELECT {columns} {source} AND device = d AND time <= since "
             "ORDER BY time DESC LIMIT 1) x",
@@ -211,7 +253,7 @@ class Copy:
     def differences(self, count: int) -> Iterator[str]:
         """Run random queries, with one kind of join or another disabled, and describe those that differ."""
         for _ in range(count):
-            disabled = self.rng.sample(["hashjoin", "nestloop", "mergejoin", "memoize", "material"], 2)
+            disabled = self.rng.sample(["hashjoin", "nestloop", "mergejoin", "memoize", "material", "hashagg"], 2)
             setup = f"RESET ALL; SET timezone = '{self.rng.choice(ZONES)}'; " + "".join(
                 f"SET enable_{kind} = off; " for kind in disabled)
             query = self.query()

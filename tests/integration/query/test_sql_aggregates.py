@@ -1,0 +1,158 @@
+"""The aggregates that BI tools write: Millrace computes them, and they equal those of a local table."""
+import re
+
+import pytest
+
+from harness import must, releases
+from harness.postgresql import Postgresql
+from harness.sql_copy import Copy
+
+START, DEVICES, STEPS = 1711584000, 3, 7200  # Every minute from 2024-03-28, across a clock change in Berlin.
+HOURS = DEVICES * STEPS // 60
+# Each device has one kind of trouble, besides an ordinary row.
+EXTREMES = {"inf": ("inf", 1), "both": ("-inf", 1), "huge": (1e308, 1), "tiny": (5e-324, 1), "zero": (0, 0),
+            "small": (1e-200, 2**31), "max": (1, 2**63 - 1), "min": (1, -2**63), "no_f": ("", 4), "no_i": (4, "")}
+
+
+@pytest.fixture(scope="module")
+def server():
+    with Postgresql() as server:
+        yield server
+
+
+@pytest.fixture(scope="module")
+def database(server, make_shared_cluster):
+    """The tables `sensor` and `odd`, and their copies in the schema `plain`."""
+    site = make_shared_cluster(nodes=1, shards=2).start()
+    must(site.run("write", "--db", "plant", "--precision", "s", data="".join(
+        f'sensor,device=p{device},c0=x temp={70 + (step * 7 + device) % 50 / 2},parts={(step + device) % 9}i,'
+        f'state="{"run" if step % 10 else f"fault{step % 7}"}",ok={step % 3 > 0} {START + 60 * step}\n'
+        + (f"sensor,device=p{device},c0=x other=1 {START + 60 * step + 1}\n" if step % 2 else "")
+        for device in range(DEVICES) for step in range(STEPS))))
+    must(site.run("import", "--db", "plant", "--table", "odd", "-", data="time,device:tag,f:float,i:int\n" + "".join(
+        f"2024-01-01T00:00:00Z,{name},{f},{i}\n2024-01-02T00:00:00Z,{name},{'inf' if name == 'both' else 2},3\n"
+        for name, (f, i) in EXTREMES.items())))
+    sql = server.new_database()
+    sql("CALL millrace.attach(%s, 'plant')", site.natives())
+    sql("""CREATE SCHEMA plain; CREATE TABLE plain.sensor AS TABLE sensor; CREATE TABLE plain.odd AS TABLE odd;
+           CREATE TABLE asset AS SELECT 'p' || n AS device, 'v' || n % 2 AS vendor, n AS weight
+               FROM generate_series(1, 4) n;
+           ANALYZE plain.sensor, asset""")
+    return sql
+
+
+@pytest.fixture
+def sql(database):
+    database("RESET ALL; DEALLOCATE ALL; SET timezone = 'Europe/Berlin'")
+    return database
+
+
+def total(plan, name):
+    return sum(map(int, re.findall(rf"{name}: (\d+)", plan)))
+
+
+def outcome(sql, query):
+    """The rows, with every digit but the last few of a float, or the code of the error."""
+    try:
+        return sorted([f"{value:.12g}" if isinstance(value, float) else str(value) for value in row]
+                      for row in sql(query))
+    except sql.connection.DataError as error:
+        return error.pgcode
+
+
+def check_equal(sql, query):
+    expected = outcome(sql, query.replace("@", "plain."))
+    assert outcome(sql, query.replace("@", "")) == expected, query
+    return expected
+
+
+TIME_GROUP = "floor(extract(epoch FROM time) / 3600) * 3600"
+FAULTS = ", ".join(f"count(*) FILTER (WHERE state = 'fault{n}')" for n in range(7))
+BANDS = " ".join(f"WHEN temp < {limit} THEN {limit}" for limit in range(72, 92, 2))
+# The most rows that each may receive from the site.
+FORMS = {
+    "SELECT date_trunc('week', time + interval '1 day') + interval '-1 day', avg(temp) FROM @sensor GROUP BY 1": HOURS,
+    "SELECT (time AT TIME ZONE 'Asia/Tokyo' - interval '6h')::date, sum(parts) FROM @sensor GROUP BY 1": HOURS,
+    "SELECT to_char(time, 'YYYY-MM-DD'), max(temp) FROM @sensor GROUP BY 1": HOURS,
+    "SELECT time::time >= '06:00' AND time::time < '14:00', sum(parts) FROM @sensor GROUP BY 1": HOURS,
+    "SELECT device, sum(cast(parts AS decimal)), avg(parts * 1.50), min(parts::decimal) FROM @sensor GROUP BY 1": 3,
+    "SELECT count(DISTINCT device) FROM @sensor": 3,
+    "SELECT time::date, count(DISTINCT device), string_agg(DISTINCT device, ','), avg(temp), count(*) FROM @sensor "
+    "GROUP BY 1": HOURS,
+    "SELECT vendor, avg(temp), count(*), count(time), sum(weight) FROM asset LEFT JOIN @sensor USING (device) "
+    "GROUP BY 1": 3,
+    "SELECT device, count(*), sum(coalesce(parts, -1)) FROM asset FULL JOIN @sensor USING (device) GROUP BY 1": 6,
+    f"SELECT {TIME_GROUP}, avg(temp * 1.8 + 32) FROM @sensor GROUP BY 1": 2 * HOURS,
+    "SELECT device, sum(temp * parts) / sum(parts), max((temp - 32) * 5 / 9), sum(parts * 2 - 1), sum(parts::float8), "
+    "count(*), min(time), millrace.last(-temp, time) FROM @sensor GROUP BY 1": 6,
+    "SELECT c0, sum(parts / temp) FROM @sensor GROUP BY 1": 2,
+    "SELECT device, sum(CASE WHEN temp > 80 THEN 1 ELSE 0 END) FROM @sensor GROUP BY 1": 6,
+    "SELECT avg(CASE state WHEN 'run' THEN 1.0 ELSE 0.00 END), sum(CASE WHEN ok THEN temp * 2 END) FROM @sensor": 5,
+    "SELECT avg(temp) FILTER (WHERE device = 'p1'), count(*) FILTER (WHERE device LIKE '%2') FROM @sensor": 3,
+    "SELECT count(*) FILTER (WHERE temp IS NULL), max(temp) FILTER (WHERE ok AND device <> 'p1') FROM @sensor": 9,
+    "SELECT sum(parts) FILTER (WHERE vendor = 'v1') FROM @sensor JOIN asset USING (device)": 3,
+    f"SELECT {FAULTS} FROM @sensor": 8,
+    f"SELECT CASE {BANDS} END, count(*) FROM @sensor GROUP BY 1": 11,
+    "SELECT ok, avg((temp > 80)::int) FROM @sensor GROUP BY 1": 5,
+    "SELECT vendor, device, GROUPING(device), avg(temp) FROM @sensor JOIN asset USING (device) "
+    "GROUP BY ROLLUP (1, 2) HAVING count(*) > 1": 3,
+}
+
+
+@pytest.mark.parametrize("query", FORMS, ids=range(len(FORMS)))
+def test_form_reads_groups_instead_of_rows(sql, query):
+    assert isinstance(check_equal(sql, query), list)
+    plan = sql.plan(query.replace("@", ""))
+    assert "Millrace Aggregates" in plan and 0 < total(plan, "Rows Received") <= FORMS[query], plan
+
+
+def test_exclusive_tests_take_one_statement_each(sql):
+    assert total(sql.plan(f"SELECT {FAULTS} FROM sensor"), "Statements") == 8
+
+
+def test_too_many_outcomes_take_one_pass_over_raw_rows(sql):
+    tests = "temp > 80", "parts > 4", "ok", "state = 'run'", "other > 0"
+    query = f"SELECT {', '.join(f'count(*) FILTER (WHERE {test})' for test in tests)} FROM @sensor"
+    check_equal(sql, query)
+    assert total(sql.plan(query.replace("@", "")), "Statements") == 1
+
+
+FORMULAS = ["f * 1.8 + 32", "f * 0.25", "f * f", "f * 0", "f - f", "1 / f", "f / i", "f / 0", "f * 1e300", "f * 'NaN'",
+            "-f", "i + 1", "i - 1", "i * i", "i * 9223372036854775807", "-i", "abs(i)", "i / 2", "i::float8",
+            "i::decimal * 2.50", "CASE WHEN i <> 0 THEN f / i END", "CASE WHEN f > 1 THEN 1 / (length(device) - 3) END"]
+
+
+def test_formulas_have_the_results_and_the_errors_of_postgresql(sql):
+    outcomes = [check_equal(sql, f"SELECT sum({formula}), min({formula}), count({formula}), count(*) FROM @odd "
+                                 f"WHERE device = '{device}'") for formula in FORMULAS for device in EXTREMES]
+    assert "22003" in outcomes and "22012" in outcomes and [["nan", "-inf", "2", "2"]] in outcomes
+
+
+def test_row_that_a_join_or_a_condition_drops_raises_no_error(sql):
+    sql("CREATE TEMPORARY TABLE wanted AS SELECT 'no_f' AS device; SET enable_nestloop = off")
+    for rest in "JOIN wanted USING (device)", "WHERE device || random() LIKE 'no_f%'", "WHERE i::text = '3'":
+        assert isinstance(check_equal(sql, f"SELECT sum(i * i), max(1 / i::float8) FROM @odd {rest}"), list)
+
+
+def test_generic_plan_follows_the_parameters_of_its_aggregates(sql):
+    sql("SET plan_cache_mode = force_generic_plan")
+    query = "SELECT max(temp * $1), count(*) FILTER (WHERE temp > $2), max((time + $3)::date) FROM {}sensor"
+    for name, schema in ("remote", ""), ("local", "plain."):
+        sql(f"PREPARE {name} (float8, float8, interval) AS {query.format(schema)}")
+    for values in "2, 80, '1d'", "NULL, NULL, NULL", "1e308, 0, '0'", "'-0', 'NaN', '1000 years'", "-1, 90, '1us'":
+        assert outcome(sql, f"EXECUTE remote({values})") == outcome(sql, f"EXECUTE local({values})"), values
+    assert total(sql.plan("EXECUTE remote(2, 80, '1d')"), "Rows Received") <= HOURS
+
+
+def test_correlated_aggregate_runs_again_for_each_row(sql):
+    check_equal(sql, "SELECT weight, (SELECT sum(CASE WHEN temp > 80 THEN weight END) + count(DISTINCT c0) "
+                     "FROM @sensor s WHERE s.device = asset.device) FROM asset")
+
+
+@releases.needs("0.8.1")
+def test_site_of_release_0_8_gives_the_same_rows(server, make_cluster):
+    """It is the oldest that aggregates."""
+    old = make_cluster(nodes=1, programs=releases.programs("0.8.1")).start()
+    copy = Copy(server.new_database(), old, 1, 200)
+    queries = [f"SELECT line, {copy.aggregate()}, {copy.aggregate()} FROM @ GROUP BY 1" for _ in range(60)]
+    assert [query for query in queries if copy.differs(query)] == []
