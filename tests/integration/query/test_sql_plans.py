@@ -14,9 +14,13 @@ DAY_ROWS = 24 * HOUR_ROWS
 
 
 @pytest.fixture(scope="module")
-def database(make_shared_cluster):
+def site(make_shared_cluster):
+    return make_shared_cluster(nodes=1, shards=2).start()
+
+
+@pytest.fixture(scope="module")
+def database(site):
     """The tables `a` and `b`, and their copies in the schema `plain`. Half of the faults are stored as Latin-1."""
-    site = make_shared_cluster(nodes=1, shards=2).start()
     lines = b"".join(
         f'{table},hall=h{device % 2},device=p{device} temp={(step * 7 + device) % 50},'
         f'state="{"run" if step % 100 else "Störung"}" {START + 300 * step}\n'.encode(
@@ -153,6 +157,18 @@ def test_side_of_an_outer_join_that_is_kept_gets_no_range(sql):
     checked_plan(sql, f"SELECT count(*) FROM a WHERE NOT EXISTS (SELECT FROM b WHERE time = a.time AND time {HOUR})")
 
 
+@pytest.mark.parametrize("expression", [
+    "time::date", "date_trunc('day', time)", "time + interval '1 day'", "time - interval '1 month -2 days'",
+    "time::timestamp AT TIME ZONE 'Europe/Lisbon'", "date_trunc('week', time AT TIME ZONE 'UTC', 'Europe/Berlin')",
+    "millrace.time_bucket('5h', time, 'Europe/Berlin')", "extract(epoch FROM time::timestamp)::int8 / -3600"])
+def test_range_encloses_the_rows_around_a_clock_change(sql, expression):
+    """Each value that the expression has in a few hours before and after the change is looked up."""
+    query = f"""SELECT v, (SELECT count(*) FROM b WHERE {expression} = v)
+                FROM (SELECT DISTINCT {expression} FROM plain.b WHERE time BETWEEN '2024-03-30 00:00' AND
+                      '2024-04-01 04:00' AND extract(hour FROM time) < 4 AND extract(minute FROM time) = 0) s(v)"""
+    assert sorted(sql(query)) == sorted(sql(query.replace("FROM b", "FROM plain.b")))
+
+
 def test_last_buckets_are_whole(sql):
     """A bucket that was cut to one row would divide by zero."""
     for minutes in range(10, 60, 10):
@@ -162,6 +178,13 @@ def test_last_buckets_are_whole(sql):
 
 def test_condition_that_can_fail_sees_only_the_selected_rows(sql):
     assert sql("SELECT count(*) FROM many WHERE kind <> 'x' AND kind::int < 10") == [(5,)]
+
+
+def test_condition_on_a_tag_finds_a_series_that_was_just_written(sql, site):
+    sql("SET plan_cache_mode = force_generic_plan; PREPARE fresh AS SELECT count(*) FROM many WHERE id LIKE 'new%'")
+    for count in range(1, 6):
+        must(site.run("write", "--db", "plant", data=f"many,id=new{count},kind=x f=1\n"))
+        assert sql("EXECUTE fresh") == [(count,)]
 
 
 def test_both_spellings_of_a_text_match_and_no_other(sql):
