@@ -1,7 +1,7 @@
 /*
- * webhook_job.h - the job that lists, changes or tests webhooks, by FRAME_CONFIG to the meta leader.
+ * webhook_job.h - the job that lists, changes or tests webhooks, through the meta leader.
  *
- *     a list     {"webhooks": [{"name": "a", "version": 7, "format": "ntfy", "login": "none", ...}]}
+ *     a list     {"webhooks": [{"name": "a", "version": 7, "format": "ntfy", ...}]}
  *     a change   {"changed": true}
  *     a test     {"delivered": false, "status": 404, "error": "HTTP status 404: check the URL ..."}
  *
@@ -9,8 +9,8 @@
  * document and those secrets in one entry. A webhook that the web UI has not written has the format
  * "custom". It can be tested and dropped, which leaves its secrets.
  *
- * PERMISSIONS  Only an authenticated admin. Whoever can store a webhook can make a node send requests
- *              to any address, so a site without authentication refuses everybody.
+ * PERMISSIONS  Only an authenticated admin. Whoever can store a webhook can make a node send
+ *              requests to any address, so a site without authentication refuses everybody.
  * SECRETS      No response has a URL, a credential, a document's text, or any text of a receiver.
  *              The job erases its copies of secrets.
  * LIMITS       No call begins after RETRY_MS, and the leader ends a test within 8 s.

@@ -47,19 +47,16 @@ static enum err check_database(void *ctx, struct slice database)
 }
 
 /* A database "d/r" serves as policy r of d, but has its own permissions unless it was created as a
- * policy. So the storage name is checked too, as it is for a query. */
+ * policy. So the storage name is checked too. Such a database cannot be the default policy. */
 static enum err check_policy(struct user *user, struct slice database, struct slice policy)
 {
     struct policy_list list = schema_map_policies(&user->worker->schema);
     struct policy_storage storage;
     enum err err = check_database(user, database);
 
-    if (err != ERR_OK)
+    if (err != ERR_OK || policy.size == 0)
         return err;
-    if (policy.size == 0 && policy_resolve(list, database, &storage) != ERR_OK)
-        return ERR_OK; /* There is no default policy, so there is nothing to read. */
-    if (policy.size > 0 && !policy_find(list, database, policy, &storage) &&
-        !policy_join(database, policy, &storage))
+    if (!policy_find(list, database, policy, &storage) && !policy_join(database, policy, &storage))
         return err_set(ERR_INVALID, "the name of the retention policy is too long");
     return check_database(user, policy_storage_name(&storage));
 }
