@@ -48,6 +48,18 @@ def test_the_role_and_its_token_can_only_read(served):
     assert len(token) > 20 and token not in logs and served.password not in logs
 
 
+def test_repeating_keeps_a_revoke(served):
+    served.as_owner("REVOKE ALL ON asset FROM plant_reader")
+    assert "Changed" not in served.ssh(SERVE) and "permission denied" in served.psql(COUNT).stderr
+    served.as_owner("GRANT SELECT ON asset TO plant_reader")
+
+
+def test_the_role_has_limits(served):
+    assert must(served.psql("SELECT current_setting('temp_file_limit') <> '-1'; SHOW statement_timeout")) == "t\n5min\n"
+    assert "can only read" in served.psql("ALTER ROLE plant_reader RESET ALL").stderr
+    assert served.as_owner("SHOW max_locks_per_transaction") == "256"
+
+
 def test_a_second_database_has_a_role_of_its_own(served):
     served.write(f"meter kwh=1 {START}\n", "office")
     served.ssh("sudo millrace sql serve --db office")

@@ -150,7 +150,7 @@ OTHER_CLIENTS = clusters("other-clients", "checked", " --ignore ".join(["tests/c
 OPCUA = pytest("opcua", "checked", "tests/opcua -rP", purposes="test node-opcua asyncua")
 EMBEDDED = pytest("embedded", "checked", "tests/embedded -rP", purposes="test embedded")
 SQL = pytest("sql", "checked", "tests/sql")
-BI = isolated("bi", f"tests/bi/run --junit-xml {report('bi')}", PACKAGES, purposes="fleet drivers")
+BI = isolated("bi", f"tests/bi/run --junit-xml {report('bi')}", PACKAGES, purposes="fleet drivers superset")
 KUBERNETES = isolated(
     "kubernetes", provided("test -x build/kubernetes/bin/helm", "it needs micromamba, to install Kubernetes and Helm")
     + f"MILLRACE_BIN=build/checked/bin tests/kubernetes/run -rP --junit-xml {report('kubernetes')}", build("checked"),

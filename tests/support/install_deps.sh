@@ -70,6 +70,15 @@ install_ntfy() {
     fi
 }
 
+# Superset goes into build/superset. It does not start with the latest releases of three of its dependencies.
+install_superset() {
+    folder=$(realpath "$(dirname "$0")/../..")/build/superset
+    if [ ! -x "$folder/bin/superset" ] && command -v micromamba >/dev/null; then
+        micromamba create -q -y --no-pyc -p "$folder" -c conda-forge superset=4.1.2 psycopg2 \
+            'flask-limiter<3.13' 'marshmallow<4' 'setuptools<81'
+    fi
+}
+
 # Debian 12 has no pyarrow either. A Python that has it goes into build/arrow.
 install_arrow() {
     root=$(realpath "$(dirname "$0")/../..")
@@ -128,13 +137,15 @@ for purpose in "$@"; do
         python3-pytest systemd-container" ;;
     arrow) more=
         install_arrow ;;
+    superset) more=
+        install_superset ;;
     node-opcua) more=
         install_node_opcua ;;
     asyncua) more=
         install_asyncua ;;
     kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"
         install_kubernetes ;;
-    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, inspect, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, embedded, fleet, arrow, node-opcua, asyncua, kubernetes" >&2
+    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, inspect, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, embedded, fleet, arrow, superset, node-opcua, asyncua, kubernetes" >&2
         exit 2 ;;
     esac
     packages="$packages $more"

@@ -19,8 +19,8 @@ VERSIONS = {"bookworm": 15, "noble": 16, "trixie": 17}
 DESTDIR = pathlib.Path(os.environ.get("MILLRACE_SQL_DESTDIR")
                        or pathlib.Path(os.path.abspath(__file__)).parents[3] / "postgresql")
 
-# For every server. pg_dump locks all views and foreign tables at once, and there can be 10,000 of each.
-SETTINGS = {"jit": "off", "max_locks_per_transaction": "256"}
+# pg_dump locks all views and foreign tables at once, and there can be 10,000 of each.
+LOCKS_PER_TRANSACTION = 256
 
 # A failed statement would be logged with its token. The timeout is for the owner's open transactions.
 SESSION = "-c log_min_messages=panic -c log_min_error_statement=panic -c log_statement=none " \

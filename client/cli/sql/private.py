@@ -139,8 +139,8 @@ class Cluster:
         run("rm", "-f", self.data / "postmaster.pid", self.data / f".s.PGSQL.{PORT}.lock", **as_server())
         log = self.data / "server.log"
         attempt("mv", log, self.data / "server.log.1", **as_server())
-        options = ["-h", "", "-p", str(PORT), "-k", f'"{self.data}"',
-                   *(f"--{name}={value}" for name, value in postgresql.SETTINGS.items())]
+        options = ["-h", "", "-p", str(PORT), "-k", f'"{self.data}"', "-c", "jit=off",
+                   "-c", f"max_locks_per_transaction={postgresql.LOCKS_PER_TRANSACTION}"]
         if postgresql.is_in_destdir(self.version):
             if attempt("test", "-x", postgresql.DESTDIR, **as_server()).returncode == 0:
                 options += ["-c", f"extension_destdir={postgresql.DESTDIR}"]

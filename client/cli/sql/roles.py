@@ -9,8 +9,7 @@ from postgresql import Server, identifier, literal, warn
 
 GROUP = "millrace_bi"
 CONNECTIONS_MAX = 40  # Of PostgreSQL's 100.
-SETTINGS = {
-    "session_preload_libraries": "$libdir/millrace",
+DEFAULTS = {
     "statement_timeout": "5min",
     "idle_in_transaction_session_timeout": "5min",
     "client_connection_check_interval": "10s",
@@ -21,7 +20,8 @@ SETTINGS = {
 
 MEMBERS = f"""
     SELECT role.oid, role.rolname, role.rolconfig FROM pg_roles role, pg_roles bi
-    WHERE bi.rolname = '{GROUP}' AND role.rolcanlogin AND NOT role.rolsuper AND pg_has_role(role.oid, bi.oid, 'MEMBER')"""
+    WHERE bi.rolname = '{GROUP}' AND role.oid <> bi.oid AND NOT role.rolsuper
+      AND pg_has_role(role.oid, bi.oid, 'MEMBER')"""
 IS_GUARDED = "coalesce(array_to_string(rolconfig, ' ') LIKE '%session_preload_libraries=%millrace%', false)"
 
 
@@ -58,17 +58,29 @@ def limit(server: Server, database: str) -> bool:
     """Put the database's role under the guard, and any that the owner has added to the group. Returns whether one was
     not yet. A session that is open has not loaded the guard, so it is ended."""
     role = literal(name_for(database))
-    settings = ", ".join(literal(f"SET {name} = {literal(value)}") for name, value in SETTINGS.items())
+    defaults = ", ".join(f"({literal(name)}, {literal(value)})" for name, value in DEFAULTS.items())
     return bool(server.sql(database, f"""
         BEGIN;
         SELECT 'CREATE ROLE {GROUP}' WHERE to_regrole('{GROUP}') IS NULL \\gexec
         SELECT format('GRANT {GROUP} TO %I', rolname) FROM pg_roles WHERE rolname = {role} AND NOT {IS_GUARDED} \\gexec
         SELECT coalesce(array_agg(oid), '{{}}') AS new FROM ({MEMBERS}) members WHERE NOT {IS_GUARDED} \\gset
-        SELECT format('ALTER ROLE %I %s', rolname, action) FROM pg_roles, unnest(ARRAY[{settings},
-            CASE rolconnlimit WHEN -1 THEN 'CONNECTION LIMIT {CONNECTIONS_MAX}' END]) action
-        WHERE oid = ANY (:'new') AND action IS NOT NULL \\gexec
+        SELECT format('ALTER ROLE %I SET %s = %L', rolname, name, value)
+        FROM pg_roles, (VALUES {defaults}) defaults(name, value)
+        WHERE oid = ANY (:'new') AND NOT EXISTS (SELECT FROM unnest(rolconfig) own WHERE starts_with(own, name || '='))
+        UNION ALL
+        SELECT format('ALTER ROLE %I CONNECTION LIMIT {CONNECTIONS_MAX}', rolname) FROM pg_roles
+        WHERE oid = ANY (:'new') AND rolconnlimit = -1
+        UNION ALL
+        SELECT format('ALTER ROLE %I SET session_preload_libraries = %L', rolname, '$libdir/millrace') FROM pg_roles
+        WHERE oid = ANY (:'new') \\gexec
+        -- A reader could lock the rows that a refresh needs. Roles that may attach a database still write them.
         SELECT 'REVOKE ALL ON millrace._imported FROM PUBLIC'
-        WHERE has_any_column_privilege('public', 'millrace._imported', 'UPDATE') \\gexec
+        WHERE has_any_column_privilege('public', 'millrace._imported', 'UPDATE')
+        UNION ALL
+        SELECT format('GRANT SELECT, INSERT, UPDATE ON millrace._imported TO %I', rolname) FROM pg_roles
+        WHERE NOT rolsuper AND has_foreign_data_wrapper_privilege(oid, 'millrace', 'USAGE')
+          AND NOT has_table_privilege(oid, 'millrace._imported', 'UPDATE')
+          AND oid NOT IN (SELECT oid FROM ({MEMBERS}) members) \\gexec
         COMMIT;
         SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE usesysid = ANY (:'new')
         HAVING :'new' <> '{{}}'"""))

@@ -260,10 +260,13 @@ def restart(server: Server, settings: dict[str, str]) -> bool:
 def start(server: Server, listen: str, running: Server | None) -> None:
     """`running` is the server as it runs now, if it does."""
     settings = {"listen_addresses": listen, "port": str(server.port), "hba_file": f"{ETC}/pg_hba.conf", "ssl": "on",
-                "ssl_cert_file": f"{ETC}/server.crt", "ssl_key_file": f"{ETC}/server.key", **postgresql.SETTINGS}
+                "ssl_cert_file": f"{ETC}/server.crt", "ssl_key_file": f"{ETC}/server.key", "jit": "off"}
     if not (ETC / "pg_hba.conf").exists():
         write(ETC / "pg_hba.conf", HBA.encode())
     old = {name: running.sql("template1", f"SHOW {name}") for name in settings} if running else {}
+    # The operator's value comes first, and this one is not worth a restart.
+    if "max_locks_per_transaction" not in configured(server):
+        configure(server, {"max_locks_per_transaction": str(postgresql.LOCKS_PER_TRANSACTION)})
     configure(server, settings)
     unit = unit_of(server)
     write(pathlib.Path(f"/etc/systemd/system/{unit}.d/millrace.conf"), DROP_IN.encode())

@@ -370,7 +370,7 @@ def test_database_of_version_1_works_before_and_after_its_update(db):
                 millrace.last(f, time) FROM t GROUP BY 1, 2;
             CREATE OR REPLACE VIEW edited AS SELECT time, f / 10 AS f FROM millrace_public.edited;
             CREATE USER {db.role}; CREATE USER MAPPING FOR PUBLIC SERVER millrace_public;
-            GRANT SELECT ON t, millrace_public.t TO {db.role}""")
+            GRANT SELECT ON t, millrace_public.t TO {db.role}; ALTER ROLE {db.role} SET statement_timeout = '1h'""")
     report = "SELECT sum, last, f FROM periods, buckets, edited ORDER BY a"
     expected = [(7500, 1, 1), (7500, 3, 1)]
     assert db.refresh("t,d=a g=1 0\n") == "" and sql(report) == expected
@@ -385,3 +385,4 @@ def test_database_of_version_1_works_before_and_after_its_update(db):
     wait_until(lambda: not unguarded.process().exists(), "the session without limits goes on")
     reader = db.connect(db.role)
     assert reader("SELECT sum(h) FROM t") == [(2,)] and "can only read" in reader.error("NOTIFY x")
+    assert reader.value("SHOW statement_timeout") == "1h"
