@@ -51,7 +51,8 @@ def superset(tmp_path_factory):
         cannot_run("it needs Superset: run tests/support/install_deps.sh superset, with micromamba on the PATH")
     home, password = tmp_path_factory.mktemp("superset"), secrets.token_hex(8)
     (home / "config.py").write_text(f"SECRET_KEY = '{secrets.token_hex(32)}'\nWTF_CSRF_ENABLED = False\n")
-    environment = {"SUPERSET_HOME": str(home), "SUPERSET_CONFIG_PATH": str(home / "config.py"), "PYTHONPATH": ""}
+    environment = {"SUPERSET_HOME": str(home), "SUPERSET_CONFIG_PATH": str(home / "config.py"), "PYTHONPATH": "",
+                   "FLASK_APP": "superset"}
     for words in ("db upgrade", "fab create-admin --username admin --firstname a --lastname b "
                   f"--email admin@example.com --password {password}", "init"):
         output_of(PROGRAMS / "superset", *words.split(), environment=environment)
