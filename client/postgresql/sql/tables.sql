@@ -92,8 +92,8 @@ BEGIN
     JOIN millrace._listed(site) now USING (name) ORDER BY name, gone.kind, now.kind <> gone.kind;
 END $$;
 
--- The definitions of the columns that a foreign table does not have, and whose drop is not `known`. If it does not exist
--- yet, it will get two for the time. This can query the site, so the caller must not hold a lock that readers need.
+-- The definitions of the columns that a foreign table lacks, except the `known` ones, which were dropped. A new
+-- table will get two more for the time. This can query the site, so the caller must hold no lock that readers need.
 CREATE FUNCTION millrace._new_columns(server name, policy text, table_name text, qualified_name text, have jsonb,
                                       known jsonb, site jsonb) RETURNS text[]
     LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET enable_nestloop = off SET jit = off AS $$

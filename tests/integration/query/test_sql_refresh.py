@@ -304,7 +304,8 @@ def test_bi_user_can_neither_write_nor_lock(db):
 def test_temporary_files_of_all_sessions_fit_the_free_space(db):
     sql = db.attach("t f=1 1\n")
     db.serve()
-    share, processes = (db.connect(db.role).value("SELECT sum(setting::int) FROM pg_settings WHERE name = ANY (%s)", names)
+    reader = db.connect(db.role)
+    share, processes = (reader.value("SELECT sum(setting::int) FROM pg_settings WHERE name = ANY (%s)", names)
                         for names in (["temp_file_limit"], ["max_connections", "max_worker_processes"]))
     assert 0 <= share * 1024 * processes < shutil.disk_usage(db.server.dir).total
     assert sql.value("SELECT current_setting('temp_file_limit')") == "-1"
@@ -360,7 +361,8 @@ def test_database_of_version_1_works_before_and_after_its_update(db):
     script = output_of("git", "-C", ROOT, "show", *(
         f"{releases.COMMITS['0.11.0']}:client/postgresql/sql/{part}.sql"
         for part in ("wrapper", "functions", "refresh", "attach", "held")))
-    next(db.server.dir.glob("extension/usr/share/postgresql/*/extension")).joinpath("millrace--1.sql").write_text(script)
+    folder, = db.server.dir.glob("extension/usr/share/postgresql/*/extension")
+    (folder / "millrace--1.sql").write_text(script)
     fresh, long = db.sql(MEMBERS), "x" * 70
     db.sql("DROP EXTENSION millrace; CREATE EXTENSION millrace VERSION '1'")
     sql = db.attach(f"t,d=a f=1,{long}=5 0\nt,d=a f=3 7200\nedited f=10 0\n")
