@@ -49,6 +49,13 @@ class Browser:
         if self.home:
             self.home.cleanup()
 
+    def reset(self) -> "Browser":
+        """Undo what an earlier test of a shared browser has done to its screen."""
+        self.driver.get("about:blank")
+        self.driver.execute_cdp_cmd("Emulation.clearDeviceMetricsOverride", {})
+        self.driver.get_log("browser")
+        return self
+
     def open(self, node: Node, path: str = "/") -> None:
         self.driver.get("about:blank")  # Otherwise an address that differs after its # does not load the page.
         self.driver.get(f"{node.scheme()}://{HOST}:{node.http}{path}")
@@ -111,9 +118,23 @@ class Browser:
             points = [] if x is None else [{"x": box["left"] + 20 + x, "y": box["top"] + 40}]
             self.driver.execute_cdp_cmd("Input.dispatchTouchEvent", {"type": kind, "touchPoints": points})
 
-    def download(self, folder: pathlib.Path) -> pathlib.Path:
+    def drawn(self) -> list[tuple[int, int] | None]:
+        """For each column of pixels from the first to the last colored one, its highest and lowest colored pixel."""
+        self.value("new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))")
+        columns = self.value("""(({width, height}, context) => {
+            const {data} = context.getImageData(0, 0, width, height), columns = Array(width).fill(null);
+            for (let at = 0; at < width * height; at++) {
+                const [r, g, b, a] = data.subarray(4 * at, 4 * at + 4), y = Math.floor(at / width);
+                if (a > 64 && Math.max(r, g, b) - Math.min(r, g, b) > 70) (columns[at % width] ??= [y, y])[1] = y;
+            }
+            return columns;
+        })(document.querySelector('canvas'), document.querySelector('canvas').getContext('2d'))""")
+        used = [at for at, column in enumerate(columns) if column]
+        return columns[used[0]:used[-1] + 1]
+
+    def download(self, folder: pathlib.Path, button: str = "#download") -> pathlib.Path:
         self.driver.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": str(folder)})
-        self.click("#download")
+        self.click(button)
         wait_until(lambda: any(folder.glob("*.csv")), "nothing is downloaded")
         return next(folder.glob("*.csv"))
 

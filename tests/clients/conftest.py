@@ -23,6 +23,12 @@ def browser():
 
 
 @pytest.fixture(scope="module")
+def shared_browser():
+    with contextlib.closing(Browser()) as chromium:
+        yield chromium
+
+
+@pytest.fixture(scope="module")
 def port():
     """The first of three free ports."""
     base = reserve_ports(3)

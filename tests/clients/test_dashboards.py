@@ -109,12 +109,13 @@ def test_plant_dashboard(browser, node, plant):
     browser.find(".chart").send_keys(browser.keys.LEFT)
     assert browser.texts(".tooltip")
     browser.press(browser.keys.TAB)
-    for hidden in ["north"], []:
+    for hidden in ["temp · north"], []:
         browser.press(browser.keys.ENTER)
         assert browser.texts(".u-off th") == hidden
 
     browser.select("variables", "south")
-    wait_until(lambda: browser.texts(".u-legend th") == ["south", "south", "mains"], "the filter is not applied")
+    wait_until(lambda: browser.texts(".u-legend th") == ["temp · south", "packer_rate · south", "kw"],
+               "the filter is not applied")
     settle(browser)
     assert "north" not in browser.texts("#panels")[0] and len(browser.texts(".remark")) == 4
     browser.click("#earlier")

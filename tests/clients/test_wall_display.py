@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from harness import SEED, Node, must, wait_until
+from harness.webhooks import put
 from .browser import Browser
 from .panels import IN_RANGE, chart, settle, store, value
 from .tools import HOST, serving
@@ -19,7 +20,8 @@ REFRESHES = int(os.environ.get("REFRESHES", 1000))
 
 
 class Proxy(http.server.ThreadingHTTPServer):
-    """Stands between the browser and a node. `mode` is "pass", "stall", "login page" or "upgraded"."""
+    """Stands between the browser and a node. `mode` is "pass", "stall", "login page", "no alarms" or
+    "upgraded"."""
 
     def __init__(self, node: Node) -> None:
         super().__init__((HOST, 0), Relay)
@@ -42,6 +44,8 @@ class Relay(http.server.BaseHTTPRequestHandler):
                 connection.request("GET", self.path, headers=dict(self.headers))
                 response = connection.getresponse()
                 status, headers, body = response.status, response.getheaders(), response.read()
+        if self.server.mode == "no alarms" and self.path.startswith("/page/alarms"):
+            status, body = 503, b'{"error": "the alarms are out of reach"}'
         if self.server.mode == "upgraded" and self.path.startswith("/page/status"):
             body = body.replace(b'"version":"', b'"version":"9').replace(b'"version": "', b'"version": "9')
         self.send_response_only(status)
@@ -90,10 +94,20 @@ def test_unattended(proxy, tmp_path):
             proxy.mode = mode
             display.see("#stale", said)
             assert len(display.texts(".stale")) == 2
+            display.see("#wall-unknown", "Alarms and problems are unknown since")
             display.shoot(f"stale-{kw}", "dark")
             display.value("skew = -skew")
             proxy.mode = "pass"
             shows(display, kw)
+        proxy.mode = "no alarms"
+        display.see("#wall-unknown", "the alarms are out of reach")
+        shows(display, 100)
+        proxy.mode = "pass"
+        wait_until(lambda: not display.texts("#wall-unknown"), "the alarms stay unknown")
+        put(node, "rules/broken.yml", {"groups": [
+            {"name": "a", "database": "nowhere", "interval": "1s", "rules": [{"alert": "Lost", "expr": "a > 1"}]}]})
+        display.see("#wall-problems", "Site problem: ")
+        display.shoot("wall-problem")
         proxy.mode = "upgraded"
         wait_until(lambda: display.value("performance.getEntriesByType('navigation')[0].type") == "reload",
                    "the page is not reloaded")

@@ -34,7 +34,7 @@ def link(browser: Browser) -> dict[str, str]:
 
 def open_waves(browser: Browser, node: Node) -> None:
     browser.open(node)
-    browser.see(LEGEND, "cpu.mean host=press-3")
+    browser.see(LEGEND, "cpu.usage_user host=press-3")
 
 
 @pytest.fixture
@@ -77,7 +77,7 @@ def test_tree(browser, site):
     browser.type("filter", "OV")
     assert browser.texts("#schema > details > summary") == ["oven"]
     browser.click("#schema summary", "oven")  # Its rows are old, so the range moves to them.
-    browser.see(LEGEND, "oven.mean line=a")
+    browser.see(LEGEND, "oven.temp line=a")
     assert link(browser)["to"] == "2023-11-14T22:13:50.000Z"
     browser.click("#schema .item", "door")
     assert browser.texts("#result td").count("open") == 30
@@ -99,7 +99,7 @@ def test_time_range(browser, site):
     browser.point(-100, 50)
     zoomed = link(browser)
     assert "last" not in zoomed and zoomed["from"] < at, zoomed
-    assert browser.texts(".u-off th") == ["cpu.mean host=press-1"]
+    assert browser.texts(".u-off th") == ["cpu.usage_user host=press-1"]
     browser.shoot("zoom")
     browser.click("#zoom-out")
     assert link(browser)["from"] < zoomed["from"] < zoomed["to"] < link(browser)["to"]
@@ -130,7 +130,7 @@ def test_links_and_history(browser, site):
     browser.click("#copy-link")
     address = browser.find("#link").get_property("value")
     browser.open(site.nodes[1], "/#" + address.partition("#")[2])
-    browser.see(LEGEND, "cpu.max")
+    browser.see(LEGEND, "cpu.usage_user (max)")
     assert browser.value("[q.value, range.value, db.value]") == [q, "15m", "plant"]
     browser.open(site.nodes[0], "/#db=nowhere&last=__proto__&from=x&language=sql&refresh=0s&q=SELECT+*+FROM+cpu")
     browser.see("#error", "nowhere")
@@ -139,7 +139,7 @@ def test_links_and_history(browser, site):
     entries = browser.texts("#history code")
     assert entries[0] == q and entries.count(q) == 1 and "SELECT broken(" not in entries
     browser.click("#history .item")
-    browser.see(LEGEND, "cpu.max")
+    browser.see(LEGEND, "cpu.usage_user (max)")
     browser.shoot("history")
     browser.click("#clear-history")
     assert not browser.texts("#history-card") and browser.value("localStorage.history") == "[]"
@@ -197,7 +197,7 @@ def test_promql(browser, site):
                                  (("a", (3000, 2700, 900, 600)), ("b", range(0, 3600, 10))) for age in ages))
     browser.run("last_over_time(gaps[10s])")
     browser.click(LEGEND, "line=b")
-    assert (line := drawn(browser))[len(line) // 2] is None, "the line is drawn where only the hidden one has values"
+    assert (line := browser.drawn())[len(line) // 2] is None, "the line is drawn where only the hidden one has values"
     browser.select("language", "instant")
     for q, cell in (("count(cpu_usage_user)", "4"), ("1 / 0", "+Inf"), ('"text"', "text")):
         browser.run(q)
@@ -208,21 +208,6 @@ def test_promql(browser, site):
         response = str(site.nodes[0].get(f"/api/v1/query?query={name}(1,1,1,1,1,1)", site.nodes[0].http)[1])
         assert "unknown function" not in response and "experimental" not in response, (name, response)
     assert "unknown function" in str(site.nodes[0].get("/api/v1/query?query=nope(1)", site.nodes[0].http)[1])
-
-
-def drawn(browser: Browser) -> list[tuple[int, int] | None]:
-    """For each column of pixels from the first to the last colored one, its highest and lowest colored pixel."""
-    browser.value("new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))")
-    columns = browser.value("""(({width, height}, context) => {
-        const {data} = context.getImageData(0, 0, width, height), columns = Array(width).fill(null);
-        for (let at = 0; at < width * height; at++) {
-            const [r, g, b, a] = data.subarray(4 * at, 4 * at + 4), y = Math.floor(at / width);
-            if (a > 64 && Math.max(r, g, b) - Math.min(r, g, b) > 70) (columns[at % width] ??= [y, y])[1] = y;
-        }
-        return columns;
-    })(document.querySelector('canvas'), document.querySelector('canvas').getContext('2d'))""")
-    used = [at for at, column in enumerate(columns) if column]
-    return columns[used[0]:used[-1] + 1]
 
 
 @pytest.mark.sweep
@@ -253,18 +238,18 @@ def test_plant_charts(browser, site):
         browser.see("#result td", "2")
         assert browser.texts("#schema > details > summary")[-1] == "ALERTS"
         click("kiln")
-        assert len(browser.texts(LEGEND)) == 3 and 0.3 < (line := drawn(browser)).count(None) / len(line) < 0.36
+        assert len(browser.texts(LEGEND)) == 3 and 0.3 < (line := browser.drawn()).count(None) / len(line) < 0.36
         browser.shoot(f"outage-{language}")
         browser.click("#schema .item", "on")
-        assert 0.3 < (line := drawn(browser)).count(None) / len(line) < 0.36
+        assert 0.3 < (line := browser.drawn()).count(None) / len(line) < 0.36
         click("door")
-        assert all(line := drawn(browser)), "a state that is reported on change has a gap"
+        assert all(line := browser.drawn()), "a state that is reported on change has a gap"
         assert sum(bottom - top < 6 and 60 < top < 200 for top, bottom in filter(None, line)) == 0, "a slope"
         browser.shoot(f"boolean-{language}")
         click("tank", "level")
         for span in "7d", "30d", "365d":
             browser.select("range", span)
-            assert "333" in browser.texts("#result td") and all(line := drawn(browser))
+            assert "333" in browser.texts("#result td") and all(line := browser.drawn())
             assert min(top for top, _ in filter(None, line)) < 60, "the peak is not drawn"
             browser.shoot(f"peak-{language}-{span}")
         click("炉", "湿度")
@@ -277,7 +262,7 @@ def test_plant_charts(browser, site):
     click("a_b")
     assert set(browser.texts("#result td")) & {"1", "2"} == {"1"}
     click("tank", "in_total")
-    assert link(browser)["q"] == "rate(tank_in_total[$interval + 30m])" and all(drawn(browser))
+    assert link(browser)["q"] == "rate(tank_in_total[$interval + 30m])" and all(browser.drawn())
     browser.select("language", "instant")
     browser.run("tank_level")
     browser.see("#result", "older than the lookback")
@@ -290,7 +275,7 @@ def test_plant_charts(browser, site):
     browser.click("#schema .item", "text")
     assert browser.texts("#result th") == ["time", "text", "id"]
     browser.run("SELECT temp, id FROM kiln")
-    assert len(browser.texts(LEGEND)) == 3 and None in drawn(browser)
+    assert len(browser.texts(LEGEND)) == 3 and None in browser.drawn()
     browser.run("SELECT temp FROM kiln")
     browser.see("#result", "Rows may differ in id.")
 
@@ -304,12 +289,12 @@ def test_odd_results(browser, site):
     write(site.nodes[0], "".join(f"pumps,id={n % 50} bar=0.{n % 77:04} {1700000000 + n // 50}\n" for n in range(2000)))
     open_waves(browser, site.nodes[0])
     browser.click("#schema summary", MARKUP)
-    browser.see(LEGEND, f"m{MARKUP}.mean tm{MARKUP}=m{MARKUP}")
+    browser.see(LEGEND, f"m{MARKUP}.m{MARKUP} tm{MARKUP}=m{MARKUP}")
     browser.point(0)
     browser.see(".tooltip", MARKUP)
     browser.shoot("markup")
     browser.click("#schema summary", "pumps")
-    browser.see(LEGEND, "pumps.max")
+    browser.see(LEGEND, "pumps.bar (max)")
     browser.run("SELECT bar FROM pumps GROUP BY id")
     browser.see("#result", "20 of 50 lines")
     browser.shoot("many-series", width=700)

@@ -98,7 +98,7 @@ class Client(Connection):
     def __init__(self, port, version=5, context=None, **options):
         connected = socket.create_connection(("127.0.0.1", port), timeout=TIMEOUT)
         connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        super().__init__(context.wrap_socket(connected) if context else connected)
+        super().__init__(context.wrap_socket(connected, server_hostname="127.0.0.1") if context else connected)
         self.version = version
         self.number = 0
         self.send(connect(version, **options))

@@ -1,6 +1,6 @@
 // alerts.js - the rules of all databases that the user may read, with their state, annotations and history.
 
-const RULES_SHOWN = 200, ALERTS_SHOWN = 50, ALERTS_ON_WALL = 5, ALERTS_REFRESH_MS = 10000, ALERTS_TIMEOUT_MS = 30000;
+const RULES_SHOWN = 200, ALERTS_SHOWN = 50, ALERTS_REFRESH_MS = 10000, ALERTS_TIMEOUT_MS = 30000;
 const RULE_STATES = {firing: 'bad', failing: 'bad', pending: 'warn', 'no data': 'warn', 'not evaluated': 'plain',
   ok: 'good'};
 
@@ -8,27 +8,6 @@ const RULE_STATES = {firing: 'bad', failing: 'bad', pending: 'warn', 'no data': 
 const openRules = new Map();
 // {controller, startedAt, isRunning, range, histories}
 let alertsLoad;
-
-const ruleDatabases = ({rules}) => rules?.loaded ? rules.databases ?? [rules.database] : [];
-
-// Returns null for a database that this token may not read.
-const readRules = (db, path, signal) => prometheusList({db, signal}, path, {}).catch(error => {
-  if (error.cause != 403) throw error;
-  return null;
-});
-
-// Returns the problems for the health view. A wall display has no header, so it gets a banner.
-async function findFiringAlerts(signal, status) {
-  const names = new Set();
-  for (const db of ruleDatabases(status)) {
-    for (const alert of (await readRules(db, 'alerts', signal))?.alerts ?? [])
-      if (alert.state == 'firing') names.add(alert.labels.alertname);
-  }
-  put('alert-count', names.size || '');
-  setText($('wall-alerts'), names.size ? `Firing: ${[...names].slice(0, ALERTS_ON_WALL).join(', ')}` +
-    (names.size > ALERTS_ON_WALL ? ` and ${names.size - ALERTS_ON_WALL} more` : '') : '');
-  return [...names].map(name => `Alert ${name} is firing.`);
-}
 
 // ---- History ----
 
@@ -94,7 +73,13 @@ const stateOfRule = ({state, health, noData}) => state == 'firing' ? state : hea
   : state == 'pending' ? state : noData ? 'no data' : health == 'ok' ? 'ok' : 'not evaluated';
 
 // Without its threshold, the chart also shows the values before and after the alert.
-function chartAddress({query, db}, range) {
+function chartAddress({query, db, alarm: isAlarm, entry}, range) {
+  if (entry) {
+    const {alarm, type = 'string'} = entry, choice = choiceOfAlarm(alarm);
+    const q = type == 'string' ? readingsQuery(choice) : windowsQuery(choice, () => type, true);
+    return addressOf({db, policy: alarm.policy, language: 'influxql', range, q});
+  }
+  if (isAlarm) return addressOf({db, language: 'influxql', range, q: query});
   const [, measured] = /^([^<>]*?)\s*(?:[<>]=?|[=!]=)\s*-?[\d.]+(?:e\d+)?\s*$/.exec(query) ?? [];
   const q = measured && !/\b(and|or|unless)\b/i.test(measured) ? measured : query;
   return addressOf({db, language: 'promql', range, q});
@@ -105,28 +90,77 @@ const annotationsOf = annotations => Object.entries(annotations ?? {}).map(([nam
   make('div', {}, make('span', {}, name + ' '),
     /^https?:\/\/\S+$/.test(text) ? make('a', {href: text, target: '_blank', rel: 'noreferrer'}, text) : text));
 
+// ---- An alarm ----
+
+function reloadAlerts() {
+  if (alertsLoad) alertsView.open();
+}
+
+// A click that changes an alarm. Its error stays until the next one, and is scrolled into view.
+const alarmButton = (text, action, attributes) => button(text, () => action().then(() => put('alarms-error'), error => {
+  put('alarms-error', error.message);
+  $('alarms-error').scrollIntoView({block: 'center'});
+}), {class: 'small', ...attributes});
+
+const changeAlarm = async (question, entry, alarm) =>
+  confirm(question) && storeAlarm(entry, alarm).finally(reloadAlerts);
+
+const alarmTools = (entry, range) => !entry?.may_edit ? [] : [make('div', {class: 'bar'},
+  alarmButton('Edit alarm', () => editAlarm(entry, range, reloadAlerts)),
+  alarmButton('Remove alarm', () => changeAlarm(`Remove the alarm "${entry.alarm.name}"?`, entry),
+    {class: 'small bad'}))];
+
+// An alert whose sensor is gone for good would otherwise fire forever.
+function silenceOf(entry, labels) {
+  const question = `Resolve this alert? The alarm ignores ${pairsOf(labels) || 'the sensor'} until it reports again.` +
+    (entry?.customized ? ' Labels and annotations that were added to its document are removed.' : '');
+  const dismiss = () => changeAlarm(question, entry,
+    {...entry.alarm, dismissed: [...entry.alarm.dismissed ?? [], {labels}]});
+  return [' ', badge('warn', 'sensor silent'), ...entry?.may_edit ? [' ', alarmButton('Dismiss', dismiss)] : []];
+}
+
+// Gives the rules of alarms their `entry`. An alarm that the node has not loaded yet gets a rule without a state.
+async function withAlarms(rules, db, entries) {
+  const own = await Promise.all(entries.filter(({alarm}) => alarm.database == db).map(async (entry, at) => {
+    const {table, field, policy = '', name} = entry.alarm, file = `${entry.id}.alarm`;
+    const fields = at < RULES_SHOWN ? await fieldsOf(table, {db, policy}).catch(() => []) : [];
+    const rule = rules.find(one => one.alarm && one.labels?.alarm == entry.id && one.file.endsWith(file)) ??
+      {type: 'alerting', name, labels: {alarm: entry.id}, db, file, group: 'alarm'};
+    return Object.assign(rule, {entry: {...entry, type: new Map(fields).get(field)}});
+  }));
+  return [...own, ...rules.filter(rule => !rule.entry)];
+}
+
+// ---- The list ----
+
 function ruleElement(rule, history, range) {
   const {span} = history, episodes = episodesOf(rule, history.series, span);
   const state = stateOfRule(rule), key = JSON.stringify([rule.db, rule.file, rule.group, rule.name, rule.labels]);
-  const alerts = rule.alerts ?? [], otherLabels = ({alertname, ...labels}) => detail(pairsOf(labels) || '–');
+  const {entry, alerts = []} = rule, isSilent = alerts.some(isSensorSilent);
+  const otherLabels = ({alertname, ...labels}) =>
+    detail(pairsOf(entry ? {...labels, alarm: '', rule_database: ''} : labels) || '–');
   const active = alerts.slice(0, ALERTS_SHOWN).map(one => [otherLabels(one.labels),
-    badge(RULE_STATES[one.state], one.state), localSecond(Date.parse(one.activeAt)),
+    make('div', {}, badge(RULE_STATES[one.state], one.state),
+      ...isSensorSilent(one) ? silenceOf(entry, seriesLabelsOf(one.labels)) : []),
+    localSecond(Date.parse(one.activeAt)),
     Number.isFinite(+one.value) ? rounded(+one.value) : one.value,
     make('div', {class: 'detail'}, ...annotationsOf(one.annotations))]);
   const past = episodes.sort((a, b) => b.to - a.to).slice(0, ALERTS_SHOWN).map(one => [otherLabels(one.labels),
     badge(RULE_STATES[one.state], one.state), ...edgesOf(one, rule, history)]);
   const part = (title, names, rows, count) => !count ? []
     : [make('h3', {}, title, count > rows.length ? `: ${rows.length} of ${count}` : ''), cardTable(names, rows)];
-  const summary = alerts[0]?.annotations?.summary ?? rule.noData ?? '';
+  const summary = alerts[0]?.annotations?.summary ?? rule.noData ?? (entry ? describeAlarm(entry.alarm) : '');
   const element = make('details', {class: 'card rule'},
     make('summary', {onclick: () => void openRules.set(key, !element.open)}, badge(RULE_STATES[state], state),
-      make('div', {}, make('b', {}, rule.name), ' ',
+      make('div', {}, make('b', {}, rule.name), ' ', ...isSilent ? [badge('warn', 'sensor silent'), ' '] : [],
         make('span', {}, summary, alerts.length > 1 ? ` (and ${alerts.length - 1} more)` : '')),
       rule.type == 'alerting' ? stripOf(episodes, span) : make('span', {}, 'recording rule')),
     make('p', {class: 'error'}, rule.lastError ?? ''),
-    make('p', {}, make('code', {}, rule.query), rule.duration ? ` for ${age(rule.duration)} ` : ' ',
-      make('a', {href: chartAddress(rule, range)}, 'Show chart')),
-    ...alerts.length ? [] : annotationsOf(rule.annotations),
+    make('p', {}, ...entry ? [`It fires when ${describeAlarm(entry.alarm)}. `]
+      : [make('code', {}, rule.query), rule.duration ? ` for ${age(rule.duration)} ` : ' '],
+    make('a', {href: chartAddress(rule, range)}, 'Show chart')),
+    ...alarmTools(entry, range),
+    ...alerts.length || entry ? [] : annotationsOf(rule.annotations),
     ...part('Active', ['labels', 'state', 'since', 'value', 'annotations'], active, alerts.length),
     ...part(`History, to the nearest ${age(resolutionOf(rule, span) / SECOND)}`, ['labels', 'state', 'from', 'to'],
       past, episodes.length),
@@ -151,10 +185,11 @@ async function historyOf(own, db, rules, signal) {
 async function readAllRules(own, signal) {
   const all = [], remarks = [];
   let isRestricted = false;
-  for (const db of ruleDatabases(statusBefore)) {
+  const {alarms, receivers} = await readAlarms(signal);
+  for (const db of new Set([...ruleDatabases(statusBefore), ...alarms.map(({alarm}) => alarm.database)])) {
     const {groups} = await readRules(db, 'rules', signal) ?? {};
-    const rules = groups?.flatMap(({name, file, interval, rules}) =>
-      rules.map(rule => ({...rule, db, file, interval, group: name}))) ?? [];
+    const rules = await withAlarms(groups?.flatMap(({name, file, interval, rules}) =>
+      rules.map(rule => ({...rule, db, file, interval, group: name}))) ?? [], db, alarms);
     isRestricted ||= !groups;
     const history = rules.length && await historyOf(own, db, rules, signal).catch(error => {
       remarks.push(make('p', {class: 'error'}, `The history of ${db} is missing: ${error.message}`));
@@ -163,6 +198,8 @@ async function readAllRules(own, signal) {
     all.push(...rules.map(rule => ({rule, history})));
   }
   if (isRestricted) remarks.push(note('Rules of databases that this token cannot read are left out.'));
+  if (receivers === 0 && all.some(({rule}) => rule.type == 'alerting'))
+    remarks.unshift(make('p', {class: 'notice warn'}, NOBODY_NOTIFIED));
   return {all, remarks};
 }
 

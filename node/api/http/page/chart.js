@@ -4,6 +4,7 @@
 const EXPAND_GAPS = 2;
 // A drag of fewer pixels is a click or a tap.
 const DRAG_MIN = 4, TOUCH_DRAG_MIN = 24;
+const LIMIT_TEXT_HEIGHT = 16;
 // No early line is red, which would look like an alarm.
 const HUES = [205, 28, 155, 272, 325, 182, 52, 235];
 
@@ -27,9 +28,31 @@ function drawBars({ctx, bbox, series, valToPos}, lines) {
   ctx.restore();
 }
 
-// The vertical range of the lines that are shown, with their bars. A state that is always false would get 0 to 100.
-function rangeOf(plot, low, high, lines) {
-  for (const {min, max} of lines.flatMap(({bars}, at) => plot.series[at + 1].show ? bars : []))
+// A mark is a limit, {value, text, title}, or a period, {from, to}. Of limits that are too close, one has its text.
+function markElements(plot, marks) {
+  const {clientWidth: width} = plot.over, xOf = ms => Math.min(Math.max(plot.valToPos(ms, 'x'), 0), width);
+  let lastTop = -Infinity;
+  return [...marks].sort((a, b) => (b.value ?? 0) - (a.value ?? 0)).map(({value, text, title = '', from, to}) => {
+    const element = make('div', {class: value == null ? 'period' : 'limit'});
+    if (value == null) {
+      Object.assign(element.style, {left: `${xOf(from)}px`, width: `${xOf(to) - xOf(from)}px`});
+      return element;
+    }
+    const top = plot.valToPos(value, 'y');
+    element.style.top = `${top}px`;
+    if (top - lastTop > LIMIT_TEXT_HEIGHT) {
+      element.append(make('span', {title}, text));
+      lastTop = top;
+    }
+    return element;
+  });
+}
+
+// The vertical range of the lines that are shown, with their bars and limits. A state that is always false would get
+// 0 to 100.
+function rangeOf(plot, low, high, {lines, marks}) {
+  const limits = marks.filter(({value}) => value != null).map(({value}) => ({min: value, max: value}));
+  for (const {min, max} of [...lines.flatMap(({bars}, at) => plot.series[at + 1].show ? bars : []), ...limits])
     [low, high] = [Math.min(low ?? min, min), Math.max(high ?? max, max)];
   if (low === 0 && high === 0) high = 1;
   return low == null ? [null, null] : uPlot.rangeNum(low, high, 0.1, true);
@@ -79,6 +102,7 @@ class Chart {
     Object.assign(this, {zoom, hidden, isPanel});
     this.area = make('div', {class: 'area'});
     this.legend = make('div', {class: 'legend'});
+    this.overlay = make('div', {class: 'marks'});
     this.tooltip = make('div', {class: 'tooltip', hidden: ''});
     this.box = make('figure', {class: 'chart', tabindex: 0, 'aria-label': `${label}. Arrow keys move the cursor.`,
       onkeydown: event => this.handleKey(event), onblur: () => this.moveCursor(-10)}, this.area, this.legend);
@@ -97,8 +121,9 @@ class Chart {
     charts.delete(this);
   }
 
-  // `all` has the lines of `result`, at least one. Returns a note if some are left out.
-  show(all, result, span, unit = '') {
+  // `all` has the lines of `result`, at least one. Returns a note about what is left out.
+  // `marksOf` gets the lines that are drawn, and returns their marks. It is called again by showMarks().
+  show(all, result, span, {unit = '', marksOf}) {
     const lines = linesShown(all), names = this.isPanel ? shortNames(lines) : lines.map(line => line.name);
     const shape = JSON.stringify([names, lines.map(line => !!line.isStepped), !span]);
     // The first and the last window may have their times just outside the span.
@@ -107,7 +132,7 @@ class Chart {
     const step = result.isSampled ? undefined : result.step;
     const data = uPlot.join(lines.map(line => pointsOf(line, step)), lines.map(() => [0, EXPAND_GAPS]));
     const covered = span && [Math.min(span.from, ...times), Math.max(span.to, ...times)];
-    Object.assign(this, {lines, unit, covered});
+    Object.assign(this, {lines, unit, covered, marksOf, marks: marksOf(lines)});
     if (shape == this.shape) {
       this.plot.setData(data);
     } else {
@@ -118,7 +143,15 @@ class Chart {
       this.followTouch();
     }
     return all.length > LINES_MAX
-      ? `The chart shows ${LINES_MAX} of ${all.length} lines, including the highest and the lowest.` : '';
+      ? `The chart shows ${LINES_MAX} of ${all.length} lines, including the highest and the lowest.`
+      : missingFields(result);
+  }
+
+  showMarks() {
+    const marks = this.marksOf?.(this.lines);
+    if (isSame(marks, this.marks)) return;
+    this.marks = marks;
+    this.plot.setData(this.plot.data);
   }
 
   rounded(value) {
@@ -136,7 +169,7 @@ class Chart {
     return {
       ...this.size, ms: 1, padding: [8, 36, 0, 0], axes: axesOf(),
       scales: {x: this.covered ? {range: () => this.covered} : {},
-        y: {range: (plot, low, high) => rangeOf(plot, low, high, this.lines)}},
+        y: {range: (plot, low, high) => rangeOf(plot, low, high, this)}},
       cursor: {y: false, drag: {setScale: false}, hover: {skip: [undefined]}, ...this.isPanel && {sync}},
       legend: {mount, markers: {fill: (plot, line) => colorOf(line - 1)}},
       series: [{label: 'Time', value: (plot, ms) => ms == null ? '' : uniqueTime(ms)}, ...names.map((label, at) => ({
@@ -145,9 +178,9 @@ class Chart {
         ...this.lines[at].isStepped && {paths: uPlot.paths.stepped({align: 1})},
         points: {size: 4, fill: color(at), filter: endPoints},
       }))],
-      hooks: {init: [plot => plot.over.append(this.tooltip)], setCursor: [plot => this.showTooltip(plot)],
+      hooks: {init: [plot => plot.over.append(this.overlay, this.tooltip)], setCursor: [plot => this.showTooltip(plot)],
         drawAxes: [plot => drawBars(plot, this.lines)], setSelect: [() => this.endSelection(DRAG_MIN)],
-        setSeries: [toggle]},
+        draw: [plot => this.overlay.replaceChildren(...markElements(plot, this.marks))], setSeries: [toggle]},
     };
   }
 

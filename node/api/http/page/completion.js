@@ -40,7 +40,7 @@ async function influxqlCandidates(head, typed, whole) {
   const nameOf = found => found && unescaped(found[1] ?? found[2]);
   if (/\bFROM\s+$/i.test(head)) return candidates(tables, 'table', quote);
   const table = nameOf(new RegExp(`\\bFROM\\s+${name}`, 'iu').exec(whole.slice(head.lastIndexOf(';') + 1))) ??
-    chosenField.table;
+    chosen.table;
   const compared = nameOf(new RegExp(`${name}\\s*(?:=|!=|<>)\\s*$`, 'u').exec(head));
   const [fields, tags] = table ? await Promise.all([fieldsOf(table), tagsOf(table)]) : [[], []];
   if (tags.includes(compared)) return candidates(await tagValuesOf(table, compared, TABLES_MAX), 'value', literal);

@@ -19,6 +19,10 @@ let board;
 const readDashboards = (name, signal) => within(DOCUMENT_TIMEOUT_MS, signal,
   async signal => (await get('page/dashboards', name ? {name} : {}, signal)).json());
 
+// An editor of some databases may change the dashboards that use no other.
+const mayEdit = ({may_edit: isEditor, editable_databases: databases}, {panels = [], variables = []} = {}) =>
+  !!isEditor && [...panels, ...variables].every(({db}) => databases?.includes(db) ?? true);
+
 const titleOf = ({name, dashboard}) => dashboard.title || name;
 
 // ---- The list ----
@@ -101,6 +105,7 @@ function showFreshness() {
   setText($('updated'), [...isWall() ? [...chosen, LIVE_RANGES[range.last], zone] : [],
     !stale && states.includes('current') && `Updated ${localSecond(oldest('current')).slice(11)}`]
     .filter(Boolean).join(' · '));
+  if (isWall()) showWallBanners();
   $('not-live').hidden = !!range.last;
   $('no-panels').hidden = !board.content || states.length > 0;
 }
@@ -115,7 +120,8 @@ async function loadDocument(own, signal) {
   own.error = response.error ? own.content ? '' : response.error.message
     : dashboard ? '' : `There is no dashboard "${own.name}".`;
   if (response.error) return false;
-  own.mayEdit = response.may_edit;
+  own.mayEdit = mayEdit(response, dashboard);
+  $('edit').hidden = !own.mayEdit || !dashboard;
   followUpgrade();
   // A site that was restored from a backup uses version numbers again.
   if (version == own.version && isSame(dashboard, own.content)) return false;

@@ -7,10 +7,11 @@ const CONFLICT = 'Nothing was saved, because someone else has changed this in th
 
 const withoutEmpty = object => Object.fromEntries(Object.entries(object).filter(([, value]) => (value ?? '') !== ''));
 
-const postDashboard = (parameters, body) =>
-  within(PANEL_TIMEOUT_MS, undefined, signal => get('page/dashboards', parameters, signal, body)).catch(error => {
+const postChange = (path, parameters, body) =>
+  within(PANEL_TIMEOUT_MS, undefined, signal => get(path, parameters, signal, body)).catch(error => {
     throw error.cause && error.cause != 503 ? error : Error(`The change may not have been saved. ${error.message}`);
   });
+const postDashboard = (parameters, body) => postChange('page/dashboards', parameters, body);
 
 // `change` edits the document in place. With `fresh`, that is the document of a dashboard which must not exist yet.
 async function changeDashboard(name, change, fresh) {
@@ -76,11 +77,11 @@ function readPanel(others) {
 }
 
 // A title in another alphabet leaves nothing for the name.
-function nameFor(title, dashboards) {
+function nameFor(title, taken, fallback) {
   const base = title.normalize('NFKD').replace(/\p{M}/gu, '').toLowerCase().match(/[a-z0-9]+/g)?.join('-')
-    .slice(0, 60) ?? 'dashboard';
+    .slice(0, 60) ?? fallback;
   let name = base;
-  for (let number = 2; dashboards.some(one => one.name == name); number++) name = `${base}-${number}`;
+  for (let number = 2; taken.includes(name); number++) name = `${base}-${number}`;
   return name;
 }
 
@@ -90,8 +91,12 @@ function showTarget() {
 
 // "Add to dashboard", for the query that Explore shows. `defaults` is the `panel` of a suggestion, or empty.
 async function offerPanel({q, language, db, policy, range}, {queries, ...defaults}) {
-  const {may_edit: mayEdit, dashboards, error} = await readDashboards().catch(error => ({error}));
-  if (!mayEdit) return put('error', error?.message ?? 'Only an admin can change dashboards. Sign in as one.');
+  const list = await readDashboards().catch(error => ({error}));
+  if (!mayEdit(list, {panels: [{db}]})) {
+    return put('error',
+      list.error?.message ?? 'Only an editor of this database or an admin can change its dashboards. Sign in as one.');
+  }
+  const dashboards = list.dashboards.filter(one => mayEdit(list, one.dashboard));
   const kind = defaults.kind ?? (resultCharts.length ? 'chart' : language == 'instant' ? 'value' : 'table');
   showPanel({title: q.replace(/\s+/g, ' ').slice(0, 60), ...defaults, kind, query: queries?.[kind] ?? q});
   $('kinds').onchange = () => {
@@ -107,7 +112,8 @@ async function offerPanel({q, language, db, policy, range}, {queries, ...default
   put('panel-heading', 'Add to dashboard');
   openDialog('panel-dialog', async () => {
     const title = panelForm.heading.value.trim(), isNew = !panelForm.target.value;
-    const name = isNew ? nameFor(title, (await readDashboards()).dashboards) : panelForm.target.value;
+    const name = !isNew ? panelForm.target.value
+      : nameFor(title, (await readDashboards()).dashboards.map(one => one.name), 'dashboard');
     await changeDashboard(name, async ({panels, variables = []}) => {
       const panel = readPanel({db, policy, language});
       await addFilters(panel, variables);

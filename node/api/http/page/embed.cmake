@@ -3,10 +3,10 @@
 # style sheet and its script.
 
 # The scripts become one module, in this order, so they share their top-level names.
-set(scripts dom clock zone session request range timebar lines chart result
-    schema suggest completion history explore
-    variables value panel dashboard editor
-    health devices tasks silent rejected alerts webhooks fleet
+set(scripts dom clock zone session request range timebar selection lines markers chart result download
+    schema tree suggest completion history explore
+    variables value panel dashboard editor alarms preview alarmform
+    health devices tasks silent rejected firing alerts webhooks fleet
     main)
 
 # Appends a file of ours without its indentation and comment lines. No string in it may span lines.

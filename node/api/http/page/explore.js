@@ -2,10 +2,10 @@
 //
 // The state is {q, language, db, policy, range, refresh}. One task runs at a time; a new one cancels it.
 
-const CELLS_SHOWN = 200000, CELLS_DOWNLOADED = 5000000;
+const CELLS_SHOWN = 200000;
 
 let running, refreshTimer;
-// The state that ran last, with the span that its range covered.
+// The state that ran last, with the span that its range covered, and the choice that its query amounts to, if any.
 let shown;
 // The last query that the tree has suggested, with the panels that it can become.
 let suggested;
@@ -41,15 +41,16 @@ async function warnOfMixedRows(result, state) {
   if (mixed.size) result.messages.push(`Rows may differ in ${[...mixed].join(', ')}. Add GROUP BY * to separate them.`);
 }
 
-function start(task) {
+function start(task, {keepsResult} = {}) {
   running?.abort();
   clearTimeout(refreshTimer);
   const own = running = new AbortController();
   put('took', 'Running…');
+  put('alarm-saved');
   task(own.signal).then(() => own == running && put('error'), error => {
     if (own != running) return;
     put('took');
-    showResults([]);
+    if (!keepsResult) showResults([]);
     put('error', error.message);
   }).finally(() => own == running && scheduleRefresh());
 }
@@ -79,19 +80,27 @@ function showResults(results, span) {
   putScrolled('result', ...results.flatMap(result => elementsOf(result, lines => {
     const chart = new Chart({label: 'Chart of the table below', zoom, hidden: hiddenLines});
     resultCharts.push(chart);
-    return [chart.box, note(chart.show(lines, result, span))];
+    return [chart.box, note(chart.show(lines, result, span, {marksOf: drawn => limitsOf(shown.state, result, drawn)}))];
   })));
-  $('add-panel').disabled = results.length != 1;
+  $('add-panel').disabled = $('add-alarm').disabled = results.length != 1;
   $('download').disabled = !results.some(result => result.series.length || result.isCut);
+  $('download-readings').disabled = $('download').disabled || !shown.choice;
 }
 
 async function show(state, signal) {
   const started = performance.now(), span = spanOf(state.range);
-  shown = {state, span};
-  const results = await execute({...state, signal}, state, span, CELLS_SHOWN);
+  const own = shown = {state, span}, selection = selectionOf(state.q, state.language);
+  const [results, choice] = await Promise.all([execute({...state, signal}, state, span, CELLS_SHOWN),
+    choiceOfSelection(selection).catch(() => {})]);
+  for (const result of results) result.selection = selection;
   await Promise.all(results.map(result => state.language == 'influxql'
     ? warnOfMixedRows(result, state).catch(() => {}) : explainEmpty(result, state, span, signal)));
+  for (const result of results) {
+    await breakAtMarkers(async q => (await execute({...state, signal}, {...state, q}, span, CELLS_SHOWN))[0], result,
+      result.lines = linesOf(result));
+  }
   signal.throwIfAborted();
+  showChosen((own.choice = choice) ?? choiceIn(chosen.table));
   showResults(results, usesRange(state) && state.language != 'instant' ? span : undefined);
   if (!usesRange(state) && /^\s*SELECT/i.test(state.q))
     $('result').append(note('To follow the time range, add "time >= $from AND time < $to" to the WHERE clause.'));
@@ -115,16 +124,18 @@ async function submit(signal) {
   showHistory(recall);
 }
 
-async function suggest(choice, signal) {
+// A tick changes the chart that the user is looking at, and so keeps its range.
+async function suggest(choice, signal, {isTick, isLeaf} = {}) {
+  showChosen(choice);
   const typed = $('q').value, found = await suggestion(currentSource(signal), choice, $('language').value);
   signal.throwIfAborted();
   if ($('q').value != typed) return put('took');
   suggested = found;
   $('q').value = found.q;
-  if (found.range) showRange(found.range);
+  if (found.range && !isTick) showRange(found.range);
   await run(signal);
   // On a phone, the tree is above the chart. A click on a table only opens it, so the tree then stays in view.
-  if ((choice.field || choice.tag) && $('editor').offsetTop > $('schema').offsetTop) $('editor').scrollIntoView();
+  if (isLeaf && $('editor').offsetTop > $('schema').offsetTop) $('editor').scrollIntoView();
 }
 
 // Puts a state into the editor and runs it. Without a query, it suggests one for the first table.
@@ -139,10 +150,10 @@ async function restore(state, signal) {
     await loadSchema(state, signal);
     showTables(choose);
   }
-  if (state.q) return show(readState(), signal);
+  if (state.q) return show(readState(), signal).then(() => openTable(shown.choice?.table));
   if (tables.length) {
-    $('schema').firstChild?.toggleAttribute('open', true);
-    return suggest({table: tables[0]}, signal);
+    openTable(tables[0]);
+    return suggest(choiceIn(tables[0]), signal);
   }
   put('took');
   showResults([]);
@@ -150,16 +161,17 @@ async function restore(state, signal) {
     make('code', {}, 'millrace collect'), '. The first rows then appear here.'));
 }
 
-// The download runs the query again, for the same span, because it may be larger than what is shown. A node that is
-// not ready may lack rows. The file outlives the notice on the page, so its name says so.
-async function download(signal) {
-  const {state, span} = shown, source = {...state, signal, consistency}, isLocal = consistency == 'any';
-  const results = await execute(source, state, span, CELLS_DOWNLOADED);
-  if (results.some(result => result.isCut))
-    throw Error('The result is too large to download here. Narrow the query, or use millrace query --format csv.');
-  const name = `${state.db}-${iso(span.to).slice(0, 19).replaceAll(':', '')}${isLocal ? '-incomplete' : ''}.csv`;
-  save(name, csvOf(results));
-  put('took', isLocal ? 'This node is not ready, so the file may lack recent rows.' : '');
+// A failed download leaves the result on the page.
+function startDownload(state, stem) {
+  start(signal => download(state, shown.span, stem, signal).then(notice => put('took', notice)), {keepsResult: true});
+}
+
+// The defaults of a panel. A query from a link gets them too, if the tree could have made it.
+async function panelDefaults({state: {q, language}, choice}) {
+  if (suggested?.q == q) return suggested.panel;
+  const found = choice && await within(PANEL_TIMEOUT_MS, undefined,
+    signal => suggestion(currentSource(signal), choice, language)).catch(() => {});
+  return found && [found.q, found.rows, found.panel.queries.chart].includes(q) ? found.panel : {};
 }
 
 // A refresh repeats what ran last, not what is being typed. It waits while the result is hidden or in use.
@@ -174,7 +186,7 @@ function scheduleRefresh() {
 
 // ---- Events ----
 
-const choose = choice => start(signal => suggest(choice, signal));
+const choose = (choice, how) => start(signal => suggest(choice, signal, how));
 
 function zoom(range) {
   showRange(range);
@@ -233,13 +245,18 @@ $('policy').onchange = () => start(run);
 $('language').onchange = () => {
   const isOther = shown?.state.q == $('q').value &&
     (shown.state.language == 'influxql') != ($('language').value == 'influxql');
-  if (isOther && tables.length) choose(tables.includes(chosenField.table) ? chosenField : {table: tables[0]});
+  if (isOther && tables.length) choose(tables.includes(chosen.table) ? chosen : choiceIn(tables[0]));
   else start(run);
 };
 $('filter').oninput = () => showTables(choose);
-$('add-panel').onclick = () => offerPanel(shown.state, suggested?.q == shown.state.q ? suggested.panel : {});
+$('add-panel').onclick = async () => offerPanel(shown.state, await panelDefaults(shown));
+$('add-alarm').onclick = () => offerAlarm(shown).then(() => put('error'), error => put('error', error.message));
 $('copy-link').onclick = copyLink;
-$('download').onclick = () => start(download);
+$('download').onclick = () => startDownload(shown.state, shown.state.db);
+$('download-readings').onclick = () => {
+  const {state, choice} = shown;
+  if (choice) startDownload({...state, language: 'influxql', q: readingsQuery(choice)}, `${choice.table}-readings`);
+};
 $('clear-history').onclick = () => {
   writeHistory([]);
   showHistory(recall);

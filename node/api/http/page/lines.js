@@ -5,8 +5,9 @@ const LINES_MAX = 20;
 const NEIGHBORS = 8;
 
 const isPlotted = cell => isNumber(cell) || typeof cell == 'boolean';
-// A field that numbers states or events. There is nothing between two of its values, and their mean is meaningless.
-const isCode = name => /(^|[^a-z])(code|id|state|status|error|fault|alarm|mode)$|[a-z]code$/i.test(name);
+// A field that numbers states or events, or that someone sets. There is nothing between two of its values, and their
+// mean is meaningless.
+const isCode = name => /(^|[^a-z])(code|id|state|status|error|fault|alarm|mode|set_?point)$|[a-z]code$/i.test(name);
 const quantile = (numbers, share) => [...numbers].sort((a, b) => a - b)[Math.floor((numbers.length - 1) * share)];
 const distancesOf = times => times.slice(1).map((time, at) => Math.abs(time - times[at]));
 // Date.parse() drops microseconds, and points with the same time would hide each other.
@@ -49,22 +50,44 @@ function splitByTags(one) {
   return [...parts.values()];
 }
 
-// Windows of the form (time, min, X, max) are one line for X, with a bar from min to max. The mean of all series
-// keeps three lines. In a raw row, a null only means that the field was written at other times.
-function linesOf({series, isRaw, step}) {
+// What a legend calls a column: its field, and its function unless that goes without saying.
+function labelOfColumn(selection, columns, at, hasBars) {
+  const {call, field, alias} = roleOf(selection, columns, at);
+  if (!field || alias && alias != aliasOf(call, field)) return columns[at] == 'value' ? '' : columns[at];
+  const isAlone = selection.columns.filter(role => role.field == field).length < 2;
+  const isPlain = !call || hasBars || isAlone && /^(mean|last)$/.test(call);
+  return !isPlain ? aliasOf(call, field) : field == 'value' ? '' : field;
+}
+
+// Windows of the form (min, X, max) are one line for X, with a bar from min to max. The mean of all series keeps three
+// lines. In a sparse result, a null only means that the field was written at other times.
+function linesOf({series, isSparse, step, selection}) {
   const number = cell => isPlotted(cell) ? Number(cell) : null;
   return series.flatMap(splitByTags).flatMap(({name, tags, columns, values}) => columns.flatMap((column, at) => {
-    const hasBars = /^time,min,\w+,max$/.test(columns) && (Object.keys(tags).length || columns[2] != 'mean');
-    if (columns[0] != 'time' || hasBars && at != 2 || !values.some(row => isPlotted(row[at]))) return [];
-    const title = [name, column != 'value' && column].filter(Boolean).join('.');
-    const points = values.filter(row => !isRaw || row[at] != null).map(row => ({time: timeOf(row[0]),
-      value: number(row[at]), ...hasBars && {min: number(row[1]), max: number(row[3])}}))
+    const hasBarsAt = at => isBetweenPeaks(selection, columns, at) &&
+      (Object.keys(tags).length > 0 || roleOf(selection, columns, at).call != 'mean');
+    if (columns[0] != 'time' || hasBarsAt(at - 1) || hasBarsAt(at + 1) || !values.some(row => isPlotted(row[at])))
+      return [];
+    const hasBars = hasBarsAt(at), role = roleOf(selection, columns, at);
+    const label = labelOfColumn(selection, columns, at, hasBars), title = [name, label].filter(Boolean).join('.');
+    const points = values.filter(row => !isSparse || row[at] != null).map(row => ({time: timeOf(row[0]),
+      value: number(row[at]), ...hasBars && {min: number(row[at - 1]), max: number(row[at + 1])}}))
       .sort((a, b) => a.time - b.time);
-    const isStepped = isCode(column) || hasBars && column == 'last' || step && isCode(name) ||
+    const isStepped = isCode(column) || hasBars && role.call == 'last' || step && isCode(name) ||
       values.every(row => !isNumber(row[at]) || step && (row[at] == 0 || row[at] == 1));
     return {name: [title, ...Object.entries(tags).map(tag => tag.join('='))].join(' ').trim() || 'value', points,
-      title, tags, isStepped, bars: points.filter(({min, max}) => min != null && min < max)};
+      title, label, tags, origin: {name, ...role}, isStepped,
+      bars: points.filter(({min, max}) => min != null && min < max)};
   }));
+}
+
+// A field that is reported only when it changes may have no line, which a chart of several fields must not hide.
+function missingFields({series, selection}) {
+  const hasValues = field => series.some(({columns, values}) => columns.some((_, at) =>
+    at && roleOf(selection, columns, at).field == field && values.some(row => row[at] != null)));
+  const fields = selection?.columns?.filter(role => role.call).map(role => role.field) ?? [];
+  const names = [...new Set(fields)].filter(field => !hasValues(field));
+  return names.length ? `This time range has no value of ${names.join(' or ')}.` : '';
 }
 
 // The first lines, as many as fit. Those with the highest and the lowest value are among them, so no peak is hidden.
@@ -78,21 +101,20 @@ function linesShown(all) {
   return all.filter(line => shown.has(line));
 }
 
-// Names for things that have a `title` and `tags`, without the parts that they all share.
+// Names for things that have a `title` and `tags`, without the parts that they all share. A line always has its field.
 function shortNames(all) {
   const differs = of => all.some(one => of(one) != of(all[0])), hasTitles = differs(one => one.title);
-  const keys = [...new Set(all.flatMap(one => Object.keys(one.tags)))];
+  const hasTables = differs(one => one.origin.name), keys = [...new Set(all.flatMap(one => Object.keys(one.tags)))];
   const shown = all.length > 1 ? keys.filter(key => differs(one => one.tags[key])) : keys;
-  return all.map(({title, tags}) =>
-    [hasTitles && title, ...shown.map(key => tags[key])].filter(Boolean).join(' · ') ||
-    title?.replace(/\.mean$/, '') || 'value');
+  return all.map(({title, label, tags}) => [label == null ? hasTitles && title : !hasTables && label || title,
+    ...shown.map(key => tags[key])].filter(Boolean).join(' · ') || title || 'value');
 }
 
 // Raw rows do not say which of their columns are tags.
 async function markTagColumns(source, result, q) {
-  const [first] = result.series;
-  result.isRaw = !/\btime\s*\(/i.test(q);
-  if (!result.isRaw || first?.columns[0] != 'time' || first.values.length < 2) return;
+  const [first] = result.series, isRaw = !/\btime\s*\(/i.test(q);
+  result.isSparse = isRaw || /\bfill\s*\(\s*none\s*\)/i.test(q);
+  if (!isRaw || first?.columns[0] != 'time' || first.values.length < 2) return;
   for (const one of result.series.slice(0, LINES_MAX))
     one.tagColumns = (await tagsOf(one.name, source)).filter(tag => one.columns.includes(tag));
 }

@@ -33,15 +33,19 @@ class Panel {
     const {db, policy, kind, query: q, language = 'influxql'} = this.definition;
     const source = {db, policy, signal, consistency: 'leader'};
     if (kind == 'value') span = {...span, to: Math.min(span.to, now())};
+    const bound = withVariables(q, language, values), selection = selectionOf(bound, language);
     if (kind == 'value' && language != 'influxql')
-      return promqlReadings(source, withVariables(q, language, values), span, PANEL_CELLS_MAX);
+      return {...await promqlReadings(source, bound, span, PANEL_CELLS_MAX), selection};
     const run = async q => {
       const [result] = await execute(source,
         {q, language: kind == 'chart' && language == 'instant' ? 'promql' : language}, span, PANEL_CELLS_MAX, values);
       if (language == 'influxql' && kind != 'table') await markTagColumns(source, result, q);
       return result;
     };
-    return kind == 'value' ? influxqlReadings(run, q, span) : run(q);
+    const result = {...await (kind == 'value' ? influxqlReadings(run, q, span, selection) : run(q)), selection};
+    if (kind == 'value') await endAtMarkers(run, result);
+    if (kind == 'chart') await breakAtMarkers(run, result, result.lines = linesOf(result));
+    return result;
   }
 
   // `view` is {key, range, span, values, chosen, at}: what the dashboard shows, and the moment of its span.
@@ -72,7 +76,7 @@ class Panel {
   // Returns a remark about what is left out.
   draw(result, {range, span}) {
     const {kind, title, unit} = this.definition;
-    const items = kind == 'chart' ? linesOf(result) : kind == 'value' ? result.readings : result.series;
+    const items = kind == 'chart' ? result.lines : kind == 'value' ? result.readings : result.series;
     if (!items.length) {
       this.destroy();
       this.body.append(make('span', {class: 'empty'}, result.isCut ? 'The result is too large for a panel.'
@@ -82,9 +86,10 @@ class Panel {
         this.chart = new Chart({label: `Chart of ${title ?? 'a query'}`, zoom: this.zoom, isPanel: true});
         this.body.replaceChildren(this.chart.box);
       }
-      return this.chart.show(items, result, span, unit);
+      return this.chart.show(items, result, span, {unit, marksOf: lines => limitsOf(this.definition, result, lines)});
     } else if (kind == 'value') {
-      const {box, showAges} = tilesOf(items, this.definition, !!range.last);
+      const {box, showAges} = tilesOf(items, this.definition, !!range.last,
+        reading => alarmStateOf(this.definition, result, reading));
       this.showAges = showAges;
       this.body.replaceChildren(box);
       return items.length > READINGS_MAX && `These are the ${READINGS_MAX} oldest of ${items.length} values.`;

@@ -2,8 +2,9 @@
 //
 // Both languages return a list of results, one for each statement, in the shape that InfluxQL has:
 //   {series: [{name, tags, columns, values}], messages: [text], isCut, step}
-// For the chart, `isRaw` marks rows that are not windows, `tagColumns` the columns of a series that are tags, and
-// `isSampled` PromQL whose steps have a value only if a device has reported. `why` explains an empty result.
+// For the chart, `isSparse` marks rows that exist only where a field has a value, `tagColumns` the columns of a series
+// that are tags, and `isSampled` PromQL whose steps have a value only if a device has reported. `selection` is that of
+// the query (selection.js), `lines` has what a chart draws, and `why` explains an empty result.
 // A source is {db, policy, signal}; an empty policy is the default one. It may also have `tz`, the zone of InfluxQL
 // without tz(), and its own `consistency`.
 

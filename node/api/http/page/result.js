@@ -1,4 +1,4 @@
-// result.js - a result as rows: in a table, and as CSV.
+// result.js - a result as rows, and as a table.
 
 const ROWS_SHOWN = 500;
 
@@ -36,7 +36,7 @@ function tableOf(series, rowsMax) {
 // `chart` gets the lines of the result, if it has any to plot, and returns the elements for them.
 function elementsOf(result, chart) {
   const notes = result.messages.map(text => make('p', {}, text)), {count, box} = tableOf(result.series, ROWS_SHOWN);
-  const lines = linesOf(result), hasChart = lines.some(line => line.points.length > 1 || line.bars.length);
+  const {lines} = result, hasChart = lines.some(line => line.points.length > 1 || line.bars.length);
   if (result.isCut) {
     notes.push(make('p', {class: 'error'},
       'The result is too large for the web UI. Narrow the query, download it as CSV, or use millrace query.'));
@@ -45,36 +45,4 @@ function elementsOf(result, chart) {
     notes.push(make('p', {}, 'No rows. ', result.why ?? 'Check the names and the time range.'));
   if (!count) return notes;
   return [...notes, ...hasChart ? chart(lines) : [], box, note(`Rows 1 to ${Math.min(count, ROWS_SHOWN)} of ${count}`)];
-}
-
-// ---- CSV ----
-
-// Text that a spreadsheet would evaluate gets an apostrophe, and the timestamp of its row gets quotes (ADR 63).
-const isFormula = cell => typeof cell == 'string' && /^'* *[-=+@\t\r\n＝＋－＠]/.test(cell);
-const csvQuoted = text => `"${text.replaceAll('"', '""')}"`;
-
-function csvLine(cells, hasTime) {
-  const isMarked = hasTime && cells.some(isFormula);
-  return cells.map((cell, at) => {
-    const text = Object.is(cell, -0) ? '-0' : String(cell ?? '');
-    if (isFormula(cell)) return csvQuoted('\'' + text);
-    return cell === '' || /[",;\t\r\n]/.test(text) || isMarked && at == 0 ? csvQuoted(text) : text;
-  }).join(',') + '\n';
-}
-
-// An empty line separates the results of several statements. Excel needs the byte order mark to read UTF-8.
-function csvOf(results) {
-  const lines = [];
-  for (const {series} of results.filter(result => result.series.length)) {
-    const {names, rows} = gridOf(series);
-    lines.push((lines.length ? '\n' : '') + csvLine(names, false));
-    for (const row of rows) lines.push(csvLine(row, names[0] == 'time'));
-  }
-  return new Blob(['\ufeff', lines.join('')], {type: 'text/csv;charset=utf-8'});
-}
-
-function save(name, blob) {
-  const link = make('a', {href: URL.createObjectURL(blob), download: name});
-  link.click();
-  setTimeout(() => URL.revokeObjectURL(link.href), 60 * SECOND);
 }

@@ -1,6 +1,6 @@
-// schema.js - the names in the chosen database, and the tree in which they are browsed.
+// schema.js - the names in the chosen database.
 
-const TABLES_MAX = 5000, TABLES_SHOWN = 200, VALUES_MAX = 200, NAMES_CACHE_MS = 30000;
+const TABLES_MAX = 5000, VALUES_MAX = 200, NAMES_CACHE_MS = 30000;
 
 // Requests for names by their arguments, so that typing does not repeat them.
 const namesCache = new Map();
@@ -24,50 +24,11 @@ function cachedIn({db, policy}, request, ...args) {
 const cached = (request, ...args) => cachedIn(currentSource(), request, ...args);
 
 // Pairs of a name and a type.
-const fieldsOf = table => cached(rowsOf, `SHOW FIELD KEYS FROM ${quote(table)}`);
+const fieldsOf = (table, source = currentSource()) => cachedIn(source, rowsOf, `SHOW FIELD KEYS FROM ${quote(table)}`);
 const tagsOf = (table, source = currentSource()) => cachedIn(source, namesOf, `SHOW TAG KEYS FROM ${quote(table)}`);
-const tagValuesOf = async (table, tag, limit = VALUES_MAX) =>
-  (await cached(rowsOf, `SHOW TAG VALUES FROM ${quote(table)} WITH KEY = ${quote(tag)} LIMIT ${limit}`))
+const tagValuesOf = async (table, tag, limit = VALUES_MAX, source = currentSource()) =>
+  (await cachedIn(source, rowsOf, `SHOW TAG VALUES FROM ${quote(table)} WITH KEY = ${quote(tag)} LIMIT ${limit}`))
     .map(row => row[1]);
-
-// ---- The tree ----
-
-const item = (onclick, text, hint = '') =>
-  make('button', {class: 'item', type: 'button', onclick}, make('div', {}, text), make('span', {}, hint));
-
-// A node of the tree that loads its children whenever it is opened.
-function branch(name, children, onopen) {
-  const box = make('div', {});
-  const details = make('details', {}, make('summary', {onclick: () => details.open || onopen?.()}, name), box);
-  details.ontoggle = async () => {
-    if (details.open) box.replaceChildren(...await children().catch(error => [note(error.message)]));
-  };
-  return details;
-}
-
-function tagBranch(table, tag, choose) {
-  return branch(tag, async () => {
-    const values = await tagValuesOf(table, tag, VALUES_MAX + 1);
-    return [...values.slice(0, VALUES_MAX).map(value => item(() => choose({table, tag, value}), value)),
-      ...values.length > VALUES_MAX ? [note(`These are the first ${VALUES_MAX} values.`)] : []];
-  });
-}
-
-function tableBranch(table, choose) {
-  return branch(table, async () => {
-    const [fields, tags] = await Promise.all([fieldsOf(table), tagsOf(table)]);
-    return [make('h3', {}, 'Fields'), ...fields.map(([field, type]) => item(() => choose({table, field}), field, type)),
-      ...tags.length ? [make('h3', {}, 'Tags')] : [], ...tags.map(tag => tagBranch(table, tag, choose))];
-  }, () => choose({table}));
-}
-
-// `choose` gets what the user clicks: {table}, {table, field} or {table, tag, value}.
-function showTables(choose) {
-  const filter = $('filter').value.toLowerCase(), found = tables.filter(name => name.toLowerCase().includes(filter));
-  put('schema', ...found.slice(0, TABLES_SHOWN).map(name => tableBranch(name, choose)),
-    ...found.length > TABLES_SHOWN ? [note(`The filter finds ${found.length - TABLES_SHOWN} more tables.`)] : [],
-    ...tables.length == TABLES_MAX ? [note(`Only the first ${TABLES_MAX} tables are listed.`)] : []);
-}
 
 // Lists the databases, and the policies and tables of `db`. An unknown one stays chosen, so its queries say why.
 async function loadSchema({db, policy = ''}, signal) {

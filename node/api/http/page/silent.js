@@ -7,7 +7,10 @@ const ROWS_PER_SERIES = 20, SERIES_PER_QUERY = 500, SERIES_PER_CHECK = 5000, QUE
 const SERIES_SHOWN = 300, DEVICE_TIMEOUT_MS = 30000;
 // Most intervals of a series are shorter than its ninth decile, even if it reports only changes.
 const SILENT_INTERVALS = 3, SILENT_MIN_MS = MINUTE, AHEAD_MAX_MS = 5 * MINUTE;
-const SERIES_STATES = {silent: 'bad', 'clock ahead': 'warn', 'too few rows': 'plain', reporting: 'good'};
+// A row does not say when it was stored. So imported history is told from an outage by how long ago its rows end.
+const ENDED_MIN_MS = 7 * DAY, ENDED_INTERVALS = 30;
+const SERIES_STATES = {silent: 'bad', 'clock ahead': 'warn', history: 'plain', 'too few rows': 'plain',
+  reporting: 'good'};
 
 // {controller, pages, series, errors, time, endedAt, isPaused}
 let check;
@@ -18,9 +21,10 @@ const deviceNames = async (signal, db, q) => (await deviceQuery(signal, db, q))[
 
 function judgeSeries(db, {name, tags = {}, values}, time) {
   const times = values.map(row => Date.parse(row[0])), distances = distancesOf(times), silence = time - times[0];
-  const limit = Math.max(SILENT_MIN_MS, SILENT_INTERVALS * quantile(distances, 0.9));
+  const interval = quantile(distances, 0.9);
   const state = silence < -AHEAD_MAX_MS ? 'clock ahead' : distances.length < 2 ? 'too few rows'
-    : silence > limit ? 'silent' : 'reporting';
+    : silence > Math.max(ENDED_MIN_MS, ENDED_INTERVALS * interval) ? 'history'
+      : silence > Math.max(SILENT_MIN_MS, SILENT_INTERVALS * interval) ? 'silent' : 'reporting';
   return {db, name, tags, state, silence, first: times.at(-1), last: times[0], usual: quantile(distances, 0.5)};
 }
 
@@ -62,6 +66,7 @@ function showSeries() {
     localSecond(one.last), one.db]);
   put('series-summary', `${count('silent')} of ${series.length} series ${count('silent') == 1 ? 'was' : 'were'} ` +
     `silent at ${localSecond(time)}.`, count('too few rows') ? ` Too few rows to tell: ${count('too few rows')}.` : '',
+  count('history') ? ` Ended over a week ago, such as imported history or removed devices: ${count('history')}.` : '',
   !endedAt ? ' Checking…' : isPaused ? ' More series are not checked yet.' : '');
   $('check-more').hidden = !endedAt || !isPaused;
   put('series-error', errors.slice(0, 5).join(' '));

@@ -1,11 +1,21 @@
-// suggest.js - a first query for what was clicked in the tree, fitted to the newest rows however old or sparse.
+// suggest.js - a first query for what was chosen in the tree, fitted to the newest rows however old or sparse.
+//
+// A choice is {table, fields, tags}, like a selection. selection.js must be able to read each query that is made here.
 
-// The field that was last chosen, which a click on a tag value keeps.
-let chosenField = {};
+const IN_RANGE = 'time >= $from AND time < $to';
 
 const preferred = (names, liked) => names.find(name => liked.test(name)) ?? names[0];
 const isClassic = name => /^[a-z_:][\w:]*$/i.test(name);
 const labelOf = tag => /^[a-z_]\w*$/i.test(tag) ? tag : JSON.stringify(tag);
+const aliasOf = (call, field) => `${field} (${call})`;
+
+const conditionsOf = tags => [...tags].map(([tag, values]) => {
+  const text = values.map(value => `${quote(tag)} = ${literal(value)}`).join(' OR ');
+  return values.length > 1 ? `(${text})` : text;
+});
+
+const fromClause = (table, conditions) =>
+  `FROM ${quote(table)}${conditions.length ? ' WHERE ' : ''}${conditions.join(' AND ')}`;
 
 // The range that covers the newest thousand rows or the last hour of rows, the number of those rows, and the last time.
 async function extentOf(source, selection) {
@@ -17,15 +27,17 @@ async function extentOf(source, selection) {
 }
 
 // A selector with the field's own name. The node decides what that is, and warns if several fields have it.
-async function selectorOf(source, {table, field, tag, value}) {
-  const matcher = (label, text) => `${label}=${JSON.stringify(text)}`;
-  const byField = [matcher('__table__', table), matcher('__field__', field)];
-  const names = await prometheusList(source, 'label/__name__/values', {'match[]': `{${byField}}`});
-  const name = [`${table}_${field}`, field == 'value' ? table : field].find(name => names.includes(name));
+async function selectorOf(source, {table, fields, tags}) {
+  const matcher = (label, texts) => texts.length > 1 ? `${label}=~${JSON.stringify(texts.map(regexEscaped).join('|'))}`
+    : `${label}=${JSON.stringify(texts[0])}`;
+  const byField = [matcher('__table__', [table]), matcher('__field__', fields)];
+  const names = fields.length > 1 ? []
+    : await prometheusList(source, 'label/__name__/values', {'match[]': `{${byField}}`});
+  const name = metricsOf(table, fields[0]).find(name => names.includes(name));
   const isUnique = name && !(await promql(source, `{${JSON.stringify(name)}}`, {to: 0}, Infinity))[0].messages.length;
   const isPlain = isUnique && isClassic(name) && !/^(inf|nan)$/i.test(name);
   const matchers = [...isPlain ? [] : isUnique ? [JSON.stringify(name)] : byField,
-    ...tag ? [matcher(labelOf(tag), value)] : []];
+    ...[...tags].map(([tag, values]) => matcher(labelOf(tag), values))];
   return (isPlain ? name : '') + (matchers.length ? `{${matchers.join(', ')}}` : '');
 }
 
@@ -54,36 +66,47 @@ function mainField(fields) {
 const staleAfterOf = series =>
   duration(roundTime(Math.max(MINUTE, ...spacingsOf(series).map(spacing => 3 * spacing || 5 * MINUTE))));
 
-// Returns {q, range, panel}, without a range if there are no rows. `panel` has the defaults for a panel of a dashboard,
-// and its query for each kind: a chart must stay small as rows arrive, and a value needs the time of its own row.
+// The query that summarizes the fields in each window: for each series if there are few, and otherwise for all.
+function windowsQuery({table, fields, tags}, typeOf, isFew) {
+  const columns = fields.map(field => {
+    const middle = typeOf(field) != 'boolean' && !isCode(field) ? ['mean'] : isFew ? ['last'] : [];
+    return ['min', ...middle, 'max'].map(call => `${call}(${quote(field)}) AS ${quote(aliasOf(call, field))}`);
+  }).map(calls => calls.join(', '));
+  return `SELECT ${columns.join(',\n  ')}\n${fromClause(table, [...conditionsOf(tags), IN_RANGE])}\n` +
+    `GROUP BY time($interval)${isFew ? ', *' : ''} fill(none)`;
+}
+
+// Returns {q, range, rows, panel}, without a range if there are no rows. `rows` is the InfluxQL that lists them.
+// `panel` has the defaults for a panel of a dashboard, and its query for each kind: a chart must stay small as rows
+// arrive, and a value needs the time of its own row.
 async function suggestion(source, choice, language) {
-  const {table, tag, value} = choice, [fields, tags] = await Promise.all([fieldsOf(table), tagsOf(table)]);
-  const field = choice.field ?? (tag && chosenField.table == table ? chosenField.field : null) ?? mainField(fields) ??
-    (language == 'influxql' ? undefined : fields.find(([, type]) => type != 'string')?.[0]);
-  const type = fields.find(([name]) => name == field)?.[1] ?? 'string';
-  const conditions = tag ? [`${quote(tag)} = ${literal(value)}`] : [];
-  const from = (...more) =>
-    `FROM ${quote(table)}` + [...conditions, ...more].map((text, at) => (at ? ' AND ' : ' WHERE ') + text).join('');
-  const columns = field ? quote(field) : '*', inRange = from('time >= $from AND time < $to');
+  const {table} = choice, [all, tags] = await Promise.all([fieldsOf(table), tagsOf(table)]);
+  const main = mainField(all) ?? (language == 'influxql' ? undefined : all.find(([, type]) => type != 'string')?.[0]);
+  const fields = choice.fields.length ? choice.fields : main ? [main] : [];
+  const typeOf = field => all.find(([name]) => name == field)?.[1] ?? 'string';
+  const hasText = !fields.length || fields.some(field => typeOf(field) == 'string');
+  const from = (...more) => fromClause(table, [...conditionsOf(choice.tags), ...more]);
+  const columns = fields.map(quote).join(', ') || '*';
   const {count, last, range} = await extentOf(source, `${columns} ${from()}`);
   const [{series}] = await influxql(source,
     `SELECT ${columns} ${from()} GROUP BY * ORDER BY time DESC LIMIT 30 SLIMIT ${LINES_MAX + 1}`);
-  chosenField = {table, field};
-  const title = [table, field != 'value' && field, value].filter(Boolean).join(' · ');
-  const panel = {title, stale_after: staleAfterOf(series), kind: type == 'string' ? 'table' : 'chart'};
-  if (language != 'influxql' && field) {
-    const isCounter = /_total$/.test(field == 'value' ? table : field), silence = range?.last ? now() - last : 0;
-    const selector = await selectorOf(source, {...choice, field});
-    const q = promqlFor(selector, isCounter, language, series, silence);
+  const title = [[table], fields.filter(field => field != 'value'), ...choice.tags.values()]
+    .map(names => names.join(', ')).filter(Boolean).join(' · ').slice(0, 100);
+  const panel = {title, stale_after: staleAfterOf(series),
+    kind: fields.some(field => typeOf(field) != 'string') ? 'chart' : 'table'};
+  if (language != 'influxql' && fields.length) {
+    // rate() drops the names, by which several fields differ.
+    const isCounter = fields.length == 1 && /_total$/.test(fields[0] == 'value' ? table : fields[0]);
+    const selector = await selectorOf(source, {...choice, fields});
+    const q = promqlFor(selector, isCounter, language, series, range?.last ? now() - last : 0);
     return {range, q, panel: {...panel, queries: {chart: promqlFor(selector, isCounter, 'promql', series),
       value: isCounter ? q : selector, table: q}}};
   }
-  const listed = choice.field ? [columns, ...tags.map(name => quote(name) + '::tag')].join(', ') : '*';
-  const isFew = series.length <= LINES_MAX, isState = type == 'boolean' || isCode(field);
-  const calls = ['min', ...!isState ? ['mean'] : isFew ? ['last'] : [], 'max'].map(name => `${name}(${columns})`);
-  const rows = `SELECT ${listed} ${inRange}\nORDER BY time DESC`;
-  const windows = `SELECT ${calls.join(', ')} ${inRange}\nGROUP BY time($interval)${isFew ? ', *' : ''} fill(none)`;
-  const newest = field ? `SELECT last(${columns}) ${from('time < $to')} GROUP BY *` : `${rows} LIMIT 1`;
-  return {range, q: type == 'string' || count < 10 ? rows : windows, panel: {...panel,
-    queries: {chart: type == 'string' ? rows : windows, value: newest, table: `${rows} LIMIT 100`}}};
+  const listed = choice.fields.length ? [columns, ...tags.map(name => quote(name) + '::tag')].join(', ') : '*';
+  const rows = `SELECT ${listed} ${from(IN_RANGE)}\nORDER BY time DESC`;
+  const windows = windowsQuery({...choice, fields}, typeOf, series.length <= LINES_MAX);
+  const newest = !fields.length ? `${rows} LIMIT 1`
+    : `SELECT ${fields.map(field => `last(${quote(field)})`).join(', ')} ${from('time < $to')} GROUP BY *`;
+  return {range, q: hasText || count < 10 ? rows : windows, rows, panel: {...panel,
+    queries: {chart: hasText ? rows : windows, value: newest, table: `${rows} LIMIT 100`}}};
 }

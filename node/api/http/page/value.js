@@ -1,4 +1,4 @@
-// value.js - current values, each with its age. A reading is {title, tags, value, time}.
+// value.js - current values, each with its age. A reading is {title, tags, value, time, origin, endedAt}.
 //
 // An age is that of the row, never that of the query. Where the row's time is unknown, the reading has none.
 
@@ -10,35 +10,26 @@ const VALUE_LOOKBACK_S = 7 * 86400;
 
 // The newest value in each column of each series. An aggregate has the start of its range as its time, or the epoch.
 // A series with `times` has one row, and the time of each of its columns.
-const readingsOf = (series, span) => series.flatMap(splitByTags).flatMap(one => one.columns.flatMap((column, at) => {
-  const {name, tags, columns, values, tagColumns, times} = one;
-  const isBar = /^time,min,\w+,max$/.test(columns) && at != 2, timeOfRow = row => Date.parse(row[0]);
-  const rows = values.filter(row => row[at] != null);
-  if (column == 'time' || isBar || tagColumns?.includes(column) || !rows.length) return [];
-  const newest = rows.reduce((a, b) => timeOfRow(b) > timeOfRow(a) ? b : a);
-  const time = times ? times[at] : columns[0] == 'time' ? timeOfRow(newest) : 0;
-  const title = columns.length == 2 ? name : name == series[0].name && name == series.at(-1).name ? column
-    : `${name}.${column}`;
-  return {title, tags, value: newest[at], time: time != span.from && time};
-}));
+function readingsOf(series, span, selection) {
+  return series.flatMap(splitByTags).flatMap(one => one.columns.flatMap((column, at) => {
+    const {name, tags, columns, values, tagColumns, times} = one, timeOfRow = row => Date.parse(row[0]);
+    const isPeak = [at - 1, at + 1].some(middle => isBetweenPeaks(selection, columns, middle));
+    const rows = values.filter(row => row[at] != null);
+    if (column == 'time' || isPeak || tagColumns?.includes(column) || !rows.length) return [];
+    const newest = rows.reduce((a, b) => timeOfRow(b) > timeOfRow(a) ? b : a);
+    const time = times ? times[at] : columns[0] == 'time' ? timeOfRow(newest) : 0;
+    const title = columns.length == 2 ? name : name == series[0].name && name == series.at(-1).name ? column
+      : `${name}.${column}`;
+    return {title, tags, value: newest[at], time: time != span.from && time,
+      origin: {name, ...roleOf(selection, columns, at)}};
+  }));
+}
 
-// Matches a quoted text, a comment, or a regular expression together with what precedes it.
-const LITERAL = /'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|(--.*|\/\*[^]*?\*\/)|([(,~]\s*)\/(?!\*)(?:\\.|[^/\\])*\//g;
 // Alone in a statement, a selector returns the time of its row. The other functions never do.
 const SELECTOR = /\b(first|last|min|max|percentile)\s*\(/gi;
 const AGGREGATE = /\b(count|distinct|integral|mean|median|mode|spread|stddev|(exact_)?sum|(first|last)_time)\s*\(/i;
 // The names of the columns that withStamps() adds begin with these.
 const STAMP = '#time', STAMP_OF_EACH = '#times';
-
-// A text of the same length, in which a search finds only syntax. A regular expression becomes a wildcard.
-const syntaxOf = q => q.replace(LITERAL, (text, comment, before) =>
-  comment ? ' '.repeat(text.length) : (before ?? '').padEnd(text.length, before ? '*' : '"'));
-
-// Likewise, without what is in parentheses.
-function outerSyntaxOf(syntax) {
-  let depth = 0;
-  return syntax.replace(/[^]/g, letter => (letter == '(' ? depth++ : letter == ')' ? --depth : depth) ? ' ' : letter);
-}
 
 // Several functions in one statement share a row, whose time is that of none of them. For such a statement, this
 // returns one in which each expression is followed by last_time() for each of its calls of last().
@@ -79,25 +70,26 @@ const FILL = /'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|\bfill\s*\(\s*(previous|[-+.\d
 
 // A window that fill() has filled is recent even if its device is silent. With fill(previous), the ages come from the
 // same query without filling. A constant has no age.
-async function filledReadings(run, q, span, fills) {
+async function filledReadings(run, q, span, fills, selection) {
   const isHeld = fills.every(option => /previous/i.test(option));
   const unfilled = isHeld && await run(q.replace(FILL, (text, option) => option ? 'fill(none)' : text));
-  const stamps = unfilled && !unfilled.isCut ? readingsOf(unfilled.series, span) : [], result = await run(q);
+  const stamps = unfilled && !unfilled.isCut ? readingsOf(unfilled.series, span, selection) : [], result = await run(q);
   const keyOf = ({title, tags}) => JSON.stringify([title, tags]);
   const times = new Map(stamps.sort((a, b) => b.time - a.time).map(one => [keyOf(one), one.time]));
-  return {...result, readings: readingsOf(result.series, span).map(one => ({...one, time: times.get(keyOf(one))}))};
+  return {...result,
+    readings: readingsOf(result.series, span, selection).map(one => ({...one, time: times.get(keyOf(one))}))};
 }
 
 // `run` returns the result of a query.
-async function influxqlReadings(run, q, span) {
+async function influxqlReadings(run, q, span, selection) {
   const fills = [...q.matchAll(FILL)].map(match => match[1]).filter(Boolean), stamped = withStamps(q);
-  if (fills.length && /\btime\s*\(/i.test(q)) return filledReadings(run, q, span, fills);
+  if (fills.length && /\btime\s*\(/i.test(q)) return filledReadings(run, q, span, fills, selection);
   // last_time() has limits that last() lacks, and an error should be about the statement that the user has written.
   const result = await run(stamped ?? q).catch(error => {
     if (!stamped || error.message == NO_RESPONSE || error.cause == 503) throw error;
     return run(q);
   });
-  return {...result, readings: readingsOf(stamped ? result.series.map(withoutStamps) : result.series, span)};
+  return {...result, readings: readingsOf(stamped ? result.series.map(withoutStamps) : result.series, span, selection)};
 }
 
 // ---- PromQL ----
@@ -123,7 +115,7 @@ async function promqlReadings(source, q, {to, step}, cellsMax) {
   const times = new Map(isSelector ? await timesOf(`${name}{${matchers ?? ''}}`).catch(timesByName) : []);
   const result = await run(q);
   return {...result, readings: result.series.map(({name, tags, values}) => ({title: name, tags, value: values.at(-1)[1],
-    time: times.get(pairsOf(tags)) ?? times.get(`${name}\n${pairsOf(tags)}`)}))};
+    time: times.get(pairsOf(tags)) ?? times.get(`${name}\n${pairsOf(tags)}`), origin: {name}}))};
 }
 
 // ---- Tiles ----
@@ -137,21 +129,27 @@ function figureOf(value, decimals) {
   return figure;
 }
 
-// The elements of the readings, and a function that brings their ages up to date. In a fixed range, they have times.
-function tilesOf(all, {unit = '', decimals, stale_after: staleAfter = STALE_AFTER}, isLive) {
+// The elements of the readings, and a function that brings their ages and alarms up to date. In a fixed range, they
+// have times, and no alarms. `alarmOf` returns {kind, text} for a reading whose alarms have something to report.
+function tilesOf(all, {unit = '', decimals, stale_after: staleAfter = STALE_AFTER}, isLive, alarmOf) {
   // If some must be left out, the oldest stay, so that no silent device is hidden.
   const readings = all.length <= READINGS_MAX ? all
     : [...all].sort((a, b) => (a.time || 0) - (b.time || 0)).slice(0, READINGS_MAX);
   const names = shortNames(readings);
-  const tiles = readings.map(({value}, at) => make('div', {class: 'tile'},
+  const tiles = readings.map(({value, endedAt}, at) => make('div', {class: 'tile'},
     make('span', {class: 'name'}, readings.length > 1 ? names[at] : ''),
-    make('div', {}, figureOf(value, decimals), make('small', {}, unit)), make('span', {class: 'age'})));
-  const showAges = () => readings.forEach(({time}, at) => {
-    const ms = now() - time, isOld = isLive && !!time && (ms > lengthOf(staleAfter) || ms < -MINUTE);
+    make('div', {}, ...endedAt ? [make('data', {class: 'plain'}, 'unknown')]
+      : [figureOf(value, decimals), make('small', {}, unit)]),
+    make('b', {class: 'alarm'}), make('span', {class: 'age'})));
+  const showAges = () => readings.forEach((reading, at) => {
+    const {time, endedAt} = reading, [, , flag, ageBox] = tiles[at].children, alarm = isLive && alarmOf(reading);
+    const ms = now() - time, isOld = isLive && !!time && !endedAt && (ms > lengthOf(staleAfter) || ms < -MINUTE);
     const seconds = Math.max(0, Math.round(ms / SECOND));
     tiles[at].classList.toggle('silent', isOld);
-    setText(tiles[at].lastChild, !time ? 'computed, age unknown' : !isLive || ms < -MINUTE ? `at ${localSecond(time)}`
-      : isOld ? `stale, ${age(seconds)}` : `${age(seconds)} ago`);
+    tiles[at].dataset.alarm = alarm?.kind ?? '';
+    setText(flag, alarm?.text ?? '');
+    setText(ageBox, endedAt ? `since ${localSecond(endedAt)}` : !time ? 'computed, age unknown'
+      : !isLive || ms < -MINUTE ? `at ${localSecond(time)}` : isOld ? `stale, ${age(seconds)}` : `${age(seconds)} ago`);
   });
   showAges();
   return {box: make('div', {class: 'tiles'}, ...tiles), showAges};

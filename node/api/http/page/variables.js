@@ -4,10 +4,9 @@
 //   PromQL     {line=~"$line"}      The whole string is replaced.
 
 const VARIABLE_CELLS_MAX = 10000;
-// One selector, alone or in a function of a range: what precedes it, its name, its matchers, and what follows.
-const SIMPLE_PROMQL = /^(\s*(?:\w+\()?)([\w:]*)(?:\{((?:"(?:\\.|[^"\\])*"|[^"{}])*)\})?((?:\[[^\]]*\])?\)?\s*)$/;
 
-const regexOf = value => value ? `^${value.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&').replaceAll('\n', '\\n')}$` : '.*';
+const regexEscaped = text => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&').replaceAll('\n', '\\n');
+const regexOf = value => value ? `^${regexEscaped(value)}$` : '.*';
 const follows = ({query}, {name}) => new RegExp(`\\$${name}\\b`).test(query);
 
 // The query with the values in its text. InfluxQL needs that only for a link to Explore.
@@ -44,7 +43,10 @@ async function filterTagsOf(panel) {
   if (language == 'influxql') {
     const [, name] = /^[^;]*?\bFROM\s+("(?:\\.|[^"\\])*"|\w+)\s+WHERE\b[^;]*time (?:>= \$from|< \$to)[^;]*$/i
       .exec(query) ?? [];
-    return !name || /\sOR\s/i.test(query) ? [] : cachedIn(panel, namesOf, `SHOW TAG KEYS FROM ${name}`);
+    // A condition can be added next to a list such as ("line" = 'a' OR "line" = 'b'), but not next to any other OR.
+    const hasOtherOr = splitOuter(influxqlSelection(query)?.where ?? query, /\bAND\b/gi)
+      .some(text => /\sOR\s/i.test(text) && !(text[0] == '(' && listOfCondition(text)));
+    return !name || hasOtherOr ? [] : cachedIn(panel, namesOf, `SHOW TAG KEYS FROM ${name}`);
   }
   const [, , name, matchers] = SIMPLE_PROMQL.exec(query.replace(/=~"\$\w+"/g, '=~".*"')) ?? [];
   if (!name && !matchers) return [];

@@ -1,0 +1,187 @@
+// alarmform.js - the dialog in which the user sets or changes an alarm.
+
+const STATES_READ = 1000, STATES_SHOWN = 24, SERIES_TAGS_MAX = 16, SILENT_DEFAULT_MS = 10 * MINUTE;
+
+const alarmForm = $('alarm-form').elements;
+// What the dialog is open for: {source, alarm, types, isNamed, statesKey}. `alarm` is the one that it began with.
+let draft;
+
+// ---- Reading the form ----
+
+// A comma may stand for the point. Where it could also separate thousands, a guess would be wrong a thousandfold.
+function parseDecimal(text, what) {
+  const plain = text.trim().replace('−', '-'), pointed = plain.replace(',', '.');
+  if (!plain) throw Error(`Enter the ${what}.`);
+  if (/^[-+]?[1-9]\d{0,2},\d{3}$/.test(plain))
+    throw Error(`The ${what} ${plain} has two meanings. Write ${plain.replace(',', '')} or ${pointed}.`);
+  if (!/^[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/i.test(pointed) || !Number.isFinite(+pointed))
+    throw Error(`The ${what} must be a number, such as 250, 21.5 or 21,5.`);
+  return +pointed;
+}
+
+const draftType = () => draft.types.get(alarmForm.field.value);
+const isStateWanted = () => alarmForm.condition.value == 'equal' && /string|boolean/.test(draftType());
+
+function readLimit() {
+  const text = alarmForm.limit.value;
+  if (!isStateWanted()) return parseDecimal(text, 'limit');
+  if (draftType() == 'boolean' && !/^(true|false)$/i.test(text.trim())) throw Error('Choose true or false.');
+  if (!text.trim()) throw Error('Choose or enter the state.');
+  // A phone's keyboard adds a space to a word, but some devices also pad their states.
+  return draftType() == 'boolean' ? /true/i.test(text) : draft.states?.includes(text) ? text : text.trim();
+}
+
+const readWatched = () => ({...draft.alarm, field: alarmForm.field.value, tags: JSON.parse(alarmForm.series.value)});
+
+// Throws an error that says what is missing or wrong.
+function readAlarm() {
+  const condition = alarmForm.condition.value, limit = condition == 'silent' ? undefined : readLimit();
+  const ms = Math.round(parseDecimal(alarmForm.duration.value, 'duration') * UNITS[alarmForm.unit.value]);
+  if (ms < 0) throw Error('The duration cannot be negative.');
+  if (condition == 'silent' && ms < SECOND) throw Error('Enter how long the sensor may be silent.');
+  return {...readWatched(), name: alarmForm.name.value.trim() || undefined, condition, limit, duration_ms: ms};
+}
+
+// ---- Filling it ----
+
+// The states of a field. A rare one such as FAULT may be missing from the newest rows, so a month is searched too, but
+// not for a field of free text.
+async function statesOf(source, alarm) {
+  const conditions = conditionsOf(choiceOfAlarm(alarm).tags), field = quote(alarm.field);
+  const from = (...more) => fromClause(alarm.table, [...conditions, ...more]);
+  const rows = await rowsOf(source, `SELECT ${field} ${from()} ORDER BY time DESC LIMIT ${STATES_READ}`);
+  const distinct = rows => [...new Set(rows.map(row => String(row[1])))];
+  const older = rows.length < STATES_READ || distinct(rows).length > STATES_SHOWN ? [] : await rowsOf(source,
+    `SELECT distinct(${field}) ${from(`time > ${literal(rows[0][0])} - 30d`)} LIMIT ${STATES_SHOWN}`).catch(() => []);
+  return distinct([...rows, ...older]).filter(text => text.trim()).slice(0, STATES_SHOWN).sort();
+}
+
+async function showStates() {
+  const own = draft, watched = readWatched(), key = JSON.stringify([watched.field, watched.tags]);
+  $('alarm-states').hidden = alarmForm.condition.value != 'equal' || draftType() == 'float';
+  if ($('alarm-states').hidden || own.statesKey == key) return;
+  own.statesKey = key;
+  put('alarm-states');
+  const states = draftType() == 'boolean' ? ['true', 'false']
+    : await within(PANEL_TIMEOUT_MS, undefined, signal => statesOf({...own.source, signal}, watched)).catch(() => []);
+  if (own != draft || own.statesKey != key) return;
+  own.states = states;
+  put('alarm-states', ...states.map(text => button(text, () => {
+    alarmForm.limit.value = text;
+    showDraft();
+  }, {class: 'small'})));
+}
+
+function showDuration(ms) {
+  const unit = ms ? Object.keys(UNITS).find(unit => unit == 's' || ms % UNITS[unit] == 0) : 'm';
+  alarmForm.duration.value = ms / UNITS[unit];
+  alarmForm.unit.value = unit;
+}
+
+function defaultName(alarm) {
+  const subject = [alarm.table, ...Object.values(alarm.tags), alarm.field != 'value' && alarm.field].filter(Boolean);
+  // A name has at most 200 bytes, and the limit is its more important part.
+  const clipped = (text, count) => [...text.replace(/\s+/g, ' ')].slice(0, count).join('');
+  const name = `${subject.join(' ')} ${limitText(alarm)}`.replace(/\s+/g, ' ');
+  return new Blob([name]).size <= 200 ? name : `${clipped(subject.join(' '), 24)} ${clipped(limitText(alarm), 24)}`;
+}
+
+// Brings the dialog up to date with what has been entered.
+function showDraft() {
+  const isSilent = alarmForm.condition.value == 'silent';
+  $('alarm-limit').hidden = isSilent;
+  setText($('alarm-limit').firstChild, isStateWanted() ? 'State' : 'Limit');
+  for (const radio of alarmForm.condition) radio.disabled = draftType() == 'boolean' && /above|below/.test(radio.value);
+  setText($('alarm-hint'), isSilent ? 'It fires for each series that has sent nothing for this long.'
+    : 'With 0, it fires at once. If the sensor falls silent while it fires, it keeps firing.');
+  showStates();
+  let alarm, trouble;
+  try {
+    alarm = readAlarm();
+    if (!draft.isNamed) alarmForm.name.value = defaultName(alarm);
+  } catch (error) {
+    trouble = error.message;
+  }
+  showPreview(draft.source, readWatched(), draftType(), alarm, trouble);
+}
+
+const defaultCondition = (field, type) => /string|boolean/.test(type) || type != 'float' && isCode(field) ? 'equal'
+  : 'above';
+
+// The choices of series: all, those that the alarm has, and those of each tag value.
+async function seriesOptions(source, {table, tags}) {
+  const choices = [{}, tags];
+  for (const tag of (await tagsOf(table, source)).slice(0, SERIES_TAGS_MAX))
+    choices.push(...(await tagValuesOf(table, tag, VALUES_MAX, source)).map(value => ({[tag]: value})));
+  return [...new Set(choices.map(one => JSON.stringify(one)))].map(text =>
+    new Option(pairsOf(JSON.parse(text)) || `Each series of ${table}`, text, false, text == JSON.stringify(tags)));
+}
+
+// `alarm` needs only its database, table and tags. `save` gets the alarm that the user has made of it.
+async function openAlarm({heading, alarm, range, warning = ''}, save) {
+  const source = {db: alarm.database, policy: alarm.policy ?? ''};
+  const [fields, options] = await Promise.all([fieldsOf(alarm.table, source), seriesOptions(source, alarm)]);
+  const field = alarm.field ?? mainField(fields) ?? fields.find(([, type]) => type == 'string')?.[0];
+  // A field that is gone keeps the type of its limit.
+  const types = new Map([[field, typeof alarm.limit], ...fields]);
+  draft = {source, alarm, types, isNamed: !!alarm.name && alarm.name != defaultName(alarm)};
+  alarmForm.field.replaceChildren(...[...types.keys()].map(name => new Option(name, name, false, name == field)));
+  alarmForm.series.replaceChildren(...options);
+  alarmForm.condition.value = alarm.condition ?? defaultCondition(field, types.get(field));
+  alarmForm.limit.value = alarm.limit ?? '';
+  alarmForm.name.value = alarm.name ?? '';
+  showDuration(alarm.duration_ms ?? 0);
+  put('alarm-heading', heading);
+  put('alarm-warning', warning);
+  put('alarm-receivers',
+    alarmList.receivers === 0 ? `${NOBODY_NOTIFIED} An admin can add a webhook under Alerts.` : '');
+  openDialog('alarm-dialog', async () => {
+    const entered = readAlarm();
+    await save({...entered, name: entered.name ?? defaultName(entered)});
+  });
+  openPreview(range);
+  showDraft();
+  alarmForm.limit.focus();
+}
+
+// ---- Saving it ----
+
+// An ID can be taken in a database that the user cannot read, or by an earlier attempt whose response was lost.
+async function createAlarm(alarm, taken) {
+  const first = nameFor(alarm.name, taken, 'alarm'), isThis = one => one.id == first &&
+    one.alarm.name == alarm.name && describeAlarm(one.alarm) == describeAlarm(alarm);
+  await storeAlarm({id: first, version: 0}, alarm).catch(error => {
+    if (error.cause != 409) throw error;
+    if (!alarmList.alarms.some(isThis)) return storeAlarm({id: `${first}-${now().toString(36)}`, version: 0}, alarm);
+  });
+}
+
+// "Add alarm", for the first field of what Explore shows. An alarm has one value of a tag, or all.
+async function offerAlarm({state: {db, policy, range}, choice}) {
+  if (!choice) throw Error('An alarm watches one field. Click a field in the tree first.');
+  const {may_edit: isEditor, alarms} = await readAlarms();
+  if (!isEditor) throw Error('Only an editor or an admin can add alarms. Sign in as one.');
+  const tags = Object.fromEntries([...choice.tags].filter(([, values]) => values.length == 1)
+    .map(([tag, [value]]) => [tag, value]));
+  const alarm = {database: db, policy, table: choice.table, field: choice.fields[0], tags};
+  await openAlarm({heading: 'Add alarm', alarm, range}, async alarm => {
+    await createAlarm(alarm, alarms.map(one => one.id));
+    put('alarm-saved', `The alarm "${alarm.name}" is saved. `, make('a', {href: '#alerts'}, 'Show it under Alerts'));
+  });
+}
+
+function editAlarm(entry, range, onsaved) {
+  const warning = entry.customized ? 'Someone has added labels, annotations or an interval to this alarm\'s ' +
+    'document. Saving it here removes them.' : '';
+  return openAlarm({heading: 'Edit alarm', alarm: {tags: {}, ...entry.alarm}, range, warning},
+    alarm => storeAlarm(entry, alarm).finally(onsaved));
+}
+
+$('alarm-form').oninput = ({target}) => {
+  const {condition, field, name, duration} = alarmForm;
+  if (target == name) return void (draft.isNamed = !!name.value);
+  if (target == field && condition.value != 'silent') condition.value = defaultCondition(field.value, draftType());
+  if (target.value == 'silent' && target.name == 'condition' && duration.value == '0') showDuration(SILENT_DEFAULT_MS);
+  showDraft();
+};
+$('alarm-dialog').onclose = closePreview;

@@ -1,0 +1,99 @@
+// tree.js - the tables, fields and tag values of a database, from which the user chooses what a chart shows.
+//
+// A click on a name shows that alone. The box beside it adds it to the chart, or takes it out. A chart has one table.
+
+const TABLES_SHOWN = 200;
+
+const choiceIn = table => ({table, fields: [], tags: new Map()});
+
+// What the ticks show: the choice that was made last, or what the query of the result selects.
+let chosen = choiceIn();
+
+// The part of a selection that names fields and tags of this database. It is undefined if the table is not known.
+async function choiceOfSelection(selection) {
+  if (!selection) return;
+  const {metric, where} = selection;
+  const candidates = !metric ? [selection.table]
+    : [...tables.filter(table => metric == table || metric.startsWith(table + '_')), chosen.table];
+  for (const table of candidates.filter(Boolean)) {
+    const [all, tags] = await Promise.all([fieldsOf(table), tagsOf(table)]), names = all.map(([name]) => name);
+    const fields = metric ? names.filter(name => metricsOf(table, name).includes(metric)).slice(0, 1)
+      : selection.fields.filter(name => names.includes(name));
+    if (fields.length || names.length && !metric && !selection.fields.length)
+      return {table, fields, where, tags: new Map([...selection.tags].filter(([tag]) => tags.includes(tag)))};
+  }
+}
+
+// A leaf is {table, field} or {table, tag, value}.
+const isTicked = ({table, field, tag, value}) =>
+  table == chosen.table && (tag ? !!chosen.tags.get(tag)?.includes(value) : chosen.fields.includes(field));
+
+// A tag value keeps the fields that are shown.
+const choiceOfClick = ({table, field, tag, value}) => !tag ? {...choiceIn(table), fields: [field]}
+  : {table, fields: table == chosen.table ? chosen.fields : [], tags: new Map([[tag, [value]]])};
+
+function choiceOfTick({table, field, tag, value}) {
+  const {fields, tags} = table == chosen.table ? chosen : choiceIn(table);
+  const toggled = (names, name) => names.includes(name) ? names.filter(other => other != name) : [...names, name];
+  if (!tag) return {table, fields: toggled(fields, field), tags};
+  const changed = new Map(tags).set(tag, toggled(tags.get(tag) ?? [], value));
+  return {table, fields, tags: new Map([...changed].filter(([, values]) => values.length))};
+}
+
+function showChosen(choice) {
+  chosen = choice;
+  for (const box of $('schema').querySelectorAll('input')) box.checked = isTicked(box.leaf);
+}
+
+function openTable(table) {
+  [...$('schema').children].find(details => details.table == table)?.toggleAttribute('open', true);
+}
+
+const item = (onclick, text, hint = '') =>
+  make('button', {class: 'item', type: 'button', onclick}, make('div', {}, text), make('span', {}, hint));
+
+function leafElement(leaf, choose, hint) {
+  const name = leaf.field ?? leaf.value;
+  const box = make('input', {type: 'checkbox', 'aria-label': `Show ${name} in the chart`,
+    onchange: () => choose(choiceOfTick(leaf), {isTick: leaf.table == chosen.table})});
+  Object.assign(box, {leaf, checked: isTicked(leaf)});
+  return make('div', {class: 'leaf'}, make('label', {title: 'Add to the chart, or take it out'}, box),
+    item(() => choose(choiceOfClick(leaf), {isLeaf: true}), name, hint));
+}
+
+// A node of the tree that loads its children whenever it is opened.
+function branch(name, children, onopen) {
+  const box = make('div', {});
+  const details = make('details', {}, make('summary', {onclick: () => details.open || onopen?.()}, name), box);
+  details.ontoggle = async () => {
+    if (details.open) box.replaceChildren(...await children().catch(error => [note(error.message)]));
+  };
+  return details;
+}
+
+function tagBranch(table, tag, choose) {
+  const details = branch(tag, async () => {
+    const values = await tagValuesOf(table, tag, VALUES_MAX + 1);
+    return [...values.slice(0, VALUES_MAX).map(value => leafElement({table, tag, value}, choose)),
+      ...values.length > VALUES_MAX ? [note(`These are the first ${VALUES_MAX} values.`)] : []];
+  });
+  details.open = table == chosen.table && chosen.tags.has(tag);
+  return details;
+}
+
+function tableBranch(table, choose) {
+  const details = branch(table, async () => {
+    const [fields, tags] = await Promise.all([fieldsOf(table), tagsOf(table)]);
+    return [make('h3', {}, 'Fields'), ...fields.map(([field, type]) => leafElement({table, field}, choose, type)),
+      ...tags.length ? [make('h3', {}, 'Tags')] : [], ...tags.map(tag => tagBranch(table, tag, choose))];
+  }, () => choose(choiceIn(table)));
+  return Object.assign(details, {table});
+}
+
+// `choose` gets a choice, and whether it comes from a click on a leaf (`isLeaf`) or changes the chart (`isTick`).
+function showTables(choose) {
+  const filter = $('filter').value.toLowerCase(), found = tables.filter(name => name.toLowerCase().includes(filter));
+  put('schema', ...found.slice(0, TABLES_SHOWN).map(name => tableBranch(name, choose)),
+    ...found.length > TABLES_SHOWN ? [note(`The filter finds ${found.length - TABLES_SHOWN} more tables.`)] : [],
+    ...tables.length == TABLES_MAX ? [note(`Only the first ${TABLES_MAX} tables are listed.`)] : []);
+}

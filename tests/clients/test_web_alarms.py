@@ -1,0 +1,185 @@
+"""Alarms that are set with clicks, in Chromium."""
+import contextlib
+import json
+import math
+import time
+
+import pytest
+
+from harness import Cluster, mqtt, must, wait_until
+from harness.machines import Machines
+from harness.managed import strict_context
+from harness.webhooks import Hook
+from .browser import MARKUP, Browser
+from .panels import chart, settle, store, value
+
+
+def enter(browser: Browser, name: str, text: str) -> None:
+    """Replace the text of a field of the open dialog."""
+    browser.find(f"dialog [name={name}]").send_keys(browser.keys.CONTROL, "a", browser.keys.NULL, text)
+
+
+def confirm(browser: Browser, text: str) -> None:
+    browser.find(".rule button", text).click()
+    browser.driver.switch_to.alert.accept()
+
+
+def shoot(browser: Browser, name: str) -> None:
+    browser.shoot(f"{name}-390", "dark", 390)
+    browser.shoot(f"{name}-1280")
+
+
+def test_from_a_first_message_to_a_notification(tmp_path):
+    """On a managed site, with certificate checks on, and without a query."""
+    with Machines(tmp_path) as machines, Hook() as phone:
+        node = machines.add()
+        node.complete("init", "--name", "plant-7")
+        must(node.run("config", "set", "tls.browser_names=127.0.0.0/24", f"mqtt.port={node.native + 4}"))
+        (tmp_path / "browser.crt").write_text(must(node.run("ca", "show", "--browser")))
+        token = {role: must(node.run("token", "add", role, "--role", role)).strip()
+                 for role in ("writer", "editor", "admin")}
+
+        def publish(temp: float) -> None:
+            with mqtt.Client(node.native + 4, context=strict_context(must(node.run("ca", "show"))),
+                             password=token["writer"]) as oven:
+                oven.publish_all([("ovens/1", json.dumps({"temp": temp, "setpoint": 230}))])
+
+        def sign_in(role: str) -> None:
+            browser.see("#login", "--role editor")
+            browser.type("token", token[role], browser.keys.ENTER)
+
+        for temp in 180, 215, 240:
+            publish(temp)
+        with contextlib.closing(Browser(ca=tmp_path / "browser.crt")) as browser:
+            browser.driver.get(f"https://127.0.0.1:{node.http}/")
+            sign_in("editor")
+            browser.click("#schema .item", "temp")
+            browser.click("#add-alarm")
+            enter(browser, "limit", "250,5")
+            browser.see("#preview-text", "would not have fired")
+            browser.see("#alarm-receivers", "Nobody will be notified")
+            browser.click("#alarm-form .primary")
+            browser.see("#alarm-saved", "ovens temp above 250.5")
+            browser.see("#result .limit", "Alarm above 250.5")
+            browser.click("#add-panel")
+            browser.click("#panel-form .primary")
+            browser.see(".panel .limit", "Alarm above 250.5")
+
+            browser.find("#leave").click()
+            sign_in("admin")
+            browser.click("#show-alerts")
+            browser.see("#rules", "Nobody will be notified")
+            browser.click("#add-webhook")
+            enter(browser, "name", "phone")
+            enter(browser, "url", phone.url)
+            browser.click("#webhook-form .primary")
+            browser.click("#webhooks button", "Test")
+            browser.see("#webhooks", "Delivered")
+            publish(274)
+            wait_until(lambda: any(b"274" in body for *_, body in phone.accepted), lambda: phone.accepted)
+            browser.click("#show-explore")
+            browser.click("#show-alerts")
+            browser.see(".rule summary", "firing")
+            assert "Nobody" not in browser.texts("#rules")[0]
+            shoot(browser, "first-alarm")
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    with Cluster(tmp_path_factory.mktemp("site"), nodes=1, shards=1) as site:
+        yield site.start().nodes[0]
+
+
+@pytest.fixture
+def browser(shared_browser):
+    return shared_browser.reset()
+
+
+def alarms(node, db: str) -> list[dict]:
+    listed = node.get("/page/alarms", node.http)[1]
+    return [each["alarm"] for each in (listed if isinstance(listed, dict) else json.loads(listed))["alarms"]
+            if each["alarm"]["database"] == db]
+
+
+@pytest.mark.sweep
+def test_a_limit_is_previewed_drawn_changed_and_removed(browser, node):
+    now = int(time.time())
+    node.write("/write?db=mill&precision=s", "".join(
+        f"oven,line={line} temp={230 + 3 * math.sin(age / 90) + 30 * (n == 0) * (600 < age % 1500 < 900 or age < 200)}"
+        f" {now - age}\n" for n, line in enumerate(("north", "south")) for age in range(0, 3400, 10)))
+    store(node, "hall", {"title": "Hall 2", "refresh": "2s", "panels": [
+        value("Ovens", "oven", "temp", unit="°C", decimals=0, width=2), chart("Ovens", "oven", "temp", unit="°C"),
+        chart("Count", "", "", query="SELECT count(temp) FROM oven WHERE time >= $from GROUP BY time(5m)"),
+        chart("PromQL", "", "", language="promql", query="last_over_time(oven_temp[$interval])")]})
+    browser.open(node, "/#db=mill")
+    browser.see(".u-legend", "oven.temp")
+    browser.click("#add-alarm")
+    for text, said in [("1,250", "Write 1250 or 1.250"), ("2 5", "must be a number"), ("1e999", "must be a number"),
+                       ("−5,5", "It would be firing now"), ("250", "It would have fired 3 times")]:
+        enter(browser, "limit", text)
+        browser.see("#preview-text", said)
+    wait_until(lambda: len(browser.texts("#preview .period")) == 3, "the preview lacks its periods")
+    shoot(browser, "alarm-dialog")
+    enter(browser, "duration", "4,5")
+    browser.see("#preview-text", "It would have fired 2 times")
+    enter(browser, "duration", "0")
+    enter(browser, "name", MARKUP)
+    browser.press(browser.keys.ENTER)
+    browser.see("#alarm-saved", MARKUP)
+    shoot(browser, "alarm-explore")
+
+    browser.open(node, "/#dashboard=hall&wall=1")
+    browser.see("#wall-alerts", f"Firing: {MARKUP} (north)")
+    browser.see(".tile", "Alarm: above 250")
+    settle(browser)
+    assert ["Alarm" in text for text in browser.texts(".tile")] == [True, False]
+    assert ["Alarm above 250" in text for text in browser.texts(".chart-panel")] == [True, False, True]
+    shoot(browser, "alarm-wall")
+
+    browser.open(node, "/#alerts")
+    browser.click(".rule[open] button", "Edit alarm")
+    enter(browser, "limit", "255")
+    browser.find("dialog [name=series]").send_keys("line=n")
+    browser.click("#alarm-form .primary")
+    browser.see(".rule", "It fires when temp of oven line=north is above 255")
+    stored, = alarms(node, "mill")
+    assert (stored["name"], stored["limit"], stored["tags"]) == (MARKUP, 255, {"line": "north"})
+    wait_until(lambda: browser.texts(".rule[open]") or browser.find(".rule summary").click(), "it does not open")
+    shoot(browser, "alarm-list")
+    assert not browser.texts("img")
+    confirm(browser, "Remove alarm")
+    wait_until(lambda: not alarms(node, "mill") and not browser.texts(".rule"), "the alarm stays")
+
+
+@pytest.mark.sweep
+def test_a_text_state_fires_on_while_its_sensor_is_silent(browser, node):
+    """A JAM is older than the newest thousand rows. The last that the press has sent is a FAULT."""
+    now, rare = int(time.time()), {1800: "JAM", 400: "FAULT"}
+    node.write("/write?db=press&precision=s", "".join(
+        f'press,id=1 state="{rare.get(age, "RUN")}" {now - age}\n' for age in range(400, 1900)))
+    browser.open(node, "/#db=press")
+    browser.see("#result td", "RUN")
+    browser.click("#add-alarm")
+    browser.click("#alarm-states button", "JAM")
+    assert browser.texts("#alarm-states button") == ["FAULT", "JAM", "RUN"]
+    browser.click("#conditions label", "Silent")
+    enter(browser, "duration", "2")
+    browser.see("#preview-text", "It would be firing now")
+    browser.click("#conditions label", "Equal to")
+    enter(browser, "duration", "0")
+    browser.click("#alarm-states button", "FAULT")
+    browser.see("#preview-text", "It would have fired once")
+    shoot(browser, "alarm-state")
+    browser.click("#alarm-form .primary")
+    browser.see("#alarm-saved", "press state equal to FAULT")
+
+    store(node, "press", {"panels": [value("Press", "press", "state", db="press")]})
+    browser.open(node, "/#dashboard=press&wall=1")
+    browser.see(".tile", "Alarm: equal to FAULT, sensor silent")
+    browser.see("#wall-alerts", "press state equal to FAULT (1: sensor silent)")
+    browser.open(node, "/#alerts")
+    browser.see(".rule summary", "sensor silent")
+    shoot(browser, "alarm-silent")
+    confirm(browser, "Dismiss")
+    wait_until(lambda: browser.texts(".rule summary > .badge") in (["ok"], ["no data"]), lambda: browser.texts(".rule"))
+    assert alarms(node, "press")[0]["dismissed"][0]["labels"] == {"id": "1"}

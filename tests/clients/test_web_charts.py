@@ -1,0 +1,156 @@
+"""Charts of several fields, downloads of readings, staleness markers and the list of devices, in Chromium."""
+import csv
+import math
+import time
+
+import pytest
+
+from harness import Cluster, prometheus_wire as wire, wait_until
+from .browser import MARKUP, Browser
+from .panels import chart, settle, store, stored, value
+
+pytestmark = pytest.mark.sweep
+LEGEND = ".u-legend th"
+NOW = int(time.time())
+ODD = "a'b\"c|d.* OR (e)"
+
+
+def temp(line: int, age: int) -> float:
+    return 228 + 9 * line + 4 * math.sin(age / 170 + line)
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    with Cluster(tmp_path_factory.mktemp("site"), nodes=1, shards=1) as site:
+        node = site.start().nodes[0]
+        names = ["north", "south", ODD.replace(" ", "\\ ")]
+        node.write("/write?db=mill", "".join(
+            f"oven,line={name} temp={temp(n, age)!r}{f',setpoint={230 + 10 * n + age // 1800 * 5}' * (age % 600 == 0)}"
+            f" {(NOW - age) * 10**9 + 7}\n" for n, name in enumerate(names) for age in range(0, 3000, 2)))
+        yield node
+
+
+@pytest.fixture
+def browser(shared_browser):
+    return shared_browser.reset()
+
+
+def box(browser: Browser, name: str):
+    browser.see("#schema .item", name)
+    return browser.value("[...schema.querySelectorAll('input')].find(e => e.ariaLabel == arguments[0])",
+                         f"Show {name} in the chart")
+
+
+def ticked(browser: Browser) -> list[str]:
+    return browser.value("[...schema.querySelectorAll(':checked')].map(e => e.ariaLabel.slice(5, -13))")
+
+
+def see_legend(browser: Browser, *names: str) -> None:
+    wait_until(lambda: sorted(browser.texts(LEGEND)) == sorted(names), lambda: browser.texts(f"{LEGEND}, .error"))
+
+
+@pytest.mark.parametrize("language, join", [("influxql", "."), ("promql", "_")])
+def test_ticks_add_fields_and_series_that_survive_links_and_dashboards(browser, node, language, join):
+    browser.open(node, f"/#db=mill&language={language}")
+    browser.click("#schema .item", "temp")
+    browser.select("range", "6h")
+    browser.click("#schema summary", "line")
+    box(browser, "north").click()
+    see_legend(browser, f"oven{join}temp line=north")
+    box(browser, "setpoint").send_keys(" ")
+    browser.wait_idle()
+    assert browser.value("document.activeElement.ariaLabel") == "Show setpoint in the chart"
+    box(browser, ODD).click()
+    lines = [(field, line) for field in ("temp", "setpoint") for line in ("north", ODD)]
+    see_legend(browser, *(f"oven{join}{field} line={line}" for field, line in lines))
+    assert browser.value("range.value") == "6h"
+
+    browser.open(node, "/" + browser.value("location.hash"))
+    wait_until(lambda: ticked(browser) == ["setpoint", "temp", ODD, "north"], lambda: ticked(browser))
+    browser.select("range", "1h")
+    for width in 390, 1280:
+        browser.shoot(f"fields-{language}-{width}", width=width)
+    browser.click("#add-panel")
+    browser.find("#panel-form [name=target]").send_keys("New")
+    browser.find("#panel-form [name=heading]").send_keys(browser.keys.CONTROL, "a", browser.keys.NULL, language)
+    browser.click("#panel-form .primary")
+    prefix = "oven_" * (language == "promql")
+    see_legend(browser, *(f"{prefix}{field} · {line}" for field, line in lines))
+    assert stored(node, language)["panels"][0]["title"] == f"oven · temp, setpoint · north, {ODD}"
+    browser.click("#edit")
+    browser.click("#settings")
+    browser.click("#filters label", "line")
+    browser.click("#settings-form .primary")
+    browser.see("#variables", "north")
+    browser.select("variables", "north")
+    see_legend(browser, f"{prefix}temp", f"{prefix}setpoint")
+
+
+def test_legends_name_the_fields_of_typed_queries(browser, node):
+    browser.open(node, "/#db=mill")
+    browser.see(LEGEND, "oven.temp")
+    for columns, *names in [("mean(temp), mean(setpoint)", "oven.temp", "oven.setpoint"),
+                            ("max(temp), count(temp) /* , */", "oven.max", "oven.count"),
+                            ("max(temp), count(temp)", "oven.temp (max)", "oven.temp (count)"),
+                            ("mean(temp) AS t", "oven.t"), ("mean(temp) - mean(setpoint)", "oven.mean_mean")]:
+        browser.run(f"SELECT {columns} FROM oven WHERE time >= $from AND time < $to GROUP BY time($interval)")
+        see_legend(browser, *names)
+    assert browser.value("document.getElementById('download-readings').disabled")
+    browser.run(f"SELECT mean(temp), last(setpoint) FROM oven WHERE time > {NOW - 300}s AND time < {NOW}s "
+                "GROUP BY time(10s)")
+    browser.see("#result", "This time range has no value of setpoint")
+
+
+@pytest.mark.parametrize("language", ["influxql", "promql"])
+def test_a_download_has_every_reading_exactly(browser, node, tmp_path, language):
+    browser.open(node, f"/#db=mill&language={language}")
+    browser.click("#schema .item", "temp")
+    browser.select("range", "24h")
+    browser.click("#schema summary", "line")
+    for name in "setpoint", "south":
+        box(browser, name).click()
+        browser.wait_idle()
+    with browser.download(tmp_path, "#download-readings").open(encoding="utf-8-sig") as file:
+        rows = list(csv.DictReader(file))
+    assert list(rows[0]) == ["time", "line", "temp", "setpoint"]
+    assert [(row["time"], row["line"], float(row["temp"])) for row in rows] == [
+        (time.strftime("%Y-%m-%dT%H:%M:%S.000000007Z", time.gmtime(NOW - age)), "south", temp(1, age))
+        for age in reversed(range(0, 3000, 2))]
+    assert [row["setpoint"] for row in rows if row["setpoint"]] == ["245", "245", "240", "240", "240"]
+    browser.see("#took", "Saved 1500 rows")
+
+
+def test_a_marker_ends_a_value_and_breaks_a_line(browser, node):
+    """Both valves report only changes. Only the first has had bad samples."""
+    samples = [(3000, 1), (2400, 2), (1800, None), (1200, 1), (600, 3), (300, None)]
+    body = wire.write_message([
+        (wire.labels("valve_state", id=name), [((NOW - age) * 1000, wire.bits(float(state)) if state else wire.STALE)
+                                               for age, state in samples if state or name == "bad"])
+        for name in ("bad", "good")])
+    assert wire.send(node.http, "/api/v1/write?db=valves", wire.pack(body)).status == 204
+    store(node, "valves", {"panels": [value("Valves", "valve_state", "value", db="valves", stale_after="1d"),
+                                      chart("Valves", "valve_state", "value", db="valves")]})
+    browser.open(node, "/#dashboard=valves")
+    settle(browser)
+    assert browser.texts(".tile data") == ["unknown", "3"]
+    browser.shoot("markers")
+    for name, has_gap in ("bad", True), ("good", False):
+        browser.open(node, f"/#db=valves&q=SELECT+value+AS+state+FROM+valve_state+WHERE+id='{name}'+AND+time>=$from")
+        browser.see(LEGEND, "valve_state")
+        assert (None in browser.drawn()) == has_gap
+
+
+def test_devices_wrap_long_names_and_set_history_apart(browser, node):
+    node.write("/write?db=works&precision=s", "".join(
+        f"meter,id={name} kwh=1 {NOW - since - 60 * n}\n" for n in range(5)
+        for name, since in (("long" * 50 + MARKUP.replace("=", "\\="), 7200), ("imported", 90 * 86400))))
+    browser.open(node, "/#devices")
+    browser.see("#device-db", "works")
+    browser.select("device-db", "works")
+    browser.see("#series-summary", "1 of 2 series was silent")
+    assert "imported history" in browser.texts("#series-summary")[0] and len(browser.texts("#series a")) == 1
+    for width in 390, 1280:
+        browser.shoot(f"long-name-{width}", width=width)
+        assert browser.value("series.firstChild.scrollWidth <= series.firstChild.clientWidth")
+    browser.click("#all-series")
+    browser.see("#series tr", "id=importedhistory")
