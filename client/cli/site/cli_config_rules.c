@@ -52,7 +52,8 @@ static bool check_rules(struct millrace *m, const struct yaml_node *groups,
 
         if (clk_coarse_ms() > until_ms)
             return false;
-        if (monitoring_document_is_own_rule(member_of(group, "name")->text, name) ||
+        if (expression[0] == '\0' || /* It is an alarm. */
+            monitoring_document_is_own_rule(member_of(group, "name")->text, name) ||
             reads_own_result(groups, expression))
             continue;
         (void)snprintf(prefix, sizeof prefix, "warning: rule %s: ", quote(name).text);
