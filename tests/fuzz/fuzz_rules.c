@@ -1,9 +1,11 @@
 /*
  * Parses the same bytes as a template, a rule file, a request for rules, the labels of a
- * checkpoint, the URL and the response of a receiver, and the settings and the queue of a webhook.
+ * checkpoint, the JSON of an alarm, the URL and the response of a receiver, and the settings and
+ * the queue of a webhook.
  */
 #include <stdlib.h>
 
+#include "node/api/http/alarm_json.h"
 #include "node/rules/evaluate/rule_file.h"
 #include "node/rules/evaluate/rule_json.h"
 #include "node/rules/evaluate/rule_rows.h"
@@ -146,6 +148,25 @@ static void fill_in(struct slice text)
     free(scratch);
 }
 
+/* The document that is written for an alarm is read as that same alarm. */
+static void store_alarm(struct slice text)
+{
+    struct alarm_json form = {.document.set = NULL};
+    struct alarm_document read;
+    struct bytes document = {0};
+
+    if (alarm_json_read(&form, text, 1) == ERR_OK &&
+        alarm_document_put("rules/a.alarm", &form.document, &document) == ERR_OK &&
+        alarm_document_read("rules/a.alarm", bytes_text(&document), &read) == ERR_OK) {
+        CHECK(!read.is_customized);
+        CHECK(alarm_identity(&read.alarm) == alarm_identity(&form.document.alarm));
+        alarm_json_put(&read, &document);
+        alarm_document_fini(&read);
+    }
+    bytes_fini(&document);
+    alarm_json_fini(&form);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct options_rules options = {.database = "d", .interval_ms = 1000};
@@ -163,6 +184,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
          text);
     deliver(text);
     fill_in(text);
+    store_alarm(text);
     if (rule_file_read(set, "r.yml", text) == ERR_OK)
         describe(set, text);
     else

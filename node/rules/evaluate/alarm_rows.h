@@ -29,7 +29,7 @@ MUST_CHECK enum err alarm_rows_look_up(struct alarm_rows *rows, struct job_env *
                                        const char *database);
 
 /** After the lookup, find the table in a policy, or in the default one if `policy` is empty.
- * *ret_table is NULL if there is no such table. ERR_NOT_FOUND: the database or policy is missing. */
+ * *ret_table is NULL if there is no such table. ERR_NOT_FOUND: no such database or policy. */
 MUST_CHECK enum err alarm_rows_find(struct alarm_rows *rows, const struct job_env *env,
                                     const char *database, struct slice policy,
                                     const struct job_table **ret_table);

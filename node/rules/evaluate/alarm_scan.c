@@ -3,11 +3,13 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "client/common/protocol/level.h"
 #include "node/query/promql/series/promql_labels.h"
 #include "node/rules/evaluate/alarm_rows.h"
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
 #include "storage/codec/column_string.h"
+#include "storage/query/marker.h"
 #include "storage/range/range_labels.h"
 #include "storage/text/nearest_name.h"
 #include "storage/text/quote.h"
@@ -150,7 +152,7 @@ static enum err dismiss(struct alarm_scan *scan)
             return err;
         track = &scan->result.series[scan->current].alert.track;
         if (track->seen_ns <= time_ms * NS_PER_MS)
-            *track = (struct alarm_track){.seen_ns = time_ms * NS_PER_MS + 1, .is_unknown = true};
+            *track = (struct alarm_track){.seen_ns = time_ms * NS_PER_MS + 1, .is_gone = true};
     }
     return ERR_OK;
 }
@@ -210,13 +212,14 @@ static enum err take_newest(struct alarm_scan *scan, struct alarm_series *series
     int64_t time_ns = run->times_ns[0];
     double number;
 
-    if (series->is_stored)
+    if (series->is_found)
         return err_set(ERR_INVALID, "two series have the same labels after their tag names are "
                                     "converted: select only one of them by its tags");
     if (++scan->stored > ALARM_SERIES_MAX)
         return err_set(ERR_LIMIT, "an alarm watches at most %d series: select fewer by their tags",
                        ALARM_SERIES_MAX);
-    series->is_stored = true;
+    series->is_found = true;
+    track->is_gone = false;
     scan->unreadable += run->columns[0].present[0] != 0 && run->columns[0].type == FIELD_STRING &&
                         classify(scan, run, 0, &number) == ALARM_UNKNOWN;
     if (time_ns < track->seen_ns) {
@@ -256,13 +259,21 @@ static enum err begin_read(struct alarm_scan *scan, struct job_env *env, enum st
                            stage != ROWS);
 }
 
+/* Whether a track has a value that is too old to have been looked for. */
+static bool is_kept(const struct alarm_scan *scan, const struct alarm_track *track)
+{
+    return !track->is_gone && track->seen_ns < scan->task.oldest_ms * NS_PER_MS;
+}
+
 static void finish(struct alarm_scan *scan)
 {
     for (uint32_t i = 0; i < scan->result.count; i++) {
         struct alarm_series *series = &scan->result.series[i];
 
-        if (!series->is_stored)
+        if (!series->is_found && !is_kept(scan, &series->alert.track)) {
             alarm_track_lose(&series->alert.track, &scan->timer);
+            series->alert.track.is_gone = true;
+        }
         alarm_track_wait(&series->alert.track, &scan->timer, scan->task.to_ms);
     }
     scan->stage = FINISHED;
@@ -313,7 +324,11 @@ static enum err plan(struct alarm_scan *scan, struct job_env *env)
             scan, err_set(ERR_INVALID, "the field \"%s\" has no text, so it never equals \"%s\"",
                           quote(alarm->field).text, quote(alarm->limit.text).text));
     scan->fields[scan->field_count++] = (struct job_field){alarm->field.data, field->type};
-    return begin_read(scan, env, NEWEST, 1, scan->end_ns);
+    if (field->type != FIELD_FLOAT && marker_is_in_value(field->name) && !scan->timer.is_silence &&
+        env->level >= LEVEL_MARKERS)
+        scan->fields[scan->field_count++] = (struct job_field){MARKER_PREFIX "value", FIELD_BOOL};
+    return begin_read(scan, env, NEWEST, max_i64(scan->task.oldest_ms * NS_PER_MS, 1),
+                      scan->end_ns);
 }
 
 static enum err end_read(struct alarm_scan *scan, struct job_env *env)
@@ -324,6 +339,11 @@ static enum err end_read(struct alarm_scan *scan, struct job_env *env)
         return begin_read(scan, env, SEEDS, scan->resume_ns, scan->floor_ns);
     if (scan->stage != ROWS && scan->resume_ns < scan->end_ns)
         return begin_read(scan, env, ROWS, max_i64(scan->resume_ns, scan->floor_ns), scan->end_ns);
+    for (uint32_t i = 0; i < scan->result.count; i++) {
+        const struct alarm_series *series = &scan->result.series[i];
+
+        scan->stored += !series->is_found && is_kept(scan, &series->alert.track);
+    }
     if (scan->stored == 0)
         return finish_without_data(scan, err_set(ERR_NOT_FOUND, "no series%s has a value of \"%s\"",
                                                  alarm->tags.size > 0 ? " with these tags" : "",

@@ -4,7 +4,7 @@
  * A sensor that reports only changes may have sent its value months ago, and a spike may come and
  * go between two evaluations. A scan sees both with up to three reads:
  *
- *     newest   the last value of each series, however old. If no track is behind, that is all.
+ *     newest   the last value of each series since `oldest_ms`. If no track is behind, that is all.
  *     seeds    the last value before `from_ms`, for the tracks that have not come so far
  *     rows     all values from the track that is furthest behind, but none before `from_ms`
  *
@@ -30,7 +30,7 @@ struct alarm_series {
     struct rule_alert alert;
     struct alarm_track before; /* The track in the previous state. */
     bool has_fired;            /* It began to fire during this scan, if only for a moment. */
-    bool is_stored;            /* The series has a value. */
+    bool is_found;             /* The first read has found a value. */
     bool is_behind;            /* Its rows have to be read. */
     uint32_t user;             /* Zero at first, and free for `changed`. */
 };
@@ -42,6 +42,8 @@ struct alarm_task {
     struct slice state;     /* The previous one (rule_state.h). */
     struct slice dismissed; /* As in struct alarm. */
     int64_t from_ms, to_ms; /* Both are inclusive, and between 0 and ALARM_MS_MAX. */
+    /* No older value is read, and the tracks that have one keep it. 0: there is no such limit. */
+    int64_t oldest_ms;
     /* Unless it is NULL, this is called whenever a track begins or ceases to fire. */
     void (*changed)(void *ctx, struct alarm_series *series, int64_t time_ms);
     void *ctx;

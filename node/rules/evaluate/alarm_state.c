@@ -128,18 +128,23 @@ static void put_alert(const struct rule_set *set, const struct rule *rule, struc
 /* ---- Decisions ----------------------------------------------------------------------------- */
 
 struct alarm_task alarm_state_task(const struct rule_set *set, const struct rule *rule,
-                                   struct slice state, int64_t now_ms)
+                                   struct slice state, int64_t now_ms, int64_t settled_ms)
 {
     const struct rule_group *group = &set->groups[rule->group];
     int64_t to_ms = max_i64(now_ms - group->offset_ms, 0);
     int64_t from_ms = max_i64(to_ms - group->interval_ms - ALARM_LATE_MS, rule->alarm.created_ms);
+    int64_t phase_ms = (int64_t)(rule->id % ALARM_SEARCH_MS); /* Alarms take turns. */
+    bool searches = settled_ms == 0 || (now_ms + phase_ms) / ALARM_SEARCH_MS !=
+                                           (settled_ms + phase_ms) / ALARM_SEARCH_MS;
 
-    return (struct alarm_task){.rule = rule,
-                               .database = rule_set_database(set, rule->group),
-                               .state = state,
-                               .dismissed = rule->alarm.dismissed,
-                               .from_ms = min_i64(from_ms, to_ms),
-                               .to_ms = to_ms};
+    return (struct alarm_task){
+        .rule = rule,
+        .database = rule_set_database(set, rule->group),
+        .state = state,
+        .dismissed = rule->alarm.dismissed,
+        .from_ms = min_i64(from_ms, to_ms),
+        .to_ms = to_ms,
+        .oldest_ms = searches ? 0 : max_i64(min_i64(from_ms, to_ms) - ALARM_RECENT_MS, 0)};
 }
 
 static void follow(const struct rule *rule, const struct alarm_series *series, int64_t now_ms,
@@ -191,8 +196,8 @@ struct alarm_changes alarm_state_advance(const struct rule_set *set, const struc
         changes.must_store |=
             is != was || (is != RULE_INACTIVE && has_moved(&series->before, &alert.track));
         changes.active += is != RULE_INACTIVE;
-        if (series->is_stored || alert.track.phase != ALARM_CLEAR || rule_state_has_rows(&alert) ||
-            alert.ms[RULE_RESOLVED] != 0)
+        if (!alert.track.is_gone || alert.track.phase != ALARM_CLEAR ||
+            rule_state_has_rows(&alert) || alert.ms[RULE_RESOLVED] != 0)
             put_alert(set, rule, alert, out);
     }
     return changes;

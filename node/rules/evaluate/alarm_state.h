@@ -19,6 +19,10 @@
 enum {
     /* Of the rows that are older when they arrive, only the newest counts. */
     ALARM_LATE_MS = 10 * 60 * 1000,
+    /* The search for a value takes longer the older it is. So most evaluations read only recent
+     * values, and remember the others. Once in each period, one looks for values of any age. */
+    ALARM_RECENT_MS = 24 * 60 * 60 * 1000,
+    ALARM_SEARCH_MS = 10 * 60 * 1000,
     /* An alert whose last value is older says that its sensor is silent. */
     ALARM_QUIET_MS = 5 * 60 * 1000,
 };
@@ -32,9 +36,10 @@ struct alarm_changes {
     uint32_t active;     /* The number of alerts that are pending or firing. */
 };
 
-/** Describe the scan for an evaluation. The result borrows from `set` and `state`. */
+/** Describe the scan for an evaluation. The result borrows from `set` and `state`.
+ * `settled_ms` is the time of that state if it results from this very rule on this node, or 0. */
 struct alarm_task alarm_state_task(const struct rule_set *set, const struct rule *rule,
-                                   struct slice state, int64_t now_ms);
+                                   struct slice state, int64_t now_ms, int64_t settled_ms);
 
 /** Append the alerts that follow from that scan to a list, which has yet to be sorted. */
 struct alarm_changes alarm_state_advance(const struct rule_set *set, const struct rule *rule,

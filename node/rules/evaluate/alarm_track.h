@@ -26,6 +26,7 @@ struct alarm_track {
     int64_t since_ms; /* Since when the condition holds; 0 while it is clear. */
     enum alarm_phase phase;
     bool is_unknown; /* The last value was unknown, or is no longer stored. */
+    bool is_gone;    /* The series had no value when it was last looked for. It is not stored. */
 };
 
 /** What the tracks of an alarm share. */

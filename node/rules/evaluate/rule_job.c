@@ -129,8 +129,9 @@ static enum err begin_query(struct rule_job *self, struct job_env *env, struct s
 
 static enum err begin_scan(struct rule_job *self, struct job_env *env)
 {
-    struct alarm_task task = alarm_state_task(self->request.set, self->rule,
-                                              bytes_slice(&self->state), self->outcome.now_ms);
+    struct alarm_task task = alarm_state_task(
+        self->request.set, self->rule, bytes_slice(&self->state), self->outcome.now_ms,
+        self->request.is_settled ? self->request.known_ms : 0);
 
     end_query(self, env);
     bytes_fini(&self->result);
@@ -410,7 +411,7 @@ static bool is_store_due(const struct rule_job *self)
     const struct rule_request *request = &self->request;
     int64_t period_ms = min_i64(ALARM_STORE_MS, request->lookback_ms / 2 + 1);
 
-    return request->restores || request->dry.code != ERR_OK ||
+    return !request->is_settled || request->dry.code != ERR_OK ||
            self->outcome.now_ms / period_ms != request->known_ms / period_ms;
 }
 

@@ -6,8 +6,8 @@
  *                                 v |
  *                     the queries of templates (rule_queries.h)
  *
- * An alarm reads its field instead (alarm_state.h), and has no templates. To spare flash storage, it
- * stores its alerts only when one has changed, and otherwise once a minute.
+ * An alarm reads its field instead (alarm_state.h), and has no templates. To spare flash storage,
+ * it stores its alerts only when one has changed, and otherwise once a minute.
  *
  * The job's output is a struct rule_outcome, followed by the rule's new state if `is_decided` is
  * set. Errors are part of the outcome.
@@ -37,6 +37,7 @@ struct rule_request {
     struct slice state; /* Copied. */
     int64_t known_ms;   /* The time of that state; 0: there is none. */
     bool restores;      /* Another node may have evaluated the rule since. */
+    bool is_settled;    /* This node has evaluated it since it was last loaded or restored. */
     /* When the oldest queue of a webhook was made; 0: there is none. */
     int64_t queued_since_ms;
     /* If set, this lasting error prevents writes. The job decides without writing, and reports

@@ -30,6 +30,7 @@ void rule_state_put(struct bytes *out, const struct rule_alert *alert)
     bytes_put_varint(out, (uint64_t)alert->track.since_ms);
     bytes_put_u8(out, (uint8_t)alert->track.phase);
     bytes_put_u8(out, alert->track.is_unknown);
+    bytes_put_u8(out, alert->track.is_gone);
 }
 
 bool rule_state_next(struct slice *state, struct rule_alert *ret_alert)
@@ -52,6 +53,7 @@ bool rule_state_next(struct slice *state, struct rule_alert *ret_alert)
         ret_alert->track.since_ms = (int64_t)reader_varint(&reader);
         ret_alert->track.phase = (enum alarm_phase)reader_u8(&reader);
         ret_alert->track.is_unknown = reader_bool(&reader);
+        ret_alert->track.is_gone = reader_bool(&reader);
     }
     DCHECK(!reader.bad);
     *state = (struct slice){(const char *)reader.at, reader_left(&reader)};

@@ -66,6 +66,7 @@ static void carry_over(struct rule_table *old, struct rule_table *table)
                                            table->set->rules[to].group))
             continue;
         table->rules[to] = old->rules[from];
+        table->rules[to].is_settled = false;
         table->bytes += old->rules[from].state.size;
         old->bytes -= old->rules[from].state.size;
         old->rules[from] = (struct rule_run){.known_ms = 0};
@@ -252,6 +253,7 @@ bool rule_table_choose(struct rule_table *table, int64_t now_ms, struct rule_req
     request->state = bytes_slice(&run->state);
     request->known_ms = run->known_ms;
     request->restores = run->known_ms == 0 || run->generation != table->generation;
+    request->is_settled = run->is_settled && !request->restores;
     request->state_bytes_max = state_limit_of(table, request->rule);
     return true;
 }
@@ -274,6 +276,7 @@ static bool adopt(struct rule_table *table, uint32_t at, const struct rule_outco
     bytes_fini(&run->state);
     run->state = copy;
     run->known_ms = outcome->now_ms;
+    run->is_settled = !outcome->only_restored;
     run->generation = table->groups[table->set->rules[at].group].generation;
     run->pending = run->firing = 0;
     while (table->set->rules[at].is_alert && rule_state_next(&state, &alert)) {

@@ -50,6 +50,7 @@ struct rule_run {
     uint32_t pending, firing;
     int64_t cut_ms; /* When it last reached the short limit; 0: it has not. */
     bool is_heavy;
+    bool is_settled;            /* As in struct rule_request. */
     uint8_t unsent, sending;    /* A bit for each Alertmanager. */
     char error[ERR_DETAIL_MAX]; /* The error of the last attempt, or "". */
     char *warnings;   /* Owned. The warnings of the last attempt as in its outcome, or NULL. */

@@ -126,3 +126,22 @@ Test(rule_rows, restoring_finds_checkpoints_that_are_newer_than_the_evaluation_t
     cr_assert_not_null(strstr((const char *)query.data, "[4260000ms]"));
     bytes_fini(&query);
 }
+
+Test(rule_rows, the_checkpoint_of_an_alarm_has_its_track)
+{
+    static const char *const names[] = {"seen", "nanos", "since", "status"};
+    double stored[RULE_ROWS_ALARM_FIELDS] = {9000, 5000,          7000, 0,    0,
+                                             2.5,  1767000000000, 1,    5000, 6};
+    struct bytes labels = {0};
+    struct rule_alert alert;
+
+    for (uint32_t i = 0; i < RULE_ROWS_ALARM_FIELDS; i++)
+        cr_assert_str_eq(rule_rows_field(i), i < 6 ? fields[i] : names[i - 6]);
+    cr_assert(rule_rows_read_alarm(slice_from_text(TEXT), stored, &labels, &alert));
+    cr_assert(is(alert.labels, LABELS) && alert.ms[RULE_FIRED] == 7000 && alert.value == 2.5);
+    cr_assert(alert.track.seen_ns == 1767000000000000001 && alert.track.since_ms == 5000);
+    cr_assert(alert.track.phase == ALARM_FIRING && alert.track.is_unknown);
+    bytes_fini(&labels);
+    stored[9] = 3;
+    cr_assert(!rule_rows_read_alarm(slice_from_text(TEXT), stored, &labels, &alert));
+}

@@ -1,0 +1,228 @@
+"""Alarms on running sites. tests/unit/node/rules/evaluate/test_alarm_state.c has their semantics."""
+import json
+import ssl
+import time
+
+import pytest
+
+from harness import BIN, Cluster, must, releases, wait_until
+from harness.clocks import DAY, Clocks
+from harness.managed import ManagedSite, wait_serving
+from harness.rules import Receiver
+from harness.webhooks import Hook, put
+
+PAGE = {"X-Requested-With": "millrace"}
+HOT = {"name": "Oven hot", "database": "plant", "table": "oven", "field": "temp", "condition": "above", "limit": 250}
+FIRING, BOTH = ["firing"], ["firing", "resolved"]
+
+
+class Client:
+    """What the web UI does, with a token or without."""
+
+    def __init__(self, node, token=None):
+        self.node, self.headers = node, {"Authorization": f"Bearer {token}"} if token else {}
+
+    def call(self, path, body=None, headers=PAGE):
+        text = body if body is None or isinstance(body, str) else json.dumps(body)
+        status, response = self.node.post(path, text if text is None else text.encode(), {**self.headers, **headers})
+        return status, json.loads(response)
+
+    def ok(self, path, body=None):
+        def response():
+            status, result = self.call(path, body)
+            assert status in (200, 503), result
+            return status == 200 and result
+
+        return wait_until(response, self.node.tail)
+
+    def write(self, *lines, ago_s=0):
+        now_ns = time.time_ns() - ago_s * 10**9
+        body = "\n".join(f"{line} {now_ns + at}" for at, line in enumerate(lines)).encode()
+        wait_until(lambda: self.node.post("/write?db=plant", body, self.headers)[0] == 204, self.node.tail)
+
+    def find(self, name):
+        return next(iter(self.ok(f"/page/alarms?id={name}")["alarms"]), None)
+
+    def store(self, name, alarm):
+        return self.ok(f"/page/alarms?id={name}&base={(self.find(name) or {'version': 0})['version']}", alarm)
+
+    def hurry(self, name):
+        """Shorten the interval by hand, as an admin can."""
+        document = f"rules/{name}.alarm"
+        text = must(self.node.run("config", "get", document)).replace("10s", "100ms")
+        result = self.node.run("config", "put", document, "-", data=text)
+        assert "stored as version" in result.stdout and "warning" not in result.stderr, result
+
+    def wait_alerts(self, name, expected):
+        """`expected` maps the tag `id` of each firing alert to whether its sensor is silent."""
+        def has_them():
+            found = self.find(name)
+            return found["state"] != "unknown" and expected == {
+                alert["labels"]["id"]: alert["silent"] for alert in found["alerts"] if alert["state"] == "firing"}
+
+        wait_until(has_them, lambda: f"{self.find(name)}\n{self.node.tail()}")
+
+
+def trust(site):
+    for node in site.nodes:
+        node.context = ssl.create_default_context(cafile=site.ca)
+
+
+@pytest.fixture(name="page", scope="module")
+def open_site(tmp_path_factory):
+    with Cluster(tmp_path_factory.mktemp("alarms"), nodes=1, shards=2, workers=1) as cluster:
+        yield Client(cluster.start().nodes[0])
+
+
+def test_an_alarm_outlasts_its_sensor_and_its_evaluator(tmp_path):
+    with Hook() as hook, ManagedSite(tmp_path, shards=1) as site:
+        first = site.found()
+        site.join()
+        site.join()
+        site.wait_settled()
+        trust(site)
+        token = site.new_token("boss")
+        admin = Client(first, token)
+        put(first, "webhooks/phone", {"url": hook.url})
+        admin.write("oven,id=old temp=281", ago_s=3 * DAY)
+        admin.write("oven,id=gone temp=300", "oven,id=cool temp=20")
+        assert admin.store("hot", HOT) == {"changed": True}
+        wait_until(lambda: hook.told("old") == hook.told("gone") == FIRING, first.tail)
+        alert = next(alert for message in hook.messages() for alert in message["alerts"]
+                     if alert["labels"]["id"] == "gone")
+        assert alert["annotations"]["summary"] == "temp of oven (id=gone) is 300, above 250."
+        assert alert["labels"] == {"alertname": "Oven hot", "alarm": "hot", "id": "gone", "rule_database": "plant"}
+        assert "by boss" in site.admin("config", "history", "rules/hot.alarm")
+        assert admin.ok("/page/alarms")["receivers"] == 1
+        assert len(admin.ok("/api/v1/query?db=plant&query=ALERTS")["data"]["result"]) == 2
+        wait_until(lambda: "rules/hot.alarm" in site.admin("query", "--db", "_audit", "SELECT * FROM events"),
+                   first.tail)
+
+        admin.hurry("hot")
+        site.admin("query", "--db", "plant", "DELETE FROM oven WHERE id = 'gone'")
+        admin.wait_alerts("hot", {"old": True, "gone": True})
+        leader = next(node for node in site.nodes if Client(node, token).ok("/page/status")["rules"]["evaluating"])
+        leader.kill()
+        admin = Client(next(node for node in site.nodes if node.is_up()), token)
+        admin.write("oven,id=cool temp=400", "oven,id=cool temp=20")
+        wait_until(lambda: hook.told("cool") == BOTH, admin.node.tail)
+        admin.wait_alerts("hot", {"old": True, "gone": True})
+
+        admin.store("hot", {**admin.find("hot")["alarm"], "limit": 260, "dismissed": [{"labels": {"id": "gone"}}]})
+        admin.hurry("hot")
+        wait_until(lambda: hook.told("gone") == BOTH, admin.node.tail)
+        assert hook.told("old") == FIRING
+        admin.ok(f"/page/alarms?id=hot&base={admin.find('hot')['version']}&drop=true", "")
+        wait_until(lambda: hook.told("old") == BOTH, admin.node.tail)
+
+        admin.store("hot", HOT)
+        site.admin("role", "set", "clerk", "reader", "--db", "office")
+        clerk = Client(admin.node, site.admin("token", "add", "clerk").strip())
+        viewer = Client(admin.node, site.new_token("viewer", "reader"))
+        assert clerk.ok("/page/alarms")["alarms"] == [] and not viewer.find("hot")["may_edit"]
+        assert clerk.call("/page/alarms/preview?start=0&end=1", {**HOT, "field": "tmp"})[0] == 403
+        assert viewer.call("/page/alarms?id=own&base=0", HOT)[0] == 403
+
+
+def test_an_alarm_outlasts_days_without_power(tmp_path):
+    with Hook() as hook, Cluster(tmp_path, nodes=1, shards=1, workers=1) as cluster:
+        clocks, node = Clocks(cluster), cluster.nodes[0]
+        clocks.start(node)
+        node.wait_ready()
+        page = Client(node)
+        put(node, "webhooks/phone", {"url": hook.url})
+        page.write('pump,id=a state="FAULT"')
+        page.store("fault", {**HOT, "table": "pump", "field": "state", "condition": "equal", "limit": "FAULT"})
+        page.hurry("fault")
+        wait_until(lambda: hook.told("a") == FIRING, node.tail)
+        must(node.run("query", "--db", "plant", "DROP MEASUREMENT pump"))
+        node.kill()
+
+        clocks.set(node, 3 * DAY, synchronized=True)
+        clocks.start(node)
+        wait_serving(node)
+        page.wait_alerts("fault", {"a": True})
+        page.write('pump,id=b state="FAULT"', ago_s=60 - 3 * DAY)
+        wait_until(lambda: hook.told("b") == FIRING, node.tail)
+        assert hook.told("a") == FIRING
+        page.write('pump,id=a state="OK"', ago_s=60 - 3 * DAY)
+        wait_until(lambda: hook.told("a") == BOTH, node.tail)
+
+
+def test_any_name_stays_text_up_to_the_alertmanager(page):
+    odd = "{{ query \"up\" }}': #\\ \u0085🔥"
+    table, tag = "t{{.}}\"'", odd.replace("\\ ", "")
+    alarm = {"name": odd, "database": "plant", "policy": "autogen", "table": table, "field": "温度",
+             "tags": {"if.name": tag}, "condition": "below", "limit": -0.5, "duration_ms": 1500, "dismissed": []}
+    page.write(f"{table},id=a,if.name={tag.replace(' ', chr(92) + ' ')} 温度=\"-3\"", f'{table},id=b 温度="-3"', ago_s=60)
+    with Receiver() as manager:
+        must(page.node.run("config", "set", f"alertmanager.urls={manager.url}"))
+        page.store("odd", alarm)
+        assert page.find("odd")["alarm"] == alarm and not page.find("odd")["customized"]
+        page.hurry("odd")
+        assert page.find("odd")["customized"]
+        alert = wait_until(lambda: manager.alerts(odd), page.node.tail)[0]
+        must(page.node.run("config", "unset", "alertmanager.urls"))
+    assert alert["annotations"]["summary"] == f"温度 of {table} (id=a, if_name={tag}) is -3, below -0.5 for 1s500ms."
+    now_ms = int(time.time() * 1000)
+    preview = page.ok(f"/page/alarms/preview?start={now_ms - 10**6}&end={now_ms + 10**6}", alarm)
+    assert preview == {"series": 1, "truncated": False, "episodes": [
+        {"labels": {"id": "a", "if_name": tag}, "start_ms": page.find("odd")["alerts"][0]["since_ms"] + 1500,
+         "end_ms": None}]}
+    rule, = page.ok("/api/v1/rules?db=plant&file[]=rules/odd.alarm")["data"]["groups"][0]["rules"]
+    query = rule["query"].replace("$from", "0").replace("$to", "now()")
+    assert "-3" in must(page.node.run("query", "--db", "plant", query))
+
+
+def test_changes_need_the_version_and_can_be_undone(page):
+    assert [page.call("/page/alarms?id=v&base=0", HOT) for _ in range(2)] == [
+        (200, {"changed": True}), (200, {"changed": False})]
+    assert page.call("/page/alarms?id=v&base=0", {**HOT, "limit": 1})[0] == 409
+    assert page.call("/page/alarms?id=v&base=0&drop=true", "")[0] == 409
+    page.store("v", {**HOT, "limit": 1})
+    must(page.node.run("config", "undo"))
+    assert page.find("v")["alarm"]["limit"] == 250
+
+
+def test_a_long_preview_says_that_it_is_cut_off(page):
+    page.write(*(f"flap temp={300 * (at % 2)}" for at in range(2100)), ago_s=60)
+    preview = page.ok(f"/page/alarms/preview?start=0&end={2**42}", {**HOT, "table": "flap"})
+    assert preview["truncated"] and len(preview["episodes"]) == 1000
+
+
+def test_a_faulty_request_is_refused_with_its_cause(page):
+    for body, cause in [
+            ("", "the alarm"), ("[]", "the alarm"), ("{} {}", "nothing after"), ({**HOT, "expr": "up"}, "expr: "),
+            ({**HOT, "name": "a\nb"}, "name: "), ({**HOT, "database": ""}, "database: "),
+            ({**HOT, "field": 1}, "field: "),
+            ({**HOT, "limit": "250"}, "needs a number"), ({**HOT, "limit": float("nan")}, "limit: "),
+            ({**HOT, "limit": {}}, "limit: "), ({**HOT, "condition": "silent"}, "only a duration"),
+            ({**HOT, "duration_ms": -1}, "duration_ms: "), ({**HOT, "tags": {"a": None}}, "tags: "),
+            ({**HOT, "table": "a\0"}, "NUL"), ({**HOT, "dismissed": [{"id": "a"}]}, "dismissed: ")]:
+        for path in "/page/alarms?id=bad&base=0", "/page/alarms/preview?start=0&end=1":
+            status, response = page.call(path, body)
+            assert status == 400 and cause in response["error"], (body, response)
+    for path in ["?id=a/b&base=0", "?id=&base=0", "?id=a", "?id=a&base=0&drop=true", "/preview",
+                 "/preview?start=2&end=1"]:
+        status, response = page.call(f"/page/alarms{path}", HOT)
+        assert status == 400 and "parameter" in response["error"], (path, response)
+    assert page.call("/page/alarms?id=bad&base=0", HOT, headers={})[0] == 403
+    assert page.call("/page/alarms?id=bad&base=0", {**HOT, "name": "a" * 20000})[0] == 413
+    assert page.find("bad") is None
+
+
+@releases.needs("0.11.0")
+def test_alarms_wait_for_the_feature_level(make_cluster):
+    cluster = make_cluster(nodes=1, shards=1, workers=1, programs=releases.programs("0.11.0")).start()
+    node = cluster.nodes[0]
+    node.stop()
+    node.bin = cluster.bin = BIN
+    node.start()
+    node.wait_ready()
+    page = Client(node)
+    assert page.ok("/page/alarms")["alarms"] == []
+    assert "feature level 11" in page.call("/page/alarms?id=hot&base=0", HOT)[1]["error"]
+    rules = "groups: [{name: g, rules: [{alert: A, alarm: {table: t, field: f, above: 1}}]}]"
+    assert "feature level 11" in node.run("config", "put", "rules/a.yml", "-", data=rules).stderr
+    cluster.finalize()
+    put(node, "rules/a.yml", rules)

@@ -1,0 +1,592 @@
+/* Evaluates alarms with the real job against real stores, with failovers, outages and late rows. */
+#include <criterion/criterion.h>
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "node/api/http/alarm_json.h"
+#include "node/api/http/alarm_preview.h"
+#include "node/query/promql/series/promql_labels.h"
+#include "node/rules/evaluate/alarm_state.h"
+#include "node/rules/evaluate/rule_job.h"
+#include "storage/base/clk.h"
+#include "storage/query/marker.h"
+#include "tests/support/query_rig.h"
+#include "tests/support/seed.h"
+
+#define START  INT64_C(1767000000000)
+#define SECOND INT64_C(1000)
+#define MINUTE (60 * SECOND)
+#define DAY    (1440 * MINUTE)
+#define HOT    "\"field\":\"temp\",\"condition\":\"above\",\"limit\":250"
+#define SILENT "\"field\":\"temp\",\"condition\":\"silent\",\"duration_ms\":60000"
+
+/* All times of the tests are relative to START, when the alarm was created. */
+static struct site {
+    struct query_rig *rig;
+    char json[512];
+    struct alarm_document document;
+    struct bytes state;
+    int64_t known_ms;
+    struct rule_outcome outcome;
+    uint32_t requests, writes;
+    int64_t oldest_ns; /* The start of the last request's time range. */
+    bool is_settled, fails_writes;
+} site;
+
+static void set_up(void)
+{
+    site = (struct site){.rig = query_rig_new(2)};
+    query_rig_write(site.rig, "plant", slice_from_text("other v=1 1"));
+}
+
+static void tear_down(void)
+{
+    alarm_document_fini(&site.document);
+    bytes_fini(&site.state);
+    query_rig_free(site.rig);
+}
+
+TestSuite(alarm_state, .init = set_up, .fini = tear_down);
+
+static void PRINTF_LIKE(1, 2) store_alarm(const char *format, ...)
+{
+    struct alarm_json form = {.document.alarm.created_ms = START};
+    struct bytes text = {0};
+    char members[400];
+    va_list arguments;
+
+    va_start(arguments, format);
+    (void)vsnprintf(members, sizeof members, format, arguments);
+    va_end(arguments);
+    (void)snprintf(site.json, sizeof site.json,
+                   "{\"name\":\"A {{ 1 }}\",\"database\":\"plant\",\"table\":\"oven\",%s}",
+                   members);
+    alarm_document_fini(&site.document);
+    cr_assert(alarm_json_read(&form, slice_from_text(site.json), ALARM_MS_MAX) == ERR_OK &&
+                  alarm_document_put("rules/a.alarm", &form.document, &text) == ERR_OK &&
+                  alarm_document_read("rules/a.alarm", bytes_text(&text), &site.document) == ERR_OK,
+              "%s", err_detail());
+    site.is_settled = false;
+    alarm_json_fini(&form);
+    bytes_fini(&text);
+}
+
+static void write_ns(const char *id, int64_t time_ns, const char *fields)
+{
+    char line[200];
+
+    (void)snprintf(line, sizeof line, "oven,id=%s %s %" PRId64, id, fields,
+                   START * NS_PER_MS + time_ns);
+    query_rig_write(site.rig, "plant", slice_from_text(line));
+}
+
+static void write_at(const char *id, int64_t time_ms, const char *fields)
+{
+    write_ns(id, time_ms * NS_PER_MS, fields);
+}
+
+/* Line protocol has no markers, so a job writes them. */
+struct marker_job {
+    struct job job;
+    const char *id, *field;
+    int64_t time_ms;
+    bool has_written;
+};
+
+static enum err step_marker(struct job *job, struct job_env *env, enum job_next *ret_next)
+{
+    struct marker_job *self = (struct marker_job *)job;
+
+    *ret_next = self->has_written ? JOB_DONE : JOB_WRITE;
+    if (self->has_written)
+        return ERR_OK;
+    self->has_written = true;
+    env->write.database = "plant";
+    job_rows_series(&env->write.rows, slice_from_text("oven"),
+                    &(struct tag){slice_from_text("id"), slice_from_text(self->id)}, 1);
+    job_rows_row(&env->write.rows, (START + self->time_ms) * NS_PER_MS);
+    job_rows_value(&env->write.rows, &(struct line_field){.name = slice_from_text(self->field),
+                                                          .type = FIELD_FLOAT,
+                                                          .bits = MARKER_BITS});
+    return ERR_OK;
+}
+
+static void free_marker(struct job *job, struct job_env *env)
+{
+    (void)job;
+    (void)env;
+}
+
+static void write_marker(const char *id, int64_t time_ms, const char *field)
+{
+    struct marker_job job = {{.step = step_marker, .free = free_marker}, id, field, time_ms, false};
+    struct bytes out = {0};
+
+    cr_assert_eq(query_rig_run(site.rig, &job.job, START * NS_PER_MS, &out), ERR_OK);
+    bytes_fini(&out);
+}
+
+static enum err watch(void *ctx, struct job_env *env, enum job_next request)
+{
+    (void)ctx;
+    site.requests += request == JOB_REQUEST ? env->request_count : 0;
+    if (request == JOB_REQUEST)
+        site.oldest_ns = env->requests[0].query.from_ns;
+    site.writes += request == JOB_WRITE;
+    return request == JOB_WRITE && site.fails_writes ? err_set(ERR_NOT_LEADER, "fenced") : ERR_OK;
+}
+
+static void fail_over(void)
+{
+    bytes_fini(&site.state);
+    site.known_ms = 0;
+    site.is_settled = false;
+}
+
+static void evaluate(int64_t time_ms)
+{
+    struct rule_request request = {.set = site.document.set,
+                                   .site = 7,
+                                   .now_ms = START + time_ms,
+                                   .state = bytes_slice(&site.state),
+                                   .known_ms = site.known_ms,
+                                   .restores = site.known_ms == 0,
+                                   .is_settled = site.is_settled,
+                                   .state_bytes_max = 1 << 20,
+                                   .plain_tables = "",
+                                   .lookback_ms = 5 * MINUTE};
+    struct bytes out = {0};
+    struct job *job;
+
+    cr_assert_eq(rule_job_new(&request, &job), ERR_OK);
+    cr_assert_eq(query_rig_run_with(site.rig, job, request.now_ms * NS_PER_MS, watch, NULL, &out),
+                 ERR_OK);
+    memcpy(&site.outcome, out.data, sizeof site.outcome);
+    if (site.outcome.is_decided) {
+        bytes_clear(&site.state);
+        bytes_put(&site.state, out.data + sizeof site.outcome, out.size - sizeof site.outcome);
+        site.known_ms = site.outcome.now_ms;
+        site.is_settled = true;
+    }
+    bytes_fini(&out);
+}
+
+static struct rule_alert alert_of(const char *id)
+{
+    struct slice rest = bytes_slice(&site.state);
+    struct rule_alert alert;
+
+    while (rule_state_next(&rest, &alert)) {
+        if (slice_is(promql_labels_get(alert.labels, slice_from_text("id")), id))
+            return alert;
+    }
+    return (struct rule_alert){.value = 0};
+}
+
+/* Evaluate, and return the phase of the series "a". */
+static enum rule_phase phase_at(int64_t time_ms)
+{
+    struct rule_alert alert;
+
+    evaluate(time_ms);
+    cr_assert_eq(site.outcome.error.code, ERR_OK, "%s", site.outcome.error.detail);
+    alert = alert_of("a");
+    return rule_state_phase(&alert);
+}
+
+static const char *annotation(const char *name)
+{
+    struct slice value = promql_labels_get(alert_of("a").annotations, slice_from_text(name));
+    static char text[512];
+
+    (void)snprintf(text, sizeof text, "%.*s", (int)value.size, value.size > 0 ? value.data : "");
+    return text;
+}
+
+/* ---- Cases --------------------------------------------------------------------------------- */
+
+Test(alarm_state, a_value_holds_for_months_and_is_seldom_searched_for)
+{
+    uint32_t searches = 0;
+
+    store_alarm("\"field\":\"state\",\"condition\":\"equal\",\"limit\":\"FAULT\"");
+    write_at("a", -90 * DAY, "state=\"FAULT\"");
+    query_rig_seal(site.rig);
+    cr_assert_eq(phase_at(0), RULE_FIRING);
+    cr_assert_str_eq(annotation("summary"), "state of oven (id=a) is FAULT. Its sensor has been "
+                                            "silent since 2025-09-30T09:20:00Z.");
+    site.requests = 0;
+    for (int i = 1; i <= 120; i++) {
+        cr_assert_eq(phase_at(i * 10 * SECOND), RULE_FIRING);
+        cr_assert_str_eq(site.outcome.no_data, "");
+        searches += site.oldest_ns < (START - 2 * DAY) * NS_PER_MS;
+    }
+    cr_assert_eq(site.requests, 2 * 120); /* One for each shard. */
+    cr_assert_eq(searches, 2);
+    write_at("a", -80 * DAY, "state=\"OK\"");
+    cr_assert_eq(phase_at(30 * MINUTE), RULE_INACTIVE);
+}
+
+static void fire_and_lose(void (*lose)(void))
+{
+    store_alarm(HOT);
+    write_at("a", 1, "temp=20");
+    write_at("a", 2, "temp=281");
+    cr_assert_eq(phase_at(10 * SECOND), RULE_FIRING);
+    cr_assert_str_eq(annotation("summary"), "temp of oven (id=a) is 281, above 250.");
+    lose();
+    for (int64_t time_ms = 6 * MINUTE; time_ms < 900 * DAY; time_ms *= 20) {
+        cr_assert_eq(phase_at(time_ms), RULE_FIRING);
+        cr_assert(!site.outcome.has_transition);
+        cr_assert_eq(alert_of("a").ms[RULE_FIRED], START + 10 * SECOND);
+        cr_assert_str_eq(annotation("sensor"), "silent");
+        fail_over();
+    }
+    write_at("a", 900 * DAY, "temp=290");
+    cr_assert_eq(phase_at(900 * DAY), RULE_FIRING);
+    cr_assert_str_eq(annotation("sensor"), "");
+    write_at("a", 900 * DAY + 1, "temp=20");
+    cr_assert_eq(phase_at(900 * DAY + 10 * SECOND), RULE_INACTIVE);
+    cr_assert(site.outcome.has_transition);
+}
+
+static void fall_silent(void)
+{
+}
+
+static void get_marker(void)
+{
+    write_marker("a", 11 * SECOND, "temp");
+}
+
+static void expire(void)
+{
+    for (uint32_t shard = 0; shard < 2; shard++)
+        query_rig_cut(site.rig, shard, "plant", (START + SECOND) * NS_PER_MS, false);
+}
+
+Test(alarm_state, a_sensor_that_falls_silent_resolves_nothing)
+{
+    fire_and_lose(fall_silent);
+}
+
+Test(alarm_state, a_marker_resolves_nothing)
+{
+    fire_and_lose(get_marker);
+}
+
+Test(alarm_state, retention_resolves_nothing)
+{
+    fire_and_lose(expire);
+    cr_assert_str_eq(site.outcome.no_data, "");
+}
+
+Test(alarm_state, a_text_field_has_its_markers_in_the_field_value)
+{
+    store_alarm("\"field\":\"value_string\",\"condition\":\"equal\",\"limit\":\"FAULT\","
+                "\"duration_ms\":60000");
+    write_at("a", 0, "value_string=\"FAULT\"");
+    write_at("a", 1, "value=3"); /* This is no marker. */
+    cr_assert_eq(phase_at(10 * SECOND), RULE_PENDING);
+    write_marker("a", 11 * SECOND, "value");
+    cr_assert_eq(phase_at(2 * MINUTE), RULE_INACTIVE);
+    write_at("a", 3 * MINUTE, "value_string=\"FAULT\"");
+    write_marker("a", 3 * MINUTE, "value"); /* The text of the same row counts. */
+    write_marker("a", 5 * MINUTE, "value");
+    cr_assert_eq(phase_at(5 * MINUTE), RULE_FIRING);
+    cr_assert_str_eq(annotation("sensor"), "silent");
+}
+
+Test(alarm_state, a_spike_fires_once_even_if_it_is_brief_and_late)
+{
+    store_alarm(HOT);
+    write_at("a", -2, "temp=900"); /* It was over before the alarm was created. */
+    write_at("a", -1, "temp=20");
+    cr_assert_eq(phase_at(5 * MINUTE), RULE_INACTIVE);
+    write_ns("a", 1000, "temp=300");
+    write_ns("a", 1001, "temp=20");
+    cr_assert_eq(phase_at(6 * MINUTE), RULE_FIRING);
+    cr_assert_str_eq(annotation("summary"), "temp of oven (id=a) is 300, above 250.");
+    for (int minute = 7; minute < 12; minute++) {
+        fail_over();
+        cr_assert_eq(phase_at(minute * MINUTE), RULE_INACTIVE);
+    }
+}
+
+Test(alarm_state, a_device_whose_clock_is_far_behind_still_fires_and_resolves)
+{
+    store_alarm(HOT ",\"duration_ms\":3600000");
+    for (int minute = 0; minute < 50; minute++) {
+        write_at("a", (minute - 20) * MINUTE, "temp=300");
+        cr_assert_eq(phase_at(minute * MINUTE), minute < 40 ? RULE_PENDING : RULE_FIRING);
+    }
+    write_at("a", 30 * MINUTE, "temp=20");
+    cr_assert_eq(phase_at(50 * MINUTE), RULE_INACTIVE);
+}
+
+Test(alarm_state, a_new_limit_applies_to_the_value_that_holds)
+{
+    store_alarm(HOT);
+    write_at("a", 0, "temp=281");
+    cr_assert_eq(phase_at(DAY), RULE_FIRING);
+    store_alarm("\"field\":\"temp\",\"condition\":\"above\",\"limit\":280");
+    cr_assert(phase_at(2 * DAY) == RULE_FIRING && !site.outcome.has_transition);
+    store_alarm("\"field\":\"temp\",\"condition\":\"above\",\"limit\":290");
+    cr_assert_eq(phase_at(2 * DAY + 1), RULE_INACTIVE);
+    store_alarm(HOT);
+    cr_assert_eq(phase_at(2 * DAY + 2), RULE_FIRING);
+}
+
+Test(alarm_state, silence_fires_until_a_value_or_a_dismissal)
+{
+    store_alarm(SILENT);
+    write_at("a", 0, "temp=1");
+    write_marker("a", 30 * SECOND, "temp");
+    cr_assert_eq(phase_at(50 * SECOND), RULE_INACTIVE);
+    cr_assert_eq(site.writes, 0);
+    cr_assert_eq(phase_at(60 * SECOND), RULE_FIRING);
+    write_marker("a", DAY, "temp");
+    fail_over();
+    cr_assert(phase_at(400 * DAY) == RULE_FIRING && !site.outcome.has_transition);
+
+    store_alarm(SILENT ",\"dismissed\":[{\"labels\":{\"id\":\"a\"},\"time_ms\":%" PRId64 "}]",
+                START + 400 * DAY);
+    cr_assert(phase_at(401 * DAY) == RULE_INACTIVE && site.outcome.has_transition);
+    fail_over();
+    cr_assert_eq(phase_at(402 * DAY), RULE_INACTIVE);
+    write_at("a", 403 * DAY, "temp=1");
+    cr_assert_eq(phase_at(403 * DAY), RULE_INACTIVE);
+    cr_assert_eq(phase_at(404 * DAY), RULE_FIRING);
+}
+
+Test(alarm_state, an_alert_that_does_not_change_is_stored_once_a_minute)
+{
+    store_alarm(HOT);
+    for (int64_t time_ms = 0; time_ms < 20 * MINUTE; time_ms += 10 * SECOND) {
+        write_at("a", time_ms, time_ms < 10 * MINUTE ? "temp=20" : "temp=300");
+        evaluate(time_ms);
+    }
+    cr_assert_eq(site.writes, 10);
+}
+
+Test(alarm_state, an_alarm_that_can_see_nothing_says_why)
+{
+    static const char *const cases[][2] = {
+        {"\"field\":\"tmp\",\"condition\":\"above\",\"limit\":1", "did you mean \"temp\"?"},
+        {HOT ",\"table\":\"ovens\"", "there is no table \"ovens\""},
+        {HOT ",\"tags\":{\"id\":\"b\"}", "no series with these tags"},
+        {"\"field\":\"temp\",\"condition\":\"equal\",\"limit\":\"FAULT\"", "has no text"},
+        {"\"field\":\"state\",\"condition\":\"above\",\"limit\":1", "not a number"},
+    };
+
+    write_at("a", 0, "temp=1,state=\"OK\"");
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        store_alarm("%s", cases[i][0]);
+        fail_over();
+        cr_assert_eq(phase_at(SECOND), RULE_INACTIVE);
+        cr_expect_not_null(strstr(site.outcome.no_data, cases[i][1]), "%s", site.outcome.no_data);
+    }
+    query_rig_write(site.rig, "plant/own", slice_from_text("oven,id=a temp=300 1"));
+    store_alarm(HOT ",\"policy\":\"own\""); /* That is a separate database. */
+    evaluate(2 * SECOND);
+    cr_assert_str_eq(site.outcome.error.detail, "retention policy not found: own");
+}
+
+Test(alarm_state, tags_cannot_replace_the_labels_of_the_rule)
+{
+    struct bytes text = {0};
+
+    store_alarm(HOT);
+    write_at("a,alarm=x,alertname=y,if.name={{z}},rule_database=w", 0, "temp=300");
+    cr_assert_eq(phase_at(0), RULE_FIRING);
+    promql_labels_print(&text, alert_of("a").labels);
+    bytes_put_u8(&text, 0);
+    cr_assert_str_eq((char *)text.data,
+                     "{alarm=\"a\", alarm_=\"x\", alertname=\"A {{ 1 }}\", alertname_=\"y\", "
+                     "id=\"a\", if_name=\"{{z}}\", rule_database_=\"w\"}");
+    cr_assert_str_eq(annotation("rule_database"), "plant");
+    bytes_fini(&text);
+}
+
+/* ---- Random histories ---------------------------------------------------------------------- */
+
+enum { SERIES = 2, ROWS = 40, HISTORY_S = 1800 };
+
+static const char *const ids[SERIES] = {"a", "b"};
+
+struct history {
+    struct {
+        int64_t time_ms;
+        enum alarm_reading reading;
+    } rows[ROWS];
+    uint32_t written;
+    struct {
+        int64_t start_ms, end_ms;
+    } episodes[ROWS + 1]; /* From the preview. */
+    uint32_t episode_count;
+};
+
+static void make_history(uint64_t *seed, struct history *history)
+{
+    static const int64_t gaps_s[] = {1, 3, 20, 60, 400};
+    int64_t time_ms = 0;
+
+    *history = (struct history){.written = 0};
+    for (uint32_t i = 0; i < ROWS; i++) {
+        /* Whole seconds make rows meet deadlines and evaluations exactly. */
+        time_ms += SECOND * (1 + (int64_t)seed_below(seed, (uint64_t)gaps_s[seed_below(seed, 5)]));
+        history->rows[i].time_ms = time_ms;
+        history->rows[i].reading = seed_below(seed, 6) == 0 ? ALARM_UNKNOWN : seed_below(seed, 2);
+    }
+}
+
+static void write_until(struct history *history, const char *id, int64_t time_ms)
+{
+    for (; history->written < ROWS && history->rows[history->written].time_ms <= time_ms;
+         history->written++) {
+        int64_t own_ms = history->rows[history->written].time_ms;
+        enum alarm_reading reading = history->rows[history->written].reading;
+
+        if (reading == ALARM_UNKNOWN)
+            write_marker(id, own_ms, "temp");
+        else
+            write_at(id, own_ms, reading == ALARM_BAD ? "temp=300" : "temp=20");
+    }
+}
+
+/* The definition: whether an alarm fires at a time, by looking back from there. */
+static bool fires_at(const struct history *history, bool is_silence, int64_t for_ms,
+                     int64_t time_ms)
+{
+    int64_t held_until_ms = time_ms;
+
+    for (uint32_t i = ROWS; i-- > 0;) {
+        int64_t own_ms = history->rows[i].time_ms;
+
+        if (own_ms > time_ms)
+            continue;
+        if (history->rows[i].reading == ALARM_UNKNOWN)
+            held_until_ms = is_silence ? time_ms : own_ms - 1;
+        else if (is_silence || history->rows[i].reading == ALARM_GOOD)
+            return is_silence && time_ms - own_ms >= for_ms;
+        else if (held_until_ms - own_ms >= for_ms)
+            return true;
+    }
+    return false;
+}
+
+static void preview(struct history *histories)
+{
+    int64_t end_ms = START + HISTORY_S * SECOND;
+    struct bytes out = {0};
+    struct job *job;
+    uint64_t bytes;
+
+    cr_assert_eq(alarm_preview_new(slice_from_text(site.json), START, end_ms, &bytes, &job),
+                 ERR_OK);
+    cr_assert_eq(query_rig_run(site.rig, job, end_ms * NS_PER_MS, &out), ERR_OK, "%s",
+                 err_detail());
+    bytes_put_u8(&out, 0);
+    for (char *at = (char *)out.data; (at = strstr(at, "\"id\":\"")) != NULL; at++) {
+        struct history *history = &histories[at[6] - 'a'];
+        int64_t ended_ms = strtoll(strstr(at, "end_ms") + 8, NULL, 10);
+
+        history->episodes[history->episode_count].start_ms =
+            strtoll(strstr(at, "start_ms") + 10, NULL, 10) - START;
+        history->episodes[history->episode_count++].end_ms =
+            ended_ms != 0 ? ended_ms - START : INT64_MAX;
+    }
+    bytes_fini(&out);
+}
+
+/* Whether the preview has an episode at a time, or one that began since the time before. */
+static bool is_previewed(const struct history *history, int64_t before_ms, int64_t time_ms)
+{
+    for (uint32_t i = 0; i < history->episode_count; i++) {
+        if (history->episodes[i].start_ms <= time_ms &&
+            (history->episodes[i].end_ms > time_ms || history->episodes[i].start_ms > before_ms))
+            return true;
+    }
+    return false;
+}
+
+struct evaluation {
+    int64_t time_ms, fired_ms[SERIES]; /* 0: the alert does not fire. */
+};
+
+/* Evaluators fail before and after they have stored their alerts, and are away for minutes. */
+static uint32_t evaluate_history(uint64_t *seed, struct history *histories, struct evaluation *all)
+{
+    uint32_t count = 0;
+
+    for (int64_t time_ms = 0; time_ms <= HISTORY_S * SECOND;
+         time_ms +=
+         10 * SECOND * (seed_below(seed, 12) == 0 ? (int64_t)seed_below(seed, 50) + 1 : 1)) {
+        for (int i = 0; i < SERIES; i++)
+            write_until(&histories[i], ids[i], time_ms);
+        if (seed_below(seed, 30) == 0)
+            query_rig_seal(site.rig);
+        while (seed_below(seed, 6) == 0) {
+            site.fails_writes = seed_below(seed, 2) == 0;
+            evaluate(time_ms);
+            site.fails_writes = false;
+            fail_over();
+        }
+        (void)phase_at(time_ms);
+        all[count].time_ms = time_ms;
+        for (int i = 0; i < SERIES; i++) {
+            struct rule_alert alert = alert_of(ids[i]);
+
+            all[count].fired_ms[i] =
+                rule_state_phase(&alert) == RULE_FIRING ? alert.ms[RULE_FIRED] : 0;
+        }
+        count++;
+    }
+    for (int i = 0; i < SERIES; i++)
+        write_until(&histories[i], ids[i], INT64_MAX);
+    return count;
+}
+
+Test(alarm_state, the_definition_the_preview_and_evaluations_with_failovers_agree)
+{
+    static const int64_t durations_ms[] = {0, 2 * SECOND, 20 * SECOND, 90 * SECOND};
+    static struct evaluation all[HISTORY_S / 10 + 1];
+    uint64_t seed = seed_of_run("alarm_state");
+    uint32_t episodes = 0;
+
+    for (int round = 0; round < 14; round++) {
+        bool is_silence = round % 7 >= 4;
+        int64_t for_ms = durations_ms[round % 7 - 3 * is_silence];
+        struct history histories[SERIES];
+        uint32_t count;
+
+        tear_down();
+        set_up();
+        store_alarm("%s,\"duration_ms\":%" PRId64, is_silence ? SILENT : HOT, for_ms);
+        for (int i = 0; i < SERIES; i++)
+            make_history(&seed, &histories[i]);
+        count = evaluate_history(&seed, histories, all);
+        preview(histories);
+        for (int i = 0; i < SERIES; i++) {
+            episodes += histories[i].episode_count;
+            for (int64_t ms = 0; ms <= HISTORY_S * SECOND; ms += SECOND / 2) {
+                if (is_previewed(&histories[i], ms, ms) !=
+                    fires_at(&histories[i], is_silence, for_ms, ms))
+                    cr_assert_fail("round %d: the preview is wrong at %" PRId64, round, ms);
+            }
+            for (uint32_t at = 1; at < count; at++) {
+                int64_t was_ms = all[at - 1].fired_ms[i];
+                bool fires = is_previewed(&histories[i], all[at - 1].time_ms, all[at].time_ms);
+
+                cr_assert_eq(all[at].fired_ms[i],
+                             !fires        ? 0
+                             : was_ms != 0 ? was_ms
+                                           : START + all[at].time_ms,
+                             "round %d, series %d at %" PRId64, round, i, all[at].time_ms);
+            }
+        }
+    }
+    cr_assert_gt(episodes, 100);
+}
