@@ -65,12 +65,12 @@ Expr *nodes_choice(Expr *condition, Expr *value, Expr *otherwise)
     return &choice->xpr;
 }
 
-/* `CASE column WHEN value` compares a stand-in for the column. Returns NULL for any other form. */
+/* `CASE subject WHEN value` compares a stand-in for the subject. Returns NULL for any other form. */
 static Expr *spell_out(Expr *subject, const Expr *condition)
 {
     OpExpr *comparison;
 
-    if (!IsA(subject, Var) || !IsA(condition, OpExpr))
+    if (!IsA(condition, OpExpr))
         return NULL;
     comparison = copyObjectImpl(condition);
     if (list_length(comparison->args) != 2 || !IsA(linitial(comparison->args), CaseTestExpr))

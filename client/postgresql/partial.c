@@ -65,11 +65,15 @@ bool partial_is_computable(const struct scope *scope, enum partial_kind kind, Ex
 
     if (column == NULL)
         return formula_parse(scope, operand) != NULL;
-    if (column->type != exprType((Node *)operand) || column->kind == COLUMN_TAG)
+    if (column->kind == COLUMN_TAG)
+        return false;
+    if (kind == PARTIAL_COUNT)
+        return true;
+    if (column->type != exprType((Node *)operand))
         return false;
     if (kind == PARTIAL_MIN || kind == PARTIAL_MAX)
         return column->type != TEXTOID; /* Millrace has no order of text. */
-    return kind == PARTIAL_COUNT || column->kind == COLUMN_FIELD;
+    return column->kind == COLUMN_FIELD;
 }
 
 Aggref *partial_call(Oid function, Oid type, List *arguments, Expr *filter)

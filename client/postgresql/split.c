@@ -156,8 +156,18 @@ static bool write_tests(const struct split *split, struct where *where, List **t
     return true;
 }
 
-/* Whether shards can compute all outputs from a subquery, whose columns are floats or integers. */
-static bool fits_subquery(List *outputs)
+static bool has_fields(const struct source *source, const Bitmapset *fields)
+{
+    for (int i = -1; (i = bms_next_member(fields, i)) >= 0;) {
+        if (strings_find(source->fields, source->table->columns[i].name) < 0)
+            return false;
+    }
+    return true;
+}
+
+/* Whether shards can compute all outputs from a subquery. Its columns must be floats or integers,
+ * so their fields must exist. */
+static bool fits_subquery(const struct source *source, List *outputs)
 {
     Bitmapset *fields = NULL;
     int size = 1, tags = 0;
@@ -180,7 +190,7 @@ static bool fits_subquery(List *outputs)
         }
     }
     return size <= COMPUTED_SIZE_MAX && tags <= COMPUTED_COLUMNS_MAX &&
-           bms_num_members(fields) <= COMPUTED_COLUMNS_MAX;
+           bms_num_members(fields) <= COMPUTED_COLUMNS_MAX && has_fields(source, fields);
 }
 
 /* Append the guards of all formulas, and collect their fields. */
@@ -198,10 +208,11 @@ static bool write_formulas(const struct split *split, struct source *source, Lis
             return false;
         *fields = bms_add_members(*fields, formula->fields);
     }
-    return *guards == NIL || fits_subquery(outputs);
+    return *guards == NIL || fits_subquery(source, outputs);
 }
 
-/* A missing field, or NaN, is not equal to itself. */
+/* Every number passes one of these comparisons, and NaN passes none. Unlike `x = x`, the first is
+ * usually decided by the bounds of a chunk, without reading it. */
 static char *write_any_present(struct source *source, const Bitmapset *fields)
 {
     List *terms = NIL;
@@ -209,7 +220,8 @@ static char *write_any_present(struct source *source, const Bitmapset *fields)
     for (int i = -1; (i = bms_next_member(fields, i)) >= 0;) {
         const char *name = source_reference(source, &source->table->columns[i]);
 
-        terms = lappend(terms, psprintf("%s = %s", name, name));
+        terms =
+            lappend(terms, psprintf("%s < " INT64_FORMAT " OR %s > 0", name, PG_INT64_MAX, name));
     }
     return psprintf("(%s)", strings_join(terms, " OR "));
 }

@@ -93,14 +93,23 @@ char *strings_printable(const char *statement)
     return out.data;
 }
 
-int strings_add_unique(List **strings, const char *string)
+int strings_find(const List *strings, const char *string)
 {
     ListCell *cell;
 
-    foreach (cell, *strings) {
+    foreach (cell, strings) {
         if (strcmp(lfirst(cell), string) == 0)
             return foreach_current_index(cell);
     }
+    return -1;
+}
+
+int strings_add_unique(List **strings, const char *string)
+{
+    int at = strings_find(*strings, string);
+
+    if (at >= 0)
+        return at;
     *strings = lappend(*strings, (char *)string);
     return list_length(*strings) - 1;
 }

@@ -30,6 +30,9 @@ char *strings_quote_text(const char *string);
 /** Return a statement as valid text of the database: a byte of Latin-1 becomes \xNN. */
 char *strings_printable(const char *statement);
 
+/** Return the index of a string in a list, or -1. */
+int strings_find(const List *strings, const char *string);
+
 /** Append a string to a list that lacks it. Returns its index. */
 int strings_add_unique(List **strings, const char *string);
 

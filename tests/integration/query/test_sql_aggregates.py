@@ -91,6 +91,7 @@ FORMS = {
     "SELECT avg(temp) FILTER (WHERE device = 'p1'), count(*) FILTER (WHERE device LIKE '%2') FROM @sensor": 3,
     "SELECT count(*) FILTER (WHERE temp IS NULL), max(temp) FILTER (WHERE ok AND device <> 'p1') FROM @sensor": 9,
     "SELECT sum(parts) FILTER (WHERE vendor = 'v1') FROM @sensor JOIN asset USING (device)": 3,
+    "SELECT avg(CASE extract(month FROM time) WHEN 3 THEN temp WHEN 4 THEN -1 END) FROM @sensor": HOURS,
     f"SELECT {FAULTS} FROM @sensor": 8,
     f"SELECT CASE {BANDS} END, count(*) FROM @sensor GROUP BY 1": 11,
     "SELECT ok, avg((temp > 80)::int) FROM @sensor GROUP BY 1": 5,
@@ -132,6 +133,12 @@ def test_row_that_a_join_or_a_condition_drops_raises_no_error(sql):
     sql("CREATE TEMPORARY TABLE wanted AS SELECT 'no_f' AS device; SET enable_nestloop = off")
     for rest in "JOIN wanted USING (device)", "WHERE device || random() LIKE 'no_f%'", "WHERE i::text = '3'":
         assert isinstance(check_equal(sql, f"SELECT sum(i * i), max(1 / i::float8) FROM @odd {rest}"), list)
+
+
+def test_field_that_the_site_lacks_is_null_in_a_formula(sql):
+    sql("CREATE FOREIGN TABLE own (parts int8, gone int8) SERVER millrace_public OPTIONS (name 'sensor')")
+    assert sql("SELECT sum(gone * 2), max(parts + gone) FROM own") == [(None, None)]
+    assert sql("SELECT sum(gone), max(parts * 2), count(*) FILTER (WHERE gone > 0) FROM own") == [(None, 16, 0)]
 
 
 def test_generic_plan_follows_the_parameters_of_its_aggregates(sql):
