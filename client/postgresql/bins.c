@@ -11,6 +11,7 @@
 #include <utils/numeric.h>
 #include <utils/timestamp.h>
 
+#include "client/postgresql/local_bucket.h"
 #include "client/postgresql/zone.h"
 
 /* Wider bins would gain nothing, and InfluxQL's durations end at 292 years. */
@@ -185,8 +186,9 @@ static bool parse_stride(const struct scope *scope, const List *args, struct buc
 static bool parse_bucket(const struct scope *scope, const Node *node, struct bucket *bucket)
 {
     List *args;
+    Oid function = scope_call(node, &args);
 
-    switch (scope_call(node, &args)) {
+    switch (function) {
     case F_DATE_TIMESTAMPTZ:
     case F_DATE_TIMESTAMP:
         *bucket = (struct bucket){.kind = BUCKET_DATE};
@@ -217,7 +219,9 @@ static bool parse_bucket(const struct scope *scope, const Node *node, struct buc
         *bucket = (struct bucket){.kind = BUCKET_EPOCH};
         return parse_epoch(scope, linitial(args), bucket);
     default:
-        return false;
+        *bucket = (struct bucket){.kind = BUCKET_STRIDE};
+        return local_bucket_is(function) && parse_stride(scope, args, bucket) &&
+               add_argument(scope, lfourth(args), &bucket->zones);
     }
 }
 

@@ -11,8 +11,11 @@
 #include "client/postgresql/grouping.h"
 #include "client/postgresql/guard.h"
 #include "client/postgresql/influxql.h"
+#include "client/postgresql/local_bucket.h"
+#include "client/postgresql/markers.h"
 #include "client/postgresql/options.h"
 #include "client/postgresql/paths.h"
+#include "client/postgresql/periods.h"
 #include "client/postgresql/plan.h"
 #include "client/postgresql/scan.h"
 #include "client/postgresql/selector.h"
@@ -65,6 +68,9 @@ SQL_FUNCTION(millrace_sql_validator, options_validate)
 SQL_FUNCTION(millrace_sql_commit, commit_if_allowed)
 SQL_FUNCTION(millrace_sql_influxql, influxql_records)
 SQL_FUNCTION(millrace_sql_site_tags, influxql_tags)
+SQL_FUNCTION(millrace_sql_markers, markers_list)
+SQL_FUNCTION(millrace_sql_periods, periods_list)
+SQL_FUNCTION(millrace_sql_local_bucket, local_bucket_start)
 SQL_FUNCTION(millrace_sql_first_add, selector_first_add)
 SQL_FUNCTION(millrace_sql_first_combine, selector_first_combine)
 SQL_FUNCTION(millrace_sql_last_add, selector_last_add)

@@ -14,7 +14,6 @@
 #include <utils/memutils.h>
 
 #include "client/postgresql/cells.h"
-#include "client/postgresql/source.h"
 #include "client/postgresql/strings.h"
 
 enum { ARGUMENT_STATEMENT, ARGUMENT_PARAMS, ARGUMENT_SERVER };
@@ -151,12 +150,9 @@ Datum influxql_records(FunctionCallInfo fcinfo)
 
 /* ---- Tags ---- */
 
-Datum influxql_tags(FunctionCallInfo fcinfo)
+struct source *influxql_open(Oid id)
 {
-    Oid id = PG_GETARG_OID(0), user = GetUserId();
-    ArrayBuildState *names = initArrayResult(TEXTOID, CurrentMemoryContext, false);
-    List *tags;
-    ListCell *cell;
+    Oid user = GetUserId();
 
     LockRelationOid(id, AccessShareLock);
     if (get_rel_relkind(id) != RELKIND_FOREIGN_TABLE)
@@ -165,7 +161,15 @@ Datum influxql_tags(FunctionCallInfo fcinfo)
     if (pg_class_aclcheck(id, user, ACL_SELECT) != ACLCHECK_OK &&
         pg_attribute_aclcheck_all(id, user, ACL_SELECT, ACLMASK_ANY) != ACLCHECK_OK)
         aclcheck_error(ACLCHECK_NO_PRIV, OBJECT_FOREIGN_TABLE, get_rel_name(id));
-    tags = source_list_tags(source_open(table_describe(id), user));
+    return source_open(table_describe(id), user);
+}
+
+Datum influxql_tags(FunctionCallInfo fcinfo)
+{
+    ArrayBuildState *names = initArrayResult(TEXTOID, CurrentMemoryContext, false);
+    List *tags = source_list_tags(influxql_open(PG_GETARG_OID(0)));
+    ListCell *cell;
+
     foreach (cell, tags)
         accumArrayResult(names, CStringGetTextDatum(lfirst(cell)), false, TEXTOID,
                          CurrentMemoryContext);

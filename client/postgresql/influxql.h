@@ -7,12 +7,15 @@
 #ifndef CLIENT_POSTGRESQL_INFLUXQL_H
 #define CLIENT_POSTGRESQL_INFLUXQL_H
 
-#include "client/postgresql/compat.h"
+#include "client/postgresql/source.h"
 
 #include <fmgr.h>
 
 /** Run a statement, and match the result's columns to the caller's definition list by name. */
 Datum influxql_records(FunctionCallInfo fcinfo);
+
+/** Open a relation for a function, if it is a Millrace table of which the role may read a column. */
+struct source *influxql_open(Oid id);
 
 /** The function millrace._site_tags(regclass): the names of the tags that a foreign table has in
  * Millrace now. It requires only the right to read that table. */

@@ -44,22 +44,28 @@ bool zone_parse_date(const struct scope *scope, const void *node, struct operand
 }
 
 /* Like AT TIME ZONE, this prefers an abbreviation: "CET" has no daylight saving time. */
+pg_tz *zone_find(const char *name)
+{
+    int offset = 0;
+    int kind = compat_zone_abbreviation(
+        downcase_truncate_identifier(name, (int)strlen(name), false), &offset);
+
+    if (kind == TZ || kind == DTZ)
+        return pg_tzset_offset(-offset);
+    return kind == DYNTZ ? NULL : pg_tzset(name);
+}
+
 pg_tz *zone_evaluate(struct operand *name, PlanState *scan)
 {
     char string[TZ_STRLEN_MAX + 1];
     Datum value;
-    int offset = 0, kind;
 
     if (name->expr == NULL)
         return session_timezone;
     if (!scope_evaluate(name, scan, &value))
         return NULL;
     text_to_cstring_buffer(DatumGetTextPP(value), string, sizeof string);
-    kind = compat_zone_abbreviation(
-        downcase_truncate_identifier(string, (int)strlen(string), false), &offset);
-    if (kind == TZ || kind == DTZ)
-        return pg_tzset_offset(-offset);
-    return kind == DYNTZ ? NULL : pg_tzset(string);
+    return zone_find(string);
 }
 
 struct zone_survey zone_survey(const pg_tz *zone, struct range range)

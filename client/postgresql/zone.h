@@ -31,6 +31,9 @@ bool zone_parse_date(const struct scope *scope, const void *node, struct operand
  * the name is null, unknown, or an abbreviation whose meaning has changed over time. */
 pg_tz *zone_evaluate(struct operand *name, PlanState *scan);
 
+/** The same for a name. */
+pg_tz *zone_find(const char *name);
+
 struct zone_survey zone_survey(const pg_tz *zone, struct range range);
 
 /** The same for a range that is wider by `margin_s` on both sides. */

@@ -3,18 +3,22 @@ CREATE FUNCTION millrace.influxql(statement text, params jsonb DEFAULT NULL, ser
     LANGUAGE c AS 'MODULE_PATHNAME', 'millrace_sql_influxql';
 COMMENT ON FUNCTION millrace.influxql IS 'Run one InfluxQL statement that changes nothing';
 
--- The planner inlines these, and then finds date_bin. As in TimescaleDB, weeks start on Monday.
+-- The planner inlines these, and then finds date_bin or _local_bucket. As in TimescaleDB, weeks start on Monday.
 CREATE FUNCTION millrace.time_bucket(width interval, ts timestamptz, origin timestamptz DEFAULT '2000-01-03 00:00Z')
     RETURNS timestamptz LANGUAGE sql IMMUTABLE PARALLEL SAFE
     RETURN date_bin(width, ts, origin);
--- When clocks go back, an hour repeats, and AT TIME ZONE would move its first rows into the buckets of the second. So a
--- short bucket is measured from the row's own hour, which date_trunc keeps apart.
+CREATE FUNCTION millrace._local_bucket(width interval, ts timestamptz, origin timestamp, timezone text)
+    RETURNS timestamptz LANGUAGE c STABLE STRICT PARALLEL SAFE AS 'MODULE_PATHNAME', 'millrace_sql_local_bucket';
+CREATE FUNCTION millrace.time_bucket(width interval, ts timestamptz, timezone text, origin timestamp)
+    RETURNS timestamptz LANGUAGE sql STABLE PARALLEL SAFE
+    RETURN millrace._local_bucket(width, ts, origin, timezone);
+-- PostgreSQL takes a literal without a cast for text, so an origin can arrive here too. No zone begins with a year.
 CREATE FUNCTION millrace.time_bucket(width interval, ts timestamptz, timezone text)
     RETURNS timestamptz LANGUAGE sql STABLE PARALLEL SAFE
-    RETURN CASE WHEN width <= interval '1h'
-        THEN date_trunc('hour', ts, timezone) + (date_bin(width, ts AT TIME ZONE timezone, timestamp '2000-01-03')
-                                                 - date_trunc('hour', ts AT TIME ZONE timezone))
-        ELSE date_bin(width, ts AT TIME ZONE timezone, timestamp '2000-01-03') AT TIME ZONE timezone END;
+    RETURN millrace._local_bucket(width, ts,
+        CASE WHEN timezone COLLATE "C" ~ '^ *[0-9]{4}-' THEN timezone::timestamptz AT TIME ZONE 'UTC'
+             ELSE timestamp '2000-01-03' END,
+        CASE WHEN timezone COLLATE "C" ~ '^ *[0-9]{4}-' THEN 'UTC' ELSE timezone END);
 
 CREATE FUNCTION millrace._first_add(bytea, anyelement, timestamptz) RETURNS bytea
     LANGUAGE c IMMUTABLE PARALLEL SAFE AS 'MODULE_PATHNAME', 'millrace_sql_first_add';

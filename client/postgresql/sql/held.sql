@@ -6,30 +6,16 @@
 CREATE FUNCTION millrace._site_tags(relation regclass) RETURNS text[]
     LANGUAGE c STABLE STRICT AS 'MODULE_PATHNAME', 'millrace_sql_site_tags';
 
--- The expression for an object of these tags. It has casts, because an empty array has no type of its own.
-CREATE FUNCTION millrace._tags_expression(names text[]) RETURNS text
-    LANGUAGE sql STABLE
-    RETURN format('jsonb_strip_nulls(jsonb_object(%L::text[], ARRAY[%s]::text[]))', names,
-                  array_to_string(ARRAY(SELECT quote_ident(name) FROM unnest(names) name), ', '));
+CREATE FUNCTION millrace._markers(relation regclass, field name, tag_names text[], wanted text[], oldest timestamptz,
+                                  since timestamptz, until timestamptz)
+    RETURNS TABLE (stamp timestamptz, place int8, tags text[])
+    LANGUAGE c STABLE STRICT AS 'MODULE_PATHNAME', 'millrace_sql_markers';
 
--- The result type lets these two stand in the expression for the end of a period, which is evaluated for every reading.
-CREATE FUNCTION millrace._fail_series(one jsonb, other jsonb) RETURNS timestamptz
-    LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
-BEGIN
-    RAISE EXCEPTION 'millrace.held cannot tell whether the series % and % are one thing or two', one, other
-        USING ERRCODE = 'cardinality_violation',
-              HINT = format('Add each of the tags %s to "per" if its values exist side by side, as devices or phases '
-                            'do, or to "across" if one replaces another, as firmware versions do.',
-                            ARRAY(SELECT key FROM jsonb_object_keys(one || other) key
-                                  WHERE one -> key IS DISTINCT FROM other -> key));
-END $$;
-
-CREATE FUNCTION millrace._fail_tie(tags jsonb, stamp timestamptz) RETURNS timestamptz
-    LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
-BEGIN
-    RAISE EXCEPTION 'millrace.held found two values for % at %', tags, stamp USING ERRCODE = 'cardinality_violation',
-        HINT = 'A tag whose values exist side by side belongs in "per", not in "across".';
-END $$;
+CREATE FUNCTION millrace._periods(readings refcursor, tag_names text[], identifying int, shown int, since timestamptz,
+                                  until timestamptz, refuses_ties bool, merges bool, max_age interval, step interval,
+                                  lone_thing jsonb)
+    RETURNS TABLE (tags jsonb, began timestamptz, ended timestamptz, seconds float8, value float8, state text)
+    LANGUAGE c STABLE AS 'MODULE_PATHNAME', 'millrace_sql_periods';
 
 -- Check the tags that the caller of held has named, against those of the foreign table and those in Millrace.
 CREATE FUNCTION millrace._check_tags(source regclass, identifying text[], across text[]) RETURNS void
@@ -50,30 +36,63 @@ BEGIN
     END LOOP;
 END $$;
 
--- The periods during which each value of a field held, for each thing whose tags match. A value holds until the next
--- one, but at most for max_age. The last value before the range is read too, so that the first period is not missing.
-CREATE FUNCTION millrace.held(relation regclass, field name, matching jsonb, since timestamptz, until timestamptz,
-                              max_age interval DEFAULT NULL, per text[] DEFAULT NULL, across text[] DEFAULT NULL)
+-- The rows for _periods, which periods.h describes. The last value before the range is read too, so that the first
+-- period is not missing. No marker matters that is older than all of those values.
+CREATE FUNCTION millrace._readings_query(source regclass, field name, time_column name, order_column name,
+                                         tag_names text[], identifying int, matching jsonb) RETURNS text
+    LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
+SELECT format($query$
+    WITH before AS MATERIALIZED (
+        SELECT DISTINCT ON (%6$s) %3$I AS stamp, %4$s AS place, %2$I AS reading %5$s FROM %1$s t
+        WHERE %2$I IS NOT NULL %7$s AND %3$I < $1 AND %3$I >= $3 ORDER BY %6$s, t.%8$I DESC)
+    SELECT * FROM (
+        TABLE before
+        UNION ALL
+        SELECT %3$I, %4$s, %2$I %5$s FROM %1$s t WHERE %2$I IS NOT NULL %7$s AND %3$I >= $1 AND %3$I < $2
+        UNION ALL
+        SELECT stamp, place, NULL %9$s
+        FROM millrace._markers(%1$L, %2$L, $4, %10$L, (SELECT coalesce(min(stamp), $1) FROM before), $1, $2)
+    ) readings ORDER BY %11$s %12$s, reading IS NOT NULL$query$,
+    source, field, time_column, CASE WHEN order_column IS NULL THEN 'NULL::int8' ELSE quote_ident(order_column) END,
+    string_agg(format(', t.%I COLLATE "default" AS tag%s', name, n), '' ORDER BY n),
+    coalesce(string_agg(format('t.%I', name), ', ' ORDER BY n), '1'),
+    string_agg(CASE WHEN matching ->> name IS NULL THEN format(' AND %I IS NULL', name)
+                    ELSE format(' AND %I = %L', name, matching ->> name) END, '') FILTER (WHERE matching ? name),
+    coalesce(order_column, time_column),
+    string_agg(format(', tags[%s]', n), '' ORDER BY n),
+    coalesce(array_agg(matching ->> name ORDER BY n), '{}'),
+    string_agg(format('tag%s NULLS FIRST, ', n), '' ORDER BY n)
+        FILTER (WHERE n <= identifying AND (matching ? name) IS NOT TRUE),
+    CASE WHEN order_column IS NULL THEN 'stamp' ELSE 'place' END)
+FROM unnest(tag_names) WITH ORDINALITY tags(name, n) $$;
+
+CREATE FUNCTION millrace._held(relation regclass, field name, matching jsonb, since timestamptz, until timestamptz,
+                               max_age interval, per text[], across text[], merges bool, step interval)
     RETURNS TABLE (tags jsonb, began timestamptz, ended timestamptz, seconds float8, value float8, state text)
-    LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
+    LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp SET cursor_tuple_fraction = 1 AS $$
 DECLARE
     source regclass := coalesce(millrace._foreign_table(relation), relation);
-    field_type regtype;
+    identifying text[] := ARRAY(SELECT jsonb_object_keys(matching)) || per;
+    has_field bool;
     time_column name;
     order_column name;
     tag_names text[];
-    keys text;
-    identifying text[] := ARRAY(SELECT jsonb_object_keys(matching)) || per;
-    conditions text;
+    identifying_count int;
+    shown_count int;
+    readings refcursor;
 BEGIN
-    SELECT min(type::oid) FILTER (WHERE kind = 'field' AND local = field),
+    -- Identifying tags are in the order in which jsonb compares its keys.
+    SELECT bool_or(kind = 'field' AND local = field),
            min(local::text) FILTER (WHERE kind = 'time' AND type = 'timestamptz'::regtype),
            min(local::text) FILTER (WHERE kind = 'time' AND type = 'int8'::regtype),
-           coalesce(array_agg(local::text) FILTER (WHERE kind = 'tag' AND (local = ANY (across)) IS NOT TRUE), '{}'),
-           string_agg(quote_ident(local), ', ') FILTER (WHERE kind = 'tag')
-    INTO field_type, time_column, order_column, tag_names, keys
+           coalesce(array_agg(local::text ORDER BY (local = ANY (identifying)) IS NOT TRUE,
+                                                   (local = ANY (across)) IS TRUE, octet_length(local::text), local)
+                        FILTER (WHERE kind = 'tag'), '{}'),
+           count(*) FILTER (WHERE kind = 'tag' AND local = ANY (identifying)),
+           count(*) FILTER (WHERE kind = 'tag' AND (local = ANY (across)) IS NOT TRUE)
+    INTO has_field, time_column, order_column, tag_names, identifying_count, shown_count
     FROM millrace._columns(source) WHERE source IN (SELECT ftrelid FROM pg_foreign_table);
-    IF field_type IS NULL OR time_column IS NULL THEN
+    IF has_field IS NOT TRUE OR time_column IS NULL THEN
         RAISE EXCEPTION '% is not a Millrace table with a time and the field "%"', relation, field
             USING ERRCODE = 'undefined_column';
     END IF;
@@ -82,39 +101,49 @@ BEGIN
             USING ERRCODE = 'invalid_parameter_value';
     END IF;
     PERFORM millrace._check_tags(source, identifying, across);
-    SELECT string_agg(CASE WHEN wanted IS NULL THEN format(' AND %I IS NULL', key)
-                           ELSE format(' AND %I = %L', key, wanted) END, '')
-    INTO conditions FROM jsonb_each_text(matching) pair(key, wanted);
     IF EXISTS (SELECT FROM jsonb_each(matching) pair WHERE jsonb_typeof(pair.value) IN ('array', 'object')) THEN
         RAISE EXCEPTION 'millrace.held can match only one value of each tag' USING ERRCODE = 'invalid_parameter_value',
             HINT = 'Call it for each value, or filter its column "tags".';
     END IF;
-    -- least() and greatest() would ignore a null, and the value from before the range would seem to hold on.
     IF since IS NULL OR until IS NULL THEN
         RETURN;
     END IF;
-    RETURN QUERY EXECUTE format($query$
-        SELECT tags, began, ended, (extract(epoch FROM ended) - extract(epoch FROM began))::float8, %7$s, reading::text
-        FROM (SELECT tags, reading, greatest(stamp, $1) AS began,
-                     CASE WHEN lead(tags) OVER life <> tags THEN millrace._fail_series(tags, lead(tags) OVER life)
-                          WHEN $5 AND lead(place) OVER life = place AND lead(reading) OVER life <> reading
-                              THEN millrace._fail_tie(tags, stamp)
-                          ELSE least(lead(stamp) OVER life, stamp + $3, $2) END AS ended
-              FROM ((SELECT DISTINCT ON (%8$s) %5$s, %3$I, %4$I, %2$I FROM %1$s t
-                     WHERE %2$I IS NOT NULL %6$s AND %3$I < $1 AND %3$I >= $4 ORDER BY %8$s, t.%4$I DESC)
-                    UNION ALL
-                    SELECT %5$s, %3$I, %4$I, %2$I FROM %1$s
-                    WHERE %2$I IS NOT NULL %6$s AND %3$I >= $1 AND %3$I < $2
-                   ) readings(thing, tags, stamp, place, reading)
-              WINDOW life AS (PARTITION BY thing ORDER BY place)) periods
-        WHERE began < ended ORDER BY 1, 2$query$,
-        source, field, time_column, coalesce(order_column, time_column),
-        millrace._tags_expression(identifying) || ', ' || millrace._tags_expression(tag_names), conditions,
-        CASE field_type WHEN 'text'::regtype THEN 'NULL::float8' WHEN 'bool'::regtype THEN 'reading::int::float8'
-                        ELSE 'reading::float8' END,
-        coalesce(keys, '1'))
     -- A day or a month of max_age has no fixed length, so the search goes back somewhat further.
-    USING since, until, max_age, coalesce(since - max_age - max_age / 8, '-infinity'),
-          across IS NOT NULL AND order_column IS NOT NULL; -- Only nanoseconds can show that two times are equal.
+    OPEN readings NO SCROLL FOR EXECUTE
+        millrace._readings_query(source, field, time_column, order_column, tag_names, identifying_count, matching)
+        USING since, until, coalesce(since - max_age - max_age / 8, '-infinity'), tag_names;
+    RETURN QUERY SELECT * FROM millrace._periods(
+        readings, tag_names, identifying_count, shown_count, since, until,
+        across IS NOT NULL AND order_column IS NOT NULL, -- Only nanoseconds can show that two times are equal.
+        merges, max_age, step,
+        CASE WHEN coalesce(cardinality(per), 0) = 0 THEN
+            (SELECT coalesce(jsonb_object_agg(key, wanted), '{}') FROM jsonb_each_text(matching) pair(key, wanted)
+             WHERE wanted IS NOT NULL) END);
+    CLOSE readings;
 END $$;
-COMMENT ON FUNCTION millrace.held IS 'The periods during which each value of a field held, clipped to a range';
+
+-- The periods during which each value of a field held, for each thing whose tags match. A value holds until the next
+-- reading or staleness marker, but at most for max_age.
+CREATE FUNCTION millrace.held(relation regclass, field name, matching jsonb, since timestamptz, until timestamptz,
+                              max_age interval DEFAULT NULL, per text[] DEFAULT NULL, across text[] DEFAULT NULL)
+    RETURNS TABLE (tags jsonb, began timestamptz, ended timestamptz, seconds float8, value float8, state text)
+    LANGUAGE sql STABLE
+    AS 'SELECT * FROM millrace._held(relation, field, matching, since, until, max_age, per, across, false, NULL)';
+COMMENT ON FUNCTION millrace.held IS 'The periods during which each reading of a field held, clipped to a range';
+
+CREATE FUNCTION millrace.held_runs(relation regclass, field name, matching jsonb, since timestamptz, until timestamptz,
+                                   max_age interval DEFAULT NULL, per text[] DEFAULT NULL, across text[] DEFAULT NULL)
+    RETURNS TABLE (tags jsonb, began timestamptz, ended timestamptz, seconds float8, value float8, state text)
+    LANGUAGE sql STABLE
+    AS 'SELECT * FROM millrace._held(relation, field, matching, since, until, max_age, per, across, true, NULL)';
+COMMENT ON FUNCTION millrace.held_runs IS 'The periods during which a field kept one value, clipped to a range';
+
+CREATE FUNCTION millrace.held_steps(relation regclass, field name, matching jsonb, since timestamptz,
+                                    until timestamptz, step interval, max_age interval DEFAULT NULL,
+                                    per text[] DEFAULT NULL, across text[] DEFAULT NULL)
+    RETURNS TABLE (tags jsonb, "time" timestamptz, value float8, state text)
+    LANGUAGE sql STABLE
+    AS 'SELECT tags, began, value, state
+        FROM millrace._held(relation, field, matching, since, until, max_age, per, across, false, step)
+        WHERE step IS NOT NULL';
+COMMENT ON FUNCTION millrace.held_steps IS 'The value that a field held at each step of a range, or null';

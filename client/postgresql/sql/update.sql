@@ -7,3 +7,5 @@ DROP FUNCTION millrace._is_latin1(name, text, text, text), millrace._site_column
     millrace._new_columns(text, jsonb);
 DROP PROCEDURE millrace._update_view(regclass, name);
 
+DROP FUNCTION millrace._tags_expression(text[]), millrace._fail_series(jsonb, jsonb),
+    millrace._fail_tie(jsonb, timestamptz);

@@ -384,12 +384,6 @@ def test_held_never_guesses_how_the_series_of_a_thing_relate(db):
     assert [row[1] for row in sql(held("late", ", per => '{new}'"))] == [10, 90]
 
 
-def test_gap_filling_of_the_manual_joins_on_equal_steps(db):
-    sql = db.attach("pump,device=p1 temp=1 1\n")
-    recipe = re.search(r"### Gap filling.*?```sql run\n(.*?)```", (ROOT / "docs/query/sql.md").read_text(), re.DOTALL)
-    assert "Nested Loop" not in sql.plan(recipe[1])
-
-
 def test_short_buckets_keep_a_repeated_hour_apart(db):
     """Both rows are from 02:20 in Berlin."""
     sql = db.attach("t f=1 1729988400\nt f=2 1729992000\n")

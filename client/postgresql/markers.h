@@ -1,0 +1,22 @@
+/*
+ * markers.h - the staleness markers of a field, for millrace.held.
+ *
+ * A foreign table shows a marker as null, just like a row that lacks the field. Only the marker ends
+ * the previous value, so `held` reads markers apart, with InfluxQL's stale().
+ */
+#ifndef CLIENT_POSTGRESQL_MARKERS_H
+#define CLIENT_POSTGRESQL_MARKERS_H
+
+#include "client/postgresql/compat.h"
+
+/**
+ * millrace._markers(relation, field, tag_names, wanted, oldest, since, until)
+ *
+ * Returns (stamp, place, tags) for the markers in [since, until), and for the last one of each
+ * series in [oldest, since). `place` is the time in nanoseconds, and `tags` has the values of the
+ * columns `tag_names`. Series may be left out if a tag differs from its element of `wanted`, unless
+ * that is null. A site below feature level 11 has no way to report markers, and so has none.
+ */
+Datum markers_list(FunctionCallInfo fcinfo);
+
+#endif
