@@ -141,7 +141,7 @@ FLEET = [fleet(f"fleet-{name}", f"-k '{files}'", PACKAGES, wants=FLEET_RELEASES)
     ("playbooks", "test_playbooks.py"), ("growth", "test_growth.py"), ("uplinks", "uplinks.py"),
     ("years", "TestFleet"), ("others", "not (test_playbooks.py or test_growth.py or uplinks.py or test_years.py)"))]
 FLEET.append(fleet("fleet-older-sites", "-k TestOlderSites", PACKAGES, wants=(release("0.8.1"),)))
-FOR_CLIENTS = "test arrow browser clients devices prometheus python targets webhooks"
+FOR_CLIENTS = "test arrow browser clients devices prometheus python spark targets webhooks"
 BROWSER_FILES = [f"tests/clients/test_{name}.py" for name in ("wall_display", "dashboards", "web_ui")]
 CLIENTS = clusters("clients", "checked", "tests/clients", "not older_release", purposes=FOR_CLIENTS)
 BROWSER = clusters("browser", "checked", " ".join(BROWSER_FILES), "sweep", purposes="test browser", wants=())

@@ -1,6 +1,5 @@
-"""python3 -m millrace.parquet, read by DuckDB and pyarrow. $MILLRACE_WEED or the PATH has SeaweedFS's `weed`."""
+"""python3 -m millrace.parquet, and its readers. $MILLRACE_WEED or the PATH has SeaweedFS's `weed`."""
 import contextlib
-import ctypes
 import json
 import os
 import random
@@ -11,7 +10,6 @@ import sys
 import time
 import urllib.parse
 
-import duckdb
 import pyarrow as pa
 import pyarrow.dataset
 import pyarrow.fs
@@ -19,60 +17,20 @@ import pyarrow.parquet as pq
 import pytest
 
 import millrace
-from harness import BIN, ROOT, TIMEOUT, Cluster, millrace as cli, must, release_ports, reserve_ports, wait_until
+from harness import BIN, TIMEOUT, Cluster, millrace as cli, must, release_ports, reserve_ports, wait_until
+from lakes import AWS, MANUAL, MARKER, NAN, T, Lake, export_awkward_table, older_exporter, reader_calls, write_bits
 from millrace import _parquet_export
 from millrace._parquet_layout import DAY_NS as DAY, ExportError, State
 from millrace._parquet_target import InUseError, Target
 
-T = 20_000 * DAY
-AWS = {"AWS_ACCESS_KEY_ID": "exporter", "AWS_SECRET_ACCESS_KEY": "not-for-logs", "AWS_EC2_METADATA_DISABLED": "true",
-       "AWS_CONFIG_FILE": os.devnull, "AWS_SHARED_CREDENTIALS_FILE": os.devnull}
-os.environ.update(AWS)
 
-
-class Lake:
-    """A target, and the command that exports to it."""
-
-    def __init__(self, address, folder, endpoint=None):
-        self.nodes, self.database = address.removeprefix("millrace://").split("/")
-        self.folder, self.endpoint = folder, endpoint
-        self.name = f"s3://lake/{self.database}" if endpoint else str(folder)
-
-    def command(self, *options):
-        s3 = ["--s3-endpoint", self.endpoint, "--s3-region", "us-east-1"] if self.endpoint else []
-        return [sys.executable, "-m", "millrace.parquet", self.name, "--node", self.nodes, "--db", self.database,
-                "--partition-by", "site", *s3, *options]
-
-    def export(self, *options, code=0, **environment):
-        done = subprocess.run(self.command(*options), capture_output=True, text=True, timeout=4 * TIMEOUT,
-                              env=os.environ | environment)
-        assert done.returncode == code and "Traceback" not in done.stderr, done.stderr
-        return done.stdout + done.stderr
-
-    @contextlib.contextmanager
-    def running(self, *options):
-        with subprocess.Popen(self.command("--every", "0.05", *options), stdout=subprocess.PIPE,
-                              stderr=subprocess.PIPE, text=True) as process:
-            try:
-                yield process
-            finally:
-                process.kill()
-
-    @property
-    def s3(self):
-        return pyarrow.fs.S3FileSystem(endpoint_override=self.endpoint, region="us-east-1")
-
-    def rows(self, columns="time_ns, site, v", table="t"):
-        """DuckDB would have to download an extension for S3, so it reads a copy."""
-        if self.endpoint:
-            shutil.rmtree(self.folder, ignore_errors=True)
-            for info in self.s3.get_file_info(pyarrow.fs.FileSelector(self.name[5:], recursive=True)):
-                if info.is_file and info.extension == "parquet":
-                    copy = self.folder / info.path.split("/", 2)[2]
-                    copy.parent.mkdir(parents=True, exist_ok=True)
-                    copy.write_bytes(self.s3.open_input_file(info.path).read())
-        return duckdb.execute(f"SELECT {columns} FROM read_parquet(?, union_by_name = true) ORDER BY time_ns",
-                              [f"{self.folder}/{table}/**/*.parquet"]).fetchall()
+@pytest.fixture(scope="module", autouse=True)
+def bytecode(tmp_path_factory):
+    """Without a cache, each exporter takes seconds to compile pyarrow and pandas."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.delenv("PYTHONDONTWRITEBYTECODE", raising=False)
+        patch.setenv("PYTHONPYCACHEPREFIX", str(tmp_path_factory.mktemp("bytecode")))
+        yield
 
 
 @pytest.fixture(scope="module")
@@ -129,10 +87,9 @@ def test_duckdb_equals_influxql_after_late_rows_deletes_and_kills(db, any_lake):
             db.write_lines("\n".join(f"t,site={site} v={turn}i {T + day * DAY + 7}" for site in "ab"
                                      for day in range(3)))
             time.sleep(rng.uniform(0.03, 0.15))
-        assert len(lake.rows()) >= count  # Every file is whole.
     lake.export()
     db.query(f"DELETE FROM t WHERE site = 'b' AND time >= {T + DAY + DAY // 2}")
-    assert "written: 1, removed: 1" in lake.export("--verify")
+    assert re.search("written: 1, removed: [1-9]", lake.export("--verify"))
     assert "written: 0, removed: 0" in lake.export("--verify")
     assert sorted(lake.rows("time_ns, site, v, new"), key=repr) == sorted(
         db.query("SELECT site, v, new FROM t"), key=repr)
@@ -151,30 +108,86 @@ def test_values_are_exact(db, lake):
         (-2**63 + 2, -9223372036854776, "1677-09-21", False, ""), (-1, -1, "1969-12-31", True, "café"),
         (1234567891, 1234567, "1970-01-01", True, None), (2**63 - 2, 9223372036854775, "2262-04-11", False, None)]
     assert lake.rows("X, x_field, x_tag, u, date_field")[1] == (-2**63, 1, "tag", 2**64 - 1, 2.0)
-    assert str(lake.rows("v, site", "f")) == "[(inf, None), (-inf, None), (-0.0, None)]"
+    assert str(lake.rows("v", "f")) == "[(inf,), (-inf,), (-0.0,)]"
     assert "written: 0, removed: 0" in lake.export("--verify")
 
 
-def write_nan(address, time_ns):
-    """The package writes NaN as a missing value, but the C library stores it."""
-    class Value(ctypes.Structure):
-        _fields_ = [("name", ctypes.c_char_p), ("type", ctypes.c_int), ("number", ctypes.c_double * 2)]
-
-    library, client, series = ctypes.CDLL(BIN.parent / "lib/libmillrace.so"), ctypes.c_void_p(), ctypes.c_uint32()
-    value = Value(b"v", 1, (float("nan"),))
-    assert library.millrace_connect(address.encode(), ctypes.byref(client)) == 0
-    assert library.millrace_series(client, b"t", None, ctypes.c_size_t(0), ctypes.byref(series)) == 0
-    assert library.millrace_write(client, series, ctypes.c_int64(time_ns), ctypes.byref(value), ctypes.c_size_t(1)) == 0
-    assert library.millrace_flush(client, int(TIMEOUT * 1000)) == 0
-    library.millrace_close(client)
-
-
 def test_nan_and_nul_are_exported_once(address, db, lake):
-    write_nan(address, 1)
+    write_bits(address, 1, NAN)
     db.write_lines("t,site=a\0b v=2 2\nt,site=a v=3 3")
     assert "values written: 3" in lake.export()
     assert str(lake.rows("site_tag, v")) == str([(None, float("nan")), ("a\0b", 2.0), ("a", 3.0)])
     assert "written: 0, removed: 0" in lake.export("--verify")
+
+
+def test_marker_is_null_and_replaces_a_reading(address, db, lake):
+    db.write_lines("t v=1 1\nt v=2,w=2 2\nt,site=a v=4 4")
+    write_bits(address, 3, MARKER)
+    lake.export()
+    assert lake.rows("v, w") == [(1, None), (2, 2), (None, None), (4, None)]
+    write_bits(address, 2, MARKER)
+    write_bits(address, 5, NAN)
+    lake.export()
+    assert str(lake.rows("v, w")) == str([(1.0, None), (None, 2.0), (None, None), (4.0, None), (float("nan"), None)])
+    assert "written: 0, removed: 0" in lake.export("--verify")
+
+
+def test_folder_of_0_8_1_is_continued(address, db, lake, tmp_path):
+    older = older_exporter("0.8.1", tmp_path / "older")
+    db.write_lines(f"t v=1 1\nt,site=a v=4 {T}\nt,site=b v=6 {T + 2}\nt,site=c v=7 {T + 3}\nweather v=1 1")
+    write_bits(address, 2, MARKER)
+    lake.export(**older)
+    assert str(lake.rows("v")[:2]) == "[(1.0,), (nan,)]"
+    before = {path: path.read_bytes() for path in lake.folder.rglob("*.parquet")}
+    db.query(f"DELETE FROM t WHERE time < {T + 1}")
+    db.write_lines(f"t,site=a v=5 {T + 1}\nt,site=b v=-6 {T + 2}\nweather v=2 2")
+    lake.export()
+    rows = [(None, 1), (None, None), ("a", 4), ("a", 5), ("b", -6), ("c", 7)]
+    assert lake.rows("site, v") == rows and lake.rows("site, v", "weather") == [(None, 1), (None, 2)]
+    assert [path.read_bytes() == data for path, data in before.items() if path.exists()] == [True] * 3
+    assert {path.parent for path in lake.folder.rglob("*.parquet")} == {path.parent for path in before}
+
+    db.write_lines(f"t,site=c v=8 {T + 4}")
+    for options in [], ["--rebuild"]:
+        assert "later release" in lake.export(*options, code=1, **older) and lake.rows("site, v") == rows
+    lake.export("--verify")
+    assert lake.rows("v") == [(5,), (-6,), (7,), (8,)]
+
+
+def test_pruned_day_survives_a_late_row_and_a_move(db, lake):
+    db.write_lines("t,site=a v=1,w=1 1\nt,site=a v=3 3")
+    lake.export()
+    db.query("DELETE FROM t WHERE time < 10")
+    db.write_lines("t,site=a w=-1 1\nt,site=a v=2 2")
+    lake.export()
+    assert lake.rows("v, w") == [(1, -1), (2, None), (3, None)]
+    lake.folder = lake.folder.rename(lake.folder.with_name("moved"))
+    lake.name = str(lake.folder)
+    assert "moved or copied" in lake.export(code=1)
+    assert "written: 0, removed: 0" in lake.export("--rebuild")
+    assert lake.rows("v, w") == [(1, -1), (2, None), (3, None)]
+    lake.export("--verify")
+    assert lake.rows("v, w") == [(None, -1), (2, None)]
+
+
+def test_table_without_the_tag_never_gets_its_folders(db, lake):
+    db.write_lines("t,site=a v=1 1\nweather v=1 1")
+    lake.export()
+    assert pq.read_table(lake.folder / "weather")["v"].to_pylist() == [1]
+    db.write_lines("weather,site=a v=2 2")
+    lake.export()
+    assert [path.name for path in (lake.folder / "weather").iterdir()] == ["date=1970-01-01"]
+    assert lake.rows("site_tag, v", "weather") == [(None, 1), ("a", 2)]
+    assert "written: 0, removed: 0" in lake.export("--verify")
+
+
+def test_calls_of_the_manual_read_every_row(db, lake, monkeypatch):
+    expected, columns = export_awkward_table(db, lake), ["site_tag", "bar", "n"]
+    monkeypatch.chdir(lake.folder.parent)
+    for reader in "duckdb", "pandas", "polars":  # test_parquet_spark.py has the fourth.
+        exec(reader_calls()[reader], names := {})
+        rows = pa.table(names["rows"]).select(columns).to_pylist()
+        assert sorted((list(row.values()) for row in rows), key=lambda row: row[1]) == expected, reader
 
 
 def test_readers_decode_any_name(db, lake):
@@ -203,12 +216,12 @@ def test_readers_decode_any_name(db, lake):
 def test_column_that_appears_after_the_feed_was_read(db, lake, monkeypatch):
     read_feed = _parquet_export.Pass._read_feed
     monkeypatch.setattr(_parquet_export.Pass, "_read_feed",
-                        lambda *args: (read_feed(*args), db.write_lines("t,site=a new=2 2"))[0])
+                        lambda *args: (read_feed(*args), db.write_lines("t,site=a new=2 1"))[0])
     db.write_lines("t,site=a v=1 1")
     target = Target(lake.name, None, None)
-    _parquet_export.claim(target, State(lake.database, "site", []), rebuild=False)
+    _parquet_export.claim(db, target, State(lake.database, "site", []), rebuild=False)
     assert _parquet_export.Pass(db, target).run(verify=False).values == 2
-    assert lake.rows("v, new") == [(1, None), (None, 2)]
+    assert lake.rows("v, new") == [(1, 2)]
 
 
 def test_file_survives_a_drop_during_the_pass(db, lake, monkeypatch):
@@ -220,7 +233,7 @@ def test_file_survives_a_drop_during_the_pass(db, lake, monkeypatch):
                         lambda *args: (read_feed(*args), db.query(f"DROP DATABASE {lake.database}"))[0])
     target = Target(lake.name, None, None)
     target.take_over()
-    with pytest.raises((ExportError, millrace.NotFoundError)):
+    with pytest.raises((ExportError, millrace.Error), match="dropped|not exist"):
         _parquet_export.Pass(db, target).run(verify=False)
     assert lake.rows() == [(1, "a", 1)]
 
@@ -240,13 +253,10 @@ def test_retention_never_takes_rows_from_a_file(site, db, lake):
     db.query(f"DELETE FROM t WHERE time = {now}")  # Under a size limit, this looks like retention.
     lake.export("--verify")
     db.write_lines(f"t,site=a v=4 {now // DAY * DAY + (now + DAY // 2) % DAY}")
-    assert "is kept as it is" in lake.export(code=3)
-    assert "deleted: 2" in lake.export("--verify", code=3)  # The feed has passed that row, but the file still lacks it.
-    db.write_lines(f"t,site=a v=5 {now - 9 * DAY}")
-    assert "is kept as it is" in lake.export(code=3)
-    assert lake.rows("v") == [(1,), (2,), (3,)]
-    alter("--retention", "1d")
-    assert "less than two days" in lake.export(code=1)
+    db.write_lines(f"t,site=a v=5 {now - 9 * DAY + 1}")
+    lake.export()
+    assert "deleted: 2" in lake.export("--verify")
+    assert sorted(lake.rows("v")) == [(1,), (2,), (3,), (4,), (5,)]
 
 
 def test_restore_and_new_database_need_a_rebuild(tmp_path):
@@ -305,12 +315,12 @@ def test_every_outlasts_outages(tmp_path):
             node.kill()
             site.start()
             node.write("/write?db=plant", "t,site=a v=2 2")
-            assert "values written: 2" in process.stdout.readline()
+            assert "values written: 1" in process.stdout.readline()
         assert lake.rows("v") == [(1,), (2,)]
 
 
 @pytest.mark.parametrize("days", [-30, 30])
-def test_clock_of_the_exporter_neither_removes_nor_freezes_files(site, db, lake, monkeypatch, days):
+def test_clock_of_the_exporter_does_not_decide_what_has_expired(site, db, lake, monkeypatch, days):
     now = time.time_ns()
     db.write_lines(f"t,site=a v=1 {now - 9 * DAY}\nt,site=a v=2 {now}")
     lake.export()
@@ -377,8 +387,6 @@ def test_limited_readers_whose_tokens_and_names_change(tmp_path):
         admin("delete", "--db", "plant", "--table", "t", "--where", "site=a", "--yes")
         assert "cannot see size limits" in lake.export("--token-file", file, "--verify")
         assert lake.rows("v") == [(1,), (2,), (3,)]
-        admin("db", "alter", "plant", "--yes", "--retention", "47h")
-        assert "less than two days" in lake.export("--token-file", file, code=1)
 
 
 def test_second_exporter_is_refused_or_takes_over(db, any_lake):
@@ -392,12 +400,12 @@ def test_second_exporter_is_refused_or_takes_over(db, any_lake):
     if lake.endpoint:  # Another spelling of the endpoint has another lock, as another machine does.
         first = Target(lake.name, lake.endpoint + "/", "us-east-1")
         first.take_over()
-        with first.stage() as stream:
+        with first.stage() as (key, stream):
             stream.write(b"stale")
         lake.export()
-        assert first.read(first._staged.split("/", 2)[2]) is None
+        assert first.read(f"_millrace/{key}.tmp") is None
         with pytest.raises(InUseError):
-            first.publish("t/stale")
+            first.publish(key, "t/stale")
         assert "wrong-secret" not in lake.export(code=1, AWS_SECRET_ACCESS_KEY="wrong-secret")
 
 
@@ -421,11 +429,9 @@ def test_files_of_others_are_left_alone(db, lake):
 
 
 def test_examples_of_the_manual(site, tmp_path):
-    page = (ROOT / "docs/query/parquet.md").read_text()
-    examples = re.findall(r"^```(sh|python) pyarrow\n(.*?)^```\n\n```text\n(.*?)^```\n", page, re.DOTALL | re.M)
+    examples = re.findall(r"^```sh pyarrow\n(.*?)^```\n\n```text\n(.*?)^```\n", MANUAL.read_text(), re.DOTALL | re.M)
     environment = os.environ | {"MILLRACE_NODE": site.natives(),
                                 "PATH": f"{os.path.dirname(sys.executable)}:{BIN}:{os.environ['PATH']}"}
-    assert len(examples) == 3
-    for language, code, promised in examples:
-        command = ["sh", "-ec", code] if language == "sh" else [sys.executable, "-c", code]
-        assert subprocess.check_output(command, cwd=tmp_path, env=environment, text=True) == promised
+    assert len(examples) == 2
+    for code, promised in examples:
+        assert subprocess.check_output(["sh", "-ec", code], cwd=tmp_path, env=environment, text=True) == promised

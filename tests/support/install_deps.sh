@@ -90,6 +90,14 @@ install_arrow() {
     fi
 }
 
+# Spark reads the export to Parquet. It goes into build/spark, with its Java.
+install_spark() {
+    folder=$(realpath "$(dirname "$0")/../..")/build/spark
+    if [ ! -x "$folder/bin/pyspark" ] && command -v micromamba >/dev/null; then
+        micromamba create -q -y --no-pyc -p "$folder" -c conda-forge pyspark=4.1 openjdk=17
+    fi
+}
+
 # The server's headers come in a package for one major version, which is the distribution's own.
 case $(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release) in
 bookworm) postgresql=15 ;;
@@ -137,6 +145,8 @@ for purpose in "$@"; do
         python3-pytest systemd-container" ;;
     arrow) more=
         install_arrow ;;
+    spark) more=
+        install_spark ;;
     superset) more=
         install_superset ;;
     node-opcua) more=
@@ -145,7 +155,7 @@ for purpose in "$@"; do
         install_asyncua ;;
     kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"
         install_kubernetes ;;
-    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, inspect, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, embedded, fleet, arrow, superset, node-opcua, asyncua, kubernetes" >&2
+    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, inspect, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, embedded, fleet, arrow, spark, superset, node-opcua, asyncua, kubernetes" >&2
         exit 2 ;;
     esac
     packages="$packages $more"

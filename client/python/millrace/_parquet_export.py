@@ -1,31 +1,30 @@
 """One pass of an export to Parquet.
 
-The change feed only marks partitions. Each is rewritten from a scan, and the feed's position is committed after the
-last file is durable, so a pass that dies is repeated. A row that arrives during a scan is still ahead of the position.
+The change feed only marks times. Their rows are scanned and merged into the files, and the feed's position is committed
+after the last file is durable, so a pass that dies is repeated. A row that arrives during a scan is still ahead of the
+position.
 
-A file may be the last copy of its rows. It loses values only if the site has the history that the export was made
-from, and retention cannot be the cause. Memory grows with the number of marked partitions, but not with their rows.
+A file may be the last copy of its rows. They are removed only by --verify, or by --rebuild for a site with another
+history, and never if retention can be the cause. Memory grows with the number of marked hours, but not with their rows.
 """
+import collections
 import dataclasses
 import json
 import os
 import re
 import secrets
 import time
-from collections.abc import Callable
 
 from . import _native
 from ._client import Client
 from ._errors import DeniedError, LimitError, UnavailableError
-from ._parquet_file import Counts, Footer, Part, RawColumn, Writer, read_footer
-from ._parquet_layout import DAY_NS, HOUR_NS, STRING, TAG, Column, ExportError, Partition, State, digest
+from ._parquet_archive import Archive
+from ._parquet_file import Counts, Part, RawColumn
+from ._parquet_layout import DAY_NS, FLOAT, HOUR_NS, STRING, TAG, Column, ExportError, Partition, Span, State, digest
 from ._parquet_target import STATE, Target
 
-_TIME_MIN, _TIME_MAX = -2**63, 2**63 - 1
 _UNKNOWN_SIZE = -1  # The database may have a size limit, so it is treated as if it had one.
 _UNITS_NS = {"h": HOUR_NS, "m": 60 * 10**9, "s": 10**9}
-_REMEDY = ("The files may hold rows that the site has lost. Export to a new target to keep them, or pass --rebuild "
-           "once to make them match the site")
 
 
 @dataclasses.dataclass
@@ -37,13 +36,36 @@ class Report:
     notes: list[str] = dataclasses.field(default_factory=list)  # These do not affect the exit code.
 
 
-def claim(target: Target, wanted: State, rebuild: bool) -> None:
-    """Take over a target, and give it a state if it is new. Wrong options do not disturb a running exporter."""
+class _LostHistory(ExportError):
+    def __init__(self, cause: str) -> None:
+        super().__init__(f"{cause}. The files may hold rows that the site has lost. Export to a new target to keep "
+                         "them, or pass --rebuild once to erase every row that the site lacks, except expired ones")
+
+
+def _open_position(client: Client, state: State) -> object:
+    """Return the feed, if the site still has the history that the files were made from.
+
+    Opening creates a missing position, which would hide the loss from the next run, so the list comes first.
+    """
+    position = state.position or ""
+    if position in client._call(_native.positions):
+        feed, is_new, generation = client._call(_native.open_feed, position)
+        if not is_new and generation == state.generation:
+            return feed
+        if not is_new:
+            raise _LostHistory("the site was restored or recovered since the last export")
+        client._call(_native.drop_position, position)
+    raise _LostHistory(f'database "{state.database}" has no position "{position}": it was dropped or restored, or its '
+                       "default policy has changed")
+
+
+def claim(client: Client, target: Target, wanted: State, rebuild: bool) -> None:
+    """Take over a target, and give it a state of this format. Wrong options do not disturb a running exporter."""
     def load() -> State | None:
         if (data := target.read(STATE)) is None:
             if files := target.files():
-                raise ExportError(f"{target.location} has {files[0]} of another export, but no {STATE}: restore that "
-                                  "file, or use a new target")
+                raise ExportError(f"{target.location} has {files[0].path} of another export, but no {STATE}: restore "
+                                  "that file, or use a new target")
             return None
         state = State.decode(data)
         if (state.database, state.tag, state.only) != (wanted.database, wanted.tag, wanted.only):
@@ -57,9 +79,15 @@ def claim(target: Target, wanted: State, rebuild: bool) -> None:
 
     load()
     target.take_over()
-    state = load()
-    if state is None or rebuild:
-        target.write(STATE, dataclasses.replace(state or wanted, position=None, is_complete=False).encode())
+    state = load() or dataclasses.replace(wanted)
+    if rebuild and state.position is not None:
+        try:
+            _open_position(client, state)
+        except _LostHistory:
+            state.must_match = True
+        state.position, state.is_complete = None, False
+    if (data := state.encode()) != target.read(STATE):
+        target.write(STATE, data)
 
 
 def _query_retention(client: Client, database: str) -> tuple[int, int] | None:
@@ -82,14 +110,11 @@ def read_retention(client: Client, database: str) -> tuple[int, int]:
         found = _query_retention(client, database)
     if found is None:
         raise ExportError(f'database "{database}" does not exist, or this client may not read it: check --db')
-    if 0 < found[0] < 2 * DAY_NS:
-        raise ExportError(f'database "{database}" keeps rows for less than two days, so a day could expire before its '
-                          "file is complete: raise it with `millrace db alter --retention`")
     return found
 
 
 def read_clock(client: Client) -> int:
-    """Return the site's time, which retention follows. A wrong time would remove files, or freeze them for good."""
+    """Return the site's time, which retention follows. A wrong time would let --verify erase expired rows."""
     clock = json.loads(client._call(_native.status))["clock"]
     now_ns = int(clock["unix_ms"]) * 10**6
     if (clock["retention_waits"] or not clock["trusted"]) and abs(now_ns - time.time_ns()) > HOUR_NS:
@@ -98,41 +123,57 @@ def read_clock(client: Client) -> int:
     return now_ns
 
 
+def _join_hours(hours: dict[int, Span]) -> list[Span]:
+    """Return one span for each run of hours. A late row does not make a pass read all the hours since."""
+    spans: list[Span] = []
+    for hour, span in sorted(hours.items()):
+        spans.append(spans.pop().cover(span) if hour - 1 in hours else span)
+    return spans
+
+
 class Pass:
     """Use it once, on a target that is claimed, with a client of its own. After any exception, a new pass is safe."""
 
     def __init__(self, client: Client, target: Target) -> None:
-        target.check_owner()
+        target.recover()
         self._client, self._target = client, target
-        self._saved = target.read(STATE) or b""
-        self._state = State.decode(self._saved)
+        self._archive = Archive(client, target, self._resume_feed)
+        self._state = self._archive.state
         self._tag = os.fsencode(self._state.tag)
         # A copy of the target must not move the position of the original.
         self._prefix = "parquet-" + digest(os.fsencode(f"{self._state.id} {target.location}"))
         self._report = Report()
-        self._kept: set[Partition] = set()  # Retention has forbidden their update.
+        self._kept = 0  # Partitions with rows that the site lacks, but retention forbids removing.
 
     def run(self, verify: bool) -> Report:
-        is_first = not self._state.is_complete
+        state, archive = self._state, self._archive
+        is_first = not state.is_complete
         self._note_retention()
-        feed = self._start_feed() if self._state.position is None else self._resume_feed()
+        feed = self._start_feed() if state.position is None else self._resume_feed()
         changed = self._read_feed(feed)
         if is_first and (typos := self._find_typos()) and not self._target.files():
             self._abandon()
             raise ExportError("; ".join(typos))
-        self._save_state()
-        for partition in sorted(changed):
-            self._update(partition, has_news=True)
+        if not is_first:  # A first pass writes whole days.
+            state.uncompacted.update(changed)
+        archive.save_state()
+        for partition, hours in sorted(changed.items()):
+            archive.merge(partition, _join_hours(hours))
+        self._compact(set(changed))
+        if state.has_nan_markers:
+            self._remove_nan_markers()
+        if verify or state.must_match:
+            for table in sorted(state.tables):
+                self._verify(table)
         if verify or is_first:
-            for table in sorted(self._state.tables):
-                self._verify(table, changed, compare=not is_first)
             self._add_notes()
         self._target.check_owner()
         if self._commit(feed) and not is_first:
             self._report.warnings.append("retention has removed rows before they were exported: export more often")
-        self._state.is_complete = True
-        self._save_state()
-        return self._report
+        state.is_complete, state.must_match = True, False
+        archive.save_state()
+        return dataclasses.replace(self._report, written=archive.written, removed=archive.removed,
+                                   values=archive.values)
 
     def _find_typos(self) -> list[str]:
         tables = self._state.tables
@@ -145,7 +186,7 @@ class Pass:
     def _abandon(self) -> None:
         """Leave a target without files free for other options."""
         position, self._state.position, self._state.tables = self._state.position or "", None, {}
-        self._save_state()
+        self._archive.save_state()
         self._client._call(_native.drop_position, position)
 
     def _add_notes(self) -> None:
@@ -155,12 +196,7 @@ class Pass:
             notes.append("this client cannot see size limits, so deletes do not reach the files: that takes a reader "
                          "of all databases, and a new target")
         if self._kept:
-            notes.append(f"files that keep rows which may have expired or been deleted: {len(self._kept)}")
-
-    def _save_state(self) -> None:
-        if (data := self._state.encode()) != self._saved:
-            self._target.write(STATE, data)
-            self._saved = data
+            notes.append(f"folders that keep rows which may have expired or been deleted: {self._kept}")
 
     def _note_retention(self) -> None:
         self._retention = read_retention(self._client, self._state.database)
@@ -202,136 +238,63 @@ class Pass:
                               f"once to continue as this one. The site says: {error}") from None
 
     def _resume_feed(self) -> object:
-        """Open the position, if the site still has the history that the files were made from.
-
-        Opening creates a missing position, which would hide the loss from the next run, so the list comes first.
-        """
-        position = self._state.position or ""
+        feed, position = _open_position(self._client, self._state), self._state.position or ""
         if not position.startswith(self._prefix):
-            raise ExportError(f"the target was moved or copied since the last export. {_REMEDY}")
-        if position in self._client._call(_native.positions):
-            feed, is_new, generation = self._client._call(_native.open_feed, position)
-            if generation != self._state.generation:
-                raise ExportError(f"the site was restored or recovered since the last export. {_REMEDY}")
-            if not is_new:
-                return feed
-            self._client._call(_native.drop_position, position)
-        raise ExportError(f'database "{self._state.database}" has no position "{position}": it was dropped or '
-                          f"restored, or its default policy has changed. {_REMEDY}")
+            raise ExportError("the target was moved or copied since the last export: pass --rebuild once to continue "
+                              f'here. If it was moved, drop the position "{position}" only after that')
+        return feed
 
-    def _read_feed(self, feed: object) -> set[Partition]:
-        only = set(map(os.fsencode, self._state.only))
-        changed: set[Partition] = set()
+    def _read_feed(self, feed: object) -> dict[Partition, dict[int, Span]]:
+        """Return the times that have changed in each hour."""
+        state = self._state
+        only, known = set(map(os.fsencode, state.only)), set(state.tables)
+        changed: dict[Partition, dict[int, Span]] = collections.defaultdict(dict)
 
         def mark(table: bytes, rows: int, columns: list[RawColumn]) -> None:
             if rows and (not only or table in only):
                 part = Part(table, rows, columns)
-                counts: dict[Partition, Counts] = {}
-                part.count_into(counts, self._tag)
-                changed.update(counts)
-                self._state.learn(table, part.columns)
+                for partition, hour, _, span in part.hours(state.tag_of(table)):
+                    changed[partition][hour] = span.cover(changed[partition].get(hour, span))
+                state.learn(table, part.columns)
 
         _native.catch_up(feed, mark)
+        for table in state.tables.keys() - known:
+            state.tables[table].is_flat = Column(self._tag, TAG, STRING) not in state.tables[table].columns
         return changed
 
     # ---- Files --------------------------------------------------------------------------------------------------
 
-    def _scan(self, table: bytes, on_part: Callable[[Part], None], day: int | None = None, tag: bytes = b"",
-              value: bytes = b"") -> None:
-        def deliver(_: bytes, rows: int, columns: list[RawColumn]) -> None:
-            if rows:
-                on_part(Part(table, rows, columns))
+    def _compact(self, changed: set[Partition]) -> None:
+        """Compact the days that the writers have left for a later one.
 
-        times = (0, 0) if day is None else (max(day * DAY_NS, _TIME_MIN), min((day + 1) * DAY_NS, _TIME_MAX))
-        self._client._call(_native.scan, table, tag, value, *times, deliver)
+        Going by the clock alone would rewrite a day at each pass while a backlog arrives. It only serves to ignore
+        devices that write in the future.
+        """
+        today = time.time_ns() // DAY_NS
+        latest = max((partition.day for partition in changed if partition.day <= today), default=None)
+        for partition in sorted(self._state.uncompacted - changed):
+            if latest is not None and partition.day < latest:
+                self._archive.compact(partition)
+                self._state.uncompacted.remove(partition)
 
-    def _footer(self, path: str, check_rows: bool = False) -> Footer | None:
-        """Return None if there is no such file."""
-        if (file := self._target.open(path)) is None:
-            return None
-        with file:
-            footer = read_footer(file, check_rows)
-        if footer is None:
-            raise ExportError(f"{self._target.location}/{path} is corrupt, or another program has written it: move it "
-                              "away, and export with --verify")
-        return footer
+    def _remove_nan_markers(self) -> None:
+        for name, table in sorted(self._state.tables.items()):
+            if any(column.type == FLOAT for column in table.columns):
+                self._archive.remove_nan_markers(name)
+        self._state.has_nan_markers = False
 
-    def _stage(self, partition: Partition) -> Counts:
-        """Write a partition to the staged file. If its rows have columns that are newer than the feed, start over."""
-        names = self._state.tables[partition.table].columns
-        unknown: set[Column] = set()
-        counts = {partition: Counts()}
-        # A tag value may have a NUL byte, but a condition may not. Such rows are picked from those of the whole day.
-        where = () if b"\0" in partition.value else (self._tag, partition.value)
+    def _may_shrink(self, partition: Partition) -> bool:
+        self._note_retention()
+        return not self._state.must_keep(partition.day)
 
-        def add(part: Part) -> None:
-            unknown.update(part.columns.keys() - names.keys())
-            if not unknown:
-                writer.add(part, None if where else part.has_tag(self._tag, partition.value))
-                part.count_into(counts, self._tag)
-
-        while True:
-            with self._target.stage() as stream:
-                writer = Writer(stream, partition, names)
-                try:
-                    self._scan(partition.table, add, partition.day, *where)
-                    writer.finish(counts[partition])
-                finally:
-                    writer.close()
-            if not unknown:
-                return counts[partition]
-            self._state.learn(partition.table, unknown)
-            self._save_state()
-            unknown.clear()
-            counts[partition].clear()
-
-    def _update(self, partition: Partition, has_news: bool) -> None:
-        """Update a file, or report it as kept. With `has_news`, the site has values that it may lack."""
-        if partition in self._kept or self._replace(partition):
-            return
-        self._kept.add(partition)
-        if has_news:
-            self._report.warnings.append(
-                f"{self._state.path(partition)} is kept as it is, because retention may have removed some of its rows "
-                "from the site. It may lack later rows: to get those, move it away and export with --verify")
-
-    def _replace(self, partition: Partition) -> bool:
-        """Make a partition's file match the site. Returns False if retention forbids that."""
-        path = self._state.path(partition)
-        old = self._footer(path)
-        if old and self._state.must_keep(partition.day, shrinks=False):
-            return False
-        try:
-            counts = self._stage(partition)
-            shrinks = bool(old and old.counts - counts)
-            if shrinks:  # The cause may have arisen during the scan.
-                self._resume_feed()
-            if shrinks or old and self._retention[0]:
-                self._note_retention()
-            if old and self._state.must_keep(partition.day, shrinks):
-                return False
-            if counts:
-                self._target.publish(path)
-                self._report.written += 1
-                self._report.values += counts.total()
-            elif old:
-                self._target.remove(path)
-                self._report.removed += 1
-            return True
-        finally:
-            self._target.discard()
-
-    def _verify(self, table: bytes, done: set[Partition], compare: bool) -> None:
-        """Update the files whose counts differ from the site's, or without `compare`, all that are not done."""
-        in_site: dict[Partition, Counts] = {}
-        in_files: dict[Partition, Counts] = {}
-        if compare:
-            self._scan(table, lambda part: part.count_into(in_site, self._tag))
-        done_paths = set() if compare else {self._state.path(other) for other in done if other.table == table}
-        for path in set(self._target.files(self._state.tables[table].folder)) - done_paths:
-            footer = self._footer(path, check_rows=compare)
-            if footer and footer.partition.table == table and self._state.path(footer.partition) == path:
-                in_files[footer.partition] = footer.counts
+    def _verify(self, table: bytes) -> None:
+        """Update the partitions whose counts differ from the site's."""
+        in_site, in_files = self._archive.count_site(table), self._archive.count_files(table)
         for partition in sorted(in_site.keys() | in_files.keys()):
-            if in_site.get(partition) != in_files.get(partition):
-                self._update(partition, bool(in_site.get(partition, Counts()) - in_files.get(partition, Counts())))
+            site, files = in_site.get(partition, Counts()), in_files.get(partition, Counts())
+            if files - site:
+                if not self._state.must_keep(partition.day) and self._archive.match(partition, self._may_shrink):
+                    continue
+                self._kept += 1
+            if site - files:
+                self._archive.merge(partition, [partition.span])

@@ -1,24 +1,29 @@
 """Parts of a feed or a scan as Arrow arrays, and the Parquet files that are made of them.
 
 A file's footer names its partition and counts its values in each hour. That proves whose file it is, and lets the
-exporter compare it with the site without reading its rows.
+exporter compare it with the site without reading its rows. A staleness marker is written as null. It is no value, but
+a row that has nothing else counts as one, so that every row is counted.
 """
 import collections
+import contextlib
+import functools
 import json
+from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 import pyarrow as pa
 import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
-from ._parquet_layout import (BOOLEAN, FLOAT, HOUR_NS, INTEGER, STRING, TAG, TIME, UNSIGNED, Column, Partition,
-                              from_json_text, to_json_text, to_text)
+from ._parquet_layout import (BOOLEAN, FLOAT, HOUR_NS, INTEGER, STRING, TAG, TIME, UNSIGNED, Column, ExportError,
+                              Partition, Span, from_json_text, to_json_text, to_text)
 
 RawColumn = tuple[bytes, int, int, bytes, bytes, bytes]
 Counts = collections.Counter[int]  # Values by the hour of the day.
 
 _FOOTER_KEY = b"millrace"
 _ROW_GROUP_BYTES = 32 << 20
+_MARKER_BITS = 0x7ff0000000000002  # The NaN that is a staleness marker.
 # Spark has neither unsigned integers nor nanoseconds.
 _TYPES = {FLOAT: pa.float64(), INTEGER: pa.int64(), UNSIGNED: pa.decimal128(20, 0), BOOLEAN: pa.bool_(),
           STRING: pa.string()}
@@ -31,6 +36,41 @@ def _floor_divide(values: Any, divisor: int) -> Any:
     if pc.min(values).as_py() >= 0:
         return quotients
     return pc.subtract(quotients, pc.less(values, pc.multiply(quotients, divisor)).cast(pa.int64()))
+
+
+def _is_marker(floats: Any) -> Any:
+    return pc.equal(floats.view(pa.int64()), _MARKER_BITS)
+
+
+def without_markers(array: Any) -> Any:
+    return pc.if_else(_is_marker(array), None, array) if array.type == pa.float64() else array
+
+
+def has_markers(batch: Any) -> bool:
+    return any(pc.any(_is_marker(array)).as_py() for array in batch.columns if array.type == pa.float64())
+
+
+def concatenate(batches: list[Any]) -> Any:
+    """Return one batch. There must be at least one row."""
+    return pa.Table.from_batches([batch for batch in batches if len(batch)]).combine_chunks().to_batches()[0]
+
+
+def _group_by_hour(times: Any, fields: list[Any], **keys: Any) -> list[dict[str, Any]]:
+    """Return the keys, `hour` since 1970, `values_sum`, `time_min` and `time_max` of each group."""
+    valid = (without_markers(field).is_valid().cast(pa.int32()) for field in fields if field.null_count < len(field))
+    values = pc.max_element_wise(functools.reduce(pc.add, valid, pa.repeat(pa.scalar(0, pa.int32()), len(times))), 1)
+    keys["hour"] = _floor_divide(times, HOUR_NS)
+    groups = pa.table({**keys, "values": values, "time": times}).group_by(list(keys), use_threads=False)
+    return list(groups.aggregate([("values", "sum"), ("time", "min"), ("time", "max")]).to_pylist())
+
+
+class Hour(NamedTuple):
+    """A summary of the rows that a partition has in one hour of its day."""
+
+    partition: Partition
+    hour: int
+    values: int
+    span: Span
 
 
 class Part:
@@ -55,7 +95,7 @@ class Part:
         return pa.Array.from_buffers(stored_type, self.rows, buffers)
 
     def array(self, column: Column) -> Any:
-        """Return a column with its type in a file."""
+        """Return a column with its type in a file. It still has its staleness markers."""
         stored = self._stored(column)
         try:
             return stored.cast(_TYPES[column.type])
@@ -68,78 +108,119 @@ class Part:
             return pa.repeat(False, self.rows)
         return pc.equal(self._stored(column), pa.scalar(value, pa.large_binary()))
 
-    def count_into(self, counts: dict[Partition, Counts], tag: bytes) -> None:
-        """Add the values of the fields to the counts of their partitions."""
-        values = pa.repeat(pa.scalar(0, pa.int32()), self.rows)
-        for column in self.columns:
-            if column.kind != TAG:
-                values = pc.add(values, self._valid(column))
-        keys = {"hour": _floor_divide(self.times, HOUR_NS)}
-        if (column := Column(tag, TAG, STRING)) in self.columns:
-            keys["tag"] = self._stored(column)
-        groups = pa.table({**keys, "values": values}).group_by(list(keys), use_threads=False)
-        for group in groups.aggregate([("values", "sum")]).to_pylist():
+    def hours(self, tag: bytes) -> Iterator[Hour]:
+        keys = {"tag": self._stored(column)} if (column := Column(tag, TAG, STRING)) in self.columns else {}
+        fields = [self._stored(column) for column in self.columns if column.kind != TAG]
+        for group in _group_by_hour(self.times, fields, **keys):
             day, hour = divmod(group["hour"], 24)
-            partition = Partition(self.table, group.get("tag") or b"", day)
-            counts.setdefault(partition, Counts())[hour] += group["values_sum"]
+            yield Hour(Partition(self.table, group.get("tag") or b"", day), hour, group["values_sum"],
+                       Span(group["time_min"], group["time_max"]))
 
 
-class Footer(NamedTuple):
-    partition: Partition
-    counts: Counts
+class Schema:
+    """The columns that a table has now."""
+
+    def __init__(self, names: dict[Column, str]) -> None:
+        self._columns = sorted(names, key=lambda column: (column.kind, names[column]))
+        self.arrow = pa.schema(_TIMES + [pa.field(names[column], _TYPES[column.type]) for column in self._columns])
+        self.tags = [names[column] for column in self._columns if column.kind == TAG]
+        self.fields = [names[column] for column in self._columns if column.kind != TAG]
+
+    def _batch(self, arrays: list[Any]) -> Any:
+        """None stands for a column of nulls. Those of one type share their memory."""
+        missing = {type_ for type_, array in zip(self.arrow.types, arrays) if array is None}
+        nulls = {type_: pa.nulls(len(arrays[0]), type_) for type_ in missing}
+        return pa.record_batch([nulls[type_] if array is None else array
+                                for type_, array in zip(self.arrow.types, arrays)], schema=self.arrow)
+
+    def convert(self, part: Part) -> Any:
+        """Return a batch of a part's rows. The schema must have all of its columns."""
+        return self._batch([_floor_divide(part.times, 1000).cast(_TIMES[0].type), part.times,
+                            *(part.array(column) if column in part.columns else None for column in self._columns)])
+
+    def widen(self, batch: Any) -> Any:
+        """Add the columns that a batch of an older file lacks."""
+        arrays = dict(zip(batch.schema.names, batch.columns))
+        return self._batch([arrays.get(name) for name in self.arrow.names])
 
 
-def read_footer(file: Any, check_rows: bool) -> Footer | None:
-    """Return None if the file is corrupt, or not one of an export. With `check_rows`, read all of it to find out."""
-    try:
-        reader = pq.ParquetFile(file, page_checksum_verification=True)
-        table, value, day, counts = json.loads((reader.metadata.metadata or {})[_FOOTER_KEY])
-        for group in range(reader.num_row_groups if check_rows else 0):
-            if len(reader.read_row_group(group, use_threads=False)) != reader.metadata.row_group(group).num_rows:
-                return None
-        return Footer(Partition(from_json_text(table), from_json_text(value), day), +Counts(dict(enumerate(counts))))
-    except (ValueError, KeyError, TypeError, AttributeError):
-        return None
-    except OSError as error:  # pyarrow raises it both for corrupt pages and for failures of the storage.
-        if error.errno is not None or "AWS Error" in str(error):
-            raise
-        return None
+class Reader:
+    """A published file. If it is corrupt, or not one of an export, that raises ExportError."""
+
+    def __init__(self, file: Any, name: str) -> None:
+        self._name = name
+        with self._checked():
+            self._file = pq.ParquetFile(file, page_checksum_verification=True)
+            table, value, day, counts = json.loads((self._file.metadata.metadata or {})[_FOOTER_KEY])
+            self.partition = Partition(from_json_text(table), from_json_text(value), day)
+            self.counts = +Counts(dict(enumerate(counts)))
+
+    @contextlib.contextmanager
+    def _checked(self) -> Iterator[None]:
+        try:
+            yield
+        except (ValueError, KeyError, TypeError, AttributeError, OSError) as error:
+            # pyarrow raises OSError both for corrupt pages and for failures of the storage.
+            if isinstance(error, OSError) and (error.errno is not None or "AWS Error" in str(error)):
+                raise
+            raise ExportError(f"{self._name} is corrupt, or another program has written it: move it away, and pass "
+                              "--rebuild once to get what the site still has") from None
+
+    def batches(self, schema: Schema) -> Iterator[Any]:
+        """Read all rows, one row group at a time, and check them."""
+        if unknown := set(self._file.schema_arrow) - set(schema.arrow):
+            raise ExportError(f'{self._name} has the column "{unknown.pop().name}", which _millrace/state.json lacks: '
+                              "restore the latest version of that file, or use a new target")
+        for group in range(self._file.num_row_groups):
+            with self._checked():
+                rows = self._file.read_row_group(group, use_threads=False)
+                if len(rows) != self._file.metadata.row_group(group).num_rows:
+                    raise ValueError("rows are missing")
+            yield from map(schema.widen, rows.to_batches())
 
 
 class Writer:
-    """Writes one partition to a stream. It holds one row group in memory, and all parts must fit `names`."""
+    """Writes rows of one partition to a stream. It holds one row group in memory, and can sort each by series."""
 
-    def __init__(self, stream: Any, partition: Partition, names: dict[Column, str]) -> None:
-        self._partition = partition
-        self._columns = sorted(names, key=lambda column: (column.kind, names[column]))
-        self._schema = pa.schema(_TIMES + [pa.field(names[column], _TYPES[column.type]) for column in self._columns])
+    def __init__(self, stream: Any, partition: Partition, schema: Schema, sorts: bool) -> None:
+        self._partition, self._schema, self._sorts = partition, schema, sorts
         self._writer = pq.ParquetWriter(
-            stream, self._schema, compression="zstd", use_dictionary=list(names.values()), store_schema=False,
+            stream, schema.arrow, compression="zstd", use_dictionary=schema.tags + schema.fields, store_schema=False,
             column_encoding={field.name: "DELTA_BINARY_PACKED" for field in _TIMES}, write_page_checksum=True)
         self._batches: list[Any] = []
         self._bytes = 0
+        self.counts = Counts()
+        self.span: Span | None = None  # None while there is no row.
 
-    def add(self, part: Part, mask: Any = None) -> None:
-        missing = {column.type for column in self._columns if column not in part.columns}
-        nulls = {type_: pa.nulls(part.rows, _TYPES[type_]) for type_ in missing}
-        arrays = [_floor_divide(part.times, 1000).cast(_TIMES[0].type), part.times]
-        arrays += [part.array(column) if column in part.columns else nulls[column.type] for column in self._columns]
-        batch = pa.record_batch(arrays, schema=self._schema)
-        self._batches.append(batch if mask is None else batch.filter(mask))
-        self._bytes += self._batches[-1].get_total_buffer_size()
+    def add(self, batch: Any) -> None:
+        if not len(batch):
+            return
+        if has_markers(batch):
+            batch = pa.record_batch(list(map(without_markers, batch.columns)), schema=batch.schema)
+        for group in _group_by_hour(batch["time_ns"], [batch[name] for name in self._schema.fields]):
+            span = Span(group["time_min"], group["time_max"])
+            self.span = span.cover(self.span or span)
+            self.counts[group["hour"] % 24] += group["values_sum"]
+        self._batches.append(batch)
+        self._bytes += batch.get_total_buffer_size()
         if self._bytes >= _ROW_GROUP_BYTES:
             self._flush()
 
     def _flush(self) -> None:
-        if any(self._batches):
-            self._writer.write_table(pa.Table.from_batches(self._batches))
+        if self._batches:
+            rows = pa.Table.from_batches(self._batches)
+            if self._sorts:  # By position, because Arrow takes a name that starts with a dot for a path.
+                keys = [rows[name] for name in (*self._schema.tags, "time_ns")]
+                names = list(map(str, range(len(keys))))
+                rows = rows.take(pc.sort_indices(pa.table(keys, names), [(name, "ascending") for name in names]))
+            self._writer.write_table(rows)
         self._batches, self._bytes = [], 0
 
-    def finish(self, counts: Counts) -> None:
+    def finish(self) -> None:
         """Write the last rows, and prepare the footer."""
         self._flush()
         table, value, day = self._partition
-        footer = [to_json_text(table), to_json_text(value), day, [counts[hour] for hour in range(24)]]
+        footer = [to_json_text(table), to_json_text(value), day, [self.counts[hour] for hour in range(24)]]
         self._writer.add_key_value_metadata({_FOOTER_KEY: json.dumps(footer)})
 
     def close(self) -> None:

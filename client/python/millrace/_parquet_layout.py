@@ -1,14 +1,17 @@
 """The names in an export to Parquet, and the state that keeps them stable. This module does not need pyarrow.
 
-Names and tag values are the site's bytes. A file's path depends only on the state and its partition. Once a table or a
-column has a name in the export, it keeps it, and no other gets one that differs only in case.
+Names and tag values are the site's bytes. A partition's folder depends only on the state, and each file in it gets a
+name that is never used again. Once a table or a column has a name in the export, it keeps it, and no other gets one
+that differs only in case.
 """
 import dataclasses
 import datetime
 import hashlib
 import json
+import os
 import re
 import secrets
+import time
 import unicodedata
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
@@ -17,9 +20,12 @@ HOUR_NS = 3600 * 10**9
 DAY_NS = 24 * HOUR_NS
 TIME, TAG, FIELD = 1, 2, 3  # As in enum millrace_kind.
 FLOAT, INTEGER, UNSIGNED, BOOLEAN, STRING = 1, 2, 3, 4, 5  # As in enum millrace_type.
-FILE_NAME = re.compile(r"millrace-[0-9a-f]{16}\.parquet")
+# A hash of the table and the tag value, the first and the last second of the rows, and a random number. Format 1 has
+# only the hash.
+FILE_NAME = re.compile(r"millrace-([0-9a-f]{16})(?:-([0-9]{6})-([0-9]{6})-[0-9a-f]{16})?\.parquet")
 
-_FORMAT = 1
+_FORMAT = 2  # An exporter that knows only format 1 would write rows a second time, so it must refuse the target.
+_TIME_MIN, _TIME_MAX = -2**63, 2**63 - 2
 _NULL_FOLDER = "__HIVE_DEFAULT_PARTITION__"
 _NAME_BYTES = 180  # File systems allow 255, which must also hold a key or a suffix.
 _OWN_COLUMNS = ("time", "time_ns", "date")
@@ -33,12 +39,49 @@ class ExportError(Exception):
     exit_code = 1
 
 
+class Span(NamedTuple):
+    """Times in nanoseconds. Both ends are included."""
+
+    first: int
+    last: int
+
+    def overlaps(self, other: "Span") -> bool:
+        return self.first <= other.last and other.first <= self.last
+
+    def cover(self, other: "Span") -> "Span":
+        return Span(min(self.first, other.first), max(self.last, other.last))
+
+
 class Partition(NamedTuple):
-    """The rows of one file. `value` is empty if they lack the partition tag, and `day` counts from 1970."""
+    """The rows of one folder. `value` is empty if they lack the partition tag, and `day` counts from 1970."""
 
     table: bytes
     value: bytes
     day: int
+
+    @property
+    def span(self) -> Span:
+        return Span(max(self.day * DAY_NS, _TIME_MIN), min((self.day + 1) * DAY_NS - 1, _TIME_MAX))
+
+    @property
+    def _hash(self) -> str:
+        """It keeps files apart whose folders coincide, as on a file system that ignores case."""
+        return digest(self.table + b"\0" + self.value)
+
+    def new_name(self, span: Span) -> str:
+        first, last = (time.strftime("%H%M%S", time.gmtime(end % DAY_NS // 10**9)) for end in span)
+        return f"millrace-{self._hash}-{first}-{last}-{secrets.token_hex(8)}.parquet"
+
+    def span_of(self, path: str) -> Span | None:
+        """Return the times that a file in this partition's folder may have, or None if it is not this partition's."""
+        match = FILE_NAME.fullmatch(path.rpartition("/")[2])
+        if not match or match[1] != self._hash:
+            return None
+        if not match[2]:
+            return self.span
+        first, last = (self.day * DAY_NS + (int(text[:2]) * 3600 + int(text[2:4]) * 60 + int(text[4:])) * 10**9
+                       for text in (match[2], match[3]))
+        return Span(first, last + 10**9 - 1)
 
 
 class Column(NamedTuple):
@@ -104,6 +147,8 @@ def _unused(name: str, taken: Iterable[str], suffix: Callable[[int], str]) -> st
 class Table:
     folder: str
     columns: dict[Column, str] = dataclasses.field(default_factory=dict)
+    # It lacked the partition tag at first, so it has no folders for it. That is final: readers reject mixed depths.
+    is_flat: bool = False
 
 
 @dataclasses.dataclass
@@ -117,9 +162,12 @@ class State:
     position: str | None = None  # The feed's. It is None before the first pass, and after --rebuild.
     generation: int = 0  # The site's, when that position was created.
     is_complete: bool = False  # Whether a pass has committed that position.
+    must_match: bool = False  # --rebuild was given for a site with another history, and no pass has completed since.
+    has_nan_markers: bool = False  # Files of format 1 may still have staleness markers as NaN.
     expired_day: int | None = None  # Retention by age has reached this day and all before it.
     size_limited_day: int | None = None  # The last day on which the database had a size limit.
     tables: dict[bytes, Table] = dataclasses.field(default_factory=dict)
+    uncompacted: set[Partition] = dataclasses.field(default_factory=set)  # These may have many small files.
 
     @property
     def key(self) -> str:
@@ -142,14 +190,16 @@ class State:
             names[column] = _unused(to_text(column.name), [*reserved, *names.values()],
                                     lambda attempt: kind if attempt == 1 else f"{kind}{attempt}")
 
-    def path(self, partition: Partition) -> str:
-        """The hash keeps files apart whose folders coincide, as on a file system that ignores case."""
+    def tag_of(self, table: bytes) -> bytes:
+        """Return the tag that divides a table into partitions, which may be empty."""
+        return b"" if table in self.tables and self.tables[table].is_flat else os.fsencode(self.tag)
+
+    def folder(self, partition: Partition) -> str:
         parts = [self.tables[partition.table].folder]
-        if self.tag:
+        if self.tag_of(partition.table):
             text = to_text(partition.value)
             parts.append(f"{self.key}={escape(text, first=bool(_NOT_TEXT.match(text))) or _NULL_FOLDER}")
         parts.append(f"date={datetime.date(1970, 1, 1) + datetime.timedelta(partition.day)}")
-        parts.append("millrace-" + digest(partition.table + b"\0" + partition.value) + ".parquet")
         return "/".join(parts)
 
     def note_retention(self, now_ns: int, retention_ns: int, retention_bytes: int) -> None:
@@ -163,27 +213,32 @@ class State:
         if retention_bytes:
             self.size_limited_day = max(now_ns // DAY_NS, self.size_limited_day or 0)
 
-    def must_keep(self, day: int, shrinks: bool) -> bool:
-        """Whether an existing file may hold rows that retention has removed from the site."""
-        return (self.expired_day is not None and day <= self.expired_day
-                or shrinks and self.size_limited_day is not None and day <= self.size_limited_day)
+    def must_keep(self, day: int) -> bool:
+        """Whether a day's files may hold rows that retention has removed from the site."""
+        return any(last is not None and day <= last for last in (self.expired_day, self.size_limited_day))
 
     def encode(self) -> bytes:
         tables = {to_json_text(name): {
-            "folder": table.folder,
+            "folder": table.folder, "is_flat": table.is_flat,
             "columns": {text: [to_json_text(raw), kind, type_] for (raw, kind, type_), text in table.columns.items()}}
             for name, table in self.tables.items()}
-        return json.dumps({"format": _FORMAT, **vars(self), "tables": tables}).encode() + b"\n"
+        days = [[to_json_text(table), to_json_text(value), day] for table, value, day in sorted(self.uncompacted)]
+        return json.dumps({"format": _FORMAT, **vars(self), "tables": tables, "uncompacted": days}).encode() + b"\n"
 
     @classmethod
     def decode(cls, data: bytes) -> "State":
         try:
             members = json.loads(data)
-            if members.pop("format") != _FORMAT:
+            version = members.pop("format")
+            if version not in (1, _FORMAT):
                 raise ExportError("the target was written by a later release: upgrade this package")
             members["tables"] = {from_json_text(name): Table(table["folder"], {
                 Column(from_json_text(raw), kind, type_): text
-                for text, (raw, kind, type_) in table["columns"].items()}) for name, table in members["tables"].items()}
+                for text, (raw, kind, type_) in table["columns"].items()}, table.get("is_flat", False))
+                for name, table in members["tables"].items()}
+            members["uncompacted"] = {Partition(from_json_text(table), from_json_text(value), day)
+                                      for table, value, day in members.get("uncompacted", [])}
+            members.setdefault("has_nan_markers", version == 1)
             state = cls(**members)
             if any("/" in table.folder or table.folder[:1] in "._" for table in state.tables.values()):
                 raise ValueError("a table's folder is not valid")

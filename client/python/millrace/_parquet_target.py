@@ -1,32 +1,54 @@
-"""The folder or S3 prefix of an export: atomic replacement of files, and one writer at a time.
+"""The folder or S3 prefix of an export: files that never change, and one writer at a time.
 
-A file is staged in _millrace/ and then moved, so readers see all of it or none, whenever the process dies.
+Readers take every file in a folder, and neither S3 nor a file system can exchange several names at once. So a file is
+published in these steps, which the next exporter completes if this one dies:
+
+    1. Write it to _millrace/ID.tmp, and check the owner.
+    2. Write the intent _millrace/ID.intent, which has its path and those of the files it replaces. Check the owner.
+    3. If it replaces files, write a guard into their folder, and then delete them. The guard is named like a Parquet
+       file, but is none.
+    4. Move the file to its path.
+    5. Delete the guard, and then the intent.
+
+The old files are gone before the new one appears, so no row is ever there twice. While rows are absent, the guard makes
+readers fail. A reader that has listed the folder earlier gets the old rows, or fails on a file that is gone. Each step
+is durable before the next begins, and can be repeated.
 
 A lock refuses a second exporter on the same machine. S3 has no locks that pyarrow can use, so across machines the
-later exporter takes over: it writes its token to _millrace/owner, and then deletes the staged files. The earlier one
-checks the token between staging and moving a file, so either it sees the new token or its staged file is gone.
+later exporter takes over: it writes its token to _millrace/owner, completes the intents, and deletes the other staged
+files. So the earlier one either stops at a check of the owner, or repeats steps that are done. An intent without its
+staged file deletes nothing.
 """
 import contextlib
 import errno
 import fcntl
+import json
 import os
 import re
 import secrets
 import socket
-from collections.abc import Iterator
-from typing import Any
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple
 
 import pyarrow.fs
 
 from ._parquet_layout import FILE_NAME, ExportError, digest
 
 _OWN = "_millrace"
-_STAGED = re.compile(r"[0-9a-f]{32}\.tmp")
+_UNFINISHED = re.compile(r"([0-9a-f]{32})\.(tmp|intent)")
+_GUARD = (b"Files of this folder are being replaced, so rows are missing. If this file stays, run the export again.\n"
+          b"Delete it only if it outlasts a complete export.\n")
+_S3_COPY_BYTES = 5 << 30
 STATE = f"{_OWN}/state.json"
 
 
 class InUseError(ExportError):
     exit_code = 4
+
+
+class File(NamedTuple):
+    path: str
+    size: int
 
 
 def _sync(path: str) -> None:
@@ -70,13 +92,29 @@ class Target:
             raise InUseError(f"another exporter is writing to {self.location}: stop it, or let it finish") from None
 
     def take_over(self) -> None:
-        """Become the only writer, and remove what earlier ones have left unfinished."""
-        with self._fs.open_output_stream(f"{self._root}/{_OWN}/owner") as stream:
-            stream.write(self._token.encode())
-        for info in self._fs.get_file_info(pyarrow.fs.FileSelector(f"{self._root}/{_OWN}")):
-            if _STAGED.fullmatch(info.base_name):
-                with contextlib.suppress(FileNotFoundError):
-                    self._fs.delete_file(info.path)
+        """Become the only writer."""
+        self._put(f"{_OWN}/owner", self._token.encode())
+        self.recover()
+
+    def recover(self) -> None:
+        """Complete or remove what was left unfinished."""
+        infos = self._fs.get_file_info(pyarrow.fs.FileSelector(f"{self._root}/{_OWN}", allow_not_found=True))
+        self.check_owner()  # After the listing, so that it has nothing of a successor.
+        for key in {match[1] for info in infos if (match := _UNFINISHED.fullmatch(info.base_name))}:
+            if intent := self._read_intent(key):
+                self._complete(key, *intent)
+            self.discard(key)
+            self._delete(f"{_OWN}/{key}.intent")
+
+    def _read_intent(self, key: str) -> tuple[str, list[str]] | None:
+        try:
+            path, *replaced = paths = json.loads(self.read(f"{_OWN}/{key}.intent") or b"")
+        except ValueError:  # It is missing or partly written, so no later step has begun.
+            return None
+        if not all(isinstance(name, str) and ".." not in name.split("/") and FILE_NAME.fullmatch(os.path.basename(name))
+                   for name in paths):
+            raise ExportError(f"{self.location}/{_OWN}/{key}.intent is corrupt: restore it, or use a new target")
+        return path, replaced
 
     def check_owner(self) -> None:
         owner = self.read(f"{_OWN}/owner")
@@ -98,48 +136,102 @@ class Target:
         with file:
             return bytes(file.read())
 
-    def files(self, folder: str = "") -> list[str]:
+    def files(self, folder: str = "") -> list[File]:
         """List the files below a folder that are named like those of an export."""
         selector = pyarrow.fs.FileSelector(f"{self._root}/{folder}".rstrip("/"), allow_not_found=True, recursive=True)
-        return [info.path[len(self._root) + 1:] for info in self._fs.get_file_info(selector)
-                if info.is_file and FILE_NAME.fullmatch(info.base_name)]
-
-    @property
-    def _staged(self) -> str:
-        return f"{self._root}/{_OWN}/{self._token}.tmp"
+        return sorted(File(info.path[len(self._root) + 1:], info.size) for info in self._fs.get_file_info(selector)
+                      if info.is_file and FILE_NAME.fullmatch(info.base_name))
 
     @contextlib.contextmanager
-    def stage(self) -> Iterator[Any]:
-        """Open the staged file, which replaces any earlier one."""
-        with self._fs.open_output_stream(self._staged) as stream:
-            yield stream
+    def stage(self) -> Iterator[tuple[str, Any]]:
+        """Open a new staged file, and yield its key and its stream."""
+        key = secrets.token_hex(16)
+        try:
+            with self._fs.open_output_stream(f"{self._root}/{_OWN}/{key}.tmp") as stream:
+                yield key, stream
+                if not self._is_local and stream.tell() > _S3_COPY_BYTES:
+                    raise ExportError("a file would exceed the 5 GB that S3 can copy: use a new target, with a "
+                                      "--partition-by that divides the table further")
+        except BaseException:
+            with contextlib.suppress(OSError):
+                self.discard(key)
+            raise
+        self._sync(f"{_OWN}/{key}.tmp")
 
-    def discard(self) -> None:
-        with contextlib.suppress(FileNotFoundError):
-            self._fs.delete_file(self._staged)
+    def discard(self, key: str) -> None:
+        self._delete(f"{_OWN}/{key}.tmp")
 
-    def publish(self, path: str) -> None:
-        """Move the staged file to `path`, durably."""
+    def publish(self, key: str, path: str, replaced: Sequence[str] = ()) -> None:
+        """Give a staged file a new path, and delete the files in that folder which it replaces."""
         self.check_owner()
-        if self._is_local:
-            _sync(self._staged)
-            os.makedirs(os.path.dirname(f"{self._root}/{path}"), exist_ok=True)
-        self._fs.move(self._staged, f"{self._root}/{path}")
-        while self._is_local and path:
-            path = os.path.dirname(path)
-            _sync(f"{self._root}/{path}")
+        self._put(f"{_OWN}/{key}.intent", json.dumps([path, *replaced]).encode())
+        self.check_owner()
+        try:
+            self._complete(key, path, replaced)
+        except KeyboardInterrupt:  # A service that is stopped must not leave a guard behind.
+            self._complete(key, path, replaced)
+            raise
+
+    def _complete(self, key: str, path: str, replaced: Sequence[str]) -> None:
+        staged, folder = f"{_OWN}/{key}.tmp", os.path.dirname(path)
+        guard = f"{folder}/millrace-export-is-unfinished-{key}.parquet"
+        if self._exists(staged):
+            if self._is_local:
+                os.makedirs(f"{self._root}/{folder}", exist_ok=True)
+            if replaced:
+                self._put(guard, _GUARD)
+                for old in replaced:
+                    self._delete(old)
+                self._sync(folder)
+            try:
+                self._move(staged, path)
+            except OSError:
+                if self._is_local or self._exists(staged):  # Otherwise, another exporter has moved it.
+                    raise
+        elif replaced and self._exists(guard) and not self._exists(path):
+            raise ExportError(f"{self.location}/{staged} has disappeared, and {folder} may lack its rows: restore it, "
+                              f"or delete {guard} and pass --rebuild once to get what the site still has")
+        if replaced:
+            self._delete(guard)
+            self._sync(folder)
+        self._delete(f"{_OWN}/{key}.intent")
 
     def write(self, path: str, data: bytes) -> None:
-        with self.stage() as stream:
+        """Replace a file that readers do not use, atomically."""
+        with self.stage() as (key, stream):
             stream.write(data)
-        self.publish(path)
+        self.check_owner()
+        self._move(f"{_OWN}/{key}.tmp", path)
 
     def remove(self, path: str) -> None:
         """Delete a file, and the local folders that this leaves empty."""
         self.check_owner()
-        self._fs.delete_file(f"{self._root}/{path}")
+        self._delete(path)
         while self._is_local and (path := os.path.dirname(path)):
-            _sync(f"{self._root}/{path}")
+            self._sync(path)
             if os.listdir(f"{self._root}/{path}"):
                 break
             os.rmdir(f"{self._root}/{path}")
+
+    def _exists(self, path: str) -> bool:
+        return bool(self._fs.get_file_info(f"{self._root}/{path}").is_file)
+
+    def _put(self, path: str, data: bytes) -> None:
+        with self._fs.open_output_stream(f"{self._root}/{path}") as stream:
+            stream.write(data)
+        self._sync(path)
+        self._sync(os.path.dirname(path))
+
+    def _move(self, source: str, path: str) -> None:
+        self._fs.move(f"{self._root}/{source}", f"{self._root}/{path}")
+        while path:
+            path = os.path.dirname(path)
+            self._sync(path)
+
+    def _delete(self, path: str) -> None:
+        with contextlib.suppress(FileNotFoundError):
+            self._fs.delete_file(f"{self._root}/{path}")
+
+    def _sync(self, path: str) -> None:
+        if self._is_local:
+            _sync(f"{self._root}/{path}")

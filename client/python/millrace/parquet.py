@@ -39,8 +39,10 @@ def _parse(arguments: list[str] | None) -> argparse.Namespace:
     add("--partition-by", metavar="TAG", default="", help="write separate files for each value of this tag")
     add("--every", metavar="SECONDS", type=float, help="keep running, and pause so long between passes")
     add("--verify", action="store_true",
-        help="also apply deletes, replace missing files and detect corrupt ones; with --every, once a day")
-    add("--rebuild", action="store_true", help="make the files match a database that was restored or created again")
+        help="also erase the rows that were deleted in the site, replace missing files and detect corrupt ones; with "
+             "--every, once a day")
+    add("--rebuild", action="store_true",
+        help="export all rows again; if the database was restored or created again, also erase the rows that it lacks")
     add("--node", help="addresses or a connection string; default: $MILLRACE_NODE or client.conf")
     add("--token-file", metavar="FILE", help="a file with the token for the site")
     add("--s3-endpoint", metavar="URL", help="the server, if it is not AWS")
@@ -127,15 +129,20 @@ def _check_database(options: argparse.Namespace) -> None:
         read_retention(client, options.db)
 
 
-def _export(options: argparse.Namespace) -> int:
+def _claim(options: argparse.Namespace, target: "Target") -> None:
     from ._parquet_export import claim
+
+    with _connect(options) as client:
+        claim(client, target, State(options.db, options.partition_by, sorted(set(options.table))), options.rebuild)
+
+
+def _export(options: argparse.Namespace) -> int:
     from ._parquet_target import Target
 
     # A mistyped database must not end up in the state of a new target.
     _persist(options, lambda: _check_database(options), has_logged_in=False)
     target = Target(options.target, options.s3_endpoint, options.s3_region)
-    wanted = State(options.db, options.partition_by, sorted(set(options.table)))
-    _persist(options, lambda: claim(target, wanted, options.rebuild))
+    _persist(options, lambda: _claim(options, target))
     verified = -math.inf
     while True:
         verify = options.verify and time.monotonic() - verified >= _VERIFY_SECONDS
