@@ -17,7 +17,7 @@
 /** Set the size of a foreign table's relation. One that was not analyzed is assumed to be large. */
 void estimate_table(PlannerInfo *root, RelOptInfo *rel);
 
-/** Install the planner hook that gives joins their floor. */
+/** Install the planner hook that corrects the estimates of joins. */
 void estimate_install(void);
 
 #endif

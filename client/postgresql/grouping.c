@@ -13,6 +13,7 @@
 #include <optimizer/tlist.h>
 
 #include "client/postgresql/bins.h"
+#include "client/postgresql/estimate.h"
 #include "client/postgresql/paths.h"
 #include "client/postgresql/plan.h"
 #include "client/postgresql/relabel.h"
@@ -228,7 +229,7 @@ static Path *copy_path(const struct attempt *attempt, const Path *original)
 
     path->pathtarget = copy_pathtarget(original->pathtarget);
     add_new_columns_to_pathtarget(path->pathtarget, attempt->placeholders);
-    path->rows = clamp_row_est(path->rows / ROWS_PER_BIN);
+    path->rows = clamp_row_est(Max(path->rows / ROWS_PER_BIN, Min(path->rows, ESTIMATE_ROWS_MIN)));
     path->startup_cost *= COST_FACTOR;
     path->total_cost *= COST_FACTOR;
     if (IsA(path, ForeignPath)) {

@@ -125,17 +125,24 @@ def test_generic_plan_reads_as_few_rows(sql, query, values, rows_needed):
     assert 0 < total(plan, "Rows Received") <= rows_needed, plan
 
 
+MACHINE = f"hall = 'h1' AND device = 'p1' AND time {HOUR}"
+MINUTES = f"(SELECT date_trunc('minute', time) AS time, device, max(temp) FROM b WHERE time {HOUR} GROUP BY 1, 2)"
+
+
 @pytest.mark.parametrize("is_analyzed", [False, True])
-@pytest.mark.parametrize("kind", ["", "LEFT"])
-def test_join_on_time_is_linear(sql, is_analyzed, kind):
+@pytest.mark.parametrize("query", [
+    f"SELECT * FROM a JOIN b USING (time, hall, device) JOIN a c USING (time, hall, device) WHERE {MACHINE}",
+    f"SELECT * FROM a LEFT JOIN b USING (time, hall, device) LEFT JOIN a c USING (time, hall, device) WHERE {MACHINE}",
+    f"SELECT 1 FROM a JOIN b USING (time, hall, device) WHERE {MACHINE} LIMIT 1",
+    f"SELECT * FROM {MINUTES} x JOIN {MINUTES} y USING (time, device) JOIN {MINUTES} z USING (time, device)",
+], ids=["inner", "left", "limit", "buckets"])
+def test_join_on_time_is_linear(sql, is_analyzed, query):
     sql("BEGIN" + "; ANALYZE millrace_public.a, millrace_public.b" * is_analyzed)
     try:
-        plan = checked_plan(sql, f"""
-            SELECT a.temp, b.temp, c.temp FROM a {kind} JOIN b USING (time, hall, device)
-            {kind} JOIN a c USING (time, hall, device) WHERE hall = 'h1' AND device = 'p1' AND time {HOUR}""")
+        plan = checked_plan(sql, query)
     finally:
         sql("ROLLBACK")
-    assert "Nested Loop" not in plan and total(plan, "Statements") == 3, plan
+    assert "Nested Loop" not in plan and total(plan, "Statements") == query.count("JOIN") + 1, plan
 
 
 @pytest.mark.parametrize("query", [
