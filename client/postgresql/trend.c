@@ -10,6 +10,7 @@
 #include <utils/fmgrprotos.h>
 #include <utils/timestamp.h>
 
+#include "client/postgresql/local_bucket.h"
 #include "client/postgresql/zone.h"
 
 #define DAY_US ((double)USECS_PER_DAY)
@@ -32,6 +33,7 @@ enum step_kind {
     STEP_DATE,
     STEP_TRUNCATE,
     STEP_BIN,
+    STEP_LOCAL_BIN,
     STEP_SHIFT,      /* Add an interval. */
     STEP_DAYS,       /* Add a number of days. */
     STEP_SINCE,      /* Subtract a time. */
@@ -120,6 +122,8 @@ static const struct form FORMS[] = {
     {F_INT84DIV, STEP_QUOTIENT, "to"},
 };
 
+static const struct form LOCAL_BUCKET = {InvalidOid, STEP_LOCAL_BIN, "ot-z"};
+
 struct step {
     enum step_kind kind;
     bool is_instant; /* Its input is a timestamptz, so its calendar is that of `zone`. */
@@ -167,6 +171,8 @@ static Node *parse_call(const struct scope *scope, const Node *node, struct step
     Oid function = scope_call(node, &arguments);
     Node *input = NULL;
 
+    if (local_bucket_is(function))
+        return parse_step(scope, &LOCAL_BUCKET, arguments, step);
     for (size_t i = 0; i < lengthof(FORMS) && input == NULL; i++) {
         if (FORMS[i].function == function)
             input = parse_step(scope, &FORMS[i], arguments, step);
@@ -342,6 +348,16 @@ static void truncate_to(struct walk *walk, struct step *step, double length_us)
     add(&walk->band, 1 - length_us - leap_us, leap_us);
 }
 
+/* A change of the clock lengthens a bucket. Short ones start again in the repeated time, so even a
+ * change and its reversal add at most a width each. */
+static void bin_locally(struct walk *walk, struct step *step, double width_us)
+{
+    double leap_us = find_leap_us(walk, step, width_us);
+
+    add(&walk->band,
+        -width_us - (width_us <= USECS_PER_HOUR ? Min(leap_us, 2 * width_us) : leap_us), 0);
+}
+
 /* Months and days are added on the calendar, one after the other. */
 static void shift(struct walk *walk, struct step *step, const Interval *interval)
 {
@@ -402,6 +418,9 @@ static void take_step(struct walk *walk, struct step *step, Datum operand, doubl
         break;
     case STEP_BIN: /* Before its origin, date_bin of older servers can go back a whole stride. */
         add(band, number > 0 ? -number : (double)NAN, 0);
+        break;
+    case STEP_LOCAL_BIN:
+        bin_locally(walk, step, number > 0 ? number : (double)NAN);
         break;
     case STEP_SHIFT:
         shift(walk, step, DatumGetIntervalP(operand));

@@ -76,6 +76,8 @@ ROWS_NEEDED = {
     "SELECT temp FROM a JOIN calendar ON time::date = day WHERE day BETWEEN '2024-04-02' AND '2024-04-03'":
         2 * DAY_ROWS + HOUR_ROWS,
     f"""{view("millrace.time_bucket('10m', time)")} {HOUR}""": 7 * DEVICES,
+    f"""{view("millrace.time_bucket('10m', time, 'Asia/Kolkata')")} {HOUR}""": 7 * DEVICES,
+    f"""{view("millrace.time_bucket('10m', time, 'Europe/Berlin')")} {HOUR}""": 9 * DEVICES,
     f"""{view("date_trunc('minute', time)")} {HOUR}""": HOUR_ROWS,
     f"""{view("to_timestamp(floor(extract(epoch FROM time) / 600) * 600)")} {HOUR}""": 8 * DEVICES,
     "SELECT temp FROM a WHERE date_trunc('day', time + interval '2h') = '2024-04-02'": DAY_ROWS + 2 * HOUR_ROWS,
