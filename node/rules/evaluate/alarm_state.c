@@ -253,6 +253,18 @@ static enum err open_checkpoints(struct alarm_restore *restore, struct job_env *
                            min_i64(last_ms, ALARM_MS_MAX) * NS_PER_MS + 1, true);
 }
 
+/* An alert that ended long ago has no rows left to be read again. Where series come and go, such
+ * alerts would fill the state. */
+static bool is_obsolete(const struct alarm_restore *restore, const struct rule_alert *alert,
+                        int64_t now_ms)
+{
+    static_assert((int)ALARM_LATE_MS < (int)RULE_RESOLVED_KEPT_MS, "its track is not needed");
+
+    return rule_state_phase(alert) == RULE_INACTIVE &&
+           now_ms - alert->ms[RULE_EVALUATED] >
+               RULE_RESOLVED_KEPT_MS + restore->set->groups[restore->rule->group].interval_ms;
+}
+
 static void take_checkpoint(struct alarm_restore *restore, const struct row_run *run,
                             int64_t *now_ms, struct bytes *out)
 {
@@ -267,7 +279,8 @@ static void take_checkpoint(struct alarm_restore *restore, const struct row_run 
     if (tags->count == 2 &&
         rule_rows_read_alarm(order_key_tag(tags, slice_from_text("alert")), values, &labels,
                              &alert) &&
-        alert.ms[RULE_EVALUATED] == run->times_ns[0] / NS_PER_MS) {
+        alert.ms[RULE_EVALUATED] == run->times_ns[0] / NS_PER_MS &&
+        !is_obsolete(restore, &alert, *now_ms)) {
         *now_ms = max_i64(*now_ms, alert.ms[RULE_EVALUATED]);
         put_alert(restore->set, restore->rule, alert, out);
     }
