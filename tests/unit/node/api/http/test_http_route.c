@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/api/http/http_alarms.h"
 #include "node/api/http/http_dashboards.h"
 #include "node/api/http/http_fleet.h"
 #include "node/api/http/http_internal.h"
@@ -74,6 +75,26 @@ struct slice http_prometheus_path(const char *url)
 }
 
 void http_query_end(struct http_conn *of)
+{
+    (void)of;
+}
+
+void http_alarms_begin(struct http_conn *of)
+{
+    (void)of;
+}
+
+void http_alarms_body(struct http_conn *of, const char *text, size_t size)
+{
+    (void)of, (void)text, (void)size;
+}
+
+void http_alarms_end(struct http_conn *of)
+{
+    (void)of;
+}
+
+void http_alarms_preview(struct http_conn *of)
 {
     (void)of;
 }
