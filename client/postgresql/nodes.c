@@ -5,6 +5,9 @@
 #include <nodes/nodeFuncs.h>
 #include <utils/lsyscache.h>
 
+/* Taking a longer list apart, branch by branch, would slow down the planner. */
+enum { BRANCHES_MAX = 64 };
+
 Expr *nodes_int8(int64 value)
 {
     return &makeConst(INT8OID, -1, InvalidOid, sizeof value, Int64GetDatum(value), false,
@@ -65,7 +68,7 @@ Expr *nodes_choice(Expr *condition, Expr *value, Expr *otherwise)
     return &choice->xpr;
 }
 
-/* `CASE subject WHEN value` compares a stand-in for the subject. Returns NULL for any other form. */
+/* `CASE subject WHEN value` compares a stand-in for the subject. Returns NULL for other forms. */
 static Expr *spell_out(Expr *subject, const Expr *condition)
 {
     OpExpr *comparison;
@@ -86,7 +89,7 @@ static bool split_case(const CaseExpr *choice, Expr **ret_condition, Expr **ret_
     Expr *condition = choice->arg != NULL ? spell_out(choice->arg, branch->expr) : branch->expr;
     CaseExpr *rest = makeNode(CaseExpr);
 
-    if (condition == NULL)
+    if (condition == NULL || list_length(choice->args) > BRANCHES_MAX)
         return false;
     *rest = *choice;
     rest->args = list_copy_tail(choice->args, 1);
@@ -105,7 +108,8 @@ bool nodes_split_choice(Expr *node, Expr **ret_condition, Expr **ret_value, Expr
     if (!IsA(node, CoalesceExpr))
         return false;
     rest = copyObjectImpl(node);
-    if (list_length(rest->args) < 2 || !IsA(linitial(rest->args), Var))
+    if (list_length(rest->args) < 2 || list_length(rest->args) > BRANCHES_MAX ||
+        !IsA(linitial(rest->args), Var))
         return false;
     *ret_value = linitial(rest->args);
     *ret_condition = nodes_is_present(*ret_value);

@@ -23,8 +23,8 @@ Expr *nodes_coalesce(Expr *value, Expr *otherwise);
 /** `CASE WHEN condition THEN value ELSE otherwise END`. `otherwise` may be NULL. */
 Expr *nodes_choice(Expr *condition, Expr *value, Expr *otherwise);
 
-/** Take the first branch off a CASE, or off the coalesce() of a column, so that the node equals
- * nodes_choice() of the results. Returns false for any other node. */
+/** Take the first branch off a CASE, or off a COALESCE that starts with a column, so that the node
+ * equals nodes_choice() of the results. Returns false for any other node, or a very long one. */
 bool nodes_split_choice(Expr *node, Expr **ret_condition, Expr **ret_value, Expr **ret_otherwise);
 
 #endif

@@ -88,9 +88,10 @@ static Node *replace_in_value(Node *node, void *pass)
     Expr *condition, *value, *otherwise;
 
     check_stack_depth();
-    if (node == NULL || !scope_has_field(scope, node))
-        return node;
-    if (IsA(node, CaseExpr) && nodes_split_choice((Expr *)node, &condition, &value, &otherwise)) {
+    if (node == NULL)
+        return NULL;
+    if (IsA(node, CaseExpr) && scope_has_field(scope, node) &&
+        nodes_split_choice((Expr *)node, &condition, &value, &otherwise)) {
         Expr *choice = nodes_choice(replace_in_condition(pass, condition),
                                     (Expr *)replace_in_value((Node *)value, pass),
                                     (Expr *)replace_in_value((Node *)otherwise, pass));
@@ -297,7 +298,7 @@ static Expr *total_sum(struct rewrite *rewrite, const Aggref *call, Expr *filter
                 ->xpr;
 }
 
-/* These are the last steps of avg() itself. Unlike the operator, its division of floats raises no
+/* These are the last steps of AVG itself. Unlike the operator, its division of floats raises no
  * error if the quotient underflows. */
 static Expr *total_mean(struct rewrite *rewrite, const Aggref *call, Expr *filter)
 {

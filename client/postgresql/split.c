@@ -9,7 +9,6 @@
 enum {
     /* Each outcome takes a pass over the rows, and some 20 passes cost as much as raw rows. */
     OUTCOMES_MAX = 16,
-    TESTS_MAX = 32,
     /* Shards compute a subquery only within these limits. Beyond them, a node may have to keep all
      * its rows in memory. */
     COMPUTED_SIZE_MAX = 128,
@@ -122,7 +121,8 @@ struct split *split_new(const struct scope *scope, List *outputs, PlanState *sca
         if (llast(split->filters) == NULL)
             elog(ERROR, "the plan has a test that Millrace cannot evaluate");
     }
-    if (list_length(split->tests) <= TESTS_MAX)
+    /* Distinct tests have more outcomes than their number. */
+    if (list_length(split->tests) < OUTCOMES_MAX)
         add_outcomes(split, NULL, 0);
     return split;
 }

@@ -25,7 +25,9 @@ KEYS = ["device", "line", "lower(device)", "time::date", "date_trunc('hour', tim
         "millrace.time_bucket('20m', time, 'Australia/Lord_Howe')",
         "millrace.time_bucket('1d', time)", "floor(extract(epoch FROM time) / 300) * 300", "b",
         "date_trunc('week', time + interval '1 day') + interval '-1 day'", "to_char(time, 'IYYY-IW Dy')",
-        "to_char(time AT TIME ZONE 'Europe/Berlin', 'DD HH12:MI am')", "to_char(time, 'A.M.')", "to_char(time, 'MI:SS')",
+        "to_char(time AT TIME ZONE 'Europe/Berlin', 'DD HH12:MI am')", "to_char(time, 'A.M.')",
+        "to_char(time, 'MI:SS')", "millrace.time_bucket('8h', time, 'Europe/Berlin', '2024-01-01 02:30')",
+        "millrace.time_bucket('45m', time - interval '1 day', 'America/St_Johns', '2000-01-01 06:00')",
         "(time::time >= '02:30' AND time::time < '14:00')", "date_part('hour', time - interval '6 months 1 day')",
         "date_trunc('hour', (time::timestamp + interval '25 minutes') AT TIME ZONE 'Australia/Lord_Howe')"]
 AGGREGATES = ["count(*)", "count(1)", "count(f)", "count(s)", "count(line)", "sum(f)", "sum(i)", "sum(u)", "avg(f)",
@@ -33,9 +35,10 @@ AGGREGATES = ["count(*)", "count(1)", "count(f)", "count(s)", "count(line)", "su
               "max(time_ns)", "max(line)", "bool_or(b)", "every(b)", "min(s)", "millrace.first(f, time)",
               "millrace.last(s, time)", "millrace.last(u, time)", "count(*) FILTER (WHERE b)"]
 # Conditions and values within aggregates. None of them can fail, and all sums of the floats are exact.
-TESTS = ["f > 0", "f > 50", "f <= -20.25", "f <> 0", "b", "NOT b", "b IS NOT TRUE", "i = 3", "i BETWEEN -5 AND 5", "u < 4",
-         "i IN (1, 2, NULL)", "i NOT IN (1, 2)", "s = 'on'", "s = 'für'", "s <> ''", "s IS NULL", "f IS NOT NULL",
-         "f < 'NaN'", "f > i", "device = 'a'", "line IS NULL", "line LIKE 'l%'", "extract(dow FROM time) < 3"]
+TESTS = ["f > 0", "f > 50", "f <= -20.25", "f <> 0", "b", "NOT b", "b IS NOT TRUE", "i = 3", "i BETWEEN -5 AND 5",
+         "u < 4", "i IN (1, 2, NULL)", "i NOT IN (1, 2)", "s = 'on'", "s = 'für'", "s <> ''", "s IS NULL",
+         "f IS NOT NULL", "f < 'NaN'", "f > i", "device = 'a'", "line IS NULL", "line LIKE 'l%'",
+         "extract(dow FROM time) < 3"]
 FLOATS = ["f", "f", "f * 1.5 + 32", "(f - 32) * 5 / 8", "-f", "abs(f) * f", "coalesce(f, 1)", "0.25::float8", "f * 0",
           "length(device)::float8", "CASE WHEN i BETWEEN -9 AND 9 THEN f * i END"]
 INTEGERS = ["1", "0", "NULL::int", "i", "u", "1.50", "i::decimal", "i * 0.125", "length(line)", "coalesce(i, u, 7)",

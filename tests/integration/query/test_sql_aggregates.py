@@ -73,6 +73,8 @@ BANDS = " ".join(f"WHEN temp < {limit} THEN {limit}" for limit in range(72, 92, 
 FORMS = {
     "SELECT date_trunc('week', time + interval '1 day') + interval '-1 day', avg(temp) FROM @sensor GROUP BY 1": HOURS,
     "SELECT (time AT TIME ZONE 'Asia/Tokyo' - interval '6h')::date, sum(parts) FROM @sensor GROUP BY 1": HOURS,
+    "SELECT millrace.time_bucket('8h', time, 'Europe/Berlin', '2024-01-01 06:00'), sum(parts) FROM @sensor GROUP BY 1":
+        HOURS,
     "SELECT to_char(time, 'YYYY-MM-DD'), max(temp) FROM @sensor GROUP BY 1": HOURS,
     "SELECT time::time >= '06:00' AND time::time < '14:00', sum(parts) FROM @sensor GROUP BY 1": HOURS,
     "SELECT device, sum(cast(parts AS decimal)), avg(parts * 1.50), min(parts::decimal) FROM @sensor GROUP BY 1": 3,
@@ -116,6 +118,20 @@ def test_too_many_outcomes_take_one_pass_over_raw_rows(sql):
     query = f"SELECT {', '.join(f'count(*) FILTER (WHERE {test})' for test in tests)} FROM @sensor"
     check_equal(sql, query)
     assert total(sql.plan(query.replace("@", "")), "Statements") == 1
+
+
+def test_long_case_is_planned(sql):
+    for subject, value in ("parts", "{}"), ("device", "'p{}'"):
+        branches = " ".join(f"WHEN {value.format(n)} THEN {n}" for n in range(1000))
+        check_equal(sql, f"SELECT sum(CASE {subject} {branches} END) FROM @sensor")
+
+
+def test_any_expression_can_surround_a_field(sql):
+    for value in ["CASE state::varchar WHEN 'run' THEN 1 END", "nullif(ok, false)", "ARRAY[ok, temp > 80]",
+                  "greatest(ok, parts = 1)", "ROW(ok, device)::text", "ok IS DISTINCT FROM (temp > 80)",
+                  "ARRAY[ok]::text[]::varchar[]", "xmlelement(name x, ok)::text", "(SELECT ok)", "sensor::text > '(3'",
+                  "CASE ok WHEN true THEN 1 WHEN temp > 80 THEN 2 END", "state COLLATE \"C\" = 'run'"]:
+        assert isinstance(check_equal(sql, f"SELECT {value}, count({value}) FROM @sensor GROUP BY 1"), list), value
 
 
 FORMULAS = ["f * 1.8 + 32", "f * 0.25", "f * f", "f * 0", "f - f", "1 / f", "f / i", "f / 0", "f * 1e300", "f * 'NaN'",
