@@ -17,7 +17,7 @@ from ._parquet_layout import Partition, Span, State
 from ._parquet_merge import compare
 from ._parquet_target import STATE, File, Target
 
-_MERGE_BYTES = 64 << 20  # Of the site's rows in memory. More are merged in slices, each of which reads the files again.
+_MERGE_BYTES = 32 << 20  # Of the site's rows in memory. More are merged in slices, each of which reads the files again.
 _FILES_MAX = 150  # For a day that still gets rows. A pass every ten minutes stays below it.
 _COMPACTION_BYTES = 1 << 30
 
