@@ -44,7 +44,7 @@ char *source_reference(struct source *source, const struct column *column);
 void source_fail_type(const struct source *source, const struct column *column)
     pg_attribute_noreturn();
 
-/** List the values that a tag has now, as strings. Returns false if it has more than `count_max`. */
+/** List the values that a tag has now, as strings. Returns false if it has over `count_max`. */
 bool source_list_values(struct source *source, const struct column *tag, int count_max,
                         List **ret_values);
 

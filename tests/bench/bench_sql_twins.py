@@ -102,11 +102,13 @@ FORMS = {
                    "SELECT hall, device, avg(temp) FROM sensor GROUP BY 1, 2", False),
     "UNION ALL": Pair("SELECT device, max(v) FROM (SELECT device, temp FROM sensor UNION ALL SELECT device, kw "
                       "FROM power) together(device, v) GROUP BY 1",
-                      f"{grouped('device', 'max(temp)')} UNION ALL SELECT device, max(kw) FROM power GROUP BY 1", False),
+                      f"{grouped('device', 'max(temp)')} UNION ALL SELECT device, max(kw) FROM power GROUP BY 1",
+                      False),
     "to_char(time)": Pair(grouped("to_char(time, 'YYYY-MM-DD')"), grouped("time::date"), False),
     "time::time": Pair(grouped("time::time >= '06:00'"), grouped("extract(hour FROM time) >= 6"), False),
     "GROUP BY a text field": Pair(grouped("state", "count(*)"), " UNION ALL ".join(
-        f"SELECT count(*) FROM sensor WHERE state = '{state}'" for state in ("run", "idle", "fault", "Störung")), False),
+        f"SELECT count(*) FROM sensor WHERE state = '{state}'" for state in ("run", "idle", "fault", "Störung")),
+        False),
 }
 
 
