@@ -60,9 +60,9 @@ static bool add_column(struct aggregation *aggregation, Node *label, Expr *expr,
     return true;
 }
 
-/* Add the parts of an expression that is evaluated after grouping. Returns true on failure. A column
- * outside the keys comes from any tuple of its group, which has no fields, and which is not made
- * null for a grouping set. */
+/* Add the parts of an expression that is evaluated after grouping. Returns true on failure. A
+ * column outside the keys comes from any tuple of its group, which has no fields, and which is not
+ * made null for a grouping set. */
 static bool lacks_column(Node *node, void *ctx)
 {
     struct aggregation *aggregation = ctx;
@@ -279,7 +279,7 @@ static Path *aggregate_sets(PlannerInfo *root, const RelOptInfo *output, Path *i
     return &path->path;
 }
 
-/* Returns NULL on failure. The new aggregates are numbered from 0, apart from those of the query. */
+/* Returns NULL on failure. The new aggregates are numbered from 0, apart from the query's own. */
 static Path *aggregate(PlannerInfo *root, RelOptInfo *output, Path *input, PathTarget *target)
 {
     List *keys = root->parse->groupClause;
