@@ -14,7 +14,7 @@
 /** Run a statement, and match the result's columns to the caller's definition list by name. */
 Datum influxql_records(FunctionCallInfo fcinfo);
 
-/** Open a relation for a function, if it is a Millrace table of which the role may read a column. */
+/** Open a relation, which must be a Millrace table of which the role may read a column. */
 struct source *influxql_open(Oid id);
 
 /** The function millrace._site_tags(regclass): the names of the tags that a foreign table has in

@@ -144,7 +144,7 @@ Datum local_bucket_start(FunctionCallInfo fcinfo)
         PG_RETURN_TIMESTAMPTZ(time);
     if (zone != NULL)
         PG_RETURN_TIMESTAMPTZ(checked(find_start(grid, zone, time)));
-    /* PostgreSQL reports an unknown name. An abbreviation keeps the offset that it has at the row. */
+    /* PostgreSQL reports an unknown name. An abbreviation keeps its offset at the row. */
     local = DatumGetTimestamp(DirectFunctionCall2(timestamptz_zone, PG_GETARG_DATUM(ARGUMENT_ZONE),
                                                   TimestampTzGetDatum(time)));
     PG_RETURN_TIMESTAMPTZ(checked(time - (local - round_down(grid, local))));

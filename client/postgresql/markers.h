@@ -1,8 +1,8 @@
 /*
  * markers.h - the staleness markers of a field, for millrace.held.
  *
- * A foreign table shows a marker as null, just like a row that lacks the field. Only the marker ends
- * the previous value, so `held` reads markers apart, with InfluxQL's stale().
+ * A foreign table shows a marker as null, just like a row that lacks the field. Only the marker
+ * ends the previous value, so `held` reads markers apart, with InfluxQL's function `stale`.
  */
 #ifndef CLIENT_POSTGRESQL_MARKERS_H
 #define CLIENT_POSTGRESQL_MARKERS_H

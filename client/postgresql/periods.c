@@ -9,6 +9,7 @@
 #include <utils/datum.h>
 #include <utils/float.h>
 #include <utils/jsonb.h>
+#include <utils/lsyscache.h>
 #include <utils/memutils.h>
 #include <utils/timestamp.h>
 
@@ -47,6 +48,8 @@ struct periods {
     bool refuses_ties, merges;
     Datum max_age, step; /* Intervals, or 0. */
     Oid type;            /* That of the readings. */
+    int16 type_size;
+    bool is_by_value;
 
     /* What outlives a batch is in this context, and is freed when it is replaced. */
     MemoryContext memory;
@@ -63,28 +66,23 @@ struct periods {
 
 /* ---- Values ---- */
 
-static bool is_by_value(const struct periods *periods)
-{
-    return periods->type != TEXTOID && periods->type != NUMERICOID;
-}
-
-/* Replace a kept value of variable length. Either may be 0. */
-static void keep(const struct periods *periods, Datum *kept, Datum value)
+/* Replace a kept value that is passed by reference. Either may be 0. */
+static void keep(const struct periods *periods, Datum *kept, Datum value, int size)
 {
     MemoryContext outer = MemoryContextSwitchTo(periods->memory);
 
     if (*kept != 0)
         pfree(DatumGetPointer(*kept));
-    *kept = value != 0 ? datumCopy(value, false, -1) : 0;
+    *kept = value != 0 ? datumCopy(value, false, size) : 0;
     MemoryContextSwitchTo(outer);
 }
 
 static void keep_reading(const struct periods *periods, Datum *kept, Datum reading)
 {
-    if (is_by_value(periods))
+    if (periods->is_by_value)
         *kept = reading;
     else
-        keep(periods, kept, reading);
+        keep(periods, kept, reading, periods->type_size);
 }
 
 static bool is_same_text(Datum a, Datum b)
@@ -96,7 +94,7 @@ static bool is_same_reading(const struct periods *periods, Datum a, Datum b)
 {
     if (periods->type == FLOAT8OID)
         return float8_eq(DatumGetFloat8(a), DatumGetFloat8(b));
-    return is_by_value(periods) ? a == b : is_same_text(a, b);
+    return datum_image_eq(a, b, periods->is_by_value, periods->type_size);
 }
 
 /* Set the number and the text of a reading. */
@@ -125,9 +123,8 @@ static void convert(Oid type, Datum reading, Datum *values, bool *nulls)
 
 static void push_text(JsonbParseState **state, JsonbIteratorToken token, Datum datum)
 {
-    text *string = DatumGetTextPP(datum);
-    JsonbValue value = {.type = jbvString,
-                        .val.string = {(int)VARSIZE_ANY_EXHDR(string), VARDATA_ANY(string)}};
+    char *string = TextDatumGetCString(datum);
+    JsonbValue value = {.type = jbvString, .val.string = {(int)strlen(string), string}};
 
     (void)pushJsonbValue(state, token, &value);
 }
@@ -301,7 +298,7 @@ static void take_row(struct periods *periods, const Datum *row, bool is_marker)
     }
     if (same < periods->identifying) {
         end_thing(periods);
-        keep(periods, &periods->tags, JsonbPGetDatum(shown_tags(periods, tags)));
+        keep(periods, &periods->tags, JsonbPGetDatum(shown_tags(periods, tags)), -1);
     } else if (same < periods->shown) {
         fail_series(periods, tags);
     } else if (periods->refuses_ties && DatumGetInt64(row[ROW_PLACE]) == periods->place &&
@@ -310,7 +307,7 @@ static void take_row(struct periods *periods, const Datum *row, bool is_marker)
     }
     end_reading(periods, DatumGetTimestampTz(row[ROW_STAMP]));
     for (int i = Max(same, 0); i < periods->tag_count; i++)
-        keep(periods, &periods->series[i], tags[i]);
+        keep(periods, &periods->series[i], tags[i], -1);
     periods->is_open = true;
     periods->stamp = DatumGetTimestampTz(row[ROW_STAMP]);
     periods->place = DatumGetInt64(row[ROW_PLACE]);
@@ -343,9 +340,13 @@ static void take_batch(struct periods *periods, const SPITupleTable *batch)
     bool *nulls = palloc((size_t)count * sizeof *nulls);
 
     periods->type = check_columns(periods, batch->tupdesc);
+    get_typlenbyval(periods->type, &periods->type_size, &periods->is_by_value);
     for (uint64 i = 0; i < batch->numvals; i++) {
         heap_deform_tuple(batch->vals[i], batch->tupdesc, row, nulls); /* A null becomes 0. */
-        take_row(periods, row, nulls[ROW_READING]);
+        if (nulls[ROW_PLACE])
+            row[ROW_PLACE] = Int64GetDatum(0);
+        if (!nulls[ROW_STAMP])
+            take_row(periods, row, nulls[ROW_READING]);
     }
 }
 

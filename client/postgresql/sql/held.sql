@@ -37,34 +37,42 @@ BEGIN
 END $$;
 
 -- The rows for _periods, which periods.h describes. The last value before the range is read too, so that the first
--- period is not missing. No marker matters that is older than all of those values.
+-- period is not missing. No marker matters that is older than all of those values. The parameters of the query are
+-- since, until, the oldest time that is searched, and tag_names.
 CREATE FUNCTION millrace._readings_query(source regclass, field name, time_column name, order_column name,
                                          tag_names text[], identifying int, matching jsonb) RETURNS text
-    LANGUAGE sql STABLE SET search_path = pg_catalog, pg_temp AS $$
-SELECT format($query$
-    WITH before AS MATERIALIZED (
-        SELECT DISTINCT ON (%6$s) %3$I AS stamp, %4$s AS place, %2$I AS reading %5$s FROM %1$s t
-        WHERE %2$I IS NOT NULL %7$s AND %3$I < $1 AND %3$I >= $3 ORDER BY %6$s, t.%8$I DESC)
-    SELECT * FROM (
-        TABLE before
-        UNION ALL
-        SELECT %3$I, %4$s, %2$I %5$s FROM %1$s t WHERE %2$I IS NOT NULL %7$s AND %3$I >= $1 AND %3$I < $2
-        UNION ALL
-        SELECT stamp, place, NULL %9$s
-        FROM millrace._markers(%1$L, %2$L, $4, %10$L, (SELECT coalesce(min(stamp), $1) FROM before), $1, $2)
-    ) readings ORDER BY %11$s %12$s, reading IS NOT NULL$query$,
-    source, field, time_column, CASE WHEN order_column IS NULL THEN 'NULL::int8' ELSE quote_ident(order_column) END,
-    string_agg(format(', t.%I COLLATE "default" AS tag%s', name, n), '' ORDER BY n),
-    coalesce(string_agg(format('t.%I', name), ', ' ORDER BY n), '1'),
-    string_agg(CASE WHEN matching ->> name IS NULL THEN format(' AND %I IS NULL', name)
-                    ELSE format(' AND %I = %L', name, matching ->> name) END, '') FILTER (WHERE matching ? name),
-    coalesce(order_column, time_column),
-    string_agg(format(', tags[%s]', n), '' ORDER BY n),
-    coalesce(array_agg(matching ->> name ORDER BY n), '{}'),
-    string_agg(format('tag%s NULLS FIRST, ', n), '' ORDER BY n)
-        FILTER (WHERE n <= identifying AND (matching ? name) IS NOT TRUE),
-    CASE WHEN order_column IS NULL THEN 'stamp' ELSE 'place' END)
-FROM unnest(tag_names) WITH ORDINALITY tags(name, n) $$;
+    LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    parts record;
+    readings text;
+    newest text := format('t.%I DESC', coalesce(order_column, time_column));
+BEGIN
+    SELECT string_agg(format('t.%I', name), ', ') AS keys,
+           string_agg(format(', t.%I COLLATE "default" AS tag%s', name, n), '' ORDER BY n) AS tags,
+           string_agg(format(', tags[%s]', n), '' ORDER BY n) AS marker_tags,
+           coalesce(array_agg(matching ->> name ORDER BY n), '{}') AS wanted,
+           string_agg(CASE WHEN matching ->> name IS NULL THEN format(' AND %I IS NULL', name)
+                           ELSE format(' AND %I = %L', name, matching ->> name) END, '')
+               FILTER (WHERE matching ? name) AS conditions,
+           string_agg(format('tag%s NULLS FIRST, ', n), '' ORDER BY n)
+               FILTER (WHERE n <= identifying AND (matching ? name) IS NOT TRUE) AS things
+    INTO parts FROM unnest(tag_names) WITH ORDINALITY tags(name, n);
+    readings := format('%I AS stamp, %s AS place, %I AS reading %s FROM %s t WHERE %3$I IS NOT NULL %6$s', time_column,
+                       coalesce(quote_ident(order_column), 'NULL::int8'), field, parts.tags, source, parts.conditions);
+    RETURN format($query$
+        WITH before AS MATERIALIZED (SELECT %3$s %1$s AND %2$I < $1 AND %2$I >= $3 ORDER BY %4$s)
+        SELECT * FROM (
+            TABLE before
+            UNION ALL
+            SELECT %1$s AND %2$I >= $1 AND %2$I < $2
+            UNION ALL
+            SELECT stamp, place, NULL %5$s
+            FROM millrace._markers(%6$L, %7$L, $4, %8$L, (SELECT coalesce(min(stamp), $1) FROM before), $1, $2)
+        ) readings ORDER BY %9$s %10$s, reading IS NOT NULL$query$,
+        readings, time_column, 'DISTINCT ON (' || parts.keys || ')',
+        coalesce(parts.keys || ', ' || newest, newest || ' LIMIT 1'), parts.marker_tags, source, field, parts.wanted,
+        parts.things, CASE WHEN order_column IS NULL THEN 'stamp' ELSE 'place' END);
+END $$;
 
 CREATE FUNCTION millrace._held(relation regclass, field name, matching jsonb, since timestamptz, until timestamptz,
                                max_age interval, per text[], across text[], merges bool, step interval)

@@ -7,7 +7,7 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from harness import ROOT, SEED, must
+from harness import ROOT, SEED, must, releases
 from .test_sql import db, server, site  # noqa: F401
 
 MARKER = {"float": "0x7ff0000000000002"}
@@ -94,6 +94,23 @@ def test_all_types_have_a_number_and_a_text(attach):
                                     [(1, "true")], [(None, "")]]
 
 
+def test_only_one_row_of_each_series_is_read_before_the_range(attach):
+    sql = attach("t", *(({"d": "a"}, time, {"value": 1.0}) for time in range(10)))
+    for tags in ("{}", "{d}"):
+        query = sql.value(
+            "SELECT millrace._readings_query('millrace_public.t', 'value', 'time', 'time_ns', %s, 1, NULL)", tags)
+        sql(f"DEALLOCATE ALL; PREPARE readings(timestamptz, timestamptz, timestamptz, text[]) AS {query}")
+        assert "ORDER BY time DESC LIMIT 1" in sql.plan(f"EXECUTE readings(now(), now(), '-infinity', '{tags}')")
+
+
+def test_table_of_your_own_needs_no_nanoseconds(attach):
+    sql = attach("stored", ({"d": "a"}, 0, {"value": 1.0}), ({"d": "a"}, 10, {"value": MARKER}))
+    sql("""CREATE FOREIGN TABLE t (stamp timestamptz, place text OPTIONS (kind 'tag', name 'd'),
+                                   reading float8 OPTIONS (name 'value'))
+           SERVER millrace_public OPTIONS (name 'stored')""")
+    assert sql(periods("held", "reading", 5, 60, matching="""'{"place": "a"}'""")) == [("1", 5, 10)]
+
+
 def test_role_needs_only_the_columns_that_held_reads(attach, db, server):  # noqa: F811
     sql = attach("t", ({}, 0, {"value": 1.0, "wage": MARKER}), ({}, 10, {"value": MARKER}))
     sql("""CREATE ROLE clerk LOGIN; CREATE USER MAPPING FOR clerk SERVER millrace_public;
@@ -105,6 +122,14 @@ def test_role_needs_only_the_columns_that_held_reads(attach, db, server):  # noq
         "SELECT millrace._markers('millrace_public.t', 'wage', '{}', '{}', '-infinity', '-infinity', 'infinity')")
     assert "does not have the columns" in clerk.error("""DECLARE c CURSOR FOR SELECT 1;
         SELECT millrace._periods('c', '{}', 0, 0, now(), now(), false, false, NULL, NULL, NULL)""")
+
+
+@releases.needs("0.11.0")
+def test_site_that_cannot_report_markers_still_has_periods(server, make_cluster):  # noqa: F811
+    old, sql = make_cluster(nodes=1, programs=releases.programs("0.11.0")).start(), server.new_database()
+    must(old.run("write", "--db", "old", "--precision", "s", data="t value=1 0\nt value=2 10\n"))
+    sql("CALL millrace.attach(%s, 'old')", old.natives())
+    assert sql(periods("held", "value", 5, 20)) == [("1", 5, 10), ("2", 10, 20)]
 
 
 # ---- Steps ----
