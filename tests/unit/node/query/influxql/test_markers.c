@@ -440,6 +440,18 @@ Test(markers, make_no_series_and_are_ignored_below_their_level)
     expect("SELECT count(stale(value)) FROM h", "stale() requires feature level 11");
 }
 
+Test(markers, stay_with_their_table_in_a_batch_and_with_their_month)
+{
+    query_rig_write(rig, "db",
+                    slice_from_text("a value=1 0\nb value=2 0\nb value=" MARKER_TEXT " 40\n"
+                                    "a value=" MARKER_TEXT " 20000000000000000\n"));
+    expect("SELECT last(value) FROM /./ WHERE time >= 35 AND time < 70 GROUP BY time(35ns) "
+           "fill(previous, INF)",
+           "[[35,1]]},{\"name\":\"b\",\"columns\":[\"time\",\"last\"],\"values\":[[35,null]]");
+    expect("SELECT last(value) FROM a WHERE time < '1970-10-01' GROUP BY time(1mo) fill(previous)",
+           "[15638400000000000,1],[18316800000000000,null],[20995200000000000,null]]");
+}
+
 Test(markers, stale_takes_one_field_of_a_table)
 {
     query_rig_write(rig, "db", slice_from_text(HEATER));
