@@ -10,8 +10,8 @@
  *
  * An integral is completed here, because its line crosses the boundaries of windows. As in
  * InfluxDB, the line to the next point is cut where a window ends, and all the rest belongs to the
- * window of that point. A last window has no value if the line ends where it begins. There is no area
- * between two points if a staleness marker has cut the line.
+ * window of that point. A last window has no value if the line ends where it begins. There is no
+ * area between two points if a staleness marker has cut the line.
  *
  * Memory   The columns are charged to the request.
  * Errors   Those of job_memory.h and columns.h.

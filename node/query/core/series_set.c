@@ -65,8 +65,8 @@ static int compare(const struct series_set *set, const struct series *series,
     return order;
 }
 
-/* Advance *next to the series of a group, or to the one after its place. Returns whether the set has
- * the series. */
+/* Advance *next to the series of a group, or to the one after its place. Returns whether the set
+ * has the series. */
 static bool find_series(const struct series_set *set, struct series **next,
                         const struct group *group)
 {

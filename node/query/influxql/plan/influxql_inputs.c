@@ -8,8 +8,8 @@
  * APPROACH  Each input gets a column in the series set, which says what to load (struct
  *           series_want), and an input of the join, which says how to fill and transform it. Extra
  *           columns follow: first the minimum of each spread(), then the start value of each fill
- *           with a lookback, then the times that series_unknown.h needs. A plain aggregate is a request to the shards, and collect.h computes
- *           the other columns.
+ *           with a lookback, then the times that series_unknown.h needs. A plain aggregate is a
+ *           request to the shards, and collect.h computes the other columns.
  *
  * EXAMPLE  From 10:00 to 10:03, with GROUP BY time(1m) fill(previous, 1h):
  *

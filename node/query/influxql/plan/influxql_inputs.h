@@ -2,8 +2,8 @@
  * influxql_inputs.h - maps the inputs of a SELECT with aggregates to a series load and a join.
  *
  * Input n of the plan is column n of a series set, and input n of the join. spread() and a fill
- * with a lookback need an extra column each, and a fill that must stop at staleness markers up to four. The opening comment of influxql_inputs.c has an
- * example.
+ * with a lookback need an extra column each, and a fill that must stop at staleness markers up to
+ * four. The opening comment of influxql_inputs.c has an example.
  *
  * Thread   The job's.
  */

@@ -61,8 +61,8 @@ struct influxql_input {
     bool is_tag;
     bool is_row;   /* It is row(), whose field is QUERY_ROW_FIELD. */
     bool is_stale; /* It is stale(name), whose field is `marker`. */
-    /* The marker field that ends the values of `name` (marker.h). Its name is NULL if there is none,
-     * or if markers cannot change the input's results. */
+    /* The marker field that ends the values of `name` (marker.h). Its name is NULL if there is
+     * none, or if markers cannot change the input's results. */
     struct job_field marker;
     /* The type to which it is cast (influxql_plan_field()), or 0 if no table has it. A tag is a
      * string. */
@@ -153,7 +153,7 @@ MUST_CHECK enum err influxql_plan_query(const struct influxql_plan *plan, uint32
 const struct job_field *influxql_plan_field(const struct influxql_input *input,
                                             const struct job_table *table);
 
-/** The marker field that ends an input's values in a table, or NULL. stale() itself has none. */
+/** The marker field that ends an input's values in a table, or NULL. A marker field has none. */
 const struct job_field *influxql_plan_marker(const struct influxql_input *input,
                                              const struct job_table *table);
 
