@@ -59,7 +59,7 @@ def test_from_a_first_message_to_a_notification(tmp_path):
             browser.see("#preview-text", "would not have fired")
             browser.see("#alarm-receivers", "Nobody will be notified")
             browser.click("#alarm-form .primary")
-            browser.see("#alarm-saved", "ovens temp above 250.5")
+            browser.see("#alarm-saved", "ovens temp too high")
             browser.see("#result .limit", "Alarm above 250.5")
             browser.click("#add-panel")
             browser.click("#panel-form .primary")
@@ -77,8 +77,6 @@ def test_from_a_first_message_to_a_notification(tmp_path):
             browser.see("#webhooks", "Delivered")
             publish(274)
             wait_until(lambda: any(b"274" in body for *_, body in phone.accepted), lambda: phone.accepted)
-            browser.click("#show-explore")
-            browser.click("#show-alerts")
             browser.see(".rule summary", "firing")
             assert "Nobody" not in browser.texts("#rules")[0]
             shoot(browser, "first-alarm")
@@ -96,16 +94,15 @@ def browser(shared_browser):
 
 
 def alarms(node, db: str) -> list[dict]:
-    listed = node.get("/page/alarms", node.http)[1]
-    return [each["alarm"] for each in (listed if isinstance(listed, dict) else json.loads(listed))["alarms"]
-            if each["alarm"]["database"] == db]
+    listed = json.loads(node.request(node.http, "/page/alarms")[1])["alarms"]
+    return [each["alarm"] for each in listed if each["alarm"]["database"] == db]
 
 
 @pytest.mark.sweep
 def test_a_limit_is_previewed_drawn_changed_and_removed(browser, node):
     now = int(time.time())
     node.write("/write?db=mill&precision=s", "".join(
-        f"oven,line={line} temp={230 + 3 * math.sin(age / 90) + 30 * (n == 0) * (600 < age % 1500 < 900 or age < 200)}"
+        f"oven,line={line} temp={230 + 3 * math.sin(age / 90) + 30 * (n == 0) * (600 < age % 1500 < 900 or age < 20)}"
         f" {now - age}\n" for n, line in enumerate(("north", "south")) for age in range(0, 3400, 10)))
     store(node, "hall", {"title": "Hall 2", "refresh": "2s", "panels": [
         value("Ovens", "oven", "temp", unit="°C", decimals=0, width=2), chart("Ovens", "oven", "temp", unit="°C"),
@@ -171,15 +168,75 @@ def test_a_text_state_fires_on_while_its_sensor_is_silent(browser, node):
     browser.see("#preview-text", "It would have fired once")
     shoot(browser, "alarm-state")
     browser.click("#alarm-form .primary")
-    browser.see("#alarm-saved", "press state equal to FAULT")
+    browser.see("#alarm-saved", "press state is FAULT")
 
     store(node, "press", {"panels": [value("Press", "press", "state", db="press")]})
     browser.open(node, "/#dashboard=press&wall=1")
     browser.see(".tile", "Alarm: equal to FAULT, sensor silent")
-    browser.see("#wall-alerts", "press state equal to FAULT (1: sensor silent)")
+    browser.see("#wall-alerts", "press state is FAULT (1: sensor silent)")
     browser.open(node, "/#alerts")
     browser.see(".rule summary", "sensor silent")
     shoot(browser, "alarm-silent")
     confirm(browser, "Dismiss")
     wait_until(lambda: browser.texts(".rule summary > .badge") in (["ok"], ["no data"]), lambda: browser.texts(".rule"))
     assert alarms(node, "press")[0]["dismissed"][0]["labels"] == {"id": "1"}
+
+
+@pytest.mark.sweep
+def test_an_alarm_that_fires_for_minutes_has_one_period(browser, node):
+    """The node stores an unchanged alert only once a minute."""
+    now = int(time.time())
+    node.write("/write?db=doors&precision=s", f"door open=false {now}\n" + "".join(
+        f"ALERTS,alertname=Earlier,alarm=door-open-is-true,alertstate=firing value=1 {now - age}\n"
+        for age in range(600, 1300, 70)))
+    browser.open(node, "/#db=doors")
+    browser.click("#schema .item", "open")
+    browser.click("#add-alarm")
+    browser.click("#alarm-states button", "true")
+    browser.click("#alarm-form .primary")
+    browser.see("#alarm-saved", "door open is true")
+    assert alarms(node, "doors")[0]["limit"] is True
+    browser.open(node, "/#alerts=1&last=1h")
+    wait_until(lambda: "okdoor open is true" in "".join(browser.texts(".rule summary")), "it is not evaluated")
+    browser.click(".rule summary", "door open")
+    assert browser.value("arguments[0].querySelectorAll('.strip i').length", browser.find(".rule", "door open")) == 1
+
+
+@pytest.mark.sweep
+def test_only_those_who_may_edit_are_offered_it(browser, make_cluster):
+    node = make_cluster(nodes=1, shards=1, settings="access: {required: true}\n").start().nodes[0]
+    for db in "mill", "lab":
+        must(node.run("write", "-", "--db", db, data="oven temp=20\n"))
+        store(node, db, {"panels": [value("Oven", "oven", "temp", db=db)]})
+    must(node.run("role", "set", "viewer", "reader"))
+    must(node.run("role", "set", "miller", "editor", "--db", "mill"))
+
+    def sign_in(name: str) -> None:
+        browser.see("#login", "Authentication required")
+        browser.type("token", must(node.run("token", "add", name)).strip(), browser.keys.ENTER)
+
+    browser.open(node, "/#db=mill")
+    sign_in("miller")
+    browser.see("#result td", "20")
+    browser.click("#add-panel")
+    assert browser.find("#panel-form [name=target]").text.split() == ["mill", "New", "dashboard"]
+    browser.click("#panel-form .cancel")
+    browser.click("#add-alarm")
+    enter(browser, "limit", "30" + browser.keys.ENTER)
+    browser.click("#alarm-saved a")
+    browser.click(".rule summary", "too high")
+    browser.see(".rule button", "Edit alarm")
+    for name, is_hidden in ("mill", False), ("lab", True):
+        browser.open(node, f"/#dashboard={name}")
+        settle(browser)
+        assert browser.value("edit.hidden") == is_hidden
+
+    browser.find("#leave").click()
+    sign_in("viewer")
+    browser.see("#result td", "20")
+    browser.click("#add-alarm")
+    browser.see("#error", "Only an editor or an admin")
+    browser.click("#show-alerts")
+    browser.click(".rule summary", "too high")
+    browser.see(".rule", "It fires when")
+    assert not browser.texts(".rule button")

@@ -11,7 +11,6 @@ from .panels import chart, settle, store, stored, value
 
 pytestmark = pytest.mark.sweep
 LEGEND = ".u-legend th"
-NOW = int(time.time())
 ODD = "a'b\"c|d.* OR (e)"
 
 
@@ -20,13 +19,18 @@ def temp(line: int, age: int) -> float:
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory):
+def now():
+    return int(time.time())
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory, now):
     with Cluster(tmp_path_factory.mktemp("site"), nodes=1, shards=1) as site:
         node = site.start().nodes[0]
         names = ["north", "south", ODD.replace(" ", "\\ ")]
         node.write("/write?db=mill", "".join(
             f"oven,line={name} temp={temp(n, age)!r}{f',setpoint={230 + 10 * n + age // 1800 * 5}' * (age % 600 == 0)}"
-            f" {(NOW - age) * 10**9 + 7}\n" for n, name in enumerate(names) for age in range(0, 3000, 2)))
+            f" {(now - age) * 10**9 + 7}\n" for n, name in enumerate(names) for age in range(0, 3000, 2)))
         yield node
 
 
@@ -86,7 +90,7 @@ def test_ticks_add_fields_and_series_that_survive_links_and_dashboards(browser, 
     see_legend(browser, f"{prefix}temp", f"{prefix}setpoint")
 
 
-def test_legends_name_the_fields_of_typed_queries(browser, node):
+def test_legends_name_the_fields_of_typed_queries(browser, node, now):
     browser.open(node, "/#db=mill")
     browser.see(LEGEND, "oven.temp")
     for columns, *names in [("mean(temp), mean(setpoint)", "oven.temp", "oven.setpoint"),
@@ -96,13 +100,13 @@ def test_legends_name_the_fields_of_typed_queries(browser, node):
         browser.run(f"SELECT {columns} FROM oven WHERE time >= $from AND time < $to GROUP BY time($interval)")
         see_legend(browser, *names)
     assert browser.value("document.getElementById('download-readings').disabled")
-    browser.run(f"SELECT mean(temp), last(setpoint) FROM oven WHERE time > {NOW - 300}s AND time < {NOW}s "
+    browser.run(f"SELECT mean(temp), last(setpoint) FROM oven WHERE time > {now - 300}s AND time < {now}s "
                 "GROUP BY time(10s)")
     browser.see("#result", "This time range has no value of setpoint")
 
 
 @pytest.mark.parametrize("language", ["influxql", "promql"])
-def test_a_download_has_every_reading_exactly(browser, node, tmp_path, language):
+def test_a_download_has_every_reading_exactly(browser, node, now, tmp_path, language):
     browser.open(node, f"/#db=mill&language={language}")
     browser.click("#schema .item", "temp")
     browser.select("range", "24h")
@@ -114,7 +118,7 @@ def test_a_download_has_every_reading_exactly(browser, node, tmp_path, language)
         rows = list(csv.DictReader(file))
     assert list(rows[0]) == ["time", "line", "temp", "setpoint"]
     assert [(row["time"], row["line"], float(row["temp"])) for row in rows] == [
-        (time.strftime("%Y-%m-%dT%H:%M:%S.000000007Z", time.gmtime(NOW - age)), "south", temp(1, age))
+        (time.strftime("%Y-%m-%dT%H:%M:%S.000000007Z", time.gmtime(now - age)), "south", temp(1, age))
         for age in reversed(range(0, 3000, 2))]
     assert [row["setpoint"] for row in rows if row["setpoint"]] == ["245", "245", "240", "240", "240"]
     browser.see("#took", "Saved 1500 rows")
@@ -122,9 +126,9 @@ def test_a_download_has_every_reading_exactly(browser, node, tmp_path, language)
 
 def test_a_marker_ends_a_value_and_breaks_a_line(browser, node):
     """Both valves report only changes. Only the first has had bad samples."""
-    samples = [(3000, 1), (2400, 2), (1800, None), (1200, 1), (600, 3), (300, None)]
+    now, samples = int(time.time()), [(3000, 1), (2400, 2), (1800, None), (1200, 1), (600, 3), (300, None)]
     body = wire.write_message([
-        (wire.labels("valve_state", id=name), [((NOW - age) * 1000, wire.bits(float(state)) if state else wire.STALE)
+        (wire.labels("valve_state", id=name), [((now - age) * 1000, wire.bits(float(state)) if state else wire.STALE)
                                                for age, state in samples if state or name == "bad"])
         for name in ("bad", "good")])
     assert wire.send(node.http, "/api/v1/write?db=valves", wire.pack(body)).status == 204
@@ -140,9 +144,9 @@ def test_a_marker_ends_a_value_and_breaks_a_line(browser, node):
         assert (None in browser.drawn()) == has_gap
 
 
-def test_devices_wrap_long_names_and_set_history_apart(browser, node):
+def test_devices_wrap_long_names_and_set_history_apart(browser, node, now):
     node.write("/write?db=works&precision=s", "".join(
-        f"meter,id={name} kwh=1 {NOW - since - 60 * n}\n" for n in range(5)
+        f"meter,id={name} kwh=1 {now - since - 60 * n}\n" for n in range(5)
         for name, since in (("long" * 50 + MARKUP.replace("=", "\\="), 7200), ("imported", 90 * 86400))))
     browser.open(node, "/#devices")
     browser.see("#device-db", "works")

@@ -177,8 +177,9 @@ def test_completion(browser, site):
     browser.press(browser.keys.DOWN, browser.keys.ENTER)
     assert browser.value("q.value").endswith(' AND "usage_user"')
     for name in completed_functions(browser, "INFLUXQL_FUNCTIONS"):
-        response = site.nodes[0].post("/query?db=plant", f"q=SELECT+{name}()+FROM+cpu".encode())[1]
-        assert ("series" if name == "row" else "number of arguments") in str(response), (name, response)
+        call = "count(stale(usage_user)),count(usage_user)" if name == "stale" else f"{name}()"
+        response = site.nodes[0].post("/query?db=plant", f"q=SELECT+{call}+FROM+cpu".encode())[1]
+        assert ("series" if name in ("row", "stale") else "number of arguments") in str(response), (name, response)
 
 
 @pytest.mark.sweep

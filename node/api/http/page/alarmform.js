@@ -78,12 +78,12 @@ function showDuration(ms) {
   alarmForm.unit.value = unit;
 }
 
-function defaultName(alarm) {
-  const subject = [alarm.table, ...Object.values(alarm.tags), alarm.field != 'value' && alarm.field].filter(Boolean);
-  // A name has at most 200 bytes, and the limit is its more important part.
-  const clipped = (text, count) => [...text.replace(/\s+/g, ' ')].slice(0, count).join('');
-  const name = `${subject.join(' ')} ${limitText(alarm)}`.replace(/\s+/g, ' ');
-  return new Blob([name]).size <= 200 ? name : `${clipped(subject.join(' '), 24)} ${clipped(limitText(alarm), 24)}`;
+// Another name makes another alert, so it leaves out a limit that the user may adjust. It has at most 200 bytes.
+function defaultName({table, tags, field, condition, limit}) {
+  const subject = [table, ...Object.values(tags), field != 'value' && field].filter(Boolean).join(' ');
+  const parts = [subject, {above: 'too high', below: 'too low', equal: `is ${limit}`, silent: 'silent'}[condition]];
+  const most = new Blob(parts).size < 200 ? Infinity : 24;
+  return parts.map(text => [...text].slice(0, most).join('')).join(' ').replace(/\s+/g, ' ').trim();
 }
 
 // Brings the dialog up to date with what has been entered.
@@ -114,7 +114,7 @@ async function seriesOptions(source, {table, tags}) {
   for (const tag of (await tagsOf(table, source)).slice(0, SERIES_TAGS_MAX))
     choices.push(...(await tagValuesOf(table, tag, VALUES_MAX, source)).map(value => ({[tag]: value})));
   return [...new Set(choices.map(one => JSON.stringify(one)))].map(text =>
-    new Option(pairsOf(JSON.parse(text)) || `Each series of ${table}`, text, false, text == JSON.stringify(tags)));
+    new Option(pairsOf(JSON.parse(text)) || 'All series', text, false, text == JSON.stringify(tags)));
 }
 
 // `alarm` needs only its database, table and tags. `save` gets the alarm that the user has made of it.

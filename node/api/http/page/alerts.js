@@ -25,8 +25,10 @@ async function readAlertSeries(db, span, signal) {
     ({labels, state, times: values.map(row => Date.parse(row[0]))}));
 }
 
-// An alert has one sample for each evaluation. If steps are shorter than that, most are empty while it fires.
-const resolutionOf = (rule, {step}) => step * Math.max(1, Math.ceil((rule.interval ?? 0) * SECOND / step));
+// An alert has one sample for each evaluation, but that of an alarm only one a minute. If steps are shorter than that,
+// most are empty while it fires.
+const resolutionOf = ({interval = 0, alarm: isAlarm}, {step}) =>
+  step * Math.max(1, Math.ceil((interval * SECOND + (isAlarm ? MINUTE : 0)) / step));
 
 // The periods in which the alerts of a rule were pending or firing: {labels, state, from, to}.
 const episodesOf = (rule, series, span) => series.filter(one => isOfRule(rule, one.labels))
@@ -52,9 +54,10 @@ function edgesOf({labels, state, from, to}, rule, {span, readAt}) {
     isOngoing ? 'ongoing' : localSecond(Math.min(to, end)) + (isAtEnd ? ' or later' : '')];
 }
 
-// Rules can share a name, and then differ in their labels.
-const isOfRule = (rule, labels) => labels.alertname == rule.name && Object.entries(rule.labels ?? {})
-  .every(([name, value]) => value.includes('{{') || (labels[name] ?? value) == value);
+// Rules can share a name, and then differ in their labels. An alarm keeps its history if it is renamed.
+const isOfRule = (rule, labels) => rule.entry && labels.alarm ? labels.alarm == rule.entry.id
+  : labels.alertname == rule.name && Object.entries(rule.labels ?? {})
+    .every(([name, value]) => value.includes('{{') || (labels[name] ?? value) == value);
 
 function stripOf(episodes, {from, to}) {
   const percent = ms => Math.min(Math.max(100 * (ms - from) / (to - from), 0), 100);
@@ -92,8 +95,9 @@ const annotationsOf = annotations => Object.entries(annotations ?? {}).map(([nam
 
 // ---- An alarm ----
 
+// The next tick then reads the rules again.
 function reloadAlerts() {
-  if (alertsLoad) alertsView.open();
+  if (alertsLoad) alertsLoad.startedAt = undefined;
 }
 
 // A click that changes an alarm. Its error stays until the next one, and is scrolled into view.
@@ -122,10 +126,10 @@ function silenceOf(entry, labels) {
 // Gives the rules of alarms their `entry`. An alarm that the node has not loaded yet gets a rule without a state.
 async function withAlarms(rules, db, entries) {
   const own = await Promise.all(entries.filter(({alarm}) => alarm.database == db).map(async (entry, at) => {
-    const {table, field, policy = '', name} = entry.alarm, file = `${entry.id}.alarm`;
+    const {table, field, policy = '', name} = entry.alarm, file = `rules/${entry.id}.alarm`;
     const fields = at < RULES_SHOWN ? await fieldsOf(table, {db, policy}).catch(() => []) : [];
-    const rule = rules.find(one => one.alarm && one.labels?.alarm == entry.id && one.file.endsWith(file)) ??
-      {type: 'alerting', name, labels: {alarm: entry.id}, db, file, group: 'alarm'};
+    const rule = rules.find(one => one.file == file) ??
+      {type: 'alerting', name, labels: {alarm: entry.id}, db, file, group: entry.id};
     return Object.assign(rule, {entry: {...entry, type: new Map(fields).get(field)}});
   }));
   return [...own, ...rules.filter(rule => !rule.entry)];
@@ -143,8 +147,9 @@ function ruleElement(rule, history, range) {
     make('div', {}, badge(RULE_STATES[one.state], one.state),
       ...isSensorSilent(one) ? silenceOf(entry, seriesLabelsOf(one.labels)) : []),
     localSecond(Date.parse(one.activeAt)),
-    Number.isFinite(+one.value) ? rounded(+one.value) : one.value,
-    make('div', {class: 'detail'}, ...annotationsOf(one.annotations))]);
+    ...entry && !entry.customized ? [detail(one.annotations?.summary ?? '')]
+      : [Number.isFinite(+one.value) ? rounded(+one.value) : one.value,
+        make('div', {class: 'detail'}, ...annotationsOf(one.annotations))]]);
   const past = episodes.sort((a, b) => b.to - a.to).slice(0, ALERTS_SHOWN).map(one => [otherLabels(one.labels),
     badge(RULE_STATES[one.state], one.state), ...edgesOf(one, rule, history)]);
   const part = (title, names, rows, count) => !count ? []
@@ -161,10 +166,11 @@ function ruleElement(rule, history, range) {
     make('a', {href: chartAddress(rule, range)}, 'Show chart')),
     ...alarmTools(entry, range),
     ...alerts.length || entry ? [] : annotationsOf(rule.annotations),
-    ...part('Active', ['labels', 'state', 'since', 'value', 'annotations'], active, alerts.length),
+    ...part('Active', ['labels', 'state', 'since',
+      ...entry && !entry.customized ? ['summary'] : ['value', 'annotations']], active, alerts.length),
     ...part(`History, to the nearest ${age(resolutionOf(rule, span) / SECOND)}`, ['labels', 'state', 'from', 'to'],
       past, episodes.length),
-    note(`Group ${rule.group} in ${rule.file}, database ${rule.db}`));
+    note(`${entry ? 'Stored' : `Group ${rule.group}`} in ${rule.file}, database ${rule.db}`));
   element.open = openRules.get(key) ?? /firing|failing/.test(state);
   return element;
 }

@@ -35,10 +35,10 @@ function save(name, blob) {
 }
 
 // The query for the rows that a chart summarizes. It keeps the conditions of InfluxQL as they were written.
-function readingsQuery({table, fields, tags, where}) {
+function readingsQuery({table, fields, tags, where, tz = ''}) {
   const conditions = where == null ? [...conditionsOf(tags), IN_RANGE] : where ? [where] : [];
   const columns = fields.map(field => quote(field) + '::field').join(', ') || '*';
-  return `SELECT ${columns} ${fromClause(table, conditions)}\nGROUP BY *`;
+  return `SELECT ${columns} ${fromClause(table, conditions)}\nGROUP BY * ${tz}`.trim();
 }
 
 // Runs the query of a state again, for the same span, because the file may be larger than what the page shows.

@@ -44,7 +44,10 @@ function openDialog(id, save) {
   form.querySelector('.cancel').onclick = () => dialog.close();
   form.onsubmit = () => {
     submit.disabled = true;
-    save().then(() => dialog.close(), ({message}) => error.replaceChildren(message)).finally(() => {
+    save().then(() => dialog.close(), ({message}) => {
+      error.replaceChildren(message);
+      error.scrollIntoView({block: 'center'});
+    }).finally(() => {
       submit.disabled = false;
       if (board) refreshBoard();
     });

@@ -12,7 +12,7 @@ let chosen = choiceIn();
 // The part of a selection that names fields and tags of this database. It is undefined if the table is not known.
 async function choiceOfSelection(selection) {
   if (!selection) return;
-  const {metric, where} = selection;
+  const {metric, where, tz} = selection;
   const candidates = !metric ? [selection.table]
     : [...tables.filter(table => metric == table || metric.startsWith(table + '_')), chosen.table];
   for (const table of candidates.filter(Boolean)) {
@@ -20,7 +20,7 @@ async function choiceOfSelection(selection) {
     const fields = metric ? names.filter(name => metricsOf(table, name).includes(metric)).slice(0, 1)
       : selection.fields.filter(name => names.includes(name));
     if (fields.length || names.length && !metric && !selection.fields.length)
-      return {table, fields, where, tags: new Map([...selection.tags].filter(([tag]) => tags.includes(tag)))};
+      return {table, fields, where, tz, tags: new Map([...selection.tags].filter(([tag]) => tags.includes(tag)))};
   }
 }
 

@@ -83,6 +83,7 @@ function editWebhook(webhook) {
     await callWebhooks({name: form.name.value, base: webhook?.version ?? 0}, JSON.stringify({format: form.format.value,
       login: form.login.value, send_resolved: form.resolved.checked, ...Object.fromEntries(secrets)}));
     webhookTests.delete(form.name.value);
+    reloadAlerts();
     await showWebhooks();
   });
 }
@@ -91,6 +92,7 @@ async function removeWebhook({name, version}) {
   if (!confirm(`Remove the webhook ${name}? It then gets no more notifications.`)) return;
   const {error} = await callWebhooks({name, base: version, drop: true}, '').catch(error => ({error}));
   webhookTests.delete(name);
+  reloadAlerts();
   await showWebhooks();
   if (error) put('webhooks-error', error.message);
 }
