@@ -330,6 +330,10 @@ static void read_call(struct influxql_parser *parser, struct influxql_expr *call
         name[i] = (char)(call->text[i] | ('A' <= call->text[i] && call->text[i] <= 'Z' ? 0x20 : 0));
     call->kind = INFLUXQL_CALL;
     call->text = name;
+    if (parser->in_field && strcmp(name, "stale") == 0) {
+        call->kind = INFLUXQL_NAME;
+        call->cast = INFLUXQL_CAST_STALE;
+    }
     if (token_take(parser->token, ")")) {
         if (parser->in_field && strcmp(name, "row") == 0) {
             call->kind = INFLUXQL_NAME;
@@ -343,10 +347,6 @@ static void read_call(struct influxql_parser *parser, struct influxql_expr *call
     } while (token_take(parser->token, ","));
     parser->takes_months = false;
     influxql_parse_need(parser, ")");
-    if (parser->in_field && strcmp(name, "stale") == 0) {
-        call->kind = INFLUXQL_NAME;
-        call->cast = INFLUXQL_CAST_STALE;
-    }
 }
 
 /* Parse the operand of a unary + or -. The sign is folded into a literal, and anything else is

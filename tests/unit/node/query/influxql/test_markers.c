@@ -455,6 +455,7 @@ Test(markers, stay_with_their_table_in_a_batch_and_with_their_month)
 Test(markers, stale_takes_one_field_of_a_table)
 {
     query_rig_write(rig, "db", slice_from_text(HEATER));
+    expect("SELECT stale() FROM h", "stale() expects the name of one field");
     expect("SELECT stale(*) FROM h", "stale() expects the name of one field");
     expect("SELECT count(stale(value, q)) FROM h", "stale() expects the name of one field");
     expect("SELECT stale(stale(value)) FROM h", "stale() expects the name of one field");
