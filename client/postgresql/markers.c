@@ -116,7 +116,7 @@ static void store_batch(const struct listing *listing)
         for (int i = 0; i < count; i++) {
             nulls[i] = tags[i].type != TEXTOID || cells_is_null(&tags[i], row);
             values[i] = nulls[i] ? 0 : cells_value(&tags[i], row);
-            nulls[i] = nulls[i] || VARSIZE_ANY_EXHDR(DatumGetPointer(values[i])) == 0;
+            nulls[i] = nulls[i] || *TextDatumGetCString(values[i]) == '\0';
         }
         marker[2] = PointerGetDatum(
             construct_md_array(values, nulls, 1, &count, &first, TEXTOID, -1, false, TYPALIGN_INT));
