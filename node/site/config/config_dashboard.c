@@ -203,15 +203,26 @@ static enum err bind_variables(const json_t *variables, struct influxql_params *
 struct visitor {
     config_dashboard_visit visit;
     void *ctx;
+    const char *database, *policy; /* Those of the variable or panel that is being checked. */
 };
 
-/* A source without a database uses that of its panel. */
 static enum err visit_source(void *ctx, const char *database, const char *policy, const char *table)
 {
     const struct visitor *visitor = ctx;
 
-    (void)policy, (void)table;
-    return database[0] == '\0' ? ERR_OK : visitor->visit(visitor->ctx, slice_from_text(database));
+    (void)table;
+    return visitor->visit(visitor->ctx,
+                          slice_from_text(database[0] != '\0' ? database : visitor->database),
+                          slice_from_text(policy[0] != '\0' ? policy : visitor->policy));
+}
+
+static enum err visit_defaults(struct visitor *visitor, const json_t *object)
+{
+    const char *policy = text_of(object, "policy");
+
+    visitor->database = text_of(object, "db");
+    visitor->policy = policy != NULL ? policy : "";
+    return visit_source(visitor, "", "", NULL);
 }
 
 static enum err check_influxql(const char *query, const struct influxql_params *params,
@@ -245,7 +256,7 @@ static enum err check_panel(json_t *panel, const struct influxql_params *params,
     enum err err = check_object(panel, panel_members);
 
     if (err == ERR_OK)
-        err = visit_source(visitor, text_of(panel, "db"), "", NULL);
+        err = visit_defaults(visitor, panel);
     if (err != ERR_OK || (language != NULL && strcmp(language, "influxql") != 0))
         return err;
     err = check_influxql(text_of(panel, "query"), params, visitor);
@@ -264,7 +275,7 @@ static enum err check_content(json_t *dashboard, struct visitor *visitor)
     if (err == ERR_OK)
         err = bind_variables(variables, &params);
     for (size_t i = 0; i < json_array_size(variables) && err == ERR_OK; i++)
-        err = visit_source(visitor, text_of(json_array_get(variables, i), "db"), "", NULL);
+        err = visit_defaults(visitor, json_array_get(variables, i));
     for (size_t i = 0; i < json_array_size(panels) && err == ERR_OK; i++) {
         err = check_panel(json_array_get(panels, i), params, visitor);
         if (err != ERR_OK)
@@ -288,14 +299,14 @@ enum err config_dashboard_each_database(const char *name, struct slice body,
     json = json_loadb(body.data, body.size, JSON_DECODE_ANY | JSON_REJECT_DUPLICATES, &error);
     if (json == NULL)
         return err_set(ERR_INVALID, "%s:%d: invalid JSON: %s", name, error.line, error.text);
-    err = check_content(json, &(struct visitor){visit, ctx});
+    err = check_content(json, &(struct visitor){.visit = visit, .ctx = ctx});
     json_decref(json);
     return err == ERR_OK ? ERR_OK : err_wrap(err, "%s", name);
 }
 
-static enum err allow(void *ctx, struct slice database)
+static enum err allow(void *ctx, struct slice database, struct slice policy)
 {
-    (void)ctx, (void)database;
+    (void)ctx, (void)database, (void)policy;
     return ERR_OK;
 }
 

@@ -18,9 +18,9 @@
  * ERR_NO_MEMORY. */
 MUST_CHECK enum err config_dashboard_check(const char *name, struct slice body);
 
-typedef enum err (*config_dashboard_visit)(void *ctx, struct slice database);
+typedef enum err (*config_dashboard_visit)(void *ctx, struct slice database, struct slice policy);
 /** Check a body likewise, and visit each database that a variable, a panel or a query names, some
- * perhaps repeatedly. An error of `visit` ends that. */
+ * perhaps repeatedly. The policy is empty for the default one. An error of `visit` ends that. */
 MUST_CHECK enum err config_dashboard_each_database(const char *name, struct slice body,
                                                    config_dashboard_visit visit, void *ctx);
 

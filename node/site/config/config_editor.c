@@ -33,10 +33,8 @@ bool config_editor_is(const struct worker *worker, struct slice client)
 
 /* ---- Databases ----------------------------------------------------------------------------- */
 
-static enum err check_database(void *ctx, struct slice database)
+static enum err check_database(const struct user *user, struct slice database)
 {
-    const struct user *user = ctx;
-
     /* An alarm is evaluated without a client. The alias of the audit trail may be hidden or unused
      * now, and lead to the trail later. */
     if (database.size > 0 && !audit_key_is_within(database, AUDIT_KEY_ALIAS) &&
@@ -48,8 +46,9 @@ static enum err check_database(void *ctx, struct slice database)
 
 /* A database "d/r" serves as policy r of d, but has its own permissions unless it was created as a
  * policy. So the storage name is checked too. Such a database cannot be the default policy. */
-static enum err check_policy(struct user *user, struct slice database, struct slice policy)
+static enum err check_policy(void *ctx, struct slice database, struct slice policy)
 {
+    const struct user *user = ctx;
     struct policy_list list = schema_map_policies(&user->worker->schema);
     struct policy_storage storage;
     enum err err = check_database(user, database);
@@ -92,7 +91,7 @@ static enum err check_alarm(struct user *user, const char *name, struct slice bo
 static enum err check_dashboard(struct user *user, const char *name, struct slice body, bool is_new)
 {
     (void)is_new;
-    return config_dashboard_each_database(name, body, check_database, user);
+    return config_dashboard_each_database(name, body, check_policy, user);
 }
 
 static bool is_dashboard(struct slice name)

@@ -53,8 +53,9 @@ static struct access_order choose_permissions(const struct invitation *invitatio
     if (replaced == NULL)
         return set;
     memcpy(set.limits, replaced->limits, sizeof set.limits);
-    if (invitation->kind == INVITATION_GATEWAY && (replaced->roles & GATEWAY_ROLES) != 0)
-        set.roles &= replaced->roles;
+    if (invitation->kind == INVITATION_GATEWAY &&
+        (access_implied_roles(replaced->roles) & GATEWAY_ROLES) != 0)
+        set.roles &= (uint8_t)access_implied_roles(replaced->roles);
     if (set.databases.size == 0 && (set.roles & ACCESS_ADMIN) == 0)
         set.databases = replaced->databases;
     if (set.tag.size == 0 && set.roles == ACCESS_WRITER)

@@ -63,6 +63,10 @@ def test_a_repeat_applies_or_refuses_each_option_and_says_if_nothing_has_changed
     must(gateway.set_up("join", a.invite("--gateway", "--client", "hall", "--replace")))
     clients = json.loads(must(a.sudo("role", "list", "--json")))["clients"]
     assert [client["databases"] for client in clients if client["name"] == "hall"] == [["default"]]
+    must(a.sudo("role", "set", "hall", "editor"))
+    must(gateway.set_up("join", a.invite("--gateway", "--client", "hall", "--replace")))
+    clients = json.loads(must(a.sudo("role", "list", "--json")))["clients"]
+    assert [client["roles"] for client in clients if client["name"] == "hall"] == [["reader"]]
 
 
 def test_an_invitation_ends_with_its_inviters_token_and_does_not_undo_a_restriction(machines, tmp_path):
