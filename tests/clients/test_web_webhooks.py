@@ -86,12 +86,16 @@ def test_an_admin_adds_changes_tests_and_removes_a_webhook(node, tmp_path):
         hook.down()
         expect_test(browser, "phone", "the connection was refused")
 
-        # The URL stays although it is not entered again.
+        # The secrets stay unless one of them is entered, and then all are needed.
         hook.respond = lambda body: (200, b"")
         hook.up()
         click(browser, "Change phone")
         assert browser.find("#webhook-form [name=url]").get_property("value") == ""
-        save(browser, format="teams", login="basic", user="ann", password=SECRET)
+        save(browser, format="teams")
+        click(browser, "Change phone")
+        fill(browser, url=f"{hook.url}/{SECRET}")
+        assert browser.find("#webhook-form [name=token]").get_property("required")
+        save(browser, login="basic", user="ann", password=SECRET)
         must(node.run("write", "-", data="oven temp=300\n"))
         put(node, "rules/ovens.yml", {"groups": [{"name": "a", "interval": "100ms",
                                                   "rules": [{"alert": "Hot", "expr": "oven_temp > 250"}]}]})

@@ -4,10 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/common/protocol/config_wire.h"
 #include "client/common/protocol/level.h"
-#include "client/common/protocol/service_call.h"
 #include "node/api/http/alarm_json.h"
+#include "node/api/http/leader_call.h"
 #include "node/rules/evaluate/rule_json.h"
 #include "node/rules/template/template_value.h"
 #include "storage/base/audit_key.h"
@@ -15,13 +14,7 @@
 #include "storage/base/integers.h"
 #include "storage/text/quoted_text.h"
 
-/* The history names this client if there is no authentication. No real name has a space. */
-#define ANONYMOUS "the web UI"
-
-enum {
-    ATTEMPTS_MAX = 15, /* With the pauses between them, the attempts outlast an election. */
-    PARSED_PER_STEP = 32,
-};
+enum { PARSED_PER_STEP = 32 };
 
 /* While the job is reading, changing or describing, a request to the leader is in flight. */
 enum phase { LOOKING_UP, STARTING, READING, CHANGING, DESCRIBING, WRITING };
@@ -30,58 +23,40 @@ struct alarm_job {
     struct job job;
     struct alarm_request request; /* Without its texts, which are in `name` and `body`. */
     enum phase phase;
-    uint32_t attempts;
-    bool has_paused;                  /* The request in `message` is to be sent again. */
+    struct leader_call call;
     char name[DOCUMENT_NAME_MAX + 1]; /* That of the document, or the prefix of all. */
-    struct bytes body, message;
+    struct bytes body;
     struct config_listing listing; /* Owned, and charged as `charged`. */
     size_t charged;
     struct slice states; /* Borrowed from the last response. */
     uint32_t next, written;
 };
 
-static bool may_edit(const struct access_client *client, struct slice database)
+/* A client may use a retention policy, named "d/r", if it may use d. */
+static bool allows(const struct job_env *env, unsigned roles, struct slice database)
 {
-    return client == NULL || access_allows(client, ACCESS_EDITOR | ACCESS_ADMIN, database);
+    const struct job_schema *schema = env->schema;
+    struct policy_list list = job_schema_policies(schema->databases, schema->database_count);
+    struct slice owner = policy_owner(database);
+    struct policy_storage storage;
+
+    if (env->client == NULL || access_allows(env->client, roles | ACCESS_ADMIN, database))
+        return true;
+    for (uint32_t i = 0; i < schema->database_count; i++) {
+        if (slice_equal(schema->databases[i].info.name, database) &&
+            !schema->databases[i].is_policy)
+            return false;
+    }
+    return owner.size > 0 && policy_find(list, owner, policy_suffix(database), &storage) &&
+           access_allows(env->client, roles, owner);
 }
 
-static bool may_see(const struct access_client *client, struct slice database)
+static bool may_see(const struct job_env *env, struct slice database)
 {
     bool is_trail =
         audit_key_is_storage(database) || audit_key_is_within(database, AUDIT_KEY_ALIAS);
 
-    return client == NULL ||
-           access_allows(client, is_trail ? ACCESS_ADMIN : ACCESS_READER | ACCESS_ADMIN, database);
-}
-
-/* ---- Requests to the leader ---------------------------------------------------------------- */
-
-static enum err send_message(struct alarm_job *self, struct job_env *env, enum job_next *next)
-{
-    env->command =
-        (struct job_command){.frame = self->phase == DESCRIBING ? FRAME_RULES : FRAME_CONFIG,
-                             .message = bytes_text(&self->message),
-                             .database = {"", 0}};
-    self->has_paused = false;
-    *next = JOB_COMMAND;
-    return self->message.failed ? err_set(ERR_NO_MEMORY, "no memory for a request") : ERR_OK;
-}
-
-static void put_call(struct alarm_job *self, const struct access_client *client,
-                     const struct config_request *request)
-{
-    struct bytes payload = {0};
-
-    config_wire_put_request(request, &payload);
-    bytes_clear(&self->message);
-    service_call_put(
-        &(struct service_call){.client = slice_from_text(client == NULL ? ANONYMOUS : client->name),
-                               .is_privileged = request->op == CONFIG_READ || client == NULL ||
-                                                (client->roles & ACCESS_ADMIN) != 0,
-                               .payload = bytes_text(&payload)},
-        &self->message);
-    self->message.failed |= payload.failed;
-    bytes_fini(&payload);
+    return allows(env, is_trail ? ACCESS_ADMIN : ACCESS_READER, database);
 }
 
 /* ---- Changes ------------------------------------------------------------------------------- */
@@ -116,7 +91,7 @@ static enum err write_document(struct alarm_job *self, int64_t now_ms, struct by
     return err;
 }
 
-static enum err put_change(struct alarm_job *self, const struct job_env *env)
+static enum err send_change(struct alarm_job *self, struct job_env *env, enum job_next *next)
 {
     struct config_edit edit = {
         .edit = {.name = slice_from_text(self->name), .drop = self->request.op == ALARM_DROP},
@@ -127,26 +102,11 @@ static enum err put_change(struct alarm_job *self, const struct job_env *env)
 
     edit.edit.body = bytes_text(&text);
     if (err == ERR_OK)
-        put_call(self, env->client,
-                 &(struct config_request){.op = CONFIG_CHANGE, .edits = &edit, .count = 1});
+        err = leader_call_config(
+            &self->call, env,
+            &(struct config_request){.op = CONFIG_CHANGE, .edits = &edit, .count = 1}, next);
     bytes_fini(&text);
     return err;
-}
-
-static enum err write_outcome(const struct alarm_job *self, struct job_env *env)
-{
-    struct config_outcome outcome;
-    enum err err = config_wire_get_outcome(env->command.response, &outcome);
-
-    if (err != ERR_OK)
-        return err;
-    if (outcome.result == CONFIG_CONFLICT)
-        return err_set(ERR_SEQUENCE,
-                       "%s is not at the version in base, so nothing was changed; read it again",
-                       self->name);
-    bytes_put_text(&env->out, outcome.result == CONFIG_CHANGED ? "{\"changed\":true}\n"
-                                                               : "{\"changed\":false}\n");
-    return ERR_OK;
 }
 
 /* ---- The list ------------------------------------------------------------------------------ */
@@ -177,7 +137,7 @@ static void write_alarm(struct alarm_job *self, struct job_env *env, const struc
     template_value_put(
         &env->out,
         ",\"version\":%" PRIu64 ",\"may_edit\":%s,\"customized\":%s,\"alarm\":", stored->version,
-        may_edit(env->client, document->database) ? "true" : "false",
+        allows(env, ACCESS_EDITOR, document->database) ? "true" : "false",
         document->is_customized ? "true" : "false");
     alarm_json_put(document, &env->out);
     bytes_put_u8(&env->out, ',');
@@ -190,7 +150,7 @@ static void write_head(struct alarm_job *self, struct job_env *env, struct slice
     struct reader reader = reader_on(response.data, response.size);
 
     template_value_put(&env->out, "{\"may_edit\":%s,\"receivers\":%d,\"alarms\":[",
-                       may_edit(env->client, (struct slice){"", 0}) ? "true" : "false",
+                       allows(env, ACCESS_EDITOR, (struct slice){"", 0}) ? "true" : "false",
                        reader_u8(&reader));
     self->states = (struct slice){(const char *)reader.at, reader_left(&reader)};
     self->phase = WRITING;
@@ -215,7 +175,7 @@ static enum err write_alarms(struct alarm_job *self, struct job_env *env, enum j
             return err;
         if (err != ERR_OK)
             continue;
-        if (may_see(env->client, document.database))
+        if (may_see(env, document.database))
             write_alarm(self, env, stored, &document);
         alarm_document_fini(&document);
     }
@@ -237,15 +197,16 @@ static enum err start(struct alarm_job *self, struct job_env *env, enum job_next
     if (env->level < LEVEL_ALARMS)
         return alarm_document_check_level(env->level);
     self->phase = READING;
-    put_call(self, env->client,
-             &(struct config_request){.op = CONFIG_READ, .prefix = slice_from_text(self->name)});
-    return send_message(self, env, next);
+    return leader_call_config(
+        &self->call, env,
+        &(struct config_request){.op = CONFIG_READ, .prefix = slice_from_text(self->name)}, next);
 }
 
 static enum err take_documents(struct alarm_job *self, struct job_env *env, enum job_next *next)
 {
     struct slice response = env->command.response;
     struct config_listing listing;
+    struct bytes payload = {0};
     enum err err = job_memory_charge(&env->memory, response.size, "the alarms");
 
     if (err != ERR_OK)
@@ -255,27 +216,14 @@ static enum err take_documents(struct alarm_job *self, struct job_env *env, enum
         return err;
     self->listing = listing;
     self->phase = self->request.op == ALARM_LIST ? DESCRIBING : CHANGING;
-    bytes_clear(&self->message);
-    if (self->phase == DESCRIBING)
-        rule_json_put_request(&(struct rule_json_request){.flags = RULE_JSON_ALARMS},
-                              &self->message);
-    else
-        err = put_change(self, env);
-    return err == ERR_OK ? send_message(self, env, next) : err;
+    if (self->phase == CHANGING)
+        return send_change(self, env, next);
+    rule_json_put_request(&(struct rule_json_request){.flags = RULE_JSON_ALARMS}, &payload);
+    return leader_call_send(&self->call, env, FRAME_RULES, payload, next);
 }
 
 static enum err take_response(struct alarm_job *self, struct job_env *env, enum job_next *next)
 {
-    enum err err = err_restore(&env->command.outcome);
-
-    if ((err == ERR_BUSY || err == ERR_UNAVAILABLE || err == ERR_NOT_LEADER) &&
-        ++self->attempts < ATTEMPTS_MAX) {
-        self->has_paused = true;
-        *next = JOB_PAUSE;
-        return ERR_OK;
-    }
-    if (err != ERR_OK)
-        return err == ERR_NOT_LEADER ? ERR_UNAVAILABLE : err;
     if (self->phase == READING)
         return take_documents(self, env, next);
     if (self->phase == DESCRIBING) {
@@ -283,7 +231,7 @@ static enum err take_response(struct alarm_job *self, struct job_env *env, enum 
         return ERR_OK;
     }
     *next = JOB_DONE;
-    return write_outcome(self, env);
+    return leader_call_put_outcome(env, self->name);
 }
 
 static enum err step(struct job *job, struct job_env *env, enum job_next *ret_next)
@@ -291,19 +239,18 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
     struct alarm_job *self = (struct alarm_job *)job;
 
     *ret_next = JOB_MORE;
-    if (self->phase == LOOKING_UP) { /* A lookup also tells who the client is. */
-        env->changes = self->request.op != ALARM_LIST;
-        env->lookup = (struct job_lookup){0};
+    if (leader_call_is_in_flight(&self->call))
+        return leader_call_continue(&self->call, env, ret_next);
+    if (self->phase == LOOKING_UP) {
         self->phase = STARTING;
-        *ret_next = JOB_LOOKUP;
+        *ret_next = leader_call_identify(env, self->request.op != ALARM_LIST);
         return ERR_OK;
     }
     if (self->phase == STARTING)
         return start(self, env, ret_next);
     if (self->phase == WRITING)
         return write_alarms(self, env, ret_next);
-    return self->has_paused ? send_message(self, env, ret_next)
-                            : take_response(self, env, ret_next);
+    return take_response(self, env, ret_next);
 }
 
 static void free_job(struct job *job, struct job_env *env)
@@ -313,7 +260,7 @@ static void free_job(struct job *job, struct job_env *env)
     if (self->charged > 0)
         job_memory_refund(&env->memory, self->charged);
     documents_fini(&self->listing.documents);
-    bytes_fini(&self->message);
+    leader_call_fini(&self->call);
     bytes_fini(&self->body);
     free(self);
 }

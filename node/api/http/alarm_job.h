@@ -9,7 +9,6 @@
  *
  * PERMISSIONS  The job reads as a privileged client, and lists only the alarms of databases that
  *              its client may read. The leader decides whether the client may make a change.
- * RETRIES      A change names the version that it replaces, so the job can safely repeat it.
  * ERRORS       ERR_SEQUENCE: the alarm has another version. ERR_DENIED, transient errors, and those
  *              of alarm_json.h and alarm_document.h.
  * Thread       One at a time.

@@ -4,27 +4,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/common/protocol/config_wire.h"
 #include "client/common/protocol/dashboard.h"
-#include "client/common/protocol/level.h"
-#include "client/common/protocol/service_call.h"
+#include "node/api/http/leader_call.h"
 #include "storage/text/quoted_text.h"
-
-/* The history names this client if there is no authentication. No real name has a space. */
-#define ANONYMOUS "the web UI"
-
-/* With the pauses between them, the attempts outlast an election. */
-enum { ATTEMPTS_MAX = 15 };
 
 struct dashboard_job {
     struct job job;
     enum { LOOKING_UP, CALLING, CALLED, WRITING } phase;
-    bool changes;
-    uint32_t attempts;
-    char name[DOCUMENT_NAME_MAX + 2]; /* With the prefix. The extra byte reveals a longer one. */
-    struct bytes request, call;       /* Owned: the payload, and the service call that has it. */
+    struct dashboard_request request; /* It borrows from `name` and `body`. */
+    struct leader_call call;
+    char name[DOCUMENT_NAME_MAX + 1]; /* With the prefix. */
     struct bytes response;            /* Owned, and charged as `charged`. */
     size_t written, charged;
+    char body[];
 };
 
 /* ---- The response -------------------------------------------------------------------------- */
@@ -82,58 +74,26 @@ static enum err put_listing(struct dashboard_job *self, const struct access_clie
     return ERR_OK;
 }
 
-static enum err put_outcome(struct dashboard_job *self, struct slice payload)
-{
-    struct config_outcome outcome;
-    enum err err = config_wire_get_outcome(payload, &outcome);
-
-    if (err != ERR_OK)
-        return err;
-    if (outcome.result == CONFIG_CONFLICT)
-        return err_set(ERR_SEQUENCE,
-                       "%s is not at the version in base, so nothing was changed; read it again",
-                       self->name);
-    bytes_put_text(&self->response, outcome.result == CONFIG_CHANGED ? "{\"changed\":true}\n"
-                                                                     : "{\"changed\":false}\n");
-    return ERR_OK;
-}
-
 /* ---- The steps ----------------------------------------------------------------------------- */
 
-static enum err call_leader(struct dashboard_job *self, struct job_env *env)
+static enum err call_leader(struct dashboard_job *self, struct job_env *env, enum job_next *next)
 {
-    const struct access_client *client = env->client;
+    const struct dashboard_request *request = &self->request;
+    struct slice name = slice_from_text(self->name);
+    struct config_edit edit = {
+        .edit = {.name = name, .body = request->body, .drop = request->op == DASHBOARD_DROP},
+        .base = request->base};
+    struct config_request read = {.op = CONFIG_READ, .prefix = name};
+    struct config_request change = {.op = CONFIG_CHANGE, .edits = &edit, .count = 1};
 
-    if (env->level < LEVEL_DOCUMENTS)
-        return err_set(ERR_VERSION,
-                       "dashboards need feature level %d, but the site is at level %" PRIu32
-                       "; upgrade all nodes, then run millrace cluster finalize",
-                       (int)LEVEL_DOCUMENTS, env->level);
-    bytes_clear(&self->call);
-    service_call_put(
-        &(struct service_call){.client = slice_from_text(client == NULL ? ANONYMOUS : client->name),
-                               .is_privileged =
-                                   client == NULL || (client->roles & ACCESS_ADMIN) != 0,
-                               .payload = bytes_text(&self->request)},
-        &self->call);
-    env->command = (struct job_command){
-        .frame = FRAME_CONFIG, .message = bytes_text(&self->call), .database = {"", 0}};
-    return self->call.failed ? err_set(ERR_NO_MEMORY, "no memory for a request") : ERR_OK;
+    return leader_call_config(&self->call, env, request->op == DASHBOARD_READ ? &read : &change,
+                              next);
 }
 
-static enum err take_response(struct dashboard_job *self, struct job_env *env, enum job_next *next)
+static enum err take_listing(struct dashboard_job *self, struct job_env *env, enum job_next *next)
 {
-    enum err err = err_restore(&env->command.outcome);
+    enum err err = put_listing(self, env->client, env->command.response);
 
-    if ((err == ERR_BUSY || err == ERR_UNAVAILABLE || err == ERR_NOT_LEADER) &&
-        ++self->attempts < ATTEMPTS_MAX) {
-        self->phase = CALLING;
-        *next = JOB_PAUSE;
-        return ERR_OK;
-    }
-    if (err == ERR_OK)
-        err = self->changes ? put_outcome(self, env->command.response)
-                            : put_listing(self, env->client, env->command.response);
     if (err == ERR_OK && self->response.failed)
         err = err_set(ERR_NO_MEMORY, "no memory for the dashboards");
     if (err == ERR_OK)
@@ -159,19 +119,20 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
 {
     struct dashboard_job *self = (struct dashboard_job *)job;
 
+    if (leader_call_is_in_flight(&self->call))
+        return leader_call_continue(&self->call, env, ret_next);
     switch (self->phase) {
-    case LOOKING_UP: /* A lookup also tells who the client is. */
-        env->changes = self->changes;
-        env->lookup = (struct job_lookup){0};
+    case LOOKING_UP:
         self->phase = CALLING;
-        *ret_next = JOB_LOOKUP;
+        *ret_next = leader_call_identify(env, self->request.op != DASHBOARD_READ);
         return ERR_OK;
     case CALLING:
         self->phase = CALLED;
-        *ret_next = JOB_COMMAND;
-        return call_leader(self, env);
+        return call_leader(self, env, ret_next);
     case CALLED:
-        return take_response(self, env, ret_next);
+        *ret_next = JOB_DONE;
+        return self->request.op == DASHBOARD_READ ? take_listing(self, env, ret_next)
+                                                  : leader_call_put_outcome(env, self->name);
     case WRITING:
         break;
     }
@@ -186,45 +147,34 @@ static void free_job(struct job *job, struct job_env *env)
     if (self->charged > 0)
         job_memory_refund(&env->memory, self->charged);
     bytes_fini(&self->response);
-    bytes_fini(&self->call);
-    bytes_fini(&self->request);
+    leader_call_fini(&self->call);
     free(self);
-}
-
-static enum err encode_request(struct dashboard_job *self, const struct dashboard_request *request)
-{
-    struct slice name = slice_from_text(self->name);
-    struct config_edit edit = {
-        .edit = {.name = name, .body = request->body, .drop = request->op == DASHBOARD_DROP},
-        .base = request->base};
-    struct config_request read = {.op = CONFIG_READ, .prefix = name};
-    struct config_request change = {.op = CONFIG_CHANGE, .edits = &edit, .count = 1};
-
-    if ((self->changes || request->name[0] != '\0') && documents_check_name(name) != ERR_OK)
-        return err_wrap(ERR_INVALID, "parameter name");
-    config_wire_put_request(self->changes ? &change : &read, &self->request);
-    return self->request.failed ? err_set(ERR_NO_MEMORY, "no memory for a request") : ERR_OK;
 }
 
 enum err dashboard_job_new(const struct dashboard_request *request, uint64_t *ret_bytes,
                            struct job **ret_job)
 {
-    struct dashboard_job *self = calloc(1, sizeof *self);
-    enum err err;
+    char name[DOCUMENT_NAME_MAX + 2] = ""; /* The extra byte reveals a longer one. */
+    size_t size = request->body.size;
+    struct dashboard_job *self;
 
+    (void)snprintf(name, sizeof name, DASHBOARD_PREFIX "%.*s",
+                   (int)(sizeof name - sizeof DASHBOARD_PREFIX), request->name);
+    if ((request->op != DASHBOARD_READ || request->name[0] != '\0') &&
+        documents_check_name(slice_from_text(name)) != ERR_OK)
+        return err_wrap(ERR_INVALID, "parameter name");
+    self = calloc(1, sizeof *self + size);
     if (self == NULL)
         return err_set(ERR_NO_MEMORY, "no memory for a request");
     self->job = (struct job){.step = step, .free = free_job};
-    self->changes = request->op != DASHBOARD_READ;
-    (void)snprintf(self->name, sizeof self->name, DASHBOARD_PREFIX "%.*s",
-                   (int)(sizeof self->name - sizeof DASHBOARD_PREFIX), request->name);
-    err = encode_request(self, request);
-    if (err != ERR_OK) {
-        bytes_fini(&self->request);
-        free(self);
-        return err;
-    }
-    *ret_bytes = sizeof *self + 2 * self->request.capacity; /* The call is a copy. */
+    self->request = (struct dashboard_request){.op = request->op,
+                                               .name = self->name + strlen(DASHBOARD_PREFIX),
+                                               .base = request->base,
+                                               .body = {self->body, size}};
+    memcpy(self->name, name, sizeof self->name);
+    if (size > 0)
+        memcpy(self->body, request->body.data, size);
+    *ret_bytes = sizeof *self + 2 * size; /* The call has a copy. */
     *ret_job = &self->job;
     return ERR_OK;
 }

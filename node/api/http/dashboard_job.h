@@ -8,7 +8,6 @@
  *              authentication is everybody. The job calls the leader as a privileged client then,
  *              so it never names a document outside DASHBOARD_PREFIX. The leader checks an editor's
  *              change. An editor of only some databases also reads them, as "editable_databases".
- * RETRIES      A change names the version that it replaces, so the job can safely repeat it.
  * ERRORS       ERR_SEQUENCE: the dashboard has another version. ERR_VERSION: the site's feature
  *              level is too low. ERR_DENIED, transient errors, and those of config_dashboard.h.
  * Thread       One at a time.

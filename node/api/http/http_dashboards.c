@@ -3,13 +3,10 @@
  */
 #include "node/api/http/http_dashboards.h"
 
-#include <stdlib.h>
-
 #include "client/common/protocol/dashboard.h"
 #include "node/api/http/dashboard_job.h"
+#include "node/api/http/http_document.h"
 #include "node/api/http/http_internal.h"
-
-enum { VERSION_DIGITS_MAX = 18 };
 
 void http_dashboards_begin(struct http_conn *conn)
 {
@@ -26,37 +23,23 @@ void http_dashboards_body(struct http_conn *conn, const char *text, size_t size)
         http_query_body(conn, text, size);
 }
 
-static void refuse(struct http_conn *conn, enum err err)
-{
-    http_route_error(conn, err == ERR_SEQUENCE ? HTTP_STATUS_CONFLICT : http_status_of(err), NULL,
-                     err_detail());
-}
-
-/* There is no default for the base, so that no change overwrites what its sender has not seen. */
 static enum err read_change(const struct http_conn *conn, struct dashboard_request *request)
 {
-    char text[HTTP_URL_MAX + 1];
+    struct http_document_change change = {.base = 0};
+    enum err err = http_document_change(conn, "dashboard", &change);
 
-    if (!http_parameter(conn, "base", text) || text[0] == '\0' ||
-        strlen(text) > VERSION_DIGITS_MAX || text[strspn(text, "0123456789")] != '\0')
-        return err_set(ERR_INVALID, "parameter base: expected the version that the change "
-                                    "replaces, or 0 for a new dashboard");
-    request->base = strtoull(text, NULL, 10);
-    request->body = bytes_text(&conn->request.query.form);
-    if (!http_parameter(conn, "drop", text) ||
-        (text[0] != '\0' && (strcmp(text, "true") != 0 || request->body.size > 0)))
-        return err_set(ERR_INVALID, "parameter drop: expected true, and no body");
-    request->op = text[0] == '\0' ? DASHBOARD_PUT : DASHBOARD_DROP;
-    return ERR_OK;
+    request->op = change.drops ? DASHBOARD_DROP : DASHBOARD_PUT;
+    request->base = change.base;
+    request->body = change.body;
+    return err;
 }
 
 void http_dashboards_end(struct http_conn *conn)
 {
     char name[HTTP_URL_MAX + 1];
     struct dashboard_request request = {.op = DASHBOARD_READ, .name = name};
-    struct http_job_reply reply = {
-        .type = "application/json", .headers = "Cache-Control: no-store\r\n", .refuse = refuse};
     struct job *job = NULL;
+    uint64_t bytes = 0;
     enum err err = ERR_OK;
 
     if (!http_parameter(conn, "name", name))
@@ -64,9 +47,6 @@ void http_dashboards_end(struct http_conn *conn)
     if (err == ERR_OK && conn->parser.method == HTTP_POST)
         err = read_change(conn, &request);
     if (err == ERR_OK)
-        err = dashboard_job_new(&request, &reply.bytes, &job);
-    if (err == ERR_OK)
-        http_job_start(conn, job, &reply);
-    else
-        refuse(conn, err);
+        err = dashboard_job_new(&request, &bytes, &job);
+    http_document_respond(conn, err, job, bytes);
 }

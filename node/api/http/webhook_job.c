@@ -5,31 +5,22 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/common/net/site_key.h"
-#include "client/common/protocol/config_wire.h"
-#include "client/common/protocol/level.h"
-#include "client/common/protocol/service_call.h"
+#include "node/api/http/leader_call.h"
 #include "node/rules/evaluate/rule_set.h"
 #include "node/rules/notify/webhook_form.h"
-#include "storage/base/clk.h"
 #include "storage/text/quoted_text.h"
 
-enum {
-    RETRY_MS = 5000, /* It outlasts an election. */
-    LOOKUPS_MAX = 5, /* Tests of a webhook that the leader may still be loading. */
-    EDITS_MAX = 1 + WEBHOOK_SECRETS,
-};
+enum { EDITS_MAX = 1 + WEBHOOK_SECRETS };
 
 struct webhook_job {
     struct job job;
-    enum { LOOKING_UP, CALLING, CALLED } phase;
+    /* While the job is reading, changing or testing, its call is in flight. */
+    enum { LOOKING_UP, STARTING, READING, CHANGING, TESTING } phase;
     enum webhook_op op;
-    bool has_read; /* `request` is the change that follows the read. */
-    uint32_t lookups;
-    uint64_t base, until_ns;
+    uint64_t base;
     char document[DOCUMENT_NAME_MAX + 1];
-    struct webhook_form form;   /* It borrows from `text`. */
-    struct bytes request, call; /* Owned: the payload, and the service call that has it. */
+    struct webhook_form form; /* It borrows from `text`. */
+    struct leader_call call;
     size_t text_size;
     char text[]; /* The body, and as much again for its unescaped strings. */
 };
@@ -37,13 +28,6 @@ struct webhook_job {
 static const char *name_of(const char *document)
 {
     return document + strlen(CONFIG_WEBHOOKS);
-}
-
-static enum err set_request(struct webhook_job *self, const struct config_request *request)
-{
-    bytes_clear(&self->request);
-    config_wire_put_request(request, &self->request);
-    return self->request.failed ? err_set(ERR_NO_MEMORY, "no memory for a request") : ERR_OK;
 }
 
 /* ---- Listing ------------------------------------------------------------------------------- */
@@ -81,7 +65,10 @@ struct change {
 };
 
 /* `old` is NULL if the stored webhook has no secrets of its own. A secret of the same name then
- * belongs to something else, and is a conflict. */
+ * belongs to something else, and is a conflict.
+ *
+ * Nobody can see the stored secrets. If one could change alone, a credential would go to a URL that
+ * it was not meant for, so either all of them are kept or all are replaced. */
 static enum err add_secret(const struct webhook_job *self, const struct webhook_form *old,
                            enum webhook_secret secret, struct change *change)
 {
@@ -89,8 +76,9 @@ static enum err add_secret(const struct webhook_job *self, const struct webhook_
     bool is_used = self->op == WEBHOOK_OP_PUT && webhook_form_uses(&self->form, secret);
     struct slice body = self->form.secrets[secret];
 
-    if (is_used && !was_used && body.size == 0)
-        return err_set(ERR_INVALID, "the %s is missing", webhook_form_key(secret));
+    if (is_used && body.size == 0 && (!was_used || webhook_form_has_secrets(&self->form)))
+        return err_set(ERR_INVALID, "the %s is missing; enter the URL and the credentials together",
+                       webhook_form_key(secret));
     if (is_used == was_used && body.size == 0)
         return ERR_OK;
     webhook_form_secret_name(name_of(self->document), secret, change->secrets[secret]);
@@ -100,7 +88,8 @@ static enum err add_secret(const struct webhook_job *self, const struct webhook_
     return ERR_OK;
 }
 
-static enum err plan_change(struct webhook_job *self, const struct documents *stored)
+static enum err send_change(struct webhook_job *self, struct job_env *env,
+                            const struct documents *stored, enum job_next *next)
 {
     const struct document *old = documents_find(stored, slice_from_text(self->document));
     struct change change = {.count = 1};
@@ -128,29 +117,25 @@ static enum err plan_change(struct webhook_job *self, const struct documents *st
                                            .base = self->base};
     if (err == ERR_OK)
         err = text.failed ? err_set(ERR_NO_MEMORY, "no memory for a webhook")
-                          : set_request(self, &(struct config_request){.op = CONFIG_CHANGE,
-                                                                       .edits = change.edits,
-                                                                       .count = change.count});
+                          : leader_call_config(&self->call, env,
+                                               &(struct config_request){.op = CONFIG_CHANGE,
+                                                                        .edits = change.edits,
+                                                                        .count = change.count},
+                                               next);
     bytes_fini(&text);
-    self->has_read = true;
     return err;
 }
 
-static enum err put_outcome(const struct webhook_job *self, struct slice payload, struct bytes *out)
+static enum err put_outcome(const struct webhook_job *self, struct job_env *env)
 {
-    struct config_outcome outcome;
-    enum err err = config_wire_get_outcome(payload, &outcome);
+    enum err err = leader_call_put_outcome(env, self->document);
 
-    if (err != ERR_OK)
+    if (err != ERR_SEQUENCE)
         return err;
-    if (outcome.result == CONFIG_CONFLICT)
-        return err_set(ERR_SEQUENCE,
-                       "someone else has changed this webhook, or a secret webhook-%s-* exists "
-                       "already; choose another name, or drop that secret",
-                       name_of(self->document));
-    bytes_put_text(out, outcome.result == CONFIG_CHANGED ? "{\"changed\":true}\n"
-                                                         : "{\"changed\":false}\n");
-    return ERR_OK;
+    return err_set(err,
+                   "someone else has changed this webhook, or a secret webhook-%s-* exists "
+                   "already; choose another name, or drop that secret",
+                   name_of(self->document));
 }
 
 /* ---- Testing ------------------------------------------------------------------------------- */
@@ -217,8 +202,9 @@ static enum err put_test(struct slice payload, struct bytes *out)
 
 /* ---- The steps ----------------------------------------------------------------------------- */
 
-static enum err call_leader(struct webhook_job *self, struct job_env *env)
+static enum err start(struct webhook_job *self, struct job_env *env, enum job_next *next)
 {
+    struct config_request request = {.op = CONFIG_READ, .prefix = slice_from_text(CONFIG_WEBHOOKS)};
     const struct access_client *client = env->client;
 
     if (client == NULL)
@@ -227,52 +213,25 @@ static enum err call_leader(struct webhook_job *self, struct job_env *env)
                        "here; set access.required, or use millrace config on a node");
     if ((client->roles & ACCESS_ADMIN) == 0)
         return err_set(ERR_DENIED, "only an admin can manage webhooks");
-    if (env->level < LEVEL_DOCUMENTS)
-        return err_set(ERR_VERSION,
-                       "stored webhooks need feature level %d; upgrade all nodes, then run "
-                       "millrace cluster finalize",
-                       (int)LEVEL_DOCUMENTS);
-    site_key_wipe(&self->call);
-    service_call_put(&(struct service_call){.client = slice_from_text(client->name),
-                                            .is_privileged = true,
-                                            .payload = bytes_text(&self->request)},
-                     &self->call);
-    env->command = (struct job_command){
-        .frame = FRAME_CONFIG, .message = bytes_text(&self->call), .database = {"", 0}};
-    return self->call.failed ? err_set(ERR_NO_MEMORY, "no memory for a request") : ERR_OK;
-}
-
-static bool is_retried(struct webhook_job *self, enum err err)
-{
-    if (clk_now_ns() >= self->until_ns)
-        return false;
-    if (err == ERR_NOT_FOUND && self->op == WEBHOOK_OP_TEST)
-        return ++self->lookups < LOOKUPS_MAX;
-    return err == ERR_BUSY || err == ERR_UNAVAILABLE || err == ERR_NOT_LEADER;
-}
-
-static enum err take_response(struct webhook_job *self, struct job_env *env, enum job_next *next)
-{
-    enum err err = err_restore(&env->command.outcome);
-    struct slice payload = env->command.response;
-    struct config_listing listing;
-
-    self->phase = CALLING;
-    *next = is_retried(self, err) ? JOB_PAUSE : JOB_DONE;
-    if (err != ERR_OK)
-        return *next == JOB_PAUSE ? ERR_OK : err;
     if (self->op == WEBHOOK_OP_TEST)
-        return put_test(payload, &env->out);
-    if (self->has_read)
-        return put_outcome(self, payload, &env->out);
-    err = config_wire_get_listing(payload, &listing);
+        request = (struct config_request){.op = CONFIG_TEST_FIRING,
+                                          .prefix = slice_from_text(name_of(self->document))};
+    self->phase = self->op == WEBHOOK_OP_TEST ? TESTING : READING;
+    return leader_call_config(&self->call, env, &request, next);
+}
+
+static enum err take_listing(struct webhook_job *self, struct job_env *env, enum job_next *next)
+{
+    struct config_listing listing;
+    enum err err = config_wire_get_listing(env->command.response, &listing);
+
     if (err != ERR_OK)
         return err;
     if (self->op == WEBHOOK_OP_LIST) {
         err = put_list(&listing.documents, &env->out);
     } else {
-        err = plan_change(self, &listing.documents);
-        *next = JOB_MORE;
+        self->phase = CHANGING;
+        err = send_change(self, env, &listing.documents, next);
     }
     documents_fini(&listing.documents);
     return err;
@@ -282,22 +241,24 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
 {
     struct webhook_job *self = (struct webhook_job *)job;
 
+    if (leader_call_is_in_flight(&self->call))
+        return leader_call_continue(&self->call, env, ret_next);
+    *ret_next = JOB_DONE;
     switch (self->phase) {
-    case LOOKING_UP: /* A lookup also tells who the client is. */
-        env->changes = self->op != WEBHOOK_OP_LIST;
-        env->lookup = (struct job_lookup){0};
-        self->until_ns = clk_now_ns() + RETRY_MS * NS_PER_MS;
-        self->phase = CALLING;
-        *ret_next = JOB_LOOKUP;
+    case LOOKING_UP:
+        self->phase = STARTING;
+        *ret_next = leader_call_identify(env, self->op != WEBHOOK_OP_LIST);
         return ERR_OK;
-    case CALLING:
-        self->phase = CALLED;
-        *ret_next = JOB_COMMAND;
-        return call_leader(self, env);
-    case CALLED:
+    case STARTING:
+        return start(self, env, ret_next);
+    case READING:
+        return take_listing(self, env, ret_next);
+    case CHANGING:
+        return put_outcome(self, env);
+    case TESTING:
         break;
     }
-    return take_response(self, env, ret_next);
+    return put_test(env->command.response, &env->out);
 }
 
 static void free_job(struct job *job, struct job_env *env)
@@ -305,20 +266,18 @@ static void free_job(struct job *job, struct job_env *env)
     struct webhook_job *self = (struct webhook_job *)job;
 
     (void)env;
-    site_key_wipe(&self->call);
-    site_key_wipe(&self->request);
+    leader_call_fini(&self->call);
     explicit_bzero(self->text, self->text_size);
     free(self);
 }
 
 static enum err begin(struct webhook_job *self, const struct webhook_request *request)
 {
-    struct config_request first = {.op = CONFIG_READ, .prefix = slice_from_text(CONFIG_WEBHOOKS)};
     size_t name_max = self->op == WEBHOOK_OP_PUT ? WEBHOOK_FORM_NAME_MAX : RULE_WEBHOOK_NAME_MAX;
     struct slice name = slice_from_text(request->name), body = {self->text, request->body.size};
 
     if (self->op == WEBHOOK_OP_LIST)
-        return set_request(self, &first);
+        return ERR_OK;
     if (name.size > name_max || slice_contains(name, "/") || documents_check_name(name) != ERR_OK)
         return err_set(ERR_INVALID,
                        "the name of a webhook has up to %zu letters, digits, '.', '_' and '-', and "
@@ -328,12 +287,8 @@ static enum err begin(struct webhook_job *self, const struct webhook_request *re
                    RULE_WEBHOOK_NAME_MAX, request->name);
     if (body.size > 0)
         memcpy(self->text, request->body.data, body.size);
-    if (self->op == WEBHOOK_OP_PUT &&
-        webhook_form_read(body, self->text + body.size, &self->form) != ERR_OK)
-        return ERR_INVALID;
-    if (self->op == WEBHOOK_OP_TEST)
-        first = (struct config_request){.op = CONFIG_TEST_FIRING, .prefix = name};
-    return set_request(self, &first);
+    return self->op == WEBHOOK_OP_PUT ? webhook_form_read(body, self->text + body.size, &self->form)
+                                      : ERR_OK;
 }
 
 enum err webhook_job_new(const struct webhook_request *request, uint64_t *ret_bytes,
@@ -353,7 +308,7 @@ enum err webhook_job_new(const struct webhook_request *request, uint64_t *ret_by
         free_job(&self->job, NULL);
         return err;
     }
-    *ret_bytes = sizeof *self + 2 * self->text_size; /* The request and the call are copies. */
+    *ret_bytes = sizeof *self + 2 * self->text_size; /* The call has a copy. */
     *ret_job = &self->job;
     return ERR_OK;
 }

@@ -12,8 +12,8 @@
  * PERMISSIONS  Only an authenticated admin. Whoever can store a webhook can make a node send
  *              requests to any address, so a site without authentication refuses everybody.
  * SECRETS      No response has a URL, a credential, a document's text, or any text of a receiver.
- *              The job erases its copies of secrets.
- * LIMITS       No call begins after RETRY_MS, and the leader ends a test within 8 s.
+ *              The URL and the credentials change only together. The job erases its copies.
+ * LIMITS       Those of leader_call.h. The leader ends a test within 8 s.
  * ERRORS       ERR_SEQUENCE: the webhook has another version. ERR_DENIED, ERR_INVALID, ERR_LIMIT,
  *              ERR_NOT_FOUND, ERR_VERSION and transient errors.
  * Thread       One at a time.

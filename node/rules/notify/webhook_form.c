@@ -10,12 +10,18 @@ static const char *const format_names[WEBHOOK_FORMATS] = {"alertmanager", "ntfy"
 static const char *const login_names[WEBHOOK_LOGINS] = {"none", "token", "basic"};
 static const char *const keys[WEBHOOK_SECRETS] = {"url", "token", "user", "password"};
 
-/* Stored documents are recognized by these texts, so they must not change. */
+/* An editor chooses the name of an alarm, so the title begins with the database, which it cannot
+ * choose. */
+#define TITLE \
+    "'{{ with $labels.rule_database }}{{ . }}: {{ end }}{{ $labels.alertname }} is {{ $status }}'"
+
+/* Stored documents are recognized by these texts, so they must not change. Teams would render the
+ * text of a TextBlock as Markdown, in which a name or a tag could become a link. */
 static const char *const format_texts[WEBHOOK_FORMATS] = {
     [WEBHOOK_FORMAT_ALERTMANAGER] = "",
     [WEBHOOK_FORMAT_NTFY] =
         "headers:\n"
-        "  Title: '{{ $labels.alertname }} is {{ $status }}'\n"
+        "  Title: " TITLE "\n"
         "  Priority: '{{ if eq $status \"firing\" }}high{{ else }}low{{ end }}'\n"
         "body: '{{ or $annotations.summary $labels.alertname }}'\n",
     [WEBHOOK_FORMAT_TEAMS] =
@@ -27,9 +33,11 @@ static const char *const format_texts[WEBHOOK_FORMATS] = {
         "        type: AdaptiveCard\n"
         "        version: \"1.4\"\n"
         "        body:\n"
-        "          - {type: TextBlock, weight: Bolder, text: '{{ $labels.alertname }} is {{ "
-        "$status }}'}\n"
-        "          - {type: TextBlock, wrap: true, text: '{{ $annotations.summary }}'}\n",
+        "          - type: RichTextBlock\n"
+        "            inlines: [{type: TextRun, weight: Bolder, text: " TITLE "}]\n"
+        "          - type: RichTextBlock\n"
+        "            inlines: [{type: TextRun, text: '{{ or $annotations.summary $labels.alertname "
+        "}}'}]\n",
 };
 
 /* ---- JSON ---------------------------------------------------------------------------------- */
@@ -125,6 +133,15 @@ void webhook_form_put_json(const struct webhook_form *form, struct bytes *out)
 }
 
 /* ---- Secrets ------------------------------------------------------------------------------- */
+
+bool webhook_form_has_secrets(const struct webhook_form *form)
+{
+    for (enum webhook_secret secret = 0; secret < WEBHOOK_SECRETS; secret++) {
+        if (form->secrets[secret].size > 0)
+            return true;
+    }
+    return false;
+}
 
 bool webhook_form_uses(const struct webhook_form *form, enum webhook_secret secret)
 {

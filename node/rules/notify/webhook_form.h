@@ -37,7 +37,7 @@ struct webhook_form {
     enum webhook_format format;
     enum webhook_login login;
     bool sends_resolved;
-    struct slice secrets[WEBHOOK_SECRETS]; /* Borrowed. An empty one keeps the stored secret. */
+    struct slice secrets[WEBHOOK_SECRETS]; /* Borrowed. Without any, the stored ones are kept. */
 };
 
 /** Read a form from JSON. The secrets borrow from `json` and from `scratch`, which has as many
@@ -46,6 +46,8 @@ MUST_CHECK enum err webhook_form_read(struct slice json, char *scratch, struct w
 /** Append the members of a form without its secrets, as JSON without the braces. */
 void webhook_form_put_json(const struct webhook_form *form, struct bytes *out);
 
+/** Whether any secret was entered. */
+bool webhook_form_has_secrets(const struct webhook_form *form);
 /** Whether the document of a form refers to this secret. */
 bool webhook_form_uses(const struct webhook_form *form, enum webhook_secret secret);
 /** The member of the JSON and the key of the document, such as "url". Static memory. */

@@ -439,12 +439,36 @@ static enum err dismiss(struct webhooks *webhooks, struct webhook *webhook,
     return meta_service_confirm(webhooks->worker->node->meta, request);
 }
 
+/* Documents load in the background, and a test must not report on the settings before a change. */
+static bool is_loading(const struct webhooks *webhooks, struct slice name)
+{
+    const struct node *node = webhooks->worker->node;
+    char path[DOCUMENT_NAME_MAX + 1];
+    const struct rule_webhook *loaded;
+    const struct document *stored;
+    struct rule_set *set;
+    bool is_current;
+
+    (void)snprintf(path, sizeof path, CONFIG_WEBHOOKS "%.*s", (int)name.size, name.data);
+    stored = documents_find(documents_of(webhooks), slice_from_text(path));
+    if (stored == NULL || node->options.node.skips_documents ||
+        live_settings_applied(node) >= stored->version)
+        return false;
+    set = ruler_status_take_set();
+    loaded = set != NULL ? rule_set_webhook(set, name) : NULL;
+    is_current = loaded != NULL && slice_equal(loaded->text, document_body(stored));
+    rule_set_unref(set);
+    return !is_current;
+}
+
 enum err webhooks_serve(struct webhooks *webhooks, const struct config_request *config,
                         struct order_request *request)
 {
     struct webhook *webhook;
 
-    webhooks_tick(webhooks, worker_now_ms()); /* The webhook may have been stored just now. */
+    if (config->op != CONFIG_DISMISS && is_loading(webhooks, config->prefix))
+        return err_set(ERR_BUSY, "the webhook is being loaded; retry");
+    webhooks_tick(webhooks, worker_now_ms()); /* The webhook may have been loaded just now. */
     if (!webhooks->is_leading)
         return err_set(ERR_UNAVAILABLE, "the meta group's leader is changing; retry");
     webhook = *find(webhooks, config->prefix);

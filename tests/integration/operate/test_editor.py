@@ -94,6 +94,9 @@ def open_site(tmp_path_factory):
     (200, board("oven_temp", language="promql")),
     (403, board(db="payroll")),
     (403, board(db="plant/lookalike")),
+    (403, board(policy="lookalike")),
+    (403, board("SELECT temp FROM lookalike.oven")),
+    (403, board("SELECT temp FROM plant.lookalike.oven")),
     (403, board("oven_temp", db="payroll", language="instant")),
     (403, board("SELECT temp FROM payroll..oven")),
     (403, board("SELECT max(temp) FROM oven, (SELECT temp FROM payroll..oven)")),
@@ -126,8 +129,27 @@ def test_an_alarm_may_use_only_its_databases(site, status, changes):
         assert site.admin.save("alarms", "new", ALARM | changes)[0] == 200
         version = site.admin.version("alarms", "new")
         assert [site.ann.save("alarms", "new", body, version)[0] for body in (ALARM, None)] == [403, 403]
+    if status == 200:
+        assert [(one["id"], one["may_edit"]) for one in json.loads(site.ann.http("/page/alarms")[1])["alarms"]] == \
+            [("new", True)]
+    elif "database" in changes:
+        assert site.ann.version("alarms", "new") == 0
     dropper = site.admin if status == 403 else site.ann
     assert dropper.save("alarms", "new", None, site.admin.version("alarms", "new"))[0] == 200
+
+
+def test_an_alarm_creates_no_database(site):
+    assert site.everywhere.save("alarms", "ghost", ALARM | {"database": "ghost"})[0] == 200
+    wait_until(lambda: "database not found" in site.everywhere.http("/page/alarms?id=ghost")[1], site.nodes[0].tail)
+    assert "ghost" not in must(site.nodes[0].run("query", "SHOW DATABASES"))
+    must(site.nodes[0].run("config", "drop", "rules/ghost.alarm"))
+
+
+def test_a_demoted_editor_changes_nothing_and_none_has_a_tag(site):
+    dan = Client(site, "dan", "editor", "plant")
+    assert "writer" in site.nodes[0].run("role", "set", "dan", "writer,editor", "--tag=hall=a").stderr
+    must(site.nodes[0].run("role", "set", "dan", "reader"))
+    assert dan.save("dashboards", "late", board())[0] == dan.save("alarms", "late", ALARM)[0] == 403
 
 
 @pytest.mark.parametrize("database", ["_audit", "_audit/refusals", "_millrace_audit"])

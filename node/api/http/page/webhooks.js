@@ -1,6 +1,7 @@
 // webhooks.js - lets an admin add, change, test and remove webhooks, at the end of the Alerts view.
 //
-// The node never returns a URL or a credential. So their fields start empty, and an empty one keeps what is stored.
+// The node never returns a URL or a credential. So their fields start empty, which keeps what is stored. Once one is
+// entered, the node needs all of them.
 
 // The node ends a test after 8 s, and may first wait for a leader.
 const WEBHOOK_TIMEOUT_MS = 20000;
@@ -60,11 +61,13 @@ $('webhook-dialog').onclose = () => $('webhook-dialog').open || $('webhook-form'
 function editWebhook(webhook) {
   const form = $('webhook-form').elements;
   const showSecrets = () => {
-    for (const [key, logins] of Object.entries(WEBHOOK_SECRETS)) {
-      const isStored = logins.includes(webhook?.login);
-      form[key].parentNode.hidden = form[key].disabled = !logins.includes(form.login.value);
-      form[key].required = !isStored;
-      form[key].placeholder = isStored ? 'Unchanged' : key == 'url' ? 'https://' : '';
+    const used = Object.keys(WEBHOOK_SECRETS).filter(key => WEBHOOK_SECRETS[key].includes(form.login.value));
+    const areKept = used.every(key => WEBHOOK_SECRETS[key].includes(webhook?.login) && !form[key].value);
+    for (const key of Object.keys(WEBHOOK_SECRETS)) {
+      form[key].parentNode.hidden = form[key].disabled = !used.includes(key);
+      form[key].required = !areKept;
+      form[key].placeholder = areKept ? 'Unchanged' : key == 'url' ? 'https://' : '';
+      form[key].oninput = showSecrets;
     }
   };
   $('webhook-form').reset();
