@@ -5,11 +5,12 @@
  * without effect), to the WAL and to the notification queue, and can take advisory locks. It can
  * also undo default_transaction_read_only. So in a session of a member of the role millrace_bi:
  *
- * - Only the utility statements that a reader needs are allowed. INSERT, UPDATE and DELETE still
- *   depend on privileges alone.
+ * - Only the utility statements that a reader needs are allowed, unless the owner has granted the
+ *   role TEMPORARY or CREATE. INSERT, UPDATE and DELETE depend on privileges alone.
  * - The built-in functions that write or lock without a privilege are denied.
  * - Unless a superuser has set temp_file_limit, each query gets such a share of the free space that
- *   all of the server's processes together cannot use it up.
+ *   all of the server's processes together cannot use it up. No query is parallel.
+ * - The process is the kernel's first choice when memory runs out.
  *
  * Membership is looked up once for each session. It is no setting, because a client could displace
  * a setting's value before this library is loaded. The role needs session_preload_libraries, which

@@ -1,6 +1,8 @@
 #include "client/postgresql/source.h"
 
+#include <catalog/namespace.h>
 #include <catalog/pg_type.h>
+#include <executor/spi.h>
 #include <foreign/foreign.h>
 #include <utils/builtins.h>
 #include <utils/lsyscache.h>
@@ -118,6 +120,40 @@ static void compare_kinds(struct source *source, const Bitmapset *matching)
     }
 }
 
+/* The site lists a table only while it has rows, so a refresh's record is all that tells an emptied
+ * table from a mistyped name. Version 1 of the extension has no such record. */
+static bool was_imported(const struct table *table)
+{
+    Oid types[] = {TEXTOID, TEXTOID};
+    Datum values[] = {CStringGetTextDatum(GetForeignServer(table->server)->servername),
+                      CStringGetTextDatum(table->name)};
+    bool is_recorded;
+
+    if (!OidIsValid(get_relname_relid("_all_imported", get_namespace_oid("millrace", false))))
+        return false;
+    if (SPI_connect() != SPI_OK_CONNECT ||
+        SPI_execute_with_args("SELECT FROM millrace._all_imported "
+                              "WHERE server OPERATOR(pg_catalog.=) $1::pg_catalog.name "
+                              "AND table_name OPERATOR(pg_catalog.=) $2",
+                              lengthof(types), types, values, NULL, true, 1) != SPI_OK_SELECT)
+        elog(ERROR, "cannot read millrace._all_imported");
+    is_recorded = SPI_processed > 0;
+    (void)SPI_finish();
+    return is_recorded;
+}
+
+static void report_missing(const struct table *table)
+{
+    if (!was_imported(table))
+        ereport(ERROR, errcode(ERRCODE_FDW_TABLE_NOT_FOUND),
+                errmsg("table \"%s\" does not exist in Millrace", table->name),
+                errhint("Check its name. A table that millrace.refresh has once seen would have "
+                        "no rows instead."));
+    ereport(WARNING, errcode(ERRCODE_FDW_TABLE_NOT_FOUND),
+            errmsg("table \"%s\" has no rows in Millrace", table->name),
+            errhint("It was emptied or dropped."));
+}
+
 struct source *source_open(const struct table *table, Oid user)
 {
     struct source *source = palloc0(sizeof *source);
@@ -139,11 +175,8 @@ struct source *source_open(const struct table *table, Oid user)
     }
     source->changed = bms_del_members(source->changed, matching);
     source->has_rows = remote->level >= LEVEL_ROWS;
-    /* This is no error, because a table also vanishes when its last rows expire. */
     if (source->fields == NIL)
-        ereport(WARNING, errcode(ERRCODE_FDW_TABLE_NOT_FOUND),
-                errmsg("table \"%s\" has no rows in Millrace", table->name),
-                errhint("It was emptied or dropped, or has never existed."));
+        report_missing(table);
     else
         compare_kinds(source, matching);
     return source;

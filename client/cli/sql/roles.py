@@ -22,7 +22,7 @@ MEMBERS = f"""
     SELECT role.oid, role.rolname, role.rolconfig FROM pg_roles role, pg_roles bi
     WHERE bi.rolname = '{GROUP}' AND role.oid <> bi.oid AND NOT role.rolsuper
       AND pg_has_role(role.oid, bi.oid, 'MEMBER')"""
-IS_GUARDED = "coalesce(array_to_string(rolconfig, ' ') LIKE '%session_preload_libraries=%millrace%', false)"
+IS_GUARDED = "EXISTS (SELECT FROM unnest(rolconfig) own WHERE own ~ '^session_preload_libraries=.*millrace')"
 
 
 def name_for(database: str) -> str:
@@ -54,17 +54,20 @@ def grant(server: Server, database: str, token: str) -> bool:
     return is_first
 
 
-def limit(server: Server, database: str) -> bool:
-    """Put the database's role under the guard, and any that the owner has added to the group. Returns whether one was
-    not yet. A session that is open has not loaded the guard, so it is ended."""
+def limit_script(database: str) -> str:
+    """Put the database's role under the guard, and any that the owner has added to the group. It prints a row if one
+    was not yet. A session that is open has not loaded the guard, so it is ended. Where the owner has set a timeout for
+    the server or the database, the role gets that one."""
     role = literal(name_for(database))
     defaults = ", ".join(f"({literal(name)}, {literal(value)})" for name, value in DEFAULTS.items())
-    return bool(server.sql(database, f"""
+    return f"""
         BEGIN;
         SELECT 'CREATE ROLE {GROUP}' WHERE to_regrole('{GROUP}') IS NULL \\gexec
         SELECT format('GRANT {GROUP} TO %I', rolname) FROM pg_roles WHERE rolname = {role} AND NOT {IS_GUARDED} \\gexec
         SELECT coalesce(array_agg(oid), '{{}}') AS new FROM ({MEMBERS}) members WHERE NOT {IS_GUARDED} \\gset
-        SELECT format('ALTER ROLE %I SET %s = %L', rolname, name, value)
+        SELECT format('ALTER ROLE %I SET %s = %L', rolname, name, coalesce((
+                   SELECT current_setting(name) FROM pg_settings chosen
+                   WHERE chosen.name = defaults.name AND source IN ('configuration file', 'database')), value))
         FROM pg_roles, (VALUES {defaults}) defaults(name, value)
         WHERE oid = ANY (:'new') AND NOT EXISTS (SELECT FROM unnest(rolconfig) own WHERE starts_with(own, name || '='))
         UNION ALL
@@ -83,7 +86,12 @@ def limit(server: Server, database: str) -> bool:
           AND oid NOT IN (SELECT oid FROM ({MEMBERS}) members) \\gexec
         COMMIT;
         SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE usesysid = ANY (:'new')
-        HAVING :'new' <> '{{}}'"""))
+        HAVING :'new' <> '{{}}';"""
+
+
+def limit(server: Server, database: str) -> bool:
+    """Returns whether a role had no limits yet."""
+    return bool(server.sql(database, limit_script(database)))
 
 
 def end_long_transactions(server: Server) -> None:

@@ -42,11 +42,14 @@ HBA = """\
 local    all  postgres       peer
 hostssl  all  all       all  scram-sha-256
 """
-# PostgreSQL does not start if its address is missing.
+# PostgreSQL does not start if its address is missing. It recovers by itself when the kernel kills a session.
 DROP_IN = """\
 [Unit]
 Wants=network-online.target
 After=network-online.target
+
+[Service]
+OOMPolicy=continue
 """
 
 changes: list[str] = []  # What this run has done, for the user.
@@ -270,6 +273,8 @@ def start(server: Server, listen: str, running: Server | None) -> None:
     configure(server, settings)
     unit = unit_of(server)
     write(pathlib.Path(f"/etc/systemd/system/{unit}.d/millrace.conf"), DROP_IN.encode())
+    if run("systemctl", "show", "--value", "--property=OOMPolicy", unit).strip() != "continue":
+        run("systemctl", "daemon-reload")
     set_start_mode(server, "auto")
     if runs_with(server, settings):
         run("systemctl", "reload", unit)  # The operator may have replaced the certificate.
@@ -493,10 +498,13 @@ def remedy(server: Server, name: str, reason: str) -> str:
 
 def refresh_database(server: Server, name: str) -> None:
     """This also completes the upgrade of a database that an earlier release has served."""
-    if server.sql(name, "SELECT 1 FROM pg_foreign_server WHERE srvname = 'millrace_public'"):
-        server.sql(name, "ALTER EXTENSION millrace UPDATE")
-        roles.limit(server, name)
-        server.sql(name, "CALL millrace.refresh()")
+    server.sql(name, f"""
+        SELECT EXISTS (SELECT FROM pg_foreign_server WHERE srvname = 'millrace_public') AS is_served \\gset
+        \\if :is_served
+            ALTER EXTENSION millrace UPDATE;
+            {roles.limit_script(name)}
+            CALL millrace.refresh();
+        \\endif""")
 
 
 def refresh() -> None:

@@ -87,7 +87,7 @@ BEGIN
     END IF;
     SELECT srvname, millrace._option(srvoptions, 'database') || '/' || policy AS source INTO parent
     FROM millrace._all_imported i JOIN pg_foreign_server ON srvname = i.server
-    WHERE table_name = '' AND local = schema;
+    WHERE table_name = '' AND local = schema AND millrace._serves_policy(schema);
     IF parent.source <> options ->> 'database' THEN
         RAISE EXCEPTION 'schema "%" already has the tables of database "%"', schema, parent.source
             USING ERRCODE = 'duplicate_object', HINT = 'Choose another one with schema => ''NAME''.';

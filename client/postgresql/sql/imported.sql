@@ -1,5 +1,7 @@
 -- What refresh has imported. A table, view or column that is recorded here but missing was dropped by its owner, and
 -- stays so. The rows hold names instead of OIDs, so that they survive pg_dump.
+--
+-- If a server's row with neither policy nor table says is_dropped, its other policies get schemas only on request.
 CREATE TABLE millrace._all_imported (
     server name,
     policy text COLLATE "C",     -- '' for the server's own policy, which is usually the default.
@@ -26,7 +28,8 @@ CREATE FUNCTION millrace._forget(of_server name, of_policy text, of_table text) 
     LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     UPDATE millrace._imported SET columns = NULL, digest = NULL, has_view = false, is_dropped = false
-    WHERE server = of_server AND policy = coalesce(of_policy, policy) AND table_name = coalesce(of_table, table_name);
+    WHERE server = of_server AND policy = coalesce(of_policy, policy) AND table_name = coalesce(of_table, table_name)
+      AND (of_policy, table_name) IS DISTINCT FROM ('', '');
     RETURN FOUND;
 END $$;
 

@@ -28,6 +28,14 @@ CREATE FUNCTION millrace._home(schema name) RETURNS name
     LANGUAGE sql IMMUTABLE
     RETURN millrace._short_name('millrace_' || schema);
 
+-- Whether the schemas that were named for a policy exist, and have not been attached by themselves since.
+CREATE FUNCTION millrace._serves_policy(schema name) RETURNS bool
+    LANGUAGE sql STABLE
+    RETURN to_regnamespace(quote_ident(schema)) IS NOT NULL
+       AND to_regnamespace(quote_ident(millrace._home(schema))) IS NOT NULL
+       AND NOT EXISTS (SELECT FROM pg_foreign_server
+                       WHERE srvname = millrace._home(schema) AND millrace._option(srvoptions, 'schema') IS NOT NULL);
+
 -- Create a schema, unless it exists. Whoever may use `model`, and read its future tables, may do the same there.
 CREATE PROCEDURE millrace._create_schema(schema name, model name)
     LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
@@ -67,11 +75,20 @@ BEGIN
     LOOP
         schema := millrace._short_name(wanted);
         EXIT WHEN NOT starts_with(schema, 'pg_') AND NOT EXISTS (SELECT FROM pg_roles WHERE rolname = schema)
-              AND NOT EXISTS (SELECT FROM pg_namespace WHERE nspname IN (schema, millrace._home(schema)));
+              AND NOT EXISTS (SELECT FROM pg_namespace WHERE nspname IN (schema, millrace._home(schema)))
+              AND NOT EXISTS (SELECT FROM millrace._all_imported JOIN pg_foreign_server ON srvname = server
+                              WHERE table_name = '' AND local = schema);
         wanted := 'policy_' || wanted;
     END LOOP;
-    CALL millrace._create_schema(schema, raw_schema);
-    CALL millrace._create_schema(millrace._home(schema), of_server);
+    IF EXISTS (SELECT FROM millrace._imported WHERE (server, policy, table_name) = (of_server, '', '') AND is_dropped)
+    THEN
+        RAISE WARNING 'the retention policy "%" gets no schema, because other roles could read it', new_policy
+            USING HINT = format('To show it to the roles that read %I, run CALL millrace.reimport(%L).', raw_schema,
+                                schema);
+    ELSE
+        CALL millrace._create_schema(schema, raw_schema);
+        CALL millrace._create_schema(millrace._home(schema), of_server);
+    END IF;
     UPDATE millrace._imported SET local = schema WHERE (server, policy, table_name) = (of_server, new_policy, '');
 EXCEPTION WHEN insufficient_privilege THEN
     RAISE WARNING 'the retention policy "%" has no schema: %', new_policy, SQLERRM;
@@ -99,9 +116,7 @@ BEGIN
         END IF;
         -- A policy keeps its schemas when it becomes the default.
         RETURN QUERY SELECT of_server, source, source, local, millrace._home(local) FROM millrace._imported i
-                     WHERE (i.server, i.policy, table_name) = (of_server, source, '')
-                       AND to_regnamespace(quote_ident(local)) IS NOT NULL
-                       AND to_regnamespace(quote_ident(millrace._home(local))) IS NOT NULL;
+                     WHERE (i.server, i.policy, table_name) = (of_server, source, '') AND millrace._serves_policy(local);
     END LOOP;
 END $$;
 
@@ -110,7 +125,7 @@ END $$;
 -- The tables of a place whose columns in Millrace have changed, or whose foreign table is missing. The common case is
 -- that there are none among thousands, so all but the digests is computed only for those that are found.
 --
--- `candidate` is a foreign table that reads the table: one that was renamed, written by hand or made by version 1.
+-- `candidate` is a foreign table that reads the table: one that was renamed or written by hand.
 -- New tables are committed in batches, since each keeps its locks until then.
 CREATE FUNCTION millrace._changed_tables(place record)
     RETURNS TABLE (table_name text, digest int8, columns jsonb, candidate name, ends_batch bool)

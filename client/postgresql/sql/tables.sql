@@ -227,14 +227,21 @@ CREATE FUNCTION millrace._find(schema name, name name) RETURNS regclass
     RETURN to_regclass(quote_ident(schema) || '.' || quote_ident(name));
 
 -- A role that may not read a raw table must not read it through another policy, whatever the default privileges say.
-CREATE PROCEDURE millrace._hide_like(raw regclass, relation regclass)
+CREATE PROCEDURE millrace._hide_like(server name, raw_name name, relations regclass[])
     LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
+    raw regclass := millrace._find(server, raw_name);
+    raw_view regclass := millrace._find(
+        (SELECT millrace._option(srvoptions, 'schema') FROM pg_foreign_server WHERE srvname = server), raw_name);
+    relation regclass;
     role oid;
 BEGIN
-    FOR role IN SELECT DISTINCT grantee FROM pg_class, aclexplode(relacl)
-                WHERE oid = relation AND grantee <> relowner
-                  AND has_table_privilege(grantee, raw, 'SELECT') IS NOT TRUE LOOP
+    FOR relation, role IN
+        SELECT DISTINCT oid, grantee FROM pg_class, aclexplode(relacl)
+        WHERE oid = ANY (relations::oid[]) AND grantee <> relowner
+          AND (has_table_privilege(grantee, raw, 'SELECT') AND has_table_privilege(grantee, raw_view, 'SELECT'))
+              IS NOT TRUE
+    LOOP
         EXECUTE format('REVOKE ALL ON %s FROM %s', relation, millrace._grantee(role));
     END LOOP;
 END $$;
@@ -291,13 +298,17 @@ DECLARE
     raw millrace._imported; -- The table of the same name in the server's own policy.
     relation regclass;
     view regclass;
+    existing_view regclass;
+    created regclass[] := '{}';
+    is_new bool;
     existed bool;
     is_complete bool := true;
 BEGIN
     -- The row's lock keeps two refreshes apart. Unlike an advisory lock, a reader cannot take it.
     INSERT INTO millrace._imported (server, policy, table_name) VALUES (place.server, place.policy, change.table_name)
         ON CONFLICT DO NOTHING;
-    IF FOUND AND place.policy <> '' THEN
+    is_new := FOUND;
+    IF place.policy <> '' THEN
         SELECT * INTO raw FROM millrace._imported
         WHERE (server, policy, table_name) = (place.server, '', change.table_name);
     END IF;
@@ -320,7 +331,7 @@ BEGIN
     IF state.is_dropped THEN
         RAISE WARNING '% was dropped, so refresh omits it from now on', format('%I.%I', place.home, state.local)
             USING HINT = format('To get it back, run CALL millrace.reimport(%L, %L).', place.schema, change.table_name);
-    ELSIF raw.is_dropped THEN
+    ELSIF is_new AND raw.is_dropped THEN
         state.is_dropped := true;
     ELSE
         relation := coalesce(relation, millrace._create_table(place, change, state.local));
@@ -331,14 +342,16 @@ BEGIN
             is_complete := millrace._extend_table(place, change, relation, view, state.columns);
         ELSE
             view := NULL;
+            created := ARRAY[relation];
         END IF;
         IF NOT state.has_view THEN
+            existing_view := view;
             state.has_view := millrace._create_view(relation, format('%I.%I', place.schema, state.local));
             view := CASE WHEN state.has_view THEN millrace._find(place.schema, state.local) END;
+            created := created || nullif(view, existing_view)::regclass;
         END IF;
         IF raw.local IS NOT NULL THEN
-            CALL millrace._hide_like(millrace._find(place.server, raw.local), relation);
-            CALL millrace._hide_like(millrace._find(place.server, raw.local), view);
+            CALL millrace._hide_like(place.server, raw.local, created);
         END IF;
         CALL millrace._add_comments(relation, view, change.table_name);
         state.columns := millrace._list_columns(relation, state.columns);

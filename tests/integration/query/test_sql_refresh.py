@@ -139,6 +139,32 @@ def test_refresh_inside_a_transaction_commits_nothing(db):
     assert sql("SELECT g FROM t, u") == [(1,)]
 
 
+@pytest.mark.parametrize("program", ["DO $$ {} $$", "CREATE PROCEDURE p() LANGUAGE plpgsql AS $$ {} $$|CALL p()"])
+def test_refresh_does_not_commit_the_program_that_calls_it(db, program):
+    sql = db.attach("t f=1 1\n")
+    sql("CREATE TABLE own (n int)")
+    *definitions, call = program.format(f"BEGIN INSERT INTO own VALUES (1); {REFRESH}; RAISE 'failed'; END").split("|")
+    for definition in definitions:
+        sql(definition)
+    assert "failed" in sql.error(call) and sql("TABLE own") == []
+
+
+def test_only_a_table_that_once_existed_can_be_empty(db):
+    sql = db.attach("t f=1 1\n")
+    db.influxql("DROP MEASUREMENT t")
+    sql("CREATE FOREIGN TABLE own (f float8) SERVER millrace_public OPTIONS (name 't'); "
+        "CREATE FOREIGN TABLE typo (f float8) SERVER millrace_public")
+    assert sql("TABLE t") == sql("TABLE own") == []
+    assert 'table "typo" does not exist in Millrace' in sql.error("SELECT count(*) FROM typo")
+    before = sql("TABLE millrace._all_imported")
+    port = reserve_ports(1)
+    for option, reason in ("database 'typo'", "database not found"), (f"nodes '127.0.0.1:{port}'", "127.0.0.1"):
+        sql(f"ALTER SERVER millrace_public OPTIONS (SET {option})")
+        assert reason in sql.error("TABLE t") and reason in sql.error(REFRESH)
+    release_ports(port)
+    assert sql("TABLE millrace._all_imported") == before
+
+
 def test_refresh_without_a_change_writes_and_locks_nothing(db):
     sql = db.attach("t,d=a f=1 1\nempty f=1 1\n")
     db.influxql("DROP MEASUREMENT empty")
@@ -250,7 +276,66 @@ def test_policies_are_schemas_beside_the_raw_tables(db):
     assert 'policy "taken" does not exist' in sql.error("TABLE policy_taken.t")
 
 
+def test_schema_of_a_dropped_policy_can_be_attached(db):
+    db.write("t f=1 1\n")
+    db.add_policy("year")
+    db.write("t f=2 1\n", "year")
+    sql = db.attach("t f=1 1\n")
+    sql("DROP SCHEMA year, millrace_year CASCADE")
+    for _ in range(2):
+        sql("CALL millrace.attach(%s, %s, 'year')", db.site.natives(), f"{db.name}/year")
+        assert sql("SELECT f FROM year.t") == [(2,)] and db.refresh() == ""
+    assert sql.value("SELECT count(*) FROM pg_foreign_table") == 2
+
+
 # ---- The role for BI tools ----
+
+
+@pytest.mark.parametrize("revoked", ["wages", "millrace_public.wages"])
+def test_revoked_table_is_hidden_in_a_new_or_reimported_policy(db, revoked):
+    sql = db.attach("wages f=1 1\n")
+    db.serve()
+    sql(f"REVOKE ALL ON {revoked} FROM {db.role}")
+    db.add_policy("year")
+    db.write("wages f=2 1\n", "year")
+    reader = db.connect(db.role)
+    for statement in REFRESH, "DROP SCHEMA year, millrace_year CASCADE; CALL millrace.reimport('year')":
+        sql(statement)
+        assert all("permission denied" in reader.error(f"TABLE {schema}.wages") for schema in ("year", "millrace_year"))
+    sql(f"GRANT SELECT ON year.wages, millrace_year.wages TO {db.role}")
+    db.write("wages g=3 1\n", "year")
+    sql("CALL millrace.reimport('year')")
+    assert reader("SELECT g FROM year.wages") == [(3,)]
+
+
+def test_bi_user_keeps_its_password_its_settings_and_what_the_owner_grants(db):
+    sql = db.attach("t f=1 1\n")
+    sql(f"ALTER DATABASE {db.name} SET statement_timeout = '30min'; CREATE USER {db.role}; "
+        f"ALTER ROLE {db.role} SET application_name = 'session_preload_libraries=millrace'")
+    db.serve()
+    reader = db.connect(db.role)
+    assert reader.value("LISTEN x; SHOW statement_timeout") == "30min"
+    reader(f"ALTER ROLE {db.role} PASSWORD 'another one'; ALTER ROLE {db.role} SET timezone = 'Asia/Tokyo'")
+    assert db.connect(db.role).value("SHOW timezone") == "Asia/Tokyo"
+    for statement in (f"ALTER ROLE {db.role} SET application_name = '{'x' * 2000}'",
+                      f"DO $$ BEGIN FOR n IN 1..100 LOOP ALTER ROLE {db.role} RESET timezone; END LOOP; END $$"):
+        assert "can only read" in reader.error(statement)
+    for privilege, table in (f"TEMPORARY ON DATABASE {db.name}", "pg_temp.x"), ("CREATE ON SCHEMA public", "x"):
+        sql(f"GRANT {privilege} TO {db.role}")
+        reader(f"CREATE TABLE {table} AS TABLE t; CREATE INDEX ON x (f); DROP TABLE x")
+        sql(f"REVOKE {privilege} FROM {db.role}")
+        assert "can only read" in reader.error(f"CREATE TABLE {table} ()")
+
+
+def test_bi_session_is_one_process_that_the_kernel_kills_first(db):
+    sql = db.attach("t f=1 1\n")
+    db.serve()
+    reader = db.connect(db.role)
+    sql("CREATE TABLE own AS SELECT generate_series(1, 1000) n")
+    for session, is_guarded in (sql, False), (reader, True):
+        session("SET parallel_setup_cost = 0; SET parallel_tuple_cost = 0; SET min_parallel_table_scan_size = 0")
+        assert ("Gather" not in session.plan("SELECT count(*) FROM own")) == is_guarded
+    assert (reader.process() / "oom_score_adj").read_text() == "1000\n"
 
 
 def test_serve_keeps_a_revoked_table_hidden(db, capsys):
@@ -286,7 +371,7 @@ def test_bi_user_can_neither_write_nor_lock(db):
             "CREATE TEMPORARY TABLE x ()", "EXPLAIN ANALYZE CREATE TEMPORARY TABLE x AS SELECT", "SELECT lo_create(0)",
             f"ALTER ROLE {db.role} SET statement_timeout = 0", f"ALTER ROLE {db.role} RESET ALL",
             "GRANT SELECT ON t TO PUBLIC", "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO PUBLIC",
-            "NOTIFY x", "LISTEN x", "DO $$ BEGIN NOTIFY x; END $$", "SELECT pg_notify('x', '')",
+            "NOTIFY x", "SELECT; LOCK pg_settings", "DO $$ BEGIN NOTIFY x; END $$", "SELECT pg_notify('x', '')",
             "SELECT pg_logical_emit_message(false, 'x', 'y')", "SELECT pg_export_snapshot()",
             "SELECT pg_advisory_lock(1)", "SELECT * FROM pg_try_advisory_xact_lock_shared(1, 2)",
             "SELECT; LOCK t", "SELECT; LOCK millrace._imported", "SELECT FROM millrace._imported FOR UPDATE",
@@ -311,8 +396,13 @@ def test_temporary_files_of_all_sessions_fit_the_free_space(db):
     assert sql.value("SELECT current_setting('temp_file_limit')") == "-1"
     sql(f"ALTER ROLE {db.role} SET temp_file_limit = '100kB'")
     assert not db.serve()
-    assert "exceeds temp_file_limit (100kB)" in db.connect(db.role).error(
-        "SET work_mem = '64kB'; SELECT count(*) FROM generate_series(1, 100000)")
+    reader = db.connect(db.role)
+    reader("SET work_mem = '64kB'")
+    assert "exceeds temp_file_limit (100kB)" in reader.error("SELECT count(*) FROM generate_series(1, 100000)")
+    # Each cursor has a file of 84 kB, which outlasts its transaction.
+    cursor = "DECLARE {} CURSOR WITH HOLD FOR SELECT generate_series(1, 6000)"
+    reader(cursor.format("a"))
+    assert "exceeds temp_file_limit" in reader.error(cursor.format("b"))
 
 
 def test_timer_ends_a_transaction_that_has_lifted_its_timeouts(db, capsys):
@@ -356,15 +446,51 @@ MEMBERS = """
     WHERE deptype = 'e' AND refobjid = (SELECT oid FROM pg_extension WHERE extname = 'millrace') ORDER BY 1"""
 
 
-def test_database_of_version_1_works_before_and_after_its_update(db):
+def install_version_1(db):
     """Releases 0.8.0 to 0.11.0 all have the same script."""
     script = output_of("git", "-C", ROOT, "show", *(
         f"{releases.COMMITS['0.11.0']}:client/postgresql/sql/{part}.sql"
         for part in ("wrapper", "functions", "refresh", "attach", "held")))
     folder, = db.server.dir.glob("extension/usr/share/postgresql/*/extension")
     (folder / "millrace--1.sql").write_text(script)
-    fresh, long = db.sql(MEMBERS), "x" * 70
     db.sql("DROP EXTENSION millrace; CREATE EXTENSION millrace VERSION '1'")
+
+
+def test_update_shows_a_role_nothing_new(db):
+    install_version_1(db)
+    sql = db.attach("t f=1 1\nwages f=1 1\ngone f=1 1\n")
+    sql(f"""CREATE USER {db.role}; CREATE USER MAPPING FOR PUBLIC SERVER millrace_public;
+            GRANT USAGE ON SCHEMA millrace_public TO {db.role};
+            GRANT SELECT ON t, millrace_public.t TO {db.role}; DROP VIEW gone;
+            ALTER DEFAULT PRIVILEGES IN SCHEMA public, millrace_public GRANT SELECT ON TABLES TO {db.role}""")
+    db.influxql("DROP MEASUREMENT wages")
+    db.add_policy("year")
+    db.write("t f=2 1\nwages f=2 1\nsecret f=2 1\n", "year")
+    assert "does not exist in Millrace" in sql.error("TABLE wages")
+    sql("ALTER EXTENSION millrace UPDATE")
+    assert sql("TABLE wages") == []
+    assert "run CALL millrace.reimport('year')" in db.refresh() and db.refresh() == "" and db.columns("gone") == []
+    sql("CALL millrace.reimport('public')")
+    db.add_policy("month")
+    assert "reimport('month')" in db.refresh()
+    assert sql("SELECT FROM pg_namespace WHERE nspname ~ 'year|month'") == []
+    sql("CALL millrace.reimport('year')")
+    reader = db.connect(db.role)
+    assert reader("SELECT f FROM year.t") == [(2,)] and "permission denied" in reader.error("TABLE year.wages")
+
+
+def test_update_shows_the_policies_if_only_the_owner_reads(db):
+    install_version_1(db)
+    sql = db.attach("t f=1 1\n")
+    db.add_policy("year")
+    db.write("t f=2 1\n", "year")
+    sql("ALTER EXTENSION millrace UPDATE")
+    assert db.refresh() == "" and sql("SELECT f FROM year.t") == [(2,)]
+
+
+def test_database_of_version_1_works_before_and_after_its_update(db):
+    fresh, long = db.sql(MEMBERS), "x" * 70
+    install_version_1(db)
     sql = db.attach(f"t,d=a f=1,{long}=5 0\nt,d=a f=3 7200\nedited f=10 0\n")
     sql(f"""CREATE VIEW periods AS SELECT sum(value * seconds) FROM millrace.held(
                 't', 'f', NULL, to_timestamp(0), to_timestamp(7300), per => '{{d}}');
