@@ -4,6 +4,7 @@
 #include "client/common/monitoring/monitoring_document.h"
 #include "client/common/yaml/yaml_tree.h"
 #include "storage/base/clk.h"
+#include "storage/text/nearest_name.h"
 #include "storage/text/quote.h"
 
 enum { CHECK_MS = 5000 };
@@ -36,6 +37,41 @@ static bool reads_own_result(const struct yaml_node *groups, const char *express
     return false;
 }
 
+/* ERR_NOT_FOUND: there is no such database; ERR_INVALID: no such table or field. */
+static enum err check_alarm(struct millrace *m, const struct yaml_node *alarm,
+                            const struct millrace_query *options)
+{
+    struct slice policy = member_of(alarm, "policy")->text, table = member_of(alarm, "table")->text;
+    struct slice field = member_of(alarm, "field")->text, meant = {"", 0};
+    struct nearest_name nearest = nearest_name_of(field);
+    char statement[2 * CLI_INFLUXQL_NAME_SIZE + 32];
+    bool has_table = false, has_field = false;
+    struct statement_item cells[2];
+    struct bytes response = {0};
+    struct reader reader;
+    enum err err;
+
+    (void)snprintf(statement, sizeof statement, "SHOW FIELD KEYS FROM %s%s%s",
+                   policy.size > 0 ? cli_influxql_name(policy.data).text : "",
+                   policy.size > 0 ? "." : "", cli_influxql_name(table.data).text);
+    err = cli_influxql_fetch(m, statement, options, &response);
+    reader = reader_on(response.data, response.size);
+    while (err == ERR_OK && cli_influxql_row(&reader, cells, 2)) {
+        has_table = true;
+        has_field |= slice_equal(cells[0].text, field);
+        if (nearest_name_offer(&nearest, cells[0].text))
+            meant = cells[0].text;
+    }
+    if (err == ERR_OK && !has_table)
+        err = err_set(ERR_INVALID, "there is no table \"%s\"", quote(table).text);
+    else if (err == ERR_OK && !has_field)
+        err = err_set(ERR_INVALID, "the table \"%s\" has no field \"%s\"%s%s%s", quote(table).text,
+                      quote(field).text, meant.size > 0 ? "; did you mean \"" : "",
+                      quote(meant).text, meant.size > 0 ? "\"?" : "");
+    bytes_fini(&response);
+    return err;
+}
+
 /* Returns false if the time is up, or the site does not respond. */
 static bool check_rules(struct millrace *m, const struct yaml_node *groups,
                         const struct yaml_node *group, uint64_t until_ms)
@@ -47,17 +83,19 @@ static bool check_rules(struct millrace *m, const struct yaml_node *groups,
         struct slice alert = member_of(rules->items[i], "alert")->text;
         struct slice name = alert.size > 0 ? alert : member_of(rules->items[i], "record")->text;
         const char *expression = member_of(rules->items[i], "expr")->text.data;
+        const struct yaml_node *alarm = member_of(rules->items[i], "alarm");
         char prefix[QUOTE_MAX + 32];
         enum err err;
 
         if (clk_coarse_ms() > until_ms)
             return false;
-        if (expression[0] == '\0' || /* It is an alarm. */
-            monitoring_document_is_own_rule(member_of(group, "name")->text, name) ||
+        if (monitoring_document_is_own_rule(member_of(group, "name")->text, name) ||
             reads_own_result(groups, expression))
             continue;
         (void)snprintf(prefix, sizeof prefix, "warning: rule %s: ", quote(name).text);
-        err = cli_influxql_promql_warnings("config", prefix, m, expression, &options);
+        err = alarm->kind == YAML_MAPPING
+                  ? check_alarm(m, alarm, &options)
+                  : cli_influxql_promql_warnings("config", prefix, m, expression, &options);
         if (err == ERR_UNAVAILABLE || err == ERR_TIMEOUT || err == ERR_DENIED)
             return false;
         if (err != ERR_OK)
