@@ -244,6 +244,28 @@ void alarm_document_fini(struct alarm_document *document)
     *document = (struct alarm_document){.set = NULL};
 }
 
+/* Whether a valid rule file has an alarm. */
+static enum err find_alarm(const char *name, struct slice text, bool *ret_has_alarm)
+{
+    struct rule_set *set = NULL;
+    enum err err = read_set(name, text, &set);
+
+    *ret_has_alarm = false;
+    for (uint32_t i = 0; set != NULL && i < set->rule_count; i++)
+        *ret_has_alarm |= rule_set_is_alarm(&set->rules[i]);
+    rule_set_unref(set);
+    return err;
+}
+
+/* What cannot be read counts as an alarm, which has fewer rights than other files. */
+bool alarm_document_is_alarm(const struct document *stored)
+{
+    bool has_alarm;
+
+    return alarm_document_is_name(slice_from_text(stored->name)) &&
+           (find_alarm(stored->name, document_body(stored), &has_alarm) != ERR_OK || has_alarm);
+}
+
 /* ---- Storing ------------------------------------------------------------------------------- */
 
 enum err alarm_document_check_level(uint32_t level)
@@ -277,27 +299,17 @@ static enum err check_space(const struct documents *stored, const char *name, si
         ALARM_DOCUMENTS_COUNT_MAX, ALARM_DOCUMENTS_SIZE_MAX >> 10);
 }
 
-/* An older node would reject the whole file. */
-static enum err check_file(uint32_t level, const char *name, struct slice text)
-{
-    struct rule_set *set = NULL;
-    enum err err = level < LEVEL_ALARMS ? read_set(name, text, &set) : ERR_OK;
-
-    for (uint32_t i = 0; set != NULL && i < set->rule_count && err == ERR_OK; i++) {
-        if (rule_set_is_alarm(&set->rules[i]))
-            err = alarm_document_check_level(level);
-    }
-    rule_set_unref(set);
-    return err;
-}
-
 enum err alarm_document_check(const struct documents *stored, uint32_t level, const char *name,
                               struct slice text)
 {
     struct alarm_document document;
-    enum err err = check_file(level, name, text);
+    bool has_name = alarm_document_is_name(slice_from_text(name)), has_alarm = false;
+    enum err err = has_name || level < LEVEL_ALARMS ? find_alarm(name, text, &has_alarm) : ERR_OK;
 
-    if (err != ERR_OK || !alarm_document_is_name(slice_from_text(name)) ||
+    if (err != ERR_OK || !has_alarm)
+        return err;
+    /* An older node would reject the whole file. */
+    if ((err = alarm_document_check_level(level)) != ERR_OK || !has_name ||
         (err = alarm_document_read(name, text, &document)) != ERR_OK)
         return err;
     alarm_document_fini(&document);

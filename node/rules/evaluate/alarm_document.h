@@ -36,6 +36,9 @@ struct alarm_document {
 
 /** Whether a document is that of an alarm, by its name. */
 bool alarm_document_is_name(struct slice name);
+/** Whether a stored document is that of an alarm. A file with only other rules can have such a name
+ * too, as in older releases. */
+bool alarm_document_is_alarm(const struct document *stored);
 /** The ID within such a name, from which it is borrowed. */
 struct slice alarm_document_id(const char *name);
 /** Make the name for an ID. ERR_INVALID. */

@@ -732,10 +732,11 @@ static bool is_replaced(const struct load *load, const char *path)
 {
     const char *slash = strrchr(path, '/');
     char name[DOCUMENT_NAME_MAX + 2];
+    const struct document *stored;
 
     (void)snprintf(name, sizeof name, RULE_FILE_DOCUMENTS "%s", slash != NULL ? slash + 1 : path);
-    return load->stored != NULL && !alarm_document_is_name(slice_from_text(name)) &&
-           documents_find(load->stored, slice_from_text(name)) != NULL;
+    stored = load->stored != NULL ? documents_find(load->stored, slice_from_text(name)) : NULL;
+    return stored != NULL && !alarm_document_is_alarm(stored);
 }
 
 static enum err load_file(struct load *load, const char *path)
@@ -767,7 +768,7 @@ static enum err load_stored(struct load *load, bool alarms)
     enum err err = ERR_OK;
 
     for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
-        if (alarm_document_is_name(slice_from_text(first[i].name)) == alarms)
+        if (alarm_document_is_alarm(&first[i]) == alarms)
             err = load_one(load, first[i].name, &first[i]);
     }
     return err;

@@ -190,5 +190,8 @@ Test(alarm_document, storing_needs_the_level_and_leaves_space_for_other_document
     cr_assert_eq(alarm_document_check(&stored, LEVEL_ALARMS, NAME, text), ERR_LIMIT);
     cr_assert_eq(alarm_document_check(&stored, LEVEL_ALARMS, name, text), ERR_OK);
     cr_assert_eq(alarm_document_check(&stored, LEVEL_ALARMS, "rules/more.yml", text), ERR_OK);
+    for (uint32_t level = LEVEL_ALARMS - 1; level <= LEVEL_ALARMS; level++)
+        cr_assert_eq(alarm_document_check(&stored, level, NAME, slice_from_text(ONE("expr: up"))),
+                     ERR_OK);
     documents_fini(&stored);
 }
