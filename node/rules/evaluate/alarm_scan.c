@@ -15,12 +15,13 @@
 #include "storage/text/quote.h"
 
 enum {
-    STEP_WORK = 1 << 16, /* A step takes about this many values. */
-    SERIES_WORK = 128,   /* Finding a series costs as much as this many. */
-    KEY_BYTES = 96,      /* What a key_map takes for each key, besides its bytes. */
+    STEP_WORK = 1 << 16,                        /* A step takes about this many values. */
+    SERIES_WORK = 128,                          /* Finding a series costs as much as this many. */
+    BACKLOG_READ_WORK = ALARM_BACKLOG_MAX / 32, /* Beginning a read costs as much as this many. */
+    KEY_BYTES = 96, /* What a key_map takes for each key, besides its bytes. */
 };
 
-enum stage { STARTING, PLANNING, NEWEST, SEEDS, ROWS, FINISHED };
+enum stage { STARTING, PLANNING, NEWEST, PRESENT, SEEDS, BACKLOG, ROWS, FINISHED };
 
 static const char WHAT[] = "the series of an alarm";
 
@@ -38,6 +39,10 @@ struct alarm_scan {
     int64_t floor_ns, end_ns;    /* The time range of the task. The end is exclusive. */
     int64_t resume_ns;           /* The earliest time that a track which is behind has not seen. */
     uint32_t stored, unreadable; /* Series with a value, and those whose text is not a number. */
+    uint32_t matched, ahead;     /* Series that the first read has found, and those `is_ahead`. */
+    int64_t future_ns;           /* From here on, a timestamp comes from a wrong clock. */
+    int64_t backlog_ns;    /* The backlog has been read up to this time, which is exclusive. */
+    uint32_t backlog_work; /* What that has cost, in values. */
 
     struct key_map map; /* The positions of the series, by their labels. */
     struct block_arena map_arena;
@@ -180,57 +185,103 @@ static struct scan_value value_of(const struct points *points, uint32_t row)
     return value;
 }
 
-/* A row without the watched field has a marker. */
-static enum alarm_reading classify(const struct alarm_scan *scan, const struct row_run *run,
-                                   uint32_t row, double *ret_number)
+static struct alarm_value read_value(const struct alarm_scan *scan, const struct row_run *run,
+                                     uint32_t row)
 {
-    *ret_number = NAN;
-    return run->columns[0].present[row] == 0
-               ? ALARM_UNKNOWN
-               : alarm_classify(&scan->task.rule->alarm, value_of(run->columns, row), ret_number);
+    struct alarm_value value = {run->times_ns[row], ALARM_UNKNOWN, NAN};
+
+    if (run->columns[0].present[row] != 0) /* A row without the watched field has a marker. */
+        value.reading =
+            alarm_classify(&scan->task.rule->alarm, value_of(run->columns, row), &value.number);
+    return value;
 }
 
-static void take(struct alarm_scan *scan, struct alarm_series *series, const struct row_run *run,
-                 uint32_t row)
+static void take(struct alarm_scan *scan, struct alarm_series *series, struct alarm_value value,
+                 bool follows_gap)
 {
-    double number;
-    enum alarm_reading reading = classify(scan, run, row, &number);
-
-    alarm_track_take(&series->alert.track, &scan->timer, run->times_ns[row], reading,
-                     scan->stage != ROWS);
+    alarm_track_take(&series->alert.track, &scan->timer, value.time_ns, value.reading, follows_gap);
     /* A spike is reported with its own value, even if the series is already pending again. */
-    if (reading == ALARM_BAD && (!series->has_fired || series->alert.track.phase == ALARM_FIRING))
-        series->alert.value = isnan(number) ? 1 : number;
+    if (value.reading == ALARM_BAD &&
+        (!series->has_fired || series->alert.track.phase == ALARM_FIRING))
+        series->alert.value = isnan(value.number) ? 1 : value.number;
+}
+
+/* Whether the previous state knows how far the track has come. Otherwise, a predecessor may have
+ * reported what the older rows say. */
+static bool was_followed(const struct alarm_series *series)
+{
+    return series->before.seen_ns > ALARM_SEEN_LOST;
 }
 
 /* The value that a track has already taken is classified again, since the limit may have
- * changed. */
-static enum err take_newest(struct alarm_scan *scan, struct alarm_series *series,
-                            const struct row_run *run)
+ * changed, or the row may have been overwritten. */
+static void take_present(struct alarm_scan *scan, struct alarm_series *series,
+                         const struct row_run *run)
 {
     struct alarm_track *track = &series->alert.track;
-    int64_t time_ns = run->times_ns[0];
-    double number;
+    struct alarm_value value = read_value(scan, run, 0);
 
-    if (series->is_found)
-        return err_set(ERR_INVALID, "two series have the same labels after their tag names are "
-                                    "converted: select only one of them by its tags");
-    if (++scan->stored > ALARM_SERIES_MAX)
-        return err_set(ERR_LIMIT, "an alarm watches at most %d series: select fewer by their tags",
-                       ALARM_SERIES_MAX);
+    scan->stored++;
     series->is_found = true;
     track->is_gone = false;
     scan->unreadable += run->columns[0].present[0] != 0 && run->columns[0].type == FIELD_STRING &&
-                        classify(scan, run, 0, &number) == ALARM_UNKNOWN;
-    if (time_ns < track->seen_ns) {
+                        value.reading == ALARM_UNKNOWN;
+    if (value.time_ns < track->seen_ns) {
         alarm_track_lose(track, &scan->timer);
-    } else if (time_ns == track->seen_ns || time_ns < scan->floor_ns) {
-        take(scan, series, run, 0);
+        return;
+    }
+    if (value.time_ns == track->seen_ns) {
+        take(scan, series, value, true);
+        return;
+    }
+    track->is_late =
+        was_followed(series) && value.time_ns / NS_PER_MS < scan->task.from_ms - ALARM_RECENT_MS;
+    if (value.time_ns < scan->floor_ns) {
+        series->seed = value;
     } else {
         series->is_behind = true;
         scan->resume_ns = min_i64(scan->resume_ns, track->seen_ns + 1);
     }
+}
+
+static enum err take_newest(struct alarm_scan *scan, struct alarm_series *series,
+                            const struct row_run *run)
+{
+    if (series->is_found || series->is_ahead)
+        return err_set(ERR_INVALID, "two series have the same labels after their tag names are "
+                                    "converted: select only one of them by its tags");
+    if (++scan->matched > ALARM_SERIES_MAX)
+        return err_set(ERR_LIMIT, "an alarm watches at most %d series: select fewer by their tags",
+                       ALARM_SERIES_MAX);
+    series->is_ahead = run->times_ns[0] >= scan->end_ns;
+    series->is_future = run->times_ns[0] >= scan->future_ns;
+    scan->ahead += series->is_ahead;
+    if (!series->is_ahead)
+        take_present(scan, series, run);
     return ERR_OK;
+}
+
+/* The time from which a series has rows to read before its seed, or INT64_MAX. A silence that has
+ * ended needs no alert. */
+static int64_t backlog_of(const struct alarm_scan *scan, const struct alarm_series *series)
+{
+    int64_t seen_ns = series->alert.track.seen_ns;
+
+    if (scan->timer.is_silence || !was_followed(series) || series->seed.time_ns <= seen_ns)
+        return INT64_MAX;
+    return max_i64(seen_ns + 1, series->seed.time_ns - ALARM_RECENT_MS * NS_PER_MS);
+}
+
+static void take_backlog(struct alarm_scan *scan, struct alarm_series *series,
+                         const struct row_run *run)
+{
+    for (uint32_t row = 0; row < run->count && run->times_ns[row] <= series->seed.time_ns; row++) {
+        int64_t from_ns = backlog_of(scan, series);
+
+        if (run->times_ns[row] >= from_ns)
+            take(scan, series, read_value(scan, run, row),
+                 from_ns > series->alert.track.seen_ns + 1);
+    }
 }
 
 static enum err take_run(struct alarm_scan *scan, const struct row_run *run)
@@ -242,9 +293,15 @@ static enum err take_run(struct alarm_scan *scan, const struct row_run *run)
     series = &scan->result.series[scan->current];
     if (scan->stage == NEWEST)
         return take_newest(scan, series, run);
-    for (uint32_t row = 0; series->is_behind && row < run->count; row++) {
+    if (scan->stage == PRESENT && series->is_ahead && !series->is_found)
+        take_present(scan, series, run);
+    if (scan->stage == SEEDS && series->is_behind)
+        series->seed = read_value(scan, run, 0);
+    if (scan->stage == BACKLOG)
+        take_backlog(scan, series, run);
+    for (uint32_t row = 0; scan->stage == ROWS && series->is_behind && row < run->count; row++) {
         if (run->times_ns[row] > series->alert.track.seen_ns)
-            take(scan, series, run, row);
+            take(scan, series, read_value(scan, run, row), false);
     }
     return ERR_OK;
 }
@@ -256,7 +313,50 @@ static enum err begin_read(struct alarm_scan *scan, struct job_env *env, enum st
 {
     scan->stage = stage;
     return alarm_rows_open(&scan->rows, env, scan->fields, scan->field_count, from_ns, to_ns,
-                           stage != ROWS);
+                           stage != BACKLOG && stage != ROWS);
+}
+
+static int64_t oldest_ns(const struct alarm_scan *scan)
+{
+    return max_i64(scan->task.oldest_ms * NS_PER_MS, 1);
+}
+
+/* A read covers all series, and the backlogs of two may be years apart. So find the earliest period
+ * that is left, and extend it over the backlogs that overlap it. Returns false if there is none. */
+static bool find_backlog(struct alarm_scan *scan, int64_t *ret_from_ns)
+{
+    const struct alarm_series *all = scan->result.series, *first = NULL;
+    int64_t from_ns = INT64_MAX;
+
+    for (uint32_t i = 0; i < scan->result.count; i++) {
+        if (all[i].seed.time_ns >= scan->backlog_ns && backlog_of(scan, &all[i]) < from_ns) {
+            first = &all[i];
+            from_ns = backlog_of(scan, first);
+        }
+    }
+    if (first == NULL)
+        return false;
+    scan->backlog_work += BACKLOG_READ_WORK;
+    scan->result.has_skipped = scan->backlog_work > ALARM_BACKLOG_MAX;
+    if (scan->result.has_skipped)
+        return false;
+    *ret_from_ns = max_i64(from_ns, scan->backlog_ns);
+    scan->backlog_ns = first->seed.time_ns + 1;
+    for (uint32_t i = 0; i < scan->result.count; i++) {
+        if (backlog_of(scan, &all[i]) <= scan->backlog_ns)
+            scan->backlog_ns = max_i64(scan->backlog_ns, all[i].seed.time_ns + 1);
+    }
+    return true;
+}
+
+static void take_seeds(struct alarm_scan *scan)
+{
+    for (uint32_t i = 0; i < scan->result.count; i++) {
+        struct alarm_series *series = &scan->result.series[i];
+
+        if (series->seed.time_ns > series->alert.track.seen_ns)
+            take(scan, series, series->seed, true);
+    }
 }
 
 /* Whether a track has a value that is too old to have been looked for. */
@@ -327,16 +427,22 @@ static enum err plan(struct alarm_scan *scan, struct job_env *env)
     if (field->type != FIELD_FLOAT && marker_is_in_value(field->name) && !scan->timer.is_silence &&
         env->level >= LEVEL_MARKERS)
         scan->fields[scan->field_count++] = (struct job_field){MARKER_PREFIX "value", FIELD_BOOL};
-    return begin_read(scan, env, NEWEST, max_i64(scan->task.oldest_ms * NS_PER_MS, 1),
-                      scan->end_ns);
+    scan->future_ns = max_i64(env->now_ns, scan->end_ns) + ALARM_AHEAD_MS * NS_PER_MS;
+    return begin_read(scan, env, NEWEST, oldest_ns(scan), INT64_MAX);
 }
 
 static enum err end_read(struct alarm_scan *scan, struct job_env *env)
 {
     const struct alarm *alarm = &scan->task.rule->alarm;
+    int64_t from_ns = max_i64(scan->resume_ns, oldest_ns(scan));
 
-    if (scan->stage == NEWEST && scan->resume_ns < scan->floor_ns)
-        return begin_read(scan, env, SEEDS, scan->resume_ns, scan->floor_ns);
+    if (scan->stage == NEWEST && scan->ahead > 0)
+        return begin_read(scan, env, PRESENT, oldest_ns(scan), scan->end_ns);
+    if (scan->stage < SEEDS && from_ns < scan->floor_ns)
+        return begin_read(scan, env, SEEDS, from_ns, scan->floor_ns);
+    if (scan->stage < ROWS && !scan->result.has_skipped && find_backlog(scan, &from_ns))
+        return begin_read(scan, env, BACKLOG, from_ns, scan->backlog_ns);
+    take_seeds(scan);
     if (scan->stage != ROWS && scan->resume_ns < scan->end_ns)
         return begin_read(scan, env, ROWS, max_i64(scan->resume_ns, scan->floor_ns), scan->end_ns);
     for (uint32_t i = 0; i < scan->result.count; i++) {
@@ -345,9 +451,12 @@ static enum err end_read(struct alarm_scan *scan, struct job_env *env)
         scan->stored += !series->is_found && is_kept(scan, &series->alert.track);
     }
     if (scan->stored == 0)
-        return finish_without_data(scan, err_set(ERR_NOT_FOUND, "no series%s has a value of \"%s\"",
-                                                 alarm->tags.size > 0 ? " with these tags" : "",
-                                                 quote(alarm->field).text));
+        return finish_without_data(
+            scan, err_set(ERR_NOT_FOUND, "no series%s has a value of \"%s\"%s",
+                          alarm->tags.size > 0 ? " with these tags" : "", quote(alarm->field).text,
+                          scan->ahead > 0
+                              ? " yet, but only with later timestamps: check the sensor's clock"
+                              : ""));
     if (scan->unreadable == scan->stored)
         return finish_without_data(scan, err_set(ERR_INVALID,
                                                  "the field \"%s\" has text that is not a number",
@@ -377,6 +486,12 @@ static enum err read_more(struct alarm_scan *scan, struct job_env *env, enum job
         if (err == ERR_OK)
             err = take_run(scan, &run);
         work += SERIES_WORK + run.count;
+        if (scan->stage == BACKLOG)
+            scan->backlog_work += run.count + (found == ROW_FIRST ? (uint32_t)SERIES_WORK : 0);
+        if (err == ERR_OK && scan->stage == BACKLOG && scan->backlog_work > ALARM_BACKLOG_MAX) {
+            scan->result.has_skipped = true;
+            return end_read(scan, env);
+        }
     }
     return err;
 }

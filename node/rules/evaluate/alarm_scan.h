@@ -2,18 +2,22 @@
  * alarm_scan.h - brings the tracks of an alarm's series up to a time, for evaluations and previews.
  *
  * A sensor that reports only changes may have sent its value months ago, and a spike may come and
- * go between two evaluations. A scan sees both with up to three reads:
+ * go between two evaluations. A scan sees both with these reads, and skips those it does not need:
  *
  *     newest   the last value of each series since `oldest_ms`. If no track is behind, that is all.
+ *     present  the last value up to `to_ms`, for the series that have later ones
  *     seeds    the last value before `from_ms`, for the tracks that have not come so far
+ *     backlog  the values up to those seeds, for the tracks that the previous state has
  *     rows     all values from the track that is furthest behind, but none before `from_ms`
  *
  * Each track continues after the last value that it has taken, so rows may arrive late. A row that
- * arrives after a newer one of its series is ignored.
+ * arrives after a newer one of its series is ignored. A row from the future waits for its time,
+ * since it would hide all rows until then. The result names such a series.
  *
  * LABELS   An alert has the labels of its rule, and the tags of its series under their converted
  *          names (metric_name.h). A name that is taken gets an underscore appended.
- * Limits   ALARM_SERIES_MAX series.
+ * Limits   ALARM_SERIES_MAX series. A backlog is followed for its last ALARM_RECENT_MS, and for
+ *          ALARM_BACKLOG_MAX values of all series. Beyond that, tracks skip to their seeds.
  * Memory   The job's account.
  * Thread   The job's.
  */
@@ -24,13 +28,30 @@
 #include "node/rules/evaluate/rule_set.h"
 #include "node/rules/evaluate/rule_state.h"
 
+enum {
+    /* The search for a value takes longer the older it is. So most evaluations read only recent
+     * values, and remember the others. */
+    ALARM_RECENT_MS = 24 * 60 * 60 * 1000,
+    ALARM_AHEAD_MS = 60 * 1000, /* A clock that is further ahead is reported. */
+    ALARM_BACKLOG_MAX = 4 << 20,
+};
+
+struct alarm_value {
+    int64_t time_ns; /* 0: there is none. */
+    enum alarm_reading reading;
+    double number;
+};
+
 struct alarm_series {
     /* As in the previous state, or else only the labels. The scan updates the track, and sets the
      * value to the last bad one. */
     struct rule_alert alert;
     struct alarm_track before; /* The track in the previous state. */
     bool has_fired;            /* It began to fire during this scan, if only for a moment. */
-    bool is_found;             /* The first read has found a value. */
+    struct alarm_value seed;   /* Its last value before `from_ms`, if the track has not taken it. */
+    bool is_found;             /* It has a value up to `to_ms`. */
+    bool is_ahead;             /* It has a later one. */
+    bool is_future;            /* That is over ALARM_AHEAD_MS after the site's time. */
     bool is_behind;            /* Its rows have to be read. */
     uint32_t user;             /* Zero at first, and free for `changed`. */
 };
@@ -52,6 +73,7 @@ struct alarm_task {
 struct alarm_result {
     struct alarm_series *series; /* In no order. Their labels live as long as the scan. */
     uint32_t count;
+    bool has_skipped;             /* A backlog had more than ALARM_BACKLOG_MAX values. */
     char no_data[ERR_DETAIL_MAX]; /* Why the alarm cannot see any value, or "". */
 };
 

@@ -4,11 +4,13 @@
 #include <stdio.h>
 
 #include "node/query/promql/series/promql_labels.h"
+#include "node/query/promql/series/promql_notes.h"
 #include "node/rules/evaluate/alarm_rows.h"
 #include "node/rules/evaluate/rule_rows.h"
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
 #include "storage/text/number_text.h"
+#include "storage/text/quote.h"
 
 enum { RESTORED_PER_STEP = 256 };
 
@@ -33,15 +35,14 @@ static void put_part(struct bytes *out, const char *before, struct slice text)
     bytes_put(out, text.data, text.size);
 }
 
-/* temp of oven (hall=a, id=7) */
-static void put_subject(const struct rule *rule, struct slice labels, struct bytes *out)
+/* oven (hall=a, id=7) */
+static void put_series(const struct rule *rule, struct slice labels, struct bytes *out)
 {
     struct bytes own = {0};
     const char *separator = " (";
     struct tag label;
 
-    put_part(out, "", rule->alarm.field);
-    put_part(out, " of ", rule->alarm.table);
+    put_part(out, "", rule->alarm.table);
     alarm_state_series_labels(rule, labels, &own);
     out->failed |= own.failed;
     for (labels = bytes_text(&own); !own.failed && promql_labels_next(&labels, &label);) {
@@ -91,11 +92,16 @@ static void annotate(const struct rule_set *set, const struct rule *rule,
     struct bytes summary = {0};
     struct tag each;
 
-    put_subject(rule, alert->labels, &summary);
+    put_part(&summary, "", rule->alarm.field);
+    bytes_put_text(&summary, " of ");
+    put_series(rule, alert->labels, &summary);
     put_condition(rule, alert->value, &summary);
     if (is_silent(rule, &alert->track, time_ms)) {
         number_text_utc(alert->track.seen_ns / NS_PER_MS / 1000, 0, seen);
-        template_value_put(&summary, " Its sensor has been silent since %s.", seen);
+        if (alert->track.seen_ns > ALARM_SEEN_LOST)
+            template_value_put(&summary, " Its sensor has been silent since %s.", seen);
+        else
+            bytes_put_text(&summary, " Its sensor is silent.");
         rule_set_label(out, ALARM_SENSOR_ANNOTATION, slice_from_text("silent"));
     }
     out->failed |= summary.failed;
@@ -125,17 +131,53 @@ static void put_alert(const struct rule_set *set, const struct rule *rule, struc
     bytes_fini(&annotations);
 }
 
+/* ---- Warnings ------------------------------------------------------------------------------ */
+
+static void warn_of(const struct rule *rule, const struct alarm_series *series, const char *problem,
+                    struct promql_notes *warnings)
+{
+    struct bytes subject = {0};
+
+    if (series == NULL)
+        return;
+    put_series(rule, series->alert.labels, &subject);
+    promql_notes_add(warnings, "%s %s",
+                     subject.failed ? "a series" : quote(bytes_text(&subject)).text, problem);
+    bytes_fini(&subject);
+}
+
+void alarm_state_warn(const struct rule *rule, const struct alarm_result *result,
+                      struct promql_notes *warnings)
+{
+    const struct alarm_series *future = NULL, *late = NULL;
+
+    for (uint32_t i = result->count; i-- > 0;) {
+        const struct alarm_series *series = &result->series[i];
+
+        future = series->is_future ? series : future;
+        late = series->alert.track.is_late && !series->alert.track.is_gone ? series : late;
+    }
+    warn_of(rule, future,
+            "has rows from the future, which count only when their time comes: correct the "
+            "sensor's clock, and delete those rows",
+            warnings);
+    warn_of(rule, late,
+            "gets rows that are over a day old, which the alarm seldom looks for: check the "
+            "sensor's clock",
+            warnings);
+    if (result->has_skipped)
+        promql_notes_add(warnings, "too many rows came late, so only the newest of them counted: "
+                                   "see the alarm's preview for that time");
+}
+
 /* ---- Decisions ----------------------------------------------------------------------------- */
 
 struct alarm_task alarm_state_task(const struct rule_set *set, const struct rule *rule,
-                                   struct slice state, int64_t now_ms, int64_t settled_ms)
+                                   struct slice state, int64_t now_ms, bool searches)
 {
     const struct rule_group *group = &set->groups[rule->group];
     int64_t to_ms = max_i64(now_ms - group->offset_ms, 0);
     int64_t from_ms = max_i64(to_ms - group->interval_ms - ALARM_LATE_MS, rule->alarm.created_ms);
-    int64_t phase_ms = (int64_t)(rule->id % ALARM_SEARCH_MS); /* Alarms take turns. */
-    bool searches = settled_ms == 0 || (now_ms + phase_ms) / ALARM_SEARCH_MS !=
-                                           (settled_ms + phase_ms) / ALARM_SEARCH_MS;
 
     return (struct alarm_task){
         .rule = rule,
@@ -209,12 +251,13 @@ struct alarm_restore {
     const struct rule_set *set;
     const struct rule *rule;
     char id[RULE_ROWS_ID_SIZE];
+    int64_t from_ms;
     bool has_looked_up;
     struct alarm_rows rows;
 };
 
 enum err alarm_state_restore_new(struct job_env *env, const struct rule_set *set,
-                                 const struct rule *rule, uint64_t site,
+                                 const struct rule *rule, uint64_t site, int64_t from_ms,
                                  struct alarm_restore **ret_restore)
 {
     struct alarm_restore *restore =
@@ -224,6 +267,7 @@ enum err alarm_state_restore_new(struct job_env *env, const struct rule_set *set
         return env->memory.refused;
     restore->set = set;
     restore->rule = rule;
+    restore->from_ms = from_ms;
     rule_rows_id(rule, site, restore->id);
     restore->rows.query.table = RULE_ROWS_CHECKPOINTS;
     restore->rows.query.where[0] = (struct query_match){"rule", restore->id, QUERY_EQUAL};
@@ -249,7 +293,8 @@ static enum err open_checkpoints(struct alarm_restore *restore, struct job_env *
     }
     for (uint32_t i = 0; i < RULE_ROWS_ALARM_FIELDS; i++)
         fields[i] = (struct job_field){rule_rows_field(i), FIELD_FLOAT};
-    return alarm_rows_open(&restore->rows, env, fields, RULE_ROWS_ALARM_FIELDS, 0,
+    return alarm_rows_open(&restore->rows, env, fields, RULE_ROWS_ALARM_FIELDS,
+                           restore->from_ms * NS_PER_MS,
                            min_i64(last_ms, ALARM_MS_MAX) * NS_PER_MS + 1, true);
 }
 

@@ -16,13 +16,11 @@
 
 #include "node/rules/evaluate/alarm_scan.h"
 
+struct promql_notes;
+
 enum {
-    /* Of the rows that are older when they arrive, only the newest counts. */
+    /* For a series that the state does not have, only the newest of the older rows counts. */
     ALARM_LATE_MS = 10 * 60 * 1000,
-    /* The search for a value takes longer the older it is. So most evaluations read only recent
-     * values, and remember the others. Once in each period, one looks for values of any age. */
-    ALARM_RECENT_MS = 24 * 60 * 60 * 1000,
-    ALARM_SEARCH_MS = 10 * 60 * 1000,
     /* An alert whose last value is older says that its sensor is silent. */
     ALARM_QUIET_MS = 5 * 60 * 1000,
 };
@@ -37,14 +35,18 @@ struct alarm_changes {
 };
 
 /** Describe the scan for an evaluation. The result borrows from `set` and `state`.
- * `settled_ms` is the time of that state if it results from this very rule on this node, or 0. */
+ * With `searches`, it looks for values of any age. */
 struct alarm_task alarm_state_task(const struct rule_set *set, const struct rule *rule,
-                                   struct slice state, int64_t now_ms, int64_t settled_ms);
+                                   struct slice state, int64_t now_ms, bool searches);
 
 /** Append the alerts that follow from that scan to a list, which has yet to be sorted. */
 struct alarm_changes alarm_state_advance(const struct rule_set *set, const struct rule *rule,
                                          const struct alarm_result *result, int64_t now_ms,
                                          struct bytes *out);
+
+/** Add a warning for each reason why the scan may have missed an alert. */
+void alarm_state_warn(const struct rule *rule, const struct alarm_result *result,
+                      struct promql_notes *warnings);
 
 /** Append the labels of an alert that come from the tags of its series. */
 void alarm_state_series_labels(const struct rule *rule, struct slice labels, struct bytes *out);
@@ -52,9 +54,10 @@ void alarm_state_series_labels(const struct rule *rule, struct slice labels, str
 /** Reads the last checkpoint of each alert of an alarm. */
 struct alarm_restore;
 
-/** `set` is borrowed. The errors of both are those of alarm_scan_step(). */
+/** `set` is borrowed. No checkpoint before `from_ms` is read. The errors of both are those of
+ * alarm_scan_step(). */
 MUST_CHECK enum err alarm_state_restore_new(struct job_env *env, const struct rule_set *set,
-                                            const struct rule *rule, uint64_t site,
+                                            const struct rule *rule, uint64_t site, int64_t from_ms,
                                             struct alarm_restore **ret_restore);
 /** Run one step, as a job does, which appends alerts to a list. *now_ms is the evaluation time, and
  * is raised to the last one that is found. */

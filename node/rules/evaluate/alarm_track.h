@@ -20,6 +20,9 @@
 /* The numbers are stored in checkpoints. */
 enum alarm_phase { ALARM_CLEAR = 0, ALARM_HOLDING = 1, ALARM_FIRING = 2 };
 
+/* The `seen_ns` of a track of which only the phase is known. */
+enum { ALARM_SEEN_LOST = 1 };
+
 /** A zeroed track has seen no value. */
 struct alarm_track {
     int64_t seen_ns;  /* The timestamp of the last value that it has taken. */
@@ -27,6 +30,7 @@ struct alarm_track {
     enum alarm_phase phase;
     bool is_unknown; /* The last value was unknown, or is no longer stored. */
     bool is_gone;    /* The series had no value when it was last looked for. It is not stored. */
+    bool is_late;    /* Its last value was over ALARM_RECENT_MS old when it came. Not stored. */
 };
 
 /** What the tracks of an alarm share. */

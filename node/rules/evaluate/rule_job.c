@@ -129,9 +129,9 @@ static enum err begin_query(struct rule_job *self, struct job_env *env, struct s
 
 static enum err begin_scan(struct rule_job *self, struct job_env *env)
 {
-    struct alarm_task task = alarm_state_task(
-        self->request.set, self->rule, bytes_slice(&self->state), self->outcome.now_ms,
-        self->request.is_settled ? self->request.known_ms : 0);
+    struct alarm_task task =
+        alarm_state_task(self->request.set, self->rule, bytes_slice(&self->state),
+                         self->outcome.now_ms, self->request.searches);
 
     end_query(self, env);
     bytes_fini(&self->result);
@@ -158,7 +158,7 @@ static enum err begin(struct rule_job *self, struct job_env *env)
     self->phase = RESTORING;
     if (self->request.restores && rule_set_is_alarm(self->rule))
         return alarm_state_restore_new(env, self->request.set, self->rule, self->request.site,
-                                       &self->restore);
+                                       self->request.known_ms, &self->restore);
     if (self->request.restores)
         time_ms = rule_rows_query(self->request.set, self->rule, self->request.site,
                                   self->outcome.now_ms, self->extra_ms, &text);
@@ -270,9 +270,13 @@ static enum err check_limit(const struct rule_job *self, uint32_t count)
 static enum err conclude(struct rule_job *self, struct job_env *env, struct bytes after,
                          bool stores, enum job_next *next)
 {
-    enum err err = replace_state(self, after);
+    enum err err = check_size(self, &after);
 
-    if (err != ERR_OK || (err = check_size(self, &after)) != ERR_OK)
+    if (err != ERR_OK) {
+        bytes_fini(&after);
+        return err;
+    }
+    if ((err = replace_state(self, after)) != ERR_OK)
         return err;
     self->unwritten = bytes_slice(&self->state);
     self->outcome.is_decided = true;
@@ -424,6 +428,7 @@ static enum err decide_alarm(struct rule_job *self, struct job_env *env, enum jo
     enum err err;
 
     memcpy(self->outcome.no_data, result->no_data, sizeof self->outcome.no_data);
+    alarm_state_warn(self->rule, result, &self->warnings);
     end_query(self, env);
     if ((err = check_limit(self, changes.active)) != ERR_OK ||
         (err = rule_state_sort(&self->result)) != ERR_OK)
@@ -520,6 +525,10 @@ static enum err fail(struct job *job, struct job_env *env, enum err err)
     self->outcome.write_failed = self->phase == WRITING;
     /* Any other error may mean that a successor has taken over. */
     self->outcome.is_decided &= rule_job_is_lasting(err);
+    if (rule_set_is_alarm(self->rule) && self->phase == EVALUATING && self->request.restores &&
+        !is_retried(self, err) && !self->state.failed &&
+        self->state.size <= self->request.state_bytes_max)
+        end_restored(self, env);
     self->phase = REPORTING;
     return ERR_OK;
 }

@@ -16,6 +16,8 @@
  * So if there are webhooks, a job that restores an alert that has just fired ends there, before it
  * overwrites the checkpoint. Such an alert is restored however long the outage was.
  *
+ * An alarm that fails after it was restored reports that state, since its alerts still fire.
+ *
  * A template that fails does not hold back its alert. The rule gets a warning if the template is an
  * annotation, and an error if it is a label. The evaluation is abandoned only if a retry may give
  * the label its value.
@@ -38,6 +40,7 @@ struct rule_request {
     int64_t known_ms;   /* The time of that state; 0: there is none. */
     bool restores;      /* Another node may have evaluated the rule since. */
     bool is_settled;    /* This node has evaluated it since it was last loaded or restored. */
+    bool searches;      /* An alarm looks for values of any age. */
     /* When the oldest queue of a webhook was made; 0: there is none. */
     int64_t queued_since_ms;
     /* If set, this lasting error prevents writes. The job decides without writing, and reports

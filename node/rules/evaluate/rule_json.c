@@ -6,6 +6,7 @@
 #include "node/rules/evaluate/alarm_state.h"
 #include "node/rules/template/template_function.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 #include "storage/text/number_text.h"
 #include "storage/text/quoted_text.h"
 
@@ -105,6 +106,8 @@ static void put_alarm(struct bytes *out, const struct rule *rule, const struct r
         put_text(out, "error", run->error);
     if (run->no_data != NULL)
         put_text(out, "no_data", run->no_data);
+    if (run->warnings != NULL)
+        put_text(out, "warning", run->warnings);
     bytes_put_text(out, ",\"alerts\":[");
     for (enum rule_phase phase = RULE_FIRING; phase != RULE_INACTIVE; phase--) {
         struct slice state = bytes_slice(&run->state);
@@ -366,15 +369,12 @@ static void put_with_external(struct bytes *out, const struct rule_set *set,
     bytes_fini(&all);
 }
 
-uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule, struct bytes *resume,
-                          struct bytes *out)
+/* The alerts that have not been resolved end at `ends_ms`. */
+static uint32_t put_notifications(const struct rule_table *table, uint32_t rule, int64_t ends_ms,
+                                  struct bytes *resume, struct bytes *out)
 {
     const struct rule_set *set = table->set;
-    const struct rule_run *run = &table->rules[rule];
-    int64_t interval_ms = set->groups[set->rules[rule].group].interval_ms;
-    int64_t valid_ms =
-        VALID_FOR_RESENDS * (interval_ms > table->resend_ms ? interval_ms : table->resend_ms);
-    struct slice state = bytes_slice(&run->state);
+    struct slice state = bytes_slice(&table->rules[rule].state);
     struct bytes generator = {0}, first = *resume;
     struct rule_alert alert;
     uint32_t count = 0;
@@ -394,7 +394,8 @@ uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule, struct 
         put_labels(out, "annotations", alert.annotations);
         put_time(out, "startsAt", alert.ms[RULE_FIRED]);
         put_time(out, "endsAt",
-                 alert.ms[RULE_RESOLVED] != 0 ? alert.ms[RULE_RESOLVED] : run->known_ms + valid_ms);
+                 alert.ms[RULE_RESOLVED] != 0 ? alert.ms[RULE_RESOLVED]
+                                              : max_i64(ends_ms, alert.ms[RULE_FIRED]));
         if (generator.size > 0 && !generator.failed)
             put_slice(out, "generatorURL", bytes_slice(&generator));
         bytes_put_u8(out, '}');
@@ -402,5 +403,28 @@ uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule, struct 
     }
     bytes_fini(&first);
     bytes_fini(&generator);
+    return count;
+}
+
+uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule, struct bytes *resume,
+                          struct bytes *out)
+{
+    const struct rule *own = &table->set->rules[rule];
+    const struct rule_run *run = &table->rules[rule];
+    int64_t valid_ms =
+        VALID_FOR_RESENDS * max_i64(table->set->groups[own->group].interval_ms, table->resend_ms);
+    /* The alerts of an alarm stay valid while its evaluations fail. */
+    int64_t from_ms = max_i64(run->known_ms, rule_set_is_alarm(own) ? run->attempted_ms : 0);
+
+    return put_notifications(table, rule, from_ms + valid_ms, resume, out);
+}
+
+uint32_t rule_json_resolve(const struct rule_table *table, uint32_t rule, int64_t now_ms,
+                           struct bytes *out)
+{
+    struct bytes resume = {0};
+    uint32_t count = put_notifications(table, rule, now_ms, &resume, out);
+
+    bytes_fini(&resume);
     return count;
 }

@@ -65,4 +65,8 @@ void rule_json_add_external(const struct rule_set *set, struct slice labels,
 uint32_t rule_json_notify(const struct rule_table *table, uint32_t rule, struct bytes *resume,
                           struct bytes *out);
 
+/** Append the alerts of a rule as resolved, as many as fit into one batch. Returns their number. */
+uint32_t rule_json_resolve(const struct rule_table *table, uint32_t rule, int64_t now_ms,
+                           struct bytes *out);
+
 #endif

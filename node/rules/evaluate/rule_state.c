@@ -31,6 +31,7 @@ void rule_state_put(struct bytes *out, const struct rule_alert *alert)
     bytes_put_u8(out, (uint8_t)alert->track.phase);
     bytes_put_u8(out, alert->track.is_unknown);
     bytes_put_u8(out, alert->track.is_gone);
+    bytes_put_u8(out, alert->track.is_late);
 }
 
 bool rule_state_next(struct slice *state, struct rule_alert *ret_alert)
@@ -54,6 +55,7 @@ bool rule_state_next(struct slice *state, struct rule_alert *ret_alert)
         ret_alert->track.phase = (enum alarm_phase)reader_u8(&reader);
         ret_alert->track.is_unknown = reader_bool(&reader);
         ret_alert->track.is_gone = reader_bool(&reader);
+        ret_alert->track.is_late = reader_bool(&reader);
     }
     DCHECK(!reader.bad);
     *state = (struct slice){(const char *)reader.at, reader_left(&reader)};

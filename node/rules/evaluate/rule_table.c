@@ -6,6 +6,7 @@
 #include "node/rules/evaluate/rule_rows.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 #include "storage/base/log_line.h"
 
 /* ---- Sets ---------------------------------------------------------------------------------- */
@@ -45,6 +46,13 @@ static bool has_moved(const struct rule_set *old, uint32_t from, const struct ru
     return strcmp(rule_set_database(old, from), rule_set_database(set, to)) != 0;
 }
 
+/* Whether the values that an alarm only remembers still mean the same. */
+static bool compares_alike(const struct alarm *a, const struct alarm *b)
+{
+    return a->limit.kind == b->limit.kind && slice_equal(a->limit.text, b->limit.text) &&
+           slice_equal(a->dismissed, b->dismissed);
+}
+
 /* Move the states from `old` to the same groups and rules in `table`. */
 static void carry_over(struct rule_table *old, struct rule_table *table)
 {
@@ -67,6 +75,8 @@ static void carry_over(struct rule_table *old, struct rule_table *table)
             continue;
         table->rules[to] = old->rules[from];
         table->rules[to].is_settled = false;
+        if (!compares_alike(&old->set->rules[from].alarm, &table->set->rules[to].alarm))
+            table->rules[to].search_ms = 0;
         table->bytes += old->rules[from].state.size;
         old->bytes -= old->rules[from].state.size;
         old->rules[from] = (struct rule_run){.known_ms = 0};
@@ -140,7 +150,7 @@ static void discard_state(struct rule_table *table, uint32_t rule)
 
     table->bytes -= run->state.size;
     bytes_fini(&run->state);
-    run->known_ms = 0;
+    run->known_ms = run->search_ms = 0;
     run->pending = run->firing = 0;
     run->unsent = run->sending = 0;
 }
@@ -254,6 +264,7 @@ bool rule_table_choose(struct rule_table *table, int64_t now_ms, struct rule_req
     request->known_ms = run->known_ms;
     request->restores = run->known_ms == 0 || run->generation != table->generation;
     request->is_settled = run->is_settled && !request->restores;
+    request->searches = best->slot_ms >= run->search_ms;
     request->state_bytes_max = state_limit_of(table, request->rule);
     return true;
 }
@@ -294,6 +305,25 @@ static bool adopt(struct rule_table *table, uint32_t at, const struct rule_outco
         run->notified_ms = outcome->now_ms;
     }
     return true;
+}
+
+/* The rule's ID shortens the pause by up to a half, so that alarms take turns. */
+static void plan_search(struct rule_run *run, uint64_t id, int64_t slot_ms, uint64_t duration_ns)
+{
+    int64_t pause_ms = (int64_t)(duration_ns / NS_PER_MS) * RULE_SEARCH_FACTOR;
+
+    pause_ms = min_i64(max_i64(pause_ms, RULE_SEARCH_MS_MIN), RULE_SEARCH_MS_MAX);
+    if (slot_ms >= run->search_ms)
+        run->search_ms = slot_ms + pause_ms - (int64_t)(id % (uint64_t)(pause_ms / 2));
+}
+
+/* Only a good value ends an alarm, but an Alertmanager resolves alerts that are not repeated. */
+static void repeat_firing(const struct rule_table *table, struct rule_run *run)
+{
+    if (run->firing > 0 && run->attempted_ms - run->notified_ms >= table->resend_ms) {
+        run->unsent = UINT8_MAX;
+        run->notified_ms = run->attempted_ms;
+    }
 }
 
 /* Without memory for the warnings, they are still logged. */
@@ -351,6 +381,10 @@ bool rule_table_finish(struct rule_table *table, uint32_t rule, const struct rul
     free(run->no_data);
     run->no_data = outcome->no_data[0] != '\0' ? strdup(outcome->no_data) : NULL;
     run->attempted_ms = group->slot_ms;
+    if (rule_set_is_alarm(&table->set->rules[rule]) && error.code != ERR_OK)
+        repeat_firing(table, run);
+    if (outcome->is_decided && !outcome->only_restored && run->is_settled && run->known_ms != 0)
+        plan_search(run, table->set->rules[rule].id, group->slot_ms, duration_ns);
     run->duration_ns = duration_ns;
     run->is_heavy = duration_ns / NS_PER_MS >= RULE_SLOW_MS || error.code == ERR_LIMIT ||
                     run->state.size > table->bytes_max / RULE_JOBS_MAX;

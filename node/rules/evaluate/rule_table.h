@@ -16,6 +16,9 @@
  * All states together fit into `bytes_max`. When they do not, the largest is discarded and its rule
  * fails. So each of n rules can always have a state of `bytes_max` / n.
  *
+ * An alarm searches its whole past only at first, after an edit, and then after a pause that grows
+ * with the cost of that search. So a long history takes no greater share of the time.
+ *
  * There is no queue of notifications. Each rule has a flag for each Alertmanager, and a request
  * contains the rule's alerts as they are when it is built.
  *
@@ -34,6 +37,10 @@ enum {
     RULE_SLOW_MS = 1000,
     RULE_QUICK_MS = 3000,
     RULE_PROBE_MS = 10000, /* From a timeout at the short limit until that rule's next probe. */
+    /* The longest pause after an alarm's search is so many times its duration, within bounds. */
+    RULE_SEARCH_FACTOR = 10000,
+    RULE_SEARCH_MS_MIN = 10 * 60 * 1000,
+    RULE_SEARCH_MS_MAX = 24 * 60 * 60 * 1000,
 };
 
 enum rule_run_kind { RULE_RUN_QUICK, RULE_RUN_HEAVY, RULE_RUN_PROBE, RULE_RUN_KINDS };
@@ -43,6 +50,7 @@ struct rule_run {
     int64_t known_ms;     /* Its evaluation time; 0: there is none. */
     int64_t attempted_ms; /* The evaluation time of the last attempt; 0: there was none. */
     int64_t notified_ms;  /* The time of the last evaluation that set `unsent`. */
+    int64_t search_ms;    /* From this evaluation time on, an alarm searches its whole past. */
     uint64_t duration_ns;
     uint64_t generation; /* The table's generation when the state was last known to be current. */
     /* Set by the owner. The rule does not run before the table's `queued` has reached it. */

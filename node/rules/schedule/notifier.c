@@ -26,18 +26,48 @@ struct notifier {
     uint64_t next_ms, pause_ms;
     uint64_t resume_id;  /* The rule that was sent last. The next batch begins after it, */
     struct bytes resume; /* or within it, if this is not empty (rule_json.h). */
+    struct bytes ended;  /* The resolved alerts of alarms that were dropped, as JSON. */
+    uint32_t ended_count;
 
     /* The current request. */
     struct notifier_post post;
     uint64_t deadline_ms;
     uint32_t alerts;
-    uint32_t wait_s;  /* The response's Retry-After. */
-    bool is_rejected; /* A retry would not help. */
+    uint32_t ended_sent; /* The `ended_count` when it was built. */
+    uint32_t wait_s;     /* The response's Retry-After. */
+    bool is_rejected;    /* A retry would not help. */
 };
 
 static uint32_t rule_count(const struct notifier *notifier)
 {
     return notifier->table->set != NULL ? notifier->table->set->rule_count : 0;
+}
+
+/* ---- Dropped alarms ------------------------------------------------------------------------ */
+
+static void forget_ended(struct notifier *notifier)
+{
+    bytes_fini(&notifier->ended);
+    notifier->ended_count = notifier->ended_sent = 0;
+}
+
+void notifier_resolve_dropped(struct notifier *notifier, const struct rule_set *next,
+                              int64_t now_ms)
+{
+    for (uint32_t i = 0; i < rule_count(notifier); i++) {
+        const struct rule *rule = &notifier->table->set->rules[i];
+
+        if (rule_set_is_alarm(rule) && rule_set_find(next, RULE_KEY_RULE, rule->id) == RULE_NONE)
+            notifier->ended_count +=
+                rule_json_resolve(notifier->table, i, now_ms, &notifier->ended);
+    }
+    if (notifier->ended.failed)
+        forget_ended(notifier);
+}
+
+bool notifier_is_resolving(const struct notifier *notifier)
+{
+    return notifier->ended_count > 0;
 }
 
 /* ---- The end of a request ------------------------------------------------------------------ */
@@ -87,6 +117,8 @@ static void done(struct notifier_post *post, enum err err)
         note_outcome(notifier, err);
     if (wait_s > 0 && until_ms > notifier->next_ms)
         notifier->next_ms = until_ms;
+    if ((err == ERR_OK || notifier->is_rejected) && notifier->ended_sent == notifier->ended_count)
+        forget_ended(notifier);
     for (uint32_t i = 0; i < rule_count(notifier); i++) {
         struct rule_run *run = &notifier->table->rules[i];
 
@@ -113,6 +145,9 @@ static void build_body(struct notifier *notifier)
     uint32_t count = rule_count(notifier), at = 0;
 
     bytes_put_u8(&notifier->post.request.body, '[');
+    /* These come first, since an edited alarm may fire again with the same labels. */
+    bytes_put(&notifier->post.request.body, notifier->ended.data, notifier->ended.size);
+    notifier->alerts += notifier->ended_sent = notifier->ended_count;
     while (at < count && notifier->table->set->rules[at].id != notifier->resume_id)
         at++;
     if (at < count && notifier->resume.size > 0)
@@ -152,7 +187,7 @@ static bool has_unsent(const struct notifier *notifier)
         if (notifier->table->rules[i].unsent & notifier->bit)
             return true;
     }
-    return notifier->resume.size > 0;
+    return notifier->resume.size > 0 || notifier_is_resolving(notifier);
 }
 
 bool notifier_is_idle(const struct notifier *notifier)
@@ -170,6 +205,7 @@ void notifier_tick(struct notifier *notifier, bool is_active, uint64_t now_ms)
     progress->timeout_ms = notifier->options->timeout_ms;
     if (!is_active) {
         notifier_post_end(&notifier->post, ERR_CANCELED);
+        forget_ended(notifier);
         notifier->status.error[0] = '\0';
         notifier->next_ms = notifier->pause_ms = 0;
         return;
@@ -285,6 +321,7 @@ enum err notifier_check(const struct options_alertmanager *options)
 void notifier_free(struct notifier *notifier)
 {
     bytes_fini(&notifier->resume);
+    bytes_fini(&notifier->ended);
     secret_tls_close(&notifier->tls);
     free(notifier);
 }

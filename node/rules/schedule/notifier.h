@@ -38,4 +38,11 @@ void notifier_free(struct notifier *notifier);
 void notifier_tick(struct notifier *notifier, bool is_active, uint64_t now_ms);
 const struct ruler_receiver *notifier_status(const struct notifier *notifier);
 
+/** Call it before the table switches to the set `next`. The alerts of the alarms that this lacks
+ * are sent as resolved, up to one batch. The others expire, as do those of other rules. */
+void notifier_resolve_dropped(struct notifier *notifier, const struct rule_set *next,
+                              int64_t now_ms);
+/** Whether it has yet to send such alerts. */
+bool notifier_is_resolving(const struct notifier *notifier);
+
 #endif

@@ -229,6 +229,24 @@ static enum err get_fence(struct ruler *ruler, struct job_fence *fence)
     return err_restore(&ruler->fence_error);
 }
 
+/* The checkpoints of an alarm can be deleted, or expire in an outage. Webhooks would then be told
+ * that it is resolved, so it starts from what their queues say. Checkpoints take precedence. */
+static enum err make_job(const struct ruler *ruler, struct rule_request request,
+                         struct job **ret_job)
+{
+    struct bytes firing = {0};
+    enum err err;
+
+    if (request.known_ms == 0 && rule_set_is_alarm(&request.set->rules[request.rule])) {
+        webhooks_put_firing(&ruler->webhooks, request.rule, &firing);
+        request.state = bytes_slice(&firing);
+    }
+    err = firing.failed ? err_set(ERR_NO_MEMORY, "no memory to evaluate a rule")
+                        : rule_job_new(&request, ret_job);
+    bytes_fini(&firing);
+    return err;
+}
+
 /* Start jobs for the rules that are due. Rules that cannot start fail at once. */
 static void evaluate(struct ruler *ruler)
 {
@@ -255,7 +273,7 @@ static void evaluate(struct ruler *ruler)
         idle->is_fenced = fenced.code == ERR_OK;
         idle->began_ns = clk_now_ns();
         if (err == ERR_OK)
-            err = rule_job_new(&request, &job);
+            err = make_job(ruler, request, &job);
         if (err == ERR_OK)
             err = background_job_start(&idle->run, ruler->worker, job, &fence);
         if (err == ERR_OK)
@@ -285,6 +303,8 @@ static void advance(struct ruler *ruler)
 
     if (set != NULL && set != ruler->table.set) {
         cancel_jobs(ruler, true, "the rules were reloaded");
+        for (uint32_t i = 0; i < ruler->notifier_count; i++)
+            notifier_resolve_dropped(ruler->notifiers[i], set, now_ms_of(ruler));
         if (!rule_table_use(&ruler->table, set))
             log_every(60000, LOG_ERROR, "rules: no memory for the reloaded rules; retrying");
         else
@@ -459,7 +479,11 @@ static void tick_notifiers(struct ruler *ruler, uint64_t now_ms)
         ruler->is_switching = ruler->check_ms == 0;
     }
     for (uint32_t i = 0; i < ruler->notifier_count; i++) {
-        notifier_tick(ruler->notifiers[i], ruler->is_active && !ruler->is_switching, now_ms);
+        /* A leader without rules may still have to resolve the alerts of its last alarm. */
+        bool sends = ruler->is_active ||
+                     (ruler->webhooks.is_leading && notifier_is_resolving(ruler->notifiers[i]));
+
+        notifier_tick(ruler->notifiers[i], sends && !ruler->is_switching, now_ms);
         are_idle &= notifier_is_idle(ruler->notifiers[i]);
     }
     if (ruler->is_switching && are_idle) {

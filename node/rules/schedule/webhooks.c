@@ -5,6 +5,7 @@
 
 #include "client/common/protocol/level.h"
 #include "node/cluster/meta/meta_service.h"
+#include "node/query/promql/series/promql_labels.h"
 #include "node/rules/evaluate/rule_state.h"
 #include "node/rules/schedule/webhook_sender.h"
 #include "node/worker/worker.h"
@@ -247,6 +248,38 @@ uint64_t webhooks_observe(struct webhooks *webhooks, uint64_t rule,
         has_changed |= queue->revision != revision;
     }
     return has_changed ? ++webhooks->observations : 0;
+}
+
+static void put_firing(const struct webhook_episode *episode, struct bytes *out)
+{
+    struct rule_alert alert = {.labels = episode->labels,
+                               .annotations = episode->annotations,
+                               .value = episode->value,
+                               .track = {.seen_ns = ALARM_SEEN_LOST,
+                                         .since_ms = episode->fired_ms,
+                                         .phase = ALARM_FIRING}};
+
+    alert.ms[RULE_ACTIVE] = alert.ms[RULE_FIRED] = episode->fired_ms;
+    alert.ms[RULE_EVALUATED] = 1; /* Any checkpoint is newer. */
+    rule_state_put(out, &alert);
+}
+
+/* All queues observe the same states, so one is enough. A rule keeps its ID in another database. */
+void webhooks_put_firing(const struct webhooks *webhooks, uint32_t rule, struct bytes *out)
+{
+    const struct rule_set *set = webhooks->table->set;
+    const char *database = rule_set_database(set, set->rules[rule].group);
+
+    for (const struct webhook *each = webhooks->first; each != NULL && out->size == 0;
+         each = each->next) {
+        for (uint32_t i = 0; i < each->own.queue.count; i++) {
+            const struct webhook_episode *episode = &each->own.queue.episodes[i];
+
+            if (episode->rule == set->rules[rule].id && episode->resolved_ms == 0 &&
+                slice_is(promql_labels_get(episode->annotations, RULE_DATABASE_LABEL), database))
+                put_firing(episode, out);
+        }
+    }
 }
 
 uint64_t webhooks_queued(const struct webhooks *webhooks)

@@ -49,6 +49,9 @@ void webhooks_stop(struct webhooks *webhooks);
 /** Pass on a rule's new state. Returns the number of the observation, or 0 if nothing changed. */
 uint64_t webhooks_observe(struct webhooks *webhooks, uint64_t rule,
                           const struct rule_outcome *outcome, struct slice state);
+/** Make a state (rule_state.h) in an empty buffer, of the alerts of an alarm that a queue has as
+ * firing. `rule` is its index in the table. */
+void webhooks_put_firing(const struct webhooks *webhooks, uint32_t rule, struct bytes *out);
 /** The last observation that all queues have stored, or send from memory. */
 uint64_t webhooks_queued(const struct webhooks *webhooks);
 /** When the oldest queue was made, or 0 if there is none. */

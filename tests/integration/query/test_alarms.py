@@ -8,7 +8,7 @@ import pytest
 from harness import BIN, Cluster, must, releases, wait_until
 from harness.clocks import DAY, Clocks
 from harness.managed import ManagedSite, wait_serving
-from harness.rules import Receiver
+from harness.rules import Receiver, seconds
 from harness.webhooks import Hook, put
 
 PAGE = {"X-Requested-With": "millrace"}
@@ -147,6 +147,73 @@ def test_an_alarm_outlasts_days_without_power(tmp_path):
         assert hook.told("a") == FIRING
         page.write('pump,id=a state="OK"', ago_s=60 - 3 * DAY)
         wait_until(lambda: hook.told("a") == BOTH, node.tail)
+
+
+def test_an_alarm_outlasts_its_database_and_ends_when_it_is_dropped(tmp_path):
+    settings = "alertmanager: {{urls: [{}], resend: 1s}}\n"
+    with Hook() as hook, Receiver() as manager, Cluster(tmp_path, nodes=1, shards=1, workers=1,
+                                                        settings=settings.format(manager.url)) as cluster:
+        node = cluster.start().nodes[0]
+        page = Client(node)
+        put(node, "webhooks/phone", {"url": hook.url})
+        page.write("oven,id=a temp=300")
+        page.store("hot", HOT)
+        page.hurry("hot")
+        wait_until(lambda: hook.told("a") == FIRING, node.tail)
+
+        def ends():
+            return [seconds(alert["endsAt"]) for alert in manager.alerts("Oven hot")]
+
+        must(node.run("query", "DROP DATABASE plant"))
+        node.stop()
+        manager.requests.clear()
+        node.start()
+        node.wait_ready()
+        wait_until(lambda: len(set(ends())) > 1, node.tail)
+        assert "database not found" in page.find("hot")["error"]
+        must(node.run("query", "CREATE DATABASE plant"))
+        page.write("oven,id=b temp=300")
+        wait_until(lambda: hook.told("b") == FIRING, node.tail)
+        page.wait_alerts("hot", {"a": True, "b": False})
+        assert hook.told("a") == FIRING
+
+        page.write("oven,id=c temp=300", ago_s=-DAY)
+        wait_until(lambda: "oven (id=c) has rows from the future" in page.find("hot").get("warning", ""), node.tail)
+        wait_until(lambda: "has rows from the future" in json.dumps(page.ok("/page/status")["problems"]), node.tail)
+
+        must(node.run("config", "drop", "rules/hot.alarm"))
+        wait_until(lambda: any(len(body) == 2 and all(seconds(alert["endsAt"]) <= at for alert in body)
+                               for at, *_, body in list(manager.requests)), node.tail)
+        wait_until(lambda: hook.told("a") == BOTH, node.tail)
+
+
+def test_an_ordinary_rule_file_may_have_the_name_of_an_alarm(tmp_path):
+    def rules(name):
+        return json.dumps({"groups": [{"name": name, "rules": [{"alert": "A", "expr": "vector(1)"}]}]})
+
+    (tmp_path / "x.alarm").write_text(rules("local"))
+    with Cluster(tmp_path / "site", nodes=1, shards=1, workers=1,
+                 settings=f"rules: {{files: [{tmp_path}/x.alarm]}}\n") as cluster:
+        page = Client(cluster.start().nodes[0])
+        page.node.run("write", "-", data="t v=1\n")
+        must(page.node.run("config", "put", "--force", "rules/x.alarm", "-", data=rules("stored")))
+        wait_until(lambda: [group["name"] for group in page.ok("/api/v1/rules")["data"]["groups"]] == ["stored"],
+                   page.node.tail)
+        assert page.ok("/page/alarms")["alarms"] == []
+
+
+def test_storing_an_alarm_warns_of_unknown_names(page):
+    page.write("kiln temp=1")
+    must(page.node.run("query", "CREATE RETENTION POLICY year ON plant DURATION 365d REPLICATION 1"))
+    assert page.node.post("/write?db=plant&rp=year", b"yearly temp=1")[0] == 204
+    alarms = [{"policy": "year", "table": "yearly"}, {"table": "kilns"}, {"field": "tmp"}, {}]
+    rules = [{"alert": f"A{at}", "alarm": {"table": "kiln", "field": "temp", "above": 9, **alarm}}
+             for at, alarm in enumerate(alarms)]
+    result = page.node.run("config", "put", "rules/kiln.yml", "-",
+                           data=json.dumps({"groups": [{"name": "g", "database": "plant", "rules": rules}]}))
+    warnings = [line.split("warning: rule ")[1] for line in result.stderr.splitlines() if "warning: rule " in line]
+    assert result.returncode == 0 and warnings == [
+        'A1: there is no table "kilns"', 'A2: the table "kiln" has no field "tmp"; did you mean "temp"?'], result
 
 
 def test_any_name_stays_text_up_to_the_alertmanager(page):

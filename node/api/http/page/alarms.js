@@ -95,5 +95,6 @@ function alarmStateOf(source, result, reading) {
     return {kind: 'bad', text: `Alarm: ${limitText(firing.alarm)}${isSilent ? ', sensor silent' : ''}`};
   }
   if (pending) return {kind: 'warn', text: `Pending: ${limitText(pending.alarm)}`};
-  if (entries.some(one => one.state == 'unknown' || one.error || one.no_data || one.more_alerts)) return unknown;
+  const isUnsure = one => one.state == 'unknown' || one.error || one.warning || one.no_data || one.more_alerts;
+  if (entries.some(isUnsure)) return unknown;
 }

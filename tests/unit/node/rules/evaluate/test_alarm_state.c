@@ -31,8 +31,8 @@ static struct site {
     int64_t known_ms;
     struct rule_outcome outcome;
     uint32_t requests, writes;
-    int64_t oldest_ns; /* The start of the last request's time range. */
-    bool is_settled, fails_writes;
+    int64_t oldest_ns; /* The earliest time that the last evaluation has read. */
+    bool is_settled, restores, searches, fails_writes;
 } site;
 
 static void set_up(void)
@@ -132,7 +132,7 @@ static enum err watch(void *ctx, struct job_env *env, enum job_next request)
 {
     (void)ctx;
     site.requests += request == JOB_REQUEST ? env->request_count : 0;
-    if (request == JOB_REQUEST)
+    if (request == JOB_REQUEST && env->requests[0].query.from_ns < site.oldest_ns)
         site.oldest_ns = env->requests[0].query.from_ns;
     site.writes += request == JOB_WRITE;
     return request == JOB_WRITE && site.fails_writes ? err_set(ERR_NOT_LEADER, "fenced") : ERR_OK;
@@ -152,14 +152,16 @@ static void evaluate(int64_t time_ms)
                                    .now_ms = START + time_ms,
                                    .state = bytes_slice(&site.state),
                                    .known_ms = site.known_ms,
-                                   .restores = site.known_ms == 0,
+                                   .restores = site.known_ms == 0 || site.restores,
                                    .is_settled = site.is_settled,
+                                   .searches = !site.is_settled || site.searches,
                                    .state_bytes_max = 1 << 20,
                                    .plain_tables = "",
                                    .lookback_ms = 5 * MINUTE};
     struct bytes out = {0};
     struct job *job;
 
+    site.oldest_ns = INT64_MAX;
     cr_assert_eq(rule_job_new(&request, &job), ERR_OK);
     cr_assert_eq(query_rig_run_with(site.rig, job, request.now_ms * NS_PER_MS, watch, NULL, &out),
                  ERR_OK);
@@ -168,7 +170,7 @@ static void evaluate(int64_t time_ms)
         bytes_clear(&site.state);
         bytes_put(&site.state, out.data + sizeof site.outcome, out.size - sizeof site.outcome);
         site.known_ms = site.outcome.now_ms;
-        site.is_settled = true;
+        site.is_settled = !site.outcome.only_restored;
     }
     bytes_fini(&out);
 }
@@ -209,8 +211,6 @@ static const char *annotation(const char *name)
 
 Test(alarm_state, a_value_holds_for_months_and_is_seldom_searched_for)
 {
-    uint32_t searches = 0;
-
     store_alarm("\"field\":\"state\",\"condition\":\"equal\",\"limit\":\"FAULT\"");
     write_at("a", -90 * DAY, "state=\"FAULT\"");
     query_rig_seal(site.rig);
@@ -221,12 +221,122 @@ Test(alarm_state, a_value_holds_for_months_and_is_seldom_searched_for)
     for (int i = 1; i <= 120; i++) {
         cr_assert_eq(phase_at(i * 10 * SECOND), RULE_FIRING);
         cr_assert_str_eq(site.outcome.no_data, "");
-        searches += site.oldest_ns < (START - 2 * DAY) * NS_PER_MS;
+        cr_assert_gt(site.oldest_ns, (START - 2 * DAY) * NS_PER_MS);
     }
     cr_assert_eq(site.requests, 2 * 120); /* One for each shard. */
-    cr_assert_eq(searches, 2);
+    write_at("new", 20 * MINUTE, "state=\"OK\"");
+    site.restores = true;
+    cr_assert_eq(phase_at(21 * MINUTE), RULE_FIRING);
+    cr_assert_gt(site.oldest_ns, (START - 2 * DAY) * NS_PER_MS);
+    cr_assert_str_eq(site.outcome.warnings, "");
+
     write_at("a", -80 * DAY, "state=\"OK\"");
+    site.searches = true;
     cr_assert_eq(phase_at(30 * MINUTE), RULE_INACTIVE);
+    site.searches = false;
+    (void)phase_at(31 * MINUTE);
+    cr_assert_not_null(strstr(site.outcome.warnings, "oven (id=a) gets rows that are over a day"));
+    write_at("a", 32 * MINUTE, "state=\"OK\"");
+    (void)phase_at(32 * MINUTE);
+    cr_assert_str_eq(site.outcome.warnings, "");
+}
+
+Test(alarm_state, rows_from_the_future_are_reported_and_hide_nothing)
+{
+    store_alarm(HOT);
+    write_at("a", 10 * MINUTE, "temp=300");
+    cr_assert_eq(phase_at(0), RULE_INACTIVE);
+    cr_assert_not_null(strstr(site.outcome.no_data, "check the sensor's clock"));
+    write_at("b", 0, "temp=20");
+    cr_assert_eq(phase_at(MINUTE), RULE_INACTIVE);
+    cr_assert_not_null(strstr(site.outcome.warnings, "oven (id=a) has rows from the future"));
+    write_at("b", 10 * MINUTE + SECOND, "temp=20"); /* A second is no fault. */
+    cr_assert_eq(phase_at(10 * MINUTE), RULE_FIRING);
+    cr_assert_str_eq(site.outcome.warnings, "");
+
+    write_at("a", 3650 * DAY, "temp=20");
+    cr_assert_eq(phase_at(11 * MINUTE), RULE_FIRING);
+    write_at("a", 12 * MINUTE, "temp=20");
+    cr_assert_eq(phase_at(12 * MINUTE), RULE_INACTIVE);
+    write_at("a", 13 * MINUTE, "temp=300");
+    cr_assert_eq(phase_at(13 * MINUTE), RULE_FIRING);
+    cr_assert_not_null(strstr(site.outcome.warnings, "from the future"));
+}
+
+Test(alarm_state, an_overwritten_value_is_compared_again)
+{
+    store_alarm(HOT);
+    for (int i = 1; i < 5; i++) {
+        write_at("a", 0, i % 2 ? "temp=20" : "temp=300");
+        cr_assert_eq(phase_at(i * 20 * MINUTE), i % 2 ? RULE_INACTIVE : RULE_FIRING);
+    }
+}
+
+Test(alarm_state, a_fault_within_a_backlog_fires_once)
+{
+    store_alarm(HOT ",\"duration_ms\":60000");
+    write_at("a", 0, "temp=20");
+    write_at("b", -400 * DAY, "temp=20");
+    cr_assert_eq(phase_at(300 * MINUTE), RULE_INACTIVE);
+    write_at("a", 10 * MINUTE, "temp=300");
+    write_at("a", 12 * MINUTE, "temp=20");
+    write_at("a", 300 * MINUTE, "temp=20");
+    write_at("b", -399 * DAY, "temp=300"); /* This one is too brief. */
+    write_at("b", -399 * DAY + SECOND, "temp=20");
+    site.searches = true;
+    cr_assert_eq(phase_at(301 * MINUTE), RULE_FIRING);
+    cr_assert_eq(alert_of("b").ms[RULE_FIRED], 0);
+    for (int minute = 302; minute < 340; minute += 6) {
+        cr_assert_eq(phase_at(minute * MINUTE), RULE_INACTIVE);
+        fail_over();
+    }
+}
+
+Test(alarm_state, spikes_of_devices_that_are_hours_behind_fire)
+{
+    store_alarm(HOT);
+    for (int minute = 0; minute < 6; minute++) {
+        for (int i = 0; i < 2; i++) {
+            int64_t time_ms = (minute - 120 - 300 * i) * MINUTE;
+
+            write_at(i ? "b" : "a", time_ms, minute == 2 + i ? "temp=300" : "temp=20");
+            write_at(i ? "b" : "a", time_ms + SECOND, "temp=20");
+        }
+        cr_assert_eq(phase_at(minute * MINUTE), minute == 2 ? RULE_FIRING : RULE_INACTIVE);
+        cr_assert_eq(alert_of("b").ms[RULE_ACTIVE] != 0, minute == 3);
+    }
+}
+
+Test(alarm_state, of_too_many_backlogs_the_newest_values_count_with_a_warning)
+{
+    char id[16];
+
+    store_alarm(HOT);
+    for (int minute = 0; minute < 2; minute++) {
+        for (int i = 1; i <= 40; i++) {
+            (void)snprintf(id, sizeof id, "%d", i);
+            write_at(i == 1 ? "a" : id, (minute - 20 * i) * MINUTE,
+                     minute ? "temp=300" : "temp=20");
+        }
+        cr_assert_eq(phase_at(minute * MINUTE), minute ? RULE_FIRING : RULE_INACTIVE);
+    }
+    cr_assert_not_null(strstr(site.outcome.warnings, "too many rows came late"));
+}
+
+Test(alarm_state, an_alarm_that_fails_after_a_failover_still_has_its_alerts)
+{
+    struct rule_alert alert;
+
+    store_alarm(HOT);
+    write_at("a", 0, "temp=300");
+    cr_assert_eq(phase_at(0), RULE_FIRING);
+    write_at("b,x.y=1", 1, "temp=20");
+    write_at("b,x_y=1", 1, "temp=20");
+    fail_over();
+    evaluate(MINUTE);
+    cr_assert_not_null(strstr(site.outcome.error.detail, "the same labels"));
+    alert = alert_of("a");
+    cr_assert_eq(rule_state_phase(&alert), RULE_FIRING);
 }
 
 static void fire_and_lose(void (*lose)(void))

@@ -87,6 +87,44 @@ Test(rule_table, a_restored_rule_is_evaluated_once_the_webhooks_have_stored_its_
     cr_assert_neq(table.rules[0].unsent, 0);
 }
 
+#define ALARM(limit) "{name: x, rules: [{alert: X, alarm: {table: t, field: f, above: " limit "}}]}"
+
+/* Evaluate the only rule, and return whether it was to search its whole past. */
+static bool searches(int64_t after_ms, uint64_t duration_ms)
+{
+    struct rule_outcome outcome = {.is_decided = true};
+
+    now_ms += after_ms;
+    cr_assert(rule_table_choose(&table, now_ms, &request));
+    outcome.now_ms = request.now_ms;
+    (void)rule_table_finish(&table, 0, &outcome, (struct slice){0}, now_ms, duration_ms * 1000000);
+    return request.searches;
+}
+
+Test(rule_table, an_alarm_searches_after_its_own_edit_and_the_rarer_the_more_it_costs)
+{
+    use("groups: [" ALARM("1") "]");
+    cr_assert(searches(0, 1) && !searches(1000, 1));
+    use("groups: [" ALARM("1") ", {name: other, rules: []}]");
+    table.generation++;
+    cr_assert(!searches(1000, 1));
+    use("groups: [" ALARM("2") "]");
+    cr_assert(searches(1000, 1) && searches(RULE_SEARCH_MS_MIN, 500));
+    cr_assert(!searches(250 * RULE_SEARCH_FACTOR - 1000, 1));
+    cr_assert(searches(250 * RULE_SEARCH_FACTOR + 1000, 1));
+}
+
+Test(rule_table, the_alerts_of_an_alarm_that_fails_are_still_resent)
+{
+    use("groups: [" ALARM("1") ", {name: b, rules: [{alert: A, expr: up}]}]");
+    for (int i = 0; i < 7; i++, now_ms += 1000) {
+        (void)run(i == 0 ? ERR_OK : ERR_NOT_FOUND);
+        cr_assert_eq(table.rules[0].unsent != 0, i % 3 == 0);
+        cr_assert_eq(table.rules[1].unsent != 0, i == 0);
+        table.rules[0].unsent = table.rules[1].unsent = 0;
+    }
+}
+
 Test(rule_table, retries_are_bounded_and_a_failure_keeps_the_alerts)
 {
     use("groups: [" LONG "]");
