@@ -57,23 +57,42 @@ static void pg_attribute_noreturn() fail(struct remote *remote, enum millrace_co
     pool_fail(remote->server, code, message);
 }
 
-void remote_start(struct remote *remote, const char *statement, const char *params)
+void remote_next_result(struct remote *remote)
+{
+    enum millrace_code code;
+
+    if (remote->client == NULL || remote->results_left == 0 || remote->stream.release != NULL)
+        elog(ERROR, "the response of Millrace is not at the start of a result");
+    remote->results_left--;
+    if (remote->schema.release != NULL)
+        remote->schema.release(&remote->schema);
+    code = millrace_cursor_stream(remote->cursor, &remote->stream);
+    if (code == MILLRACE_OK && remote->stream.get_schema(&remote->stream, &remote->schema) != 0)
+        code = MILLRACE_NO_MEMORY;
+    if (code != MILLRACE_OK)
+        fail(remote, code);
+}
+
+void remote_start_several(struct remote *remote, const char *text, const char *params, int count)
 {
     struct millrace_text_options options = {
         .size = sizeof options, .params = params ? strings_to_utf8(params) : NULL, .read_only = 1};
     enum millrace_code code;
 
     remote_stop(remote);
-    statement = strings_to_utf8(statement);
+    text = strings_to_utf8(text);
     remote->client = pool_acquire(remote->server, remote->user, remote->policy);
     remote->level = millrace_feature_level(remote->client);
-    code = millrace_influxql(remote->client, statement, &options, &remote->cursor);
-    if (code == MILLRACE_OK)
-        code = millrace_cursor_stream(remote->cursor, &remote->stream);
-    if (code == MILLRACE_OK && remote->stream.get_schema(&remote->stream, &remote->schema) != 0)
-        code = MILLRACE_NO_MEMORY;
+    code = millrace_influxql(remote->client, text, &options, &remote->cursor);
     if (code != MILLRACE_OK)
         fail(remote, code);
+    remote->results_left = count;
+    remote_next_result(remote);
+}
+
+void remote_start(struct remote *remote, const char *statement, const char *params)
+{
+    remote_start_several(remote, statement, params, 1);
 }
 
 static void end_result(struct remote *remote)
@@ -84,6 +103,10 @@ static void end_result(struct remote *remote)
 
     if (remote->reports_warnings && warnings[0] != '\0')
         ereport(WARNING, errmsg("%s", strings_message(warnings)));
+    if (remote->results_left > 0) {
+        remote->stream.release(&remote->stream);
+        return;
+    }
     code = millrace_cursor_stream(remote->cursor, &second);
     if (code == MILLRACE_OK) {
         second.release(&second);
@@ -97,7 +120,7 @@ static void end_result(struct remote *remote)
 
 static void read_ahead(struct remote *remote)
 {
-    if (remote->client == NULL || remote->ahead.release != NULL)
+    if (remote->stream.release == NULL || remote->ahead.release != NULL)
         return;
     if (remote->stream.get_next(&remote->stream, &remote->ahead) != 0)
         fail(remote, millrace_cursor_code(remote->cursor));

@@ -1,5 +1,5 @@
 /*
- * remote.h - one InfluxQL statement at a time, and the Arrow batches of its result.
+ * remote.h - one InfluxQL request at a time, and the Arrow batches of its results.
  *
  * An SQL error unwinds the stack without returning, so everything of the library is held here, and
  * is released at the latest with the memory context that remote_new() was called in.
@@ -20,10 +20,11 @@ struct remote {
 
     /* The other members are private. */
     Oid server, user;
-    struct millrace *client; /* NULL once the result has been read completely. */
+    struct millrace *client; /* NULL once all results have been read completely. */
     struct millrace_cursor *cursor;
-    struct ArrowArrayStream stream;
-    struct ArrowArray ahead; /* The batch after `batch`, if it has been read. */
+    int results_left;               /* Those after the current one. */
+    struct ArrowArrayStream stream; /* It is released at the end of its result. */
+    struct ArrowArray ahead;        /* The batch after `batch`, if it has been read. */
     MemoryContextCallback cleanup;
 };
 
@@ -33,6 +34,12 @@ struct remote *remote_new(Oid server, Oid user);
 /** End the previous statement and start one. Both texts are in the database's encoding. `params`
  * is a JSON object, or NULL. */
 void remote_start(struct remote *remote, const char *statement, const char *params);
+
+/** The same for a text with `count` statements. The first result becomes the current one. */
+void remote_start_several(struct remote *remote, const char *text, const char *params, int count);
+
+/** Go on to the next result, after remote_next() has reached the end of the current one. */
+void remote_next_result(struct remote *remote);
 
 /** Read the next batch, which has at least one row. Returns false at the end. */
 bool remote_next(struct remote *remote);

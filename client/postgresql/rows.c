@@ -45,7 +45,8 @@ void rows_stop(struct rows *rows)
 void rows_start(struct rows *rows, const struct statement *statement)
 {
     rows_stop(rows);
-    remote_start(rows->source->remote, statement->text, statement->params);
+    remote_start_several(rows->source->remote, statement->text, statement->params,
+                         statement_count(statement));
     rows->statement = statement;
 }
 
@@ -104,12 +105,23 @@ static struct binding bind_output(const struct rows *rows, const struct output *
                             .from_ns = rows->statement->from_ns};
 }
 
+/* Read a batch of the current statement, or of one that follows it. */
+static bool fetch_batch(struct rows *rows)
+{
+    while (rows->statement != NULL && !remote_next(rows->source->remote)) {
+        rows->statement = rows->statement->next;
+        if (rows->statement != NULL)
+            remote_next_result(rows->source->remote);
+    }
+    return rows->statement != NULL;
+}
+
 static bool next_batch(struct rows *rows)
 {
     MemoryContext outer;
     ListCell *cell;
 
-    if (rows->statement == NULL || !remote_next(rows->source->remote)) {
+    if (!fetch_batch(rows)) {
         rows_stop(rows);
         return false;
     }

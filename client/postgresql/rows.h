@@ -14,7 +14,8 @@ struct rows;
 /** Make a reader that uses the source's remote, and ends with the current memory context. */
 struct rows *rows_new(struct source *source);
 
-/** Run a statement, which is borrowed until the next call of this function or of rows_stop(). */
+/** Run a statement and those that follow it. They are borrowed until the next call of this function
+ * or of rows_stop(). */
 void rows_start(struct rows *rows, const struct statement *statement);
 
 /** Store the outputs of the next row at their positions. Values are valid until the next call, and

@@ -140,7 +140,7 @@ static void add_binned(struct scan *scan, struct request request, const struct b
     request.is_aggregated = request.bin_us == 0 || request.bin_us >= BIN_US_MIN;
     if (request.is_aggregated) {
         scan->statements =
-            list_concat(scan->statements, split_write(scan->split, scan->source, &request));
+            lappend(scan->statements, split_write(scan->split, scan->source, &request));
     } else {
         request.bin_us = 0;
         add_statement(scan, &request);
@@ -232,10 +232,13 @@ static bool read_tuple(struct scan *scan, TupleTableSlot *slot)
     ExecClearTuple(slot);
     memset(slot->tts_isnull, true, (size_t)slot->tts_tupleDescriptor->natts);
     while (!rows_next(scan->rows, slot->tts_values, slot->tts_isnull)) {
+        const struct statement *statement;
+
         if (scan->next_statement == list_length(scan->statements))
             return false;
-        rows_start(scan->rows, list_nth(scan->statements, scan->next_statement++));
-        scan->statement_count++;
+        statement = list_nth(scan->statements, scan->next_statement++);
+        rows_start(scan->rows, statement);
+        scan->statement_count += statement_count(statement);
     }
     scan->row_count++;
     ExecStoreVirtualTuple(slot);

@@ -13,13 +13,16 @@ enum {
      * its rows in memory. */
     COMPUTED_SIZE_MAX = 128,
     COMPUTED_COLUMNS_MAX = 32,
+    TEXT_SIZE_MAX = 256 * 1024, /* A node with the least memory accepts 384 KiB. */
+    LEVEL_WITH_SNAPSHOT = 11,
 };
 
 struct split {
     PlanState *scan;
-    List *tests;    /* Outputs. */
-    List *filters;  /* One for each test. */
-    List *outcomes; /* Each is a Bitmapset with the positions of the tests that are true. */
+    List *tests;       /* Outputs. */
+    List *filters;     /* One for each test. */
+    Bitmapset *fields; /* The attribute numbers of those in the tests. */
+    List *outcomes;    /* Each is a Bitmapset with the positions of the tests that are true. */
 };
 
 /* ---- Tests ---- */
@@ -88,7 +91,6 @@ static bool is_possible(const struct split *split, const Bitmapset *outcome, int
     return true;
 }
 
-/* A missing field makes no test true. So an outcome comes before those with fewer true tests. */
 static void add_outcomes(struct split *split, Bitmapset *outcome, int count)
 {
     const struct output *next;
@@ -117,6 +119,7 @@ struct split *split_new(const struct scope *scope, List *outputs, PlanState *sca
         if (output->kind != PARTIAL_TEST)
             continue;
         split->tests = lappend(split->tests, output);
+        split->fields = bms_add_members(split->fields, scope_columns(scope, output->test));
         split->filters = lappend(split->filters, filter_parse(scope, output->test));
         if (llast(split->filters) == NULL)
             elog(ERROR, "the plan has a test that Millrace cannot evaluate");
@@ -153,6 +156,7 @@ static bool write_tests(const struct split *split, struct where *where, List **t
         *terms = lappend(*terms, strings_join(own.terms, " AND "));
     }
     where->params = own.params;
+    where->params_size = own.params_size;
     return true;
 }
 
@@ -228,12 +232,12 @@ static char *write_any_present(struct source *source, const Bitmapset *fields)
 
 /* ---- Statements ---- */
 
-static List *write_raw(struct source *source, struct request request, List *terms)
+static struct statement *write_raw(struct source *source, struct request request, List *terms)
 {
     request.is_aggregated = false;
     request.bin_us = 0;
     request.terms = terms;
-    return list_make1(statement_write(source, &request));
+    return statement_write(source, &request);
 }
 
 static List *write_outcomes(const struct split *split, struct source *source,
@@ -257,27 +261,47 @@ static List *write_outcomes(const struct split *split, struct source *source,
     return statements;
 }
 
-List *split_write(const struct split *split, struct source *source, const struct request *request)
+/* Returns NIL unless Millrace can evaluate all tests and formulas. Each statement has all
+ * parameters. A field that the site lacks could appear between the planning of two statements. */
+static List *write_parts(const struct split *split, struct source *source, struct request request,
+                         struct where *where)
 {
-    struct where where = *request->where;
-    struct request part = *request, computing;
+    struct request computing;
     List *tests = NIL, *guards = NIL, *statements;
     Bitmapset *fields = NULL;
     char *any_present;
 
-    part.where = &where;
-    if (!write_tests(split, &where, &tests) ||
-        !write_formulas(split, source, request->outputs, &guards, &fields))
-        return write_raw(source, *request, NIL);
+    request.where = where;
+    if (!has_fields(source, split->fields) || !write_tests(split, where, &tests) ||
+        !write_formulas(split, source, request.outputs, &guards, &fields))
+        return NIL;
     if (guards == NIL)
-        return write_outcomes(split, source, part, tests, NIL);
+        return write_outcomes(split, source, request, tests, NIL);
     any_present = write_any_present(source, fields);
-    computing = part;
+    computing = request;
     computing.operand = &source->table->columns[bms_next_member(fields, -1)];
     statements = write_outcomes(split, source, computing, tests, guards);
-    statements = list_concat(
-        statements, write_raw(source, *request,
-                              list_make2(negate(strings_join(guards, " AND ")), any_present)));
-    return list_concat(statements,
-                       write_outcomes(split, source, part, tests, list_make1(negate(any_present))));
+    statements = lappend(
+        statements,
+        write_raw(source, request, list_make2(negate(strings_join(guards, " AND ")), any_present)));
+    return list_concat(
+        statements, write_outcomes(split, source, request, tests, list_make1(negate(any_present))));
+}
+
+struct statement *split_write(const struct split *split, struct source *source,
+                              const struct request *request)
+{
+    struct where where = *request->where;
+    List *parts = write_parts(split, source, *request, &where);
+
+    if (list_length(parts) == 1)
+        return linitial(parts);
+    if (parts != NIL && source->remote->level >= LEVEL_WITH_SNAPSHOT &&
+        where_fits(&where, list_length(parts))) {
+        struct statement *combined = statement_combine(parts);
+
+        if (strlen(combined->text) <= TEXT_SIZE_MAX)
+            return combined;
+    }
+    return write_raw(source, *request, NIL);
 }

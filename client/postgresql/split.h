@@ -14,9 +14,8 @@
  *     those with none of the fields    aggregated; the formulas are null
  *     all others                       read as raw rows
  *
- * Each row is in exactly one statement, which has all its aggregates. So a count and a sum agree
- * even while rows are being written. The statements come in such an order that a row which gains a
- * field meanwhile is not read twice.
+ * The statements go in one request, WITH SNAPSHOT, so each row is in exactly one of them, even while
+ * it is being overwritten. A site that lacks that clause gets one statement for the raw rows.
  */
 #ifndef CLIENT_POSTGRESQL_SPLIT_H
 #define CLIENT_POSTGRESQL_SPLIT_H
@@ -31,8 +30,9 @@ bool split_is_test(const struct scope *scope, Expr *condition);
 /** Prepare for the tests among the outputs of a scan, in the current memory context. */
 struct split *split_new(const struct scope *scope, List *outputs, PlanState *scan);
 
-/** Return the statements for an aggregating request, in the current memory context. If Millrace
+/** Combine the statements for an aggregating request, in the current memory context. If Millrace
  * cannot evaluate all tests and formulas exactly, that is one statement for the raw rows. */
-List *split_write(const struct split *split, struct source *source, const struct request *request);
+struct statement *split_write(const struct split *split, struct source *source,
+                              const struct request *request);
 
 #endif

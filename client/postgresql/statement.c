@@ -216,3 +216,29 @@ struct statement *statement_write(struct source *source, const struct request *r
         statement->params = psprintf("{%s}", strings_join(request->where->params, ","));
     return statement;
 }
+
+struct statement *statement_combine(List *statements)
+{
+    struct statement *first = linitial(statements);
+    List *texts = NIL;
+    ListCell *cell;
+
+    foreach (cell, statements) {
+        struct statement *statement = lfirst(cell);
+        const ListCell *next = lnext(statements, cell);
+
+        statement->next = next != NULL ? lfirst(next) : NULL;
+        texts = lappend(texts, statement->text);
+    }
+    first->text = psprintf("WITH SNAPSHOT %s", strings_join(texts, "; "));
+    return first;
+}
+
+int statement_count(const struct statement *statement)
+{
+    int count = 0;
+
+    for (; statement != NULL; statement = statement->next)
+        count++;
+    return count;
+}

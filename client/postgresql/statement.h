@@ -49,10 +49,18 @@ struct statement {
     List *outputs;
     struct places *places; /* One for each output. */
     int item_count;
-    int64 from_ns; /* The start of the request's range. */
+    int64 from_ns;                /* The start of the request's range. */
+    const struct statement *next; /* The one that follows it in `text`, or NULL. */
 };
 
 /** Write a statement in the current memory context. */
 struct statement *statement_write(struct source *source, const struct request *request);
+
+/** Make the first of several statements run them all, in one snapshot, and return it. They must have
+ * the same parameters, and the site needs feature level 11. */
+struct statement *statement_combine(List *statements);
+
+/** Count a statement and those that follow it. */
+int statement_count(const struct statement *statement);
 
 #endif

@@ -22,6 +22,9 @@ enum {
     RANGES_MAX = 256,
 };
 
+/* These limits apply to all statements of a request together. */
+enum { REQUEST_PATTERNS_MAX = 512, REQUEST_PARAMS_SIZE_MAX = 256 * 1024 };
+
 /* A term is InfluxQL, or one of these two, which are compared by address. */
 static const char ALWAYS[] = "true", NEVER[] = "false";
 
@@ -365,4 +368,10 @@ bool where_add(struct where *where, struct filter *filter)
             where->present = bms_add_member(where->present, filter->column->number);
     }
     return where->is_exact;
+}
+
+bool where_fits(const struct where *where, int count)
+{
+    return where->patterns * count <= REQUEST_PATTERNS_MAX &&
+           where->params_size * (size_t)count <= REQUEST_PARAMS_SIZE_MAX;
 }

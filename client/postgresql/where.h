@@ -40,4 +40,7 @@ void where_restrict(struct where *where, const List *ranges);
 /** Add a filter. Returns whether the clause selects only rows that the filter accepts. */
 bool where_add(struct where *where, struct filter *filter);
 
+/** Whether one request may have the clause this many times. */
+bool where_fits(const struct where *where, int count);
+
 #endif

@@ -91,11 +91,26 @@ static bool is_about_tables(const struct influxql_statement *statement)
 
 /* ---- Reading ------------------------------------------------------------------------------- */
 
+/* Take the words WITH SNAPSHOT, if the query starts with them. */
+static bool take_snapshot_clause(struct token *start)
+{
+    struct token token = *start;
+
+    if (!token_take(&token, "WITH") || !token_take(&token, "SNAPSHOT"))
+        return false;
+    *start = token;
+    return true;
+}
+
 static enum err read_statement(struct influxql *query, struct token *token)
 {
     struct influxql_statement *statement = &query->statement;
     enum err err = influxql_statement_read(token, query->params, statement);
 
+    if (err == ERR_OK && query->with.shares_snapshot &&
+        (statement->kind != INFLUXQL_SELECT || statement->clauses.into != NULL))
+        return err_set(ERR_INVALID, "WITH SNAPSHOT allows only SELECT without INTO: send other "
+                                    "statements in a request of their own");
     if (err == ERR_OK && statement->database[0] == '\0' &&
         (statement->kind == INFLUXQL_SHOW_POLICIES || is_about_tables(statement)))
         memcpy(statement->database, query->request.database.data, query->request.database.size + 1);
@@ -162,8 +177,8 @@ static enum err find_place(struct influxql *query, struct job_env *env, bool sel
 {
     enum err err;
 
-    query->with.has_places =
-        query->request.has_places && query->count == 1 && selects && !env->changes;
+    query->with.has_places = query->request.has_places && query->count == 1 && selects &&
+                             !env->changes && !query->with.shares_snapshot;
     if (query->request.place.size == 0)
         return ERR_OK;
     if (!query->with.has_places)
@@ -235,6 +250,8 @@ static enum err begin_statement(struct influxql *query, struct job_env *env, enu
     if (err != ERR_OK)
         return err;
     query->charged = statement->tree.size;
+    if (query->with.shares_snapshot && query->response.results == 0)
+        job_begin_snapshot(env);
     query->with.is_simple =
         query->request.text.size <= SHORT_TEXT && influxql_needs_little(statement);
     env->lookup = (struct job_lookup){
@@ -349,9 +366,12 @@ static bool retract(struct influxql *query, struct job_env *env)
     return true;
 }
 
-/* A SELECT INTO may read the table that it writes, so it cannot be repeated after a write. */
-static bool is_repeatable(const struct influxql *query)
+/* A SELECT INTO may read the table that it writes, so it cannot be repeated after a write. A shared
+ * snapshot cannot be replaced once it has given a result. */
+static bool is_repeatable(const struct influxql *query, enum err err)
 {
+    if (query->with.shares_snapshot)
+        return query->response.results == 0 || err == ERR_BUSY;
     if (query->statement.kind == INFLUXQL_SELECT)
         return !query->has_written;
     return !influxql_statement_changes(&query->statement);
@@ -359,7 +379,8 @@ static bool is_repeatable(const struct influxql *query)
 
 /* Handle an error of the current statement. Restart the statement if that can help and the client
  * has seen none of its rows. Fail the whole request if the error is not specific to the statement
- * and nothing has been written. Otherwise report the error in the statement's result. */
+ * and nothing has been written, or, with a shared snapshot, sent. The client can then repeat it.
+ * Otherwise report the error in the statement's result. */
 static enum err fail(struct job *job, struct job_env *env, enum err err)
 {
     struct influxql *query = (struct influxql *)job;
@@ -375,11 +396,12 @@ static enum err fail(struct job *job, struct job_env *env, enum err err)
         query->inner->fail(query->inner, env, err) == ERR_OK)
         return ERR_OK;
     env->broken = !retract(query, env);
-    if (job_may_restart(env, err) && !env->broken && is_repeatable(query)) {
+    if (job_may_restart(env, err) && !env->broken && is_repeatable(query, err)) {
         drop_statement(query, env);
         env->restarts++;
         query->phase = YIELDING;
-    } else if (of_request && query->response.results == 0 && env->taken == 0) {
+    } else if (of_request && env->taken == 0 &&
+               (query->response.results == 0 || query->with.shares_snapshot)) {
         return err;
     } else {
         end_statement(query, env, err, err_detail());
@@ -534,6 +556,7 @@ enum err influxql_new(const struct influxql_request *request, struct job **ret_j
                                         .policy = query->request.policy.data,
                                         .site = &query->site,
                                         .response = &query->response};
+    query->with.shares_snapshot = take_snapshot_clause(&query->start);
     *ret_job = &query->job;
     return ERR_OK;
 }

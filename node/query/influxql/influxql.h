@@ -4,6 +4,9 @@
  * No statement runs unless all of them parse and the client has the permissions for all. After the
  * first statement that fails, the others report "not executed". README.md describes the stages.
  *
+ * Each SELECT has a snapshot of its own. If the text starts with WITH SNAPSHOT, all its statements
+ * share one. They must be SELECTs without INTO, and only the first can restart with a new snapshot.
+ *
  * ERRORS   Before any result is written, the job itself can fail: with ERR_INVALID if the text does
  *          not parse, with ERR_DENIED, or with a transient error. Other errors are reported in the
  *          result of their statement. That result then has no rows or, if rows were already sent,

@@ -145,7 +145,7 @@ PAUSING = f"SELECT {COLUMNS} FROM a, b WHERE time >= 0 AND time < 80000s GROUP B
 
 
 @contextlib.contextmanager
-def paused(node, database):
+def paused(node, database, q=PAUSING):
     """Start a statement, and give its unread response."""
     write(node.http, database, [line for i in range(SERIES) for line in (f"a,id={i} v=1000i 0", f"b,id={i} v=1000 0")])
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.http, timeout=TIMEOUT)) as connection:
@@ -153,7 +153,7 @@ def paused(node, database):
         connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
         connection.sock.settimeout(TIMEOUT)
         connection.sock.connect(("127.0.0.1", node.http))
-        connection.request("GET", "/query?" + urllib.parse.urlencode({"db": database, "q": PAUSING, "epoch": "s"}))
+        connection.request("GET", "/query?" + urllib.parse.urlencode({"db": database, "q": q, "epoch": "s"}))
         with contextlib.closing(connection.getresponse()) as response:
             assert response.status == 200
             yield response
@@ -172,6 +172,17 @@ def test_a_paused_statement_does_not_see_a_delete(site):
         results(site.nodes[0], "slow", "DELETE FROM b WHERE time = 0")
         assert retained(site) > 0
         assert first_values(response) == [1000, 1000]
+
+
+@pytest.mark.parametrize("prefix, expected", [("WITH SNAPSHOT", 1000), ("", 2000)])
+def test_statements_share_a_snapshot_on_request(site, prefix, expected):
+    database = f"shared{expected}"
+    q = f"{prefix} {PAUSING.replace('a, b', 'a')}; SELECT v FROM b; SELECT max(v) FROM b"
+    with paused(site.nodes[0], database, q) as response:
+        write(site.nodes[0].http, database, [f"b,id={i} v=2000 0" for i in range(SERIES)])
+        results(site.nodes[0], database, "DELETE FROM b WHERE time = 5s")
+        _, rows, highest = (result["series"][0]["values"] for result in json.load(response)["results"])
+    assert rows == [[0, expected]] * SERIES and highest == [[0, expected]]
 
 
 def test_a_client_that_vanishes_leaves_no_snapshot(site):

@@ -1,4 +1,6 @@
 """The aggregates that BI tools write: Millrace computes them, and they equal those of a local table."""
+import concurrent.futures
+import itertools
 import re
 
 import pytest
@@ -21,9 +23,13 @@ def server():
 
 
 @pytest.fixture(scope="module")
-def database(server, make_shared_cluster):
+def site(make_shared_cluster):
+    return make_shared_cluster(nodes=1, shards=2).start()
+
+
+@pytest.fixture(scope="module")
+def database(server, site):
     """The tables `sensor` and `odd`, and their copies in the schema `plain`."""
-    site = make_shared_cluster(nodes=1, shards=2).start()
     must(site.run("write", "--db", "plant", "--precision", "s", data="".join(
         f'sensor,device=p{device},c0=x temp={70 + (step * 7 + device) % 50 / 2},parts={(step + device) % 9}i,'
         f'state="{"run" if step % 10 else f"fault{step % 7}"}",ok={step % 3 > 0} {START + 60 * step}\n'
@@ -172,10 +178,42 @@ def test_correlated_aggregate_runs_again_for_each_row(sql):
                      "FROM @sensor s WHERE s.device = asset.device) FROM asset")
 
 
+def test_row_that_is_being_overwritten_counts_once(server, site):
+    """Each write moves all rows to another statement. 1e60 is beyond the bounds of a formula."""
+    values = itertools.cycle([10, 90, 1e60])
+
+    def flip():
+        value = next(values)
+        site.nodes[0].write("/write?db=flips", "".join(f"t,d=d{n % 4} v={value} {n}\n" for n in range(8)))
+
+    flip()
+    sql = server.new_database()
+    sql("CALL millrace.attach(%s, 'flips')", site.natives())
+    queries = {"SELECT count(*), count(*) FILTER (WHERE v > 80) FROM t": 2, "SELECT count(v * 2) FROM t": 3,
+               "SELECT count(*), sum(CASE WHEN v < 80 THEN v + 1 END) FROM t": 5}
+    assert {query: total(sql.plan(query), "Statements") for query in queries} == queries
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        for query in list(queries) * 15:
+            reader = pool.submit(sql, query)
+            for _ in itertools.takewhile(lambda _: not reader.done(), range(10)):
+                flip()
+            assert reader.result()[0][0] == 8, query
+
+
+def test_statements_that_exceed_one_request_become_raw_rows(sql):
+    """Repeated in eight statements, each of these conditions exceeds the limit on parameters."""
+    names = ", ".join(f"'{n:0100}'" for n in range(400))
+    for condition in f"device IN ({names}, 'p1')", "state <> repeat('ü', 18000)":
+        query = f"SELECT {FAULTS} FROM @sensor WHERE {condition}"
+        assert isinstance(check_equal(sql, query), list)
+        assert total(sql.plan(query.replace("@", "")), "Statements") == 1
+
+
 @releases.needs("0.8.1")
 def test_site_of_release_0_8_gives_the_same_rows(server, make_cluster):
-    """It is the oldest that aggregates."""
+    """It is the oldest that aggregates. Its statements cannot share a snapshot."""
     old = make_cluster(nodes=1, programs=releases.programs("0.8.1")).start()
     copy = Copy(server.new_database(), old, 1, 200)
     queries = [f"SELECT line, {copy.aggregate()}, {copy.aggregate()} FROM @ GROUP BY 1" for _ in range(60)]
     assert [query for query in queries if copy.differs(query)] == []
+    assert "Rows Received: 200" in copy.sql.plan(f"SELECT count(*) FILTER (WHERE f > 0) FROM {copy.remote}")

@@ -36,6 +36,7 @@ struct influxql_job {
     bool is_simple;                 /* Planning takes only brief steps: influxql_needs_little(). */
     bool has_places;                /* The client can resume the response. */
     const struct influxql_place *place; /* Where it resumes, or NULL. */
+    bool shares_snapshot; /* The query has begun a snapshot, which the statement must not end. */
 };
 
 /** Create the job of a statement. An error is reported as that statement's. */

@@ -126,6 +126,8 @@ static bool is_export(const struct select *select)
     const struct influxql_plan *plan = &select->plan;
     const struct influxql_clauses *clauses = plan->clauses;
 
+    if (plan->with->shares_snapshot)
+        return false;
     if (select->lists_tags &&
         (clauses->limit > 0 || clauses->series_limit > 0 || clauses->series_offset > 0))
         return false;
@@ -264,13 +266,18 @@ static bool is_brief(const struct job *job)
     return select->plan.with->is_simple && select->request.columns.rows <= JOB_BRIEF_NAMES;
 }
 
+static bool owns_snapshot(const struct influxql_plan *plan)
+{
+    return plan->outer == NULL && !plan->with->shares_snapshot;
+}
+
 static void free_job(struct job *job, struct job_env *env)
 {
     struct select *select = (struct select *)job;
 
     if (select->work != NULL)
         select->work->free(select->work, env);
-    if (select->plan.outer == NULL)
+    if (owns_snapshot(&select->plan))
         job_end_snapshot(env);
     influxql_subquery_free(select->subquery);
     job_request_clear(env, &select->request);
@@ -298,7 +305,7 @@ enum err influxql_select_new_inner(const struct influxql_job *with,
                                           .query_memory = &select->query_memory,
                                           .arena = {.memory = memory, .what = "the plan"}};
     select->keys.plan = &select->plan;
-    if (outer == NULL)
+    if (owns_snapshot(&select->plan))
         job_begin_snapshot(with->env);
     err = begin_plan(select);
     if (err != ERR_OK) {

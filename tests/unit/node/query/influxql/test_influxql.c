@@ -67,3 +67,73 @@ Test(influxql, a_limit_counts_the_rows_of_the_snapshot_in_which_the_tags_were_li
     cr_assert(run("SELECT v FROM t GROUP BY * SLIMIT 1", NULL));
     cr_assert_not(run("SELECT v FROM t LIMIT 1", NULL));
 }
+
+/* ---- WITH SNAPSHOT ---- */
+
+struct loss {
+    const char *table; /* The first request for it fails. */
+    enum err err;
+    bool has_failed;
+    uint32_t snapshots; /* How many had begun at the last request. */
+};
+
+static enum err fail_once(void *ctx, struct job_env *env, enum job_next request)
+{
+    struct loss *loss = ctx;
+
+    if (request != JOB_REQUEST)
+        return ERR_OK;
+    cr_assert(env->in_snapshot);
+    loss->snapshots = env->snapshots;
+    if (loss->has_failed || strcmp(env->requests->query.table, loss->table) != 0)
+        return ERR_OK;
+    loss->has_failed = true;
+    env->snapshot_lost = loss->err == ERR_UNAVAILABLE;
+    return err_set(loss->err, "a fault");
+}
+
+static enum err run_shared(const char *text, struct loss *loss)
+{
+    struct influxql_request request = {.text = slice_from_text(text),
+                                       .database = {"db", 2},
+                                       .style = {.form = &influxql_text_csv, .epoch_ns = 1}};
+    struct query_rig *rig = query_rig_new(2);
+    struct bytes out = {0};
+    struct job *job;
+    enum err err;
+
+    query_rig_write(rig, "db", slice_from_text("a v=1 1\nb v=2 1"));
+    cr_assert_eq(influxql_new(&request, &job), ERR_OK);
+    err = query_rig_run_with(rig, job, 0, fail_once, loss, &out);
+    bytes_fini(&out);
+    query_rig_free(rig);
+    return err;
+}
+
+Test(influxql, a_shared_snapshot_is_replaced_only_before_the_first_result)
+{
+    static const char text[] = "with snapshot SELECT sum(v) FROM a; SELECT v FROM b";
+    struct loss early = {"a", .err = ERR_UNAVAILABLE}, late = {"b", .err = ERR_UNAVAILABLE};
+    struct loss busy = {"b", .err = ERR_BUSY};
+
+    cr_assert_eq(run_shared(text, &early), ERR_OK);
+    cr_assert_eq(early.snapshots, 2);
+    cr_assert_eq(run_shared(text, &late), ERR_UNAVAILABLE);
+    cr_assert_eq(run_shared(text, &busy), ERR_OK);
+    cr_assert(busy.has_failed && busy.snapshots == 1);
+}
+
+Test(influxql, only_selects_share_a_snapshot)
+{
+    static const char *const texts[] = {
+        "WITH SNAPSHOT SELECT v FROM a; DELETE FROM b", "WITH SNAPSHOT SELECT v INTO b FROM a",
+        "WITH SNAPSHOT SHOW SERIES", "SELECT v FROM a; WITH SNAPSHOT SELECT v FROM b",
+        "WITH SELECT v FROM a"};
+
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+        struct loss none = {.table = ""};
+
+        cr_assert_eq(run_shared(texts[i], &none), ERR_INVALID, "%s", texts[i]);
+        cr_assert_eq(none.snapshots, 0);
+    }
+}
