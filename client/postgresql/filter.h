@@ -41,9 +41,10 @@ struct filter {
     Oid subject_type; /* That of the column or the trend. */
     Oid value_type;   /* For an array, the type of its elements. */
 
-    bool has_time, has_rest; /* The tree has a condition on the time, or one on the rest. */
-    bool limits_time,
-        limits_rest; /* Those of one sort can reject a row, whatever the others say. */
+    /* Whether the tree has a condition on the time, and one on anything else. */
+    bool has_time, has_rest;
+    /* Whether those of that sort alone can reject a row. Under OR, each operand needs one. */
+    bool limits_time, limits_rest;
 };
 
 /** Parse a condition into the current memory context. Returns NULL if only PostgreSQL can

@@ -312,12 +312,29 @@ static bool has_parameter(Node *node, void *ctx)
     return node != NULL && (IsA(node, Param) || expression_tree_walker(node, has_parameter, ctx));
 }
 
+/* A view that is read with its owner's rights may hide some of the values that a tag has. */
+static void explain_statements(const struct scan *scan, ExplainState *state)
+{
+    List *texts = NIL;
+    ListCell *cell;
+
+    if (scan->source->has_tested_tag && scan->user != GetUserId()) {
+        ExplainPropertyList("InfluxQL", list_make1(pstrdup("(visible to the view's owner)")),
+                            state);
+        return;
+    }
+    foreach (cell, scan->statements)
+        texts = lappend(texts, strings_printable(((const struct statement *)lfirst(cell))->text));
+    ExplainPropertyList("InfluxQL", texts != NIL ? texts : list_make1(pstrdup("(no rows)")), state);
+    if (texts != NIL && ((const struct statement *)linitial(scan->statements))->params != NULL)
+        ExplainPropertyText("Parameters",
+                            ((const struct statement *)linitial(scan->statements))->params, state);
+}
+
 void scan_explain(ForeignScanState *node, ExplainState *state)
 {
     const ForeignScan *plan = (const ForeignScan *)node->ss.ps.plan;
     struct scan *scan = node->fdw_state;
-    List *texts = NIL;
-    ListCell *cell;
 
     if (scan->rows == NULL) {
         if (state->analyze)
@@ -330,12 +347,7 @@ void scan_explain(ForeignScanState *node, ExplainState *state)
         }
         start_run(scan);
     }
-    foreach (cell, scan->statements)
-        texts = lappend(texts, strings_printable(((const struct statement *)lfirst(cell))->text));
-    ExplainPropertyList("InfluxQL", texts != NIL ? texts : list_make1(pstrdup("(no rows)")), state);
-    if (texts != NIL && ((const struct statement *)linitial(scan->statements))->params != NULL)
-        ExplainPropertyText("Parameters",
-                            ((const struct statement *)linitial(scan->statements))->params, state);
+    explain_statements(scan, state);
     if (scan->rechecks != NIL)
         ExplainPropertyInteger("Rechecked Conditions", NULL, list_length(scan->rechecks), state);
     if (state->analyze) {

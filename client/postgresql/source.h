@@ -19,6 +19,7 @@ struct source {
      * rows nor return those that lack the selected fields. */
     bool has_rows;
     List *fields; /* The names of all fields, including those that the foreign table lacks. */
+    bool has_tested_tag; /* tag_test.h sets it once statements may name values of any row. */
 
     /* The other members are private. The sets hold attribute numbers. */
     const char *qualified_name; /* The table in InfluxQL, with the policy that scans read. */

@@ -174,7 +174,7 @@ bool tag_test_run(struct tag_test *test, struct source *source, PlanState *scan)
                 test->passing = lappend(test->passing, lfirst(cell));
         }
     }
-    test->has_run = true;
+    test->has_run = source->has_tested_tag = true;
     MemoryContextSwitchTo(outer);
     return test->is_listed &&
            list_length(test->passing) <= Max(SHORT_LIST_MAX, list_length(test->values) / 2);

@@ -196,6 +196,18 @@ def test_condition_on_a_tag_finds_a_series_that_was_just_written(sql, site):
         assert sql("EXECUTE fresh") == [(count,)]
 
 
+def test_plan_does_not_show_tag_values_that_a_view_hides(sql):
+    query = "SELECT temp FROM own_hall WHERE device > 'p'"
+    sql("BEGIN; CREATE VIEW own_hall WITH (security_barrier) AS SELECT * FROM millrace_public.b WHERE hall = 'h1';"
+        "CREATE ROLE tenant; GRANT SELECT ON own_hall TO tenant")
+    try:
+        assert ':"p0"' in sql.plan(query)
+        sql("SET ROLE tenant")
+        assert ':"p0"' not in sql.plan(query) and len(sql(query)) == STEPS
+    finally:
+        sql("ROLLBACK")
+
+
 def test_both_spellings_of_a_text_match_and_no_other(sql):
     padding = ", ".join(f"'ä{n}'" for n in range(60))
     for word, value in ("€'\\x", 1), ("ö", 2), ("Ã¶", 4):
