@@ -5,6 +5,8 @@
     private.py      the server behind the prompt
     relay.py        its way to root's admin socket
     serve.py        the server for BI tools
+    cluster.py      where that server is
+    refresh.py      what its timer does
     roles.py        the privileges and limits of its users
 
 It needs only the standard library.
@@ -13,26 +15,29 @@ import os
 import signal
 import sys
 
-import private
-import serve
-from connection import Connection
 from postgresql import Failure
 
 
 def main() -> int:
     program, action, database, timeout_ms, folder, listen, port, *psql_arguments = sys.argv[1:]
-    site = Connection.take(program, database, int(timeout_ms))
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) != signal.SIG_IGN:  # As under nohup.
             signal.signal(number, lambda received, _: sys.exit(128 + received))
     try:
+        # A refresh runs each minute, and importing the other modules would double its time in Python.
+        if action == "refresh":
+            import refresh
+            refresh.refresh()
+            return 0
+        import private
+        import serve
+        from connection import Connection
+        site = Connection.take(program, database, int(timeout_ms))
         if action == "psql":
             return private.run_psql(site, folder, psql_arguments)
         os.umask(0o022)
         if action == "serve":
             serve.serve(site, listen, int(port))
-        elif action == "refresh":
-            serve.refresh()
         else:
             serve.stop()
         return 0

@@ -8,10 +8,9 @@ import re
 import urllib.parse
 from typing import Any
 
-from postgresql import Failure, Server, attempt, literal
+from postgresql import UNTRUSTED, Failure, Server, attempt, literal
 
 VARIABLES = ("MILLRACE_NODE", "MILLRACE_TLS_CA", "MILLRACE_TLS_CERT", "MILLRACE_TLS_KEY", "MILLRACE_TOKEN")
-UNTRUSTED = "TLS: its certificate"  # The library says this of a node that it cannot verify.
 
 
 def digest(data: bytes) -> str:

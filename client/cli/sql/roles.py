@@ -99,7 +99,8 @@ def end_long_transactions(server: Server) -> None:
     ended = server.sql("template1", f"""
         WITH limits AS (
             SELECT oid, 2 * regexp_replace(substr(setting, 19), '^[0-9.]+$', '\\&ms')::interval AS longest
-            FROM ({MEMBERS}) members, unnest(rolconfig) setting WHERE starts_with(setting, 'statement_timeout=')
+            FROM ({MEMBERS}) members, unnest(rolconfig) setting
+            WHERE setting ~ '^statement_timeout=[0-9.]+ *[a-z]*$'
         ), overdue AS MATERIALIZED (
             SELECT pid, usename, longest FROM pg_stat_activity JOIN limits ON usesysid = oid
             WHERE longest > '0' AND leader_pid IS NULL

@@ -21,18 +21,16 @@ import os
 import pathlib
 import re
 import secrets
-import shlex
 import socket
 import ssl
 import time
 
 import postgresql
 import roles
-from connection import UNTRUSTED, Connection, digest
-from postgresql import Failure, Server, as_server, attempt, identifier, literal, run, warn
+from cluster import CLUSTER, ETC, clusters, existing, find, how_to_start, is_active, owner_command, runs_with, unit_of
+from connection import Connection, digest
+from postgresql import UNTRUSTED, Failure, Server, as_server, attempt, identifier, literal, run, warn
 
-CLUSTER = "millrace"
-ETC = pathlib.Path("/etc/millrace-sql")
 NODE_CA = "/etc/millrace/tls/ca.crt"
 TIMER = "millrace-sql-refresh.timer"
 TOKEN_WAIT_S = 10  # A new token reaches all nodes within a second.
@@ -80,45 +78,6 @@ def require_root(action: str) -> None:
 
 
 # ---- The cluster ----
-
-def clusters() -> list[list[str]]:
-    """The version, name, port and status of each cluster on this machine."""
-    lines = run("pg_lsclusters", "--no-header").splitlines() if os.path.exists("/usr/bin/pg_lsclusters") else []
-    return [line.split()[:4] for line in lines]
-
-
-def find() -> Server | None:
-    """pg_upgradecluster keeps the old cluster, so the newest is the one in use."""
-    found = [(int(version), int(port)) for version, name, port, _ in clusters() if name == CLUSTER]
-    return Server(max(found)[0], "/var/run/postgresql", max(found)[1]) if found else None
-
-
-def existing() -> Server:
-    if server := find():
-        return server
-    raise Failure("nothing is served on this machine; see millrace sql serve")
-
-
-def unit_of(server: Server) -> str:
-    return f"postgresql@{server.version}-{CLUSTER}.service"
-
-
-def is_active(unit: str) -> bool:
-    return attempt("systemctl", "is-active", unit).returncode == 0
-
-
-def owner_command(server: Server, statement: str) -> str:
-    """A command for the operator to copy."""
-    return f"sudo -u postgres psql -p {server.port} -c {shlex.quote(statement)}"
-
-
-def how_to_start() -> str:
-    """Each served database has a password file, which bears its name unless Connection.name has changed that."""
-    names = [path.stem for path in ETC.glob("*.password")]
-    if len(names) == 1 and not names[0].startswith("db_"):
-        return f"To start it again, repeat `sudo millrace sql serve --db {names[0]}`."
-    return "To start it again, repeat `sudo millrace sql serve --db NAME` for any one of its databases."
-
 
 def configured(server: Server) -> dict[str, str]:
     text = run("pg_conftool", server.version, CLUSTER, "show", "all", **as_server())
@@ -243,14 +202,6 @@ def make_certificate(host: str) -> None:
         "-addext", "extendedKeyUsage=serverAuth",
         "-addext", "subjectAltName=" + ",".join(f"{'IP' if is_address(name) else 'DNS'}:{name}" for name in names)
     ).encode())
-
-
-def runs_with(server: Server, settings: dict[str, str]) -> bool:
-    try:
-        return server.sql("template1", "".join(f"SHOW {name};" for name in settings)).split("\n") == [
-            *settings.values()]
-    except Failure:
-        return False
 
 
 def restart(server: Server, settings: dict[str, str]) -> bool:
@@ -476,53 +427,6 @@ Settings for the PostgreSQL connector of a BI tool:
 
 The server reads the site as the client {client}. New tables and fields appear within a minute;
 if they do not, see: systemctl status millrace-sql-refresh""")
-
-
-def remedy(server: Server, name: str, reason: str) -> str:
-    """What makes the next refresh of this database succeed."""
-    if "database not found" in reason:
-        return ("The site no longer has this database. To remove it here too, with your own tables in it, run:\n  "
-                + owner_command(server, f"DROP DATABASE {identifier(name)}"))
-    if UNTRUSTED in reason:
-        return ("If the site's CA was rotated, run sudo millrace join on a node; on another machine, repeat "
-                "millrace sql serve with the present CA (millrace ca show) as --tls-ca.")
-    if "lock timeout" in reason:
-        return ("An open transaction has changed the tables, or is refreshing them. To find it, run:\n  "
-                + owner_command(server, "SELECT pid, usename, xact_start, query FROM pg_stat_activity "
-                                "WHERE backend_xid IS NOT NULL"))
-    if re.search(r'^(ERROR:  )?server "', reason, re.M):
-        return ("Check that the site is up. If its addresses have changed, or the token was revoked, repeat "
-                "millrace sql serve for this database.")
-    return "The error is PostgreSQL's own. Correct its cause, and run sudo millrace sql refresh."
-
-
-def refresh_database(server: Server, name: str) -> None:
-    """This also completes the upgrade of a database that an earlier release has served."""
-    server.sql(name, f"""
-        SELECT EXISTS (SELECT FROM pg_foreign_server WHERE srvname = 'millrace_public') AS is_served \\gset
-        \\if :is_served
-            ALTER EXTENSION millrace UPDATE;
-            {roles.limit_script(name)}
-            CALL millrace.refresh();
-        \\endif""")
-
-
-def refresh() -> None:
-    """A database that fails does not hold up the others."""
-    server, failures = existing(), []
-    if os.geteuid() not in (0, postgresql.server_user().pw_uid):
-        raise Failure("refresh changes the server's tables; run it with sudo")
-    if not is_active(unit_of(server)) and not runs_with(server, {"port": str(server.port)}):
-        raise Failure(f"the cluster {server.version}/{CLUSTER} is stopped. {how_to_start()}")
-    roles.end_long_transactions(server)
-    names = server.sql("template1", "SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate")
-    for name in names.splitlines():
-        try:
-            refresh_database(server, name)
-        except Failure as failure:
-            failures.append(f"{name} was not refreshed: {failure}\n{remedy(server, name, str(failure))}")
-    if failures:
-        raise Failure("\n".join(failures))
 
 
 def stop() -> None:

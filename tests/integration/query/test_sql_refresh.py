@@ -9,9 +9,10 @@ from harness import ROOT, must, output_of, release_ports, releases, reserve_port
 from harness.postgresql import Postgresql
 
 sys.path.insert(0, str(ROOT / "client/cli/sql"))
+import cluster  # noqa: E402
 import postgresql  # noqa: E402
+import refresh  # noqa: E402
 import roles  # noqa: E402
-import serve  # noqa: E402
 sys.path.pop(0)
 
 REFRESH = "CALL millrace.refresh()"
@@ -108,13 +109,13 @@ def test_changed_table_is_committed_before_the_next_one_is_visited(db):
     other, reader = db.connect(), db.connect()
     other("BEGIN; SELECT FROM millrace._imported WHERE table_name = 'b' FOR UPDATE")
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        refresh = pool.submit(sql, REFRESH)
+        refreshing = pool.submit(sql, REFRESH)
         try:
             wait_until(lambda: reader("SELECT 1 FROM pg_locks WHERE NOT granted"), "the refresh has not reached b")
             assert reader("SET lock_timeout = '20s'; SELECT a.g, b.f FROM a, b") == [(1, 1)]
         finally:
             other("COMMIT")
-        refresh.result()
+        refreshing.result()
 
 
 def test_refreshes_at_once_import_each_table_once(db):
@@ -413,20 +414,26 @@ def test_timer_ends_a_transaction_that_has_lifted_its_timeouts(db, capsys):
     owner("BEGIN; SELECT")
     db.write("t g=2 1\n")
     roles.end_long_transactions(db.cluster)
-    serve.refresh_database(db.cluster, db.name)
+    refresh.refresh_database(db.cluster, db.name)
     assert f"of the role {db.role}" in capsys.readouterr().err
     sql(f"ALTER ROLE {db.role} SET statement_timeout = 1")
     roles.end_long_transactions(db.cluster)
     assert f"ended process {notebook.process().name} " in capsys.readouterr().err
-    serve.refresh_database(db.cluster, db.name)
+    refresh.refresh_database(db.cluster, db.name)
     assert idle("SELECT g FROM t") == [(2,)] and owner("COMMIT") == []
+
+
+def test_timer_finds_the_port_of_a_server_only_while_it_runs(server, tmp_path):
+    assert cluster.port_in_use(server.dir / "data") == 5432 and cluster.port_in_use(tmp_path) is None
+    shutil.copy(server.dir / "data/postmaster.pid", tmp_path)
+    assert cluster.port_in_use(tmp_path) is None
 
 
 def test_advice_names_the_cause_of_a_failed_refresh(db):
     def advice():
         with pytest.raises(postgresql.Failure) as failure:
-            serve.refresh_database(db.cluster, db.name)
-        return serve.remedy(db.cluster, db.name, str(failure.value))
+            refresh.refresh_database(db.cluster, db.name)
+        return refresh.remedy(db.cluster, db.name, str(failure.value))
     sql = db.attach("t f=1 1\n")
     db.write("u f=1 1\n")
     sql("ALTER SCHEMA public RENAME TO other")
@@ -506,7 +513,7 @@ def test_database_of_version_1_works_before_and_after_its_update(db):
     columns, unguarded = db.columns("t"), db.connect(db.role)
 
     db.write("t,d=a h=2 0\nedited g=1 0\n")
-    serve.refresh_database(db.cluster, db.name)
+    refresh.refresh_database(db.cluster, db.name)
     assert sql(MEMBERS) == fresh and sql(report) == expected
     assert db.columns("t") == [*columns, "h"] and columns[3].startswith("x" * 54)
     assert sql.value("SELECT col_description('t'::regclass, 4)") == long
