@@ -370,6 +370,6 @@ EXCEPTION
         RETURN false;
     WHEN out_of_memory THEN
         RAISE EXCEPTION USING MESSAGE = SQLERRM, ERRCODE = SQLSTATE,
-            HINT = 'With thousands of tables, call this outside a transaction block, so that it can commit in parts.';
+            HINT = 'With thousands of tables, call this by itself and outside a transaction block.';
 END $$;
 
