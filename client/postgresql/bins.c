@@ -266,11 +266,55 @@ static bool varies(Node *node, void *ctx)
     return false;
 }
 
+static bool has_literal_arguments(struct bucket *bucket)
+{
+    List *operands = list_concat(list_make2(&bucket->size, &bucket->origin),
+                                 list_concat_copy(bucket->zones, bucket->shifts));
+    ListCell *cell;
+
+    foreach (cell, operands) {
+        const struct operand *operand = lfirst(cell);
+
+        if (operand->expr != NULL && !scope_is_literal(operand->expr))
+            return false;
+    }
+    return true;
+}
+
+static bool has_computed_argument(Node *node, void *scope)
+{
+    struct bucket bucket;
+
+    if (node == NULL)
+        return false;
+    if (parse_bucket(scope, node, &bucket))
+        return !has_literal_arguments(&bucket);
+    return expression_tree_walker(node, has_computed_argument, scope);
+}
+
+static bool may_fail_early(Node *node, void *scope)
+{
+    if (node == NULL)
+        return false;
+    if (IsA(node, CaseExpr) || IsA(node, CoalesceExpr))
+        return has_computed_argument(node, scope);
+    if (IsA(node, Aggref) && ((Aggref *)node)->aggfilter != NULL &&
+        has_computed_argument((Node *)((Aggref *)node)->args, scope))
+        return true;
+    return expression_tree_walker(node, may_fail_early, scope);
+}
+
+bool bins_may_fail_early(const struct scope *scope, const void *node)
+{
+    return may_fail_early((Node *)node, (void *)scope);
+}
+
 bool bins_prove(const struct scope *scope, const void *node, List **calls)
 {
     struct proof proof = {scope, calls};
 
-    return scope_is_repeatable(node) && !varies((Node *)node, &proof);
+    return scope_is_repeatable(node) && !varies((Node *)node, &proof) &&
+           !bins_may_fail_early(scope, node);
 }
 
 bool bins_needs_only_tags(const struct scope *scope, const void *node)

@@ -2,6 +2,7 @@
 
 #include "client/postgresql/compat.h"
 
+#include <access/htup_details.h>
 #include <foreign/fdwapi.h>
 #include <nodes/nodeFuncs.h>
 #include <optimizer/cost.h>
@@ -305,19 +306,37 @@ static Path *aggregate(PlannerInfo *root, RelOptInfo *output, Path *input, PathT
                 ->path;
 }
 
-static void add_plan(struct attempt *attempt, const struct aggregation *aggregation,
-                     const Path *joins, RelOptInfo *output, Node *having)
+/* A sort, a hash table or an aggregate stores its input, whose tuples have a limited number of
+ * attributes. A table's limit is a little lower, which leaves room for the keys of a sort. */
+static bool fits_tuples(const struct attempt *attempt, Path *path, const PathTarget *input)
+{
+    int room = MaxHeapAttributeNumber - list_length(attempt->placeholders);
+    List *conditions = extract_actual_clauses(attempt->rel->baserestrictinfo, false);
+
+    for (; !IsA(path, ForeignPath); path = *find_input(attempt, path)) {
+        if (list_length(path->pathtarget->exprs) > room)
+            return false;
+    }
+    return list_length(input->exprs) <= MaxHeapAttributeNumber &&
+           bms_num_members(scope_columns(&attempt->scope,
+                                         list_make2(path->pathtarget->exprs, conditions))) <= room;
+}
+
+static void add_plan(struct attempt *attempt, const struct aggregation *aggregation, Path *joins,
+                     RelOptInfo *output, Node *having)
 {
     PlannerInfo *root = attempt->root;
     Path *path;
     ListCell *cell;
 
     foreach (cell, aggregation->input->exprs) {
-        if (IsA(lfirst(cell), PlaceHolderVar)) {
-            compat_add_placeholder(root, lfirst(cell));
+        if (IsA(lfirst(cell), PlaceHolderVar))
             attempt->placeholders = lappend(attempt->placeholders, lfirst(cell));
-        }
     }
+    if (!fits_tuples(attempt, joins, aggregation->input))
+        return;
+    foreach (cell, attempt->placeholders)
+        compat_add_placeholder(root, lfirst(cell));
     path =
         &create_projection_path(root, output, copy_path(attempt, joins), aggregation->input)->path;
     path = aggregate(root, output, path, aggregation->output);

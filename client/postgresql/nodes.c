@@ -68,12 +68,18 @@ Expr *nodes_choice(Expr *condition, Expr *value, Expr *otherwise)
     return &choice->xpr;
 }
 
-/* `CASE subject WHEN value` compares a stand-in for the subject. Returns NULL for other forms. */
+static bool has_case(Node *node, void *ctx)
+{
+    return node != NULL && (IsA(node, CaseExpr) || expression_tree_walker(node, has_case, ctx));
+}
+
+/* `CASE subject WHEN value` compares a stand-in for the subject. Returns NULL for other forms. Every
+ * branch repeats the subject, so a CASE within it would make the plan grow exponentially. */
 static Expr *spell_out(Expr *subject, const Expr *condition)
 {
     OpExpr *comparison;
 
-    if (!IsA(condition, OpExpr))
+    if (!IsA(condition, OpExpr) || has_case((Node *)subject, NULL))
         return NULL;
     comparison = copyObjectImpl(condition);
     if (list_length(comparison->args) != 2 || !IsA(linitial(comparison->args), CaseTestExpr))

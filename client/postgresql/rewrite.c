@@ -299,7 +299,7 @@ static Expr *total_sum(struct rewrite *rewrite, const Aggref *call, Expr *filter
 }
 
 /* These are the last steps of AVG itself. Unlike the operator, its division of floats raises no
- * error if the quotient underflows. */
+ * error if the quotient underflows. Its sum starts from 0, and so is never -0. */
 static Expr *total_mean(struct rewrite *rewrite, const Aggref *call, Expr *filter)
 {
     Expr *sum = total_sum(rewrite, call, filter), *count = total_count(rewrite, call, filter);
@@ -311,7 +311,8 @@ static Expr *total_mean(struct rewrite *rewrite, const Aggref *call, Expr *filte
         return nodes_call(F_NUMERIC_DIV, sum, widen(nodes_call(F_INT8_FLOAT8, count, NULL)));
     state->array_typeid = FLOAT8ARRAYOID;
     state->element_typeid = FLOAT8OID;
-    state->elements = list_make3(count, nodes_coalesce(sum, nodes_float8(0)), nodes_float8(0));
+    sum = nodes_coalesce(nodes_call(F_FLOAT8PL, sum, nodes_float8(0)), nodes_float8(0));
+    state->elements = list_make3(count, sum, nodes_float8(0));
     state->location = -1;
     return nodes_call(F_FLOAT8_AVG, &state->xpr, NULL);
 }
@@ -348,7 +349,7 @@ Expr *rewrite_aggregate(struct rewrite *rewrite, const Aggref *call)
 {
     Expr *filter = NULL, *result;
 
-    if (call->aggkind != AGGKIND_NORMAL ||
+    if (call->aggkind != AGGKIND_NORMAL || bins_may_fail_early(&rewrite->scope, call) ||
         (call->aggfilter != NULL &&
          (filter = make_uniform(rewrite, call->aggfilter, true)) == NULL))
         return NULL;

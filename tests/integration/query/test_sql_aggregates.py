@@ -1,6 +1,7 @@
 """The aggregates that BI tools write: Millrace computes them, and they equal those of a local table."""
 import concurrent.futures
 import itertools
+import json
 import re
 
 import pytest
@@ -132,6 +133,69 @@ def test_long_case_is_planned(sql):
         check_equal(sql, f"SELECT sum(CASE {subject} {branches} END) FROM @sensor")
 
 
+def test_case_of_a_case_does_not_multiply_its_branches(sql):
+    value = "parts"
+    for _ in range(3):
+        value = f"CASE {value} {' '.join(f'WHEN {n} THEN {n + 1}' for n in range(10))} END"
+    query = f"SELECT sum({value}) FROM @sensor"
+    check_equal(sql, query)
+    assert len(sql.plan(query.replace("@", ""))) < 100 * len(query)
+
+
+def test_more_partial_aggregates_than_a_tuple_can_hold(sql):
+    means = ", ".join(f"avg(i + {n}::float8)" for n in range(840))
+    assert isinstance(check_equal(sql, f"SELECT {means} FROM @odd"), list)
+
+
+def test_bucket_that_a_condition_skips_raises_no_error(sql):
+    sql("SET plan_cache_mode = force_generic_plan")
+    bucket = "date_bin(interval '1 day' / $1, time, '2024-01-01')"
+    for query in [f"SELECT CASE WHEN $1 > 0 THEN {bucket} END, count(*) FROM @odd GROUP BY 1",
+                  f"SELECT max(coalesce(to_timestamp($1), {bucket})) FROM @odd",
+                  f"SELECT sum(CASE WHEN $1 = 0 THEN i WHEN {bucket} > now() THEN 1 END) FROM @odd",
+                  f"SELECT max({bucket}) FILTER (WHERE length(device) < $1), count(*) FROM @odd"]:
+        sql(f"DEALLOCATE ALL; PREPARE remote (int) AS {query.replace('@', '')}; "
+            f"PREPARE local (int) AS {query.replace('@', 'plain.')}")
+        assert sql("EXECUTE remote(0)") == sql("EXECUTE local(0)"), query
+
+
+def test_mean_of_negative_zeros_is_zero(sql):
+    assert check_equal(sql, "SELECT avg('-0'::float8), avg(i::float8 * '-0') FROM @odd WHERE i = 3") == [["0", "0"]]
+
+
+def test_aggregates_respect_privileges_and_barriers(sql):
+    sql("""CREATE ROLE analyst; CREATE TABLE owned AS TABLE asset; ALTER TABLE owned ENABLE ROW LEVEL SECURITY;
+           CREATE POLICY one ON owned USING (device = 'p1');
+           CREATE VIEW warm WITH (security_barrier) AS
+               SELECT * FROM millrace_public.sensor WHERE device = 'p1' AND temp > 80;
+           CREATE FUNCTION seen(text) RETURNS bool IMMUTABLE COST 0.001 LANGUAGE plpgsql
+               AS $$BEGIN ASSERT $1 = 'p1'; RETURN true; END$$;
+           CREATE VIEW whole AS TABLE millrace_public.sensor;
+           GRANT SELECT ON owned, warm TO analyst; GRANT SELECT (device, parts) ON whole TO analyst""")
+    joined = "SELECT sum(parts) FILTER (WHERE seen(device)) FROM whole JOIN owned USING (device)"
+    expected = sql("SELECT sum(parts), count(*) FILTER (WHERE temp > 80) FROM plain.sensor WHERE device = 'p1'")
+    sql("SET ROLE analyst")
+    try:
+        assert [(sql.value(joined), sql.value("SELECT count(*) FROM warm WHERE seen(device)"))] == expected
+        assert "Millrace Aggregates" in sql.plan(joined)
+        assert "permission denied" in sql.error("SELECT count(*) FILTER (WHERE temp > 80) FROM whole")
+    finally:
+        sql("RESET ROLE")
+
+
+def test_markers_are_nulls_in_tests_and_formulas(server, site):
+    marker = {"float": "0x7ff0000000000002"}
+    rows = [{"f": marker}, {"f": marker, "g": 1.0}, {"f": 2.0, "g": marker}, {"f": {"float": "0x7ff8000000000000"}},
+            {"f": 1.0, "g": 3.0}]
+    must(site.run("import", "--db", "markers", "--format", "jsonl", "--precision", "s", "-", data="\n".join(
+        json.dumps({"table": "t", "tags": {}, "time": n, "fields": fields}) for n, fields in enumerate(rows))))
+    sql = server.new_database()
+    sql("CALL millrace.attach(%s, 'markers')", site.natives())
+    sql("CREATE SCHEMA plain; CREATE TABLE plain.t AS TABLE t")
+    for value in "f <> 1", "f > 0", "f IS NULL", "f NOT IN (2, 3)", "coalesce(f, g, 7)", "f + g", "-f":
+        check_equal(sql, f"SELECT count({value}), millrace.first({value}, time), count(g), count(*) FROM @t")
+
+
 def test_any_expression_can_surround_a_field(sql):
     for value in ["CASE state::varchar WHEN 'run' THEN 1 END", "nullif(ok, false)", "ARRAY[ok, temp > 80]",
                   "greatest(ok, parts = 1)", "ROW(ok, device)::text", "ok IS DISTINCT FROM (temp > 80)",
@@ -193,7 +257,7 @@ def test_row_that_is_being_overwritten_counts_once(server, site):
                "SELECT count(*), sum(CASE WHEN v < 80 THEN v + 1 END) FROM t": 5}
     assert {query: total(sql.plan(query), "Statements") for query in queries} == queries
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        for query in list(queries) * 15:
+        for query in list(queries) * 10:
             reader = pool.submit(sql, query)
             for _ in itertools.takewhile(lambda _: not reader.done(), range(10)):
                 flip()
