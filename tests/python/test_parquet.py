@@ -151,7 +151,7 @@ def test_folder_of_0_8_1_is_continued(address, db, lake, tmp_path):
     for options in [], ["--rebuild"]:
         assert "later release" in lake.export(*options, code=1, **older) and lake.rows("site, v") == rows
     lake.export("--verify")
-    assert lake.rows("v") == [(5,), (-6,), (7,), (8,)]
+    assert lake.rows("site, v") == [*rows, ("c", 8)]
 
 
 def test_pruned_day_survives_a_late_row_and_a_move(db, lake):
@@ -159,15 +159,29 @@ def test_pruned_day_survives_a_late_row_and_a_move(db, lake):
     lake.export()
     db.query("DELETE FROM t WHERE time < 10")
     db.write_lines("t,site=a w=-1 1\nt,site=a v=2 2")
-    lake.export()
-    assert lake.rows("v, w") == [(1, -1), (2, None), (3, None)]
     lake.folder = lake.folder.rename(lake.folder.with_name("moved"))
     lake.name = str(lake.folder)
     assert "moved or copied" in lake.export(code=1)
-    assert "written: 0, removed: 0" in lake.export("--rebuild")
+    lake.export("--rebuild")
+    assert "been deleted: 1. To get only what the site has now" in lake.export("--verify")
     assert lake.rows("v, w") == [(1, -1), (2, None), (3, None)]
+    shutil.rmtree(lake.folder / "t/site=a")
     lake.export("--verify")
     assert lake.rows("v, w") == [(None, -1), (2, None)]
+
+
+def test_new_tags_and_types_are_merged(address, db, lake):
+    db.write_lines("t v=1 1\nt v=2 2")
+    write_bits(address, 3, MARKER)
+    db.write_lines("t,site=a v=0 0")
+    lake.export()
+    db.write_lines("t,x=a v=4 1\nt v=3 3")
+    lake.export()
+    db.query("DROP MEASUREMENT t")
+    db.write_lines('t v="two" 2')
+    lake.export("--verify")
+    assert sorted(lake.rows("v, x, v_field")) == [
+        (0, None, None), (1, None, None), (2, None, "two"), (3, None, None), (4, "a", None)]
 
 
 def test_table_without_the_tag_never_gets_its_folders(db, lake):
@@ -263,16 +277,16 @@ def test_restore_and_new_database_need_a_rebuild(tmp_path):
     with (Cluster(tmp_path / "old", nodes=1, shards=1) as old,
           Cluster(tmp_path / "new", nodes=1, shards=1, name="restored") as new):
         lake = Lake(f"{old.start().natives()}/plant", tmp_path / "lake")
-        old.nodes[0].write("/write?db=plant", "t,site=a v=1 1")
+        old.nodes[0].write("/write?db=plant", "t,site=a v=0 0\nt,site=a v=1 1")
         lake.export()
         must(old.nodes[0].run("backup", old.nodes[0].dir, tmp_path / "backup"))
         old.nodes[0].write("/write?db=plant", "t,site=a v=2 1\nt,site=b v=3 2")
         lake.export()
         must(cli("restore", "--id", 1, "--cluster", new.name, "--nodes", 1, tmp_path / "backup", new.nodes[0].dir))
         lake.nodes = new.start().natives()
-        assert "restored" in lake.export("--verify", code=1) and lake.rows("v") == [(2,), (3,)]
+        assert "restored" in lake.export("--verify", code=1) and lake.rows("v") == [(0,), (2,), (3,)]
         lake.export("--rebuild")
-        assert lake.rows("v") == [(1,)]
+        assert lake.rows("v") == [(0,), (1,)]
 
         new.nodes[0].write("/write?db=plant", "t,site=a v=4 4")
         lake.export()
@@ -280,9 +294,10 @@ def test_restore_and_new_database_need_a_rebuild(tmp_path):
         shutil.rmtree(new.nodes[0].dir)
         must(cli("restore", "--id", 1, "--cluster", new.name, "--nodes", 1, tmp_path / "backup", new.nodes[0].dir))
         new.start()  # The same backup gives the same generation again.
-        assert "restored" in lake.export("--verify", code=1) and lake.rows("v") == [(1,), (4,)]
+        assert "restored" in lake.export("--verify", code=1) and lake.rows("v") == [(0,), (1,), (4,)]
         lake.export("--rebuild")
-        assert lake.rows("v") == [(1,)] and new.run("tail", "--list", "--db", "plant").stdout.count("parquet-") == 1
+        assert lake.rows("v") == [(0,), (1,)]
+        assert new.run("tail", "--list", "--db", "plant").stdout.count("parquet-") == 1
 
         with millrace.connect(lake.nodes, database="plant", timeout=TIMEOUT) as db:
             db.query("DROP DATABASE plant")
@@ -290,9 +305,9 @@ def test_restore_and_new_database_need_a_rebuild(tmp_path):
             db.query("CREATE DATABASE plant")
         new.nodes[0].write("/write?db=plant", f't,site=c v="text" {T}')
         for _ in range(2):
-            assert "--rebuild" in lake.export("--verify", code=1) and lake.rows("v") == [(1,)]
+            assert "--rebuild" in lake.export("--verify", code=1) and lake.rows("v") == [(0,), (1,)]
         lake.export("--rebuild")
-        assert lake.rows("v, v_field") == [(None, "text")]
+        assert lake.rows("v, v_field") == [(0, None), (1, None), (None, "text")]  # They may have been pruned.
 
 
 def test_interrupted_first_export_notices_a_new_database(db, lake):
@@ -410,16 +425,16 @@ def test_second_exporter_is_refused_or_takes_over(db, any_lake):
 
 
 def test_files_of_others_are_left_alone(db, lake):
-    db.write_lines("t,site=a v=1 1\nother v=1 1")
+    db.write_lines("t,site=a v=1 1\nt,site=b v=1 1\nother v=1 1")
     lake.export("--table", "t")
     assert "--table t" in lake.export(code=1)
-    own, = lake.folder.rglob("*.parquet")
+    own, = lake.folder.glob("t/site=a/*/*.parquet")
     others = [own.with_name("mine.parquet"), own.parent.parent / own.name, lake.folder / "_millrace/notes.tmp"]
     for other in others:
         shutil.copy(own, other)
     own.unlink()
     assert "written: 1" in lake.export("--table", "t", "--verify")
-    db.query("DROP MEASUREMENT t")
+    db.query("DELETE FROM t WHERE site = 'a'")
     assert "removed: 1" in lake.export("--table", "t", "--verify")
     pq.write_table(pa.table({"x": [1]}), own)
     assert "another program" in lake.export("--table", "t", "--verify", code=1)

@@ -69,3 +69,5 @@ def test_spark_gets_every_row_once_or_fails(address: str, db: Any, tmp_path: pat
 
         (lake.folder / "t/date=2024-10-04/millrace-export-is-unfinished-0.parquet").write_bytes(_GUARD)
         assert sql("REFRESH TABLE t") == [] and "export-is-unfinished" in sql(totals)
+        assert "export-is-unfinished" in sql("SELECT count(*) FROM t")
+        assert "export-is-unfinished" in collect("rows.groupBy().count()", reader_calls()["spark"].replace("pump", "t"))

@@ -10,14 +10,16 @@ import os
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
+import pyarrow.compute as pc
+
 from . import _native
 from ._client import Client
 from ._parquet_file import Counts, Part, RawColumn, Reader, Schema, Writer, concatenate, has_markers
-from ._parquet_layout import Partition, Span, State
-from ._parquet_merge import compare
+from ._parquet_layout import Partition, Span, State, times_in_path
+from ._parquet_merge import Merge
 from ._parquet_target import STATE, File, Target
 
-_MERGE_BYTES = 32 << 20  # Of the site's rows in memory. More are merged in slices, each of which reads the files again.
+_MERGE_BYTES = 8 << 20  # Of the site's rows in memory. More are merged in slices.
 _FILES_MAX = 150  # For a day that still gets rows. A pass every ten minutes stays below it.
 _COMPACTION_BYTES = 1 << 30
 
@@ -118,6 +120,16 @@ class Archive:
                 if own.table == table and self.state.folder(own) == os.path.dirname(path) and own.span_of(path):
                     yield path, reader
 
+    def spans(self, table: bytes) -> list[tuple[int, Span]]:
+        """Return the day and the times of each file, in order."""
+        files = self._target.files(self.state.tables[table].folder)
+        return sorted(filter(None, (times_in_path(path) for path, _ in files)))
+
+    def oldest_in_site(self, table: bytes, span: Span) -> int | None:
+        times: list[int] = []
+        self._scan(table, lambda part: times.append(pc.min(part.times).as_py()), span)
+        return min(times, default=None)
+
     def count_site(self, table: bytes) -> dict[Partition, Counts]:
         counts: dict[Partition, Counts] = collections.defaultdict(Counts)
 
@@ -171,20 +183,15 @@ class Archive:
             files = self._list(partition)
         near = [path for path, _ in files if (own := partition.span_of(path)) and any(map(own.overlaps, spans))]
         while True:
-            try:
+            with contextlib.suppress(_NewColumns):
                 if near:
                     self._merge_into(partition, spans, near)
                 else:
                     self._publish(partition, *self._stage(partition, lambda s: self._read_site(partition, spans, s)))
                 return
-            except _NewColumns:
-                pass
-            except _TooLarge:
-                break
-        for half in _halve(spans):
-            self.merge(partition, half)
 
-    def _merge_into(self, partition: Partition, spans: list[Span], paths: list[str]) -> None:
+    def _read_slices(self, partition: Partition, spans: list[Span]) -> Iterator[tuple[list[Span], Any]]:
+        """Yield the site's rows in batches of limited size, with their times. No two batches share a time."""
         batches: list[Any] = []
         size = 0
 
@@ -195,37 +202,59 @@ class Archive:
             if size > _MERGE_BYTES and spans[0].first < spans[-1].last:
                 raise _TooLarge
 
-        self._read_site(partition, spans, collect)
-        if not any(map(len, batches)):
+        try:
+            self._read_site(partition, spans, collect)
+        except _TooLarge:
+            batches.clear()
+        else:
+            if any(map(len, batches)):
+                batches[:] = [concatenate(batches)]
+                yield spans, batches.pop()
             return
-        site = concatenate(batches)
-        batches.clear()
-        new, patches = compare(self._schema(partition.table), site,
-                               {path: self._read_file(partition.table, path) for path in paths})
-        if patches:
-            self._check_history()
-        # Joining these files would make each pass upload the day again, if a rollup overwrites its latest rows.
-        for path, patch in patches.items():
-            self._write(partition, patch.apply(self._read_file(partition.table, path)), [path])
-        if len(new):
-            self._write(partition, [new])
+        for half in _halve(spans):
+            yield from self._read_slices(partition, half)
+
+    def _merge_into(self, partition: Partition, spans: list[Span], paths: list[str]) -> None:
+        table = partition.table
+        with contextlib.closing(Merge(self._schema(table), paths, lambda path: self._read_file(table, path))) as merge:
+            for times, site in self._read_slices(partition, spans):
+                merge.add(site, is_all=times == spans)
+            if merge.changed:
+                self._check_history()
+            # Joining these files would make each pass upload the day again, if a rollup overwrites its latest rows.
+            for path in merge.changed:
+                self._write(partition, merge.patched(path), [path])
+            if merge.has_new_rows:
+                self._write(partition, merge.new_rows())
 
     def compact(self, partition: Partition) -> None:
         if paths := sorted(path for path, _ in choose_for_compaction(self._list(partition))):
             self._write(partition, (batch for path in paths for batch in self._read_file(partition.table, path)), paths)
 
-    def match(self, partition: Partition, may_shrink: Callable[[Partition], bool]) -> bool:
-        """Replace all files with the site's rows. Return False if `may_shrink` forbids that after the scan."""
+    def match(self, partition: Partition, counts: Counts, may_shrink: Callable[[Partition], bool]) -> Counts:
+        """Replace the rows from `kept_before` on with the site's, unless `may_shrink` forbids that after the scan.
+
+        `counts` are those of the files, and the result is what they have afterwards.
+        """
+        first = max(self.state.tables[partition.table].kept_before, partition.span.first)
+        paths = [path for path, _ in self._list(partition)]
+
+        def fill(sink: _Sink) -> None:
+            for path in paths if first > partition.span.first else []:
+                for batch in self._read_file(partition.table, path):
+                    sink(batch.filter(pc.less(batch["time_ns"], first)))
+            self._read_site(partition, [Span(first, partition.span.last)], sink)
+
         while True:
             with contextlib.suppress(_NewColumns):
-                key, writer = self._stage(partition, lambda sink: self._read_site(partition, [partition.span], sink))
+                key, writer = self._stage(partition, fill)
                 break
         self._check_history()
-        if not may_shrink(partition):
+        if writer.counts == counts or not may_shrink(partition):
             self._target.discard(key)
-            return False
-        self._publish(partition, key, writer, [path for path, _ in self._list(partition)])
-        return True
+            return counts
+        self._publish(partition, key, writer, paths)
+        return writer.counts
 
     def remove_nan_markers(self, table: bytes) -> None:
         """Replace the files of format 1 that have staleness markers. It does not need the site."""

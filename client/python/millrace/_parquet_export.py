@@ -5,7 +5,8 @@ after the last file is durable, so a pass that dies is repeated. A row that arri
 position.
 
 A file may be the last copy of its rows. They are removed only by --verify, or by --rebuild for a site with another
-history, and never if retention can be the cause. Memory grows with the number of marked hours, but not with their rows.
+history, and never if retention or pruning can be the cause. Memory grows with the number of marked hours, but not with
+their rows.
 """
 import collections
 import dataclasses
@@ -21,6 +22,7 @@ from ._errors import DeniedError, LimitError, UnavailableError
 from ._parquet_archive import Archive
 from ._parquet_file import Counts, Part, RawColumn
 from ._parquet_layout import DAY_NS, FLOAT, HOUR_NS, STRING, TAG, Column, ExportError, Partition, Span, State, digest
+from ._parquet_pruning import Pruning
 from ._parquet_target import STATE, Target
 
 _UNKNOWN_SIZE = -1  # The database may have a size limit, so it is treated as if it had one.
@@ -39,7 +41,8 @@ class Report:
 class _LostHistory(ExportError):
     def __init__(self, cause: str) -> None:
         super().__init__(f"{cause}. The files may hold rows that the site has lost. Export to a new target to keep "
-                         "them, or pass --rebuild once to erase every row that the site lacks, except expired ones")
+                         "them, or pass --rebuild once to erase the rows that the site lacks, except those that may "
+                         "have expired or been pruned")
 
 
 def _open_position(client: Client, state: State) -> object:
@@ -57,6 +60,16 @@ def _open_position(client: Client, state: State) -> object:
         client._call(_native.drop_position, position)
     raise _LostHistory(f'database "{state.database}" has no position "{position}": it was dropped or restored, or its '
                        "default policy has changed")
+
+
+def _note_pruning(client: Client, target: Target, feed: object) -> State:
+    """Return the state with what only this feed can tell. A new one delivers late rows like all others."""
+    archive = Archive(client, target, lambda: None)
+    pruning = Pruning(archive)
+    pruning.read_feed(feed)
+    for table in sorted(pruning.written):
+        pruning.advance(table)
+    return archive.state
 
 
 def claim(client: Client, target: Target, wanted: State, rebuild: bool) -> None:
@@ -82,9 +95,12 @@ def claim(client: Client, target: Target, wanted: State, rebuild: bool) -> None:
     state = load() or dataclasses.replace(wanted)
     if rebuild and state.position is not None:
         try:
-            _open_position(client, state)
+            feed = _open_position(client, state)
         except _LostHistory:
             state.must_match = True
+        else:
+            if state.is_complete:
+                state = _note_pruning(client, target, feed)
         state.position, state.is_complete = None, False
     if (data := state.encode()) != target.read(STATE):
         target.write(STATE, data)
@@ -132,10 +148,9 @@ def _join_hours(hours: dict[int, Span]) -> list[Span]:
 
 
 class Pass:
-    """Use it once, on a target that is claimed, with a client of its own. After any exception, a new pass is safe."""
+    """Use it once, on a claimed target, with a client of its own. After an exception, recover the target first."""
 
     def __init__(self, client: Client, target: Target) -> None:
-        target.recover()
         self._client, self._target = client, target
         self._archive = Archive(client, target, self._resume_feed)
         self._state = self._archive.state
@@ -143,7 +158,8 @@ class Pass:
         # A copy of the target must not move the position of the original.
         self._prefix = "parquet-" + digest(os.fsencode(f"{self._state.id} {target.location}"))
         self._report = Report()
-        self._kept = 0  # Partitions with rows that the site lacks, but retention forbids removing.
+        self._pruning = Pruning(self._archive)
+        self._kept = 0  # Partitions with rows that the site lacks, but that may have expired or been pruned.
 
     def run(self, verify: bool) -> Report:
         state, archive = self._state, self._archive
@@ -156,6 +172,11 @@ class Pass:
             raise ExportError("; ".join(typos))
         if not is_first:  # A first pass writes whole days.
             state.uncompacted.update(changed)
+            for partition, hours in changed.items():
+                self._pruning.written[partition.table].update(hours.values())
+        if not self._retention[1]:  # Under a size limit, nothing is erased anyway.
+            for table in sorted(state.tables if verify or state.must_match else {table for table, _, _ in changed}):
+                self._pruning.advance(table)
         archive.save_state()
         for partition, hours in sorted(changed.items()):
             archive.merge(partition, _join_hours(hours))
@@ -163,8 +184,11 @@ class Pass:
         if state.has_nan_markers:
             self._remove_nan_markers()
         if verify or state.must_match:
+            # Rows that arrive from here on must not be committed, so they get another feed. In a first pass, it would
+            # deliver all rows again.
+            watch = None if is_first else self._resume_feed()
             for table in sorted(state.tables):
-                self._verify(table)
+                self._verify(table, watch)
         if verify or is_first:
             self._add_notes()
         self._target.check_owner()
@@ -196,7 +220,8 @@ class Pass:
             notes.append("this client cannot see size limits, so deletes do not reach the files: that takes a reader "
                          "of all databases, and a new target")
         if self._kept:
-            notes.append(f"folders that keep rows which may have expired or been deleted: {self._kept}")
+            notes.append(f"folders that keep rows which may have expired or been deleted: {self._kept}. To get only "
+                         "what the site has now, move them out of the target and pass --verify")
 
     def _note_retention(self) -> None:
         self._retention = read_retention(self._client, self._state.database)
@@ -283,18 +308,19 @@ class Pass:
                 self._archive.remove_nan_markers(name)
         self._state.has_nan_markers = False
 
-    def _may_shrink(self, partition: Partition) -> bool:
+    def _may_shrink(self, partition: Partition, feed: object) -> bool:
         self._note_retention()
-        return not self._state.must_keep(partition.day)
+        return not self._state.must_keep(partition.day) and self._pruning.is_current(partition.table, feed)
 
-    def _verify(self, table: bytes) -> None:
+    def _verify(self, table: bytes, feed: object) -> None:
         """Update the partitions whose counts differ from the site's."""
         in_site, in_files = self._archive.count_site(table), self._archive.count_files(table)
+        first_hour = self._state.tables[table].kept_before // HOUR_NS
         for partition in sorted(in_site.keys() | in_files.keys()):
             site, files = in_site.get(partition, Counts()), in_files.get(partition, Counts())
-            if files - site:
-                if not self._state.must_keep(partition.day) and self._archive.match(partition, self._may_shrink):
-                    continue
-                self._kept += 1
+            if (not self._state.must_keep(partition.day)
+                    and any(partition.day * 24 + hour >= first_hour for hour in files - site)):
+                files = self._archive.match(partition, files, lambda own: self._may_shrink(own, feed))
+            self._kept += bool(files - site)
             if site - files:
                 self._archive.merge(partition, [partition.span])

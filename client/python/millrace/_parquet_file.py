@@ -23,6 +23,7 @@ Counts = collections.Counter[int]  # Values by the hour of the day.
 
 _FOOTER_KEY = b"millrace"
 _ROW_GROUP_BYTES = 32 << 20
+_BATCH_CELLS = 1 << 20
 _MARKER_BITS = 0x7ff0000000000002  # The NaN that is a staleness marker.
 # Spark has neither unsigned integers nor nanoseconds.
 _TYPES = {FLOAT: pa.float64(), INTEGER: pa.int64(), UNSIGNED: pa.decimal128(20, 0), BOOLEAN: pa.bool_(),
@@ -167,16 +168,19 @@ class Reader:
                               "--rebuild once to get what the site still has") from None
 
     def batches(self, schema: Schema) -> Iterator[Any]:
-        """Read all rows, one row group at a time, and check them."""
+        """Read all rows, and check them. A whole row group of a sparse table would take too much memory."""
         if unknown := set(self._file.schema_arrow) - set(schema.arrow):
             raise ExportError(f'{self._name} has the column "{unknown.pop().name}", which _millrace/state.json lacks: '
                               "restore the latest version of that file, or use a new target")
+        size = max(1, _BATCH_CELLS // len(schema.arrow))
         for group in range(self._file.num_row_groups):
+            missing = self._file.metadata.row_group(group).num_rows
             with self._checked():
-                rows = self._file.read_row_group(group, use_threads=False)
-                if len(rows) != self._file.metadata.row_group(group).num_rows:
+                for batch in self._file.iter_batches(size, [group], use_threads=False):
+                    missing -= len(batch)
+                    yield schema.widen(batch)
+                if missing:
                     raise ValueError("rows are missing")
-            yield from map(schema.widen, rows.to_batches())
 
 
 class Writer:
@@ -202,7 +206,8 @@ class Writer:
             self.span = span.cover(self.span or span)
             self.counts[group["hour"] % 24] += group["values_sum"]
         self._batches.append(batch)
-        self._bytes += batch.get_total_buffer_size()
+        # Columns of nulls share their memory, until they are sorted.
+        self._bytes += max(batch.get_total_buffer_size(), self._sorts * 8 * batch.num_columns * len(batch))
         if self._bytes >= _ROW_GROUP_BYTES:
             self._flush()
 

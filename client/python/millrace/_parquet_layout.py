@@ -18,6 +18,7 @@ from typing import NamedTuple
 
 HOUR_NS = 3600 * 10**9
 DAY_NS = 24 * HOUR_NS
+TIME_MIN, TIME_MAX = -2**63, 2**63 - 2
 TIME, TAG, FIELD = 1, 2, 3  # As in enum millrace_kind.
 FLOAT, INTEGER, UNSIGNED, BOOLEAN, STRING = 1, 2, 3, 4, 5  # As in enum millrace_type.
 # A hash of the table and the tag value, the first and the last second of the rows, and a random number. Format 1 has
@@ -25,7 +26,7 @@ FLOAT, INTEGER, UNSIGNED, BOOLEAN, STRING = 1, 2, 3, 4, 5  # As in enum millrace
 FILE_NAME = re.compile(r"millrace-([0-9a-f]{16})(?:-([0-9]{6})-([0-9]{6})-[0-9a-f]{16})?\.parquet")
 
 _FORMAT = 2  # An exporter that knows only format 1 would write rows a second time, so it must refuse the target.
-_TIME_MIN, _TIME_MAX = -2**63, 2**63 - 2
+_EPOCH = datetime.date(1970, 1, 1)
 _NULL_FOLDER = "__HIVE_DEFAULT_PARTITION__"
 _NAME_BYTES = 180  # File systems allow 255, which must also hold a key or a suffix.
 _OWN_COLUMNS = ("time", "time_ns", "date")
@@ -61,7 +62,7 @@ class Partition(NamedTuple):
 
     @property
     def span(self) -> Span:
-        return Span(max(self.day * DAY_NS, _TIME_MIN), min((self.day + 1) * DAY_NS - 1, _TIME_MAX))
+        return Span(max(self.day * DAY_NS, TIME_MIN), min((self.day + 1) * DAY_NS - 1, TIME_MAX))
 
     @property
     def _hash(self) -> str:
@@ -75,13 +76,24 @@ class Partition(NamedTuple):
     def span_of(self, path: str) -> Span | None:
         """Return the times that a file in this partition's folder may have, or None if it is not this partition's."""
         match = FILE_NAME.fullmatch(path.rpartition("/")[2])
-        if not match or match[1] != self._hash:
-            return None
-        if not match[2]:
-            return self.span
-        first, last = (self.day * DAY_NS + (int(text[:2]) * 3600 + int(text[2:4]) * 60 + int(text[4:])) * 10**9
-                       for text in (match[2], match[3]))
-        return Span(first, last + 10**9 - 1)
+        return _span_in_name(self.day, match) if match and match[1] == self._hash else None
+
+
+def _span_in_name(day: int, name: re.Match[str]) -> Span:
+    first, last = (day * DAY_NS + (int(text[:2]) * 3600 + int(text[2:4]) * 60 + int(text[4:])) * 10**9
+                   for text in (name[2] or "000000", name[3] or "235959"))
+    return Span(max(first, TIME_MIN), min(last + 10**9 - 1, TIME_MAX))
+
+
+def times_in_path(path: str) -> tuple[int, Span] | None:
+    """Return the day of a file and the times that it may have, or None if its path is not that of an export."""
+    folder, _, name = path.rpartition("/")
+    try:
+        day = (datetime.date.fromisoformat(folder.rpartition("/date=")[2]) - _EPOCH).days
+    except ValueError:
+        return None
+    match = FILE_NAME.fullmatch(name)
+    return (day, _span_in_name(day, match)) if match else None
 
 
 class Column(NamedTuple):
@@ -149,6 +161,7 @@ class Table:
     columns: dict[Column, str] = dataclasses.field(default_factory=dict)
     # It lacked the partition tag at first, so it has no folders for it. That is final: readers reject mixed depths.
     is_flat: bool = False
+    kept_before: int = TIME_MIN  # Older rows may have been pruned in the site.
 
 
 @dataclasses.dataclass
@@ -199,7 +212,7 @@ class State:
         if self.tag_of(partition.table):
             text = to_text(partition.value)
             parts.append(f"{self.key}={escape(text, first=bool(_NOT_TEXT.match(text))) or _NULL_FOLDER}")
-        parts.append(f"date={datetime.date(1970, 1, 1) + datetime.timedelta(partition.day)}")
+        parts.append(f"date={_EPOCH + datetime.timedelta(partition.day)}")
         return "/".join(parts)
 
     def note_retention(self, now_ns: int, retention_ns: int, retention_bytes: int) -> None:
@@ -219,7 +232,7 @@ class State:
 
     def encode(self) -> bytes:
         tables = {to_json_text(name): {
-            "folder": table.folder, "is_flat": table.is_flat,
+            "folder": table.folder, "is_flat": table.is_flat, "kept_before": table.kept_before,
             "columns": {text: [to_json_text(raw), kind, type_] for (raw, kind, type_), text in table.columns.items()}}
             for name, table in self.tables.items()}
         days = [[to_json_text(table), to_json_text(value), day] for table, value, day in sorted(self.uncompacted)]
@@ -234,7 +247,8 @@ class State:
                 raise ExportError("the target was written by a later release: upgrade this package")
             members["tables"] = {from_json_text(name): Table(table["folder"], {
                 Column(from_json_text(raw), kind, type_): text
-                for text, (raw, kind, type_) in table["columns"].items()}, table.get("is_flat", False))
+                for text, (raw, kind, type_) in table["columns"].items()},
+                table.get("is_flat", False), int(table.get("kept_before", TIME_MIN)))
                 for name, table in members["tables"].items()}
             members["uncompacted"] = {Partition(from_json_text(table), from_json_text(value), day)
                                       for table, value, day in members.get("uncompacted", [])}

@@ -3,30 +3,27 @@
 A row is identified by its time and its tags. Each value of the site replaces that of the files, also if it is a
 staleness marker. A value that only the files have stays, because the site may have been pruned.
 
-Memory is a small multiple of the site's rows, plus one row group of a file.
+Memory is a small multiple of the site's rows, plus eight bytes for each row that changes.
 """
 import collections
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
 
 import pyarrow as pa
 import pyarrow.compute as pc
 
 from ._parquet_file import Schema, concatenate, without_markers
+from ._parquet_layout import Span
+from ._parquet_spool import Spool
 
 _SEPARATOR = b"\xff"  # UTF-8 never has this byte.
 
 
-class Patch(NamedTuple):
+class _Patch(NamedTuple):
     """New versions of rows in one file."""
 
     positions: Any
     rows: Any
-
-    def apply(self, batches: Iterable[Any]) -> Iterator[Any]:
-        for positions, batch in _with_positions(batches):
-            yield batch.filter(pc.invert(pc.is_in(positions, self.positions)))
-        yield self.rows
 
 
 def _with_positions(batches: Iterable[Any]) -> Iterator[tuple[Any, Any]]:
@@ -62,12 +59,12 @@ def _is_same(left: Any, right: Any) -> Any:
     return pc.coalesce(same, pc.and_(left.is_null(), right.is_null()))
 
 
-def compare(schema: Schema, site: Any, files: dict[str, Iterable[Any]]) -> tuple[Any, dict[str, Patch]]:
+def _compare(schema: Schema, site: Any, files: dict[str, Iterable[tuple[Any, Any]]]) -> tuple[Any, dict[str, _Patch]]:
     """Return the rows of the batch `site` that no file has, and a patch for each file that has other values."""
     keys, times = _keys(schema, site), pc.unique(site["time_ns"])
     found, origins = [], []
     for number, batches in enumerate(files.values()):
-        for positions, batch in _with_positions(batches):
+        for positions, batch in batches:
             near = pc.is_in(batch["time_ns"], times)  # This is much cheaper than keys.
             positions, batch = positions.filter(near), batch.filter(near)
             if len(batch) and (mask := pc.is_in(_keys(schema, batch), keys)).true_count:
@@ -88,5 +85,52 @@ def compare(schema: Schema, site: Any, files: dict[str, Iterable[Any]]) -> tuple
     differs = pc.invert(is_same)
     rows, origin = pa.record_batch(list(columns.values()), schema=schema.arrow).filter(differs), origin.filter(differs)
     masks = {path: pc.equal(origin["file"], number) for number, path in enumerate(files)}
-    return new, {path: Patch(origin["position"].filter(mask), rows.filter(mask))
+    return new, {path: _Patch(origin["position"].filter(mask), rows.filter(mask))
                  for path, mask in masks.items() if mask.true_count}
+
+
+class Merge:
+    """Collects what the site's rows change in some files. `read` returns the batches of a file. Close it after use."""
+
+    def __init__(self, schema: Schema, paths: list[str], read: Callable[[str], Iterable[Any]]) -> None:
+        self._schema, self._paths, self._read = schema, paths, read
+        self._spool, self._has_copies = Spool(), False
+        self.changed: dict[str, list[Any]] = {}  # The positions of the rows that each file has in an older version.
+
+    def close(self) -> None:
+        self._spool.close()
+
+    def _read_copy(self, path: str, span: Span) -> Iterator[tuple[Any, Any]]:
+        for batch in self._spool.read(("copy", path), span):
+            *columns, positions = batch.columns
+            yield positions, pa.record_batch(columns, schema=self._schema.arrow)
+
+    def add(self, site: Any, is_all: bool) -> None:
+        """Compare a batch, which has all rows of its times. `is_all` says that there is no other."""
+        if not is_all and not self._has_copies:
+            for path in self._paths:
+                for positions, batch in _with_positions(self._read(path)):
+                    self._spool.add_by_time(("copy", path), batch.append_column("", positions))
+            self._has_copies = True
+        span = Span(*pc.min_max(site["time_ns"]).as_py().values())
+        new, patches = _compare(self._schema, site, {
+            path: _with_positions(self._read(path)) if is_all else self._read_copy(path, span) for path in self._paths})
+        self._spool.add("new", new)
+        for path, patch in patches.items():
+            self.changed.setdefault(path, []).append(patch.positions)
+            self._spool.add(("patch", path), patch.rows)
+
+    @property
+    def has_new_rows(self) -> bool:
+        return self._spool.has("new")
+
+    def new_rows(self) -> Iterator[Any]:
+        return self._spool.read("new")
+
+    def patched(self, path: str) -> Iterator[Any]:
+        """Yield all rows of a changed file, in their new versions."""
+        stale = pa.chunked_array(self.changed[path])
+        for positions, batch in _with_positions(self._read(path)):
+            near = stale.filter(pc.and_(pc.greater_equal(stale, positions[0]), pc.less_equal(stale, positions[-1])))
+            yield batch.filter(pc.invert(pc.is_in(positions, near.combine_chunks())))
+        yield from self._spool.read(("patch", path))

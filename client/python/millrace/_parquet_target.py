@@ -59,6 +59,15 @@ def _sync(path: str) -> None:
         os.close(descriptor)
 
 
+def _guard_name(key: str) -> str:
+    return f"millrace-export-is-unfinished-{key}.parquet"
+
+
+def is_new_folder(name: str) -> bool:
+    """Whether opening this target would create it."""
+    return not name.startswith("s3://") and not os.path.isdir(f"{name}/{_OWN}")
+
+
 class Target:
     """Paths are relative to the target. Failures of the storage raise OSError. The lock lasts as long as the process.
 
@@ -96,13 +105,22 @@ class Target:
         self._put(f"{_OWN}/owner", self._token.encode())
         self.recover()
 
+    def has_intents(self) -> bool:
+        return any(info.extension == "intent" for info in self._list(_OWN))
+
     def recover(self) -> None:
         """Complete or remove what was left unfinished."""
-        infos = self._fs.get_file_info(pyarrow.fs.FileSelector(f"{self._root}/{_OWN}", allow_not_found=True))
+        infos = self._list(_OWN)
         self.check_owner()  # After the listing, so that it has nothing of a successor.
         for key in {match[1] for info in infos if (match := _UNFINISHED.fullmatch(info.base_name))}:
             if intent := self._read_intent(key):
+                self._sync(f"{_OWN}/{key}.intent")  # Its writer may have died before it did this.
+                self._sync(_OWN)
                 self._complete(key, *intent)
+            elif any(info.base_name == _guard_name(key) for info in self._list("")):
+                raise ExportError(f"{self.location}/{_OWN}/{key}.intent is missing or corrupt, and {key}.tmp may have "
+                                  f"the only copy of rows in the folder of {_guard_name(key)}: restore the intent, or "
+                                  "move both files away and pass --rebuild once to get what the site still has")
             self.discard(key)
             self._delete(f"{_OWN}/{key}.intent")
 
@@ -138,9 +156,12 @@ class Target:
 
     def files(self, folder: str = "") -> list[File]:
         """List the files below a folder that are named like those of an export."""
+        return sorted(File(info.path[len(self._root) + 1:], info.size) for info in self._list(folder)
+                      if FILE_NAME.fullmatch(info.base_name))
+
+    def _list(self, folder: str) -> list[Any]:
         selector = pyarrow.fs.FileSelector(f"{self._root}/{folder}".rstrip("/"), allow_not_found=True, recursive=True)
-        return sorted(File(info.path[len(self._root) + 1:], info.size) for info in self._fs.get_file_info(selector)
-                      if info.is_file and FILE_NAME.fullmatch(info.base_name))
+        return [info for info in self._fs.get_file_info(selector) if info.is_file]
 
     @contextlib.contextmanager
     def stage(self) -> Iterator[tuple[str, Any]]:
@@ -174,12 +195,16 @@ class Target:
 
     def _complete(self, key: str, path: str, replaced: Sequence[str]) -> None:
         staged, folder = f"{_OWN}/{key}.tmp", os.path.dirname(path)
-        guard = f"{folder}/millrace-export-is-unfinished-{key}.parquet"
+        guard = f"{folder}/{_guard_name(key)}"
         if self._exists(staged):
             if self._is_local:
                 os.makedirs(f"{self._root}/{folder}", exist_ok=True)
             if replaced:
-                self._put(guard, _GUARD)
+                # Writing it again would empty it for a moment, or until a full disk has space. Spark skips empty files.
+                if self.read(guard) != _GUARD:
+                    self._put(guard, _GUARD)
+                self._sync(guard)
+                self._sync(folder)
                 for old in replaced:
                     self._delete(old)
                 self._sync(folder)
@@ -191,6 +216,8 @@ class Target:
         elif replaced and self._exists(guard) and not self._exists(path):
             raise ExportError(f"{self.location}/{staged} has disappeared, and {folder} may lack its rows: restore it, "
                               f"or delete {guard} and pass --rebuild once to get what the site still has")
+        elif self._exists(path):  # Whoever has moved it may have died before that was durable.
+            self._sync_parents(path)
         if replaced:
             self._delete(guard)
             self._sync(folder)
@@ -224,6 +251,9 @@ class Target:
 
     def _move(self, source: str, path: str) -> None:
         self._fs.move(f"{self._root}/{source}", f"{self._root}/{path}")
+        self._sync_parents(path)
+
+    def _sync_parents(self, path: str) -> None:
         while path:
             path = os.path.dirname(path)
             self._sync(path)

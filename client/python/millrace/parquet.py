@@ -39,8 +39,8 @@ def _parse(arguments: list[str] | None) -> argparse.Namespace:
     add("--partition-by", metavar="TAG", default="", help="write separate files for each value of this tag")
     add("--every", metavar="SECONDS", type=float, help="keep running, and pause so long between passes")
     add("--verify", action="store_true",
-        help="also erase the rows that were deleted in the site, replace missing files and detect corrupt ones; with "
-             "--every, once a day")
+        help="also erase the rows that were deleted in the site, except pruned ones, replace missing files and detect "
+             "corrupt ones; with --every, once a day")
     add("--rebuild", action="store_true",
         help="export all rows again; if the database was restored or created again, also erase the rows that it lacks")
     add("--node", help="addresses or a connection string; default: $MILLRACE_NODE or client.conf")
@@ -93,6 +93,7 @@ def _connect(options: argparse.Namespace) -> Client:
 def _run_pass(options: argparse.Namespace, target: "Target", verify: bool) -> int:
     from ._parquet_export import Pass
 
+    target.recover()
     with _connect(options) as client:
         report = Pass(client, target).run(verify)
     for text in report.warnings + report.notes:
@@ -136,12 +137,25 @@ def _claim(options: argparse.Namespace, target: "Target") -> None:
         claim(client, target, State(options.db, options.partition_by, sorted(set(options.table))), options.rebuild)
 
 
-def _export(options: argparse.Namespace) -> int:
-    from ._parquet_target import Target
+def _finish(target: "Target") -> None:
+    """Complete the files of an exporter that has died. That comes first, because the site may be gone for good."""
+    from ._parquet_target import STATE
 
+    if target.has_intents() and (data := target.read(STATE)) is not None:
+        State.decode(data)  # It refuses the target of a later release.
+        target.take_over()
+        _say("completed the files of an interrupted export")
+
+
+def _export(options: argparse.Namespace) -> int:
+    from ._parquet_target import Target, is_new_folder
+
+    target = None if is_new_folder(options.target) else Target(options.target, options.s3_endpoint, options.s3_region)
+    if existing := target:
+        _persist(options, lambda: _finish(existing))
     # A mistyped database must not end up in the state of a new target.
     _persist(options, lambda: _check_database(options), has_logged_in=False)
-    target = Target(options.target, options.s3_endpoint, options.s3_region)
+    target = target or Target(options.target, options.s3_endpoint, options.s3_region)
     _persist(options, lambda: _claim(options, target))
     verified = -math.inf
     while True:
