@@ -1,5 +1,6 @@
 """Keep a folder or an S3 prefix of Parquet files up to date with a database, for DuckDB, Spark and Trino."""
 import argparse
+import functools
 import math
 import re
 import signal
@@ -150,12 +151,13 @@ def _finish(target: "Target") -> None:
 def _export(options: argparse.Namespace) -> int:
     from ._parquet_target import Target, is_new_folder
 
-    target = None if is_new_folder(options.target) else Target(options.target, options.s3_endpoint, options.s3_region)
-    if existing := target:
-        _persist(options, lambda: _finish(existing))
+    open_target = functools.cache(lambda: Target(options.target, options.s3_endpoint, options.s3_region))
+    if not is_new_folder(options.target):
+        target = open_target()
+        _persist(options, lambda: _finish(target))
     # A mistyped database must not end up in the state of a new target.
     _persist(options, lambda: _check_database(options), has_logged_in=False)
-    target = target or Target(options.target, options.s3_endpoint, options.s3_region)
+    target = open_target()
     _persist(options, lambda: _claim(options, target))
     verified = -math.inf
     while True:
