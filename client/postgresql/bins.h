@@ -23,8 +23,8 @@
  * buckets to `*calls`, even on failure. */
 bool bins_prove(const struct scope *scope, const void *node, List **calls);
 
-/** Whether evaluating the arguments of buckets when the scan starts could raise an error that a CASE,
- * COALESCE or FILTER would have avoided. bins_prove() refuses such an expression. */
+/** Whether evaluating the arguments of buckets when the scan starts could raise an error that a
+ * CASE, COALESCE or FILTER would have avoided. bins_prove() refuses such an expression. */
 bool bins_may_fail_early(const struct scope *scope, const void *node);
 
 /** Whether an expression or a list is constant within a whole series. */

@@ -307,19 +307,19 @@ static Path *aggregate(PlannerInfo *root, RelOptInfo *output, Path *input, PathT
 }
 
 /* A sort, a hash table or an aggregate stores its input, whose tuples have a limited number of
- * attributes. A table's limit is a little lower, which leaves room for the keys of a sort. */
+ * attributes. A table's limit is a little lower, which leaves space for the keys of a sort. */
 static bool fits_tuples(const struct attempt *attempt, Path *path, const PathTarget *input)
 {
-    int room = MaxHeapAttributeNumber - list_length(attempt->placeholders);
+    int space = MaxHeapAttributeNumber - list_length(attempt->placeholders);
     List *conditions = extract_actual_clauses(attempt->rel->baserestrictinfo, false);
 
     for (; !IsA(path, ForeignPath); path = *find_input(attempt, path)) {
-        if (list_length(path->pathtarget->exprs) > room)
+        if (list_length(path->pathtarget->exprs) > space)
             return false;
     }
     return list_length(input->exprs) <= MaxHeapAttributeNumber &&
            bms_num_members(scope_columns(&attempt->scope,
-                                         list_make2(path->pathtarget->exprs, conditions))) <= room;
+                                         list_make2(path->pathtarget->exprs, conditions))) <= space;
 }
 
 static void add_plan(struct attempt *attempt, const struct aggregation *aggregation, Path *joins,

@@ -73,8 +73,8 @@ static bool has_case(Node *node, void *ctx)
     return node != NULL && (IsA(node, CaseExpr) || expression_tree_walker(node, has_case, ctx));
 }
 
-/* `CASE subject WHEN value` compares a stand-in for the subject. Returns NULL for other forms. Every
- * branch repeats the subject, so a CASE within it would make the plan grow exponentially. */
+/* `CASE subject WHEN value` compares a stand-in for the subject. Returns NULL for other forms.
+ * Every branch repeats the subject, so a CASE within it would make the plan grow exponentially. */
 static Expr *spell_out(Expr *subject, const Expr *condition)
 {
     OpExpr *comparison;

@@ -14,8 +14,8 @@
  *     those with none of the fields    aggregated; the formulas are null
  *     all others                       read as raw rows
  *
- * The statements go in one request, WITH SNAPSHOT, so each row is in exactly one of them, even while
- * it is being overwritten. A site that lacks that clause gets one statement for the raw rows.
+ * The statements go in one request, WITH SNAPSHOT, so each row is in exactly one of them, even
+ * while it is being overwritten. A site that lacks that clause gets one statement for the raw rows.
  */
 #ifndef CLIENT_POSTGRESQL_SPLIT_H
 #define CLIENT_POSTGRESQL_SPLIT_H

@@ -56,8 +56,8 @@ struct statement {
 /** Write a statement in the current memory context. */
 struct statement *statement_write(struct source *source, const struct request *request);
 
-/** Make the first of several statements run them all, in one snapshot, and return it. They must have
- * the same parameters, and the site needs feature level 11. */
+/** Make the first of several statements run them all, in one snapshot, and return it. They must
+ * have the same parameters, and the site needs feature level 11. */
 struct statement *statement_combine(List *statements);
 
 /** Count a statement and those that follow it. */
