@@ -72,7 +72,7 @@ def test_messages_equal_those_of_alertmanager(node, tmp_path, port):
 
 def test_ntfy_gets_the_example_a_json_body_and_a_header(node, tmp_path, port):
     require("webhooks", NTFY)
-    example = re.findall(r"cat > phone.yml <<'END'\n(.*?)END", (ROOT / "docs/query/webhooks.md").read_text(), re.S)[0]
+    example = re.findall(r"cat > phone.yml <<'END'\n(.*?)END", (ROOT / "docs/query/rules.md").read_text(), re.S)[0]
     url = f"http://127.0.0.1:{port}"
     (tmp_path / "ntfy.yml").write_text(f"listen-http: 127.0.0.1:{port}\nlog-level: warn\n")
     with server(port, NTFY, "serve", "--config", tmp_path / "ntfy.yml"):
