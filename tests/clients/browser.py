@@ -1,4 +1,5 @@
 """Chromium, driven through Selenium, for the tests of the web UI."""
+import contextlib
 import os
 import pathlib
 import sys
@@ -86,8 +87,21 @@ class Browser:
     def wait_idle(self) -> None:
         wait_until(lambda: self.value("took.textContent") != "Running…", "the query does not end")
 
+    def tap(self, selector: str, text: str = "") -> None:
+        """Click an element, which a refresh may replace at any time."""
+        from selenium.common.exceptions import StaleElementReferenceException
+
+        def is_clicked() -> bool:
+            with contextlib.suppress(StaleElementReferenceException):
+                if element := self.find(selector, text):
+                    element.click()
+                    return True
+            return False
+
+        wait_until(is_clicked, f"{selector} is replaced before each click")
+
     def click(self, selector: str, text: str = "") -> None:
-        self.find(selector, text).click()
+        self.tap(selector, text)
         self.wait_idle()
 
     def select(self, name: str, value: str) -> None:

@@ -20,7 +20,7 @@ def enter(browser: Browser, name: str, text: str) -> None:
 
 
 def confirm(browser: Browser, text: str) -> None:
-    browser.find(".rule button", text).click()
+    browser.tap(".rule button", text)
     browser.driver.switch_to.alert.accept()
 
 
@@ -141,7 +141,7 @@ def test_a_limit_is_previewed_drawn_changed_and_removed(browser, node):
     browser.see(".rule", "It fires when temp of oven line=north is above 255")
     stored, = alarms(node, "mill")
     assert (stored["name"], stored["limit"], stored["tags"]) == (MARKUP, 255, {"line": "north"})
-    wait_until(lambda: browser.texts(".rule[open]") or browser.find(".rule summary").click(), "it does not open")
+    wait_until(lambda: browser.texts(".rule[open]") or browser.tap(".rule summary"), "it does not open")
     shoot(browser, "alarm-list")
     assert not browser.texts("img")
     confirm(browser, "Remove alarm")

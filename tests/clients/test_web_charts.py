@@ -1,13 +1,15 @@
 """Charts of several fields, downloads of readings, staleness markers and the list of devices, in Chromium."""
 import csv
+import json
 import math
 import time
+from urllib.parse import unquote_plus, urlencode
 
 import pytest
 
-from harness import Cluster, prometheus_wire as wire, wait_until
+from harness import Cluster, must, prometheus_wire as wire, wait_until
 from .browser import MARKUP, Browser
-from .panels import chart, settle, store, stored, value
+from .panels import IN_RANGE, chart, settle, store, stored, value
 
 pytestmark = pytest.mark.sweep
 LEGEND = ".u-legend th"
@@ -124,6 +126,11 @@ def test_a_download_has_every_reading_exactly(browser, node, now, tmp_path, lang
     browser.see("#took", "Saved 1500 rows")
 
 
+def gaps(browser: Browser) -> float:
+    """The share of the chart's width, between its first and last pixel, that has no line."""
+    return (line := browser.drawn()).count(None) / len(line)
+
+
 def test_a_marker_ends_a_value_and_breaks_a_line(browser, node):
     """Both valves report only changes. Only the first has had bad samples."""
     now, samples = int(time.time()), [(3000, 1), (2400, 2), (1800, None), (1200, 1), (600, 3), (300, None)]
@@ -132,16 +139,73 @@ def test_a_marker_ends_a_value_and_breaks_a_line(browser, node):
                                                for age, state in samples if state or name == "bad"])
         for name in ("bad", "good")])
     assert wire.send(node.http, "/api/v1/write?db=valves", wire.pack(body)).status == 204
-    store(node, "valves", {"panels": [value("Valves", "valve_state", "value", db="valves", stale_after="1d"),
-                                      chart("Valves", "valve_state", "value", db="valves")]})
+    store(node, "valves", {"panels": [
+        value("", "", "", db="valves", query=f"SELECT {columns} FROM valve_state WHERE time < $to GROUP BY {rest}")
+        for columns, rest in [("last(value)", "*"), ("value", "id ORDER BY time DESC LIMIT 1"),
+                              ("*", "id ORDER BY time DESC LIMIT 1"), ("last(value) AS a, count(value)", "id")]] + [
+        value("", "", "", db="valves", query="SELECT last(value) FROM valve_state WHERE time >= $from AND time < $to "
+              "GROUP BY time(1m), id fill(previous)")]})
     browser.open(node, "/#dashboard=valves")
     settle(browser)
-    assert browser.texts(".tile data") == ["unknown", "3"]
-    browser.shoot("markers")
-    for name, has_gap in ("bad", True), ("good", False):
-        browser.open(node, f"/#db=valves&q=SELECT+value+AS+state+FROM+valve_state+WHERE+id='{name}'+AND+time>=$from")
-        browser.see(LEGEND, "valve_state")
-        assert (None in browser.drawn()) == has_gap
+    assert [sorted(browser.texts(f".panel:nth-child({n}) data")) for n in (1, 2, 3, 5, 4)] == [
+        *[["3", "unknown"]] * 4, ["3", "4", "4", "unknown"]]
+    for name in "bad", "good":
+        rows = f"FROM valve_state WHERE id = '{name}' AND time >= $from"
+        for language, q in [("influxql", f"SELECT value AS state {rows}"),
+                            ("influxql", f"SELECT last(value) AS state {rows} GROUP BY time($interval) fill(none)"),
+                            ("promql", f'last_over_time(valve_state{{id="{name}"}}[$interval])')]:
+            browser.open(node, "/#" + urlencode({"db": "valves", "language": language, "q": q}))
+            browser.see("#result", "Rows 1 to 4 of 4")
+            assert (gaps(browser) > 0.1) == (name == "bad"), q
+
+
+def test_a_panel_costs_one_request(browser, node):
+    store(node, "many", {"refresh": "1m", "panels": [
+        value("Both", "oven", "temp), last(setpoint"),
+        *[value("Now", "oven", "temp"), chart("Past", "oven", "temp")] * 3]})
+    browser.open(node, "/#dashboard=many&refresh=off")
+    settle(browser)
+    assert browser.texts(".panel:first-child .name")[2:4] == ["temp · north", "setpoint · north"]
+    browser.value("performance.clearResourceTimings()")
+    browser.click("#refresh-now")
+    settle(browser)
+    sent = [unquote_plus(url) for url in browser.value("performance.getEntriesByType('resource').map(e => e.name)")
+            if "q=SELECT" in url]
+    # Looking for the last marker would read the whole history of a field that has none.
+    assert len(sent) == 7 and all("stale(" in q and ("$from" in q or "DESC LIMIT 1" in q) for q in sent), sent
+
+
+def test_a_setpoint_from_before_the_range_has_a_line(browser, node, now):
+    """The second dryer repeated its setpoint until it died, so nothing is known of it now."""
+    node.write("/write?db=dry&precision=s", "".join([
+        f"dryer,id=1 setpoint=70 {now - 9 * 86400}\ndryer,id=1 setpoint=80,door=true {now - 3 * 86400}\n",
+        *(f"dryer,id=1 temp={78 + math.sin(age / 99)} {now - age}\n" for age in range(0, 1500, 10)),
+        *(f"dryer,id=2 temp=50,setpoint=55 {now - 7200 - age}\n" for age in range(0, 300, 10))]))
+    browser.open(node, "/#db=dry")
+    browser.click("#schema .item", "temp")
+    browser.select("range", "1h")
+    for name in "setpoint", "door":
+        box(browser, name).click()
+        browser.wait_idle()
+    see_legend(browser, "dryer.temp id=1", "dryer.setpoint id=1", "dryer.door id=1")
+    assert "no value" not in browser.texts("#result")[0]
+    for name in "temp", "door":
+        box(browser, name).click()
+        browser.wait_idle()
+    browser.see("#result", "the last change before this time range")
+    assert gaps(browser) == 0 and len(browser.drawn()) > 0.95 * browser.find(".u-over").size["width"]
+    browser.point(-400)
+    browser.see(".tooltip", "80")
+
+    must(node.run("import", "--db", "dry", "--format", "jsonl", "-", data=json.dumps({
+        "table": "dryer", "tags": {"id": "1"}, "time": (now - 1800) * 10**9,
+        "fields": {"setpoint": {"float": hex(wire.STALE)}}})))
+    browser.select("range", "6h")
+    browser.select("range", "1h")
+    assert 0.1 < len(browser.drawn()) / browser.find(".u-over").size["width"] < 0.55, "it must end at its marker"
+    browser.run(f"SELECT last(setpoint) FROM dryer WHERE {IN_RANGE} GROUP BY time($interval), * fill(none)")
+    browser.select("range", "7d")
+    assert len(browser.drawn()) > 0.95 * browser.find(".u-over").size["width"]
 
 
 def test_devices_wrap_long_names_and_set_history_apart(browser, node, now):
@@ -152,9 +216,7 @@ def test_devices_wrap_long_names_and_set_history_apart(browser, node, now):
     browser.see("#device-db", "works")
     browser.select("device-db", "works")
     browser.see("#series-summary", "1 of 2 series was silent")
-    assert "imported history" in browser.texts("#series-summary")[0] and len(browser.texts("#series a")) == 1
+    assert browser.texts("#series h3 ~ .cards a") == ["meter id=imported"] and len(browser.texts("#series a")) == 2
     for width in 390, 1280:
         browser.shoot(f"long-name-{width}", width=width)
         assert browser.value("series.firstChild.scrollWidth <= series.firstChild.clientWidth")
-    browser.click("#all-series")
-    browser.see("#series tr", "id=importedhistory")

@@ -13,6 +13,7 @@ from harness.webhooks import Hook, put
 from .browser import Browser
 from .tools import HOST
 
+pytestmark = pytest.mark.sweep
 SECRET = "t0ps3cret"
 
 

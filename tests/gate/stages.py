@@ -142,7 +142,8 @@ FLEET = [fleet(f"fleet-{name}", f"-k '{files}'", PACKAGES, wants=FLEET_RELEASES)
     ("years", "TestFleet"), ("others", "not (test_playbooks.py or test_growth.py or uplinks.py or test_years.py)"))]
 FLEET.append(fleet("fleet-older-sites", "-k TestOlderSites", PACKAGES, wants=(release("0.8.1"),)))
 FOR_CLIENTS = "test arrow browser clients devices prometheus python spark targets webhooks"
-BROWSER_FILES = [f"tests/clients/test_{name}.py" for name in ("wall_display", "dashboards", "web_ui")]
+BROWSER_FILES = [f"tests/clients/test_{name}.py" for name in (
+    "wall_display", "dashboards", "web_ui", "web_alarms", "web_alarm_cases", "web_charts", "web_webhooks")]
 CLIENTS = clusters("clients", "checked", "tests/clients", "not older_release", purposes=FOR_CLIENTS)
 BROWSER = clusters("browser", "checked", " ".join(BROWSER_FILES), "sweep", purposes="test browser", wants=())
 OTHER_CLIENTS = clusters("other-clients", "checked", " --ignore ".join(["tests/clients", *BROWSER_FILES]),

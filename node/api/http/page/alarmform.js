@@ -1,5 +1,6 @@
 // alarmform.js - the dialog in which the user sets or changes an alarm.
 
+const ALARMS_LEVEL = 11;
 const STATES_READ = 1000, STATES_SHOWN = 24, SERIES_TAGS_MAX = 16, SILENT_DEFAULT_MS = 10 * MINUTE;
 
 const alarmForm = $('alarm-form').elements;
@@ -22,13 +23,20 @@ function parseDecimal(text, what) {
 const draftType = () => draft.types.get(alarmForm.field.value);
 const isStateWanted = () => alarmForm.condition.value == 'equal' && /string|boolean/.test(draftType());
 
+// Some devices pad their states or end them with a line break, which the box drops. A phone's keyboard adds a space.
+function stateOfText(text) {
+  const known = [draft.alarm.limit, ...draft.states ?? []].filter(state => typeof state == 'string');
+  return [state => state == text, state => state.replace(/[\r\n]/g, '') == text, state => state == text.trim(),
+    state => state.trim() == text.trim()].map(fits => known.find(fits)).find(Boolean) ?? text.trim();
+}
+
 function readLimit() {
   const text = alarmForm.limit.value;
-  if (!isStateWanted()) return parseDecimal(text, 'limit');
+  // A double would round a status word of 64 bits.
+  if (!isStateWanted()) return /^\s*[-+]?\d{16,20}\s*$/.test(text) ? BigInt(text) : parseDecimal(text, 'limit');
   if (draftType() == 'boolean' && !/^(true|false)$/i.test(text.trim())) throw Error('Choose true or false.');
   if (!text.trim()) throw Error('Choose or enter the state.');
-  // A phone's keyboard adds a space to a word, but some devices also pad their states.
-  return draftType() == 'boolean' ? /true/i.test(text) : draft.states?.includes(text) ? text : text.trim();
+  return draftType() == 'boolean' ? /true/i.test(text) : stateOfText(text);
 }
 
 const readWatched = () => ({...draft.alarm, field: alarmForm.field.value, tags: JSON.parse(alarmForm.series.value)});
@@ -39,7 +47,11 @@ function readAlarm() {
   const ms = Math.round(parseDecimal(alarmForm.duration.value, 'duration') * UNITS[alarmForm.unit.value]);
   if (ms < 0) throw Error('The duration cannot be negative.');
   if (condition == 'silent' && ms < SECOND) throw Error('Enter how long the sensor may be silent.');
-  return {...readWatched(), name: alarmForm.name.value.trim() || undefined, condition, limit, duration_ms: ms};
+  const watched = readWatched();
+  // The node sends this character in place of bytes that are not UTF-8, so the alarm would never match them.
+  if ([watched.table, watched.field, ...Object.entries(watched.tags).flat(), limit].join().includes('\ufffd'))
+    throw Error('An alarm cannot name text that is not UTF-8. Choose all series, or let the device send UTF-8.');
+  return {...watched, name: alarmForm.name.value.trim() || undefined, condition, limit, duration_ms: ms};
 }
 
 // ---- Filling it ----
@@ -70,6 +82,7 @@ async function showStates() {
     alarmForm.limit.value = text;
     showDraft();
   }, {class: 'small'})));
+  if (preview && alarmForm.limit.value) showDraft();
 }
 
 function showDuration(ms) {
@@ -121,6 +134,9 @@ async function seriesOptions(source, {table, tags}) {
 async function openAlarm({heading, alarm, range, warning = ''}, save) {
   const source = {db: alarm.database, policy: alarm.policy ?? ''};
   const [fields, options] = await Promise.all([fieldsOf(alarm.table, source), seriesOptions(source, alarm)]);
+  // After a second click on a slow link, the user may already be typing.
+  if ($('alarm-dialog').open) return;
+  const names = alarmList.alarms.filter(one => one.alarm.database == alarm.database).map(one => one.alarm.name);
   const field = alarm.field ?? mainField(fields) ?? fields.find(([, type]) => type == 'string')?.[0];
   // A field that is gone keeps the type of its limit.
   const types = new Map([[field, typeof alarm.limit], ...fields]);
@@ -136,8 +152,10 @@ async function openAlarm({heading, alarm, range, warning = ''}, save) {
   put('alarm-receivers',
     alarmList.receivers === 0 ? `${NOBODY_NOTIFIED} An admin can add a webhook under Alerts.` : '');
   openDialog('alarm-dialog', async () => {
-    const entered = readAlarm();
-    await save({...entered, name: entered.name ?? defaultName(entered)});
+    const entered = readAlarm(), name = entered.name ?? defaultName(entered);
+    if (name != alarm.name && names.includes(name))
+      throw Error(`The alarm "${name}" exists. Choose another name, or edit that one under Alerts.`);
+    await save({...entered, name});
   });
   openPreview(range);
   showDraft();
@@ -148,8 +166,8 @@ async function openAlarm({heading, alarm, range, warning = ''}, save) {
 
 // An ID can be taken in a database that the user cannot read, or by an earlier attempt whose response was lost.
 async function createAlarm(alarm, taken) {
-  const first = nameFor(alarm.name, taken, 'alarm'), isThis = one => one.id == first &&
-    one.alarm.name == alarm.name && describeAlarm(one.alarm) == describeAlarm(alarm);
+  const first = nameFor(alarm.name, taken, 'alarm'), isThis = ({alarm: other}) => other.database == alarm.database &&
+    other.policy == alarm.policy && other.name == alarm.name && describeAlarm(other) == describeAlarm(alarm);
   await storeAlarm({id: first, version: 0}, alarm).catch(error => {
     if (error.cause != 409) throw error;
     if (!alarmList.alarms.some(isThis)) return storeAlarm({id: `${first}-${now().toString(36)}`, version: 0}, alarm);
@@ -157,14 +175,21 @@ async function createAlarm(alarm, taken) {
 }
 
 // "Add alarm", for the first field of what Explore shows. An alarm has one value of a tag, or all.
-async function offerAlarm({state: {db, policy, range}, choice}) {
+async function offerAlarm({state: {db, policy, range}, choice, selection}) {
   if (!choice) throw Error('An alarm watches one field. Click a field in the tree first.');
+  if (statusBefore.level < ALARMS_LEVEL) {
+    throw Error(`Alarms need feature level ${ALARMS_LEVEL}, but this site is at level ${statusBefore.level}. Upgrade ` +
+      'all nodes, and then run millrace cluster finalize.');
+  }
   const {may_edit: isEditor, alarms} = await readAlarms();
   if (!isEditor) throw Error('Only an editor or an admin can add alarms. Sign in as one.');
   const tags = Object.fromEntries([...choice.tags].filter(([, values]) => values.length == 1)
     .map(([tag, [value]]) => [tag, value]));
   const alarm = {database: db, policy, table: choice.table, field: choice.fields[0], tags};
-  await openAlarm({heading: 'Add alarm', alarm, range}, async alarm => {
+  const call = [selection.call, ...selection.columns?.map(role => role.call) ?? []]
+    .find(call => !READING_CALL.test(call ?? ''));
+  const warning = call ? `An alarm watches the values of its field, and not the result of ${call}().` : '';
+  await openAlarm({heading: 'Add alarm', alarm, range, warning}, async alarm => {
     await createAlarm(alarm, alarms.map(one => one.id));
     put('alarm-saved', `The alarm "${alarm.name}" is saved. `, make('a', {href: '#alerts'}, 'Show it under Alerts'));
   });
@@ -184,4 +209,4 @@ $('alarm-form').oninput = ({target}) => {
   if (target.value == 'silent' && target.name == 'condition' && duration.value == '0') showDuration(SILENT_DEFAULT_MS);
   showDraft();
 };
-$('alarm-dialog').onclose = closePreview;
+$('alarm-dialog').onclose = () => $('alarm-dialog').open || closePreview();

@@ -36,21 +36,25 @@ const changePanel = (name, definition, change) => changeDashboard(name, ({panels
   change(panels, at);
 });
 
-// The dialog stays open after an error, so that nothing that was typed is lost.
+// The dialog stays open after an error, so that nothing that was typed is lost. While it saves, the user may close it
+// and open it for something else. The result then leaves it alone, but an error is still reported.
 function openDialog(id, save) {
   const dialog = $(id), form = dialog.firstElementChild, error = form.querySelector('.error');
   const submit = form.querySelector('.primary');
   error.replaceChildren();
   form.querySelector('.cancel').onclick = () => dialog.close();
-  form.onsubmit = () => {
+  submit.disabled = false;
+  const own = form.onsubmit = () => {
+    const isOwn = () => dialog.open && form.onsubmit == own, focused = document.activeElement;
     submit.disabled = true;
-    save().then(() => dialog.close(), ({message}) => {
+    save().then(() => isOwn() && dialog.close(), ({message}) => {
+      if (!isOwn()) return alert(`Saving failed after the dialog was closed. ${message}`);
+      submit.disabled = false;
+      // A button loses the focus when it is disabled.
+      focused.focus();
       error.replaceChildren(message);
       error.scrollIntoView({block: 'center'});
-    }).finally(() => {
-      submit.disabled = false;
-      if (board) refreshBoard();
-    });
+    }).finally(() => board && refreshBoard());
     return false;
   };
   dialog.showModal();

@@ -76,29 +76,42 @@ function publish(state) {
 // ---- Tasks ----
 
 function showResults(results, span) {
+  const {state} = shown ?? {};
   resultCharts.splice(0).forEach(chart => chart.destroy());
   putScrolled('result', ...results.flatMap(result => elementsOf(result, lines => {
     const chart = new Chart({label: 'Chart of the table below', zoom, hidden: hiddenLines});
     resultCharts.push(chart);
-    return [chart.box, note(chart.show(lines, result, span, {marksOf: drawn => limitsOf(shown.state, result, drawn)}))];
+    return [chart.box, note(chart.show(lines, result, span, {marksOf: drawn => limitsOf(state, result, drawn)}))];
   })));
   $('add-panel').disabled = $('add-alarm').disabled = results.length != 1;
   $('download').disabled = !results.some(result => result.series.length || result.isCut);
   $('download-readings').disabled = $('download').disabled || !shown.choice;
 }
 
+// The table has the rows of the query as it was written, so the lines with their markers need a result of their own.
+async function findLines(result, state, span, signal) {
+  const source = {...state, signal}, {q} = state, {selection} = result;
+  const run = (q, own = span, room = 1) => execute(source, {...state, q}, own, room * CELLS_SHOWN);
+  result.lines = linesOf(result);
+  if (result.isCut) return;
+  if (state.language != 'influxql') return breakPromqlLines(source, q, span, result, CELLS_SHOWN);
+  const marked = (result.lines.length || selection?.fields.length) && await runWithMarkers(run, source, q, selection);
+  const drawn = marked && !marked.isCut ? {...marked, selection} : result;
+  await markTagColumns(state, drawn, q).catch(() => {});
+  result.lines = await withHeldLines(run, q, span, {...drawn, lines: linesOf(drawn)});
+}
+
 async function show(state, signal) {
   const started = performance.now(), span = spanOf(state.range);
-  const own = shown = {state, span}, selection = selectionOf(state.q, state.language);
+  const selection = selectionOf(state.q, state.language);
+  // The buttons keep working during a refresh.
+  const own = shown = {state, span, selection, choice: shown?.state == state ? shown.choice : undefined};
   const [results, choice] = await Promise.all([execute({...state, signal}, state, span, CELLS_SHOWN),
     choiceOfSelection(selection).catch(() => {})]);
   for (const result of results) result.selection = selection;
   await Promise.all(results.map(result => state.language == 'influxql'
     ? warnOfMixedRows(result, state).catch(() => {}) : explainEmpty(result, state, span, signal)));
-  for (const result of results) {
-    await breakAtMarkers(async q => (await execute({...state, signal}, {...state, q}, span, CELLS_SHOWN))[0], result,
-      result.lines = linesOf(result));
-  }
+  for (const result of results) await findLines(result, state, span, signal);
   signal.throwIfAborted();
   showChosen((own.choice = choice) ?? choiceIn(chosen.table));
   showResults(results, usesRange(state) && state.language != 'instant' ? span : undefined);

@@ -17,13 +17,18 @@ const timeOf = text => Date.parse(text) + +('0.' + (/\.\d{3}(\d+)/.exec(text)?.[
 // the median for a device that fails often.
 const gapLimit = distances => Math.min(2.5 * quantile(distances, 0.75), 10 * quantile(distances, 0.5));
 
-// The times and values of a line. A null is a gap: in a window without a value, after a step that PromQL has left out,
-// and where a device has been silent for unusually long. A state that is reported only when it changes has no gaps.
-function pointsOf({points, isStepped}, step) {
-  const distances = distancesOf(points.map(point => point.time)), times = [], values = [];
+// Whether the points of a state are its changes, and not reports at regular times.
+function isChangeOnly(points) {
+  const distances = distancesOf(points.map(point => point.time));
   const changes = points.filter(({value, min, max}, at) => min != max || value != points[at - 1]?.value);
   const isPeriodic = distances.length > NEIGHBORS && quantile(distances, 0.9) <= 2 * quantile(distances, 0.1);
-  const isHeld = isStepped && !isPeriodic && changes.length > points.length * 0.75;
+  return !isPeriodic && changes.length > points.length * 0.75;
+}
+
+// The times and values of a line. A null is a gap: in a window without a value, after a step that PromQL has left out,
+// and where a device has been silent for unusually long. A state that is reported only when it changes has no gaps.
+function pointsOf({points, isStepped, isHeld = isStepped && isChangeOnly(points)}, step) {
+  const distances = distancesOf(points.map(point => point.time)), times = [], values = [];
   // Finding the usual distance is slow, and needless for one that is close to the shortest.
   const shortest = distances.reduce((least, distance) => Math.min(least, distance), Infinity);
   points.forEach(({time, value}, at) => {
@@ -70,21 +75,22 @@ function linesOf({series, isSparse, step, selection}) {
       return [];
     const hasBars = hasBarsAt(at), role = roleOf(selection, columns, at);
     const label = labelOfColumn(selection, columns, at, hasBars), title = [name, label].filter(Boolean).join('.');
-    const points = values.filter(row => !isSparse || row[at] != null).map(row => ({time: timeOf(row[0]),
-      value: number(row[at]), ...hasBars && {min: number(row[at - 1]), max: number(row[at + 1])}}))
-      .sort((a, b) => a.time - b.time);
-    const isStepped = isCode(column) || hasBars && role.call == 'last' || step && isCode(name) ||
-      values.every(row => !isNumber(row[at]) || step && (row[at] == 0 || row[at] == 1));
+    const points = values.filter(row => isSparse ? row[at] != null : row[at] !== undefined).map(row => ({
+      time: timeOf(row[0]), value: number(row[at]), ...hasBars && {min: number(row[at - 1]), max: number(row[at + 1])},
+    })).sort((a, b) => a.time - b.time);
+    const isStepped = isCode(column) || role.call == 'last' && (hasBars || isCode(role.field)) ||
+      step && isCode(name) || values.every(row => !isNumber(row[at]) || step && (row[at] == 0 || row[at] == 1));
     return {name: [title, ...Object.entries(tags).map(tag => tag.join('='))].join(' ').trim() || 'value', points,
       title, label, tags, origin: {name, ...role}, isStepped,
       bars: points.filter(({min, max}) => min != null && min < max)};
   }));
 }
 
-// A field that is reported only when it changes may have no line, which a chart of several fields must not hide.
-function missingFields({series, selection}) {
-  const hasValues = field => series.some(({columns, values}) => columns.some((_, at) =>
-    at && roleOf(selection, columns, at).field == field && values.some(row => row[at] != null)));
+// A field may have no line, which a chart of several fields must not hide.
+function missingFields({series, selection, lines = []}) {
+  const hasValues = field => lines.some(line => line.origin.field == field) || series.some(({columns, values}) =>
+    columns.some((_, at) => at && roleOf(selection, columns, at).field == field &&
+      values.some(row => row[at] != null && row[at] !== ENDED)));
   const fields = selection?.columns?.filter(role => role.call).map(role => role.field) ?? [];
   const names = [...new Set(fields)].filter(field => !hasValues(field));
   return names.length ? `This time range has no value of ${names.join(' or ')}.` : '';

@@ -1,48 +1,140 @@
-// markers.js - applies staleness markers to the lines and readings of InfluxQL.
+// markers.js - applies staleness markers to the lines and readings of simple queries.
 //
-// A marker says that a value is unknown from there on, as after a bad sample of OPC UA. InfluxQL skips markers, so a
-// chart would join its line across one, and a tile would show the value before it. A second query finds them.
+// A marker says that a value is unknown from there on, as after a bad sample of OPC UA. Queries skip markers, so a
+// chart would join its line across one, and a tile would show the value before it. A display repeats its queries all
+// day, so InfluxQL gets the markers in the same request, and none of these queries reads far back to look for one.
+//
+// `run(q, span, room)` returns the results of InfluxQL, by default over the span of the view. They may have `room`
+// times as many cells as usual.
 
-// Returns the series of the table, whose rows have the times of the last value and the last marker of each field.
-// A site below feature level 11 has no stale(), and its results stay as they are.
-async function readMarkers(run, {table, fields, where}, condition, grouping) {
-  const columns = fields.map(field => `last_time(${quote(field)}), last_time(stale(${quote(field)}))`).join(', ');
-  const from = fromClause(table, [where && `(${where}\n)`, condition].filter(Boolean));
-  const result = await run(`SELECT ${columns} ${from} GROUP BY ${grouping} fill(none)`).catch(error => {
-    if (error.message == NO_RESPONSE || error.cause == 503) throw error;
+const MARKERS_LEVEL = 11;
+// A cell of a result in which a marker has ended the value.
+const ENDED = Symbol();
+
+const hasMarkers = () => statusBefore.level >= MARKERS_LEVEL;
+const showsValues = ({field, call}) => field != null && READING_CALL.test(call ?? '');
+const outerOf = q => outerSyntaxOf(syntaxOf(q));
+const hasWindows = q => /\btime\s*\(/i.test(outerOf(q));
+const hasLimits = q => /\bS?(LIMIT|OFFSET)\b/i.test(outerOf(q));
+
+// If the node refuses a statement that the page has made, the caller uses the one that the user has written.
+function unlessRefused(error) {
+  if (error.message == NO_RESPONSE || error.cause == 503) throw error;
+}
+
+// ---- Rows and windows ----
+
+// The last columns of raw rows are stale() of each of `fields`.
+function endRows(one, selection, fields) {
+  const columns = one.columns.slice(0, -fields.length);
+  const places = columns.map((_, at) => at ? fields.indexOf(roleOf(selection, columns, at).field) : -1);
+  const cellsOf = row => places.map((n, at) => row[at] ?? (n >= 0 && row[columns.length + n] ? ENDED : null));
+  return {...one, columns, values: one.values.map(cellsOf)};
+}
+
+// The last columns of windows have the times of the last value and the last marker of each of `fields`. A marker that
+// no value follows in its window gets a row of its own, in which the other cells are undefined.
+function endWindows(one, selection, fields) {
+  const columns = one.columns.slice(0, -2 * fields.length);
+  const roles = columns.map((_, at) => roleOf(selection, columns, at));
+  const endsOf = row => fields.flatMap((field, n) => {
+    const [value, marker] = row.slice(columns.length + 2 * n);
+    if (marker == null || value != null && value >= marker) return [];
+    const time = iso(Math.max(Number(marker) / 1e6, Date.parse(row[0]) + 1));
+    return [roles.map((role, at) => !at ? time : role.field == field && showsValues(role) ? ENDED : undefined)];
   });
-  return result && !result.isCut ? result.series : [];
+  return {...one, columns, values: one.values.flatMap(row => [row.slice(0, columns.length), ...endsOf(row)])};
 }
 
-// The times of the markers of a line or a reading that no value follows in their row. One that stands for several
-// series has none.
-function endsOf(series, fields, item) {
-  const own = series.filter(({tags = {}}) => Object.entries(item.tags).every(([tag, value]) => tags[tag] == value));
-  const at = 1 + 2 * fields.indexOf(item.origin.field);
-  return own.length != 1 || at < 0 ? []
-    : own[0].values.filter(row => row[at + 1] != null && (row[at] == null || row[at + 1] > row[at]))
-      .map(row => Number(row[at + 1]) / 1e6);
+// The result of a query with ENDED at its markers, or undefined if that does not apply. A fill heeds markers itself.
+async function runWithMarkers(run, source, q, selection) {
+  const isWindows = hasWindows(q), {columns, table} = selection ?? {};
+  if (!columns || !hasMarkers() || !columns.every(role => !!role.call == isWindows) ||
+    /\bfill\s*\((?!\s*(none|null)\s*\))/i.test(syntaxOf(q))) return;
+  const fields = columns.length ? [...new Set(columns.filter(showsValues).map(role => role.field))]
+    : (await fieldsOf(table, source).catch(unlessRefused) ?? [])
+      .filter(([name, type]) => type == 'float' || name.startsWith('value_')).map(([name]) => name);
+  if (!fields.length) return;
+  const added = fields.map(quote).map((field, n) => isWindows
+    ? `last_time(${field}) AS "#value ${n}", last_time(stale(${field})) AS "#marker ${n}"`
+    : `stale(${field}) AS "#marker ${n}"`);
+  const from = outerOf(q).search(/\bFROM\b/i);
+  // The added columns at most triple the cells, and must not make a result too large.
+  const [result] = await run(`${q.slice(0, from)}\n, ${added.join(', ')} ${q.slice(from)}`, undefined, 3)
+    .catch(unlessRefused) ?? [];
+  return result &&
+    {...result, series: result.series.map(one => (isWindows ? endWindows : endRows)(one, selection, fields))};
 }
 
-const showsValues = item => item.origin.field != null && READING_CALL.test(item.origin.call ?? '');
-const fieldsIn = items => [...new Set(items.map(item => item.origin.field))];
+// ---- The newest rows ----
 
-// Gives each line a null at its markers. `run` returns the result of a query over the chart's span.
-async function breakAtMarkers(run, {selection}, all) {
-  const lines = linesShown(all).filter(showsValues), fields = fieldsIn(lines);
-  if (!lines.length || !/\$from\b/.test(selection.where)) return;
-  const series = await readMarkers(run, {...selection, fields}, '', 'time($interval), *');
-  for (const line of lines) {
-    line.points.push(...endsOf(series, fields, line).map(time => ({time, value: null})));
-    line.points.sort((a, b) => a.time - b.time);
+// For each field, a result with the newest values or markers of each group, as [time, value]. Unlike a search for the
+// last marker, this stops after `count` rows. `from` has the clauses up to GROUP BY, and `rest` those after LIMIT.
+async function newestRows(run, fields, {from, rest = '', count = 1, span}) {
+  const statements = fields.map(quote).map(field =>
+    `SELECT ${field}::field${hasMarkers() ? `, stale(${field})` : ''} ${from}\n` +
+    `ORDER BY time DESC LIMIT ${count} ${rest}`);
+  const results = await run(statements.join('\n;'), span).catch(unlessRefused);
+  if (results?.length != fields.length || results.some(result => result.isCut)) return;
+  // DESC has also reversed the order of the series.
+  return results.map(({series, messages}) => ({messages, series: series.reverse().map(({name, tags = {}, values}) =>
+    ({name, tags, values: values.map(([time, value]) => [time, value ?? ENDED])}))}));
+}
+
+// The readings of the columns last(x) of a statement without windows, with `messages`. Undefined if it has none.
+async function lastReadings(run, q, selection) {
+  const roles = selection?.columns.filter(role => role.call == 'last') ?? [], outer = outerOf(q);
+  if (!roles.length || hasWindows(q) || !hasMarkers()) return;
+  const end = outer.search(/\b(ORDER\s+BY|S?LIMIT|S?OFFSET|fill|tz)\b|;|$/i);
+  const results = await newestRows(run, roles.map(role => role.field),
+    {from: q.slice(outer.search(/\bFROM\b/i), end), rest: selection.tz});
+  if (!results) return;
+  const groups = new Map();
+  results.forEach(({series}, n) => series.forEach(({name, tags, values: [[time, value]]}) => {
+    const key = Object.values(tags).join('\0');
+    const title = selection.columns.length == 1 ? name : roles[n].alias ?? roles[n].field;
+    if (!groups.has(key)) groups.set(key, []);
+    groups.get(key).push({title, tags, value, time: Date.parse(time), origin: {name, ...roles[n]}});
+  }));
+  return {readings: [...groups.keys()].sort().flatMap(key => groups.get(key)),
+    messages: [...new Set(results.flatMap(result => result.messages))]};
+}
+
+// The readings of a value panel. The value of one that a marker has ended is ENDED, and its time that of the marker.
+async function markedReadings(run, source, q, span, selection) {
+  const last = await lastReadings(run, q, selection);
+  if (last && selection.columns.every(role => role.call == 'last') && !hasLimits(q)) return {...last, series: []};
+  const result = await influxqlReadings(async text => {
+    const result = await runWithMarkers(run, source, text, selection) ?? (await run(text))[0];
+    await markTagColumns(source, result, text);
+    return result;
+  }, q, span, selection);
+  const keyOf = ({tags, origin}) => JSON.stringify([tags, origin.call, origin.field]);
+  const ends = new Map(last?.readings.filter(one => one.value === ENDED).map(one => [keyOf(one), one.time]));
+  return {...result, readings: result.readings.map(one =>
+    ends.has(keyOf(one)) ? {...one, value: ENDED, time: ends.get(keyOf(one))} : one)};
+}
+
+// ---- PromQL ----
+
+// last_over_time() skips markers, but a plain selector has no value after one. It looks back only as far as the longest
+// run of empty steps, and is not needed if there is none.
+async function breakPromqlLines(source, q, span, {lines: all, step, isSampled}, cellsMax) {
+  const [, before, name, matchers] = SIMPLE_PROMQL.exec(q) ?? [], lines = linesShown(all);
+  if (!isSampled || !READING_CALL.test(/(\w+)_over_time/.exec(before)?.[1] ?? '?')) return;
+  const longest = Math.max(0, ...lines.flatMap(({points}) => distancesOf(points.map(point => point.time))));
+  if (longest <= step) return;
+  const [result] = await promql(source, `${name}{${matchers ?? ''}}`, span, cellsMax,
+    {lookback_delta: Math.ceil((longest + step) / SECOND)}).catch(unlessRefused) ?? [];
+  for (const line of result && !result.isCut ? lines : []) {
+    const known = new Set(result.series.filter(one => isSame(one.tags, line.tags) &&
+      (line.origin.name ?? one.name) == one.name).flatMap(one => one.values.map(row => Date.parse(row[0]))));
+    const start = nextStep(span.from, span.step);
+    line.points = line.points.flatMap((point, at) => {
+      let time = start + Math.ceil((point.time - start) / span.step) * span.step;
+      while (known.has(time)) time += span.step;
+      const isEnded = time <= span.to && time < line.points[at + 1]?.time;
+      return isEnded ? [point, {time: Math.max(time, point.time + 1), value: null}] : [point];
+    });
   }
-}
-
-// Gives each reading that a marker has ended the time of that marker, as `endedAt`.
-async function endAtMarkers(run, {selection, readings: all}) {
-  const readings = all.filter(one => one.time && showsValues(one) && /^(last)?$/.test(one.origin.call ?? ''));
-  if (!readings.length) return;
-  const fields = fieldsIn(readings), oldest = readings.reduce((time, one) => Math.min(time, one.time), Infinity);
-  const series = await readMarkers(run, {...selection, fields}, `time >= ${literal(iso(oldest))}`, '*');
-  for (const reading of readings) [reading.endedAt] = endsOf(series, fields, reading);
 }

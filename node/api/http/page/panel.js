@@ -7,6 +7,25 @@ const PANEL_CELLS_MAX = 60000, PANEL_ROWS = 100, PANEL_TIMEOUT_MS = 30000;
 
 const widthOf = ({width, kind}) => width ?? (kind == 'value' ? 1 : 2);
 
+// Reads go to the leaders. A node that is cut off then fails, instead of showing its own old rows.
+async function queryPanel({db, policy, kind, query: q, language = 'influxql'}, span, values, signal) {
+  const source = {db, policy, signal, consistency: 'leader'};
+  if (kind == 'value') span = {...span, to: Math.min(span.to, now())};
+  const bound = withVariables(q, language, values), selection = selectionOf(bound, language);
+  if (kind == 'value' && language != 'influxql')
+    return {...await promqlReadings(source, bound, span, PANEL_CELLS_MAX), selection};
+  const run = (q, own = span, room = 1) => execute(source,
+    {q, language: kind == 'chart' && language == 'instant' ? 'promql' : language}, own, room * PANEL_CELLS_MAX, values);
+  if (kind == 'value') return {...await markedReadings(run, source, q, span, selection), selection};
+  if (kind == 'table') return (await run(q))[0];
+  const result = {...await runWithMarkers(run, source, q, selection) ?? (await run(q))[0], selection};
+  if (language == 'influxql') await markTagColumns(source, result, q);
+  result.lines = linesOf(result);
+  if (language == 'influxql') result.lines = await withHeldLines(run, q, span, result);
+  else await breakPromqlLines(source, bound, span, result, PANEL_CELLS_MAX);
+  return result;
+}
+
 class Panel {
   // `definition` is the panel in the dashboard's document, and `tools` has the buttons that edit it.
   constructor(definition, zoom, tools) {
@@ -28,33 +47,14 @@ class Panel {
     this.body.replaceChildren();
   }
 
-  // Reads go to the leaders. A node that is cut off then fails, instead of showing its own old rows.
-  async query(span, values, signal) {
-    const {db, policy, kind, query: q, language = 'influxql'} = this.definition;
-    const source = {db, policy, signal, consistency: 'leader'};
-    if (kind == 'value') span = {...span, to: Math.min(span.to, now())};
-    const bound = withVariables(q, language, values), selection = selectionOf(bound, language);
-    if (kind == 'value' && language != 'influxql')
-      return {...await promqlReadings(source, bound, span, PANEL_CELLS_MAX), selection};
-    const run = async q => {
-      const [result] = await execute(source,
-        {q, language: kind == 'chart' && language == 'instant' ? 'promql' : language}, span, PANEL_CELLS_MAX, values);
-      if (language == 'influxql' && kind != 'table') await markTagColumns(source, result, q);
-      return result;
-    };
-    const result = {...await (kind == 'value' ? influxqlReadings(run, q, span, selection) : run(q)), selection};
-    if (kind == 'value') await endAtMarkers(run, result);
-    if (kind == 'chart') await breakAtMarkers(run, result, result.lines = linesOf(result));
-    return result;
-  }
-
   // `view` is {key, range, span, values, chosen, at}: what the dashboard shows, and the moment of its span.
   async load(view, signal) {
     const {db, policy, query, kind, language = 'influxql'} = this.definition;
     this.link.href = addressOf({db, policy, language, range: view.range,
       q: withVariables(query, language, view.values)});
     try {
-      const result = await within(PANEL_TIMEOUT_MS, signal, signal => this.query(view.span, view.values, signal));
+      const result = await within(PANEL_TIMEOUT_MS, signal,
+        signal => queryPanel(this.definition, view.span, view.values, signal));
       if (signal.aborted) return;
       // The first part of a result lacks its newest rows.
       if (result.isCut && kind != 'table')

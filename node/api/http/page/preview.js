@@ -24,11 +24,12 @@ function closePreview() {
 
 async function drawPreview(own, source, watched, type) {
   const choice = choiceOfAlarm(watched), {span, chartKey} = own;
-  const q = windowsQuery(choice, () => type, true), selection = influxqlSelection(q);
-  const [result] = type == 'string' ? [] : await within(PANEL_TIMEOUT_MS, undefined,
-    signal => execute({...source, signal}, {q, language: 'influxql'}, span, PANEL_CELLS_MAX)).catch(() => []);
+  const q = windowsQuery(choice, () => type, true);
+  const panel = {...source, kind: 'chart', query: q};
+  const result = type != 'string' &&
+    await within(PANEL_TIMEOUT_MS, undefined, signal => queryPanel(panel, span, {}, signal)).catch(() => {});
   if (own != preview || own.chartKey != chartKey) return;
-  const lines = result && !result.isCut ? linesOf({...result, selection}) : [];
+  const lines = result && !result.isCut ? result.lines : [];
   own.chart?.destroy();
   own.chart = lines.length ? new Chart({label: `Chart of ${watched.field}`, zoom() {}, isPanel: true}) : undefined;
   put('preview-chart', own.chart?.box ?? '');
@@ -51,7 +52,7 @@ function previewText({series, no_data: noData, truncated, episodes}, {to}) {
 async function evaluatePreview(own, alarm, signal) {
   const span = {from: own.span.from, to: Math.min(own.span.to, now())}, limits = own.marks;
   const found = await within(PANEL_TIMEOUT_MS, signal, async signal => (await get('page/alarms/preview',
-    {start: span.from, end: span.to}, signal, JSON.stringify(alarm))).json()).catch(error => ({error}));
+    {start: span.from, end: span.to}, signal, alarmJson(alarm))).json()).catch(error => ({error}));
   if (signal.aborted) return;
   $('preview').ariaBusy = false;
   if (found.error) return setText($('preview-text'), `There is no preview. ${found.error.message}`);
@@ -71,7 +72,7 @@ function showPreview(source, watched, type, alarm, trouble) {
   }
   own.controller?.abort();
   clearTimeout(own.timer);
-  own.marks = typeof alarm?.limit == 'number' ? [{value: alarm.limit, text: limitText(alarm)}] : [];
+  own.marks = isNumber(alarm?.limit) ? [{value: Number(alarm.limit), text: limitText(alarm)}] : [];
   own.chart?.showMarks();
   put('preview-strip');
   setText($('preview-text'), trouble ?? 'Checking…');

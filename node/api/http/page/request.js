@@ -142,7 +142,7 @@ const nextStep = (ms, step) => Math.ceil(wallOf(ms) / step) * step - offsetAt(ms
 async function promql(source, query, {from, to, step, start}, cellsMax, parameters) {
   const response = await (step
     ? prometheusGet(source, 'query_range',
-      {query, start: (start ?? nextStep(from, step)) / 1000, end: to / 1000, step: step / 1000})
+      {query, start: (start ?? nextStep(from, step)) / 1000, end: to / 1000, step: step / 1000, ...parameters})
     : prometheusGet(source, 'query', {query, time: to / 1000, ...parameters}));
   const body = await jsonOf(response, cellsMax * BYTES_PER_CELL);
   if (!body) return [{series: [], messages: [], isCut: true}];

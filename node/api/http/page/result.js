@@ -41,8 +41,10 @@ function elementsOf(result, chart) {
     notes.push(make('p', {class: 'error'},
       'The result is too large for the web UI. Narrow the query, download it as CSV, or use millrace query.'));
   }
-  if (!count && !result.isCut)
-    notes.push(make('p', {}, 'No rows. ', result.why ?? 'Check the names and the time range.'));
-  if (!count) return notes;
-  return [...notes, ...hasChart ? chart(lines) : [], box, note(`Rows 1 to ${Math.min(count, ROWS_SHOWN)} of ${count}`)];
+  if (!count && !result.isCut) {
+    notes.push(make('p', {}, 'No rows. ', hasChart ? 'The chart shows the last change before this time range.'
+      : result.why ?? 'Check the names and the time range.'));
+  }
+  return [...notes, ...hasChart ? chart(lines) : [],
+    ...count ? [box, note(`Rows 1 to ${Math.min(count, ROWS_SHOWN)} of ${count}`)] : []];
 }

@@ -4,8 +4,9 @@
 // limits of alarms all depend on that text, and work for a typed query too. Any other query has no selection.
 //
 // A selection is {table, fields, tags}, where `tags` maps a tag to the values that it may have. In InfluxQL, it also
-// has the texts of `where` and `tz`, and a role for each of its `columns` after the time. In PromQL, it has the `call`
-// around its selector, and may name a `metric` instead of a table. A role is {call, field, alias}, each if it is known.
+// has the texts of `where`, of the `others` among its conditions and of `tz`, and a role for each of its `columns`
+// after the time. In PromQL, it has the `call` around its selector, and may name a `metric` instead of a table.
+// A role is {call, field, alias}, each if it is known.
 
 // ---- The syntax of InfluxQL ----
 
@@ -65,7 +66,9 @@ function influxqlSelection(q) {
   });
   if (!columns.every(role => role && role.field != 'time')) return;
   const conditions = splitOuter(where, /\bOR\b/gi).length > 1 ? [] : splitOuter(where, /\bAND\b/gi);
-  return {table: unquoted(from), fields: [...new Set(columns.map(role => role.field))], columns, where,
+  const others = (conditions.length ? conditions : [where])
+    .filter(text => !listOfCondition(text) && !/=~\s*\/\.\*\/$/.test(text));
+  return {table: unquoted(from), fields: [...new Set(columns.map(role => role.field))], columns, where, others,
     tz: /\btz\s*\(\s*'[^']*'\s*\)(?=[\s;]*$)/i.exec(q)?.[0],
     tags: new Map(conditions.map(listOfCondition).filter(Boolean))};
 }

@@ -7,10 +7,11 @@ const ROWS_PER_SERIES = 20, SERIES_PER_QUERY = 500, SERIES_PER_CHECK = 5000, QUE
 const SERIES_SHOWN = 300, DEVICE_TIMEOUT_MS = 30000;
 // Most intervals of a series are shorter than its ninth decile, even if it reports only changes.
 const SILENT_INTERVALS = 3, SILENT_MIN_MS = MINUTE, AHEAD_MAX_MS = 5 * MINUTE;
-// A row does not say when it was stored. So imported history is told from an outage by how long ago its rows end.
+// A row does not say when it was stored, so nothing tells imported history from a device that died long ago. Both are
+// listed, but apart from the recent outages.
 const ENDED_MIN_MS = 7 * DAY, ENDED_INTERVALS = 30;
-const SERIES_STATES = {silent: 'bad', 'clock ahead': 'warn', history: 'plain', 'too few rows': 'plain',
-  reporting: 'good'};
+const SERIES_STATES = {silent: 'bad', 'clock ahead': 'warn', 'too few rows': 'plain', reporting: 'good',
+  ended: 'warn'};
 
 // {controller, pages, series, errors, time, endedAt, isPaused}
 let check;
@@ -23,7 +24,7 @@ function judgeSeries(db, {name, tags = {}, values}, time) {
   const times = values.map(row => Date.parse(row[0])), distances = distancesOf(times), silence = time - times[0];
   const interval = quantile(distances, 0.9);
   const state = silence < -AHEAD_MAX_MS ? 'clock ahead' : distances.length < 2 ? 'too few rows'
-    : silence > Math.max(ENDED_MIN_MS, ENDED_INTERVALS * interval) ? 'history'
+    : silence > Math.max(ENDED_MIN_MS, ENDED_INTERVALS * interval) ? 'ended'
       : silence > Math.max(SILENT_MIN_MS, SILENT_INTERVALS * interval) ? 'silent' : 'reporting';
   return {db, name, tags, state, silence, first: times.at(-1), last: times[0], usual: quantile(distances, 0.5)};
 }
@@ -55,23 +56,30 @@ function linkToSeries({db, name, tags, first, last}) {
   return make('a', {href: addressOf({db, language: 'influxql', q, range})}, `${name} ${pairsOf(tags)}`.trim());
 }
 
-// Those that have gone silent last come first, ahead of devices that were removed long ago.
-function showSeries() {
-  const {series, errors, time, endedAt, isPaused} = check, order = Object.keys(SERIES_STATES);
-  const count = state => series.filter(one => one.state == state).length;
-  const listed = series.filter(one => $('all-series').checked || order.indexOf(one.state) < 2)
-    .sort((a, b) => order.indexOf(a.state) - order.indexOf(b.state) || a.state == 'silent' && b.last - a.last);
+function seriesTable(listed) {
   const rows = listed.slice(0, SERIES_SHOWN).map(one => [linkToSeries(one), badge(SERIES_STATES[one.state], one.state),
     one.silence < 0 ? '' : age(Math.round(one.silence / SECOND)), one.usual ? age(one.usual / SECOND) : '–',
     localSecond(one.last), one.db]);
+  const names = ['series', 'state', 'silent for', 'usual interval', 'last row', 'database'];
+  return [...rows.length ? [cardTable(names, rows)] : [],
+    ...listed.length > SERIES_SHOWN ? [note(`These are the first ${SERIES_SHOWN} of ${listed.length}.`)] : []];
+}
+
+// Those that have gone silent last come first.
+function showSeries() {
+  const {series, errors, time, endedAt, isPaused} = check, order = Object.keys(SERIES_STATES);
+  const count = state => series.filter(one => one.state == state).length;
+  const listed = series.filter(({state}) => state != 'ended' && ($('all-series').checked || order.indexOf(state) < 2))
+    .sort((a, b) => order.indexOf(a.state) - order.indexOf(b.state) || a.state == 'silent' && b.last - a.last);
+  const ended = series.filter(one => one.state == 'ended').sort((a, b) => b.last - a.last);
   put('series-summary', `${count('silent')} of ${series.length} series ${count('silent') == 1 ? 'was' : 'were'} ` +
     `silent at ${localSecond(time)}.`, count('too few rows') ? ` Too few rows to tell: ${count('too few rows')}.` : '',
-  count('history') ? ` Ended over a week ago, such as imported history or removed devices: ${count('history')}.` : '',
+  ended.length ? ` Another ${ended.length} ended over a week ago.` : '',
   !endedAt ? ' Checking…' : isPaused ? ' More series are not checked yet.' : '');
   $('check-more').hidden = !endedAt || !isPaused;
   put('series-error', errors.slice(0, 5).join(' '));
-  putScrolled('series', ...rows.length ? [cardTable(['series', 'state', 'silent for', 'usual interval', 'last row',
-    'database'], rows)] : [], note(listed.length > SERIES_SHOWN ? `These are the first ${SERIES_SHOWN}.` : ''));
+  putScrolled('series', ...seriesTable(listed), ...!ended.length ? [] : [make('h3', {}, 'Ended over a week ago'),
+    note('Each is a device that has failed or was removed, or imported history.'), ...seriesTable(ended)]);
 }
 
 async function continueCheck(own) {

@@ -1,4 +1,4 @@
-// value.js - current values, each with its age. A reading is {title, tags, value, time, origin, endedAt}.
+// value.js - current values, each with its age. A reading is {title, tags, value, time, origin}.
 //
 // An age is that of the row, never that of the query. Where the row's time is unknown, the reading has none.
 
@@ -75,9 +75,11 @@ async function filledReadings(run, q, span, fills, selection) {
   const unfilled = isHeld && await run(q.replace(FILL, (text, option) => option ? 'fill(none)' : text));
   const stamps = unfilled && !unfilled.isCut ? readingsOf(unfilled.series, span, selection) : [], result = await run(q);
   const keyOf = ({title, tags}) => JSON.stringify([title, tags]);
-  const times = new Map(stamps.sort((a, b) => b.time - a.time).map(one => [keyOf(one), one.time]));
-  return {...result,
-    readings: readingsOf(result.series, span, selection).map(one => ({...one, time: times.get(keyOf(one))}))};
+  const stampOf = new Map(stamps.sort((a, b) => b.time - a.time).map(one => [keyOf(one), one]));
+  return {...result, readings: readingsOf(result.series, span, selection).map(one => {
+    const {time, value} = stampOf.get(keyOf(one)) ?? {};
+    return {...one, time, ...value === ENDED && {value}};
+  })};
 }
 
 // `run` returns the result of a query.
@@ -136,13 +138,14 @@ function tilesOf(all, {unit = '', decimals, stale_after: staleAfter = STALE_AFTE
   const readings = all.length <= READINGS_MAX ? all
     : [...all].sort((a, b) => (a.time || 0) - (b.time || 0)).slice(0, READINGS_MAX);
   const names = shortNames(readings);
-  const tiles = readings.map(({value, endedAt}, at) => make('div', {class: 'tile'},
+  const tiles = readings.map(({value}, at) => make('div', {class: 'tile'},
     make('span', {class: 'name'}, readings.length > 1 ? names[at] : ''),
-    make('div', {}, ...endedAt ? [make('data', {class: 'plain'}, 'unknown')]
+    make('div', {}, ...value === ENDED ? [make('data', {class: 'plain'}, 'unknown')]
       : [figureOf(value, decimals), make('small', {}, unit)]),
     make('b', {class: 'alarm'}), make('span', {class: 'age'})));
   const showAges = () => readings.forEach((reading, at) => {
-    const {time, endedAt} = reading, [, , flag, ageBox] = tiles[at].children, alarm = isLive && alarmOf(reading);
+    const {time, value} = reading, [, , flag, ageBox] = tiles[at].children, alarm = isLive && alarmOf(reading);
+    const endedAt = value === ENDED && time;
     const ms = now() - time, isOld = isLive && !!time && !endedAt && (ms > lengthOf(staleAfter) || ms < -MINUTE);
     const seconds = Math.max(0, Math.round(ms / SECOND));
     tiles[at].classList.toggle('silent', isOld);

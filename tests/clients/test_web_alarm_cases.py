@@ -1,0 +1,158 @@
+"""Alarms in the web UI with odd names, values and timing, in Chromium."""
+import json
+import time
+
+import pytest
+
+from harness import Cluster, must, wait_until
+from .browser import Browser
+from .panels import IN_RANGE, chart, settle, store, value
+from .test_web_alarms import alarms, enter
+
+pytestmark = pytest.mark.sweep
+# Requests whose URL has the first argument wait for `release()`, and then fail. Others pass.
+HOLD = """((part, plain) => {
+    window.fetch = (url, ...more) => !url.includes(part) ? plain(url, ...more)
+        : new Promise((_, fail) => window.release = fail);
+})(arguments[0], window.plainFetch ??= fetch)"""
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    with Cluster(tmp_path_factory.mktemp("site"), nodes=1, shards=1) as site:
+        yield site.start().nodes[0]
+
+
+@pytest.fixture
+def browser(shared_browser):
+    return shared_browser.reset()
+
+
+def put_alarm(node, name: str, **alarm) -> None:
+    body = {"name": name, "table": "oven", "field": "temp", "condition": "above", "duration_ms": 0, **alarm}
+    status, text = node.post(f"/page/alarms?id={name}&base=0", json.dumps(body).encode(),
+                             {"X-Requested-With": "millrace"})
+    assert status == 200, text
+
+
+def add_alarm(browser: Browser, node, db: str, field: str) -> None:
+    browser.open(node, f"/#db={db}")
+    browser.click("#schema .item", field)
+    browser.click("#add-alarm")
+
+
+def save(browser: Browser) -> None:
+    browser.click("#alarm-form .primary")
+    wait_until(lambda: not browser.texts("#alarm-dialog"), lambda: browser.texts("#alarm-form .error"))
+
+
+def test_limits_and_states_appear_only_where_they_belong(browser, node):
+    """The labels of an alert spell the tags line-id and alarm differently."""
+    now = int(time.time())
+    must(node.run("query", "CREATE DATABASE mill; CREATE RETENTION POLICY other ON mill DURATION INF REPLICATION 1"))
+    rows = "".join(f"oven{tags} temp={temp} {now - age}\ntemp value=1 {now - age}\n" for age in (0, 20, 40)
+                   for tags, temp in [(",line-id=a,alarm=x,__proto__=p", 300), (",line-id=b,alarm=x,__proto__=p", 200),
+                                      (",line-id=a,alarm=y,__proto__=p", 200), (",line-id=a", 200),
+                                      (",line-id=a,alarm=x,__proto__=p,more=1", 200)])
+    for target in "db=mill", "db=mill&rp=other", "db=lab":
+        node.write(f"/write?{target}&precision=s", rows)
+    put_alarm(node, "hot", database="mill", limit=250, tags={"line-id": "a"})
+    put_alarm(node, "rollup", database="mill", policy="other", limit=400)
+
+    def typed(title: str, column: str, condition: str = "") -> dict:
+        return chart(title, "", "", query=f"SELECT {column} FROM oven WHERE {condition}{IN_RANGE} GROUP BY time(10s)")
+
+    panels = [(chart("default", "oven", "temp"), "250"), (chart("named", "oven", "temp", policy="autogen"), "250"),
+              (chart("other", "oven", "temp", policy="other"), "400"), (chart("lab", "oven", "temp", db="lab"), ""),
+              (typed("sum", "sum(temp)"), ""), (typed("slope", "derivative(mean(temp))"), ""),
+              (typed("not a", "mean(temp)", "\"line-id\" != 'a' AND "), ""),
+              (typed("variable", "mean(temp)", '"line-id" =~ $line AND '), "250"),
+              (chart("metric", "", "", language="promql", query="oven_temp"), "250"),
+              (chart("table temp", "", "", language="promql", query="temp"), "")]
+    store(node, "limits", {"refresh": "1m", "variables": [{"name": "line", "db": "mill", "tag": "line-id"}], "panels": [
+        value("Now", "oven", "temp"), value("Now", "", "", language="instant", query="oven_temp"),
+        *(panel for panel, _ in panels)]})
+    browser.open(node, "/#dashboard=limits")
+    browser.see(".tile", "Alarm: above 250")
+    settle(browser)
+    assert browser.texts(".tile[data-alarm=bad] data") == ["300", "300"]
+
+    def limits() -> list[str]:
+        return browser.value("[...document.querySelectorAll('.chart-panel')].map(panel => "
+                             "[...panel.querySelectorAll('.limit')].map(e => e.textContent.slice(-3)).join())")
+
+    wait_until(lambda: limits() == [limit for _, limit in panels], limits)
+    browser.select("variables", "b")
+    wait_until(lambda: limits()[7] == "", limits)
+
+
+def test_a_limit_is_stored_exactly(browser, node):
+    word = 2**53 + 1
+    node.write("/write?db=plc", f'plc word={word}i,state="FAULT\r\n"\n')
+    add_alarm(browser, node, "plc", "word")
+    browser.click("#conditions label", "Equal to")
+    browser.click("#alarm-states button", str(word))
+    browser.see("#preview-text", "It would be firing now")
+    save(browser)
+    add_alarm(browser, node, "plc", "state")
+    browser.click("#alarm-states button", "FAULT")
+    save(browser)
+    for name in "plc word", "plc state":
+        browser.open(node, "/#alerts")
+        browser.value("arguments[0].open = true", browser.find(".rule", name))
+        browser.value("[...arguments[0].querySelectorAll('button')].find(e => e.textContent == 'Edit alarm').click()",
+                      browser.find(".rule", name))
+        enter(browser, "duration", "1")
+        save(browser)
+    stored = {each["limit"]: each["duration_ms"] for each in alarms(node, "plc")}
+    assert stored == {word: 60000, "FAULT\r\n": 60000}
+
+
+def test_the_dialog_refuses_what_would_mislead(browser, node):
+    assert node.post("/write?db=kiln&encoding=bytes", b'kiln temp=20,state="ST\xd6RUNG"\n')[0] == 204
+    add_alarm(browser, node, "kiln", "state")
+    browser.click("#alarm-states button", "RUNG")
+    browser.see("#preview-text", "not UTF-8")
+
+    put_alarm(node, "taken", database="kiln", table="kiln", limit=1)
+    browser.open(node, "/#db=kiln&q=SELECT+sum(temp)+FROM+kiln")
+    browser.see("#result td", "20")
+    browser.click("#add-alarm")
+    browser.see("#alarm-warning", "not the result of sum()")
+    enter(browser, "limit", "30")
+    enter(browser, "name", "taken")
+    browser.find("#alarm-form .primary").send_keys(browser.keys.ENTER)
+    browser.see("#alarm-form .error", 'The alarm "taken" exists')
+    assert browser.value("document.activeElement.textContent") == "Save"
+
+
+def test_a_slow_save_neither_fails_unseen_nor_disturbs_the_next(browser, node):
+    node.write("/write?db=slow", "oven temp=20\n")
+    add_alarm(browser, node, "slow", "temp")
+    browser.value(HOLD, "base=0")
+    enter(browser, "limit", "30" + browser.keys.ENTER)
+    browser.click("#alarm-form .cancel")
+    browser.click("#add-alarm")
+    enter(browser, "limit", "40")
+    browser.value("(window.alert = text => window.said = text) && release()")
+    wait_until(lambda: "may not have been saved" in (browser.value("window.said") or ""), "the failure is not reported")
+    assert browser.texts("#alarm-form .error") in ([], [""])
+
+    # The second half of a double click on a slow link, and then a double click on Save.
+    browser.value(HOLD, "no such part")
+    browser.value("document.getElementById('add-alarm').onclick()")
+    browser.value("[arguments[0].click(), arguments[0].click()]", browser.find("#alarm-form .primary"))
+    browser.see("#alarm-saved", "is saved")
+    assert [each["limit"] for each in alarms(node, "slow")] == [40]
+
+
+def test_a_value_does_not_look_fine_if_the_alarms_were_never_read(browser, node):
+    node.write("/write?db=blind", "oven temp=20\n")
+    store(node, "blind", {"panels": [value("Now", "oven", "temp", db="blind")]})
+    script = browser.driver.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {
+        "source": HOLD.replace("arguments[0]", "'page/alarms'")})
+    browser.open(node, "/#dashboard=blind")
+    browser.driver.execute_cdp_cmd("Page.removeScriptToEvaluateOnNewDocument", script)
+    browser.see(".tile", "20")
+    browser.value("(plain => Date.now = () => plain() + 30000)(Date.now)")
+    browser.see(".tile", "Alarm state unknown")
