@@ -1,5 +1,6 @@
 #include "client/postgresql/markers.h"
 
+#include <access/xact.h>
 #include <catalog/pg_type.h>
 #include <funcapi.h>
 #include <utils/array.h>
@@ -28,13 +29,20 @@ enum {
 
 struct listing {
     struct source *source;
-    const struct column **tags;
+    const struct column *field, **tags;
     int tag_count;
-    StringInfoData select, params; /* The statement up to its time range, and its parameters. */
+    StringInfoData select, params; /* The statement from FROM to its time range, and parameters. */
     ReturnSetInfo *result;
 };
 
 /* ---- The statement ---- */
+
+/* OPC UA stores these in place of `value`, which has their markers. */
+static bool has_markers_in_value(const char *field)
+{
+    return strcmp(field, "value_string") == 0 || strcmp(field, "value_integer") == 0 ||
+           strcmp(field, "value_unsigned") == 0;
+}
 
 /* Markers tell as much as the columns themselves, so the caller must be allowed to read those. */
 static const struct column *find_column(const struct table *table, const char *name,
@@ -71,8 +79,6 @@ static void add_condition(struct listing *listing, int at, const char *value)
 static void write_select(struct listing *listing, FunctionCallInfo fcinfo)
 {
     const struct table *table = listing->source->table;
-    const struct column *field =
-        find_column(table, NameStr(*PG_GETARG_NAME(ARGUMENT_FIELD)), COLUMN_FIELD);
     Datum *names, *wanted;
     bool *is_free;
     int wanted_count;
@@ -84,9 +90,7 @@ static void write_select(struct listing *listing, FunctionCallInfo fcinfo)
     listing->tags = palloc((size_t)listing->tag_count * sizeof(void *));
     initStringInfo(&listing->select);
     initStringInfo(&listing->params);
-    /* The alias keeps the column from taking the name of a tag. */
-    appendStringInfo(&listing->select, "SELECT stale(%s::field) AS \"stale()\" FROM %s WHERE ",
-                     strings_quote_name(field->name), strings_quote_name(table->name));
+    appendStringInfo(&listing->select, "FROM %s WHERE ", strings_quote_name(table->name));
     for (int i = 0; i < listing->tag_count; i++) {
         listing->tags[i] = find_column(table, TextDatumGetCString(names[i]), COLUMN_TAG);
         if (i < wanted_count && !is_free[i])
@@ -96,10 +100,13 @@ static void write_select(struct listing *listing, FunctionCallInfo fcinfo)
 
 /* ---- Rows ---- */
 
-static void store_batch(const struct listing *listing)
+/* The markers are the last column, and each other selected one makes rows without a marker. */
+static void store_batch(const struct listing *listing, int selected)
 {
     const struct remote *remote = listing->source->remote;
     int count = listing->tag_count, first = 1;
+    int last = (int)remote->schema.n_children - 1;
+    struct cells markers = cells_bind(remote, last);
     struct cells times = cells_bind(remote, 0), *tags = palloc((size_t)count * sizeof *tags);
     Datum *values = palloc((size_t)count * sizeof *values);
     bool *nulls = palloc((size_t)count * sizeof *nulls);
@@ -107,12 +114,14 @@ static void store_batch(const struct listing *listing)
     if (times.type != TIMESTAMPTZOID)
         elog(ERROR, "a list of markers has no times");
     for (int i = 0; i < count; i++)
-        tags[i] = cells_bind(remote, cells_find(remote, listing->tags[i]->name, 1,
-                                                (int)remote->schema.n_children - 1));
+        tags[i] =
+            cells_bind(remote, cells_find(remote, listing->tags[i]->name, 1, last + 1 - selected));
     for (int64 row = 0; row < remote->batch.length; row++) {
         Datum marker[] = {cells_value(&times, row), Int64GetDatum(cells_integer(&times, row)), 0};
         bool none[lengthof(marker)] = {0};
 
+        if (markers.type != BOOLOID || cells_is_null(&markers, row))
+            continue;
         for (int i = 0; i < count; i++) {
             nulls[i] = tags[i].type != TEXTOID || cells_is_null(&tags[i], row);
             values[i] = nulls[i] ? 0 : cells_value(&tags[i], row);
@@ -124,9 +133,12 @@ static void store_batch(const struct listing *listing)
     }
 }
 
+/* With `is_last`, store only the markers that no reading follows. The shards then stop at a series'
+ * last reading, whereas a search for its last marker could read all its history. */
 static void store_range(const struct listing *listing, TimestampTz from, TimestampTz to,
-                        const char *clauses)
+                        bool is_last)
 {
+    const char *field = strings_quote_name(listing->field->name);
     struct range range = {nanos_from_timestamp(from, 0), nanos_from_timestamp(to, 0)};
     struct remote *remote = listing->source->remote;
     MemoryContext memory;
@@ -134,19 +146,39 @@ static void store_range(const struct listing *listing, TimestampTz from, Timesta
     if (range.from_ns >= range.to_ns)
         return;
     memory = AllocSetContextCreate(CurrentMemoryContext, "Millrace batch", ALLOCSET_DEFAULT_SIZES);
+    /* The aliases keep the columns from taking the name of a tag. */
     remote_start(remote,
-                 psprintf("%stime >= " INT64_FORMAT " AND time < " INT64_FORMAT " GROUP BY * %s",
-                          listing->select.data, range.from_ns, range.to_ns, clauses),
+                 psprintf("SELECT %sstale(%s::field) AS \"stale()\" %stime >= " INT64_FORMAT
+                          " AND time < " INT64_FORMAT " GROUP BY *%s",
+                          is_last ? psprintf("%s::field AS \"value()\", ", field) : "", field,
+                          listing->select.data, range.from_ns, range.to_ns,
+                          is_last ? " ORDER BY time DESC LIMIT 1" : ""),
                  psprintf("{%s}", listing->params.data));
     while (remote_next(remote)) {
         MemoryContext outer = MemoryContextSwitchTo(memory);
 
-        store_batch(listing);
+        store_batch(listing, 1 + is_last);
         MemoryContextSwitchTo(outer);
         MemoryContextReset(memory);
     }
     remote_stop(remote);
     MemoryContextDelete(memory);
+}
+
+/* A statement can call held for each of its rows, and should be warned only once. */
+static void warn_of_level(uint32 level)
+{
+    static TimestampTz warned;
+
+    if (warned == GetCurrentStatementStartTimestamp())
+        return;
+    warned = GetCurrentStatementStartTimestamp();
+    ereport(WARNING, errcode(ERRCODE_WARNING),
+            errmsg("millrace.held may hold a value through a sensor's failure, because a site at "
+                   "feature level %u cannot report staleness markers",
+                   level),
+            errhint("Upgrade all nodes to 0.12.0 or later, run millrace cluster finalize, and "
+                    "reconnect."));
 }
 
 Datum markers_list(FunctionCallInfo fcinfo)
@@ -156,11 +188,17 @@ Datum markers_list(FunctionCallInfo fcinfo)
     TimestampTz since = PG_GETARG_TIMESTAMPTZ(ARGUMENT_SINCE);
 
     InitMaterializedSRF(fcinfo, 0);
-    if (listing.source->fields == NIL || listing.source->remote->level < LEVEL_MARKERS)
+    listing.field =
+        find_column(listing.source->table, NameStr(*PG_GETARG_NAME(ARGUMENT_FIELD)), COLUMN_FIELD);
+    if (listing.source->fields == NIL ||
+        (listing.field->type != FLOAT8OID && !has_markers_in_value(listing.field->name)))
         return 0;
+    if (listing.source->remote->level < LEVEL_MARKERS) {
+        warn_of_level(listing.source->remote->level);
+        return 0;
+    }
     write_select(&listing, fcinfo);
-    store_range(&listing, PG_GETARG_TIMESTAMPTZ(ARGUMENT_OLDEST), since,
-                "ORDER BY time DESC LIMIT 1");
-    store_range(&listing, since, PG_GETARG_TIMESTAMPTZ(ARGUMENT_UNTIL), "");
+    store_range(&listing, PG_GETARG_TIMESTAMPTZ(ARGUMENT_OLDEST), since, true);
+    store_range(&listing, since, PG_GETARG_TIMESTAMPTZ(ARGUMENT_UNTIL), false);
     return 0;
 }

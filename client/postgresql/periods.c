@@ -56,6 +56,7 @@ struct periods {
     Datum *series; /* The tags of the latest reading. A null is 0. */
     Datum tags;    /* The shown ones as jsonb. It is 0 before the first reading. */
     bool is_open;  /* Nothing has ended the latest reading yet. */
+    bool is_lost;  /* A marker has ended it by the start of the range. */
     TimestampTz stamp;
     int64 place;
     Datum reading;
@@ -195,10 +196,14 @@ static void store_period(const struct periods *periods, struct period period)
                                TimestampTzGetDatum(period.ended), Float8GetDatum(seconds)};
     bool nulls[OUT_COUNT] = {0};
 
-    if (period.began == period.ended)
-        return;
     convert(periods->type, period.reading, values, nulls);
     tuplestore_putvalues(periods->result->setResult, periods->result->setDesc, values, nulls);
+}
+
+static void store_run(const struct periods *periods)
+{
+    if (periods->run.began < periods->run.ended)
+        store_period(periods, periods->run);
 }
 
 /* Each step is counted from the start of the range. Adding to the previous one would shift all
@@ -248,7 +253,7 @@ static void add_period(struct periods *periods, struct period period)
                is_same_reading(periods, run->reading, period.reading)) {
         run->ended = period.ended;
     } else {
-        store_period(periods, *run);
+        store_run(periods);
         run->began = period.began;
         run->ended = period.ended;
         keep_reading(periods, &run->reading, period.reading);
@@ -257,28 +262,50 @@ static void add_period(struct periods *periods, struct period period)
 
 /* ---- Rows ---- */
 
-static void end_reading(struct periods *periods, TimestampTz time)
+/* The period of the latest reading if it ends at a time. It may be empty or negative. */
+static struct period period_until(const struct periods *periods, TimestampTz time)
 {
     struct period period = {Max(periods->stamp, periods->since), Min(time, periods->until),
                             periods->reading};
 
-    if (!periods->is_open)
-        return;
-    periods->is_open = false;
     if (periods->max_age != 0) {
         TimestampTz too_old = DatumGetTimestampTz(DirectFunctionCall2(
             timestamptz_pl_interval, TimestampTzGetDatum(periods->stamp), periods->max_age));
 
         period.ended = Min(period.ended, too_old);
     }
+    return period;
+}
+
+static void end_reading(struct periods *periods, TimestampTz time)
+{
+    struct period period;
+
+    if (!periods->is_open)
+        return;
+    periods->is_open = false;
+    period = period_until(periods, time);
     if (period.began < period.ended)
         add_period(periods, period);
+}
+
+/* Before the reading at `time`, store the empty period that periods.h describes. */
+static void store_lost_reading(struct periods *periods, TimestampTz time)
+{
+    struct period period;
+
+    if (!periods->is_lost || periods->merges || periods->step != 0)
+        return;
+    period = period_until(periods, time);
+    if (period.began < period.ended)
+        store_period(periods, (struct period){period.began, period.began, period.reading});
 }
 
 static void end_thing(struct periods *periods)
 {
     end_reading(periods, periods->until);
-    store_period(periods, periods->run);
+    periods->is_lost = false;
+    store_run(periods);
     if (periods->step != 0 && periods->tags != 0)
         store_steps(periods, periods->until, NULL);
     periods->run.began = periods->run.ended;
@@ -292,8 +319,10 @@ static void take_row(struct periods *periods, const Datum *row, bool is_marker)
     int same = periods->tags != 0 ? count_same_tags(periods, tags) : -1;
 
     if (is_marker) {
-        if (same == periods->tag_count)
+        if (same == periods->tag_count && periods->is_open) {
+            periods->is_lost = DatumGetTimestampTz(row[ROW_STAMP]) <= periods->since;
             end_reading(periods, DatumGetTimestampTz(row[ROW_STAMP]));
+        }
         return;
     }
     if (same < periods->identifying) {
@@ -305,10 +334,12 @@ static void take_row(struct periods *periods, const Datum *row, bool is_marker)
                !is_same_reading(periods, periods->reading, row[ROW_READING])) {
         fail_tie(periods);
     }
+    store_lost_reading(periods, DatumGetTimestampTz(row[ROW_STAMP]));
     end_reading(periods, DatumGetTimestampTz(row[ROW_STAMP]));
     for (int i = Max(same, 0); i < periods->tag_count; i++)
         keep(periods, &periods->series[i], tags[i], -1);
     periods->is_open = true;
+    periods->is_lost = false;
     periods->stamp = DatumGetTimestampTz(row[ROW_STAMP]);
     periods->place = DatumGetInt64(row[ROW_PLACE]);
     keep_reading(periods, &periods->reading, row[ROW_READING]);

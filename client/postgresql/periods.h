@@ -12,6 +12,10 @@
  * of the same time. It ends a period only if that came from its own series, because the marker of
  * an old series can follow the first reading of the one that replaces it.
  *
+ * A marker only shortens a reading's period. If it leaves nothing of the one from before the range,
+ * `held` returns an empty period at the start, provided that a later one follows. Queries that
+ * compare each reading with the previous one would otherwise miss what a meter counted meanwhile.
+ *
  * Memory   One batch of the cursor. The result is a tuple store, which spills to disk.
  */
 #ifndef CLIENT_POSTGRESQL_PERIODS_H

@@ -50,8 +50,12 @@ def test_marker_ends_a_period_even_before_the_range(attach):
                  ({}, 20, {"value": MARKER}), ({}, 50, {"value": 0.0}), ({}, 55, {"other": MARKER}))
     assert sql(periods("held", "value", 0, 60)) == [("10", 0, 10), ("0", 50, 60)]
     for since in (10, 11, 21):
-        assert sql(periods("held", "value", since, 60)) == [("0", 50, 60)]
-        assert sql(periods("held", "value", since, 60, ", '1h'")) == [("0", 50, 60)]
+        assert sql(periods("held", "value", since, 60)) == [("10", since, since), ("0", 50, 60)]
+        assert sql(periods("held", "value", since, 60, ", '1h'")) == [("10", since, since), ("0", 50, 60)]
+        assert sql(periods("held", "value", since, 60, ", '10s'")) == [("0", 50, 60)]
+        assert sql(periods("held_runs", "value", since, 60)) == [("0", 50, 60)]
+        assert sql(periods("held", "value", since, 50)) == []
+    assert sql(periods("held", "value", 50, 60)) == [("0", 50, 60)]
     assert sql(periods("held", "value", 51, 60)) == [("0", 51, 60)]
     assert sql(periods("held", "other", 0, 60)) == [("1", 5, 55)]
 
@@ -63,7 +67,7 @@ def test_marker_in_value_ends_the_text_of_its_own_series(attach, path):
                  (own, 10, {"value": MARKER}), (own, 30, {"value": MARKER, "value_string": "STOP"}))
     matching = f"'{json.dumps(own)}'"
     assert sql(periods("held", "value_string", 0, 60, matching=matching)) == [("RUN", 0, 10), ("STOP", 30, 60)]
-    assert sql(periods("held", "value_string", 20, 60, ", per => '{path}'")) == [("STOP", 30, 60)]
+    assert sql(periods("held", "value_string", 20, 60, ", per => '{path}'")) == [("RUN", 20, 20), ("STOP", 30, 60)]
     assert sql(periods("held", "value_string", 40, 60, matching=matching)) == [("STOP", 40, 60)]
     assert sql(periods("held", "note", 0, 60, matching=matching)) == [("x", 0, 60)]
 
@@ -74,6 +78,17 @@ def test_marker_of_a_replaced_series_does_not_end_its_successor(attach):
                  (new, 40, {"value": MARKER}))
     assert sql(periods("held", "value", 0, 60, ", across => '{firmware}'")) == [("1", 0, 10), ("2", 10, 40)]
     assert sql(periods("held", "value", 20, 60, ", across => '{firmware}'")) == [("2", 20, 40)]
+
+
+def test_markers_before_the_last_reading_are_not_requested(attach):
+    """Finding them could take the whole history. An ordinary NaN is neither a reading nor a marker."""
+    nan = {"float": "0x7ff8000000000000"}
+    sql = attach("t", ({"d": "a"}, 0, {"value": MARKER}), ({"d": "a"}, 1, {"value": 1.0}),
+                 ({"d": "a"}, 2, {"value": nan}), ({"d": "b"}, 3, {"value": 2.0}),
+                 ({"d": "b"}, 4, {"value": MARKER}), ({"d": "b"}, 5, {"value": nan}))
+    assert sql("""SELECT place / 1000000000, tags FROM millrace._markers(
+                      'millrace_public.t', 'value', '{d}', '{}', '-infinity', now(), now())""") == [(4, ["b"])]
+    assert sql(periods("held", "value", 9, 60, ", per => '{d}'")) == [("1", 9, 60)]
 
 
 def test_runs_merge_equal_readings_but_no_gaps(attach):
@@ -125,11 +140,15 @@ def test_role_needs_only_the_columns_that_held_reads(attach, db, server):  # noq
 
 
 @releases.needs("0.11.0")
-def test_site_that_cannot_report_markers_still_has_periods(server, make_cluster):  # noqa: F811
+def test_site_that_cannot_report_markers_has_periods_and_a_warning(server, make_cluster):  # noqa: F811
     old, sql = make_cluster(nodes=1, programs=releases.programs("0.11.0")).start(), server.new_database()
-    must(old.run("write", "--db", "old", "--precision", "s", data="t value=1 0\nt value=2 10\n"))
+    must(old.run("write", "--db", "old", "--precision", "s", data="t value=1,n=1i 0\nt value=2 10\n"))
     sql("CALL millrace.attach(%s, 'old')", old.natives())
     assert sql(periods("held", "value", 5, 20)) == [("1", 5, 10), ("2", 10, 20)]
+    assert "cannot report staleness markers" in sql.warnings()
+    sql("SELECT * FROM generate_series(1, 3) n, millrace.held('t', 'value', NULL, to_timestamp(n), now())")
+    assert sql.warnings().count("WARNING") == 1
+    assert sql(periods("held", "n", 5, 20)) == [("1", 5, 20)] and sql.warnings() == ""
 
 
 # ---- Steps ----
@@ -189,6 +208,29 @@ def test_as_of_recipe_sees_a_marker_and_reads_one_row(attach):
     text = recipe("As-of join")
     assert sql(text) == [(1, None), (2, 4)]
     assert "ORDER BY time DESC LIMIT 1" in sql.plan(text[text.index("SELECT"):])
+
+
+def test_as_of_join_with_held_tells_a_marker_from_a_missing_field(attach):
+    sql = attach("pump", pump(0, temp=1.0), pump(3, temp=MARKER), pump(4, rpm=1.0), pump(6, temp=2.0),
+                 pump(170, "p2", temp=3.0), pump(175, "p2", rpm=1.0))
+    assert sql("""SELECT id, value
+                  FROM (VALUES (1, 'p1', timestamptz '2024-01-01 00:05'), (2, 'p2', '2024-01-01 03:00'),
+                               (3, 'p1', '2024-01-01 00:06')) batch(id, device, at)
+                  LEFT JOIN millrace.held('pump', 'temp', jsonb_build_object('device', device), at, at + '1us',
+                                          max_age => '1h', across => '{firmware}') ON true
+                  ORDER BY id""") == [(1, None), (2, 3), (3, 2)]
+
+
+def test_differences_between_periods_add_up_across_an_outage_at_the_start(attach):
+    """Up to 0.11.0, the manual computed consumption like this."""
+    sql = attach("t", ({}, 0, {"value": 100.0}), ({}, 10, {"value": 101.0}), ({}, 20, {"value": MARKER}),
+                 ({}, 40, {"value": 105.0}), ({}, 50, {"value": 106.0}))
+    query = """SELECT coalesce(sum(value - previous), 0)
+               FROM (SELECT value, lag(value) OVER (ORDER BY began) AS previous
+                     FROM millrace.held('t', 'value', NULL, to_timestamp(%s) - interval '1us',
+                                        to_timestamp(%s))) pairs"""
+    for cut in range(5, 60, 5):
+        assert sql.value(query, 0, cut) + sql.value(query, cut, 60) == 6, cut
 
 
 def test_consumption_recipe_tells_a_false_zero_from_a_reset(attach):
