@@ -310,8 +310,7 @@ static enum err add_to_cells(struct aggregate *aggregate, const struct aggregate
 bool aggregate_skips_some(const struct query *query)
 {
     return query->skip_nan ||
-           (query->markers &&
-            (query->agg == QUERY_COUNT || query->agg == QUERY_SUM || query->agg == QUERY_MEAN));
+           (query->markers && (query->agg == QUERY_SUM || query->agg == QUERY_MEAN));
 }
 
 /* How many values there are before the first NaN that is to be skipped. */

@@ -132,8 +132,9 @@ def check_native(site, model):
     output = must(site.run("query", "--db", "plant", "--table", "opcua", "--field", "value", "--where", "path=a",
                            "--agg", "count,sum,mean", "--from", f"{SINCE}s", "--format", "csv"))
     values = [value for _, _, value in model.readings("a")]
+    stored = sum(time >= SINCE for time in model.rows["a"])  # This count is that of the rows, with their markers.
     assert [float(cell) for cell in output.split()[-1].split(",")[-3:]] == [
-        len(values), sum(values), pytest.approx(sum(values) / len(values))]
+        stored, sum(values), pytest.approx(sum(values) / len(values))]
 
 
 def check_sql(sql, model):

@@ -105,14 +105,12 @@ static enum err resolve(const struct native_conn *conn, struct message_query *me
     return err;
 }
 
-/* A staleness marker is no reading, so it must not be counted or added, whichever release the
- * client has. The other aggregates return a marker only to say that the value is unknown. A query
- * for changes counts all that was written. */
+/* A staleness marker is no reading, so it must not be added, whichever release the client has. A
+ * count includes markers: clients use it to find what is stored, and expect the index to know it. */
 static void skip_markers(const struct worker *worker, struct query *query)
 {
     if (node_level(worker->node) >= LEVEL_MARKERS && !query->changes.on &&
-        query->computed.size == 0 &&
-        (query->agg == QUERY_COUNT || query->agg == QUERY_SUM || query->agg == QUERY_MEAN))
+        query->computed.size == 0 && (query->agg == QUERY_SUM || query->agg == QUERY_MEAN))
         query->markers = true;
 }
 
