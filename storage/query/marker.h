@@ -7,7 +7,8 @@
  * UA uses in its place. If a row has both a reading and a marker for a field, the reading counts.
  *
  * A query with `markers` can name the *marker field* of a float field: MARKER_PREFIX and the name.
- * It is a boolean that is true where the field has a marker, and missing in all other rows.
+ * It is a boolean that is true where the field has a marker, and missing in all other rows. A
+ * query for raw rows that lists no fields gets the marker fields of all floats.
  *
  * Thread   Any.
  */
@@ -17,6 +18,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
+
+#include "storage/base/types.h"
 
 #define MARKER_BITS   UINT64_C(0x7ff0000000000002)
 #define MARKER_PREFIX "\xff\xfd"
@@ -34,6 +37,16 @@ static inline bool marker_is_in_value(const char *field)
 {
     return strcmp(field, "value_string") == 0 || strcmp(field, "value_integer") == 0 ||
            strcmp(field, "value_unsigned") == 0;
+}
+
+/** The name of a field's marker field, in `buffer`. It is empty if it would be too long. */
+static inline struct slice marker_field_of(struct slice field, char buffer[NAME_SIZE_MAX])
+{
+    if (field.size > NAME_SIZE_MAX - MARKER_PREFIX_SIZE)
+        return (struct slice){buffer, 0};
+    memcpy(buffer, MARKER_PREFIX, MARKER_PREFIX_SIZE);
+    memcpy(buffer + MARKER_PREFIX_SIZE, field.data, field.size);
+    return (struct slice){buffer, MARKER_PREFIX_SIZE + field.size};
 }
 
 /** Whether a name in a query is that of a marker field. */

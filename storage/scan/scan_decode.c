@@ -84,6 +84,8 @@ enum err scan_decode_init(struct scan_decode *decode, const struct snapshot *sna
         decode->columns[i].is_marker = query->markers && marker_is_field(query->fields[i]);
         decode->has_markers |= decode->columns[i].is_marker;
     }
+    if (asked == 0 && query != NULL)
+        decode->has_markers = query->markers && query->agg == QUERY_RAW;
     for (uint32_t i = 0; i < more; i++)
         if (find_asked(decode, filtered[i]) == SCAN_COLUMN_NONE)
             decode->columns[decode->column_count++].name = filtered[i];
@@ -289,26 +291,38 @@ static void list_field(struct scan_decode *decode, uint32_t at, struct segment_f
             (struct scan_field){.field = at, .column = SCAN_COLUMN_NONE, .type = field.type};
 }
 
-static void list_markers(struct scan_decode *decode, uint32_t at, struct segment_field field)
+/* The names of marker fields may be shown alike too. */
+static bool is_filled(const struct scan_decode *decode, uint32_t column)
 {
-    char name[NAME_SIZE_MAX];
-    uint32_t column;
-
-    if (field.type != FIELD_FLOAT || field.name.size > sizeof name - MARKER_PREFIX_SIZE)
-        return;
-    memcpy(name, MARKER_PREFIX, MARKER_PREFIX_SIZE);
-    memcpy(name + MARKER_PREFIX_SIZE, field.name.data, field.name.size);
-    column = find_asked(decode, (struct slice){name, MARKER_PREFIX_SIZE + field.name.size});
-    if (column == SCAN_COLUMN_NONE || !decode->columns[column].is_marker)
-        return;
-    /* Two names may be shown alike here too. */
     for (uint32_t i = 0; i < decode->asked_count; i++) {
         if (decode->asked[i].column == column)
-            return;
+            return true;
+    }
+    return false;
+}
+
+static enum err list_markers(struct scan_decode *decode, uint32_t at, struct segment_field field)
+{
+    char buffer[NAME_SIZE_MAX];
+    struct slice name = marker_field_of(field.name, buffer);
+    uint32_t column;
+
+    if (field.type != FIELD_FLOAT || name.size == 0)
+        return ERR_OK;
+    if (!has_list(decode)) {
+        enum err err = find_or_add(decode, &(struct segment_field){name, FIELD_BOOL}, &column);
+
+        if (err != ERR_OK)
+            return err;
+        decode->columns[column].is_marker = true;
+    } else if ((column = find_asked(decode, name)) == SCAN_COLUMN_NONE ||
+               !decode->columns[column].is_marker || is_filled(decode, column)) {
+        return ERR_OK;
     }
     decode->columns[column].type = FIELD_BOOL;
     decode->asked[decode->asked_count++] =
         (struct scan_field){.field = SECTION_MARKERS + at, .column = column, .type = FIELD_BOOL};
+    return ERR_OK;
 }
 
 /* List the fields of the section that the query asks for. The list stays valid for the next
@@ -330,12 +344,13 @@ static enum err list_asked(struct scan_decode *decode)
         list_field(decode, SECTION_ROW_FIELD, section_field(reader, SECTION_ROW_FIELD));
     for (uint32_t i = 0; i < fields; i++) {
         struct segment_field field = section_field(reader, i);
+        enum err err;
 
         if (decode->has_markers && field.name.size >= MARKER_PREFIX_SIZE &&
             marker_is_field(field.name.data))
             continue;
-        if (decode->has_markers)
-            list_markers(decode, i, field);
+        if (decode->has_markers && (err = list_markers(decode, i, field)) != ERR_OK)
+            return err;
         if (!row_field || !slice_equal(field.name, reader->row_name))
             list_field(decode, i, field);
     }

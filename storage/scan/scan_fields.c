@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/query/marker.h"
 #include "storage/segment/segment_layout.h"
 
 void scan_fields_fini(struct scan_fields *fields)
@@ -36,14 +37,20 @@ static bool needs_field(const struct scan_fields *fields, struct slice name)
                                       : !scan_fields_is_settled(fields, column);
 }
 
+static bool needs_markers(const struct scan_fields *fields, struct segment_field field)
+{
+    char buffer[NAME_SIZE_MAX];
+
+    return fields->decode->has_markers && field.type == FIELD_FLOAT &&
+           needs_field(fields, marker_field_of(field.name, buffer));
+}
+
 static bool needs_table(const struct scan_fields *fields, const struct segment_table *table)
 {
-    if (fields->decode->has_markers)
-        return true;
     if (fields->decode->query->row_field && needs_field(fields, slice_from_text(QUERY_ROW_FIELD)))
         return true;
     for (uint32_t i = 0; i < table->field_count; i++)
-        if (needs_field(fields, table->fields[i].name))
+        if (needs_field(fields, table->fields[i].name) || needs_markers(fields, table->fields[i]))
             return true;
     return false;
 }

@@ -150,6 +150,14 @@ enum err scan_store_append(struct scan_store *store, const struct scan_chunk *ch
 
 /* ---- Gathering ----------------------------------------------------------------------------- */
 
+bool scan_store_has(const struct scan_store *store, uint32_t column)
+{
+    const struct scan_store_field *field =
+        column < store->field_count ? &store->fields[column] : NULL;
+
+    return field != NULL && field->bits != NULL && memchr(field->present, 1, field->rows) != NULL;
+}
+
 enum err scan_store_gather(struct scan_store *store, uint32_t column, const uint32_t *order,
                            uint32_t count, struct column *into)
 {

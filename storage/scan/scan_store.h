@@ -39,6 +39,8 @@ MUST_CHECK enum err scan_store_append(struct scan_store *store, const struct sca
 /** Keep only the listed rows, of which row order[i] becomes row i. ERR_NO_MEMORY, as above. */
 MUST_CHECK enum err scan_store_compact(struct scan_store *store, const uint32_t *order,
                                        uint32_t count);
+/** Whether any row has a value in a column of the scan. */
+bool scan_store_has(const struct scan_store *store, uint32_t column);
 /** Copy the values of one column of the scan, in the listed rows, into the first rows of `into`,
  * which are null or have values of another field. ERR_NO_MEMORY. */
 MUST_CHECK enum err scan_store_gather(struct scan_store *store, uint32_t column,

@@ -692,7 +692,7 @@ enum err scan_top_n_columns(struct scan_top_n *top, struct columns *columns)
     if (err == ERR_OK)
         err = put_sort_columns(top, columns);
     for (uint32_t i = 0; i < top->decode->column_count && err == ERR_OK; i++) {
-        if (fields[i].type == 0)
+        if (fields[i].type == 0 || (fields[i].is_marker && !scan_store_has(&top->store, i)))
             continue;
         err = columns_column_among(columns, &names, fields[i].name, COLUMN_FIELD, fields[i].type,
                                    &at);

@@ -208,6 +208,8 @@ void query_rig_write(struct query_rig *rig, const char *database, struct slice l
         for (uint32_t i = 0; i < row.field_count; i++) {
             if (row.fields[i].type == FIELD_FLOAT && row.fields[i].bits == float_to_bits(-999.25))
                 row.fields[i].bits = MARKER_BITS;
+            if (row.fields[i].type == FIELD_FLOAT && row.fields[i].bits == float_to_bits(-999.5))
+                row.fields[i].bits = UINT64_C(0x7ff8000000000000);
         }
         add_row(rig, builders, name, &row);
     }

@@ -33,7 +33,7 @@ void query_rig_delete_locally(struct query_rig *rig, bool is_local);
 void query_rig_stop_at_place(struct query_rig *rig, struct bytes *place);
 
 /** Write line protocol with timestamps in ns. The database is created if it does not exist. The
- * float -999.25 stands for a staleness marker. */
+ * float -999.25 stands for a staleness marker, and -999.5 for an ordinary NaN. */
 void query_rig_write(struct query_rig *rig, const char *database, struct slice lines);
 /** Move all rows from the heads to segments. */
 void query_rig_seal(struct query_rig *rig);

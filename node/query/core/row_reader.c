@@ -4,6 +4,7 @@
 
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
+#include "storage/query/marker.h"
 
 enum {
     /* The first slice is small, because the caller may want only a few groups, and should get its
@@ -87,7 +88,9 @@ static void make_query(struct row_reader *reader, const struct job_env *env)
     query->page = (struct query_page){.on = true, .series_last = QUERY_PLACE_END - 1};
     query->field_count = reader->field_count <= QUERY_FIELDS_MAX ? reader->field_count : 0;
     memcpy(query->fields, reader->fields, query->field_count * sizeof *query->fields);
-    query_note_markers(query);
+    query->markers = false;
+    for (uint32_t i = 0; i < reader->field_count; i++)
+        query->markers |= marker_is_field(reader->fields[i]);
 }
 
 enum err row_reader_new(struct job_env *env, const struct query *query, const char *const *fields,

@@ -2,6 +2,7 @@
 
 #include "node/query/core/time_weighted.h"
 #include "storage/base/integers.h"
+#include "storage/query/marker.h"
 
 enum { EMPTY_WINDOWS_MAX = 4 }; /* After this many, it searches for the next row. */
 
@@ -59,23 +60,31 @@ static bool go_together(const struct series_load *load, const struct series_want
             collect_can_share(&a->rule, &b->rule, windows_of(load, a)));
 }
 
-/* The time of the oldest start value that has one, or INT64_MAX. */
-static int64_t oldest_start(const struct series_load *load)
+/* A filter treats NaNs differently unless they are skipped. And the tables of a batch are known to
+ * have the same type only in the selected fields. */
+static bool can_probe(const struct series_load *load, const struct series_unknown *unknown)
 {
-    int64_t oldest_ns = INT64_MAX;
+    const struct query *query = &load->request.query;
+    const struct job_field *field = load->wants[unknown->probe].field;
 
-    for (uint32_t i = 0; i < load->set->column_count; i++) {
-        const struct series_want *want = &load->wants[i];
+    return field != NULL && query->filter.size == 0 &&
+           (query->tables.names.size == 0 || field == load->wants[unknown->start].field);
+}
 
-        if (want->stage != SERIES_VALUES || !want->ignores_windows || !want->own_times)
-            continue;
-        for (const struct series *series = load->set->first; series != NULL;
-             series = series->next) {
-            if (series->columns[i] != NULL)
-                oldest_ns = min_i64(oldest_ns, series_set_time(series->columns[i], 0));
-        }
-    }
-    return oldest_ns;
+/* The time from which a column is needed, or the end of its range if it is not. */
+static int64_t needed_from(const struct series_load *load, const struct series_want *want)
+{
+    const struct series_unknown *unknown = want->unknown;
+
+    if (want->stage == SERIES_VALUES)
+        return want->from_ns;
+    if (!want->ignores_windows)
+        return series_unknown_search_within(load->set, unknown, load->windows, want->from_ns,
+                                            want->to_ns);
+    if (want->stage == SERIES_PROBES && !can_probe(load, unknown))
+        return want->to_ns;
+    return series_unknown_search_before(
+        load->set, unknown, want->stage == SERIES_MARKERS && can_probe(load, unknown), want->to_ns);
 }
 
 /* Choose columns of a stage for the next request. Returns the first of them, or NULL if all are
@@ -86,6 +95,7 @@ static struct series_want *choose_in(struct series_load *load, enum series_stage
     struct series_want *first = NULL;
 
     query->field_count = load->source_count = 0;
+    load->at_ns = INT64_MAX;
     for (uint32_t i = 0; i < load->set->column_count; i++) {
         struct series_want *want = &load->wants[i];
 
@@ -95,6 +105,7 @@ static struct series_want *choose_in(struct series_load *load, enum series_stage
             continue;
         first = first ? first : want;
         want->begun = true;
+        load->at_ns = min_i64(load->at_ns, needed_from(load, want));
         load->rules[load->source_count] = &want->rule;
         load->sources[load->source_count++] =
             (struct series_source){.column = i, .adds_no_series = stage != SERIES_VALUES};
@@ -104,9 +115,6 @@ static struct series_want *choose_in(struct series_load *load, enum series_stage
     for (uint32_t i = 0; i < first->rule.aux_count; i++)
         load->sources[load->source_count++] =
             (struct series_source){.column = first->aux[i], .with_gaps = true};
-    load->at_ns = first->from_ns;
-    if (stage == SERIES_MARKERS && first->ignores_windows)
-        load->at_ns = max_i64(load->at_ns, oldest_start(load));
     load->width = load->empty = 0;
     query_note_markers(query);
     return first;
@@ -121,7 +129,7 @@ static struct series_want *choose(struct series_load *load)
             (load->set->count == 0 || (stage == SERIES_IF_MARKED && !load->has_markers)))
             break;
         while ((want = choose_in(load, stage)) != NULL) {
-            if (stage != SERIES_MARKERS || load->at_ns < want->to_ns)
+            if (stage == SERIES_VALUES || load->at_ns < want->to_ns)
                 return want;
         }
     }
@@ -163,6 +171,7 @@ static enum err send_request(struct series_load *load, struct job_env *env, enum
     /* Timestamps also decide which of several simultaneous rows is the first or the last. */
     query->times = load->want->own_times || query->agg == QUERY_FIRST || query->agg == QUERY_LAST;
     query->exact_sums = query->agg == QUERY_SUM && load->want->result == SERIES_DIGITS;
+    query->skip_nan = load->want->stage != SERIES_PROBES;
     query->from_ns = load->at_ns;
     query->to_ns = load->want->to_ns;
     query->every_ns = query->origin_ns = 0;
@@ -251,6 +260,20 @@ static void skip_empty_windows(struct series_load *load)
     load->empty = 0;
 }
 
+/* Whether a result that has rows has a staleness marker. */
+static bool shows_marker(const struct series_load *load)
+{
+    for (uint32_t i = 0; load->want->stage == SERIES_PROBES && i < load->source_count; i++) {
+        const struct column *values = load->sources[i].values;
+
+        for (uint32_t row = 0; values != NULL && row < load->request.columns.rows; row++) {
+            if (values->present[row] && marker_is(values->values[row]))
+                return true;
+        }
+    }
+    return load->want->stage == SERIES_MARKERS;
+}
+
 /* Start from the first column. */
 static void begin(struct series_load *load)
 {
@@ -303,8 +326,8 @@ static enum err take_result(struct series_load *load, struct job_env *env)
         err = find_source(load, i);
     if (rows > 0 && err == ERR_OK)
         err = series_set_add(load->set, &load->request.columns, load->sources, load->source_count);
+    load->has_markers |= rows > 0 && err == ERR_OK && shows_marker(load);
     job_request_clear(env, &load->request);
-    load->has_markers |= rows > 0 && load->want->stage == SERIES_MARKERS;
     load->at_ns = query->to_ns;
     /* Speed up where rows are sparse. `rows_max` creeps upward, so that a larger request is tried
      * now and then. */

@@ -20,7 +20,7 @@
 #define NODE_QUERY_CORE_SERIES_LOAD_H
 
 #include "node/query/core/collect.h"
-#include "node/query/core/series_set.h"
+#include "node/query/core/series_unknown.h"
 #include "storage/text/windows.h"
 
 /** Which result of an aggregate is loaded. */
@@ -33,8 +33,8 @@ enum series_result {
 /** When a column is loaded. Only the first stage adds series to the set. */
 enum series_stage {
     SERIES_VALUES,
-    /* Staleness markers. Without windows, none is searched that is older than all start values,
-     * which are the values without windows. */
+    /* The following cover only as much of their time range as series_unknown.h needs. */
+    SERIES_PROBES, /* Last values, including NaNs. */
     SERIES_MARKERS,
     SERIES_IF_MARKED, /* Only if a marker has been found. */
     SERIES_STAGE_END,
@@ -47,6 +47,7 @@ struct series_want {
     enum query_agg agg; /* What the shards compute. With QUERY_RAW, collect.h applies `rule`. */
     enum series_result result;
     enum series_stage stage;
+    const struct series_unknown *unknown; /* Borrowed: what a later stage is loaded for. */
     struct collect_rule rule;
     const uint32_t *aux; /* The set's column for each of rule.aux. */
     /* Points keep the timestamps of their rows. Otherwise they get the start of their window or,
@@ -76,7 +77,7 @@ struct series_load {
     uint64_t width;           /* The maximum number of windows in a request, or 0 for any. */
     uint32_t rows_max;        /* The most rows in a result since one was too large. */
     uint32_t empty;           /* The number of consecutive empty calendar windows. */
-    bool has_markers;         /* A column of SERIES_MARKERS has a point. */
+    bool has_markers;         /* A staleness marker has been found. */
     bool by_rows;             /* The functions did not fit together. */
     struct job *collect;      /* Owned. NULL if the shards compute the aggregate. */
 };

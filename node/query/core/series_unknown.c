@@ -2,6 +2,7 @@
 
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
+#include "storage/query/marker.h"
 
 /* The periods of a series are one run. Each has its start as the timestamp, and its exclusive end
  * as the value. They ascend, and do not overlap. */
@@ -48,15 +49,78 @@ static uint64_t count_events(struct events events)
     return count;
 }
 
+/* The point of a column from before the range, or NULL unless it is later than the start value. */
+static const struct series_run *after_start(const struct series *series,
+                                            const struct series_unknown *from, uint32_t column)
+{
+    const struct series_run *run = column_of(series, column);
+    const struct series_run *start = column_of(series, from->start);
+
+    return run != NULL && start != NULL && series_set_time(run, 0) > series_set_time(start, 0)
+               ? run
+               : NULL;
+}
+
+/* ---- Where to search ---- */
+
+/* The start of the window before the first empty one, or `found_ns` if that is earlier or no window
+ * is empty. */
+static int64_t before_first_gap(struct series_run *points, const struct windows *windows,
+                                int64_t from_ns, int64_t to_ns, int64_t found_ns)
+{
+    struct series_cursor cursor = series_set_cursor(points, false);
+    int64_t next_ns = windows_start(windows, from_ns);
+
+    for (; time_of(&cursor) == next_ns; series_set_advance(&cursor, 1)) {
+        from_ns = max_i64(from_ns, next_ns);
+        next_ns = windows_next(windows, next_ns);
+        if (from_ns >= found_ns || next_ns >= to_ns)
+            return found_ns;
+    }
+    return min_i64(from_ns, found_ns);
+}
+
+int64_t series_unknown_search_within(const struct series_set *set,
+                                     const struct series_unknown *from,
+                                     const struct windows *windows, int64_t from_ns, int64_t to_ns)
+{
+    int64_t found_ns = from->is_plain && from_ns != INT64_MIN ? to_ns : from_ns;
+
+    for (const struct series *series = set->first; series != NULL && found_ns > from_ns;
+         series = series->next)
+        found_ns =
+            before_first_gap(series->columns[from->filled], windows, from_ns, to_ns, found_ns);
+    return found_ns;
+}
+
+int64_t series_unknown_search_before(const struct series_set *set,
+                                     const struct series_unknown *from, bool is_probed,
+                                     int64_t range_ns)
+{
+    int64_t found_ns = range_ns;
+
+    for (const struct series *series = set->first; series != NULL; series = series->next) {
+        const struct series_run *start = column_of(series, from->start);
+        const struct series_run *points = series->columns[from->filled];
+        const struct series_run *probe = after_start(series, from, from->probe);
+
+        if (start == NULL ||
+            (from->is_plain && points != NULL && series_set_time(points, 0) <= range_ns))
+            continue;
+        if (!is_probed || (probe != NULL && !marker_is(probe->bits[0])))
+            found_ns = min_i64(found_ns, series_set_time(start, 0));
+    }
+    return found_ns;
+}
+
 /* ---- Periods ---- */
 
 static bool has_ended_before(const struct series *series, const struct series_unknown *from)
 {
-    const struct series_run *marker = column_of(series, from->start_marker);
-    const struct series_run *start = column_of(series, from->start);
+    const struct series_run *probe = after_start(series, from, from->probe);
 
-    return marker != NULL && start != NULL &&
-           series_set_time(marker, 0) > series_set_time(start, 0);
+    return (probe != NULL && marker_is(probe->bits[0])) ||
+           after_start(series, from, from->start_marker) != NULL;
 }
 
 /* Add a period that lasts up to the window of a reading. */

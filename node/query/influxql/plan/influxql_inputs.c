@@ -35,6 +35,7 @@
 
 #include "node/query/influxql/plan/influxql_call.h"
 #include "storage/base/check.h"
+#include "storage/query/marker.h"
 
 /* The limits of a run, which keep it in the CPU's cache. */
 enum { RUN_CELLS = 8192, RUN_ROWS_MAX = 256 };
@@ -218,6 +219,18 @@ static void aim_times(struct influxql_inputs *inputs, uint32_t column, uint32_t 
     set_aggregate(want, aggregate, false);
 }
 
+/* The float field that stores the markers, if the shards can return its last value. */
+static const struct job_field *probed_field(const struct influxql_plan *plan, uint32_t table_at,
+                                            const struct job_field *marker)
+{
+    const struct job_field *field =
+        marker != NULL && plan->databases[table_at] == NULL
+            ? job_schema_field(plan->tables[table_at], marker->name + MARKER_PREFIX_SIZE)
+            : NULL;
+
+    return field != NULL && field->type == FIELD_FLOAT ? field : NULL;
+}
+
 static void aim_unknown(struct influxql_inputs *inputs, uint32_t input_at, uint32_t table_at)
 {
     const struct influxql_input *input = &inputs->plan->inputs[input_at];
@@ -231,6 +244,8 @@ static void aim_unknown(struct influxql_inputs *inputs, uint32_t input_at, uint3
     aim_times(inputs, columns->first_markers, table_at, marker, INFLUXQL_AGG_FIRST);
     aim_times(inputs, columns->first_readings, table_at, field, INFLUXQL_AGG_FIRST);
     aim_times(inputs, columns->start_marker, table_at, marker, INFLUXQL_AGG_LAST);
+    aim_times(inputs, columns->probe, table_at, probed_field(inputs->plan, table_at, marker),
+              INFLUXQL_AGG_LAST);
 }
 
 bool influxql_inputs_aim(struct influxql_inputs *inputs, uint32_t table_at)
@@ -375,12 +390,13 @@ static uint32_t count_unknown_columns(const struct influxql_plan *plan,
     if (input->marker.name == NULL || input->is_stale || plan->windows.every_ns == 0 ||
         (fill != FILL_PREVIOUS && fill != FILL_CARRY && fill != FILL_LINEAR))
         return 0;
-    return fills_backward(plan->clauses) ? 4 : 2 + has_start(plan, input);
+    return fills_backward(plan->clauses) || has_start(plan, input) ? 4 : 2;
 }
 
 /* Take the column below *column for the times of a field's rows, in the range of `like`. */
-static uint32_t want_times(struct influxql_inputs *inputs, const struct series_want *like,
-                           struct collect_name field, enum series_stage stage, uint32_t *column)
+static uint32_t want_times(struct influxql_inputs *inputs, uint32_t at,
+                           const struct series_want *like, struct collect_name field,
+                           enum series_stage stage, uint32_t *column)
 {
     const struct influxql_plan *plan = inputs->plan;
 
@@ -388,6 +404,7 @@ static uint32_t want_times(struct influxql_inputs *inputs, const struct series_w
         .from_ns = like->from_ns,
         .to_ns = like->to_ns,
         .stage = stage,
+        .unknown = &inputs->unknown[at],
         .rule = {.field = field, .groups = plan->groups, .group_count = plan->group_count},
         .own_times = true,
         .ignores_windows = like->ignores_windows};
@@ -401,18 +418,23 @@ static void want_unknown(struct influxql_inputs *inputs, uint32_t at, uint32_t *
     const struct series_want *own = &inputs->wants[at];
     struct series_unknown *unknown = &inputs->unknown[at];
 
-    unknown->markers = want_times(inputs, own, marker, SERIES_MARKERS, column);
-    unknown->readings = want_times(inputs, own, name_of(input), SERIES_IF_MARKED, column);
+    unknown->filled = at;
+    unknown->is_plain = input->aggregate != INFLUXQL_AGG_NONE && input->transform_count == 0 &&
+                        input->aggregate <= INFLUXQL_AGG_LAST;
+    unknown->markers = want_times(inputs, at, own, marker, SERIES_MARKERS, column);
+    unknown->readings = want_times(inputs, at, own, name_of(input), SERIES_IF_MARKED, column);
     if (fills_backward(inputs->plan->clauses)) {
-        unknown->first_markers = want_times(inputs, own, marker, SERIES_IF_MARKED, column);
-        unknown->first_readings = want_times(inputs, own, name_of(input), SERIES_IF_MARKED, column);
+        unknown->first_markers = want_times(inputs, at, own, marker, SERIES_IF_MARKED, column);
+        unknown->first_readings =
+            want_times(inputs, at, own, name_of(input), SERIES_IF_MARKED, column);
     }
     unknown->start = inputs->join.inputs[at].start_column;
     if (unknown->start > 0) {
         struct series_want *start = &inputs->wants[unknown->start];
 
         start->own_times = true;
-        unknown->start_marker = want_times(inputs, start, marker, SERIES_MARKERS, column);
+        unknown->start_marker = want_times(inputs, at, start, marker, SERIES_MARKERS, column);
+        unknown->probe = want_times(inputs, at, start, marker, SERIES_PROBES, column);
     }
     inputs->join.inputs[at].unknown_column = unknown->markers;
 }

@@ -104,27 +104,21 @@ static uint32_t add_field(struct rows_job *job, const char *name)
     return at;
 }
 
-/* Shards have marker fields only if the query can list all its fields. */
-static enum err list_markers(struct rows_job *job)
+/* A single field has a value in each row that is shown, so nothing of it is filled. */
+static void list_markers(struct rows_job *job)
 {
     const struct influxql_plan *plan = job->plan;
     uint32_t selected = job->field_count;
+    bool has_gaps = selected > 1 || job->transforms;
 
-    for (uint32_t i = 0; i < plan->input_count; i++) {
+    for (uint32_t i = 0; plan->input_count + i < job->column_count; i++) {
         const struct job_field *marker = influxql_plan_marker(&plan->inputs[i], job->table);
 
-        if (plan->inputs[i].is_stale && selected > QUERY_FIELDS_MAX)
-            return err_set(ERR_LIMIT, "a SELECT with stale() can read at most %d fields",
-                           QUERY_FIELDS_MAX);
-        if (job->column_count > plan->input_count)
-            job->columns[plan->input_count + i] = (struct row_column){
-                NULL,
-                marker != NULL && job->field_count < QUERY_FIELDS_MAX ? add_field(job, marker->name)
-                                                                      : ROW_NO_FIELD,
-                FIELD_BOOL};
+        job->columns[plan->input_count + i] = (struct row_column){
+            NULL, marker != NULL && has_gaps ? add_field(job, marker->name) : ROW_NO_FIELD,
+            FIELD_BOOL};
     }
     job->reads_markers = job->field_count > selected;
-    return ERR_OK;
 }
 
 static void list_fields(struct rows_job *job)
@@ -146,12 +140,22 @@ static void list_fields(struct rows_job *job)
         job->fields[job->field_count++] = HELD_ROWS_FIELD;
 }
 
+static bool selects_markers(const struct rows_job *job)
+{
+    for (uint32_t i = 0; i < job->field_count; i++) {
+        if (marker_is_field(job->fields[i]))
+            return true;
+    }
+    return false;
+}
+
 /* The limit that the shards can apply to each group, or 0. They can count rows only if each row
  * that they send becomes a row of the response. */
 static uint64_t reader_limit(const struct rows_job *job)
 {
-    bool sends_others = job->reads_markers || (job->field_count > QUERY_FIELDS_MAX &&
-                                               job->field_count < job->table->field_count);
+    bool sends_others = job->reads_markers ||
+                        (job->field_count > QUERY_FIELDS_MAX &&
+                         (job->field_count < job->table->field_count || selects_markers(job)));
 
     return job->transforms || sends_others || job->end == UINT64_MAX ? 0 : job->end;
 }
@@ -209,9 +213,8 @@ static enum err begin_table(struct rows_job *job, struct job_env *env)
     list_fields(job);
     if (job->field_count == 0 || compare_with_place(job) < 0)
         return ERR_OK;
-    err = list_markers(job);
-    if (err == ERR_OK)
-        err = influxql_plan_query(plan, at, &query);
+    list_markers(job);
+    err = influxql_plan_query(plan, at, &query);
     if (err != ERR_OK)
         return err;
     if (reads_by_series(job)) {

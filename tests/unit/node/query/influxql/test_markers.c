@@ -10,6 +10,7 @@
 #include "tests/support/seed.h"
 
 #define MARKER_TEXT "-999.25"
+#define NAN_TEXT    "-999.5"
 
 enum { SERIES = 4, TIMES = 2600, NONE = -1, MARKER = -2 };
 enum field { NUMBER, TEXT, FIELDS };
@@ -61,12 +62,15 @@ static void expect(const char *text, const char *part)
 
 /* ---- Changes ------------------------------------------------------------------------------- */
 
+/* NONE writes an ordinary NaN. */
 static void put_row(struct bytes *lines, int series, int time, enum field field, int value)
 {
     char text[80], number[16] = MARKER_TEXT;
 
     values[series][time][field] = value;
-    if (value != MARKER)
+    if (value == NONE)
+        strcpy(number, NAN_TEXT);
+    else if (value != MARKER)
         (void)snprintf(number, sizeof number, field == TEXT ? "\"%d\"" : "%d", value);
     (void)snprintf(text, sizeof text, "t,a=%d,b=%d %s=%s %d\n", series / 2, series % 2,
                    names[field], number, time);
@@ -85,7 +89,9 @@ static void write_rows(void)
         enum field field = (enum field)below(FIELDS);
 
         put_row(&lines, below(SERIES), below(2) ? below(TIMES) : 50 * below(TIMES / 50), field,
-                field == NUMBER && below(2) ? MARKER : below(4));
+                field == TEXT || below(2) ? below(4)
+                : below(4) == 0           ? NONE
+                                          : MARKER);
     }
     query_rig_write(rig, "db", bytes_slice(&lines));
     bytes_fini(&lines);
@@ -404,6 +410,7 @@ Test(markers, end_a_value_under_overwrites_seals_and_deletes)
     "h value=10,q=0i 0\nh value=10,q=0i 10\nh value=" MARKER_TEXT ",q=1i 20\n" \
     "h value=4,q=0i 50\nh value=2,q=0i 60\n"
 #define RANGE " FROM h WHERE time >= 0 AND time < 70"
+#define LATER " time >= 10 AND time < 20 GROUP BY time(10ns) fill(previous, INF)"
 
 Test(markers, are_no_readings_and_leave_the_change_between_readings)
 {
@@ -450,6 +457,93 @@ Test(markers, stay_with_their_table_in_a_batch_and_with_their_month)
            "[[35,1]]},{\"name\":\"b\",\"columns\":[\"time\",\"last\"],\"values\":[[35,null]]");
     expect("SELECT last(value) FROM a WHERE time < '1970-10-01' GROUP BY time(1mo) fill(previous)",
            "[15638400000000000,1],[18316800000000000,null],[20995200000000000,null]]");
+}
+
+Test(markers, are_found_before_the_range_behind_another_nan_or_another_field)
+{
+    query_rig_write(rig, "db",
+                    slice_from_text("h,d=a value=1 0\nh,d=a value=" MARKER_TEXT " 1\n"
+                                    "h,d=a value=" NAN_TEXT " 2\n"
+                                    "h,d=b value=2 0\nh,d=b value=" NAN_TEXT " 2\n"
+                                    "h,d=c value_string=\"x\" 0\nh,d=c value=" MARKER_TEXT " 1\n"
+                                    "h,d=c value=3 2\n"));
+    expect("SELECT last(value) FROM h WHERE d = 'a' AND" LATER, "[[10,null]]");
+    expect("SELECT last(value) FROM h WHERE d = 'b' AND" LATER, "[[10,2]]");
+    expect("SELECT last(value), last(value_string) FROM h WHERE d = 'c' AND" LATER,
+           "[[10,3,null]]");
+    expect("SELECT count(stale(value)) FROM h", "[[0,2]]");
+}
+
+/* Each field is 1 at 0, 10, 20 and 30, but those with even numbers have a marker at 10. */
+static void write_wide_table(int fields)
+{
+    struct bytes lines = {0};
+    char text[40];
+
+    for (int time = 0; time <= 30; time += 10) {
+        for (int i = 0; i < fields; i++) {
+            (void)snprintf(text, sizeof text, "%sf%04d=%s", i == 0 ? "w " : ",", i,
+                           time == 10 && i % 2 == 0 ? MARKER_TEXT : "1");
+            bytes_put_text(&lines, text);
+        }
+        (void)snprintf(text, sizeof text, " %d\n", time);
+        bytes_put_text(&lines, text);
+    }
+    query_rig_write(rig, "db", bytes_slice(&lines));
+    bytes_fini(&lines);
+}
+
+Test(markers, end_more_fields_than_a_query_can_list)
+{
+    static const int widths[] = {QUERY_FIELDS_MAX - 1, QUERY_FIELDS_MAX + 1, FIELD_COUNT_MAX - 1};
+
+    for (size_t i = 0; i < sizeof widths / sizeof *widths; i++) {
+        write_wide_table(widths[i]);
+        expect("SELECT * FROM w WHERE time < 20 fill(previous)", "1,null]]");
+        expect("SELECT integral(*, 1ns) FROM w", "30,10]]");
+        expect("SELECT *, stale(f0000) FROM w WHERE time < 20", "1,null,true]]");
+        expect("SELECT last(f0001), *, stale(f0000) FROM w WHERE time < 20", "1,null,true]]");
+        query_rig_seal(rig);
+    }
+}
+
+static enum err note_search(void *ctx, struct job_env *env, enum job_next request)
+{
+    const struct query *query = request == JOB_REQUEST ? &env->requests->query : NULL;
+
+    if (query != NULL && query->markers)
+        *(int64_t *)ctx = query->from_ns < *(int64_t *)ctx ? query->from_ns : *(int64_t *)ctx;
+    return ERR_OK;
+}
+
+/* The time from which a statement has the shards search for markers, or INT64_MAX. */
+static int64_t searches_from(const char *text)
+{
+    struct influxql_request request = {
+        .text = slice_from_text(text), .database = {"db", 2}, .style = {&influxql_text_json}};
+    int64_t from_ns = INT64_MAX;
+    struct bytes out = {0};
+    struct job *job;
+
+    cr_assert_eq(influxql_new(&request, &job), ERR_OK);
+    cr_assert_eq(query_rig_run_with(rig, job, TIMES, note_search, &from_ns, &out), ERR_OK);
+    bytes_fini(&out);
+    return from_ns;
+}
+
+/* The index cannot rule out a marker among floats that are not decimal, so a search reads them. */
+Test(markers, are_searched_only_where_they_can_change_a_result)
+{
+    query_rig_write(rig, "db",
+                    slice_from_text("h,d=idle value=1 0\nh,d=dead value=1 0\n"
+                                    "h,d=dead value=" MARKER_TEXT " 1\nh,d=busy value=1 5\n"
+                                    "h,d=busy value=1 15\nh,d=busy value=1 25\n"));
+    cr_expect_eq(searches_from("SELECT last(value) FROM h WHERE" LATER), INT64_MAX);
+    cr_expect_eq(searches_from("SELECT last(value) FROM h WHERE time >= 10 AND time < 20 "
+                               "GROUP BY d, time(10ns) fill(previous, INF)"),
+                 10);
+    cr_expect_eq(searches_from("SELECT max(value)" RANGE " GROUP BY time(10ns) fill(linear)"), 20);
+    cr_expect_eq(searches_from("SELECT value, d FROM h fill(previous) LIMIT 1"), INT64_MAX);
 }
 
 Test(markers, stale_takes_one_field_of_a_table)
