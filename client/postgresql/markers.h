@@ -12,10 +12,10 @@
 /**
  * millrace._markers(relation, field, tag_names, wanted, oldest, since, until)
  *
- * Returns (stamp, place, tags) for the markers in [since, until), and for those in [oldest, since)
- * that are the last row of their series with a reading or a marker. `place` is the time in nanoseconds, and `tags` has the values of the
- * columns `tag_names`. Series may be left out if a tag differs from its element of `wanted`, unless
- * that is null. A site below feature level 11 cannot report markers, which causes a warning.
+ * Returns (stamp, place, tags) for the markers in [since, until), and for the last one of a series
+ * in [oldest, since) if no reading follows it there. `place` is the time in nanoseconds, and `tags`
+ * has the values of the columns `tag_names`. Series may be left out if a tag differs from its
+ * element of `wanted`, unless that is null. Below feature level 11, there is only a warning.
  */
 Datum markers_list(FunctionCallInfo fcinfo);
 

@@ -291,16 +291,6 @@ static void list_field(struct scan_decode *decode, uint32_t at, struct segment_f
             (struct scan_field){.field = at, .column = SCAN_COLUMN_NONE, .type = field.type};
 }
 
-/* The names of marker fields may be shown alike too. */
-static bool is_filled(const struct scan_decode *decode, uint32_t column)
-{
-    for (uint32_t i = 0; i < decode->asked_count; i++) {
-        if (decode->asked[i].column == column)
-            return true;
-    }
-    return false;
-}
-
 static enum err list_markers(struct scan_decode *decode, uint32_t at, struct segment_field field)
 {
     char buffer[NAME_SIZE_MAX];
@@ -316,9 +306,13 @@ static enum err list_markers(struct scan_decode *decode, uint32_t at, struct seg
             return err;
         decode->columns[column].is_marker = true;
     } else if ((column = find_asked(decode, name)) == SCAN_COLUMN_NONE ||
-               !decode->columns[column].is_marker || is_filled(decode, column)) {
+               !decode->columns[column].is_marker) {
         return ERR_OK;
     }
+    /* Two names may be shown alike here too. */
+    for (uint32_t i = 0; i < decode->asked_count && has_list(decode); i++)
+        if (decode->asked[i].column == column)
+            return ERR_OK;
     decode->columns[column].type = FIELD_BOOL;
     decode->asked[decode->asked_count++] =
         (struct scan_field){.field = SECTION_MARKERS + at, .column = column, .type = FIELD_BOOL};

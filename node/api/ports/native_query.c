@@ -106,7 +106,7 @@ static enum err resolve(const struct native_conn *conn, struct message_query *me
 }
 
 /* A staleness marker is no reading, so it must not be added, whichever release the client has. A
- * count includes markers: clients use it to find what is stored, and expect the index to know it. */
+ * count includes markers: clients use it to find what is stored, and the index knows it. */
 static void skip_markers(const struct worker *worker, struct query *query)
 {
     if (node_level(worker->node) >= LEVEL_MARKERS && !query->changes.on &&

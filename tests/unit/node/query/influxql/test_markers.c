@@ -69,7 +69,7 @@ static void put_row(struct bytes *lines, int series, int time, enum field field,
 
     values[series][time][field] = value;
     if (value == NONE)
-        strcpy(number, NAN_TEXT);
+        memcpy(number, NAN_TEXT, sizeof NAN_TEXT);
     else if (value != MARKER)
         (void)snprintf(number, sizeof number, field == TEXT ? "\"%d\"" : "%d", value);
     (void)snprintf(text, sizeof text, "t,a=%d,b=%d %s=%s %d\n", series / 2, series % 2,
