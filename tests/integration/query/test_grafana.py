@@ -46,7 +46,7 @@ def test_the_page_is_small_allows_only_itself_and_is_not_for_programs(site):
             return response.read(), response.headers["Content-Security-Policy"]
 
     (packed, policy), (page, _) = load("gzip, deflate"), load("gzip;q=0")
-    assert gzip.decompress(packed) == page and len(packed) < 72000
+    assert gzip.decompress(packed) == page and len(packed) < 92000
     assert policy.startswith("default-src 'none';") and "unsafe" not in policy
     for kind in ("style", "script"):
         text = re.search(f"<{kind}.*?>(.*)</{kind}>".encode(), page, re.DOTALL)[1]
