@@ -1,5 +1,5 @@
 /*
- * config_dashboard.h - validates the document of a dashboard, which docs/query/dashboards.md
+ * config_dashboard.h - validates the document of a dashboard, which docs/reference/http-api.md
  * specifies.
  *
  * INVARIANTS  A valid dashboard has only known members, so a typo is an error and not a setting
