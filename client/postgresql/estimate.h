@@ -5,6 +5,9 @@
  * to one row, and old statistics do the same for today's rows. For one row, PostgreSQL chooses a
  * nested loop, whose cost is quadratic if there are more. So no estimate falls below a floor. An
  * estimate that is too high costs at most one hash table, or one pass over the other table.
+ *
+ * That pass is a poor way to find the partners of a few rows. So the floor is lower where the
+ * statistics hold for new rows too: without a condition on the time, or for a short range.
  */
 #ifndef CLIENT_POSTGRESQL_ESTIMATE_H
 #define CLIENT_POSTGRESQL_ESTIMATE_H

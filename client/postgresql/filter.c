@@ -19,7 +19,8 @@ static struct filter *make(enum filter_kind kind, const struct column *column)
     filter->column = column;
     filter->has_time = filter->limits_time = kind >= FILTER_TIME;
     filter->has_rest = kind > FILTER_OR && kind < FILTER_TIME;
-    filter->limits_rest = filter->has_rest && kind != FILTER_UNKNOWN;
+    filter->has_unknown = kind == FILTER_UNKNOWN;
+    filter->limits_rest = filter->has_rest && !filter->has_unknown;
     return filter;
 }
 
@@ -180,6 +181,7 @@ static struct filter *parse_junction(const struct scope *scope, const BoolExpr *
         filter->operands = lappend(filter->operands, operand);
         filter->has_time |= operand->has_time;
         filter->has_rest |= operand->has_rest;
+        filter->has_unknown |= operand->has_unknown;
         limiting_time += operand->limits_time;
         limiting_rest += operand->limits_rest;
     }

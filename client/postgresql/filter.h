@@ -45,6 +45,7 @@ struct filter {
     bool has_time, has_rest;
     /* Whether those of that sort alone can reject a row. Under OR, each operand needs one. */
     bool limits_time, limits_rest;
+    bool has_unknown;
 };
 
 /** Parse a condition into the current memory context. Returns NULL if only PostgreSQL can

@@ -190,7 +190,7 @@ static bool prove_path(struct attempt *attempt, Path *path)
     enforced = path->param_info != NULL ? path->param_info->ppi_clauses : NIL;
     restrictions = list_concat_copy(attempt->rel->baserestrictinfo, enforced);
     return path->parent == attempt->rel && prove_join_conditions(attempt, enforced) &&
-           bins_prove(&attempt->scope, plan_local_clauses(&attempt->scope, restrictions),
+           bins_prove(&attempt->scope, plan_local_clauses(attempt->rel, restrictions),
                       &attempt->calls);
 }
 

@@ -129,7 +129,7 @@ static void add_parameterized_scans(PlannerInfo *root, RelOptInfo *rel)
 void paths_add(PlannerInfo *root, RelOptInfo *rel, Oid id)
 {
     struct scope scope = plan_scope(rel);
-    List *local = plan_local_clauses(&scope, rel->baserestrictinfo), *order = root->query_pathkeys;
+    List *local = plan_local_clauses(rel, rel->baserestrictinfo), *order = root->query_pathkeys;
     int limit = find_limit(root, rel, local), direction = distinct_direction(root, rel, local);
 
     (void)id;

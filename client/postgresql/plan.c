@@ -14,16 +14,28 @@ struct scope plan_scope(const RelOptInfo *rel)
     return (struct scope){.table = rel->fdw_private, .relation = bms_singleton_member(rel->relids)};
 }
 
-List *plan_local_clauses(const struct scope *scope, List *restrictions)
+/* The scan's conditions come before PostgreSQL's, which can include a parent table's row security.
+ * So it gets none whose error could reveal a row that those hide. */
+static struct filter *parse_restriction(const RelOptInfo *rel, const RestrictInfo *restriction)
+{
+    struct scope scope = plan_scope(rel);
+
+    if (restriction->security_level > rel->baserestrict_min_security && !restriction->leakproof)
+        return NULL;
+    return filter_parse(&scope, restriction->clause);
+}
+
+/* An unknown part can fail for rows that an earlier condition rejects, so it keeps its place. */
+List *plan_local_clauses(const RelOptInfo *rel, List *restrictions)
 {
     List *local = NIL;
     ListCell *cell;
 
     foreach (cell, restrictions) {
-        Expr *clause = lfirst_node(RestrictInfo, cell)->clause;
+        const struct filter *filter = parse_restriction(rel, lfirst(cell));
 
-        if (filter_parse(scope, clause) == NULL)
-            local = lappend(local, clause);
+        if (filter == NULL || filter->has_unknown)
+            local = lappend(local, lfirst_node(RestrictInfo, cell)->clause);
     }
     return local;
 }
@@ -102,17 +114,15 @@ ForeignScan *plan_make(PlannerInfo *root, RelOptInfo *rel, Oid id, ForeignPath *
 {
     struct scope scope = plan_scope(rel);
     List *shape = linitial(path->fdw_private), *calls = lsecond(path->fdw_private);
-    List *local = plan_local_clauses(&scope, restrictions), *pushed = NIL, *scan_list = NIL;
+    List *local = plan_local_clauses(rel, restrictions), *pushed = NIL, *scan_list = NIL;
     List *top = local == NIL && read_shape(shape).direction == 0 ? top_plan(root, rel) : NIL;
     List *needed = list_make3(path->path.pathtarget->exprs, local, top);
     ListCell *cell;
 
     (void)id;
     foreach (cell, restrictions) {
-        Expr *clause = lfirst_node(RestrictInfo, cell)->clause;
-
-        if (!list_member_ptr(local, clause))
-            pushed = lappend(pushed, clause);
+        if (parse_restriction(rel, lfirst(cell)) != NULL)
+            pushed = lappend(pushed, lfirst_node(RestrictInfo, cell)->clause);
     }
     if (read_shape(shape).aggregates)
         scan_list = make_scan_list(&scope, list_make3(needed, pushed, calls));

@@ -1,8 +1,9 @@
 /*
  * plan.h - what the planner tells the executor, in the members of a ForeignScan.
  *
- *     fdw_recheck_quals   the conditions that filter.h accepts; the scan enforces them
- *     plan.qual           all other conditions, which PostgreSQL evaluates
+ *     fdw_recheck_quals   the conditions that filter.h accepts; the scan enforces those that
+ *                         have no unknown part
+ *     plan.qual           all that the scan does not enforce, which PostgreSQL evaluates
  *     fdw_scan_tlist      for aggregates: the partial aggregates, the tests, and the columns in use
  *     fdw_exprs           two lists: the buckets of aggregates, and the expressions of top.h
  *     fdw_private         the shape, and the columns that PostgreSQL needs
@@ -24,8 +25,8 @@ struct shape {
 /** Return the scope of a relation that paths_estimate() has described. */
 struct scope plan_scope(const RelOptInfo *rel);
 
-/** Return those conditions in a list of RestrictInfo that only PostgreSQL can evaluate. */
-List *plan_local_clauses(const struct scope *scope, List *restrictions);
+/** Return those conditions in a list of RestrictInfo that the scan does not enforce. */
+List *plan_local_clauses(const RelOptInfo *rel, List *restrictions);
 
 /** Return 1 or -1 if a key is sorted in its type's own order or in the reverse, and otherwise 0. */
 int plan_direction(const SortGroupClause *order, const Node *key);

@@ -1,6 +1,7 @@
 #include "client/postgresql/scan.h"
 
 #include <nodes/nodeFuncs.h>
+#include <utils/acl.h>
 #include <utils/memutils.h>
 
 #include "client/postgresql/bins.h"
@@ -19,7 +20,7 @@
 static const int64 SPLITS_NS[] = {94694400 * NANOS_PER_SECOND, 1325376000 * NANOS_PER_SECOND,
                                   PG_INT64_MAX};
 
-/* A condition that the scan enforces. */
+/* A condition that the scan enforces, unless it has an unknown part. */
 struct condition {
     struct filter *filter;
     ExprState *recheck;
@@ -195,7 +196,7 @@ static void plan_run(struct scan *scan)
     foreach (cell, scan->conditions) {
         struct condition *condition = lfirst(cell);
 
-        if (!where_add(&where, condition->filter))
+        if (!where_add(&where, condition->filter) && !condition->filter->has_unknown)
             scan->rechecks = lappend(scan->rechecks, condition);
     }
     if (scan->top != NULL)
@@ -258,6 +259,17 @@ static bool passes_rechecks(const struct scan *scan, TupleTableSlot *slot)
     return scan->top == NULL || top_accepts(scan->top);
 }
 
+static bool find_tuple(struct scan *scan, TupleTableSlot *slot)
+{
+    while (read_tuple(scan, slot)) {
+        if (passes_rechecks(scan, slot))
+            return true;
+        ResetExprContext(scan->node->ps_ExprContext);
+        CHECK_FOR_INTERRUPTS();
+    }
+    return false;
+}
+
 TupleTableSlot *scan_next(ForeignScanState *node)
 {
     struct scan *scan = node->fdw_state;
@@ -267,9 +279,9 @@ TupleTableSlot *scan_next(ForeignScanState *node)
         start_run(scan);
     if (scan->replay != NULL && (kept = replay_next(scan->replay)) != NULL)
         return kept;
-    while (read_tuple(scan, slot) && !passes_rechecks(scan, slot)) {
-        ResetExprContext(scan->node->ps_ExprContext);
-        CHECK_FOR_INTERRUPTS();
+    if (!find_tuple(scan, slot) && scan->top != NULL && top_turn_to_rest(scan->top)) {
+        start_run(scan);
+        (void)find_tuple(scan, slot);
     }
     if (scan->replay != NULL && !TupIsNull(slot))
         replay_keep(scan->replay, slot);
@@ -291,6 +303,8 @@ void scan_restart(ForeignScanState *node)
         scan->replay = replay_new(&node->ss);
     else if (scan->replay != NULL)
         replay_clear(scan->replay);
+    if (scan->top != NULL)
+        top_reset(scan->top);
     rows_stop(scan->rows);
     scan->is_running = false;
 }
@@ -312,14 +326,20 @@ static bool has_parameter(Node *node, void *ctx)
     return node != NULL && (IsA(node, Param) || expression_tree_walker(node, has_parameter, ctx));
 }
 
-/* A view that is read with its owner's rights may hide some of the values that a tag has. */
+/* A view, or the row security of a parent table, may hide some of the values that a tag has. */
+static bool may_see_all_tags(const struct scan *scan)
+{
+    return scan->user == GetUserId() &&
+           pg_class_aclcheck(scan->scope.table->id, GetUserId(), ACL_SELECT) == ACLCHECK_OK;
+}
+
 static void explain_statements(const struct scan *scan, ExplainState *state)
 {
     List *texts = NIL;
     ListCell *cell;
 
-    if (scan->source->has_tested_tag && scan->user != GetUserId()) {
-        ExplainPropertyList("InfluxQL", list_make1(pstrdup("(visible to the view's owner)")),
+    if (scan->source->has_tested_tag && !may_see_all_tags(scan)) {
+        ExplainPropertyList("InfluxQL", list_make1(pstrdup("(visible to readers of the table)")),
                             state);
         return;
     }

@@ -6,6 +6,7 @@
 #include <nodes/makefuncs.h>
 #include <nodes/nodeFuncs.h>
 #include <optimizer/optimizer.h>
+#include <utils/hsearch.h>
 
 #include "client/postgresql/plan.h"
 #include "client/postgresql/ranges.h"
@@ -25,8 +26,10 @@ struct top {
     int order; /* 1 if the smallest keys are wanted, and -1 for the greatest. */
 
     /* These describe the current run. */
-    bool has_threshold;
+    enum { WANTS_ALL, WANTS_TOP, WANTS_REST } wants;
     double threshold;
+    HTAB *keys;       /* The measures of the first keys that were accepted. */
+    int missing_keys; /* That many more are needed. */
 };
 
 /* ---- Planning ---- */
@@ -182,14 +185,15 @@ static int64 choose_window_us(struct top *top, struct range range, int wanted, s
 void top_narrow(struct top *top, struct where *where, bool is_exact, struct rows *rows)
 {
     struct search search = {.where = where, .rows = rows};
-    int wanted = 2 * count_keys(top) - 1;
+    int key_count = count_keys(top), wanted = 2 * key_count - 1;
+    HASHCTL set = {
+        .keysize = sizeof(double), .entrysize = sizeof(double), .hcxt = CurrentMemoryContext};
     TimestampTz first = 0, last = 0, edge;
     struct range rest = where->range;
     struct band band;
 
-    top->has_threshold = false;
-    if (!is_exact || wanted < 1 || list_length(where->ranges) != 1 || !where->source->has_rows ||
-        choose_window_us(top, where->range, wanted, &band) == 0 ||
+    if (top->wants == WANTS_REST || !is_exact || wanted < 1 || list_length(where->ranges) != 1 ||
+        !where->source->has_rows || choose_window_us(top, where->range, wanted, &band) == 0 ||
         read_times(&search, where->range, 1, 0, 1, &first) == 0 ||
         read_times(&search, where->range, -1, 0, 1, &last) == 0)
         return;
@@ -203,18 +207,46 @@ void top_narrow(struct top *top, struct where *where, bool is_exact, struct rows
     search.direction = band.slope > 0 ? top->order : -top->order;
     if (!find_edge(&search, search.direction > 0 ? first : last, wanted, &edge))
         return;
-    top->has_threshold = true;
+    top->wants = WANTS_TOP;
+    top->keys =
+        hash_create("Millrace keys", key_count, &set, HASH_ELEM | HASH_BLOBS | HASH_CONTEXT);
+    top->missing_keys = key_count;
     top->threshold = band.slope * (double)(edge + search.direction * ROUNDING_US) +
                      (top->order > 0 ? band.high : band.low);
     where_restrict(
         where, ranges_of(take_until(&search, &rest, edge + search.direction * search.window_us)));
 }
 
+/* ---- Reading ---- */
+
 bool top_accepts(struct top *top)
 {
+    double measure;
+    bool is_known;
     Datum key;
 
-    if (!top->has_threshold || !scope_evaluate(&top->key, top->scan, &key))
+    if (top->wants == WANTS_ALL || !scope_evaluate(&top->key, top->scan, &key))
         return true;
-    return top->order * (top->threshold - trend_measure(key, exprType((Node *)top->key.expr))) >= 0;
+    /* The addition turns -0 into 0, so equal keys have equal bytes. */
+    measure = trend_measure(key, exprType((Node *)top->key.expr)) + 0.0;
+    if (top->order * (top->threshold - measure) < 0)
+        return top->wants == WANTS_REST;
+    if (top->wants == WANTS_TOP && top->missing_keys > 0) {
+        (void)hash_search(top->keys, &measure, HASH_ENTER, &is_known);
+        top->missing_keys -= !is_known;
+    }
+    return top->wants == WANTS_TOP;
+}
+
+bool top_turn_to_rest(struct top *top)
+{
+    if (top->wants != WANTS_TOP || top->missing_keys == 0)
+        return false;
+    top->wants = WANTS_REST;
+    return true;
+}
+
+void top_reset(struct top *top)
+{
+    top->wants = WANTS_ALL;
 }

@@ -1,10 +1,11 @@
 """What a query reads from the site: its cost must follow the question, and not the size of the table."""
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness import must
-from harness.postgresql import Postgresql
+from harness import must, wait_until
+from harness.postgresql import Postgresql, Session
 
 START, DEVICES, STEPS = 1711497600, 3, 2880  # Every five minutes from 2024-03-27, across a clock change in Berlin.
 HOUR = "BETWEEN '2024-03-31 10:00Z' AND '2024-03-31 10:59Z'"
@@ -214,3 +215,89 @@ def test_both_spellings_of_a_text_match_and_no_other(sql):
         for test in "w = %s", f"w IN (%s, {padding})", "w || '' = %s":
             assert sql(f"SELECT sum(f) FROM words WHERE {test}", word) == [(value,)]
         assert sql(f"SELECT sum(f) FROM words WHERE w NOT IN (%s, {padding})", word) == [(7 - value,)]
+
+
+@pytest.mark.parametrize("code", [*range(1, 32), *b"\"#$'/;\\", 127])
+def test_latin1_spelling_is_only_text(sql, code):
+    word = f"ö{chr(code)}p1 --"
+    assert sql("SELECT count(*) FROM a WHERE state = %s OR device = %s", word, word) == [(0,)]
+
+
+def test_condition_within_or_does_not_overtake_an_earlier_one(sql):
+    checked_plan(sql, "SELECT count(*) FROM a WHERE temp + 0 <> 0 AND (hall = 'h0' OR device = 'p1' AND 1 / temp > 0)")
+
+
+def test_row_security_of_a_parent_table_comes_first(sql):
+    sql("""BEGIN; CREATE ROLE tenant; CREATE TABLE parent (LIKE millrace_public.b);
+           ALTER TABLE millrace_public.b INHERIT parent; GRANT SELECT ON parent TO tenant;
+           ALTER TABLE parent ENABLE ROW LEVEL SECURITY;
+           CREATE POLICY own ON parent USING (reverse(device) = '1p')""")
+    try:
+        server = sql.value("SELECT srvname FROM pg_foreign_server")
+        sql(f"CREATE USER MAPPING FOR tenant SERVER {server}; SET ROLE tenant")
+        assert sql("SELECT DISTINCT hall FROM parent WHERE hall = 'h1' OR hall = 'h0' AND device::int > 0") == [("h1",)]
+        assert sql("SELECT temp FROM parent WHERE device = 'p0' AND to_timestamp(time_ns) > '2000-01-01'") == []
+        assert ':"p0"' not in sql.plan("SELECT temp FROM parent WHERE device > 'p'")
+    finally:
+        sql("ROLLBACK")
+
+
+EVENTS = "(SELECT * FROM plain.a WHERE device > 'p' ORDER BY time, device LIMIT 2) events"
+RECENT = "a.hall = 'h1' AND a.time BETWEEN '2024-04-02 09:59:59Z' AND '2024-04-02 10:00:01Z'"
+
+
+@pytest.mark.parametrize("query, statements", [
+    (f"SELECT * FROM {EVENTS} JOIN a USING (time, device) JOIN b ON b.time = a.time AND b.hall = a.hall", 4),
+    ("SELECT * FROM a LEFT JOIN b USING (time, device) WHERE a.hall IS NULL", 2),
+    ("SELECT * FROM a JOIN b ON b.device = a.device AND b.time BETWEEN a.time - interval '10m' AND a.time "
+     f"WHERE {RECENT}", 3),
+    ("SELECT * FROM a LEFT JOIN b ON b.device = a.device AND b.time = a.time - interval '1 day' "
+     f"WHERE {RECENT}", 3),
+], ids=["local", "rare", "window", "shifted"])
+def test_few_rows_do_not_make_a_join_read_a_large_table(sql, query, statements):
+    sql("""BEGIN; ANALYZE millrace_public.a, millrace_public.b;
+           UPDATE pg_class SET reltuples = 1e6 WHERE relname IN ('a', 'b') AND relkind = 'f'""")
+    try:
+        plan = checked_plan(sql, query)
+    finally:
+        sql("ROLLBACK")
+    assert total(plan, "Rows Received") <= DAY_ROWS and total(plan, "Statements") <= statements, plan
+
+
+def test_wide_range_beyond_the_statistics_is_not_taken_for_a_few_rows(sql):
+    sql("""BEGIN; ANALYZE millrace_public.a, millrace_public.b;
+           UPDATE pg_class SET reltuples = 1e6 WHERE relname IN ('a', 'b') AND relkind = 'f'""")
+    try:
+        for times in "BETWEEN '2101-01-01' AND '2101-01-02'", "> '2101-01-01'":
+            assert "Nested Loop" not in sql.plan("SELECT * FROM a LEFT JOIN b ON b.device = a.device AND "
+                                                 f"b.time = a.time - interval '1 day' WHERE a.time {times}")
+    finally:
+        sql("ROLLBACK")
+
+
+@pytest.mark.parametrize("order, deleted", [("ASC", 0), ("DESC", 95)])
+def test_limit_of_buckets_is_filled_if_rows_are_deleted_after_its_search(sql, site, order, deleted):
+    """The scan calls `unit` twice for its search, and then again. That call waits until five hours are deleted."""
+    must(site.run("write", "--db", "plant", "--precision", "s",
+                  data="".join(f"many,id=gone,kind=gone f=1 {START + 1800 * n}\n" for n in range(200))))
+    other = Session(type(sql.connection)(sql.connection.dsn))
+    other("SELECT pg_advisory_lock(1)")
+    sql("""CREATE OR REPLACE FUNCTION unit() RETURNS text STABLE LANGUAGE plpgsql AS $$ BEGIN
+               IF length(set_config('test.calls', current_setting('test.calls') || 'x', false)) = 3 THEN
+                   PERFORM pg_advisory_xact_lock(1);
+               END IF;
+               RETURN 'hour';
+           END $$; SET test.calls = 'planning'""")
+    sql("PREPARE last AS SELECT extract(epoch FROM date_trunc(unit(), time)), count(*) FROM many WHERE kind = 'gone' "
+        f"GROUP BY date_trunc(unit(), time) ORDER BY date_trunc(unit(), time) {order} LIMIT 3")
+    sql("EXECUTE last; SET test.calls = ''")
+    with ThreadPoolExecutor() as pool:
+        rows = pool.submit(sql, "EXECUTE last")
+        try:
+            wait_until(lambda: other("SELECT 1 FROM pg_locks WHERE NOT granted"), lambda: "the scan did not wait")
+            must(site.run("query", "--db", "plant", f"DELETE FROM many WHERE kind = 'gone' AND "
+                          f"time >= {START + 3600 * deleted}s AND time < {START + 3600 * (deleted + 5)}s"))
+        finally:
+            other.connection.close()
+    hours = (5, 6, 7) if order == "ASC" else (94, 93, 92)
+    assert rows.result() == [(START + 3600 * hour, 2) for hour in hours]
