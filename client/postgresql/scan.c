@@ -5,6 +5,7 @@
 #include <utils/memutils.h>
 
 #include "client/postgresql/bins.h"
+#include "client/postgresql/memo.h"
 #include "client/postgresql/plan.h"
 #include "client/postgresql/replay.h"
 #include "client/postgresql/rows.h"
@@ -42,6 +43,7 @@ struct scan {
     struct split *split;
     struct top *top;                  /* NULL if the query needs all buckets. */
     struct replay *replay;            /* NULL until a run is repeated. */
+    struct memo *memo;                /* NULL until the parameters change. */
     int64 statement_count, row_count; /* Those of all runs. */
 
     /* These describe the current run, and are in `run_memory`. They remain for EXPLAIN. */
@@ -49,6 +51,7 @@ struct scan {
     List *statements;
     List *rechecks; /* The conditions that the statements do not express exactly. */
     bool is_running;
+    bool is_known; /* The tuples come from `memo`, and the statements are an earlier run's. */
     int next_statement;
 };
 
@@ -223,7 +226,6 @@ static void start_run(struct scan *scan)
         plan_run(scan);
     MemoryContextSwitchTo(outer);
     scan->next_statement = 0;
-    scan->is_running = true;
 }
 
 /* ---- Reading ---- */
@@ -270,22 +272,43 @@ static bool find_tuple(struct scan *scan, TupleTableSlot *slot)
     return false;
 }
 
+static void fetch_tuple(struct scan *scan, TupleTableSlot *slot)
+{
+    if (!find_tuple(scan, slot) && scan->top != NULL && top_turn_to_rest(scan->top)) {
+        start_run(scan);
+        (void)find_tuple(scan, slot);
+    }
+    if (scan->memo != NULL)
+        memo_keep(scan->memo, slot);
+}
+
 TupleTableSlot *scan_next(ForeignScanState *node)
 {
     struct scan *scan = node->fdw_state;
     TupleTableSlot *slot = node->ss.ss_ScanTupleSlot, *kept;
 
-    if (!scan->is_running)
-        start_run(scan);
+    if (!scan->is_running) {
+        scan->is_known = scan->memo != NULL && memo_find(scan->memo);
+        if (!scan->is_known)
+            start_run(scan);
+        scan->is_running = true;
+    }
     if (scan->replay != NULL && (kept = replay_next(scan->replay)) != NULL)
         return kept;
-    if (!find_tuple(scan, slot) && scan->top != NULL && top_turn_to_rest(scan->top)) {
-        start_run(scan);
-        (void)find_tuple(scan, slot);
-    }
+    if (scan->is_known)
+        memo_next(scan->memo, slot);
+    else
+        fetch_tuple(scan, slot);
     if (scan->replay != NULL && !TupIsNull(slot))
         replay_keep(scan->replay, slot);
     return slot;
+}
+
+static List *list_expressions(const ForeignScanState *node)
+{
+    const ForeignScan *plan = (const ForeignScan *)node->ss.ps.plan;
+
+    return list_make3(plan->fdw_recheck_quals, plan->fdw_exprs, plan->fdw_scan_tlist);
 }
 
 void scan_restart(ForeignScanState *node)
@@ -303,6 +326,8 @@ void scan_restart(ForeignScanState *node)
         scan->replay = replay_new(&node->ss);
     else if (scan->replay != NULL)
         replay_clear(scan->replay);
+    if (!is_repeated && scan->memo == NULL)
+        scan->memo = memo_new(scan->node, list_expressions(node), scan->shape.limit);
     if (scan->top != NULL)
         top_reset(scan->top);
     rows_stop(scan->rows);
@@ -353,15 +378,12 @@ static void explain_statements(const struct scan *scan, ExplainState *state)
 
 void scan_explain(ForeignScanState *node, ExplainState *state)
 {
-    const ForeignScan *plan = (const ForeignScan *)node->ss.ps.plan;
     struct scan *scan = node->fdw_state;
 
     if (scan->rows == NULL) {
         if (state->analyze)
             return;
-        if (has_parameter(
-                (Node *)list_make3(plan->fdw_recheck_quals, plan->fdw_exprs, plan->fdw_scan_tlist),
-                NULL)) {
+        if (has_parameter((Node *)list_expressions(node), NULL)) {
             ExplainPropertyList("InfluxQL", list_make1(pstrdup("(depends on parameters)")), state);
             return;
         }

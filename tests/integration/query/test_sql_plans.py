@@ -301,3 +301,56 @@ def test_limit_of_buckets_is_filled_if_rows_are_deleted_after_its_search(sql, si
             other.connection.close()
     hours = (5, 6, 7) if order == "ASC" else (94, 93, 92)
     assert rows.result() == [(START + 3600 * hour, 2) for hour in hours]
+
+
+def for_each_row(subquery):
+    """The 36 outer rows have three devices and null, in turns."""
+    return f"""SELECT n, ({subquery}) FROM (SELECT n, 'p' || nullif(n % 4, 3) AS device
+                                            FROM generate_series(1, 36) n OFFSET 0) o"""
+
+
+@pytest.mark.parametrize("subquery", [
+    "SELECT max(time) FROM b WHERE device = o.device",
+    "SELECT sum(temp) FROM b WHERE device = o.device AND hall = 'h0'",
+    "SELECT count(*) FILTER (WHERE temp > ascii(right(o.device, 1)) - 40) FROM b",
+    "SELECT state || temp FROM b WHERE device = o.device ORDER BY time DESC LIMIT 1 OFFSET 2",
+    f"SELECT array_agg(b ORDER BY time)::text FROM b WHERE device = o.device AND time {HOUR} AND temp + 0 > n",
+    f"SELECT sum(temp) FROM b WHERE device = o.device AND time {HOUR} AND temp > (SELECT min(id) FROM (VALUES (9), "
+    "(10)) v(id))",
+], ids=range(6))
+def test_subquery_does_not_repeat_a_statement_for_the_same_values(sql, subquery):
+    once = total(sql.plan(f"SELECT ({subquery}) FROM (SELECT 1 AS n, 'p0' AS device OFFSET 0) o"), "Statements")
+    plan = checked_plan(sql, for_each_row(subquery))
+    assert 0 < total(plan, "Statements") <= 5 * once, plan
+
+
+@pytest.mark.parametrize("subquery", [
+    f"SELECT sum(temp) FROM (SELECT temp FROM b WHERE device = o.device AND time {HOUR} ORDER BY time LIMIT n / 2) s",
+    f"SELECT EXISTS (SELECT FROM b WHERE device = o.device AND time {HOUR} AND temp + 0 > n + 12 OFFSET 0)",
+    f"SELECT count(*) FROM b WHERE time {HOUR} AND temp > (SELECT max(x) FROM generate_series(1, n) x)",
+    "SELECT count(*) FROM b WHERE device = o.device AND (hall = 'h0' OR hall = 'h1' AND temp IN "
+    "(SELECT generate_series(1, n) WHERE state > ''))",
+    "SELECT max(temp) FROM b WHERE device = o.device GROUP BY time::date ORDER BY time::date DESC LIMIT 1 OFFSET n % 3",
+], ids=["limit", "exists", "initplan", "subplan", "buckets"])
+def test_result_is_not_reused_if_it_is_partial_or_for_other_values(sql, subquery):
+    checked_plan(sql, for_each_row(subquery))
+
+
+def test_volatile_condition_is_evaluated_for_each_row_of_a_reused_result(sql):
+    sql("CREATE TEMPORARY SEQUENCE calls")
+    sql(for_each_row(f"SELECT count(*) FROM b WHERE device = o.device AND time {HOUR} AND temp < nextval('calls')"))
+    assert sql.value("SELECT currval('calls')") == 9 * HOUR_ROWS
+
+
+def test_results_are_kept_only_within_work_mem(sql):
+    query = for_each_row("SELECT sum(temp + n * random() * 0) FROM b WHERE device = o.device")
+    assert total(checked_plan(sql, query), "Statements") == DEVICES + 1
+    sql("SET work_mem = 64")
+    assert total(checked_plan(sql, query), "Statements") == 9 * DEVICES
+
+
+def test_not_in_reads_its_subquery_once(sql):
+    sql("SET work_mem = 64")
+    plan = checked_plan(sql, f"SELECT time FROM a WHERE time {HOUR} AND time NOT IN "
+                             "(SELECT time + interval '1s' FROM b)")
+    assert "hashed" not in plan and total(plan, "Statements") == 2, plan
