@@ -4,6 +4,7 @@
 #include <catalog/pg_type.h>
 #include <executor/spi.h>
 #include <foreign/foreign.h>
+#include <utils/acl.h>
 #include <utils/builtins.h>
 #include <utils/lsyscache.h>
 
@@ -30,10 +31,46 @@ static void note_field(struct source *source, char *name, Oid type, Bitmapset **
     source->fields = lappend(source->fields, name);
 }
 
-/* Returns the prefix of a table's name that keeps SHOW from covering all retention policies. */
-static const char *find_default_policy(struct remote *remote)
+/* Whether a query of what refresh has imported has a row. Version 1 of the extension keeps no such
+ * record. */
+static bool is_recorded(const char *query, int count, Oid *types, Datum *values)
 {
-    const char *prefix = "";
+    bool has_row;
+
+    if (!OidIsValid(get_relname_relid("_all_imported", get_namespace_oid("millrace", false))))
+        return false;
+    if (SPI_connect() != SPI_OK_CONNECT ||
+        SPI_execute_with_args(query, count, types, values, NULL, true, 1) != SPI_OK_SELECT)
+        elog(ERROR, "cannot read millrace._all_imported");
+    has_row = SPI_processed > 0;
+    (void)SPI_finish();
+    return has_row;
+}
+
+/* A policy can become the default at any time. The tables that follow it must not then show what is
+ * hidden in that policy's own schema, so this cannot wait for a refresh. */
+static void check_not_hidden(const struct table *table, const char *policy, Oid user)
+{
+    const ForeignServer *server = GetForeignServer(table->server);
+    Oid types[] = {TEXTOID, TEXTOID, TEXTOID, OIDOID};
+    Datum values[] = {CStringGetTextDatum(server->servername), CStringGetTextDatum(policy),
+                      CStringGetTextDatum(table->name), ObjectIdGetDatum(user)};
+
+    if (!has_privs_of_role(user, server->owner) &&
+        is_recorded("SELECT WHERE millrace._is_hidden($1::pg_catalog.name, $2, $3, $4)",
+                    lengthof(types), types, values))
+        ereport(ERROR, errcode(ERRCODE_INSUFFICIENT_PRIVILEGE),
+                errmsg("permission denied for table \"%s\" of retention policy \"%s\", which is "
+                       "now the default",
+                       table->name, policy),
+                errhint("The table was revoked or dropped in that policy's schemas. Its owner can "
+                        "grant or reimport it there."));
+}
+
+/* Returns the prefix of a table's name that keeps SHOW from covering all retention policies. */
+static const char *find_default_policy(struct remote *remote, const struct table *table, Oid user)
+{
+    const char *policy = NULL;
 
     remote_start(remote, "SHOW RETENTION POLICIES", NULL);
     while (remote_next(remote)) {
@@ -42,10 +79,13 @@ static const char *find_default_policy(struct remote *remote)
 
         for (int64 row = 0; row < remote->batch.length && defaults.type == BOOLOID; row++) {
             if (!cells_is_null(&defaults, row) && DatumGetBool(cells_value(&defaults, row)))
-                prefix = psprintf("%s.", strings_quote_name(cells_string(&names, row)));
+                policy = cells_string(&names, row);
         }
     }
-    return prefix;
+    if (policy == NULL)
+        return "";
+    check_not_hidden(table, policy, user);
+    return psprintf("%s.", strings_quote_name(policy));
 }
 
 /* The same for a table that names its policy. SHOW would read the default for one that is gone. */
@@ -121,25 +161,17 @@ static void compare_kinds(struct source *source, const Bitmapset *matching)
 }
 
 /* The site lists a table only while it has rows, so a refresh's record is all that tells an emptied
- * table from a mistyped name. Version 1 of the extension has no such record. */
+ * table from a mistyped name. */
 static bool was_imported(const struct table *table)
 {
     Oid types[] = {TEXTOID, TEXTOID};
     Datum values[] = {CStringGetTextDatum(GetForeignServer(table->server)->servername),
                       CStringGetTextDatum(table->name)};
-    bool is_recorded;
 
-    if (!OidIsValid(get_relname_relid("_all_imported", get_namespace_oid("millrace", false))))
-        return false;
-    if (SPI_connect() != SPI_OK_CONNECT ||
-        SPI_execute_with_args("SELECT FROM millrace._all_imported "
-                              "WHERE server OPERATOR(pg_catalog.=) $1::pg_catalog.name "
-                              "AND table_name OPERATOR(pg_catalog.=) $2",
-                              lengthof(types), types, values, NULL, true, 1) != SPI_OK_SELECT)
-        elog(ERROR, "cannot read millrace._all_imported");
-    is_recorded = SPI_processed > 0;
-    (void)SPI_finish();
-    return is_recorded;
+    return is_recorded("SELECT FROM millrace._all_imported "
+                       "WHERE server OPERATOR(pg_catalog.=) $1::pg_catalog.name "
+                       "AND table_name OPERATOR(pg_catalog.=) $2",
+                       lengthof(types), types, values);
 }
 
 static void report_missing(const struct table *table)
@@ -158,8 +190,8 @@ struct source *source_open(const struct table *table, Oid user)
 {
     struct source *source = palloc0(sizeof *source);
     struct remote *remote = remote_new(table->server, user);
-    const char *prefix =
-        table->policy != NULL ? find_named_policy(remote, table) : find_default_policy(remote);
+    const char *prefix = table->policy != NULL ? find_named_policy(remote, table)
+                                               : find_default_policy(remote, table, user);
     Bitmapset *matching = NULL;
 
     source->table = table;
@@ -193,7 +225,8 @@ void source_fail_type(const struct source *source, const struct column *column)
     ereport(ERROR, errcode(ERRCODE_FDW_INVALID_DATA_TYPE),
             errmsg("\"%s\" of table \"%s\" is not of type %s in Millrace", column->name,
                    source->table->name, format_type_be(column->type)),
-            errhint("Run DROP FOREIGN TABLE %s CASCADE, and then CALL millrace.refresh().",
+            errhint("Run DROP FOREIGN TABLE %s CASCADE, and then CALL millrace.refresh(). "
+                    "Other roles then need their grants again.",
                     local_name(source->table)));
 }
 
@@ -206,8 +239,9 @@ static void pg_attribute_noreturn()
     ereport(ERROR, errcode(ERRCODE_FDW_INVALID_DATA_TYPE),
             errmsg("\"%s\" of table \"%s\" is a %s in Millrace, not a %s", column->name,
                    table->name, actual, declared),
-            errhint("Run DROP FOREIGN TABLE %s CASCADE, and then CALL millrace.refresh(). In a "
-                    "definition of your own, give the column OPTIONS (kind '%s').",
+            errhint("Run DROP FOREIGN TABLE %s CASCADE, and then CALL millrace.refresh(). "
+                    "Other roles then need their grants again. In a definition of your own, "
+                    "give the column OPTIONS (kind '%s').",
                     local_name(table), actual));
 }
 

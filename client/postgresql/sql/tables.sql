@@ -226,24 +226,64 @@ CREATE FUNCTION millrace._find(schema name, name name) RETURNS regclass
     LANGUAGE sql STABLE
     RETURN to_regclass(quote_ident(schema) || '.' || quote_ident(name));
 
--- A role that may not read a raw table must not read it through another policy, whatever the default privileges say.
-CREATE PROCEDURE millrace._hide_like(server name, raw_name name, relations regclass[])
+-- Whether the owner has dropped a table of a named policy, or has taken it from a role. A role that has no privilege on
+-- the table, its schema or that schema's future tables was never given the policy, so nothing was taken from it.
+-- source.c calls this as the reader, for whom _find could fail.
+CREATE FUNCTION millrace._is_hidden(of_server name, of_policy text, of_table text, role oid) RETURNS bool
+    LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    RETURN EXISTS (
+        SELECT FROM millrace._all_imported t JOIN millrace._all_imported p USING (server, policy)
+        CROSS JOIN unnest(ARRAY[p.local, millrace._home(p.local)]) schema
+        LEFT JOIN pg_namespace n ON nspname = schema
+        LEFT JOIN pg_class c ON relnamespace = n.oid AND relname = t.local,
+        has_schema_privilege(role, n.oid, 'USAGE') may_use, has_table_privilege(role, c.oid, 'SELECT') may_select
+        WHERE (server, policy, t.table_name, p.table_name) = (of_server, of_policy, of_table, '')
+          AND CASE WHEN c.oid IS NULL THEN schema <> p.local
+                   WHEN may_select THEN NOT may_use
+                   WHEN may_use AND schema <> p.local THEN true -- Everyone may use a schema modeled on public.
+                   ELSE EXISTS (SELECT FROM pg_default_acl, aclexplode(defaclacl)
+                                WHERE defaclnamespace = n.oid AND defaclobjtype = 'r'
+                                  AND (grantee = 0 OR pg_has_role(role, grantee, 'USAGE'))) END);
+END $$;
+
+-- Whether a role lacks a table in the server's own policy, or it was revoked in another one than that of `place`.
+CREATE FUNCTION millrace._has_hidden_namesake(place record, of_table text, role oid) RETURNS bool
+    LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    raw_schema name := (SELECT schema FROM millrace._servers() WHERE server = place.server);
+BEGIN
+    RETURN EXISTS (
+        SELECT FROM millrace._imported t
+        WHERE (server, policy, table_name) = (place.server, '', of_table) AND place.policy <> '' AND local IS NOT NULL
+          AND (has_table_privilege(role, millrace._find(server, local), 'SELECT')
+               AND has_table_privilege(role, millrace._find(raw_schema, local), 'SELECT')) IS NOT TRUE
+        UNION ALL
+        SELECT FROM millrace._imported p JOIN millrace._imported t USING (server, policy)
+        WHERE (server, p.table_name, t.table_name) = (place.server, '', of_table) AND policy NOT IN ('', place.policy)
+          AND millrace._find(millrace._home(p.local), t.local) IS NOT NULL
+          AND millrace._is_hidden(server, policy, of_table, role));
+END $$;
+
+-- Default privileges must not undo a REVOKE. So relations that were just created lose those of each role from which the
+-- table is hidden in another policy. If they replace others, they lose all: a drop leaves no trace of what was revoked.
+CREATE PROCEDURE millrace._withhold(place record, table_name text, created regclass[], is_replacement bool)
     LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-    raw regclass := millrace._find(server, raw_name);
-    raw_view regclass := millrace._find(
-        (SELECT millrace._option(srvoptions, 'schema') FROM pg_foreign_server WHERE srvname = server), raw_name);
-    relation regclass;
-    role oid;
+    relations text := array_to_string(created, ', ');
+    roles text;
 BEGIN
-    FOR relation, role IN
-        SELECT DISTINCT oid, grantee FROM pg_class, aclexplode(relacl)
-        WHERE oid = ANY (relations::oid[]) AND grantee <> relowner
-          AND (has_table_privilege(grantee, raw, 'SELECT') AND has_table_privilege(grantee, raw_view, 'SELECT'))
-              IS NOT TRUE
-    LOOP
-        EXECUTE format('REVOKE ALL ON %s FROM %s', relation, millrace._grantee(role));
-    END LOOP;
+    SELECT string_agg(millrace._grantee(grantee), ', ' ORDER BY grantee) INTO roles
+    FROM (SELECT DISTINCT grantee FROM pg_class, aclexplode(relacl)
+          WHERE oid = ANY (created::oid[]) AND grantee <> relowner) grantees
+    WHERE is_replacement OR millrace._has_hidden_namesake(place, table_name, grantee);
+    IF roles IS NOT NULL THEN
+        EXECUTE format('REVOKE ALL ON %s FROM %s', relations, roles);
+        RAISE WARNING '% is hidden from %, because %', created[cardinality(created)], roles,
+            CASE WHEN is_replacement THEN 'its privileges were dropped with it'
+                 ELSE 'the table is hidden in another retention policy' END
+            USING HINT = format('To show it, run GRANT SELECT ON %s TO %s.', relations, roles);
+    END IF;
 END $$;
 
 CREATE FUNCTION millrace._grantee(role oid) RETURNS text
@@ -281,7 +321,7 @@ DECLARE
 BEGIN
     FOR c IN SELECT * FROM millrace._conflicts(have, change.columns) LOOP
         RAISE WARNING '% of % %', c.subject, relation, c.change
-            USING HINT = format('Run DROP FOREIGN TABLE %s CASCADE, and refresh again.', relation);
+            USING HINT = format('Run DROP FOREIGN TABLE %s CASCADE, refresh again, and repeat its grants.', relation);
         is_complete := false;
     END LOOP;
     IF definitions <> '{}' THEN
@@ -301,6 +341,7 @@ DECLARE
     existing_view regclass;
     created regclass[] := '{}';
     is_new bool;
+    is_replacement bool; -- What this creates has existed before.
     existed bool;
     is_complete bool := true;
 BEGIN
@@ -328,6 +369,7 @@ BEGIN
         state.columns := NULL;
         state.has_view := false;
     END IF;
+    is_replacement := state.local IS NOT NULL AND state.columns IS NULL;
     IF state.is_dropped THEN
         RAISE WARNING '% was dropped, so refresh omits it from now on', format('%I.%I', place.home, state.local)
             USING HINT = format('To get it back, run CALL millrace.reimport(%L, %L).', place.schema, change.table_name);
@@ -348,11 +390,9 @@ BEGIN
             existing_view := view;
             state.has_view := millrace._create_view(relation, format('%I.%I', place.schema, state.local));
             view := CASE WHEN state.has_view THEN millrace._find(place.schema, state.local) END;
-            created := created || nullif(view, existing_view)::regclass;
+            created := array_remove(created || nullif(view, existing_view)::regclass, NULL);
         END IF;
-        IF raw.local IS NOT NULL THEN
-            CALL millrace._hide_like(place.server, raw.local, created);
-        END IF;
+        CALL millrace._withhold(place, change.table_name, created, is_replacement);
         CALL millrace._add_comments(relation, view, change.table_name);
         state.columns := millrace._list_columns(relation, state.columns);
     END IF;

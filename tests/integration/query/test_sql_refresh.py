@@ -309,6 +309,65 @@ def test_revoked_table_is_hidden_in_a_new_or_reimported_policy(db, revoked):
     assert reader("SELECT g FROM year.wages") == [(3,)]
 
 
+@pytest.mark.parametrize("replace", [
+    f"DROP FOREIGN TABLE millrace_public.pay CASCADE; {REFRESH}",
+    f"DROP FOREIGN TABLE millrace_public.pay CASCADE; {REFRESH}; DROP VIEW pay; CALL millrace.reimport('public')",
+    "DROP FOREIGN TABLE millrace_public.pay CASCADE; CALL millrace.reimport('public')"])
+def test_table_that_is_created_again_has_no_privileges(db, replace):
+    sql = db.attach("pay eur=5 1\nt f=1 1\n")
+    db.serve()
+    sql(f"REVOKE ALL ON pay, millrace_public.pay FROM {db.role}")
+    db.influxql("DROP MEASUREMENT pay")
+    db.write("pay eur=7i 1\nnew f=2 1\n")
+    sql(replace)
+    grant = f"GRANT SELECT ON millrace_public.pay, public.pay TO {db.role}"
+    assert grant in sql.warnings()
+    reader = db.connect(db.role)
+    assert "denied for view" in reader.error("TABLE pay") and "denied" in reader.error("TABLE millrace_public.pay")
+    assert reader("SELECT t.f, new.f FROM t, new") == [(1, 2)]
+    sql(grant)
+    assert db.refresh("pay g=1 1\n") == "" and reader("SELECT eur FROM pay") == [(7,)]
+
+
+@pytest.mark.parametrize("hide", [
+    "REVOKE ALL ON millrace_year.pump FROM {}", "DROP FOREIGN TABLE millrace_year.pump CASCADE",
+    "REVOKE ALL ON millrace_year.pump FROM {0}; REVOKE ALL ON SCHEMA millrace_year FROM {0}"])
+def test_hidden_table_stays_so_when_its_policy_becomes_the_default(db, hide):
+    db.write("t f=1 1\n")
+    db.add_policy("year")
+    db.write("pump f=2 1\nt f=2 1\n", "year")
+    sql = db.attach("pump f=1 1\n")
+    db.serve()
+    sql(f"""{hide.format(db.role)}; CREATE VIEW chosen AS SELECT f FROM millrace_public.pump;
+            CREATE USER {db.name}_analyst; GRANT CONNECT ON DATABASE {db.name} TO {db.name}_analyst;
+            GRANT SELECT ON t, millrace_public.t TO {db.name}_analyst""")
+    reader = db.connect(db.role)
+    assert reader("PREPARE p AS SELECT f FROM pump; EXECUTE p") == [(1,)]
+    db.influxql(f"ALTER RETENTION POLICY year ON {db.name} DEFAULT")
+    for query in ("EXECUTE p", "SELECT max(f) FROM millrace_public.pump",
+                  "SELECT * FROM millrace.held('pump', 'f', NULL, '-infinity', 'infinity')"):
+        assert 'policy "year", which is now the default' in reader.error(query)
+    assert sql("SELECT f FROM pump") == reader("TABLE chosen") == [(2,)]
+    assert db.connect(f"{db.name}_analyst")("SELECT f FROM t") == [(2,)]
+    if "SCHEMA" not in hide:
+        assert reader("SELECT f FROM t") == [(2,)]
+    if "REVOKE" in hide:
+        assert f"autogen.pump is hidden from {db.role}" in db.refresh()
+        assert "permission denied" in reader.error("TABLE millrace_autogen.pump")
+
+
+def test_table_that_is_revoked_in_a_policy_is_hidden_when_raw_rows_arrive(db):
+    db.write("t f=1 1\n")
+    db.add_policy("year")
+    db.write("wages f=2 1\nu f=2 1\n", "year")
+    sql = db.attach("t f=1 1\n")
+    db.serve()
+    sql(f"REVOKE ALL ON millrace_year.wages FROM {db.role}")
+    assert "public.wages is hidden" in db.refresh("wages f=1 1\nu f=1 1\n")
+    reader = db.connect(db.role)
+    assert reader("SELECT f FROM u") == [(1,)] and "permission denied" in reader.error("TABLE millrace_public.wages")
+
+
 def test_bi_user_keeps_its_password_its_settings_and_what_the_owner_grants(db):
     sql = db.attach("t f=1 1\n")
     sql(f"ALTER DATABASE {db.name} SET statement_timeout = '30min'; CREATE USER {db.role}; "
