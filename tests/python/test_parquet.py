@@ -273,6 +273,25 @@ def test_retention_never_takes_rows_from_a_file(site, db, lake):
     assert sorted(lake.rows("v")) == [(1,), (2,), (3,), (4,), (5,)]
 
 
+@pytest.mark.parametrize("cause", ["retention", "pruning"])
+def test_verify_reports_a_lost_file_whose_rows_the_site_lacks(site, db, lake, cause):
+    now = time.time_ns()
+    db.write_lines(f"t,site=a v=1 {now - 9 * DAY}\nt,site=a v=2 {now - DAY}\nt,site=a v=3 {now}")
+    lake.export()
+    if cause == "retention":
+        must(site.run("db", "alter", lake.database, "--yes", "--retention", "3d"))
+    else:
+        db.query(f"DELETE FROM t WHERE time < {now - 3 * DAY}")
+    wait_until(lambda: len(db.query("SELECT v FROM t")) == 2, "the old row is gone")
+    oldest, _, newest = sorted(lake.folder.glob("t/*/*/*.parquet"))
+    oldest.unlink()
+    newest.unlink()
+    output = lake.export("--verify", code=3)
+    assert f"{oldest.parent.name} has lost its files" in output and newest.parent.name not in output
+    oldest.parent.rmdir()
+    assert "lost" not in lake.export("--verify") and sorted(lake.rows("v")) == [(2,), (3,)]
+
+
 def test_restore_and_new_database_need_a_rebuild(tmp_path):
     with (Cluster(tmp_path / "old", nodes=1, shards=1) as old,
           Cluster(tmp_path / "new", nodes=1, shards=1, name="restored") as new):

@@ -15,7 +15,7 @@ import pyarrow.compute as pc
 from . import _native
 from ._client import Client
 from ._parquet_file import Counts, Part, RawColumn, Reader, Schema, Writer, concatenate, has_markers
-from ._parquet_layout import Partition, Span, State, times_in_path
+from ._parquet_layout import Partition, Span, State, day_of_folder, times_in_path
 from ._parquet_merge import Merge
 from ._parquet_target import STATE, File, Target
 
@@ -124,6 +124,11 @@ class Archive:
         """Return the day and the times of each file, in order."""
         files = self._target.files(self.state.tables[table].folder)
         return sorted(filter(None, (times_in_path(path) for path, _ in files)))
+
+    def empty_days(self, table: bytes) -> dict[str, int]:
+        """Return the folders of partitions that have no file, with their days."""
+        folders = self._target.folders_without_files(self.state.tables[table].folder)
+        return {folder: day for folder in folders if (day := day_of_folder(folder)) is not None}
 
     def oldest_in_site(self, table: bytes, span: Span) -> int | None:
         times: list[int] = []

@@ -178,6 +178,7 @@ class Pass:
             for table in sorted(state.tables if verify or state.must_match else {table for table, _, _ in changed}):
                 self._pruning.advance(table)
         archive.save_state()
+        empty_days = {table: archive.empty_days(table) for table in state.tables if verify or state.must_match}
         for partition, hours in sorted(changed.items()):
             archive.merge(partition, _join_hours(hours))
         self._compact(set(changed))
@@ -189,6 +190,7 @@ class Pass:
             watch = None if is_first else self._resume_feed()
             for table in sorted(state.tables):
                 self._verify(table, watch)
+                self._report_lost_files(table, empty_days[table])
         if verify or is_first:
             self._add_notes()
         self._target.check_owner()
@@ -311,6 +313,21 @@ class Pass:
     def _may_shrink(self, partition: Partition, feed: object) -> bool:
         self._note_retention()
         return not self._state.must_keep(partition.day) and self._pruning.is_current(partition.table, feed)
+
+    def _report_lost_files(self, table: bytes, empty_before: dict[str, int]) -> None:
+        """A partition's folder without a file is the only trace of rows that neither the files nor the site have.
+
+        An exporter that dies while it erases a deleted day leaves one too, so only days that it keeps are a warning.
+        """
+        state, report, still_empty = self._state, self._report, self._archive.empty_days(table)
+        for folder, day in empty_before.items():
+            lost = f"{self._target.location}/{folder} has lost its files"
+            if folder in still_empty:
+                is_kept = state.must_keep(day) or (day + 1) * DAY_NS <= state.tables[table].kept_before
+                (report.warnings if is_kept else report.notes).append(
+                    f"{lost}, and the site no longer has their rows: restore the files, or remove the folder")
+            elif state.must_keep(day):
+                report.notes.append(f"{lost}. It now has the site's rows, but retention may have removed others")
 
     def _verify(self, table: bytes, feed: object) -> None:
         """Update the partitions whose counts differ from the site's."""

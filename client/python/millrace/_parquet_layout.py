@@ -85,15 +85,19 @@ def _span_in_name(day: int, name: re.Match[str]) -> Span:
     return Span(max(first, TIME_MIN), min(last + 10**9 - 1, TIME_MAX))
 
 
+def day_of_folder(folder: str) -> int | None:
+    """Return None if it is not named like the folder of a partition."""
+    try:
+        return (datetime.date.fromisoformat(folder.rpartition("/date=")[2]) - _EPOCH).days
+    except ValueError:
+        return None
+
+
 def times_in_path(path: str) -> tuple[int, Span] | None:
     """Return the day of a file and the times that it may have, or None if its path is not that of an export."""
     folder, _, name = path.rpartition("/")
-    try:
-        day = (datetime.date.fromisoformat(folder.rpartition("/date=")[2]) - _EPOCH).days
-    except ValueError:
-        return None
-    match = FILE_NAME.fullmatch(name)
-    return (day, _span_in_name(day, match)) if match else None
+    day, match = day_of_folder(folder), FILE_NAME.fullmatch(name)
+    return (day, _span_in_name(day, match)) if match and day is not None else None
 
 
 class Column(NamedTuple):

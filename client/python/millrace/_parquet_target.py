@@ -159,6 +159,12 @@ class Target:
         return sorted(File(info.path[len(self._root) + 1:], info.size) for info in self._list(folder)
                       if FILE_NAME.fullmatch(info.base_name))
 
+    def folders_without_files(self, folder: str) -> list[str]:
+        """List the innermost folders below one that have no file of an export. S3 has no real folders."""
+        walk = os.walk(f"{self._root}/{folder}") if self._is_local else ()
+        return sorted(path[len(self._root) + 1:] for path, folders, names in walk
+                      if not folders and not any(map(FILE_NAME.fullmatch, names)))
+
     def _list(self, folder: str) -> list[Any]:
         selector = pyarrow.fs.FileSelector(f"{self._root}/{folder}".rstrip("/"), allow_not_found=True, recursive=True)
         return [info for info in self._fs.get_file_info(selector) if info.is_file]
