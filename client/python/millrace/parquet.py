@@ -21,7 +21,7 @@ _VERIFY_SECONDS = 24 * 3600
 _CREDENTIALS = re.compile(r"token-file|tls|certificate|\.(crt|key|pem)\b", re.IGNORECASE)
 _EPILOG = """Credentials come from the environment: MILLRACE_TOKEN or client.conf, and AWS_ACCESS_KEY_ID with
 AWS_SECRET_ACCESS_KEY or another source of the AWS SDK. Exit codes: 0 up to date, 1 failed, 2 wrong usage,
-3 retention has kept rows out of the files, 4 another exporter uses the target."""
+3 the files lack rows that the site no longer has, 4 another exporter uses the target."""
 
 
 def _say(text: str) -> None:
