@@ -39,8 +39,8 @@ struct collect {
     struct arena arena;  /* Owns the arrays of this struct and of the plan. */
     const char **fields; /* The distinct fields of all rules. */
     uint32_t field_count;
-    uint32_t
-        *markers; /* The marker field of each rule, or ROW_NO_FIELD. NULL if no rule has one. */
+    /* The marker field of each rule, or ROW_NO_FIELD. NULL if no rule has one. */
+    uint32_t *markers;
     struct summary_plan plan;
     struct summary_memory memory;
     struct summary *summary; /* Owned. */

@@ -42,7 +42,7 @@ Test(access_list, a_few_clients_keep_their_order_and_tags_but_show_no_token)
 
     many_clients_add(&clients, 9, 2);
     cr_assert_eq(access_apply(&clients, &set), ERR_OK);
-    for (int op = ACCESS_LIST; op <= (uint8_t)ACCESS_PAGE; op++) {
+    for (int op = ACCESS_LIST; op <= ACCESS_PAGE; op++) {
         cr_assert_not(list((struct access_order){.op = (uint8_t)op}));
         cr_assert(slice_is(bytes_text(&listed), "d9: d10: boat:site=b "));
         cr_assert_not(slice_contains(bytes_text(&response), "t10"));
@@ -93,7 +93,7 @@ Test(access_list, an_older_program_is_told_that_an_editor_is_a_reader)
 
     for (size_t i = 0; i < sizeof sets / sizeof *sets; i++)
         cr_assert_eq(access_apply(&clients, &sets[i]), ERR_OK);
-    for (uint8_t op = ACCESS_LIST; op <= ACCESS_PAGE; op++) {
+    for (uint8_t op = ACCESS_LIST; op <= (uint8_t)ACCESS_PAGE; op++) {
         size_t skip = op == ACCESS_PAGE;
 
         (void)list((struct access_order){.op = op, .name = S("")});
