@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "client/common/protocol/level.h"
+#include "node/query/promql/promql_json.h"
 #include "node/query/promql/series/promql_labels.h"
 #include "node/rules/evaluate/alarm_rows.h"
 #include "storage/base/clk.h"
@@ -11,6 +12,7 @@
 #include "storage/codec/column_string.h"
 #include "storage/query/marker.h"
 #include "storage/range/range_labels.h"
+#include "storage/text/encoding.h"
 #include "storage/text/nearest_name.h"
 #include "storage/text/quote.h"
 
@@ -101,6 +103,79 @@ static void set_rule_labels(struct alarm_scan *scan)
     rule_set_label(&scan->labels, slice_from_text("alertname"), scan->task.rule->name);
 }
 
+/* ---- Dismissals ---------------------------------------------------------------------------- */
+
+/* A dismissal acts as a last value that is neither bad nor stored. */
+static void dismiss_track(struct alarm_track *track, int64_t time_ms)
+{
+    if (track->seen_ns <= time_ms * NS_PER_MS)
+        *track = (struct alarm_track){.seen_ns = time_ms * NS_PER_MS + 1, .is_gone = true};
+}
+
+/* Put the labels of the next dismissal's alert into the scratch space. */
+static bool next_dismissal(struct alarm_scan *scan, struct slice *rest, int64_t *ret_time_ms)
+{
+    struct slice labels;
+
+    if (!alarm_next_dismissed(rest, &labels, ret_time_ms))
+        return false;
+    bytes_clear(&scan->labels);
+    bytes_put(&scan->labels, labels.data, labels.size);
+    set_rule_labels(scan);
+    return true;
+}
+
+static bool is_utf8(struct slice labels)
+{
+    for (struct tag label; promql_labels_next(&labels, &label);) {
+        if (encoding_valid(label.value) != label.value.size)
+            return false;
+    }
+    return true;
+}
+
+/* JSON has U+FFFD for each byte that is not UTF-8, so a client cannot name such a series exactly.
+ * A dismissal therefore applies to each series that has the same JSON. */
+static enum err dismiss_by_json(struct alarm_scan *scan, struct rule_alert *alert)
+{
+    struct bytes own = {0}, named = {0};
+    struct slice rest = scan->task.dismissed;
+    bool has_failed = false;
+    int64_t time_ms;
+
+    if (rest.size == 0 || is_utf8(alert->labels))
+        return ERR_OK;
+    promql_json_labels(&own, alert->labels);
+    while (!has_failed && next_dismissal(scan, &rest, &time_ms)) {
+        bytes_clear(&named);
+        if (!scan->labels.failed)
+            promql_json_labels(&named, bytes_text(&scan->labels));
+        has_failed = own.failed || named.failed || scan->labels.failed;
+        if (!has_failed && slice_equal(bytes_text(&own), bytes_text(&named)))
+            dismiss_track(&alert->track, time_ms);
+    }
+    bytes_fini(&own);
+    bytes_fini(&named);
+    return has_failed ? err_set(ERR_NO_MEMORY, "no memory for %s", WHAT) : ERR_OK;
+}
+
+static enum err dismiss(struct alarm_scan *scan)
+{
+    struct slice rest = scan->task.dismissed;
+    enum err err = ERR_OK;
+    int64_t time_ms;
+
+    for (uint32_t i = 0; i < scan->result.count && err == ERR_OK; i++)
+        err = dismiss_by_json(scan, &scan->result.series[i].alert);
+    while (err == ERR_OK && next_dismissal(scan, &rest, &time_ms)) {
+        if ((err = find_series(scan, true)) == ERR_OK)
+            dismiss_track(&scan->result.series[scan->current].alert.track, time_ms);
+    }
+    return err;
+}
+
+/* ---- Finding the series -------------------------------------------------------------------- */
+
 static bool is_taken(const struct bytes *labels, struct slice name)
 {
     return promql_labels_get(bytes_text(labels), name).size > 0 || slice_is(name, "alertstate") ||
@@ -110,7 +185,9 @@ static bool is_taken(const struct bytes *labels, struct slice name)
 static enum err enter_series(struct alarm_scan *scan)
 {
     const struct order_tags *tags = row_reader_series_tags(scan->rows.reader, 0);
+    uint32_t known = scan->result.count;
     char text[2 * NAME_SIZE_MAX];
+    enum err err;
 
     bytes_clear(&scan->labels);
     set_rule_labels(scan);
@@ -121,7 +198,9 @@ static enum err enter_series(struct alarm_scan *scan)
             text[name.size++] = '_';
         rule_set_label(&scan->labels, name, tags->tags[i].value);
     }
-    return find_series(scan, scan->stage == NEWEST);
+    if ((err = find_series(scan, scan->stage == NEWEST)) != ERR_OK || scan->result.count == known)
+        return err;
+    return dismiss_by_json(scan, &scan->result.series[scan->current].alert);
 }
 
 static enum err add_known(struct alarm_scan *scan)
@@ -136,28 +215,6 @@ static enum err add_known(struct alarm_scan *scan)
             return err;
         scan->result.series[scan->current].alert = alert;
         scan->result.series[scan->current].before = alert.track;
-    }
-    return ERR_OK;
-}
-
-/* A dismissal acts as a last value that is neither bad nor stored. */
-static enum err dismiss(struct alarm_scan *scan)
-{
-    struct slice rest = scan->task.dismissed, labels;
-    int64_t time_ms;
-
-    while (alarm_next_dismissed(&rest, &labels, &time_ms)) {
-        struct alarm_track *track;
-        enum err err;
-
-        bytes_clear(&scan->labels);
-        bytes_put(&scan->labels, labels.data, labels.size);
-        set_rule_labels(scan);
-        if ((err = find_series(scan, true)) != ERR_OK)
-            return err;
-        track = &scan->result.series[scan->current].alert.track;
-        if (track->seen_ns <= time_ms * NS_PER_MS)
-            *track = (struct alarm_track){.seen_ns = time_ms * NS_PER_MS + 1, .is_gone = true};
     }
     return ERR_OK;
 }
