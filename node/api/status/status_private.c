@@ -18,18 +18,17 @@ static bool is_public(const char *member)
     return false;
 }
 
-static bool hide_texts(json_t *json)
+static bool hide_texts(json_t *json, const char *text)
 {
-    bool is_hidden =
-        json_string_length(json) == 0 || json_string_set(json, STATUS_PRIVATE_TEXT) == 0;
+    bool is_hidden = json_string_length(json) == 0 || json_string_set(json, text) == 0;
     const char *member;
     json_t *value;
 
     for (size_t i = 0; i < json_array_size(json); i++)
-        is_hidden &= hide_texts(json_array_get(json, i));
+        is_hidden &= hide_texts(json_array_get(json, i), text);
     json_object_foreach(json, member, value)
     {
-        is_hidden &= is_public(member) || hide_texts(value);
+        is_hidden &= is_public(member) || hide_texts(value, text);
     }
     return is_hidden;
 }
@@ -45,6 +44,8 @@ bool status_private_hide(const struct worker *worker, const struct access_key *k
         return is_hidden;
     /* With an empty name, the access check would accept a reader of any database. */
     if (database == NULL || database[0] == '\0')
-        return gate_allows(worker, key, ACCESS_ADMIN, (struct slice){"", 0}) || hide_texts(json);
-    return gate_allows(worker, key, ACCESS_READER, slice_from_text(database)) || hide_texts(json);
+        return gate_allows(worker, key, ACCESS_ADMIN, (struct slice){"", 0}) ||
+               hide_texts(json, STATUS_PRIVATE_ADMIN_TEXT);
+    return gate_allows(worker, key, ACCESS_READER, slice_from_text(database)) ||
+           hide_texts(json, STATUS_PRIVATE_TEXT);
 }

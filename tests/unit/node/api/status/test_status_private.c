@@ -3,7 +3,8 @@
 #include "node/api/status/status_private.h"
 #include "node/worker/gate.h"
 
-#define HIDDEN "\"" STATUS_PRIVATE_TEXT "\""
+#define HIDDEN     "\"" STATUS_PRIVATE_TEXT "\""
+#define FOR_ADMINS "\"" STATUS_PRIVATE_ADMIN_TEXT "\""
 
 static bool is_admin;
 
@@ -35,7 +36,7 @@ Test(status_private, only_admins_and_readers_of_the_database_see_texts)
     expect(other, "{\"database\":\"other\",\"name\":\"n\",\"error\":\"\",\"rows\":1,"
                   "\"more\":[{\"url\":\"u\",\"new\":" HIDDEN "}]}");
     expect("[{\"database\":\"own\",\"error\":\"e\"},{\"database\":\"\",\"error\":\"e\"}]",
-           "[{\"database\":\"own\",\"error\":\"e\"},{\"database\":\"\",\"error\":" HIDDEN "}]");
+           "[{\"database\":\"own\",\"error\":\"e\"},{\"database\":\"\",\"error\":" FOR_ADMINS "}]");
     is_admin = true;
     expect(other, other);
 }
