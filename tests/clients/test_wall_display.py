@@ -4,6 +4,7 @@ import http.client
 import http.server
 import os
 import random
+import socket
 import time
 from typing import Any
 
@@ -108,6 +109,9 @@ def test_unattended(proxy, tmp_path):
             {"name": "a", "database": "nowhere", "interval": "1s", "rules": [{"alert": "Lost", "expr": "a > 1"}]}]})
         display.see("#wall-problems", "Site problem: ")
         display.shoot("wall-problem")
+        with socket.create_server((HOST, 0)) as taken:
+            assert "already in use" in node.run("config", "set", "--force", f"mqtt.port={taken.getsockname()[1]}").stdout
+            display.see("#wall-problems", "node 1 settings: some are not in effect. Only admins can see the details")
         proxy.mode = "upgraded"
         wait_until(lambda: display.value("performance.getEntriesByType('navigation')[0].type") == "reload",
                    "the page is not reloaded")

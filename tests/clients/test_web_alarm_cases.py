@@ -7,7 +7,7 @@ import pytest
 from harness import Cluster, must, wait_until
 from .browser import Browser
 from .panels import IN_RANGE, chart, settle, store, value
-from .test_web_alarms import alarms, enter
+from .test_web_alarms import alarms, confirm, enter
 
 pytestmark = pytest.mark.sweep
 # Requests whose URL has the first argument wait for `release()`, and then fail. Others pass.
@@ -39,6 +39,12 @@ def add_alarm(browser: Browser, node, db: str, field: str) -> None:
     browser.open(node, f"/#db={db}")
     browser.click("#schema .item", field)
     browser.click("#add-alarm")
+
+
+def edit_alarm(browser: Browser, node, name: str) -> None:
+    browser.open(node, "/#alerts")
+    browser.value("[...arguments[0].querySelectorAll('button')].find(e => e.textContent == 'Edit alarm').click()",
+                  browser.find(".rule", name))
 
 
 def save(browser: Browser) -> None:
@@ -98,10 +104,7 @@ def test_a_limit_is_stored_exactly(browser, node):
     browser.click("#alarm-states button", "FAULT")
     save(browser)
     for name in "plc word", "plc state":
-        browser.open(node, "/#alerts")
-        browser.value("arguments[0].open = true", browser.find(".rule", name))
-        browser.value("[...arguments[0].querySelectorAll('button')].find(e => e.textContent == 'Edit alarm').click()",
-                      browser.find(".rule", name))
+        edit_alarm(browser, node, name)
         enter(browser, "duration", "1")
         save(browser)
     stored = {each["limit"]: each["duration_ms"] for each in alarms(node, "plc")}
@@ -124,6 +127,69 @@ def test_the_dialog_refuses_what_would_mislead(browser, node):
     browser.find("#alarm-form .primary").send_keys(browser.keys.ENTER)
     browser.see("#alarm-form .error", 'The alarm "taken" exists')
     assert browser.value("document.activeElement.textContent") == "Save"
+
+
+def test_alarms_of_one_field_get_names_and_labels_of_their_own(browser, node):
+    node.write("/write?db=twins&precision=s", "".join(
+        f"oven,line={line} temp=20,setpoint=30 {int(time.time()) - age}\n" for line in "ab" for age in (10, 20, 30)))
+    add_alarm(browser, node, "twins", "temp")
+    enter(browser, "limit", "250")
+    save(browser)
+    browser.click("#add-alarm")
+    enter(browser, "limit", "260")
+    save(browser)
+    put_alarm(node, "set", database="twins", field="setpoint", limit=250, tags={"line": "b"})
+    browser.open(node, "/#db=twins&q=SELECT+temp,setpoint+FROM+oven+GROUP+BY+*")
+    for text in "temp above 250", "temp above 260", "setpoint line=b above 250":
+        browser.see("#result .limit", f"Alarm: {text}")
+    browser.shoot("close-limits", width=390)
+
+    edit_alarm(browser, node, "oven temp too high (2)")
+    enter(browser, "limit", "270")
+    save(browser)
+    assert {each["name"]: each["limit"] for each in alarms(node, "twins")} == {
+        "oven temp too high": 250, "oven temp too high (2)": 270, "set": 250}
+
+
+@pytest.mark.parametrize("locale, decimal, thousands", [("de-DE", "1,234", "1.234"), ("en-US", "1.234", "1,234")])
+def test_thousands_are_not_taken_for_decimals_unseen(browser, node, request, locale, decimal, thousands):
+    db = locale[:2]
+    node.write(f"/write?db={db}", f"{db} bar=1\n")
+    browser.driver.execute_cdp_cmd("Emulation.setLocaleOverride", {"locale": locale})
+    request.addfinalizer(lambda: browser.driver.execute_cdp_cmd("Emulation.setLocaleOverride", {}))
+    add_alarm(browser, node, db, "bar")
+    enter(browser, "limit", thousands + browser.keys.ENTER)
+    browser.see("#alarm-form .error", f"Write 1234 or {decimal}.")
+    enter(browser, "limit", decimal)
+    browser.see("#alarm-decimal", f"{decimal} is read as a decimal number near 1. If you mean thousands, write 1234.")
+    save(browser)
+    edit_alarm(browser, node, f"{db} bar too high")
+    enter(browser, "duration", "1")
+    save(browser)
+    assert [(each["limit"], each["duration_ms"]) for each in alarms(node, db)] == [(1.234, 60000)]
+
+
+def test_a_series_whose_tag_is_not_utf8_can_be_dismissed(browser, make_cluster):
+    node = make_cluster(nodes=1, shards=1).start().nodes[0]
+    rows = b"".join(b"oven,hall=%s temp=300 %d\n" % (hall, time.time() - 900) for hall in (b"S\xfcd", b"West"))
+    assert node.post("/write?db=mill&precision=s&encoding=bytes", rows)[0] == 204
+    put_alarm(node, "quiet", database="mill", condition="silent", duration_ms=60000)
+    browser.open(node, "/#alerts")
+    browser.see(".rule summary", "and 1 more")
+    confirm(browser, "Dismiss")
+    assert wait_until(lambda: alarms(node, "mill")[0]["dismissed"], "it is not saved")[0]["labels"] == {
+        "hall": "S\ufffdd"}
+
+    def firing() -> list[dict]:
+        entry, = json.loads(node.request(node.http, "/page/alarms")[1])["alarms"]
+        return [alert["labels"] for alert in entry["alerts"]]
+
+    wait_until(lambda: firing() == [{"hall": "West"}], firing)
+    # A new alarm has no state, so it meets the series only after its dismissal.
+    stored, = alarms(node, "mill")
+    must(node.run("config", "drop", "rules/quiet.alarm"))
+    put_alarm(node, **{**stored, "name": "again"})
+    wait_until(lambda: firing() == [{"hall": "West"}], firing)
 
 
 def test_a_slow_save_neither_fails_unseen_nor_disturbs_the_next(browser, node):

@@ -60,10 +60,10 @@ def test_from_a_first_message_to_a_notification(tmp_path):
             browser.see("#alarm-receivers", "Nobody will be notified")
             browser.click("#alarm-form .primary")
             browser.see("#alarm-saved", "ovens temp too high")
-            browser.see("#result .limit", "Alarm above 250.5")
+            browser.see("#result .limit", "Alarm: temp above 250.5")
             browser.click("#add-panel")
             browser.click("#panel-form .primary")
-            browser.see(".panel .limit", "Alarm above 250.5")
+            browser.see(".panel .limit", "Alarm: temp above 250.5")
 
             browser.find("#leave").click()
             sign_in("admin")
@@ -130,7 +130,7 @@ def test_a_limit_is_previewed_drawn_changed_and_removed(browser, node):
     browser.see(".tile", "Alarm: above 250")
     settle(browser)
     assert ["Alarm" in text for text in browser.texts(".tile")] == [True, False]
-    assert ["Alarm above 250" in text for text in browser.texts(".chart-panel")] == [True, False, True]
+    assert ["Alarm: temp above 250" in text for text in browser.texts(".chart-panel")] == [True, False, True]
     shoot(browser, "alarm-wall")
 
     browser.open(node, "/#alerts")

@@ -92,6 +92,18 @@ def test_ticks_add_fields_and_series_that_survive_links_and_dashboards(browser, 
     see_legend(browser, f"{prefix}temp", f"{prefix}setpoint")
 
 
+def test_explore_opens_a_database_that_has_data(browser, node):
+    must(node.run("query", "CREATE DATABASE empty"))
+    browser.open(node)
+    browser.see(LEGEND, "oven.")
+    assert browser.texts("#db option")[:1] != ["mill"] and browser.value("db.value") == "mill"
+    browser.select("db", "empty")
+    browser.see("#result", 'The database "empty" has no data yet')
+    browser.value("(document.activeElement.blur(), document.dispatchEvent(new Event('visibilitychange')))")
+    browser.wait_idle()
+    assert browser.value("db.value") == "empty"
+
+
 def test_legends_name_the_fields_of_typed_queries(browser, node, now):
     browser.open(node, "/#db=mill")
     browser.see(LEGEND, "oven.temp")
@@ -144,11 +156,13 @@ def test_a_marker_ends_a_value_and_breaks_a_line(browser, node):
         for columns, rest in [("last(value)", "*"), ("value", "id ORDER BY time DESC LIMIT 1"),
                               ("*", "id ORDER BY time DESC LIMIT 1"), ("last(value) AS a, count(value)", "id")]] + [
         value("", "", "", db="valves", query="SELECT last(value) FROM valve_state WHERE time >= $from AND time < $to "
-              "GROUP BY time(1m), id fill(previous)")]})
+              "GROUP BY time(1m), id fill(previous)")] + [
+        value("", "", "", db="valves", language="instant", query=q)
+        for q in ("valve_state", "last_over_time(valve_state[1h])", 'last_over_time({__table__="valve_state"}[1h])')]})
     browser.open(node, "/#dashboard=valves")
     settle(browser)
-    assert [sorted(browser.texts(f".panel:nth-child({n}) data")) for n in (1, 2, 3, 5, 4)] == [
-        *[["3", "unknown"]] * 4, ["3", "4", "4", "unknown"]]
+    assert [sorted(browser.texts(f".panel:nth-child({n}) data")) for n in (1, 2, 3, 5, 6, 7, 8, 4)] == [
+        *[["3", "unknown"]] * 7, ["3", "4", "4", "unknown"]]
     for name in "bad", "good":
         rows = f"FROM valve_state WHERE id = '{name}' AND time >= $from"
         for language, q in [("influxql", f"SELECT value AS state {rows}"),

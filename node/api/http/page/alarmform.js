@@ -4,21 +4,36 @@ const ALARMS_LEVEL = 11;
 const STATES_READ = 1000, STATES_SHOWN = 24, SERIES_TAGS_MAX = 16, SILENT_DEFAULT_MS = 10 * MINUTE;
 
 const alarmForm = $('alarm-form').elements;
-// What the dialog is open for: {source, alarm, types, isNamed, statesKey}. `alarm` is the one that it began with.
+// What the dialog is open for: {source, alarm, types, names, isNamed, statesKey}. `alarm` is the one that it began with,
+// and `names` has those of the other alarms of its database.
 let draft;
 
 // ---- Reading the form ----
 
-// A comma may stand for the point. Where it could also separate thousands, a guess would be wrong a thousandfold.
+// A comma may stand for the point. Where either could also separate thousands, a wrong guess would be wrong a
+// thousandfold. So such a number must have the decimal separator of the browser's language, and gets a remark.
+const LIKE_THOUSANDS = /^[-+−]?[1-9]\d{0,2}[.,]\d{3}$/;
+const decimalSeparator = () => (1.5).toLocaleString().includes(',') ? ',' : '.';
+const asDecimal = text => text.replace(/[.,]/, decimalSeparator()), asThousands = text => text.replace(/[.,]/, '');
+
 function parseDecimal(text, what) {
   const plain = text.trim().replace('−', '-'), pointed = plain.replace(',', '.');
   if (!plain) throw Error(`Enter the ${what}.`);
-  if (/^[-+]?[1-9]\d{0,2},\d{3}$/.test(plain))
-    throw Error(`The ${what} ${plain} has two meanings. Write ${plain.replace(',', '')} or ${pointed}.`);
+  if (LIKE_THOUSANDS.test(plain) && plain != asDecimal(plain))
+    throw Error(`The ${what} ${plain} has two meanings. Write ${asThousands(plain)} or ${asDecimal(plain)}.`);
   if (!/^[-+]?(\d+\.?\d*|\.\d+)(e[-+]?\d+)?$/i.test(pointed) || !Number.isFinite(+pointed))
     throw Error(`The ${what} must be a number, such as 250, 21.5 or 21,5.`);
   return +pointed;
 }
+
+function decimalRemark(box) {
+  const text = box.value.trim(), whole = parseInt(text.replace('−', '-'));
+  return !LIKE_THOUSANDS.test(text) ? ''
+    : `${text} is read as a decimal number near ${whole}. If you mean thousands, write ${asThousands(text)}.`;
+}
+
+// The text for a box, which parseDecimal() accepts if the value is a number.
+const boxText = value => typeof value == 'number' && LIKE_THOUSANDS.test(value) ? asDecimal(`${value}`) : value;
 
 const draftType = () => draft.types.get(alarmForm.field.value);
 const isStateWanted = () => alarmForm.condition.value == 'equal' && /string|boolean/.test(draftType());
@@ -87,16 +102,27 @@ async function showStates() {
 
 function showDuration(ms) {
   const unit = ms ? Object.keys(UNITS).find(unit => unit == 's' || ms % UNITS[unit] == 0) : 'm';
-  alarmForm.duration.value = ms / UNITS[unit];
+  alarmForm.duration.value = boxText(ms / UNITS[unit]);
   alarmForm.unit.value = unit;
 }
 
-// Another name makes another alert, so it leaves out a limit that the user may adjust. It has at most 200 bytes.
-function defaultName({table, tags, field, condition, limit}) {
+// Another name makes another alert, so it leaves out a limit that the user may adjust. It has at most 193 bytes, which
+// leaves room for a number.
+function baseName({table, tags, field, condition, limit}) {
   const subject = [table, ...Object.values(tags), field != 'value' && field].filter(Boolean).join(' ');
   const parts = [subject, {above: 'too high', below: 'too low', equal: `is ${limit}`, silent: 'silent'}[condition]];
-  const most = new Blob(parts).size < 200 ? Infinity : 24;
+  const most = new Blob(parts).size < 193 ? Infinity : 24;
   return parts.map(text => [...text].slice(0, most).join('')).join(' ').replace(/\s+/g, ' ').trim();
+}
+
+const isDefaultName = (name, alarm) => [name, name?.replace(/ \(\d+\)$/, '')].includes(baseName(alarm));
+
+// A second alarm of the same kind gets a number, and keeps it when it is edited.
+function defaultName(alarm) {
+  if (isDefaultName(draft.alarm.name, alarm)) return draft.alarm.name;
+  let name = baseName(alarm);
+  for (let number = 2; draft.names.includes(name); number++) name = `${baseName(alarm)} (${number})`;
+  return name;
 }
 
 // Brings the dialog up to date with what has been entered.
@@ -115,6 +141,8 @@ function showDraft() {
   } catch (error) {
     trouble = error.message;
   }
+  const boxes = [...isSilent || isStateWanted() ? [] : [alarmForm.limit], alarmForm.duration];
+  setText($('alarm-decimal'), alarm ? boxes.map(decimalRemark).join(' ').trim() : '');
   showPreview(draft.source, readWatched(), draftType(), alarm, trouble);
 }
 
@@ -136,15 +164,16 @@ async function openAlarm({heading, alarm, range, warning = ''}, save) {
   const [fields, options] = await Promise.all([fieldsOf(alarm.table, source), seriesOptions(source, alarm)]);
   // After a second click on a slow link, the user may already be typing.
   if ($('alarm-dialog').open) return;
-  const names = alarmList.alarms.filter(one => one.alarm.database == alarm.database).map(one => one.alarm.name);
+  const names = alarmList.alarms.filter(one => one.alarm.database == alarm.database).map(one => one.alarm.name)
+    .filter(name => name != alarm.name);
   const field = alarm.field ?? mainField(fields) ?? fields.find(([, type]) => type == 'string')?.[0];
   // A field that is gone keeps the type of its limit.
   const types = new Map([[field, typeof alarm.limit], ...fields]);
-  draft = {source, alarm, types, isNamed: !!alarm.name && alarm.name != defaultName(alarm)};
+  draft = {source, alarm, types, names, isNamed: !!alarm.name && !isDefaultName(alarm.name, alarm)};
   alarmForm.field.replaceChildren(...[...types.keys()].map(name => new Option(name, name, false, name == field)));
   alarmForm.series.replaceChildren(...options);
   alarmForm.condition.value = alarm.condition ?? defaultCondition(field, types.get(field));
-  alarmForm.limit.value = alarm.limit ?? '';
+  alarmForm.limit.value = boxText(alarm.limit ?? '');
   alarmForm.name.value = alarm.name ?? '';
   showDuration(alarm.duration_ms ?? 0);
   put('alarm-heading', heading);
@@ -153,7 +182,7 @@ async function openAlarm({heading, alarm, range, warning = ''}, save) {
     alarmList.receivers === 0 ? `${NOBODY_NOTIFIED} An admin can add a webhook under Alerts.` : '');
   openDialog('alarm-dialog', async () => {
     const entered = readAlarm(), name = entered.name ?? defaultName(entered);
-    if (name != alarm.name && names.includes(name))
+    if (names.includes(name))
       throw Error(`The alarm "${name}" exists. Choose another name, or edit that one under Alerts.`);
     await save({...entered, name});
   });

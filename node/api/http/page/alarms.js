@@ -135,10 +135,16 @@ const alarmsOf = ({db, policy}, {selection}, item) => !selection ? [] : alarmLis
   alarm.database == db && policyOf(db, policy) == policyOf(db, alarm.policy) &&
   showsField(selection, item.origin, alarm) && mayHaveTags(selection, item, alarm.tags));
 
+// A chart can have several fields and series, so the text of a limit says which it is for.
+function limitMark(alarm) {
+  const subject = `${alarm.field == 'value' ? alarm.table : alarm.field} ${pairsOf(alarm.tags)}`.trim();
+  return {value: Number(alarm.limit), text: `Alarm: ${subject} ${limitText(alarm)}`};
+}
+
 // The marks of a chart for the limits of its lines.
 const limitsOf = (source, result, lines) => [...new Set(lines.flatMap(line => alarmsOf(source, result, line)
   .filter(({alarm}) => isNumber(alarm.limit) && !mayLackTags(result.selection, line, alarm.tags))))]
-  .map(({alarm}) => ({value: Number(alarm.limit), text: `Alarm ${limitText(alarm)}`, title: alarm.name}));
+  .map(({alarm}) => limitMark(alarm));
 
 // The worst state of the alarms of a reading, as {kind, text}. It is undefined while none has anything to report.
 function alarmStateOf(source, result, reading) {

@@ -28,11 +28,11 @@ function drawBars({ctx, bbox, series, valToPos}, lines) {
   ctx.restore();
 }
 
-// A mark is a limit, {value, text, title}, or a period, {from, to}. Of limits that are too close, one has its text.
+// A mark is a limit, {value, text}, or a period, {from, to}. Limits that are too close share a label.
 function markElements(plot, marks) {
   const {clientWidth: width} = plot.over, xOf = ms => Math.min(Math.max(plot.valToPos(ms, 'x'), 0), width);
-  let lastTop = -Infinity;
-  return [...marks].sort((a, b) => (b.value ?? 0) - (a.value ?? 0)).map(({value, text, title = '', from, to}) => {
+  let label, lastTop = -Infinity;
+  return [...marks].sort((a, b) => (b.value ?? 0) - (a.value ?? 0)).map(({value, text, from, to}) => {
     const element = make('div', {class: value == null ? 'period' : 'limit'});
     if (value == null) {
       Object.assign(element.style, {left: `${xOf(from)}px`, width: `${xOf(to) - xOf(from)}px`});
@@ -41,8 +41,10 @@ function markElements(plot, marks) {
     const top = plot.valToPos(value, 'y');
     element.style.top = `${top}px`;
     if (top - lastTop > LIMIT_TEXT_HEIGHT) {
-      element.append(make('span', {title}, text));
+      element.append(label = make('span', {}, text));
       lastTop = top;
+    } else {
+      label?.append(` · ${text}`);
     }
     return element;
   });

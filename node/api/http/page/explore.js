@@ -170,7 +170,11 @@ async function restore(state, signal) {
   }
   put('took');
   showResults([]);
-  put('result', make('p', {}, 'There is no data yet. Publish an MQTT message, send line protocol to /write, or run ',
+  // The address must name a database that the user has chosen, or the next tick would leave it.
+  if (state.db != addressEntries().db) publish(readState());
+  put('result', make('p', {}, $('db').length > 1
+    ? `The database "${$('db').value}" has no data yet. Choose another database, publish`
+    : 'There is no data yet. Publish', ' an MQTT message, send line protocol to /write, or run ',
     make('code', {}, 'millrace collect'), '. The first rows then appear here.'));
 }
 

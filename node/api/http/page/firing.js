@@ -52,8 +52,8 @@ function wallProblems() {
   const open = (statusBefore?.problems ?? []).filter(one => !one.acknowledged)
     .sort((a, b) => (a.severity == 'warning') - (b.severity == 'warning'));
   const blind = alarmList.alarms.filter(one => one.no_data || one.state == 'unknown').map(one => one.alarm.name);
-  return [...open.slice(0, PROBLEMS_ON_WALL).map(({severity, subject, part, cause}) =>
-    `Site ${severity == 'warning' ? 'warning' : 'problem'}: ${[subject, part, cause].filter(Boolean).join(': ')}`),
+  return [...open.slice(0, PROBLEMS_ON_WALL).map(one =>
+    `Site ${one.severity == 'warning' ? 'warning' : 'problem'}: ${problemText(one)}`),
   ...open.length > PROBLEMS_ON_WALL ? [`The site has ${plural(open.length - PROBLEMS_ON_WALL, 'more problem')}.`] : [],
   ...blind.length ? [`No data for the alarm ${listOf(blind, ALERTS_ON_WALL)}`] : []];
 }

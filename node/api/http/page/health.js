@@ -4,9 +4,22 @@ const alarm = text => make('b', {class: 'bad'}, text);
 const detail = text => make('div', {class: 'detail'}, text);
 const plural = (count, noun) => `${count} ${noun}${count == 1 ? '' : 's'}`;
 
+// The node hides the texts of a problem that can quote rows, paths or names, but every reader may know its kind.
+const HIDDEN_TEXT = /^\(only (admins.*) can see this\)$/;
+const KIND_TEXTS = {settings: 'some are not in effect', limit: 'it is nearly or fully used',
+  recovery: 'the site was restored from a backup', flow_stopped: 'it has stopped', flow_loss: 'it has lost data',
+  flow_warning: 'it needs attention', backup: 'it has failed', token: 'one that is in use expires soon, or has expired',
+  site_silent: 'it has lost contact'};
+
+function problemText({kind, subject, part, cause}) {
+  const [, who] = HIDDEN_TEXT.exec(cause) ?? [];
+  return who ? `${subject}: ${KIND_TEXTS[kind] ?? kind}. Only ${who} can see the details`
+    : [subject, part, cause].filter(Boolean).join(': ');
+}
+
 // The node decides what is a problem. Acknowledged ones are shown, but not counted.
-const problemsOf = status => status.problems.map(({subject, part, cause, remedy, severity, acknowledged, ...one}) => ({
-  text: `${[subject, part, cause].filter(Boolean).join(': ')}. Remedy: ${remedy}. (${[
+const problemsOf = status => status.problems.map(({remedy, severity, acknowledged, ...one}) => ({
+  text: `${problemText(one)}.${HIDDEN_TEXT.test(remedy) ? '' : ` Remedy: ${remedy}.`} (${[
     acknowledged ? 'acknowledged' : severity, one.database && `database ${one.database}`,
     one.count > 1 && `count ${one.count}`, `since ${localSecond(one.since_unix_s * 1000)}`, `ID ${one.id}`,
   ].filter(Boolean).join(', ')})`,

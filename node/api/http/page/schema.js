@@ -1,6 +1,6 @@
 // schema.js - the names in the chosen database.
 
-const TABLES_MAX = 5000, VALUES_MAX = 200, NAMES_CACHE_MS = 30000;
+const TABLES_MAX = 5000, VALUES_MAX = 200, NAMES_CACHE_MS = 30000, DATABASES_SEARCHED = 20;
 
 // Requests for names by their arguments, so that typing does not repeat them.
 const namesCache = new Map();
@@ -30,11 +30,22 @@ const tagValuesOf = async (table, tag, limit = VALUES_MAX, source = currentSourc
   (await cachedIn(source, rowsOf, `SHOW TAG VALUES FROM ${quote(table)} WITH KEY = ${quote(tag)} LIMIT ${limit}`))
     .map(row => row[1]);
 
+// A database can be empty, such as one that was made for a rule or a gateway, and would then hide the data of others.
+async function firstWithData(databases, signal) {
+  const candidates = databases.filter(name => !isInternal(name)).slice(0, DATABASES_SEARCHED);
+  for (const db of candidates.length > 1 ? candidates : []) {
+    const names = await namesOf({db, signal}, `SHOW MEASUREMENTS LIMIT ${VALUES_MAX}`).catch(() => []);
+    signal.throwIfAborted();
+    if (!names.every(isInternal)) return db;
+  }
+  return databases[0] ?? '';
+}
+
 // Lists the databases, and the policies and tables of `db`. An unknown one stays chosen, so its queries say why.
 async function loadSchema({db, policy = ''}, signal) {
   const source = {db: '', policy: '', signal}, databases = internalLast(await namesOf(source, 'SHOW DATABASES'));
   const withChosen = (names, chosen) => chosen && !names.includes(chosen) ? [...names, chosen] : names;
-  source.db = db ?? databases[0] ?? '';
+  source.db = db ?? await firstWithData(databases, signal);
   put('db', ...withChosen(databases, db).map(name => new Option(name, name, false, name == source.db)));
   const exists = databases.includes(source.db);
   const policies = exists ? await namesOf(source, 'SHOW RETENTION POLICIES') : [];

@@ -96,6 +96,20 @@ async function influxqlReadings(run, q, span, selection) {
 
 // ---- PromQL ----
 
+const seriesKey = ({name, tags}) => JSON.stringify([name, tags]);
+
+// The series of a selector that a marker has ended: last_over_time() skips markers, but the selector heeds them. Those
+// in `current` are known to have a value. The selector is read last, so a new series is not taken for an ended one.
+async function endedSeries(run, selector, current) {
+  const without = (some, others) => {
+    const keys = new Set(others.map(seriesKey));
+    return some.filter(one => !keys.has(seriesKey(one)));
+  };
+  const recent = await run(`last_over_time(${selector}[${VALUE_LOOKBACK_S}s])`).catch(unlessRefused);
+  const missing = without(recent?.series ?? [], current), {series, isCut} = missing.length ? await run(selector) : {};
+  return series && !isCut ? without(missing, series) : [];
+}
+
 // The time of a PromQL result is that of its evaluation. The time of a sample is known only for a selector, alone or in
 // last_over_time().
 async function promqlReadings(source, q, {to, step}, cellsMax) {
@@ -114,10 +128,16 @@ async function promqlReadings(source, q, {to, step}, cellsMax) {
     return all;
   };
   // The times are read first, so a sample that arrives between the queries looks older, and not newer.
-  const times = new Map(isSelector ? await timesOf(`${name}{${matchers ?? ''}}`).catch(timesByName) : []);
-  const result = await run(q);
-  return {...result, readings: result.series.map(({name, tags, values}) => ({title: name, tags, value: values.at(-1)[1],
-    time: times.get(pairsOf(tags)) ?? times.get(`${name}\n${pairsOf(tags)}`), origin: {name}}))};
+  const selector = `${name}{${matchers ?? ''}}`;
+  const times = new Map(isSelector ? await timesOf(selector).catch(timesByName) : []), result = await run(q);
+  const timeOf = ({name, tags}) => times.get(pairsOf(tags)) ?? times.get(`${name}\n${pairsOf(tags)}`);
+  // In last_over_time(), an ended series has a value but no time. Of several metrics, it may have that of another.
+  const current = !before ? result.series : name ? result.series.filter(timeOf) : [];
+  const ended = isSelector && (!before || current.length < result.series.length)
+    ? await endedSeries(run, selector, current) : [], endedKeys = new Set(ended.map(seriesKey));
+  return {...result, readings: [...result.series, ...before ? [] : ended].map(one => ({title: one.name, tags: one.tags,
+    origin: {name: one.name},
+    ...endedKeys.has(seriesKey(one)) ? {value: ENDED} : {value: one.values.at(-1)[1], time: timeOf(one)}}))};
 }
 
 // ---- Tiles ----
@@ -151,7 +171,8 @@ function tilesOf(all, {unit = '', decimals, stale_after: staleAfter = STALE_AFTE
     tiles[at].classList.toggle('silent', isOld);
     tiles[at].dataset.alarm = alarm?.kind ?? '';
     setText(flag, alarm?.text ?? '');
-    setText(ageBox, endedAt ? `since ${localSecond(endedAt)}` : !time ? 'computed, age unknown'
+    setText(ageBox, endedAt ? `since ${localSecond(endedAt)}` : value === ENDED ? ''
+      : !time ? 'computed, age unknown'
       : !isLive || ms < -MINUTE ? `at ${localSecond(time)}` : isOld ? `stale, ${age(seconds)}` : `${age(seconds)} ago`);
   });
   showAges();
