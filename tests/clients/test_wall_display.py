@@ -110,7 +110,8 @@ def test_unattended(proxy, tmp_path):
         display.see("#wall-problems", "Site problem: ")
         display.shoot("wall-problem")
         with socket.create_server((HOST, 0)) as taken:
-            assert "already in use" in node.run("config", "set", "--force", f"mqtt.port={taken.getsockname()[1]}").stdout
+            done = node.run("config", "set", "--force", f"mqtt.port={taken.getsockname()[1]}")
+            assert "already in use" in done.stdout
             display.see("#wall-problems", "node 1 settings: some are not in effect. Only admins can see the details")
         proxy.mode = "upgraded"
         wait_until(lambda: display.value("performance.getEntriesByType('navigation')[0].type") == "reload",

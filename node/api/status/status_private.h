@@ -17,9 +17,9 @@
 
 /** Hide the texts in `json`, which is an object or an array of objects. Unless `key` belongs to an
  * admin or to a reader of an object's "database", all strings in that object are replaced, at any
- * depth. Names, states and empty strings stay. An object without a database is for admins alone, and
- * gets STATUS_PRIVATE_ADMIN_TEXT. The web UI recognizes both texts. Returns false if memory ran out, in which case
- * `json` must not be shown. */
+ * depth. Names, states and empty strings stay. An object without a database is for admins alone,
+ * and gets STATUS_PRIVATE_ADMIN_TEXT. The web UI recognizes both texts. Returns false if memory ran
+ * out, in which case `json` must not be shown. */
 MUST_CHECK bool status_private_hide(const struct worker *worker, const struct access_key *key,
                                     json_t *json);
 
