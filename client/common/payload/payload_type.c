@@ -2,9 +2,9 @@
 
 #include <math.h>
 #include <stdatomic.h>
-#include <strings.h>
 
 #include "client/common/payload/json_tree.h"
+#include "client/common/payload/payload_placeholder.h"
 #include "client/common/payload/payload_rule.h"
 #include "storage/base/log_line.h"
 #include "storage/text/quote.h"
@@ -12,7 +12,7 @@
 #define TWO_TO_63 9223372036854775808.0
 #define EXACT_MAX (UINT64_C(1) << 53) /* A float64 holds every whole number up to this. */
 
-enum { PLACEHOLDER_SIZE_MAX = 16, SPLITS_REMEMBERED = 1024, SPLIT_LOG_EVERY_MS = 1000 };
+enum { SPLITS_REMEMBERED = 1024, SPLIT_LOG_EVERY_MS = 1000 };
 
 static _Atomic uint64_t split_count, split_hashes[SPLITS_REMEMBERED];
 
@@ -137,32 +137,6 @@ enum payload_type_match payload_type_match(struct line_field *field, enum field_
                                                                      : PAYLOAD_TYPE_CONFLICT;
 }
 
-/* Whether a text is what a device sends in place of a measurement that it does not have. */
-static bool is_placeholder(struct slice text)
-{
-    static const struct slice words[] = {
-        PAYLOAD_SLICE("unavailable"), PAYLOAD_SLICE("not available"), PAYLOAD_SLICE("n/a"),
-        PAYLOAD_SLICE("unknown"),     PAYLOAD_SLICE("undefined"),     PAYLOAD_SLICE("no data"),
-        PAYLOAD_SLICE("error"),       PAYLOAD_SLICE("err"),           PAYLOAD_SLICE("invalid"),
-        PAYLOAD_SLICE("null"),        PAYLOAD_SLICE("nil"),           PAYLOAD_SLICE("nan"),
-        PAYLOAD_SLICE("inf"),         PAYLOAD_SLICE("-inf"),          PAYLOAD_SLICE("ovf")};
-    size_t marks = 0;
-
-    if (text.size == 0 || text.size > PLACEHOLDER_SIZE_MAX)
-        return false;
-        /* Unrolled, this compares the size and the first byte with constants. */
-#pragma GCC unroll 16
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
-        if (text.size == words[i].size && (text.data[0] | 0x20) == words[i].data[0] &&
-            strncasecmp(text.data, words[i].data, text.size) == 0)
-            return true;
-    }
-    while (marks < text.size && memchr("-.?", text.data[marks], 3) != NULL)
-        marks++;
-    /* Python prints a missing value as None, whereas "none" is usually a state. */
-    return marks == text.size || slice_equal(text, PAYLOAD_TEXT("None"));
-}
-
 static bool ends_with(struct slice text, struct slice end)
 {
     return text.size >= end.size &&
@@ -174,7 +148,7 @@ bool payload_type_is_tentative(const struct line_field *field)
     if (!field->is_inferred || field_type_is_number(field->type))
         return false;
     return slice_equal(field->name, PAYLOAD_TEXT("value")) ||
-           (field->type == FIELD_STRING && is_placeholder(field->text) &&
+           (field->type == FIELD_STRING && payload_placeholder_is(field->text) &&
             !ends_with(field->name, PAYLOAD_TEXT("_string")));
 }
 

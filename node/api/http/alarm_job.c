@@ -15,9 +15,10 @@
 #include "storage/text/quoted_text.h"
 
 enum { PARSED_PER_STEP = 32 };
+enum { NEW_MS = 60 * 1000 }; /* By this age, an alarm is expected to have been evaluated. */
 
-/* While the job is reading, changing or describing, a request to the leader is in flight. */
-enum phase { LOOKING_UP, STARTING, READING, CHANGING, DESCRIBING, WRITING };
+/* From READING to DESCRIBING, a request to the leader is in flight. */
+enum phase { LOOKING_UP, STARTING, READING, CHECKING, CHANGING, DESCRIBING, WRITING };
 
 struct alarm_job {
     struct job job;
@@ -26,6 +27,8 @@ struct alarm_job {
     struct leader_call call;
     char name[DOCUMENT_NAME_MAX + 1]; /* That of the document, or the prefix of all. */
     struct bytes body;
+    struct bytes text;             /* The new document. */
+    struct alarm_document old;     /* The one that it replaces. Zeroed if there is none. */
     struct config_listing listing; /* Owned, and charged as `charged`. */
     size_t charged;
     struct slice states; /* Borrowed from the last response. */
@@ -59,57 +62,17 @@ static bool may_see(const struct job_env *env, struct slice database)
     return allows(env, is_trail ? ACCESS_ADMIN : ACCESS_READER, database);
 }
 
-/* ---- Changes ------------------------------------------------------------------------------- */
+/* ---- States -------------------------------------------------------------------------------- */
 
-static int64_t creation_of(const struct alarm_job *self, struct alarm_document edited,
-                           int64_t now_ms)
+static enum err request_states(struct alarm_job *self, struct job_env *env, enum phase phase,
+                               enum job_next *next)
 {
-    const struct document *stored =
-        documents_find(&self->listing.documents, slice_from_text(self->name));
-    struct alarm_document old;
-    bool is_same;
+    struct bytes payload = {0};
 
-    if (stored == NULL || alarm_document_read(self->name, document_body(stored), &old) != ERR_OK)
-        return now_ms;
-    edited.alarm.created_ms = old.alarm.created_ms;
-    is_same = slice_equal(old.name, edited.name) && slice_equal(old.database, edited.database) &&
-              alarm_identity(&old.alarm) == alarm_identity(&edited.alarm);
-    alarm_document_fini(&old);
-    return is_same ? edited.alarm.created_ms : now_ms;
+    self->phase = phase;
+    rule_json_put_request(&(struct rule_json_request){.flags = RULE_JSON_ALARMS}, &payload);
+    return leader_call_send(&self->call, env, FRAME_RULES, payload, next);
 }
-
-static enum err write_document(struct alarm_job *self, int64_t now_ms, struct bytes *text)
-{
-    struct alarm_json form = {.document.set = NULL};
-    enum err err = alarm_json_read(&form, bytes_text(&self->body), now_ms);
-
-    if (err == ERR_OK) {
-        form.document.alarm.created_ms = creation_of(self, form.document, now_ms);
-        err = alarm_document_put(self->name, &form.document, text);
-    }
-    alarm_json_fini(&form);
-    return err;
-}
-
-static enum err send_change(struct alarm_job *self, struct job_env *env, enum job_next *next)
-{
-    struct config_edit edit = {
-        .edit = {.name = slice_from_text(self->name), .drop = self->request.op == ALARM_DROP},
-        .base = self->request.base};
-    struct bytes text = {0};
-    enum err err =
-        edit.edit.drop ? ERR_OK : write_document(self, max_i64(env->now_ns / NS_PER_MS, 0), &text);
-
-    edit.edit.body = bytes_text(&text);
-    if (err == ERR_OK)
-        err = leader_call_config(
-            &self->call, env,
-            &(struct config_request){.op = CONFIG_CHANGE, .edits = &edit, .count = 1}, next);
-    bytes_fini(&text);
-    return err;
-}
-
-/* ---- The list ------------------------------------------------------------------------------ */
 
 /* The leader may still evaluate an earlier version, whose alerts belong to another database. */
 static struct slice find_state(struct slice states, const char *name, struct slice database)
@@ -126,6 +89,97 @@ static struct slice find_state(struct slice states, const char *name, struct sli
     }
     return slice_from_text("\"state\":\"unknown\",\"alerts\":[]");
 }
+
+/* ---- Changes ------------------------------------------------------------------------------- */
+
+static int64_t creation_of(const struct alarm_document *old, struct alarm_document edited,
+                           int64_t now_ms)
+{
+    edited.alarm.created_ms = old->alarm.created_ms;
+    return old->set != NULL && slice_equal(old->name, edited.name) &&
+                   slice_equal(old->database, edited.database) &&
+                   alarm_identity(&old->alarm) == alarm_identity(&edited.alarm)
+               ? old->alarm.created_ms
+               : now_ms;
+}
+
+static enum err write_document(struct alarm_job *self, int64_t now_ms)
+{
+    struct alarm_json form = {.document.set = NULL};
+    enum err err = alarm_json_read(&form, bytes_text(&self->body), now_ms);
+
+    if (err == ERR_OK) {
+        form.document.alarm.created_ms = creation_of(&self->old, form.document, now_ms);
+        err = alarm_document_put(self->name, &form.document, &self->text);
+    }
+    alarm_json_fini(&form);
+    return err;
+}
+
+static enum err send_change(struct alarm_job *self, struct job_env *env, enum job_next *next)
+{
+    struct config_edit edit = {.edit = {.name = slice_from_text(self->name),
+                                        .body = bytes_text(&self->text),
+                                        .drop = self->request.op == ALARM_DROP},
+                               .base = self->request.base};
+
+    self->phase = CHANGING;
+    return leader_call_config(
+        &self->call, env, &(struct config_request){.op = CONFIG_CHANGE, .edits = &edit, .count = 1},
+        next);
+}
+
+/* Receivers know an alert by its labels, which include the name. So an edit that makes another rule
+ * would tell them that the fault is over, and the new rule may never see that fault. */
+static enum err check_not_firing(const struct alarm_job *self, const struct job_env *env)
+{
+    struct reader reader = reader_on(env->command.response.data, env->command.response.size);
+    struct slice state;
+
+    (void)reader_u8(&reader);
+    state = find_state((struct slice){(const char *)reader.at, reader_left(&reader)}, self->name,
+                       self->old.database);
+    if (slice_starts_with(state, "\"state\":\"firing\""))
+        return err_set(ERR_INVALID,
+                       "the alarm is firing, and a change to its name, labels, field, series or "
+                       "condition would report it as resolved; change only its limit or duration, "
+                       "wait until it is resolved, or remove it and add a new one");
+    if (slice_starts_with(state, "\"state\":\"unknown\",\"alerts\"") &&
+        self->old.alarm.created_ms < env->now_ns / NS_PER_MS - NEW_MS)
+        return err_set(ERR_INVALID, "it is not known yet whether the alarm is firing, which this "
+                                    "change would end; try again in a few seconds");
+    return ERR_OK;
+}
+
+static enum err begin_change(struct alarm_job *self, struct job_env *env, enum job_next *next)
+{
+    const struct document *stored =
+        documents_find(&self->listing.documents, slice_from_text(self->name));
+    struct alarm_document edited;
+    bool is_same;
+    enum err err;
+
+    if (self->request.op == ALARM_DROP)
+        return send_change(self, env, next);
+    /* A rule file of an older release may have such a name without being an alarm. */
+    if (stored != NULL &&
+        alarm_document_read(self->name, document_body(stored), &self->old) == ERR_NO_MEMORY)
+        return ERR_NO_MEMORY;
+    if ((err = write_document(self, max_i64(env->now_ns / NS_PER_MS, 0))) != ERR_OK)
+        return err;
+    /* The leader refuses another version or a lack of permission, and reveals no state. */
+    if (stored == NULL || self->old.set == NULL || stored->version != self->request.base ||
+        !allows(env, ACCESS_EDITOR, self->old.database))
+        return send_change(self, env, next);
+    if ((err = alarm_document_read(self->name, bytes_text(&self->text), &edited)) != ERR_OK)
+        return err;
+    is_same = edited.set->rules[0].id == self->old.set->rules[0].id &&
+              slice_equal(edited.database, self->old.database);
+    alarm_document_fini(&edited);
+    return is_same ? send_change(self, env, next) : request_states(self, env, CHECKING, next);
+}
+
+/* ---- The list ------------------------------------------------------------------------------ */
 
 static void write_alarm(struct alarm_job *self, struct job_env *env, const struct document *stored,
                         const struct alarm_document *document)
@@ -206,7 +260,6 @@ static enum err take_documents(struct alarm_job *self, struct job_env *env, enum
 {
     struct slice response = env->command.response;
     struct config_listing listing;
-    struct bytes payload = {0};
     enum err err = job_memory_charge(&env->memory, response.size, "the alarms");
 
     if (err != ERR_OK)
@@ -215,17 +268,19 @@ static enum err take_documents(struct alarm_job *self, struct job_env *env, enum
     if ((err = config_wire_get_listing(response, &listing)) != ERR_OK)
         return err;
     self->listing = listing;
-    self->phase = self->request.op == ALARM_LIST ? DESCRIBING : CHANGING;
-    if (self->phase == CHANGING)
-        return send_change(self, env, next);
-    rule_json_put_request(&(struct rule_json_request){.flags = RULE_JSON_ALARMS}, &payload);
-    return leader_call_send(&self->call, env, FRAME_RULES, payload, next);
+    return self->request.op == ALARM_LIST ? request_states(self, env, DESCRIBING, next)
+                                          : begin_change(self, env, next);
 }
 
 static enum err take_response(struct alarm_job *self, struct job_env *env, enum job_next *next)
 {
     if (self->phase == READING)
         return take_documents(self, env, next);
+    if (self->phase == CHECKING) {
+        enum err err = check_not_firing(self, env);
+
+        return err == ERR_OK ? send_change(self, env, next) : err;
+    }
     if (self->phase == DESCRIBING) {
         write_head(self, env, env->command.response);
         return ERR_OK;
@@ -261,6 +316,8 @@ static void free_job(struct job *job, struct job_env *env)
         job_memory_refund(&env->memory, self->charged);
     documents_fini(&self->listing.documents);
     leader_call_fini(&self->call);
+    alarm_document_fini(&self->old);
+    bytes_fini(&self->text);
     bytes_fini(&self->body);
     free(self);
 }
@@ -284,7 +341,7 @@ enum err alarm_job_new(const struct alarm_request *request, uint64_t *ret_bytes,
     self->job = (struct job){.step = step, .free = free_job};
     self->request = (struct alarm_request){.op = request->op, .base = request->base};
     memcpy(self->name, name, sizeof name);
-    *ret_bytes = sizeof *self + 2 * self->body.capacity; /* The message has the texts again. */
+    *ret_bytes = sizeof *self + 4 * self->body.capacity; /* Two documents and a message. */
     *ret_job = &self->job;
     return ERR_OK;
 }

@@ -5,7 +5,8 @@
  *     a change   read the document  --> store the new one, or drop it
  *
  * A change reads the old document for the time of its creation. It keeps that time as long as the
- * alarm watches the same series, and with it the ID of the rule and its alerts.
+ * alarm watches the same series, and with it the ID of the rule and its alerts. Before it stores
+ * one with another ID, it reads the states, and fails with ERR_INVALID if the alarm fires.
  *
  * PERMISSIONS  The job reads as a privileged client, and lists only the alarms of databases that
  *              its client may read. The leader decides whether the client may make a change.

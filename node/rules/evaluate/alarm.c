@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <math.h>
 
+#include "client/common/payload/payload_placeholder.h"
 #include "node/rules/template/template_value.h"
 #include "storage/base/check.h"
 #include "storage/query/points.h"
@@ -20,12 +21,12 @@ const char *alarm_condition_name(enum alarm_condition condition)
 
 /* ---- Numbers in text ----------------------------------------------------------------------- */
 
-/* Devices pad their numbers, and write a sign before positive ones. */
+/* Devices pad their numbers and states, or end them with a line break. */
 static struct slice trim(struct slice text)
 {
     while (text.size > 0 && (unsigned char)text.data[text.size - 1] <= ' ')
         text.size--;
-    while (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '+'))
+    while (text.size > 0 && (unsigned char)text.data[0] <= ' ')
         text = (struct slice){text.data + 1, text.size - 1};
     return text;
 }
@@ -37,6 +38,8 @@ static struct alarm_limit parse(struct slice text)
     double number;
 
     text = trim(text);
+    while (text.size > 0 && text.data[0] == '+')
+        text = trim((struct slice){text.data + 1, text.size - 1});
     if (slice_is_any_case(text, "true") || slice_is_any_case(text, "false")) {
         result.kind = ALARM_LIMIT_BOOL;
         result.number = slice_is_any_case(text, "true");
@@ -200,22 +203,48 @@ static int compare(const struct alarm_limit *a, const struct alarm_limit *b)
     return (a->number > b->number) - (a->number < b->number);
 }
 
-enum alarm_reading alarm_classify(const struct alarm *alarm, struct scan_value value,
+/* What MQTT wills say. These are no placeholders, because they rightly make a field one of text. */
+static const char *const wills[] = {"offline", "disconnected", "lost", "connection lost"};
+
+static bool is_unknown(struct slice text)
+{
+    text = trim(text);
+    for (size_t i = 0; i < sizeof wills / sizeof *wills; i++) {
+        if (slice_is_any_case(text, wills[i]))
+            return true;
+    }
+    return text.size == 0 || payload_placeholder_is(text);
+}
+
+void alarm_put_unknown_pattern(struct bytes *out)
+{
+    bytes_put_text(out, "^[\\x00- ]*(?:");
+    payload_placeholder_put_pattern(out);
+    for (size_t i = 0; i < sizeof wills / sizeof *wills; i++)
+        template_value_put(out, "|(?i:%s)", wills[i]);
+    bytes_put_text(out, ")?[\\x00- ]*$");
+}
+
+enum alarm_reading alarm_classify(const struct alarm *alarm, struct scan_value value, bool is_own,
                                   double *ret_number)
 {
     const struct alarm_limit *limit = &alarm->limit;
     struct alarm_limit own = number_of(value);
-    bool is_state = alarm->condition == ALARM_EQUAL && value.type == FIELD_STRING;
+    bool is_text = value.type == FIELD_STRING, is_equal = alarm->condition == ALARM_EQUAL;
+    bool wants_text = is_text && is_equal && limit->kind == ALARM_LIMIT_TEXT;
     int wanted = (alarm->condition == ALARM_ABOVE) - (alarm->condition == ALARM_BELOW);
 
     DCHECK(value.type != 0);
     *ret_number = own.number;
-    if (alarm->condition == ALARM_SILENT)
-        return value.type == FIELD_FLOAT && isnan(own.number) ? ALARM_UNKNOWN : ALARM_GOOD;
-    if (is_state && limit->kind == ALARM_LIMIT_TEXT)
-        return slice_equal(own.text, limit->text) ? ALARM_BAD : ALARM_GOOD;
-    if (isnan(own.number) || isnan(limit->number))
-        return is_state ? ALARM_GOOD : ALARM_UNKNOWN;
+    if (wants_text && slice_equal(trim(own.text), trim(limit->text)))
+        return ALARM_BAD;
+    if (is_text ? is_unknown(own.text) : isnan(own.number))
+        return ALARM_UNKNOWN;
+    if (alarm->condition == ALARM_SILENT || wants_text || isnan(limit->number))
+        return ALARM_GOOD;
+    /* A word is another state in a field of text, but a complaint in place of a number. */
+    if (isnan(own.number))
+        return is_equal && is_own ? ALARM_GOOD : ALARM_UNKNOWN;
     return compare(&own, limit) == wanted ? ALARM_BAD : ALARM_GOOD;
 }
 

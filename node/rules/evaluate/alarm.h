@@ -64,9 +64,13 @@ MUST_CHECK enum err alarm_check(const struct alarm *alarm, int64_t for_ms);
  * leaves out the limit and the dismissals, so that editing those keeps the alerts. */
 uint64_t alarm_identity(const struct alarm *alarm);
 
-/** Classify a value that is not null. *ret_number is the value as a number, or NaN. */
-enum alarm_reading alarm_classify(const struct alarm *alarm, struct scan_value value,
+/** Classify a value that is not null. `is_own`: it is in the watched field itself (alarm_fields.h).
+ * A text such as "offline" or "N/A" is unknown, unless it is the limit. *ret_number is the value as
+ * a number, or NaN. */
+enum alarm_reading alarm_classify(const struct alarm *alarm, struct scan_value value, bool is_own,
                                   double *ret_number);
+/** Append a regular expression for those texts. */
+void alarm_put_unknown_pattern(struct bytes *out);
 
 /** Append an InfluxQL query for the values that the alarm watches, to be shown to people. */
 void alarm_put_query(const struct alarm *alarm, struct bytes *out);

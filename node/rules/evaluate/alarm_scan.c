@@ -6,6 +6,7 @@
 #include "client/common/protocol/level.h"
 #include "node/query/promql/promql_json.h"
 #include "node/query/promql/series/promql_labels.h"
+#include "node/rules/evaluate/alarm_fields.h"
 #include "node/rules/evaluate/alarm_rows.h"
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
@@ -25,6 +26,8 @@ enum {
 
 enum stage { STARTING, PLANNING, NEWEST, PRESENT, SEEDS, BACKLOG, ROWS, FINISHED };
 
+static_assert((int)ALARM_FIELDS_MAX <= (int)ALARM_ROWS_FIELDS_MAX, "one read has them all");
+
 static const char WHAT[] = "the series of an alarm";
 
 struct alarm_scan {
@@ -36,8 +39,8 @@ struct alarm_scan {
     struct job_memory *memory;
 
     struct alarm_rows rows;
-    struct job_field fields[2]; /* The watched field, and the one with its markers, if any. */
-    uint32_t field_count;
+    struct alarm_fields fields;
+    struct bytes filter;         /* Of rows.query. */
     int64_t floor_ns, end_ns;    /* The time range of the task. The end is exclusive. */
     int64_t resume_ns;           /* The earliest time that a track which is behind has not seen. */
     uint32_t stored, unreadable; /* Series with a value, and those whose text is not a number. */
@@ -242,14 +245,27 @@ static struct scan_value value_of(const struct points *points, uint32_t row)
     return value;
 }
 
+/* The column whose value counts in a row, or NULL if the row has only a marker. */
+static const struct points *column_of(const struct alarm_scan *scan, const struct row_run *run,
+                                      uint32_t row)
+{
+    for (uint32_t i = 0; i < scan->fields.count; i++) {
+        if (run->columns[i].present[row] != 0)
+            return marker_is_field(scan->fields.all[i].name) ? NULL : &run->columns[i];
+    }
+    return NULL;
+}
+
 static struct alarm_value read_value(const struct alarm_scan *scan, const struct row_run *run,
                                      uint32_t row)
 {
     struct alarm_value value = {run->times_ns[row], ALARM_UNKNOWN, NAN};
+    const struct points *column = column_of(scan, run, row);
 
-    if (run->columns[0].present[row] != 0) /* A row without the watched field has a marker. */
+    if (column != NULL)
         value.reading =
-            alarm_classify(&scan->task.rule->alarm, value_of(run->columns, row), &value.number);
+            alarm_classify(&scan->task.rule->alarm, value_of(column, row),
+                           scan->fields.has_own && column == run->columns, &value.number);
     return value;
 }
 
@@ -276,13 +292,15 @@ static void take_present(struct alarm_scan *scan, struct alarm_series *series,
                          const struct row_run *run)
 {
     struct alarm_track *track = &series->alert.track;
+    const struct points *column = column_of(scan, run, 0);
     struct alarm_value value = read_value(scan, run, 0);
 
     scan->stored++;
     series->is_found = true;
     track->is_gone = false;
-    scan->unreadable += run->columns[0].present[0] != 0 && run->columns[0].type == FIELD_STRING &&
-                        value.reading == ALARM_UNKNOWN;
+    scan->unreadable += column != NULL && column->type == FIELD_STRING &&
+                        value.reading == ALARM_UNKNOWN && !scan->timer.is_silence &&
+                        scan->task.rule->alarm.limit.kind != ALARM_LIMIT_TEXT;
     if (value.time_ns < track->seen_ns) {
         alarm_track_lose(track, &scan->timer);
         return;
@@ -369,7 +387,7 @@ static enum err begin_read(struct alarm_scan *scan, struct job_env *env, enum st
                            int64_t from_ns, int64_t to_ns)
 {
     scan->stage = stage;
-    return alarm_rows_open(&scan->rows, env, scan->fields, scan->field_count, from_ns, to_ns,
+    return alarm_rows_open(&scan->rows, env, scan->fields.all, scan->fields.count, from_ns, to_ns,
                            stage != BACKLOG && stage != ROWS);
 }
 
@@ -466,7 +484,6 @@ static enum err plan(struct alarm_scan *scan, struct job_env *env)
 {
     const struct alarm *alarm = &scan->task.rule->alarm;
     const struct job_table *table;
-    const struct job_field *field;
     enum err err = alarm_rows_find(&scan->rows, env, scan->task.database, alarm->policy, &table);
 
     if (err != ERR_OK)
@@ -474,16 +491,19 @@ static enum err plan(struct alarm_scan *scan, struct job_env *env)
     if (table == NULL)
         return finish_without_data(
             scan, err_set(ERR_NOT_FOUND, "there is no table \"%s\"", quote(alarm->table).text));
-    if ((field = job_schema_field(table, alarm->field.data)) == NULL)
+    alarm_fields_find(&scan->fields, alarm, table, env->level >= LEVEL_MARKERS);
+    if (scan->fields.count == 0)
         return finish_without_data(scan, lacks_field(table, alarm->field));
-    if (field->type != FIELD_STRING && isnan(alarm->limit.number))
+    if (!scan->fields.has_text && isnan(alarm->limit.number))
         return finish_without_data(
             scan, err_set(ERR_INVALID, "the field \"%s\" has no text, so it never equals \"%s\"",
                           quote(alarm->field).text, quote(alarm->limit.text).text));
-    scan->fields[scan->field_count++] = (struct job_field){alarm->field.data, field->type};
-    if (field->type != FIELD_FLOAT && marker_is_in_value(field->name) && !scan->timer.is_silence &&
-        env->level >= LEVEL_MARKERS)
-        scan->fields[scan->field_count++] = (struct job_field){MARKER_PREFIX "value", FIELD_BOOL};
+    /* The last sign of life may lie before any number of texts such as "offline". */
+    if (scan->timer.is_silence && scan->fields.has_text)
+        alarm_fields_put_filter(&scan->fields, &scan->filter);
+    if (scan->filter.failed)
+        return err_set(ERR_NO_MEMORY, "no memory for an alarm");
+    scan->rows.query.filter = bytes_text(&scan->filter);
     scan->future_ns = max_i64(env->now_ns, scan->end_ns) + ALARM_AHEAD_MS * NS_PER_MS;
     return begin_read(scan, env, NEWEST, oldest_ns(scan), INT64_MAX);
 }
@@ -610,6 +630,7 @@ void alarm_scan_free(struct alarm_scan *scan, struct job_env *env)
     if (scan == NULL)
         return;
     alarm_rows_fini(&scan->rows, env);
+    bytes_fini(&scan->filter);
     bytes_fini(&scan->labels);
     block_arena_fini(&scan->map_arena);
     job_memory_refund(&env->memory, scan->map_charged);

@@ -34,10 +34,8 @@ void alarm_track_take(struct alarm_track *track, struct alarm_timer *timer, int6
         alarm_track_wait(track, timer, time_ms - 1);
     track->seen_ns = time_ns;
     track->is_unknown = false;
-    if (reading == ALARM_UNKNOWN) {
+    if (reading == ALARM_UNKNOWN)
         alarm_track_lose(track, timer);
-        return;
-    }
     if (reading == ALARM_GOOD) {
         bool has_fired = track->phase == ALARM_FIRING;
 

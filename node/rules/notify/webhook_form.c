@@ -15,6 +15,12 @@ static const char *const keys[WEBHOOK_SECRETS] = {"url", "token", "user", "passw
 #define TITLE \
     "'{{ with $labels.rule_database }}{{ . }}: {{ end }}{{ $labels.alertname }} is {{ $status }}'"
 
+/* A resolved alert keeps its summary, which describes the fault. It may have been dismissed or
+ * removed, so the text does not claim a recovery. */
+#define BODY                                                                       \
+    "'{{ if eq $status \"resolved\" }}No longer firing. While it fired: {{ end }}" \
+    "{{ or $annotations.summary $labels.alertname }}'"
+
 /* Stored documents are recognized by these texts, so they must not change. Teams would render the
  * text of a TextBlock as Markdown, in which a name or a tag could become a link. */
 static const char *const format_texts[WEBHOOK_FORMATS] = {
@@ -23,7 +29,7 @@ static const char *const format_texts[WEBHOOK_FORMATS] = {
         "headers:\n"
         "  Title: " TITLE "\n"
         "  Priority: '{{ if eq $status \"firing\" }}high{{ else }}low{{ end }}'\n"
-        "body: '{{ or $annotations.summary $labels.alertname }}'\n",
+        "body: " BODY "\n",
     [WEBHOOK_FORMAT_TEAMS] =
         "json:\n"
         "  type: message\n"
@@ -36,8 +42,7 @@ static const char *const format_texts[WEBHOOK_FORMATS] = {
         "          - type: RichTextBlock\n"
         "            inlines: [{type: TextRun, weight: Bolder, text: " TITLE "}]\n"
         "          - type: RichTextBlock\n"
-        "            inlines: [{type: TextRun, text: '{{ or $annotations.summary $labels.alertname "
-        "}}'}]\n",
+        "            inlines: [{type: TextRun, text: " BODY "}]\n",
 };
 
 /* ---- JSON ---------------------------------------------------------------------------------- */

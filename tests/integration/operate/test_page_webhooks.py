@@ -77,8 +77,12 @@ def test_the_name_of_an_alarm_is_plain_text_after_its_database(site):
         blocks = teams.messages()[0]["attachments"][0]["content"]["body"]
         assert [(block["type"], block["inlines"][0]["text"]) for block in blocks] == [
             ("RichTextBlock", f"plant: {name} is firing"), ("RichTextBlock", "temp of oven is 300, above 250.")]
+        site.admin("config", "drop", "rules/a.alarm")
+        wait_until(lambda: len(phone.accepted) == len(teams.accepted) == 2, site.nodes[0].tail)
+        ended = "No longer firing. While it fired: temp of oven is 300, above 250."
+        assert [body.decode() for *_, body in phone.accepted] == ["temp of oven is 300, above 250.", ended]
+        assert teams.messages()[1]["attachments"][0]["content"]["body"][1]["inlines"][0]["text"] == ended
         assert [save(site, each)[0] for each in ("phone", "teams")] == [200, 200]
-    site.admin("config", "drop", "rules/a.alarm")
 
 
 def test_a_test_outlives_its_browser_and_its_webhook_and_ends_with_the_node(site):

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from harness import BIN, Cluster, must, releases, wait_until
+from harness import BIN, Cluster, mqtt, must, releases, wait_until
 from harness.clocks import DAY, Clocks
 from harness.managed import ManagedSite, wait_serving
 from harness.rules import Receiver, seconds
@@ -249,6 +249,48 @@ def test_changes_need_the_version_and_can_be_undone(page):
     page.store("v", {**HOT, "limit": 1})
     must(page.node.run("config", "undo"))
     assert page.find("v")["alarm"]["limit"] == 250
+
+
+def test_no_edit_ends_a_firing_alert(page):
+    alarm = {**HOT, "table": "dryer"}
+    page.write("dryer,id=a temp=300")
+    page.store("dry", alarm)
+    page.hurry("dry")
+    page.wait_alerts("dry", {"a": False})
+    path = f"/page/alarms?id=dry&base={page.find('dry')['version']}"
+    for edit in {"name": "B"}, {"field": "f"}, {"tags": {"id": "a"}}, {"condition": "below"}, {"database": "d"}:
+        status, response = page.call(path, {**alarm, **edit})
+        assert status == 400 and "the alarm is firing" in response["error"], (edit, response)
+    assert page.call("/page/alarms?id=dry&base=0", {**alarm, "name": "B"})[0] == 409
+    assert page.call(path, {**alarm, "limit": 260}) == (200, {"changed": True})
+    page.write("dryer,id=a temp=20")
+    page.hurry("dry")
+    page.wait_alerts("dry", {})
+    assert page.store("dry", {**alarm, "name": "B"}) == {"changed": True}
+
+
+def test_an_alarm_follows_an_mqtt_device_through_other_types_and_its_will(tmp_path):
+    with Cluster(tmp_path, nodes=1, shards=1, workers=1) as cluster:
+        node = cluster.nodes[0]
+        node.config.write_text(node.config.read_text() + f"mqtt: {{port: {node.native + 4}, database: plant}}\n")
+        cluster.start()
+        page = Client(node)
+        page.write("other v=1")
+
+        def wait_silent(name, expected):
+            wait_until(lambda: [alert["silent"] for alert in page.find(name)["alerts"]] == [expected],
+                       lambda: page.find(name))
+
+        with mqtt.Client(node.native + 4, client_id="oven", will=("oven", '{"state":"offline"}')) as oven:
+            assert oven.publish("oven", '{"temp":20,"state":"RUN"}') == 0
+            page.store("hot", HOT)
+            page.store("fault", {**HOT, "field": "state", "condition": "equal", "limit": "FAULT"})
+            page.hurry("hot")
+            page.hurry("fault")
+            assert oven.publish("oven", '{"temp":"300","state":"FAULT "}') == 0
+            wait_silent("hot", False)
+            wait_silent("fault", False)
+        wait_silent("fault", True)
 
 
 def test_a_long_preview_says_that_it_is_cut_off(page):

@@ -42,7 +42,19 @@ Test(alarm, values_of_every_type_are_compared_with_the_limit)
         {ALARM_EQUAL, "false", text("False"), ALARM_BAD},
         {ALARM_EQUAL, "9007199254740993", of(FIELD_INT, 9007199254740993), ALARM_BAD},
         {ALARM_EQUAL, "9007199254740993", of(FIELD_INT, 9007199254740992), ALARM_GOOD},
-        {ALARM_SILENT, "", text("n/a"), ALARM_GOOD},
+        {ALARM_EQUAL, "\"FAULT", text(" FAULT  "), ALARM_BAD},
+        {ALARM_EQUAL, "\"FAULT\r\n", text("FAULT\r\n"), ALARM_BAD},
+        {ALARM_EQUAL, "\"FAULT\r\n", text("FAULT"), ALARM_BAD},
+        {ALARM_EQUAL, "\"+A", text("A"), ALARM_GOOD},
+        {ALARM_EQUAL, "\"FAULT", of(FIELD_FLOAT, 0), ALARM_GOOD},
+        {ALARM_EQUAL, "\"FAULT", of(FIELD_FLOAT, 0x7ff0000000000002), ALARM_UNKNOWN},
+        {ALARM_EQUAL, "\"FAULT", text("Offline"), ALARM_UNKNOWN},
+        {ALARM_EQUAL, "\"offline", text("offline"), ALARM_BAD},
+        {ALARM_EQUAL, "\"offline", text("unavailable"), ALARM_UNKNOWN},
+        {ALARM_EQUAL, "\"", text(" "), ALARM_BAD},
+        {ALARM_EQUAL, "3", text("NaN"), ALARM_UNKNOWN},
+        {ALARM_SILENT, "", text("n/a"), ALARM_UNKNOWN},
+        {ALARM_SILENT, "", text("RUN"), ALARM_GOOD},
     };
 
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
@@ -52,6 +64,7 @@ Test(alarm, values_of_every_type_are_compared_with_the_limit)
             .limit = alarm_limit_of(slice_from_text(cases[i].limit + is_quoted), is_quoted)};
         double number;
 
-        cr_expect_eq(alarm_classify(&alarm, cases[i].value, &number), cases[i].expected, "%zu", i);
+        cr_expect_eq(alarm_classify(&alarm, cases[i].value, true, &number), cases[i].expected,
+                     "%zu", i);
     }
 }

@@ -409,6 +409,109 @@ Test(alarm_state, a_text_field_has_its_markers_in_the_field_value)
     cr_assert_str_eq(annotation("sensor"), "silent");
 }
 
+/* The alarm fires at each odd row, and resolves at each even one. */
+static void expect_turns(const char *const *rows)
+{
+    for (int i = 0; rows[i] != NULL; i++) {
+        write_at("a,topic=t", i * MINUTE, rows[i]);
+        cr_assert_eq(phase_at(i * MINUTE), i % 2 ? RULE_FIRING : RULE_INACTIVE, "%s", rows[i]);
+    }
+}
+
+Test(alarm_state, values_of_other_types_count_once_their_fields_appear)
+{
+    static const struct {
+        const char *alarm, *rows[8];
+    } cases[] = {
+        {HOT, {"temp=20", "temp_string=\"300\"", "temp=20", "temp=300", "temp_string=\"20\""}},
+        {HOT, {"temp=100i", "temp_float=300.5", "temp_boolean=false", "temp_unsigned=300u"}},
+        {HOT, {"temp=\"20\"", "temp_float=300", "temp=\"20\""}},
+        {HOT, {"temp_string=\"N/A\"", "temp_string=\"300\"", "temp=20"}},
+        {HOT, {"temp=20,temp_string=1", "temp_string_string=\"300\""}},
+        {"\"field\":\"on\",\"condition\":\"equal\",\"limit\":true", {"on=false", "on_float=1"}},
+        {"\"field\":\"s\",\"condition\":\"equal\",\"limit\":17", {"s=\"RUN\"", "s_float=17"}},
+        {"\"field\":\"s\",\"condition\":\"equal\",\"limit\":\"FAULT\"",
+         {"s=0", "s_string=\"FAULT \"", "s=0"}},
+        {"\"field\":\"value_boolean\",\"tags\":{\"topic\":\"t\"},\"condition\":\"equal\","
+         "\"limit\":true",
+         {"value_boolean=false", "value=1", "value_boolean=false"}},
+    };
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        tear_down();
+        set_up();
+        store_alarm("%s", cases[i].alarm);
+        expect_turns(cases[i].rows);
+    }
+}
+
+Test(alarm_state, unrelated_fields_and_complaints_resolve_nothing)
+{
+    static const char *const rows[] = {"temp=1,temp_integer=0i", "temp_float=0", "temp_boolean=0",
+                                       "temp_string=\"sensor broken\""};
+
+    store_alarm("\"field\":\"temp\",\"condition\":\"equal\",\"limit\":1");
+    for (int i = 0; i < 4; i++) {
+        write_at("a", i * MINUTE, rows[i]);
+        cr_assert_eq(phase_at(i * MINUTE), RULE_FIRING, "%s", rows[i]);
+    }
+    write_marker("a", 5 * MINUTE, "temp");
+    write_at("a", 5 * MINUTE, "temp_integer=0i");
+    cr_assert_eq(phase_at(5 * MINUTE), RULE_FIRING);
+}
+
+Test(alarm_state, the_bare_values_of_other_topics_do_not_count)
+{
+    write_at("a", 0, "value_boolean=false");
+    write_at("b", 0, "value=0");
+    store_alarm("\"field\":\"value\",\"condition\":\"below\",\"limit\":5");
+    cr_assert(phase_at(0) == RULE_INACTIVE && alert_of("b").ms[RULE_FIRED] != 0);
+    store_alarm("\"field\":\"value_boolean\",\"condition\":\"equal\",\"limit\":false");
+    fail_over();
+    cr_assert(phase_at(MINUTE) == RULE_FIRING && alert_of("b").ms[RULE_FIRED] == 0);
+}
+
+static const char *const no_values[] = {
+    "temp=\"offline\"", "temp=\"unavailable\"",      "temp=\"NaN\"",   "temp=\"\"", "temp=\"None\"",
+    "temp=\"--.-\"",    "temp=\"Connection Lost \"", "temp=\" N/A\t\""};
+
+Test(alarm_state, a_text_that_means_no_value_resolves_nothing)
+{
+    store_alarm("\"field\":\"temp\",\"condition\":\"equal\",\"limit\":\"FAULT\"");
+    write_at("a", 0, "temp=\"FAULT\"");
+    for (int i = 0; i < 8; i++) {
+        write_at("a", i * MINUTE + 1, no_values[i]);
+        cr_assert_eq(phase_at(i * MINUTE + 1), RULE_FIRING, "%s", no_values[i]);
+        cr_assert_str_eq(annotation("sensor"), "silent");
+        cr_assert_str_eq(site.outcome.no_data, "");
+    }
+    write_at("a", 9 * MINUTE, "temp=\"none\"");
+    cr_assert_eq(phase_at(9 * MINUTE), RULE_INACTIVE);
+}
+
+Test(alarm_state, a_text_that_means_no_value_is_silence_also_for_a_successor)
+{
+    static const char *const signs_of_life[] = {"temp=\"none\"", "temp=\"not offline\"",
+                                                "temp_float=0", "temp_boolean=false"};
+
+    store_alarm("\"field\":\"temp\",\"condition\":\"silent\",\"duration_ms\":%" PRId64, DAY);
+    for (int round = 0; round < 4; round++) {
+        int64_t time_ms = round * 2 * DAY;
+
+        write_at("a", time_ms, signs_of_life[round]);
+        cr_assert_eq(phase_at(time_ms), RULE_INACTIVE, "%s", signs_of_life[round]);
+        for (int i = 0; i < 8; i++)
+            write_at("a", time_ms + (i + 1) * MINUTE, no_values[i]);
+        if (round == 3)
+            write_marker("a", time_ms + 9 * MINUTE, "temp_float");
+        if (round % 2 == 0)
+            query_rig_seal(site.rig);
+        fail_over();
+        cr_assert_eq(phase_at(time_ms + DAY - 1), RULE_INACTIVE);
+        cr_assert_eq(phase_at(time_ms + DAY), RULE_FIRING);
+    }
+}
+
 Test(alarm_state, a_spike_fires_once_even_if_it_is_brief_and_late)
 {
     store_alarm(HOT);
@@ -554,12 +657,19 @@ static void make_history(uint64_t *seed, struct history *history)
 
 static void write_until(struct history *history, const char *id, int64_t time_ms)
 {
+    static const char *const texts[] = {[ALARM_GOOD] = "temp_string=\"20\"",
+                                        [ALARM_BAD] = "temp_string=\"300\"",
+                                        [ALARM_UNKNOWN] = "temp_string=\"offline\""};
+
     for (; history->written < ROWS && history->rows[history->written].time_ms <= time_ms;
          history->written++) {
         int64_t own_ms = history->rows[history->written].time_ms;
         enum alarm_reading reading = history->rows[history->written].reading;
+        bool is_text = own_ms / SECOND % 3 == 0;
 
-        if (reading == ALARM_UNKNOWN)
+        if (is_text)
+            write_at(id, own_ms, texts[reading]);
+        else if (reading == ALARM_UNKNOWN)
             write_marker(id, own_ms, "temp");
         else
             write_at(id, own_ms, reading == ALARM_BAD ? "temp=300" : "temp=20");
