@@ -1,7 +1,6 @@
 """Uplinks, gateways and the CLI learn their site's members and CA (client/common/net/site_directory.h)."""
 import json
 import re
-import shutil
 
 import pytest
 
@@ -97,10 +96,12 @@ def test_a_gateway_follows_its_site_and_reports_what_it_cannot_save(new_cluster)
         site.connect()
         eventually(lambda: f":{site.node.native}" in text_of(learned), "the gateway has saved nothing")
         obstacle = learned.with_name(learned.name + ".tmp")
-        (obstacle / "full").mkdir(parents=True)
+        parked = learned.with_name("obstacle")  # The gateway removes an empty folder, so move a full one.
+        (parked / "full").mkdir(parents=True)
+        parked.rename(obstacle)
         site.admin("ca", "rotate")
         eventually(lambda: "its old one is still trusted" in problems(site), lambda: problems(site))
-        shutil.rmtree(obstacle)
+        obstacle.rename(parked)
         eventually(lambda: "cannot save" not in problems(site), lambda: problems(site))
         assert site.admin("ca", "show") in learned.read_text()
         second, third = cluster.join(), cluster.join()
