@@ -20,10 +20,12 @@ from harness.target import Target
 from harness.tls import Pki, ask, configure, connect, settings, uri
 
 PAGE = ROOT / "docs/operate/security.md"
-ROLES = ["reader", "writer", "admin"]
+ROLES = ["reader", "writer", "editor", "admin"]
 RATES = ["rows-per-second", "bytes-per-second", "series-per-minute"]
 INVALID, BUSY, DENIED = 5, 8, 19  # Codes.
 ROW = "pump,id=7 v=1i 1700000000000000000\n"
+DASHBOARD = {"title": "Pumps", "panels": [{"kind": "value", "db": "plant", "query": "SELECT last(v) FROM pump"}]}
+ALARM = {"database": "plant", "table": "pump", "field": "v", "condition": "above", "limit": 1e9}
 
 
 class SecuredSite:
@@ -140,6 +142,14 @@ class SecuredSite:
         past_elections(attempt)
         return answer
 
+    def store(self, who, path, document):
+        """Whether the web UI may store a new document; otherwise it is denied."""
+        token = {"Authorization": f"Token {self.tokens[who]}"} if who in self.tokens else {}
+        answer = self.request(who, path + "&base=0", headers=token | {"X-Requested-With": "millrace"},
+                              data=json.dumps(document))
+        assert answer.status in (200, 401, 403), answer.text
+        return answer.status == 200
+
     def get(self, who, path, **options):
         """Whether a request works; otherwise it is denied."""
         answer = self.request(who, path, **options)
@@ -220,7 +230,11 @@ OPERATIONS = {
         site.message(who, "plant"), site.publish(who), site.get(who, "/api/v1/write", data=b"\0"),
         site.get(who, "/v1/metrics", data=b"\n\0"), site.get(who, "/v1/metrics/try", data=b"\n\0"),
         *(site.get(who, path, data=ROW) for path in ("/write?db=plant", "/api/v2/write", "/api/v3/write_lp"))],
-    "Deletes, scrubs, and changes to databases, members, the feature level, roles and tokens": lambda site, who: [
+    "Changes to dashboards and alarms": lambda site, who: [
+        site.store(who, f"/page/dashboards?name=of-{who}", DASHBOARD),
+        site.store(who, f"/page/alarms?id=of-{who}", ALARM | {"name": who})],
+    "Deletes, scrubs, and changes to databases, members, the feature level, roles, tokens and other "
+    "documents": lambda site, who: [
         site.run(who, "db", "create", f"of-{who}"),
         site.run(who, "db", "alter", f"of-{who}", "--retention", "1d"),
         site.run(who, "query", 'DROP DATABASE "none"'),

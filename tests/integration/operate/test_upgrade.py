@@ -13,8 +13,9 @@ REFUSED = 1  # Exit code of a program that cannot run with these files.
 LEVEL = 11
 # What it says then, by the level that it speaks.
 # Releases that know the charter read it first. It has its new version once the node has the site map.
+# If no version has changed since a release, it stops at the site's level.
 REFUSAL = (r"(meta.mrc|charter): (written in version \d+, this program|unsupported format version \d+; this release) "
-           "reads")
+           rf"reads|meta.mrc: the site is at feature level {LEVEL}, but this release supports only")
 
 
 def change(node, programs):
