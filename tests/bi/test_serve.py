@@ -73,10 +73,12 @@ def test_mistakes_leave_the_server_running(served):
                              (SERVE + "s", 'no database "plants"'),
                              (SERVE + " --listen 198.18.5.99", "cannot listen on 198.18.5.99"),
                              (SERVE + " --port 7400", "in use"),
-                             (SERVE + " --port 5432", "in use by the PostgreSQL cluster"),
-                             ("millrace sql --db plant -c SELECT --tls-ca /etc/millrace/tls/ca.crt", "with sudo")):
+                             (SERVE + " --port 5432", "in use by the PostgreSQL cluster")):
         done = served.attempt(command)
         assert done.returncode == 1 and message in done.stderr, done
+    for command, code in ("sql --db plant -c SELECT", 3), ("sql -c SELECT --node 127.0.0.1", 1), ("status", 3):
+        done = served.attempt(f"millrace {command} --tls-ca /etc/millrace/tls/ca.crt")
+        assert done.returncode == code and "with sudo" in done.stderr, done
     done = served.attempt(f"sudo sh -c 'read -r MILLRACE_TOKEN; export MILLRACE_TOKEN; {SERVE[5:]} "
                           "--node 127.0.0.1 --tls-ca /etc/millrace/tls/ca.crt'", served.fleet.token("s5") + "\n")
     assert done.returncode == 1 and "needs an admin" in done.stderr, done
@@ -165,3 +167,6 @@ def test_the_port_can_change(served):
     served.port = 6543
     assert served.as_owner(COUNT) == "5760"
     served.ssh("sudo millrace sql refresh")
+    served.ssh(SERVE + " --port 5433")  # The firewall admits the other tests only there.
+    served.port = 5433
+    assert must(served.psql(COUNT)) == "5760\n"

@@ -63,7 +63,11 @@ int cli_failed(const char *command, const struct millrace *m, enum millrace_code
     const char *why = millrace_last_error(m);
 
     cli_error(command, 0, "%s: %s", millrace_code_name(code), *why ? why : "no details");
-    if (code == MILLRACE_UNAVAILABLE && m == NULL)
+    if (code == MILLRACE_UNAVAILABLE && strstr(why, ".sock: connect: permission denied") != NULL)
+        fputs("The admin socket is not open to this user. Run the command with sudo, or pass\n"
+              "--node HOST:PORT and a token.\n",
+              stderr);
+    else if (code == MILLRACE_UNAVAILABLE && m == NULL)
         fputs(
             "Specify the native ports of the nodes with --node HOST:PORT[,...] or $MILLRACE_NODE.\n"
             "To try Millrace, start a site on this machine with `millrace local up`.\n",
