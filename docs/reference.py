@@ -196,8 +196,8 @@ def faults_of(page: pathlib.Path, reference: Reference, others: str) -> typing.I
 
 def check(root: pathlib.Path, reference: Reference) -> list[str]:
     sources = [*root.glob("client/millrace*.h"), *root.glob("ansible/roles/*/meta/*.yml"),
-               *root.glob("client/postgresql/*.cmake")]
-    # Functions of the library, targets of CMake and variables of the playbooks begin as metrics do.
+               *root.glob("client/postgresql/*.cmake"), *root.glob("client/cli/sql/*.py")]
+    # Functions of the library, targets of CMake, variables of the playbooks and names in SQL begin as metrics do.
     others = "".join(path.read_text() for path in sources)
     # The gateway has metrics of its own, most of them only while it has devices or uplinks.
     for path in root.glob("client/gateway/gateway_metrics.c"):
