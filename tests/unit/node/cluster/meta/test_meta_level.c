@@ -188,7 +188,7 @@ Test(meta_level, never_falls_and_never_passes_what_this_program_speaks)
     bytes_put_u32(&body, LEVEL + 1);
     cr_assert_eq(meta_propose(meta, ENTRY_LEVEL, &body, &index), ERR_OK);
     cr_assert_eq(meta_apply(meta, 3, proposed[2]), ERR_VERSION);
-    cr_assert_not_null(strstr(err_detail(), "feature level 11, but this release supports only 10"));
+    cr_assert_not_null(strstr(err_detail(), "feature level 12, but this release supports only 11"));
     bytes_fini(&body);
     close_meta();
 }
