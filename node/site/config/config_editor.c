@@ -182,14 +182,19 @@ static enum err check_rate(const struct config_editors *editors, const struct wo
                    CONFIG_EDITOR_BURST, (rested_ms - limit_ms + 999) / 1000);
 }
 
-void config_editor_count(struct config_editors *editors, const struct worker *worker,
-                         struct slice client, const struct config_request *change)
+uint64_t *config_editor_bucket(struct config_editors *editors, struct slice client,
+                               const struct config_request *change)
 {
-    uint64_t *rested_ms = &editors->rested_ms[bucket_of(client)], now_ms = worker_now_ms();
+    if (change->flags != 0 || !alarm_document_is_name(change->edits[0].edit.name))
+        return NULL;
+    return &editors->rested_ms[bucket_of(client)];
+}
 
-    if (change->flags == 0 && alarm_document_is_name(change->edits[0].edit.name))
-        *rested_ms = (*rested_ms > now_ms ? *rested_ms : now_ms) +
-                     worker_options(worker)->limits.query_time_ms;
+void config_editor_charge(uint64_t *bucket, const struct worker *worker)
+{
+    uint64_t now_ms = worker_now_ms();
+
+    *bucket = (*bucket > now_ms ? *bucket : now_ms) + worker_options(worker)->limits.query_time_ms;
 }
 
 /* ---- A change ------------------------------------------------------------------------------ */

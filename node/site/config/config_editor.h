@@ -39,8 +39,12 @@ MUST_CHECK enum err config_editor_check(const struct config_editors *editors,
                                         const struct worker *worker, const struct documents *stored,
                                         struct slice client, const struct config_request *change);
 
-/** Count a change that has passed config_editor_check() and was served. */
-void config_editor_count(struct config_editors *editors, const struct worker *worker,
-                         struct slice client, const struct config_request *change);
+/** The bucket that pays for a change that has passed config_editor_check(), or NULL if it is free.
+ * Serving a change may complete and free its request, so call this first. */
+uint64_t *config_editor_bucket(struct config_editors *editors, struct slice client,
+                               const struct config_request *change);
+
+/** Charge a change that was served to its bucket. */
+void config_editor_charge(uint64_t *bucket, const struct worker *worker);
 
 #endif

@@ -123,9 +123,12 @@ static enum err serve(struct meta_service *service, const struct service_call *c
         return err;
     err = check_permission(own, call, &config);
     if (err == ERR_OK && config.op == CONFIG_CHANGE) {
+        uint64_t *bucket =
+            call->is_privileged ? NULL : config_editor_bucket(&own->editors, call->client, &config);
+
         err = config_change_serve(node, call->client, &config, request);
-        if (err == ERR_OK && !call->is_privileged)
-            config_editor_count(&own->editors, own->worker, call->client, &config);
+        if (err == ERR_OK && bucket != NULL)
+            config_editor_charge(bucket, own->worker);
     } else if (err == ERR_OK && config.op >= CONFIG_TEST_FIRING && config.op <= CONFIG_DISMISS) {
         err = ruler_serve_webhook(&config, request);
     } else if (err == ERR_OK && config.op == CONFIG_CENTER) {
