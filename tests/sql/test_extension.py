@@ -95,7 +95,8 @@ def test_failures_and_rescans_leak_nothing(server, site):
         return [int(re.search(rf"{name}:\s*(\d+)", status)[1]) for name in ("Threads", "RssAnon")] + [
             len(list(sql.process().glob("fd/*")))]
 
-    (threads, kib, files), after = work(100, 1000), work(1000, 20000)
+    # The first round is as long, since a scan keeps results up to work_mem, which malloc() does not return.
+    (threads, kib, files), after = work(100, 20000), work(1000, 20000)
     print(f"threads, KiB and files: {[threads, kib, files]}, and then {after}")
     assert after[0] == threads and after[1] < kib + 512 and after[2] == files
 
