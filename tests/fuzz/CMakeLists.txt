@@ -1,9 +1,7 @@
 # fuzz_NAME.c feeds one decoder with bytes from anybody; corpus/NAME holds its seeds, and what a
 # fuzzer found once. Golden files are seeds, too: they are always of the formats of today.
-#   preset fuzz (clang)  fuzz.NAME is a libFuzzer program; the test runs it for FUZZ_SECONDS
+#   preset fuzz (clang)  fuzz.NAME is a libFuzzer program; the test runs it for $FUZZ_SECONDS, or 10
 #   all others           replay.c runs the seeds through it, with any compiler and sanitizer
-set(FUZZ_SECONDS 10 CACHE STRING "How long each fuzz test runs")
-
 set(golden ${CMAKE_CURRENT_BINARY_DIR}/golden)
 file(GLOB_RECURSE golden_files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tests/golden/*)
 add_custom_command(OUTPUT ${golden}/made
@@ -31,8 +29,8 @@ foreach(file ${files})
         file(MAKE_DIRECTORY ${found}/inputs)
         target_link_options(fuzz.${name} PRIVATE -fsanitize=fuzzer)
         add_test(NAME fuzz.${name}
-            COMMAND sh -c [[exec "$0" -seed="${SEED:-1}" "$@"]] $<TARGET_FILE:fuzz.${name}>
-                    -max_total_time=${FUZZ_SECONDS} -timeout=10 -rss_limit_mb=2048
+            COMMAND sh -c [[exec "$0" -seed="${SEED:-1}" -max_total_time="${FUZZ_SECONDS:-10}" "$@"]]
+                    $<TARGET_FILE:fuzz.${name}> -timeout=10 -rss_limit_mb=2048
                     -verbosity=0 -print_final_stats=1 -artifact_prefix=${found}/
                     ${found}/inputs ${seeds})
     else()

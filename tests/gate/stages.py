@@ -102,6 +102,8 @@ FRESH_SEED = f"SEED={os.environ.get('SEED') or random.randrange(2, 1 << 30)}"
 SEEDED_FILES = " ".join(str(path.relative_to(ROOT)) for path in sorted(ROOT.glob("tests/integration/*/test_*.py"))
                         if "SEED" in path.read_text())
 FUZZERS = build("fuzz", "fuzzers")
+FUZZING = [ctest(f"search-fuzz-{number}", FUZZERS, f"-L fuzz -I {number},,3",
+                 environment=f"{FRESH_SEED} FUZZ_SECONDS=60") for number in (1, 2, 3)]
 KILL_POINTS = [pytest(f"kill-points-{number}", "checked", "tests/integration/start/test_setup_kills.py",
                       environment=f"KILL_POINTS={part}") for number, part in parts(3)]
 
@@ -178,7 +180,7 @@ SWEEPS: dict[str, list[Stage]] = {
         ("the simulators and property tests", [
             ctest("search-sim", build("checked", "simulators"), "-L search", environment=FRESH_SEED),
             ctest("search-unit", build("checked", "unit_tests"), "-R '^unit[.]'", environment=FRESH_SEED)]),
-        ("each fuzzer for 10 seconds", [ctest("search-fuzz", FUZZERS, "-L fuzz", environment=FRESH_SEED)]),
+        *(("a third of the fuzzers, each for a minute", [step]) for step in FUZZING),
         ("the cluster tests that have a seed", [
             clusters("search-clusters", "checked", SEEDED_FILES, environment=FRESH_SEED)]),
         *(("init and join, killed at a third of all points", [step]) for step in KILL_POINTS)],
