@@ -20,7 +20,7 @@ ROWS = "".join(f"tank,id=t{i % 10} level={i},volume={i}i {1_700_000_000 + i}0000
 def example(node, words, paths, without=None):
     """Run the example on the manual's page that has these words, with other paths. Returns its output."""
     page = (ROOT / "docs/operate/backup.md").read_text()
-    code, = (code for code in re.findall(r"^```sh\n(.*?)^```$", page, re.DOTALL | re.MULTILINE) if words in code)
+    code, = (code for code in re.findall(r"^ *```sh\n(.*?)^ *```$", page, re.DOTALL | re.MULTILINE) if words in code)
     code = "".join(line for line in code.splitlines(True) if not without or without not in line)
     for path, own in {"sudo ": "", "/var/lib/millrace": node.dir, **paths}.items():
         code = code.replace(path, str(own))
