@@ -23,7 +23,7 @@
  *           reading rows that had not arrived by then fails with MILLRACE_CANCELED.
  * FAILOVER  A query is retried at another node if it changes nothing and no rows have arrived. From
  *           feature level 8, a single SELECT of raw rows also resumes after its last row, if its
- *           node fails or its reader pauses for long. docs/reference/c-library.md has the details.
+ *           node fails or its reader pauses for long. docs/write/c-library.md has the details.
  * ERRORS    After any failed call of this header, millrace_last_error(NULL) on the same thread says
  *           why.
  * THREADS   Using or releasing a cursor or a stream counts as using its client, until the

@@ -163,9 +163,8 @@ def test_a_port_in_use_keeps_the_old_configuration_and_the_manual_lists_all_metr
         text = gateway.get()
     assert 'database="quo\\"ted"}' in text
     names = set(re.findall(r"# TYPE (\w+)", text))
-    pages = "".join((ROOT / "docs" / page).read_text()
-                    for page in ("operate/gateway.md", "write/opcua.md", "write/scraping.md"))
-    assert names == set(re.findall(r"\| `(millrace_gateway_\w+)`", pages))
+    page = (ROOT / "docs/operate/gateway.md").read_text()
+    assert names == set(re.findall(r"`(millrace_gateway_\w+)`", page))
     alerts = (ROOT / "ansible/roles/observe/files/alerts.yml").read_text()
     assert names > set(re.findall(r"millrace_gateway_\w+", alerts)) > set()
 

@@ -146,11 +146,13 @@ def test_excerpts_of_the_example_program_are_in_it(tmp_path):
     program = (ROOT / "docs/example.c").read_text()
     excerpts = re.findall(r"^```c\n(.*?)^```$", (ROOT / "docs/write/c-library.md").read_text(),
                           re.DOTALL | re.MULTILINE)
-    message, = [text for text in excerpts if text not in program]  # The single-row message stands alone.
-    (tmp_path / "message.c").write_text(
-        f"#include <stdio.h>\n#include <millrace_messages.h>\nvoid f(int64_t time_ns) {{{message}}}")
-    done = run("cc", "-fsyntax-only", "-Wall", "-Werror", f"-I{ROOT}/client", tmp_path / "message.c")
-    assert len(excerpts) > 1 and done.returncode == 0, done.stderr
+    message, feed = [text for text in excerpts if text not in program]  # These two stand alone.
+    (tmp_path / "alone.c").write_text(
+        "#include <stdio.h>\n#include <unistd.h>\n#include <millrace_changes.h>\n#include <millrace_messages.h>\n"
+        f"void f(int64_t time_ns) {{{message}}}\n"
+        f"void g(struct millrace *m, millrace_changes_cb on_rows, void *ctx) {{{feed}}}\n")
+    done = run("cc", "-fsyntax-only", "-Wall", "-Werror", f"-I{ROOT}/client", tmp_path / "alone.c")
+    assert len(excerpts) > 2 and done.returncode == 0, done.stderr
 
 
 def test_excerpts_of_the_embedded_examples_are_in_them():
@@ -160,12 +162,13 @@ def test_excerpts_of_the_embedded_examples_are_in_them():
     assert excerpts and [text for text in excerpts if text not in programs] == []
 
 
-def test_reference_of_the_library_names_every_public_function():
-    headers = "".join(path.read_text() for path in ROOT.glob("client/millrace*.h"))
-    functions = re.findall(r"^(?:MILLRACE_API|static inline) [^(;]*?\b(millrace_\w+)\(", headers, re.MULTILINE)
-    page = (ROOT / "docs/reference/c-library.md").read_text()
-    assert {"millrace_open", "millrace_double", "millrace_changes_state"} <= set(functions)
-    assert [name for name in functions if f"`{name}(" not in page] == []
+def test_page_of_the_library_links_every_header_and_names_only_public_functions():
+    headers = sorted(ROOT.glob("client/millrace*.h"))
+    functions = re.findall(r"^(?:MILLRACE_API|static inline) [^(;]*?\b(millrace_\w+)\(",
+                           "".join(path.read_text() for path in headers), re.MULTILINE)
+    page = (ROOT / "docs/write/c-library.md").read_text()
+    assert sorted(re.findall(r"\(\.\./\.\./client/(\w+\.h)\)", page)) == [path.name for path in headers]
+    assert set() < set(re.findall(r"`(millrace_\w+)\(", page)) <= set(functions)
 
 
 def test_three_nodes_run_with_the_configuration_of_the_manual(tmp_path):
