@@ -48,6 +48,7 @@ def settings_page(reference: str, version: str) -> str:
                        for path, text in SETTING.findall(reference))
     return (head("millraced.yaml", 5, version, "settings of a Millrace node") +
             ".SH SETTINGS\nA.B stands for the key B in the section A of this YAML file.\n"
+            "A setting is empty by default unless its entry says otherwise.\n"
             f"{settings}.SH SEE ALSO\n.BR millraced (8)\n")
 
 

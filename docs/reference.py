@@ -12,6 +12,7 @@ A part stands between two comments in its page, and everything outside of them i
 --check also looks through all pages for links to files and headings that are not there, and for
 settings and metrics that no node has.
 """
+import collections
 import os
 import pathlib
 import re
@@ -37,6 +38,10 @@ FILES = ("c", "h", "py", "sh", "md", "yaml", "yml", "log", "key")
 # the name of a node's, and one that can only be stored.
 OTHER_SETTINGS = {"site.buffer", "site.drain", "alertmanager.password"}
 COLUMNS = 120  # Of a page.
+# An option in --help, or the definition of a word such as TIME. Either can continue on further lines.
+ENTRY = re.compile(r"^(?:  -|[A-Z]+  ).*\n(?: {3,}.*\n)*", re.MULTILINE)
+SUBCOMMANDS = ["cluster invite", "uplink invite", "uplink verify"]  # These have a --help of their own.
+ALERTS = ROOT / "ansible/roles/observe/files/alerts.yml"
 
 
 class Reference(typing.NamedTuple):
@@ -49,6 +54,11 @@ def run(*command: str | pathlib.Path) -> str:
     """What a program prints, whatever settings this environment has for it."""
     env = {name: value for name, value in os.environ.items() if not name.startswith("MILLRACE_")}
     return subprocess.run(command, check=True, capture_output=True, text=True, env=env).stdout
+
+
+def item(text: str) -> str:
+    """An item of a list."""
+    return textwrap.fill(f"- {text}", COLUMNS, subsequent_indent="  ", break_on_hyphens=False) + "\n"
 
 
 # ---- Settings ------------------------------------------------------------------------------------
@@ -75,11 +85,14 @@ def settings_list(config: str) -> str:
     """A list for each section: what a setting does, what is allowed, the default."""
     sections: dict[str, list[str]] = {}
     for path, comment in settings_in(config):
-        if len(comment) > 1 and path != "cluster.nodes":
+        if comment[-1] == "default: none":
+            comment.pop()
+        elif len(comment) > 1 and path != "cluster.nodes":
             comment[-1] = f"({comment[-1]})"
-        text = textwrap.fill(f"- `{path}`: {' '.join(comment)}", COLUMNS, subsequent_indent="  ",
-                             break_on_hyphens=False)
-        sections.setdefault(path.rpartition(".")[0], []).append(f"{text}\n")
+        text = " ".join(comment)
+        if path.endswith("port"):
+            text = re.sub(r"[01] to 65535; ", "", text)
+        sections.setdefault(path.rpartition(".")[0], []).append(item(f"`{path}`: {text}"))
     return "\n".join(f"### {section or 'In no section'}\n\n{''.join(items)}"
                      for section, items in sections.items())
 
@@ -97,50 +110,92 @@ def read_metrics(programs: pathlib.Path) -> str:
         return str(node.get("/metrics")[1])
 
 
-def metrics_tables(text: str) -> str:
-    """A table for each type, and one for what each shard has."""
+def metrics_lists(text: str) -> str:
+    """A list for each type, one for what each shard has, and one for what only the meta leader has."""
     by_shard = set(re.findall(r"^(\w+)\{shard=", text, re.MULTILINE))
     helps = dict(re.findall(r"^# HELP (\S+) (.*)$", text, re.MULTILINE))
-    kinds: dict[str, list[str]] = {}
+    lists: dict[str, list[str]] = {}
     for name, kind in sorted(re.findall(r"^# TYPE (\S+) (.*)$", text, re.MULTILINE)):
-        title = "Of each shard, by the label `shard`" if name in by_shard else f"{kind}s".title()
-        kinds.setdefault(title, []).append(f"| `{name}` | {helps[name].rstrip('.')} |\n")
-    return "\n".join(f"### {title}\n\n| Metric | Description |\n|---|---|\n{''.join(rows)}"
-                     for title, rows in sorted(kinds.items()))
+        description, on_leader = re.subn(r"; only on the meta leader$", "", helps[name].rstrip("."))
+        title = f"{kind}s".title() + " that only the meta leader has" * on_leader
+        lists.setdefault("Of each shard, by the label `shard`" if name in by_shard else title, []).append(
+            item(f"`{name}`: {description}"))
+    return "\n".join(f"### {title}\n\n{''.join(items)}" for title, items in sorted(lists.items()))
+
+
+def alerts_list(rules: str) -> str:
+    """The names of the alerts that have a fixed severity."""
+    names: dict[str, list[str]] = {}
+    for rule in rules.split("- alert: ")[1:]:
+        if found := re.search(r"severity: (\w+)", rule):
+            names.setdefault(found[1], []).append(f"`{rule.split()[0]}`")
+    return "".join(item(f"**{severity.title()}:** {', '.join(sorted(set(names[severity])))}")
+                   for severity in sorted(names))
 
 
 # ---- Commands ------------------------------------------------------------------------------------
 
 
+def words_of(entry: str) -> str:
+    return " ".join(entry.split())
+
+
+def shared_entries(helps: list[str]) -> tuple[dict[str, str], dict[str, str]]:
+    """The entries that most commands have, which are the connection options, and those that several have.
+
+    Each maps the words of an entry to its lines. A name must have one meaning, so only its most frequent text counts.
+    """
+    entries = [entry for text in helps for entry in ENTRY.findall(text)]
+    lines = {words_of(entry): entry for entry in entries}
+    connection: dict[str, str] = {}
+    common: dict[str, str] = {}
+    counts = collections.Counter(map(words_of, entries))
+    for words, count in counts.items():
+        namesakes = (other for other in counts if other.split()[0] == words.split()[0])
+        if count > 1 and words == max(namesakes, key=counts.__getitem__):
+            (connection if count > len(helps) / 2 else common)[words] = lines[words]
+    return connection, common
+
+
+def without_shared(text: str, connection: dict[str, str], common: dict[str, str]) -> tuple[str, bool]:
+    """A command's help without the shared descriptions, and whether it has all connection options.
+
+    The other shared options keep their names and places, since a help can refer to a range of its options.
+    """
+    connects = set(connection) <= set(map(words_of, ENTRY.findall(text)))
+
+    def shorten(found: re.Match[str]) -> str:
+        entry, words = found[0], words_of(found[0])
+        if words not in connection | common:
+            return entry
+        if not entry.startswith(" ") or (connects and words in connection):
+            return ""
+        name = re.sub(r"(?s)(?<= )[a-z].*", "", entry)  # The description begins with the first word in lowercase.
+        return f"{name}({'connection' if words in connection else 'common'})\n"
+
+    return ENTRY.sub(shorten, text), connects
+
+
+def section(title: str, text: str, connects: bool = False) -> str:
+    note = "Accepts the [connection options](#millrace-connection-options).\n\n" if connects else ""
+    text = re.sub(r"\n{3,}", "\n\n", text.rstrip())
+    return f"## {title}\n\n{note}```text\n{text}\n```\n"
+
+
 def commands_text(programs: pathlib.Path) -> str:
-    """What --help prints for each command and program. Connection options and usual exit codes are listed once."""
-    # `millrace token` adds only --role. The description of an option can continue on further lines.
-    shared = re.findall(r"^  --(?!role ).*(?:\n {3,}.*)*", run(programs / "millrace", "token", "--help"),
-                        re.MULTILINE)
+    """What --help prints for each command and program. What several commands share is stated once."""
     overview = run(programs / "millrace", "--help")
-    exit_codes = overview.splitlines()[-1]
-
-    def section(title: str, *command: str) -> str:
-        text, note = run(programs / command[0], *command[1:], "--help"), ""
-        if all(f"{option}\n" in text for option in shared):
-            for option in shared:
-                text = text.replace(f"{option}\n", "")
-            note = "Accepts the [connection options](#millrace-connection-options).\n\n"
-        if command[1:]:
-            text = text.removesuffix(f"{exit_codes}\n")
-        text = text.rstrip().replace("\n\n\n", "\n\n")
-        return f"## {title}\n\n{note}```text\n{text}\n```\n"
-
-    names = re.findall(r"^  millrace ([a-z]+)  ", overview, re.MULTILINE)
-    return "\n".join([section("millrace", "millrace"),
-                      "\n".join(["## millrace connection options\n", "```text", *shared, "```\n"]),
-                      *(section(f"millrace {name}", "millrace", name) for name in names),
-                      section("millrace cluster invite", "millrace", "cluster", "invite"),
-                      section("millrace uplink invite", "millrace", "uplink", "invite"),
-                      section("millrace uplink verify", "millrace", "uplink", "verify"),
-                      section("millraced", "millraced"),
-                      section("millrace-gateway", "millrace-gateway"),
-                      section("millrace-loadgen", "millrace-loadgen")])
+    exit_codes = overview.splitlines(keepends=True)[-1]
+    helps = {name: run(programs / "millrace", *name.split(), "--help").removesuffix(exit_codes)
+             for name in re.findall(r"^  millrace ([a-z]+)  ", overview, re.MULTILINE) + SUBCOMMANDS}
+    connection, common = shared_entries(list(helps.values()))
+    return "\n".join([
+        section("millrace", overview),
+        section("millrace connection options", "".join(connection.values())),
+        section("millrace common options", "".join(sorted(common.values()))),
+        *(section(f"millrace {name}", *without_shared(text, connection, common)) for name, text in helps.items()),
+        *(section(name, run(programs / name, "--help"))
+          for name in ("millraced", "millrace-gateway", "millrace-loadgen"))])
 
 
 # ---- The pages -----------------------------------------------------------------------------------
@@ -150,8 +205,8 @@ def read_programs(programs: pathlib.Path) -> Reference:
     config = run(programs / "millraced", "--dev", "/var/lib/millrace", "--print-config")
     metrics = read_metrics(programs)
     return Reference(
-        {"settings": settings_list(config), "metrics": metrics_tables(metrics),
-         "commands": commands_text(programs)},
+        {"settings": settings_list(config), "metrics": metrics_lists(metrics),
+         "alerts": alerts_list(ALERTS.read_text()), "commands": commands_text(programs)},
         {path for path, _ in settings_in(config)},
         set(re.findall(r"^# TYPE (\S+)", metrics, re.MULTILINE)))
 
@@ -233,7 +288,14 @@ def self_test() -> int:
         if (words is None and faults) or (words and not any(words in fault for fault in faults)):
             failures += 1
             print(f"{title}: expected {words or 'no fault'}, found {faults}")
-    print(f"self-test: {len(cases)} cases, {failures} failures")
+    # An option that only one command has must never count as shared, whichever command that is.
+    node, db = "  --node HOST  nodes\n", "  --db NAME    database\n"
+    helps = [f"{node}  --role ROLE  roles\n", node + db, node + db, f"{node}  --db NAME    a filter\n"]
+    shortened = [without_shared(text, *shared_entries(helps))[0] for text in helps]
+    if shortened != ["  --role ROLE  roles\n", *["  --db NAME    (common)\n"] * 2, "  --db NAME    a filter\n"]:
+        failures += 1
+        print(f"shared options: found {shortened}")
+    print(f"self-test: {len(cases) + 1} cases, {failures} failures")
     return 1 if failures else 0
 
 
