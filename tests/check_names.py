@@ -5,8 +5,7 @@ A reader follows a name like ring.h, storage/base/ring.h or ring_push() in a com
 the file has to be in the tree, under that path or the end of it, and some code has to call or define the function.
 
 Headers and functions of libraries exist if some file includes or calls them; LIBRARIES has the few that are only spoken
-of. In capitals, or as a lone x, a part of a name stands for any: test_x.c, cli_NAME.c, message_put_X(). Decisions
-(docs/adr) describe the program of their time and are left out.
+of. In capitals, or as a lone x, a part of a name stands for any: test_x.c, cli_NAME.c, message_put_X().
 
 A reader also searches the troubleshooting page for a message. So each `quotation` in the first column of its tables
 headed "Message" has to be part of one string in the product's C code, with ... for anything that varies.
@@ -87,7 +86,7 @@ def prose_of(root: pathlib.Path, files: list[pathlib.Path]) -> Iterator[tuple[st
         name = path.relative_to(root).as_posix()
         if path.suffix in {".c", ".h"}:
             yield name, comments_only(path.read_text())
-        elif path.suffix == ".md" and not name.startswith("docs/adr/"):
+        elif path.suffix == ".md":
             yield name, path.read_text()
 
 
@@ -145,7 +144,6 @@ def self_test() -> int:
         "storage/base/ring.c": 'void ring_push(void) { free("gone.h gone()"); }\n',
         "tests/unit/test_ring.c": "/* tests/unit/test_x.c, test_NAME.c, test_*.c: https://example.org/gone.c */\n",
         "docs/page.md": "`storage/base/ring.h`, [page](page.md), `ring_push()`\n",
-        "docs/adr/0001-old.md": "`gone.c` and `gone()`\n",
         "node/disk.c": 'f("disk %" PRIu32 " is "\n  "full", "retry"); /* "is slow" */\n',
         "tests/unit/test_disk.c": 'f("is slow");\n',
         TROUBLESHOOTING: "| Message | Solution |\n|---|---|\n| `disk ... is full` | `df` |\n\n| `du` |\n",
@@ -160,6 +158,7 @@ def self_test() -> int:
         ("a variable", {"node/a.c": "int gone; /* gone() */\n"}, "there is no function gone()"),
         ("a pattern", {"node/a.c": "/* ring_get_X() */\n"}, "there is no function ring_get_X()"),
         ("a page", {"docs/page.md": "`client/ring.h`\n"}, "docs/page.md:1: there is no file client/ring.h"),
+        ("a design note", {"docs/adr/ring.md": "`ring_pop()`\n"}, "adr/ring.md:1: there is no function ring_pop()"),
         ("a README", {"node/README.md": "`ring_pop()`\n"}, "node/README.md:1: there is no function ring_pop()"),
         ("a reworded message", {"node/disk.c": 'f("disk %u has no space");\n'}, "md:3: there is no message `disk"),
         ("a message of comments and tests", {TROUBLESHOOTING: "| Message |\n| `is slow` |\n"}, "no message `is slow`"),

@@ -3,7 +3,7 @@
  *
  * A commit writes at least one page of the log, however small it is. The budget is a token bucket
  * of bytes. While it has tokens, nothing is delayed. Once it is empty, commits are *paced*: they
- * share one write per interval. docs/adr/0072-a-write-budget.md has the reasons.
+ * share one write per interval. docs/adr/small-commits.md has the reasons.
  *
  *         release   write    late write                          release   write
  *     -------|--------|----------|----------------------------------|--------|------> time of day

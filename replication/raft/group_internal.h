@@ -30,7 +30,7 @@
 #include "storage/base/thread.h"
 
 static_assert(RAFT_VERSION_NUMBER == 2201,
-              "the ownership rules of raft_step() change after 0.22.1: docs/adr/0001-libraft.md");
+              "the ownership rules of raft_step() change after 0.22.1: docs/adr/raft.md");
 static_assert((int)GROUP_COMMAND == RAFT_COMMAND && (int)GROUP_BARRIER == RAFT_BARRIER &&
                   (int)GROUP_CHANGE == RAFT_CHANGE,
               "entry types are stored and sent with the core's numbers");
