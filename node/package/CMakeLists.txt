@@ -27,6 +27,14 @@ install(PROGRAMS first-certs.sh DESTINATION share/millrace COMPONENT daemon)
 # Many sites have no link, so the manual is installed with the programs.
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION share/doc/millrace COMPONENT daemon
     PATTERN *.py EXCLUDE PATTERN __pycache__ EXCLUDE PATTERN CMakeLists.txt EXCLUDE)
+# The manual links to these files, so they keep their places beside it.
+foreach(file CHANGELOG.md SECURITY.md ansible/README.md client/python/README.md
+        node/package/helm/README.md node/rollups/README.md client/millrace.h client/millrace_arrow.h
+        client/millrace_changes.h client/millrace_messages.h)
+    cmake_path(GET file PARENT_PATH folder)
+    install(FILES ${PROJECT_SOURCE_DIR}/${file} DESTINATION share/doc/millrace/${folder}
+        COMPONENT daemon)
+endforeach()
 install(FILES ${PROJECT_SOURCE_DIR}/docs/example.c
     DESTINATION share/doc/libmillrace-dev/examples COMPONENT development)
 

@@ -1,5 +1,6 @@
 """What is installed: by `cmake --install`, and for programs that use the library."""
 import os
+import re
 import shutil
 
 import pytest
@@ -26,6 +27,14 @@ def test_install_has_all_parts(prefix):
         page, = prefix.glob(f"share/man/man?/{program}.?.gz")
         assert "--help" in output_of("man", "--local-file", page, environment={"MANWIDTH": "120"})
     assert (prefix / "lib/systemd/system/millraced.service").exists()
+
+
+def test_the_installed_manual_has_the_files_that_it_links_to(prefix):
+    manual = prefix / "share/doc/millrace/docs"
+    pages = [page for page in manual.glob("*/*.md") if page.parent.name not in ("adr", "internals")]
+    links = [(page, target) for page in pages for target in re.findall(r"\]\(([^)#:\s]+)[)#]", page.read_text())]
+    assert len(links) > len(pages) > 0
+    assert [(page.name, target) for page, target in links if not (page.parent / target).exists()] == []
 
 
 def test_the_example_of_the_gateway_is_valid(prefix):
