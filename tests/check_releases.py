@@ -40,7 +40,7 @@ def check(root: pathlib.Path, _build: pathlib.Path) -> tuple[int, list[str]]:
     if not (root / LIST).exists():
         return 0, []
     current = version_of((root / PROJECT).read_text())
-    released = re.findall(r"^#+ (?:Upgrading from )?(\d+\.\d+\.\d+)", (root / CHANGELOG).read_text(), re.M)
+    released = re.findall(r"^## (\d+\.\d+\.\d+)", (root / CHANGELOG).read_text(), re.M)
     earlier = [version for version in dict.fromkeys(released) if version != current]
     listed: list[tuple[str, int]] = []
     faults = []
@@ -80,7 +80,7 @@ def self_test() -> int:
         return 77
     first, previous = "0.9.0 KNOWN 1\n", "0.10.0 ABSENT 2 # A comment.\n"
     good = {PROJECT: "project(millrace VERSION 0.10.1 LANGUAGES C)\n", LIST: "# A comment.\n\n" + first + previous,
-            CHANGELOG: "## 0.10.1 (2026-01-03)\n## 0.10.0 (2026-01-02)\n### Upgrading from 0.9.0\n"}
+            CHANGELOG: "## 0.10.1 (2026-01-03)\n## 0.10.0 (2026-01-02)\n## 0.9.0\n"}
     return int(checks.self_test(check, good, [
         ("no previous release", {LIST: first}, "release 0.10.0 is missing"),
         ("no first release", {LIST: previous}, "release 0.9.0 is missing"),
