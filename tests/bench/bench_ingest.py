@@ -108,10 +108,10 @@ class Site(Server):
     """The nodes run `daemon`, and everything else comes from `programs`."""
 
     def __init__(self, resources: contextlib.ExitStack, programs: pathlib.Path, daemon: pathlib.Path,
-                 settings: list[str]) -> None:
+                 settings: list[str], nodes: int = 3) -> None:
         super().__init__(must(run(daemon, "--version")).split()[1], resources)
         self.daemon, self.settings = daemon, settings
-        self.cluster: Any = Cluster(self.dir, workers=None, programs=programs)
+        self.cluster: Any = Cluster(self.dir, nodes, workers=None, programs=programs)
         resources.callback(self.cluster.close)
         self.address = ["--nodes", self.cluster.natives()]
 
@@ -140,14 +140,15 @@ class Site(Server):
 
     def start_managed(self) -> None:
         first, *others = self.cluster.nodes
-        invitation = token_in(self.set_up(first, "init", "--name", "bench", "--nodes", 3))
+        output = self.set_up(first, "init", "--name", "bench", "--nodes", len(self.cluster.nodes))
         for node in others:
-            self.set_up(node, "join", invitation)
+            self.set_up(node, "join", token_in(output))
         must(first.run("cluster", "wait"))
         token = wait_success(lambda: first.run("token", "add", "devices", "--role", "reader,writer")).strip()
-        self.address += ["--tls-ca", first.config.parent / "tls/ca.crt", "--token", token]
-        wait_until(lambda: {leader for leader, _ in self.groups()} == {1, 2, 3}, "the leaders do not spread",
-                   pause_max=0.5)
+        self.ca = first.config.parent / "tls/ca.crt"
+        self.address += ["--tls-ca", self.ca, "--token", token]
+        wait_until(lambda: {leader for leader, _ in self.groups()} == {node.number for node in self.cluster.nodes},
+                   "the leaders do not spread", pause_max=0.5)
 
     def groups(self) -> list[tuple[int, int]]:
         """The leader and the term of the meta group and of each shard, as the first running node sees them."""

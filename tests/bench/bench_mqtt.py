@@ -8,6 +8,7 @@ import argparse
 import contextlib
 import pathlib
 import random
+import shutil
 import socket
 import statistics
 import subprocess
@@ -16,7 +17,6 @@ import time
 from typing import Any, Iterator
 
 from harness import Cluster, Load, release_ports, reserve_ports, wait_until
-from peers.figures import Figures, add_json_option
 from peers.usage import memory_mib
 
 # Connections, messages in flight on each, and messages in one write.
@@ -45,7 +45,7 @@ def mosquitto() -> Iterator[int]:
     with tempfile.NamedTemporaryFile("w") as config:
         config.write(f"listener {port} 127.0.0.1\nallow_anonymous true\nset_tcp_nodelay true\nlog_dest none\n")
         config.flush()
-        with subprocess.Popen(["/usr/sbin/mosquitto", "-c", config.name]) as broker:
+        with subprocess.Popen([shutil.which("mosquitto") or "/usr/sbin/mosquitto", "-c", config.name]) as broker:
             try:
                 wait_until(lambda: is_listening(port), "mosquitto does not start")
                 yield port
@@ -54,13 +54,11 @@ def mosquitto() -> Iterator[int]:
                 release_ports(port)
 
 
-def compare_rates(programs: str, rounds: int, with_native: bool) -> Figures:
-    figures = Figures()
+def compare_rates(programs: str, rounds: int) -> None:
     with site(programs) as cluster, mosquitto() as port:
         targets = {"millrace": ("--nodes", cluster.natives(), "--protocol", "mqtt"),
-                   "mosquitto": ("--target", f"127.0.0.1:{port}", "--protocol", "mqtt")}
-        if with_native:
-            targets["native messages"] = ("--nodes", cluster.natives(), "--protocol", "messages")
+                   "mosquitto": ("--target", f"127.0.0.1:{port}", "--protocol", "mqtt"),
+                   "native messages": ("--nodes", cluster.natives(), "--protocol", "messages")}
         for connections, in_flight, batch in SHAPES:
             rates: dict[str, list[float]] = {name: [] for name in targets}
             for _ in range(rounds):
@@ -69,11 +67,9 @@ def compare_rates(programs: str, rounds: int, with_native: bool) -> Figures:
                                    batch, "--warmup", "0.5", "--duration", "1.5", "--json", "-",
                                    programs=cluster.bin).summary()
                     rates[name].append(summary["acknowledged_rows_per_s"] / 1e3)
-                    figures.add(f"{connections} x {in_flight}", name, summary["acknowledged_rows_per_s"])
             print(f"{connections} x {in_flight}, thousands a second:", "; ".join(
                 f"{name} {statistics.median(values):.1f} ({min(values):.1f} to {max(values):.1f})"
                 for name, values in rates.items()), flush=True)
-    return figures
 
 
 def measure_idle(programs: str) -> None:
@@ -113,11 +109,9 @@ def main() -> None:
     parser.add_argument("bin", type=pathlib.Path, help="directory with the programs")
     parser.add_argument("--only", choices=("rates", "idle", "kills"))
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--without-native", action="store_true", help="in `rates`, send only MQTT")
-    add_json_option(parser)
     arguments = parser.parse_args()
     if arguments.only in (None, "rates"):
-        compare_rates(arguments.bin, arguments.rounds, not arguments.without_native).save(arguments.json)
+        compare_rates(arguments.bin, arguments.rounds)
     if arguments.only in (None, "idle"):
         measure_idle(arguments.bin)
     if arguments.only in (None, "kills"):

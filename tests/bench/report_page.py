@@ -1,47 +1,88 @@
-"""The text of docs/reference/benchmarks.md and of the README's table, for report.py.
+"""The workloads and the text of docs/reference/benchmarks.md and of the README's table, for report.py.
 
 Every result comes from the figures of a run. The prose gives only methods and reasons, since the next run could
 contradict any claim about which server is faster.
 """
+import csv
+import io
 import re
-import statistics
 import textwrap
-from typing import Any, Callable, Sequence, Union
+from typing import Any, NamedTuple, Sequence, Union
+
+from queries.loads import LOADS
 
 BEGIN = "<!-- tests/bench/report.py writes from here. -->"
 END = "<!-- tests/bench/report.py writes up to here. -->"
 COLUMNS = 120
-
-# The names of the servers in the benchmarks' results.
-SITE, NODE, BUDGET = "Millrace, three nodes", "Millrace, one node", "Millrace, 5 GB a day"
-VICTORIA, INFLUX, PROMETHEUS = "victoria-metrics", "influxdb", "Prometheus"
+MARGIN = 1.1  # Figures that differ by a smaller factor are a tie.
+LOSSES_SHOWN = 5
 
 Table = list[list[str]]  # The first row is the header.
 Block = Union[str, Table]  # A heading, a paragraph or a table.
 
-# By load of peers/floors.py: its title, and what its rate counts.
-WRITES = {
-    "many": ("Single-row messages, 500 in flight per connection, 100 per system call", "rows"),
-    "each": ("Single-row messages, 100 in flight, one per system call", "rows"),
-    "waiting": ("Single-row messages, one in flight", "rows"),
-    "wide10k": ("HTTP, ten fields, 10,000 lines per request", "points"),
-    "fields": ("C library, ten fields", "points"),
+
+class Peer(NamedTuple):
+    title: str
+    program: str
+    version_flag: str
+    acknowledges: str = ""  # Only for those that take timed writes.
+
+
+class Workload(NamedTuple):
+    title: str
+    flags: str  # For millrace-loadgen.
+
+
+class Recording(NamedTuple):
+    title: str
+    source: str
+
+
+OWN = "millrace"
+PEERS = {
+    "victoria": Peer("VictoriaMetrics", "victoria-metrics", "--version", "from memory, before any fsync"),
+    "influxdb": Peer("InfluxDB", "influxd", "version", "after an fsync on its one node"),
+    "mosquitto": Peer("mosquitto", "mosquitto", "-h", "without storing the message, which has no subscriber"),
+    "prometheus": Peer("Prometheus", "prometheus", "--version"),
+    "duckdb": Peer("DuckDB", "duckdb", "--version"),
 }
-COMPARED = {"single": "One line per request", "sensors": "One field, 1000 lines", "rows": "Ten fields, 1000 lines"}
-PANELS = ["one sensor, a day", "one sensor, a year", "all sensors, a day", "all sensors, a year"]
-SUM_OF_RATES = "`sum by` of rates, 240 steps"
-QUERIES = ["one series, a day at 1,441 steps", SUM_OF_RATES, "`histogram_quantile`, 240 steps",
-           "`topk` of rates, 240 steps", "label values of a metric"]
-OTHERS = {
-    "floors loads tls soak memory": "More write loads, baselines, TLS, sustained load, memory limits",
-    "ingest": "MQTT fleets with TLS, workers, a million series, reconnect storms",
-    "history singles panels queries rows frames years": "Queries among writes, large results, years of segments",
-    "trickle steady": "A quiet site beside its peers, and for an hour",
-    "connections kills subscriber modbus opcua": "Idle MQTT connections, node failures, brokers, Modbus, OPC UA",
-    "backlog drain outages pace down verify sites": "Uplinks",
-    "growth shards restart start delete drop": "Membership changes, spare shards, restarts, deletes",
-    "codec scan catalog store log lines payload": "One module each",
+TITLES = {OWN: "Millrace", **{name: peer.title for name, peer in PEERS.items()}}
+QUERY_PEERS = ("victoria", "prometheus", "influxdb", "duckdb")
+
+MESSAGES = "--protocol messages --workload sensors --series 10000 --connections 64"
+POSTS = "--protocol http --connections 4 --batch 1000"
+DEVICES = "--protocol mqtt --workload devices --connections 64"
+PIPELINED = Workload("Transactions, 500 in flight", f"{MESSAGES} --in-flight 500 --batch 100")
+
+# By section: its peers and its workloads.
+WRITES: dict[str, tuple[Sequence[str], list[Workload]]] = {
+    "native": ((), [PIPELINED, Workload("Transactions, one in flight", MESSAGES),
+                    Workload("C library, ten fields", "--workload rows")]),
+    "http": (("victoria", "influxdb"), [
+        Workload("HTTP, ten-field batches", f"{POSTS} --workload rows --series 1000"),
+        Workload("HTTP, one-field batches", f"{POSTS} --workload sensors --series 10000"),
+        Workload("HTTP, single lines", "--protocol http --connections 64 --workload single --series 1000")]),
+    "mqtt": (("mosquitto",), [Workload("MQTT, 1,000 in flight", f"{DEVICES} --in-flight 1000"),
+                              Workload("MQTT, 20 in flight", f"{DEVICES} --in-flight 20"),
+                              Workload("MQTT, one in flight", DEVICES)]),
 }
+FAULTS = {"none": "None", "killed": "The process is killed", "frozen": "The node stops responding"}
+
+# By the name of its folder. tests/bench/README.md says which parts are used.
+RECORDINGS = {
+    "beijing": Recording("Air quality, hourly", "UCI, Beijing Multi-Site Air Quality"),
+    "skab": Recording("Pump rig, every second", "Skoltech Anomaly Benchmark"),
+    "ett": Recording("Transformers, hourly", "Electricity Transformer Dataset"),
+    "office": Recording("Office, every minute", "`LuisM78/Occupancy-detection-data`"),
+    "cloudwatch": Recording("Server metrics", "Numenta Anomaly Benchmark"),
+    "temperatures": Recording("Temperatures with ten digits", "Numenta Anomaly Benchmark"),
+    "traffic": Recording("Road traffic", "Numenta Anomaly Benchmark"),
+    "gas": Recording("Gas sensors, hourly", "UCI, Air Quality"),
+    "room": Recording("Sensors of a room", "UCI, Room Occupancy Estimation"),
+}
+
+
+# ---- Text ------------------------------------------------------------------------------------------------------------
 
 
 def number(value: float) -> str:
@@ -54,12 +95,22 @@ def rate(value: float) -> str:
     rounded = float(f"{value:.3g}")
     for size, prefix in ((1e6, "M"), (1e3, "k")):
         if rounded >= size:
-            return f"{number(rounded / size)} {prefix}"
-    return number(rounded)
+            return f"{number(rounded / size)} {prefix}/s"
+    return f"{number(rounded)}/s"
 
 
-def capitalized(text: str) -> str:
-    return text[0].upper() + text[1:]
+def ms(value: float) -> str:
+    return f"{number(value)} ms"
+
+
+def listed(items: Sequence[str]) -> str:
+    return " and ".join(filter(None, [", ".join(items[:-1]), *items[-1:]]))
+
+
+def marked(texts: dict[str, str], costs: dict[str, float]) -> dict[str, str]:
+    """The text of the server with the lowest cost becomes bold, unless another ties with it."""
+    best, *others = sorted(costs, key=costs.__getitem__)
+    return texts | ({best: f"**{texts[best]}**"} if others and costs[others[0]] > MARGIN * costs[best] else {})
 
 
 def markdown(blocks: Sequence[Block]) -> str:
@@ -71,240 +122,263 @@ def markdown(blocks: Sequence[Block]) -> str:
         text = re.sub(r"\[.*?\]|`.*?`", lambda found: found[0].replace(" ", "\0"), " ".join(block.split()))
         return textwrap.fill(text, COLUMNS, break_long_words=False, break_on_hyphens=False).replace("\0", " ")
 
-    return "\n\n".join(map(text_of, blocks)) + "\n"
+    return "\n\n".join(map(text_of, filter(None, blocks))) + "\n"
+
+
+class Contest(NamedTuple):
+    """One workload, with the figure of each server as text, and as a cost, of which less is better."""
+    title: str
+    texts: dict[str, str]
+    costs: dict[str, float]
+
+    def rival(self) -> str:
+        return min((name for name in self.costs if name != OWN), key=self.costs.__getitem__)
+
+    def ratio(self) -> float:
+        """Above 1, the best peer is better than Millrace."""
+        return self.costs[OWN] / self.costs[self.rival()]
+
+    def row(self) -> list[str]:
+        rival = self.rival()
+        texts = marked(self.texts, {name: self.costs[name] for name in (OWN, rival)})
+        return [self.title, texts[OWN], f"{TITLES[rival]} {texts[rival]}"]
+
+
+def ranked(contests: Sequence[Contest]) -> list[Contest]:
+    """Those that have a peer, from Millrace's best to its worst."""
+    return sorted((contest for contest in contests if len(contest.costs) > 1), key=Contest.ratio)
+
+
+def extremes(contests: Sequence[Contest]) -> Table:
+    found = ranked(contests)
+    return [contest.row() for contest in found[:1] + found[1:][-1:]]
 
 
 class Report:
     def __init__(self, setup: dict[str, Any], figures: dict[str, Any]) -> None:
         self.setup, self.figures = setup, figures
+        self.queries = {(load, name): servers for load in LOADS for name, servers in figures[load].items()}
 
     # ---- Figures -----------------------------------------------------------------------------------------------------
 
-    def median(self, benchmark: str, row: str, column: str) -> float:
-        """For a benchmark that writes the format of peers/figures.py."""
-        return float(statistics.median(self.figures[benchmark][row][column]))
+    def present(self, peers: Sequence[str]) -> list[str]:
+        return [name for name in peers if name in self.setup["peers"]]
 
-    def median_of_runs(self, benchmark: str, figure: Callable[[Any], float], **wanted: str) -> float:
-        """For a benchmark that writes a list of the load generator's summaries."""
-        return statistics.median(map(figure, self.runs(benchmark, wanted)))
+    def versions(self) -> str:
+        return listed([f"{TITLES[name]} {version}" for name, version in self.setup["peers"].items()]) or "missing"
 
-    def runs(self, benchmark: str, wanted: dict[str, str]) -> list[Any]:
-        return [run for run in self.figures[benchmark] if wanted.items() <= run.items()]
+    def write_contests(self, section: str) -> list[Contest]:
+        contests = []
+        for title, servers in self.figures[section].items():
+            rates = {name: summary["acknowledged_points_per_s"] for name, summary in servers.items()}
+            contests.append(Contest(title, {name: rate(value) for name, value in rates.items()},
+                                    {name: 1 / value for name, value in rates.items()}))
+        return contests
 
-    def throughput(self, benchmark: str, unit: str, suffix: str, **wanted: str) -> str:
-        """Only acknowledged writes count. The cell also shows failed ones, so that a rate cannot hide them."""
-        value = self.median_of_runs(benchmark, lambda run: run[f"acknowledged_{unit}_per_s"], **wanted)
-        errors = sum(sum(run["errors"].values()) for run in self.runs(benchmark, wanted))
-        return rate(value) + suffix + (f" ({errors} errors)" if errors else "")
+    def query_contests(self) -> list[Contest]:
+        return [Contest(f"`{load}/{query}`", {name: ms(found["elapsed_ms"]) for name, found in servers.items()},
+                        {name: found["elapsed_ms"] for name, found in servers.items()})
+                for (load, query), servers in self.queries.items()]
 
-    def write_rate(self, load: str) -> str:
-        return self.throughput("writes", WRITES[load][1], f" {WRITES[load][1]}/s", load=load)
+    def disk_contests(self) -> list[Contest]:
+        contests = []
+        for recording, servers in self.figures["disk"].items():
+            sizes = {name: found["bytes"] / found["values"] for name, found in servers.items()}
+            contests.append(Contest(recording, {name: f"{size:.2f}" for name, size in sizes.items()}, sizes))
+        return contests
 
-    def write_latency(self, load: str, percentile: str) -> str:
-        return f"{number(self.median_of_runs('writes', lambda run: run['latency_us'][percentile], load=load) / 1e3)} ms"
+    @staticmethod
+    def score(ratios: Sequence[float]) -> tuple[int, int, int]:
+        """How many Millrace won, tied and lost."""
+        won, lost = sum(ratio * MARGIN < 1 for ratio in ratios), sum(ratio > MARGIN for ratio in ratios)
+        return won, len(ratios) - won - lost, lost
 
-    def compared_rate(self, load: str, server: str, suffix: str = "") -> str:
-        return self.throughput("compare", "points", suffix, data=load, server=server)
-
-    def bytes_per_value(self, server: str) -> str:
-        return number(self.median_of_runs("compare", lambda run: run["bytes_per_value"], data="stored-sensors",
-                                          server=server))
-
-    def panel_time(self, panel: str, server: str) -> str:
-        return f"{number(self.median('dashboards', f'after the import: {panel}', server))} ms"
-
-    def query_time(self, query: str, server: str) -> str:
-        return f"{number(self.median('promql', query, server))} ms"
-
-    def mqtt_rate(self, shape: str, server: str) -> str:
-        return rate(self.median("mqtt", shape, server))
-
-    def failover_time(self) -> str:
-        return f"{number(self.figures['failover']['first_ack_ms']['median'])} ms"
-
-    def daily_writes(self, server: str) -> str:
-        return f"{number(self.median('quiet', 'written in the median second, GB a day', server))} GB"
-
-    def live_delay(self, percentile: str) -> str:
-        return f"{number(self.median('uplink-delay', 'live delay, s', percentile))} s"
+    def score_against(self, peer: str, key: str) -> list[str]:
+        return list(map(str, self.score([servers[OWN][key] / servers[peer][key]
+                                         for servers in self.queries.values() if peer in servers])))
 
     # ---- Sections ----------------------------------------------------------------------------------------------------
 
     def environment(self) -> list[Block]:
-        setup, peers = self.setup, self.setup["peers"]
+        setup = self.setup
+        missing = [peer.title for name, peer in PEERS.items() if name not in setup["peers"]]
         return [
             "# Benchmarks",
-            f"""`tests/bench/report.py` generated this page from one run of commit {setup['commit']} (release
-            {setup['release']}) on {setup['date']}. The machine has {setup['machine']}. All processes share it,
-            including the load generator. Speed varies between machines and runs, so compare figures only within
-            this page.""",
-            f"""A site has three nodes with one worker each and four shards, unless stated otherwise, and acknowledges a
-            write after a quorum has fsynced it. The peers are single nodes from the distribution: VictoriaMetrics
-            {peers['victoria-metrics']}, InfluxDB {peers['influxdb']}, Prometheus {peers['prometheus']} and mosquitto
-            {peers['mosquitto']}. Each figure is the median of three rounds, in which the peers take turns. All data
-            is generated."""]
+            f"""`tests/bench/report.py` generated this page from the release build of commit {setup['commit']} (release
+            {setup['release']}) on {setup['date']}. The machine has {setup['cores']} ({setup['processor']}),
+            {setup['memory']} of memory, {setup['file_system']} and {setup['system']}. All nodes and the load generator
+            share it, so no figure includes a network. To measure your own hardware, see
+            [Load testing](../operate/load-testing.md).""",
+            f"""Millrace runs as a site from `millrace init`, with default settings. Its clients use TLS, verify the
+            certificate and send a token. The peers are {self.versions()}. Each is a single node without TLS or
+            authentication. In the source tree, `tests/bench/README.md` lists their settings.""",
+            f"**Warning:** this run lacks {listed(missing)}." if missing else "",
+            f"""Each figure comes from one run, and runs vary. The best figure of a row is bold only if it leads by more
+            than {MARGIN - 1:.0%}; anything closer counts as a tie. All data is generated, except under
+            [Disk space](#disk-space)."""]
+
+    def write_table(self, section: str) -> Table:
+        servers = [OWN, *self.present(WRITES[section][0])]
+        rows = [["Workload", *(heading for name in servers for heading in (TITLES[name], "P99"))]]
+        for title, texts, costs in self.write_contests(section):
+            rows.append([title, *(cell for name in servers for cell in (
+                marked(texts, costs)[name], ms(self.figures[section][title][name]["latency_us"]["p99"] / 1e3)))])
+        return rows
 
     def writes(self) -> list[Block]:
         return [
-            "## Write throughput",
-            """Each [load](../operate/load-testing.md) runs on a fresh site for two seconds after a warm-up, while the
-            nodes still enlarge their log files. Messages use 64 connections, and each is a transaction of one row. A
-            writer that waits for every response pays for [the hops of a commit](../internals/probes.md) each time.""",
-            [["Workload", "Throughput", "P50", "P99"],
-             *([title, self.write_rate(load), self.write_latency(load, "p50"), self.write_latency(load, "p99")]
-               for load, (title, _) in WRITES.items())]]
-
-    def identical_workloads(self) -> list[Block]:
-        servers = (SITE, NODE, VICTORIA, INFLUX)
-        return [
-            "## Identical workloads",
-            """Each server receives the same lines over HTTP for 1.5 s, from 64 connections for single lines and
-            otherwise from four. Rates are points a second. VictoriaMetrics acknowledges before any fsync.""",
-            [["Workload", SITE, NODE, "VictoriaMetrics", "InfluxDB"],
-             *([title, *(self.compared_rate(load, server) for server in servers)] for load, title in COMPARED.items()),
-             ["Bytes per value", *map(self.bytes_per_value, servers)]],
-            """The bytes are for a million rows of 200 sensors, with two decimal values, a counter and a state. They
-            count the peers' data files, and one replica's segments without the log and the series catalog."""]
-
-    def queries(self) -> list[Block]:
-        servers = (NODE, VICTORIA, PROMETHEUS)
-        return [
-            "## Dashboards",
-            """Both servers import a year of 200 sensors with a value every five minutes, and must return the same
-            means. Times run from the HTTP request to the last byte of the response, without a cache of results.""",
-            [["Panel", "Millrace", "VictoriaMetrics"],
-             *([capitalized(panel), self.panel_time(panel, SITE), self.panel_time(panel, VICTORIA)]
-               for panel in PANELS)],
-            "## PromQL",
-            """One node of each server holds 10,000 counters and 2000 histogram buckets for 65 minutes, and 100 gauges
-            for a day. Millrace scans on one core by default, and VictoriaMetrics on all.""",
-            [["Query", "Millrace", "VictoriaMetrics", "Prometheus"],
-             *([capitalized(query), *(self.query_time(query, server) for server in servers)] for query in QUERIES)]]
-
-    def python(self) -> list[Block]:
-        clients = {"native": "Millrace, extension module", "http": "Millrace, HTTP in pure Python",
-                   "influxdb": "python3-influxdb with InfluxDB"}
-        return [
-            "## Python",
-            """A pandas frame of a million values, in 100,000 rows of 100 series, is written to one node and read back
-            with `SELECT *`. The two frames must be equal.""",
-            [["Client", "Write", "Read"],
-             *([title, *(f"{number(self.median('frames', name, column))} s" for column in ("write, s", "read, s"))]
-               for name, title in clients.items())]]
-
-    def mqtt(self) -> list[Block]:
-        return [
-            "## MQTT",
-            """Clients publish one JSON value per message with QoS 1, for 1.5 s. Rates are acknowledged messages a
-            second. The broker has no subscriber and stores nothing, whereas each acknowledgment of Millrace waits for
-            an fsync on a quorum.""",
-            [["Connections × messages in flight", "Millrace", "mosquitto"],
-             *([shape.replace("x", "×"), self.mqtt_rate(shape, "millrace"), self.mqtt_rate(shape, "mosquitto")]
-               for shape in self.figures["mqtt"])]]
+            "## Writes",
+            f"""Each workload runs on a new server for {self.setup['seconds']} s, after a warm-up of
+            {self.setup['warmup']} s. Rates count acknowledged values, and P99 is the latency of a request or message.
+            Afterward, every row is read back from Millrace, and the values in the other databases are counted. An
+            error or a missing value fails the run. The servers promise different things:""",
+            [["Server", "Acknowledges a write"],
+             ["Millrace, three nodes", "after an fsync on two nodes"],
+             *([PEERS[name].title, PEERS[name].acknowledges] for name in self.present(list(PEERS))
+               if PEERS[name].acknowledges)],
+            "### Native protocol",
+            """A transaction is a [message](../write/c-library.md#single-row-messages) of one row with one value, which
+            is acknowledged on its own. 64 connections send them to 10,000 series. With 500 in flight on each, one
+            system call sends up to 100. With one in flight, each message waits for a whole commit. The last workload
+            sends batches of 10,000 rows to 100,000 series, from two connections.""",
+            self.write_table("native"),
+            "### HTTP",
+            """All servers receive the same line protocol. Batches have 1,000 lines and come from four connections.
+            Single lines have one field and come from 64. The one-field batches have 10,000 series, and the others
+            1,000.""",
+            self.write_table("http"),
+            "### MQTT",
+            "64 devices publish JSON with one value and a timestamp, with QoS 1.",
+            self.write_table("mqtt")]
 
     def failover(self) -> list[Block]:
         return [
             "## Failover",
-            f"""A shard's leader is killed with SIGKILL under 5000 rows a second, and every acknowledged row must be
-            read back. The longest wait of a write is {self.failover_time()}."""]
+            f"""The C library writes 5,000 rows a second to three nodes for {self.setup['seconds']} s, and a node that
+            leads a shard fails meanwhile. A killed process (SIGKILL) has its connections closed at once. A node that
+            stops responding (SIGSTOP), as after a power cut, is only noticed by timeouts. A wait counts from the time
+            at which the row was due, and every row must be read back.""",
+            [["Fault", "Longest wait of a write"],
+             *([title, ms(self.figures["failover"][fault])] for fault, title in FAULTS.items())]]
 
     def quiet_site(self) -> list[Block]:
-        def row(title: str, name: str, unit: str) -> list[str]:
-            return [title, *(number(self.median("quiet", name, server)) + unit for server in (SITE, BUDGET))]
-
+        found = self.figures["quiet"]
         return [
             "## A quiet site",
-            """200 devices each post one line a second, measured for seven seconds on the most expensive node. The
-            [write budget](../operate/sizing.md#flash-storage) is 5 GB a day, with an empty bucket. Daily writes are
-            extrapolated from the median second, which leaves out seals and the zeros with which a new node fills its
-            log files.""",
-            [["Figure", "Without a budget", "With a budget"],
-             ["Written a day", self.daily_writes(SITE), self.daily_writes(BUDGET)],
-             row("Share of a core", "CPU, % of a core", "%"),
-             row("P50", "P50, ms", " ms"), row("P99", "P99, ms", " ms")]]
+            f"""200 MQTT devices each publish one value a second to three nodes. The costs are those of the most
+            expensive node over {found['seconds']} s. Daily writes are extrapolated from the median second, which leaves
+            out seals and the zeros with which a new node fills its log files. The latency includes the wait for a
+            [shared commit](../operate/sizing.md#flash-storage).""",
+            [["Written a day", "Share of a core", "Memory", "P50", "P99"],
+             [f"{number(found['gb_per_day'])} GB", f"{number(found['cpu_percent'])}%",
+              f"{number(found['memory_mib'])} MiB", *(ms(found["latency_us"][key] / 1e3) for key in ("p50", "p99"))]]]
 
-    def uplinks(self) -> list[Block]:
-        senders = ("uplink", "line protocol, gzip", "vmagent")
+    def query_loads(self) -> Table:
+        scale = self.setup["scale"]
+        data = {
+            "cpu": f"14 hours of {100 * scale} hosts, shaped like the Time Series Benchmark Suite",
+            "iot": f"a day of {20 * scale} trucks, shaped like that suite's other case",
+            "meters": f"{2 * scale} days of five meters, every two seconds",
+            "series": f"{100_000 * scale:,} series of two rows each",
+            "kubernetes": f"two hours of {2000 * scale:,} live series, each replaced after half an hour",
+            "home": f"{40 * scale} tables with text and irregular times, as from Home Assistant",
+            "wide": f"ten hours of five devices with {50 * scale} fields",
+            "backfill": f"{110 * scale} days of 20 sensors, imported one after the other",
+            "reimport": "the same, imported twice"}
+        return [["Load", "Queries", "Data"], *([load, str(len(self.figures[load])), data[load]] for load in LOADS)]
+
+    def query_times(self) -> list[Block]:
+        contests = ranked(self.query_contests())
+        won, tied, lost = self.score([contest.ratio() for contest in contests])
         return [
-            "## Uplinks",
-            """A site sends 200 series of five random walks at 1 Hz over TLS. The table counts bytes of TCP payload per
-            value.""",
-            [["Interval", "Uplink", "Line protocol with gzip", "vmagent"],
-             *([every, *(number(self.median("uplink-bytes", every, sender)) for sender in senders)]
-               for every in self.figures["uplink-bytes"])],
-            f"""With six hours of backlog, 1 Mbit/s, a round trip of 600 ms and `every: 1s`, live rows reach the center
-            in {self.live_delay('P50')} (P50) and {self.live_delay('P99')} (P99). These two figures are from one
-            transfer, measured for 15 s."""]
+            "## Queries",
+            f"""One node of each server answers {len(self.queries)} queries, in InfluxQL, PromQL or SQL. A peer runs
+            those that are written in its language. To bound the run, InfluxDB gets only those without a PromQL form,
+            and Prometheus only the load *kubernetes*. DuckDB is no server: it writes each result to a file.""",
+            self.query_loads(),
+            f"""After storing a load and running each query once, the servers take turns. Each repeats the load's
+            queries in rounds for at least {self.setup['seconds']} s, without a cache of results. A round repeats each
+            query for 50 ms, or runs a longer one once. Elapsed time is the median until the last byte of the response,
+            and CPU time is the mean of the whole server. The servers' last responses must agree in the number and the
+            sum of their values, within a tolerance of up to 25% where the languages define a function differently.""",
+            "The table counts the queries that Millrace won, tied and lost against each peer.",
+            [["Peer", "Elapsed time: won", "Tied", "Lost", "CPU time: won", "Tied", "Lost"],
+             *([TITLES[name], *self.score_against(name, "elapsed_ms"), *self.score_against(name, "cpu_ms")]
+               for name in self.present(QUERY_PEERS))],
+            f"""Against the fastest peer of each query, Millrace won {won}, tied {tied} and lost {lost} by elapsed time.
+            These are its worst ratios, followed by its best. [benchmarks.csv](benchmarks.csv) has every query.""",
+            [["Query", "Millrace", "Fastest peer"],
+             *(contest.row() for contest in contests[:0:-1][:LOSSES_SHOWN] + contests[:1])]]
 
-    def scaling(self) -> list[Block]:
-        def per_million(nodes: str, column: str) -> float:
-            rounds = self.figures["scaling"][nodes]
-            return float(statistics.median(value / points * 1e6
-                                           for value, points in zip(rounds[column], rounds["points"])))
+    def disk_table(self) -> Table:
+        servers = [OWN, *self.present(("victoria", "duckdb"))]
+        rows = [["Recording", "Source", "Values", *({**TITLES, "duckdb": "Parquet"}[name] for name in servers)]]
+        for recording, texts, costs in self.disk_contests():
+            rows.append([*RECORDINGS[recording], f"{self.figures['disk'][recording][OWN]['values']:,}",
+                         *(marked(texts, costs)[name] for name in servers)])
+        return rows
 
-        def stored(nodes: str) -> float:
-            rounds = self.figures["scaling"][nodes]
-            return float(rounds["MB stored"][-1] / sum(rounds["points"]) * 1e6)
+    def changed_values(self) -> str:
+        counts = []
+        for name in OWN, *self.present(("victoria",)):
+            found = [servers[name] for servers in self.figures["disk"].values()]
+            counts.append(f"{sum(one['changed'] for one in found):,} for {TITLES[name]}")
+        return listed(counts)
 
+    def disk_space(self) -> list[Block]:
+        if not self.figures["disk"]:
+            return ["## Disk space", "**Warning:** this run lacks the public recordings, so it has no sizes."]
         return [
-            "## Scaling out",
-            """Sites with 12 shards are offered 2 million points a second, in consecutive rounds of three seconds. The
-            costs are those of the average node per million points. Stored bytes are counted at the end, and include
-            unsealed rows.""",
-            [["Site", "CPU time", "Written", "Stored", "P50"],
-             *([nodes, f"{number(per_million(nodes, 'CPU s') * 1e3)} ms",
-                f"{number(per_million(nodes, 'MB written'))} MB", f"{number(stored(nodes))} MB",
-                f"{number(self.median('scaling', nodes, 'P50 ms'))} ms"] for nodes in self.figures["scaling"])],
-            """Whatever its share of the data, each node commits often and creates its own log files. Spare shards cost
-            more with small requests, since each request is divided among the shards.
-            [Adding and removing nodes](../operate/scaling.md) has a model for separate machines."""]
+            "## Disk space",
+            """The table gives bytes per value and replica, including timestamps, for nine public recordings. They
+            belong to their authors, and are not part of Millrace. Its encodings were designed with the first seven.""",
+            self.disk_table(),
+            f"""All values are written as floats. The databases are measured after their merges, without logs and the
+            index of series. DuckDB writes one Parquet file with zstd for each recording, in the smaller of the format's
+            two versions. The number of values that were not read back bit for bit is {self.changed_values()}.""",
+            """Decimals with few digits are smallest, so round a value to the precision of its sensor before you write
+            it. A decimal that was a float32, or that arithmetic has moved in its last digits, costs a few more bits.
+            Other floats take 5 to 8 bytes, unless they repeat.""",
+            """Each shard has a file for each day, with an overhead of 400 bytes or more, until
+            [compaction](../operate/sizing.md#compaction) merges the small ones. With a retention of under 768 days it
+            merges fewer, so a site with only a few thousand values a day then takes more than the table shows."""]
 
     def page(self) -> str:
-        return markdown([
-            *self.environment(), *self.writes(), *self.identical_workloads(), *self.queries(), *self.python(),
-            *self.mqtt(), *self.failover(), *self.quiet_site(), *self.uplinks(), *self.scaling(),
-            "## Other benchmarks",
-            "`tests/bench/run_all.sh NAME...` runs these, and has their exact commands.",
-            [["Names", "Subject"], *([f"`{names}`", subject] for names, subject in OTHERS.items())]])
+        return markdown([*self.environment(), *self.writes(), *self.failover(), *self.quiet_site(),
+                         *self.query_times(), *self.disk_space()])
+
+    def queries_csv(self) -> str:
+        text = io.StringIO()
+        writer = csv.writer(text, lineterminator="\n")
+        writer.writerow(["load", "query", "server", "runs", "elapsed_ms", "cpu_ms"])
+        writer.writerows([*key, TITLES[name], found["runs"], f"{found['elapsed_ms']:.3f}", f"{found['cpu_ms']:.3f}"]
+                         for key, servers in self.queries.items() for name, found in servers.items())
+        return text.getvalue()
 
     # ---- The README --------------------------------------------------------------------------------------------------
 
     def summary(self) -> Table:
-        year = "all sensors, a year"
-        return [
-            ["Workload", "Millrace", "Peers, on one node"],
-            ["Single-row messages, 64 connections with 500 in flight each", self.write_rate("many"), ""],
-            ["The same with one in flight each", self.write_rate("waiting"), ""],
-            ["Ten-field rows through the C library", self.write_rate("fields"), ""],
-            *([title, self.compared_rate(load, SITE, " points/s"),
-               f"VictoriaMetrics {self.compared_rate(load, VICTORIA)}, InfluxDB {self.compared_rate(load, INFLUX)}"]
-              for load, title in (("rows", "Ten-field rows over HTTP, 1000 per request"),
-                                  ("sensors", "The same with one field"))),
-            *([title, f"{self.mqtt_rate(load, 'millrace')} messages/s",
-               f"mosquitto {self.mqtt_rate(load, 'mosquitto')}, without storing them"]
-              for load, title in (("64 x 20", "MQTT with QoS 1, 64 connections with 20 in flight each"),
-                                  ("64 x 1", "MQTT with one in flight each"))),
-            *([title, self.panel_time(panel, SITE), f"VictoriaMetrics {self.panel_time(panel, VICTORIA)}"]
-              for panel, title in ((PANELS[0], "A panel of one sensor's day"), (year, "A year of 200 sensors"))),
-            ["PromQL: `sum by` over the rates of 10,000 series, on one node", self.query_time(SUM_OF_RATES, NODE),
-             f"VictoriaMetrics {self.query_time(SUM_OF_RATES, VICTORIA)}, "
-             f"Prometheus {self.query_time(SUM_OF_RATES, PROMETHEUS)}"],
-            ["Bytes per sensor value and replica", self.bytes_per_value(SITE),
-             f"VictoriaMetrics {self.bytes_per_value(VICTORIA)}, InfluxDB {self.bytes_per_value(INFLUX)}"],
-            ["Pause in writes when a leader's process is killed", self.failover_time(), ""],
-            ["Daily disk writes of a node for 200 small writes a second",
-             f"{self.daily_writes(SITE)}, or {self.daily_writes(BUDGET)} with a write budget", ""],
-            ["Delay of live rows (P99) on an uplink of 1 Mbit/s with a backlog", self.live_delay("P99"), ""]]
+        """Each comparison shows Millrace's best and worst ratio, so no choice of rows can hide a loss."""
+        queries = ranked(self.query_contests())
+        won, _, lost = self.score([contest.ratio() for contest in queries])
+        rows = [["Workload", "Millrace", "Best peer"],
+                *([contest.title, contest.texts[OWN], ""] for contest in self.write_contests("native")
+                  if contest.title == PIPELINED.title),
+                *extremes(self.write_contests("http")), *extremes(self.write_contests("mqtt"))]
+        if queries:
+            rows += [[f"{len(self.queries)} queries, one node", f"wins {won}", f"wins {lost}"],
+                     queries[-1]._replace(title="Worst query").row()]
+        if sizes := sorted(self.disk_contests(), key=lambda contest: contest.costs[OWN]):
+            rows.append(["Bytes per recorded value", f"{sizes[0].texts[OWN]} to {sizes[-1].texts[OWN]}", ""])
+        return rows
 
     def readme(self, text: str) -> str:
         """Replace what stands between the two markers."""
         if text.count(BEGIN) != 1 or text.count(END) != 1:
             raise SystemExit(f"README.md needs each of these lines once:\n{BEGIN}\n{END}")
-        peers = self.setup["peers"]
         table = markdown([
-            f"""These figures are from one short run of commit {self.setup['commit']}, with generated data. Three nodes
-            and the load generator share {self.setup['machine'].split(' (')[0]}, and every write is synced on a quorum.
-            [Benchmarks](docs/reference/benchmarks.md) has the methods and more figures. The peers are VictoriaMetrics
-            {peers['victoria-metrics']}, InfluxDB {peers['influxdb']}, Prometheus {peers['prometheus']} and mosquitto
-            {peers['mosquitto']}.""", self.summary()])
+            f"""Commit {self.setup['commit']} [ran](docs/reference/benchmarks.md) on three nodes sharing
+            {self.setup['cores']}, with TLS and fsync on a quorum. The peers are single nodes without TLS:
+            {self.versions()}. Rates count values, and show each protocol's best and worst comparison.""",
+            self.summary()])
         return f"{text[:text.index(BEGIN)]}{BEGIN}\n\n{table}\n{text[text.index(END):]}"

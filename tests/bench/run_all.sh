@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds the release and runs the benchmarks that have no figures in docs/reference/benchmarks.md, one at a time.
-# report.py runs the others and writes that page; OTHERS in report_page.py lists the names below.
+# report.py runs the others and writes that page; README.md lists the names below.
 # It needs an idle machine, and root for the memory limits. Results go to build/bench/NAME.txt.
 #
 #   tests/bench/run_all.sh              all of them, which takes about two hours
@@ -32,6 +32,7 @@ cmake --build --preset release --target programs bench.echo bench.codec bench.sc
 git describe --always --dirty >"$results/commit.txt"
 
 run history tests/bench/run peers.history $bin
+run promql tests/bench/run peers.promql $bin
 run frames tests/bench/run peers.frames $bin
 run trickle tests/bench/run peers.trickle $bin --only site budget victoria-metrics
 run ingest tests/bench/run bench_ingest $bin
@@ -44,6 +45,7 @@ run modbus tests/bench/run bench_modbus $bin
 run opcua tests/bench/run bench_opcua $bin
 run subscriber tests/bench/run bench_subscriber $bin
 run verify tests/bench/run bench_verify $bin
+run bytes tests/bench/run bench_uplink_bytes $bin
 run drain tests/bench/run bench_uplink_drain $bin
 run backlog tests/bench/run bench_uplink_backlog $bin
 run down tests/bench/run bench_uplink_down $bin
@@ -56,6 +58,7 @@ run outages tests/bench/run bench_uplink_outages $bin
 wait $sites || failed=1
 wait $pace || failed=1
 run growth tests/bench/run bench_growth $bin
+run nodes tests/bench/run bench_scale $bin --only nodes
 run shards tests/bench/run bench_scale $bin --only shards
 run loads tests/bench/run peers.compare $bin --only tsbs late new-series stored-tsbs --seconds 1.5
 run soak tests/bench/run bench_soak $bin --minutes 2 --retention 1GiB --svg "$results/soak.svg"

@@ -1,4 +1,4 @@
-"""The figures of a benchmark as JSON, which tests/bench/report.py reads: {row: {column: [one value a round]}}."""
+"""The figures of a benchmark as JSON: {row: {column: [one value a round]}}."""
 import argparse
 import json
 import pathlib

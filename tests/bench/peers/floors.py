@@ -150,12 +150,9 @@ def main() -> None:
     parser.add_argument("--only", nargs="+", choices=list(LOADS), default=list(LOADS), help="these loads")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=6, help="of each run; idle: ten times as many, up to 60")
-    parser.add_argument("--without-floors", action="store_true", help="measure only the site")
     parser.add_argument("--verify", action="store_true", help="read back what the site has acknowledged")
     parser.add_argument("--json", type=pathlib.Path, help="file for the figures of every run")
     arguments = parser.parse_args()
-    if arguments.without_floors:
-        LOADS.update({name: load._replace(floors=[]) for name, load in LOADS.items()})
     if any(Echo in LOADS[name].floors for name in arguments.only) and not (arguments.bin / "bench.echo").exists():
         parser.error("bench.echo is missing: cmake --build --preset release --target bench.echo")
     resource.setrlimit(resource.RLIMIT_NOFILE, (DESCRIPTORS, DESCRIPTORS))

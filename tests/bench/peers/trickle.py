@@ -79,7 +79,6 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--warmup", type=int, default=5, help="seconds of posts before the measurement")
     parser.add_argument("--seconds", type=int, default=20, help="of the measurement")
-    parser.add_argument("--without-idle", action="store_true", help="begin with the posts")
     add_json_option(parser)
     arguments = parser.parse_args()
 
@@ -87,7 +86,7 @@ def main() -> None:
     for _ in range(arguments.rounds):
         for name in arguments.only:
             with fresh(SERVERS[name], arguments.bin) as server:
-                idle = {} if arguments.without_idle else measure_idle(server)
+                idle = measure_idle(server)
                 for title, value in (idle | measure_posts(server, arguments.warmup, arguments.seconds)).items():
                     figures.add(title, server.name, value)
     print_table(["each round", *(SERVERS[name].name for name in arguments.only)],

@@ -4,17 +4,19 @@ Each folder is a data set, and each CSV file in it a series. The first column is
 repeats; the others are floats or empty. Only files with values are counted, without logs and the index of series.
 Millrace and VictoriaMetrics are measured after their merges, and all their values are read back and compared.
 """
-import argparse
 import concurrent.futures
 import csv
 import json
 import pathlib
-import tempfile
 import time
 from collections.abc import Iterator
+from typing import Any
 
-from .loads import Load, Query, batched
-from .servers import SERVERS, DuckDB, Millrace, Request, Server, VictoriaMetrics
+from queries.loads import Load, Query, batched
+from queries.servers import DuckDB, Millrace, Request, Server, VictoriaMetrics
+from report_page import OWN, RECORDINGS
+
+from .servers import Plan, installed, new_server
 
 Values = dict[tuple[str, str, int], float]  # By file, field and second.
 
@@ -54,8 +56,7 @@ def changed_values(server: Server, folder: pathlib.Path) -> int:
                for file, seconds, fields in rows(folder) for name, value in fields.items())
 
 
-def measure_server(server: Server, folder: pathlib.Path) -> tuple[int, int | None]:
-    """The bytes, and the number of changed values if they are compared."""
+def measure_server(server: Server, folder: pathlib.Path) -> dict[str, int]:
     with server:
         server.write(Load([], lambda: batched(line_protocol(folder))))
         if isinstance(server, Millrace):  # A delete seals the rows that are still in memory.
@@ -67,44 +68,37 @@ def measure_server(server: Server, folder: pathlib.Path) -> tuple[int, int | Non
             server.data_files = "data/**/*.bin"
             server.settle()
         time.sleep(5)
-        changed = changed_values(server, folder) if isinstance(server, (Millrace, VictoriaMetrics)) else None
-    return server.disk_bytes(), changed
+        return {"changed": changed_values(server, folder), "bytes": server.disk_bytes()}
 
 
-def measure_parquet(duckdb: DuckDB, folder: pathlib.Path) -> tuple[int, None]:
+def measure_parquet(duckdb: DuckDB, folder: pathlib.Path) -> dict[str, int]:
     """The smaller of the two versions of the format."""
     with duckdb:
         for version in ("V1", "V2"):
             duckdb.execute(f"COPY (FROM read_csv('{folder}/*.csv', filename = true, union_by_name = true, "
                            "auto_type_candidates = ['DOUBLE'], types = {'time': 'BIGINT'}) ORDER BY filename, time) "
                            f"TO '{duckdb.folder}/{version}.parquet' (COMPRESSION zstd, PARQUET_VERSION {version})")
-    return min(file.stat().st_size for file in duckdb.folder.glob("*.parquet")), None
+    return {"bytes": min(file.stat().st_size for file in duckdb.folder.glob("*.parquet"))}
 
 
-def table_row(programs: pathlib.Path, names: list[str], folder: pathlib.Path) -> str:
+def measure(programs: pathlib.Path, name: str, folder: pathlib.Path) -> dict[str, int]:
     values = sum(len(fields) for _, _, fields in rows(folder))
-    cells = [folder.name, f"{values:,}"]
-    for name in names:
-        with tempfile.TemporaryDirectory() as temporary:
-            server = SERVERS[name](programs, pathlib.Path(temporary))
-            size, changed = (measure_parquet(server, folder) if isinstance(server, DuckDB)
-                             else measure_server(server, folder))
-        cells.append(f"{size / values:.2f}" + ("" if changed is None else f" ({changed:,} changed)"))
-    return f"| {' | '.join(cells)} |"
+    assert values, f"{folder} has no CSV file with values"
+    with new_server(name, programs) as server:
+        found = measure_parquet(server, folder) if isinstance(server, DuckDB) else measure_server(server, folder)
+    assert found["bytes"], f"{name} has no files for {folder.name}"
+    assert name != OWN or not found["changed"], f"{found['changed']} values of {folder.name} are missing or changed"
+    return {"values": values, **found}
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("programs", type=pathlib.Path)
-    parser.add_argument("folders", type=pathlib.Path, nargs="+")
-    parser.add_argument("--servers", default="millrace,victoria,influxdb,duckdb", type=lambda text: text.split(","),
-                        help=f"some of {','.join(SERVERS)}; duckdb writes Parquet with zstd")
-    args = parser.parse_args()
-    print(f"| data | values | {' | '.join(args.servers)} |\n" + "|---" * (2 + len(args.servers)) + "|")
-    with concurrent.futures.ThreadPoolExecutor(len(args.folders)) as pool:  # Most of the time is spent waiting.
-        for row in pool.map(lambda folder: table_row(args.programs, args.servers, folder), args.folders):
-            print(row, flush=True)
-
-
-if __name__ == "__main__":
-    main()
+def disk(plan: Plan) -> dict[str, Any]:
+    """The figures by recording and server, or none without recordings. Millrace mostly waits, so all run at once."""
+    if not plan.recordings:
+        return {}
+    with concurrent.futures.ThreadPoolExecutor(len(RECORDINGS)) as own, \
+            concurrent.futures.ThreadPoolExecutor(3) as peers:
+        running = {recording: {name: (own if name == OWN else peers).submit(measure, plan.programs, name,
+                                                                            plan.recordings / recording)
+                               for name in (OWN, *installed("victoria", "duckdb"))} for recording in RECORDINGS}
+    return {recording: {name: future.result() for name, future in futures.items()}
+            for recording, futures in running.items()}

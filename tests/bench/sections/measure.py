@@ -1,0 +1,37 @@
+"""Measure one section of the benchmark page, and write its figures as JSON. report.py runs this for each section."""
+import argparse
+import functools
+import json
+import pathlib
+import signal
+from typing import Any, Callable
+
+from queries.loads import LOADS
+from report_page import WRITES
+
+from .disk import disk
+from .query_times import query_times
+from .servers import Plan
+from .writes import failover, quiet, rates
+
+SECTIONS: dict[str, Callable[[Plan], dict[str, Any]]] = {
+    **{name: functools.partial(rates, name) for name in WRITES}, "failover": failover, "quiet": quiet,
+    **{name: functools.partial(query_times, name) for name in LOADS}, "disk": disk}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("section", choices=SECTIONS)
+    parser.add_argument("programs", type=pathlib.Path, help="the folder of millraced")
+    parser.add_argument("figures", type=pathlib.Path)
+    for name in "--seconds", "--warmup", "--scale":
+        parser.add_argument(name, type=int, required=True)
+    parser.add_argument("--recordings", type=pathlib.Path)
+    options = parser.parse_args()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # The servers end with this process.
+    plan = Plan(options.programs.resolve(), options.recordings, options.seconds, options.warmup, options.scale)
+    options.figures.write_text(json.dumps(SECTIONS[options.section](plan)))
+
+
+if __name__ == "__main__":
+    main()
