@@ -115,13 +115,16 @@ static enum err merge_inputs(const struct compact_job *job, const struct compact
     struct merge_filter filter = {
         .from_ns = output->cutoff_ns, .last_ns = INT64_MAX, .exact_fields = output->exact_fields};
     struct tombstone *tombstones = NULL;
-    /* Leave out the rows that deletes up to the order hide. If the clean index was raised since
-     * then, later deletes count as well, but they hide no row of the new segment. */
-    enum err err = tombstones_parse(&job->tombstones, output->info.clean_index, &tombstones,
-                                    &filter.tombstone_count);
+    uint32_t count = 0;
+    enum err err = tombstones_parse(&job->tombstones, UINT64_MAX, &tombstones, &count);
 
     if (err != ERR_OK)
         return err;
+    /* Leave out the rows that deletes up to the order hide. If the clean index was raised since
+     * then, later deletes count as well, but they hide no row of the new segment. */
+    for (uint32_t i = 0; i < count; i++)
+        filter.tombstone_count += tombstones[i].index <= output->info.clean_index;
+    filter.later_count = count - filter.tombstone_count;
     filter.tombstones = tombstones;
     err = merge_sources(sources->sources, sources->count, &job->series, &filter, job->memory,
                         job->cancel, writer);

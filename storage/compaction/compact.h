@@ -78,7 +78,8 @@ struct compact_job {
 };
 
 /** Make the segments. After an error it may be run again. ERR_CANCELED; ERR_DISK_FULL, before
- * anything is written; ERR_CORRUPT names the damaged input; ERR_IO, ERR_NO_MEMORY. */
+ * anything is written; ERR_CORRUPT names the damaged input; ERR_TOO_LARGE names a table that has to
+ * be dropped first (WIDE in merge.h); ERR_IO, ERR_NO_MEMORY. */
 MUST_CHECK enum err compact_run(struct compact_job *job);
 
 /** After compact_run(), while no seal of the shard runs: put the segments into the manifest in

@@ -17,6 +17,10 @@
  *           the order in which they appear. So omitted rows leave a trace, which a replica cannot
  *           reproduce once their series are forgotten. With `exact_fields`, it lists only those of
  *           the rows that remain, by name. Releases before feature level 10 do not know that rule.
+ * WIDE      A segment holds SEGMENT_FIELDS_MAX fields of a table, but older releases accepted more.
+ *           Such a merge fails, unless a later delete has dropped that table. Its hidden rows are
+ *           then written without values. They must stay, so that a later compaction erases them on
+ *           all replicas: one that has forgotten some of their series may have kept their values.
  * MEMORY    `memory` bounds the copied rows. On top come 4 bytes for each series of the shard, one
  *           open source, and one group of the new segment. A series that is too large is cut by
  *           time. Text is planned with its mean size, so a slice of very uneven strings may take
@@ -40,7 +44,8 @@ struct merge_filter {
     int64_t from_ns, last_ns; /* Rows from the first to the last time, both included. */
     const struct tombstone *tombstones; /* Borrowed: deletes, whose rows are left out. */
     uint32_t tombstone_count;
-    bool exact_fields; /* FIELDS, above. */
+    uint32_t later_count; /* Further deletes in `tombstones`, which only count for WIDE, above. */
+    bool exact_fields;    /* FIELDS, above. */
 };
 
 /**
@@ -50,7 +55,8 @@ struct merge_filter {
  * memory   bytes for copied rows: MEMORY, above
  * filter   NULL takes every row. A filter may leave no row at all for the writer
  * cancel   any thread may set it to end the merge soon, with ERR_CANCELED. May be NULL
- * Errors   ERR_CORRUPT: a block is damaged, names its log index; ERR_NO_MEMORY; those of writing
+ * Errors   ERR_CORRUPT: a block is damaged, names its log index; ERR_TOO_LARGE: WIDE, above, which
+ *          depends on the rows alone; ERR_NO_MEMORY; those of writing
  */
 MUST_CHECK enum err merge_blocks(const struct head_block *blocks, uint32_t count,
                                  const struct catalog_view *series,

@@ -7,11 +7,12 @@
 #include "storage/compaction/merge_hidden.h"
 #include "storage/segment/segment_writer.h"
 
-#define NONE UINT32_MAX
+#define NONE KEY_INDEX_NONE
 
 enum {
-    BUCKETS = 1024, /* Buckets for the times of a series that is too large. */
-    ROW_BYTES = 8,  /* Memory that sorting takes for a row. */
+    BUCKETS = 1024,     /* Buckets for the times of a series that is too large. */
+    ROW_BYTES = 8,      /* Memory that sorting takes for a row. */
+    UNINDEXED_MAX = 32, /* Up to this many fields of a table are searched one by one. */
 };
 
 /* A range of times of one series, and its rows. */
@@ -21,6 +22,31 @@ struct merge_cut {
 };
 
 /* ---- Counting ------------------------------------------------------------------------------ */
+
+/* The index compares names and the hash from bit 8 on, so this keeps the types of a name apart. */
+static uint64_t hash_of(const struct segment_field *field)
+{
+    return key_hash(field->name.data, field->name.size) + ((uint64_t)field->type << 8);
+}
+
+static struct slice name_at(const void *table, uint32_t at)
+{
+    return ((const struct merge_table *)table)->fields[at].name;
+}
+
+/* Add the fields that the index lacks. */
+static enum err index_fields(struct merge_table *table)
+{
+    uint32_t at = table->by_name.used;
+    enum err err;
+
+    if (table->field_count <= UNINDEXED_MAX)
+        return ERR_OK;
+    err = key_index_reserve(&table->by_name, table->field_count - at);
+    for (; at < table->field_count && err == ERR_OK; at++)
+        key_index_add(&table->by_name, hash_of(&table->fields[at]), at);
+    return err;
+}
 
 uint32_t merge_plan_field(const struct merge_table *table, const struct segment_field *field,
                           uint32_t hint)
@@ -33,6 +59,8 @@ uint32_t merge_plan_field(const struct merge_table *table, const struct segment_
         own = &table->fields[at];
         if (own->type == field->type && slice_equal_short(own->name, field->name))
             return at;
+        if (table->by_name.used > 0)
+            return key_index_find(&table->by_name, table, name_at, field->name, hash_of(field));
     }
     return NONE;
 }
@@ -50,7 +78,14 @@ static enum err add_field(struct merge_table *table, const struct segment_field 
     memcpy(name, field->name.data, field->name.size);
     table->fields[table->field_count++] =
         (struct segment_field){{name, field->name.size}, field->type};
-    return ERR_OK;
+    return index_fields(table);
+}
+
+static void clear_fields(struct merge_table *table)
+{
+    while (table->field_count > 0)
+        free((char *)(uintptr_t)table->fields[--table->field_count].name.data);
+    key_index_fini(&table->by_name);
 }
 
 static enum err find_table(struct merge_plan *plan, uint32_t position,
@@ -292,6 +327,51 @@ static enum err count_sources(struct merge_plan *plan)
     return err;
 }
 
+/* ---- Wide tables --------------------------------------------------------------------------- */
+
+static bool is_dropped_later(const struct merge_filter *filter, struct slice table_key)
+{
+    for (uint32_t i = 0; i < filter->later_count; i++) {
+        const struct tombstone *later = &filter->tombstones[filter->tombstone_count + i];
+
+        if (tombstone_is_whole(later) && tombstone_has_table(later, table_key))
+            return true;
+    }
+    return false;
+}
+
+static enum err too_wide(struct slice table_key, uint32_t fields)
+{
+    struct key_parts parts;
+
+    if (key_parse(table_key.data, table_key.size, &parts) != 0)
+        return err_set(ERR_CORRUPT, "a table of %u fields has an invalid key", fields);
+    return err_set(ERR_TOO_LARGE,
+                   "a segment holds %d fields of a table, but needs %u for \"%.*s\" in database "
+                   "\"%.*s\"",
+                   SEGMENT_FIELDS_MAX, fields, (int)parts.table.size, parts.table.data,
+                   (int)parts.database.size, parts.database.data);
+}
+
+/* WIDE in merge.h. */
+static enum err check_widths(struct merge_plan *plan)
+{
+    for (uint32_t t = 0; t < plan->table_count; t++) {
+        struct merge_table *table = plan->tables[t];
+        struct slice key;
+
+        if (table->field_count <= SEGMENT_FIELDS_MAX)
+            continue;
+        key = catalog_view_table_key(plan->series, table->number);
+        if (!is_dropped_later(&plan->filter, key))
+            return too_wide(key, table->field_count);
+        clear_fields(table);
+        table->text_bytes = 0;
+        table->omits_fields = true;
+    }
+    return ERR_OK;
+}
+
 /* ---- Order --------------------------------------------------------------------------------- */
 
 static int compare_tables(const void *a, const void *b)
@@ -310,14 +390,19 @@ static int compare_fields(const void *a, const void *b)
     return order != 0 ? order : (left->type > right->type) - (left->type < right->type);
 }
 
-static void order_fields(struct merge_plan *plan)
+static enum err order_fields(struct merge_plan *plan)
 {
-    for (uint32_t t = 0; t < plan->table_count; t++) {
+    enum err err = ERR_OK;
+
+    for (uint32_t t = 0; t < plan->table_count && err == ERR_OK; t++) {
         struct merge_table *table = plan->tables[t];
 
         if (table->field_count > 1)
             qsort(table->fields, table->field_count, sizeof *table->fields, compare_fields);
+        key_index_fini(&table->by_name);
+        err = index_fields(table);
     }
+    return err;
 }
 
 uint32_t merge_plan_place(const struct merge_plan *plan, uint32_t table)
@@ -409,8 +494,10 @@ enum err merge_plan_init(struct merge_plan *plan, const struct snapshot_source *
         err = count_sources(plan);
     free(plan->marks);
     plan->marks = NULL;
+    if (err == ERR_OK)
+        err = check_widths(plan);
     if (err == ERR_OK && filter->exact_fields)
-        order_fields(plan);
+        err = order_fields(plan);
     if (err == ERR_OK)
         err = order_series(plan);
     if (err == ERR_OK)
@@ -425,8 +512,7 @@ void merge_plan_fini(struct merge_plan *plan)
     for (uint32_t t = 0; t < plan->table_count; t++) {
         struct merge_table *table = plan->tables[t];
 
-        for (uint32_t i = 0; i < table->field_count; i++)
-            free((char *)(uintptr_t)table->fields[i].name.data);
+        clear_fields(table);
         free(table->fields);
         free(table);
     }

@@ -10,6 +10,7 @@
 #ifndef STORAGE_COMPACTION_MERGE_PLAN_H
 #define STORAGE_COMPACTION_MERGE_PLAN_H
 
+#include "storage/base/key_index.h"
 #include "storage/catalog/catalog_deleted.h"
 #include "storage/compaction/merge.h"
 #include "storage/snapshot/section.h"
@@ -22,6 +23,8 @@ struct merge_table {
     uint64_t text_bytes;          /* Bytes of all strings, roughly. */
     struct segment_field *fields; /* Owned, as their names are. */
     uint32_t field_count, field_capacity;
+    struct key_index by_name; /* Owned: the places of all fields. It is empty if they are few. */
+    bool omits_fields;        /* Its rows are written without values: WIDE in merge.h. */
 };
 
 /** The source that is being read, and the runs of its current section. */

@@ -572,8 +572,8 @@ static enum err copy_fields(const struct merge_plan *plan, struct merge_stage *s
         if (values == 0)
             continue;
         at = merge_plan_field(stage->table, &field, hint);
-        if (at == NONE && plan->filter.exact_fields)
-            continue;      /* Only omitted rows have it. */
+        if (at == NONE && (plan->filter.exact_fields || stage->table->omits_fields))
+            continue;      /* Only omitted or hidden rows have it. */
         CHECK(at != NONE); /* The plan was made from the same bytes. */
         err = read_column(stage, loaded, i, at, values);
         if (err != ERR_OK)

@@ -252,6 +252,26 @@ static enum err write_stretch(struct seal_job *job, const struct rules *rules,
     return ERR_OK;
 }
 
+/* If a table has too many fields for one segment (WIDE in merge.h), halve the log indexes as a cut
+ * would. A single block always fits. An older replica fails here, and so writes nothing else. */
+static enum err write_or_halve(struct seal_job *job, const struct rules *rules,
+                               const struct seal_part *part, const struct stretch *stretch,
+                               struct manifest *manifest)
+{
+    uint64_t middle = stretch->first_index + (stretch->last_index - stretch->first_index) / 2;
+    struct stretch before = {stretch->first_index, middle, stretch->blocks, 0}, after;
+    enum err err = write_stretch(job, rules, part, stretch, manifest);
+
+    if (err != ERR_TOO_LARGE || stretch->count < 2)
+        return err;
+    while (before.count < stretch->count && stretch->blocks[before.count].index <= middle)
+        before.count++;
+    after = (struct stretch){middle + 1, stretch->last_index, stretch->blocks + before.count,
+                             stretch->count - before.count};
+    err = write_or_halve(job, rules, part, &before, manifest);
+    return err == ERR_OK ? write_or_halve(job, rules, part, &after, manifest) : err;
+}
+
 static struct seal_cuts cuts_of(const struct seal_job *job, struct slice database)
 {
     struct seal_order order;
@@ -286,7 +306,7 @@ static enum err write_part(struct seal_job *job, const struct rules *rules,
             stretch.count++;
         }
         if (may_have_rows)
-            err = write_stretch(job, rules, part, &stretch, manifest);
+            err = write_or_halve(job, rules, part, &stretch, manifest);
         after = stretch.last_index;
     }
     return err;

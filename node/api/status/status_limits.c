@@ -9,6 +9,7 @@
 #include "node/settings/budget.h"
 #include "node/worker/memory.h"
 #include "node/worker/old_ids.h"
+#include "node/worker/wide_tables.h"
 #include "storage/catalog/catalog.h"
 #include "storage/compaction/manifest.h"
 
@@ -61,6 +62,17 @@ void status_limits_add_shard(json_t *list, const struct status_limits_shard *use
 
     (void)snprintf(subject, sizeof subject, "shard %" PRIu32, used->shard);
     add_near(list, subject, limits, sizeof limits / sizeof *limits);
+    if (used->has_wide_table)
+        (void)problem_add(
+            list,
+            (struct problem){.kind = PROBLEM_LIMIT,
+                             .subject = subject,
+                             .key = "fields of a table",
+                             .is_critical = true,
+                             .remedy = "export the table that its leader's log names, and remove "
+                                       "it with DELETE LOCAL FROM TABLE"},
+            "a table has more than %d fields, so compactions fail and deleted rows are not erased",
+            SEGMENT_FIELDS_MAX);
 }
 
 void status_limits_add_site(json_t *list, const struct status_limits_site *used)
@@ -94,7 +106,8 @@ static void add_shard(struct node *node, uint32_t shard, json_t *list)
             .tables = state.store.tables,
             .segments = state.store.segments,
             .index = state.group.last,
-            .term = state.group.term});
+            .term = state.group.term,
+            .has_wide_table = wide_tables_block(shard)});
 }
 
 static void add_site(const struct meta_state *state, json_t *list)

@@ -18,6 +18,7 @@
 #include "storage/base/audit_key.h"
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
+#include "storage/segment/segment.h"
 
 enum { REFUSAL_LINE_MS = 60000, IN_FLIGHT_PARTS = 64 };
 
@@ -95,6 +96,14 @@ static struct slice database_of(struct slice table_key)
 
     name.data = reader_string(&reader, NAME_SIZE_MAX, &name.size);
     return name;
+}
+
+static struct slice table_of(struct slice table_key)
+{
+    struct reader reader = reader_on(table_key.data, table_key.size);
+
+    (void)reader_slice(&reader, NAME_SIZE_MAX);
+    return reader_slice(&reader, NAME_SIZE_MAX);
 }
 
 /* A table key is two strings and nothing after them. The database's name is kept as a C string, so
@@ -289,6 +298,49 @@ static enum err check_quotas(struct meta *meta, const struct message_declare *me
     return ERR_OK;
 }
 
+static uint32_t count_fields(const struct field_types *known, struct slice table_key)
+{
+    const struct field_table *table = field_types_table(known, table_key);
+    struct field_entry field;
+    uint32_t count = 0;
+
+    for (uint32_t cursor = 0; table != NULL && field_types_next(table, &cursor, &field);)
+        count++;
+    return count;
+}
+
+/* A segment must be able to hold all fields of a table, and no row is stored before its fields are
+ * declared. The refusal has the reason of a quota, so that an uplink skips the new fields instead
+ * of stopping. As in reserve_names(), declarations in flight only delay. ERR_LIMIT, ERR_BUSY. */
+static enum err check_width(const struct meta *meta, const struct message_declare *message,
+                            struct answer *answer)
+{
+    const struct field_types *known = &meta->state.map.fields;
+    struct slice key = message->table_key, database = database_of(key);
+    uint32_t count;
+
+    if (known->totals.fields + meta->waiting_fields + message->count <= SEGMENT_FIELDS_MAX)
+        return ERR_OK;
+    count = count_fields(known, key);
+    for (uint32_t i = 0; i < message->count; i++) {
+        struct slice field = message->fields[i].name, table;
+
+        if (field_types_find(known, key, field) != 0 || ++count <= SEGMENT_FIELDS_MAX)
+            continue;
+        table = table_of(key);
+        answer->reason = REASON_QUOTA;
+        answer->about = quota_groups_of_field(key, field).of[0];
+        return err_set(ERR_LIMIT,
+                       "new fields would exceed the limit of %d for table \"%.*s\" in database "
+                       "\"%.*s\": move IDs into tags, or drop unused fields",
+                       SEGMENT_FIELDS_MAX, (int)table.size, table.data, (int)database.size,
+                       database.data);
+    }
+    if (count + meta->waiting_fields > SEGMENT_FIELDS_MAX)
+        return err_set(ERR_BUSY, "many new fields are being added by other writes; retry");
+    return ERR_OK;
+}
+
 /* A database that is made for its first table gets the default retention of the leader's
  * settings. */
 static enum err propose_declare(struct meta *meta, struct slice database,
@@ -341,6 +393,8 @@ void meta_declare(struct meta *meta, struct declare_request *request)
         return;
     }
     if (err == ERR_OK && !is_exempt)
+        err = check_width(meta, message, &request->route.answer);
+    if (err == ERR_OK && !is_exempt)
         err = check_quotas(meta, message, &request->route.answer);
     free(message);
     if (err == ERR_OK)
@@ -354,6 +408,7 @@ void meta_declare(struct meta *meta, struct declare_request *request)
     request->next = NULL;
     *meta->waiting_end = request;
     meta->waiting_end = &request->next;
+    meta->waiting_fields += request->count;
 }
 
 void meta_order(struct meta *meta, struct order_request *request)
@@ -388,6 +443,7 @@ void meta_lost(struct meta *meta)
         struct declare_request *request = meta->waiting;
 
         meta->waiting = request->next;
+        meta->waiting_fields -= request->count;
         router_fail(meta->replica->worker, &request->route,
                     err_set(ERR_UNAVAILABLE, "the meta group's leader changed; retry"),
                     META_RETRY_MS);
@@ -516,6 +572,7 @@ enum err meta_apply(struct meta *meta, uint64_t index, struct buf *payload)
         struct declare_request *request = meta->waiting;
 
         meta->waiting = request->next;
+        meta->waiting_fields -= request->count;
         if (meta->waiting == NULL)
             meta->waiting_end = &meta->waiting;
         answer_declared(meta, request);

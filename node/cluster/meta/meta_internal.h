@@ -53,6 +53,7 @@ struct meta {
     struct declare_request *waiting, **waiting_end;
     /* What they may add to the budget for names, in bytes. It is reset when none waits. */
     uint64_t reserved;
+    uint32_t waiting_fields; /* How many fields they list together, whether new or not. */
     struct names_quota quota;
     /* Orders that are proposed, by ascending wait_index. */
     struct order_request *orders, **orders_end;

@@ -5,6 +5,7 @@
 #include "client/common/protocol/level.h"
 #include "node/worker/memory.h"
 #include "node/worker/quota_status.h"
+#include "storage/segment/segment.h"
 #include "storage/store.h"
 #include "storage/store_history.h"
 #include "storage/store_orders.h"
@@ -15,6 +16,9 @@ enum {
     SEAL_PARTS = 2,
     SHORT_PARTS = 16, /* While memory is short, a head is sealed at this fraction of its share. */
     AMPLE_TIMES = 4,  /* While memory is ample, sorted series may take this many shares. */
+    /* A block may be a single string. That must fit into a segment's frame after the 4 MiB with
+     * which a group ends. Millrace itself builds no block of over ENTRY_SIZE_MAX bytes. */
+    BODY_MAX = SEGMENT_FRAME_MAX - (8 << 20),
 };
 
 uint64_t shard_head_bytes_max(const struct shard *shard)
@@ -43,6 +47,10 @@ enum err shard_memory_check_block(const struct block_view *view)
 {
     uint64_t most = memory_site_limit() / BLOCK_PARTS;
 
+    if (view->header.body_raw_size > BODY_MAX)
+        return err_set(ERR_TOO_LARGE,
+                       "a block exceeds %d bytes before compression: send fewer or shorter values",
+                       BODY_MAX);
     if (view->header.body_raw_size <= most && view->size <= most)
         return ERR_OK;
     return err_set(ERR_TOO_LARGE,

@@ -55,6 +55,17 @@ Test(status_limits, warns_of_a_shard_from_half_of_a_counter_or_nine_tenths_of_a_
                  "20 of 20 digits");
 }
 
+Test(status_limits, a_table_that_blocks_compactions_is_critical)
+{
+    json_t *list = json_array();
+
+    status_limits_add_shard(list, &(struct status_limits_shard){.has_wide_table = true});
+    cr_assert_eq(json_array_size(list), 1);
+    cr_assert(problem_fails(json_array_get(list, 0)));
+    cr_assert(strstr(problem_string(json_array_get(list, 0), "remedy"), "DELETE LOCAL"));
+    json_decref(list);
+}
+
 Test(status_limits, warns_of_the_meta_group_likewise)
 {
     expect_site((struct status_limits_site){3686, 943718, 943718, 2147483647}, NULL);

@@ -8,6 +8,7 @@
 #include "storage/base/crc32c.h"
 #include "storage/disk/meta_format.h"
 #include "storage/disk/twin.h"
+#include "storage/segment/segment.h"
 #include "tests/support/seed.h"
 #include "tests/unit/node/cluster/meta/meta_fake.h"
 
@@ -90,6 +91,79 @@ Test(meta, names_beyond_the_budget_are_refused_before_they_are_proposed)
     change(DATABASE_DROP, "full", 0);
     declare("db", "ade", FIELD_INT);
     apply_all();
+    cr_assert_eq(last_code, ERR_OK);
+    close_meta();
+}
+
+static const struct slice WIDE_TABLE = {"\002db\001t", 5};
+
+static void add_fields(uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (schema_map_add(&meta->state.map, WIDE_TABLE, (struct slice){(char *)&i, sizeof i},
+                           FIELD_INT) != ERR_OK)
+            cr_assert_fail("%s", err_detail());
+    }
+}
+
+/* An uplink skips the fields of this group. Without one, it would stop. */
+static void expect_quota_of_d(struct route *route)
+{
+    struct quota_groups groups = quota_groups_of_field(WIDE_TABLE, (struct slice){"d", 1});
+
+    cr_assert_eq(route->answer.reason, REASON_QUOTA);
+    cr_assert(quota_groups_have(&groups, route->answer.about));
+    done_cb(route);
+}
+
+Test(meta, a_table_gets_no_more_fields_than_a_segment_holds)
+{
+    struct declare_request *request = make_request((struct slice){"db", 2}, "ad", FIELD_INT);
+    uint64_t before;
+
+    open_meta();
+    memory_open(UINT64_C(1) << 30);
+    declare("db", "a", FIELD_INT);
+    apply_all();
+    add_fields(SEGMENT_FIELDS_MAX - 3);
+    declare("db", "bcd", FIELD_INT);
+    cr_assert_eq(last_code, ERR_LIMIT);
+    declare("db", "abc", FIELD_INT);
+    cr_assert_eq(last_code, ERR_END);
+    declare("db", "d", FIELD_INT);
+    cr_assert_eq(last_code, ERR_BUSY, "it would fit without those in flight");
+    apply_all();
+    expect_type("db", 'c', FIELD_INT);
+
+    before = proposed_count;
+    request->route.done = expect_quota_of_d;
+    meta_declare(meta, request);
+    cr_assert_eq(last_code, ERR_LIMIT);
+    /* HTTP uplinks before 0.9.0 recognize a full center by "would exceed". */
+    cr_assert(strstr(err_detail(), "would exceed the limit of 65535 for table \"t\""));
+    cr_assert_eq(proposed_count, before);
+    declare("db", "cba", FIELD_INT);
+    cr_assert_eq(last_code, ERR_OK);
+    declare("other", "d", FIELD_INT);
+    apply_all();
+    cr_assert_eq(last_code, ERR_OK);
+
+    field_types_remove_field(&meta->state.map.fields, WIDE_TABLE, (struct slice){"a", 1});
+    declare("db", "d", FIELD_INT);
+    meta_lost(meta);
+    cr_assert_eq(meta->waiting_fields, 0);
+    apply_all();
+    expect_type("db", 'd', FIELD_INT);
+    close_meta();
+}
+
+Test(meta, a_replica_applies_fields_that_an_older_leader_has_accepted)
+{
+    open_meta();
+    declare("db", "ab", FIELD_INT);
+    add_fields(SEGMENT_FIELDS_MAX);
+    apply_all();
+    declare("db", "ab", FIELD_INT);
     cr_assert_eq(last_code, ERR_OK);
     close_meta();
 }

@@ -611,6 +611,16 @@ Test(shard, tiny_blocks_are_refused_and_sealed_by_the_lowest_limit_of_the_site)
     close_shard();
 }
 
+Test(shard, a_block_that_could_overflow_a_frame_is_refused_with_any_memory)
+{
+    struct block_view view = {.header.body_raw_size = 56 << 20};
+
+    memory_open(UINT64_C(1) << 30);
+    cr_assert_eq(shard_memory_check_block(&view), ERR_OK);
+    view.header.body_raw_size++;
+    cr_assert_eq(shard_memory_check_block(&view), ERR_TOO_LARGE);
+}
+
 Test(shard, while_memory_is_short_writes_wait_and_entries_are_applied)
 {
     struct request *request;
