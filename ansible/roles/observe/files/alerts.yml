@@ -403,7 +403,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "No gateway of site {{ $labels.site }} runs uplink {{ $labels.uplink }}"
-          action: "Start millrace-gateway. If the uplink is no longer needed, run 'millrace uplink forget'."
+          action: >-
+            Start millrace-gateway. If the uplink is no longer needed, run 'millrace uplink remove NAME'.
+            For an uplink of gateway.yaml, delete it there, and run 'millrace uplink forget NAME' instead.
 
       - alert: MillraceUplinkLags
         expr: max by (site, uplink, database) (millrace_uplink_lag_seconds{job="millrace"}) > 1800
