@@ -307,9 +307,12 @@ static enum err run(struct opcua_collector *collector)
     if (publish->has_vanished)
         browse_soon(collector);
     publish->has_vanished = false;
-    if (err == ERR_OK)
-        follow_progress(collector);
-    return err;
+    if (err != ERR_OK)
+        return err;
+    follow_progress(collector);
+    /* While a paused subscription has samples in its queues, open62541's server responds to each
+     * Publish at once. Without a pause, a standby would keep itself and the server busy. */
+    return publish->is_enabled ? ERR_OK : ERR_END;
 }
 
 /* The server has discarded a session that was not used for this long. */

@@ -355,6 +355,8 @@ static void run_until(uint32_t tick)
     for (int i = 0; i < 1000 && plc.tick < tick; i++) {
         enum err err = opcua_collector_step(collector);
 
+        if (err == ERR_END && !collector->is_active)
+            continue;
         cr_assert(err == ERR_OK || err == ERR_UNAVAILABLE || err == ERR_NOT_FOUND, "%d", err);
     }
     cr_assert_eq(plc.tick, tick);
@@ -824,6 +826,17 @@ Test(opcua_collector, a_successor_has_a_gap_unless_it_stood_by)
     opcua_collector_succeed(collector, (START_S + 15) * NS_PER_S, 0);
     run_until(23);
     cr_assert_eq(collector->series.counters[OPCUA_GAPS], 1);
+}
+
+Test(opcua_collector, only_a_standby_pauses_after_a_message)
+{
+    collector->is_active = false;
+    run_until(3);
+    cr_assert_eq(opcua_collector_step(collector), ERR_END);
+    cr_assert_eq(plc.tick, 4);
+    collector->is_active = true;
+    cr_assert_eq(opcua_collector_step(collector), ERR_OK);
+    cr_assert_eq(plc.tick, 5);
 }
 
 Test(opcua_collector, unstated_limits_and_an_unknown_node_stop_nothing_else)
