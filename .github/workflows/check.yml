@@ -14,7 +14,7 @@ permissions:
 jobs:
   check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 270
     container:
       image: ${{ matrix.image }}
       options: --privileged --init # The test hosts and the manual's examples need namespaces.

@@ -77,6 +77,15 @@ def repack(package: pathlib.Path, version: str, change: Callable[[pathlib.Path],
         run("dpkg-deb", "--root-owner-group", "-Zgzip", "-z1", "--build", tree, package.parent)
 
 
+def bundle(folder: pathlib.Path, variables: str = "") -> None:
+    """Adds an archive of the Debian packages that those in the folder depend on."""
+    release = run("sh", "-c", ". /etc/os-release; echo $VERSION_CODENAME").strip()
+    arch = run("dpkg", "--print-architecture").strip()
+    subprocess.run(["ansible-playbook", "-i", "localhost,", "playbooks/bundle.yml", "-e",
+                    f"release={release} arch={arch} millrace_packages='{folder}' {variables}"],
+                   cwd=ROOT / "ansible", stdin=subprocess.DEVNULL, check=True)
+
+
 def main() -> None:
     folder = pathlib.Path(sys.argv[1]).resolve()
     folder.mkdir(parents=True)
@@ -92,10 +101,7 @@ def main() -> None:
     repack(package, NEXT, make_next)
     repack(folder / f"millrace-gateway_{TODAY}_{arch}.deb", NEXT, lambda tree: None)
     repack(package, BROKEN, make_broken)
-    release = run("sh", "-c", ". /etc/os-release; echo $VERSION_CODENAME").strip()
-    subprocess.run(["ansible-playbook", "-i", "localhost,", "playbooks/bundle.yml", "-e",
-                    f"release={release} arch={arch} millrace_packages='{folder}'"],
-                   cwd=ROOT / "ansible", stdin=subprocess.DEVNULL, check=True)
+    bundle(folder)
 
 
 if __name__ == "__main__":

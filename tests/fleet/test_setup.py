@@ -28,12 +28,12 @@ def package(name):
     return next(PACKAGES.glob(f"{name}_{TODAY}_*.deb"))
 
 
-def install(lab, host, *packages):
+def install(lab, host, *packages, bundles=PACKAGES):
     """Debian's packages come from the bundle, since a host has no way out."""
     folder = file(lab, host, "/srv/packages")
     if not folder.exists():
         folder.mkdir()
-        run("tar", "-xf", next(PACKAGES.glob("*.tar")), "-C", folder)
+        run("tar", "-xf", next(bundles.glob("*.tar")), "-C", folder)
         file(lab, host, "/etc/apt/sources.list").write_text("deb [trusted=yes] file:/srv/packages ./\n")
         lab.ssh(host, f"{APT} update")
     for path in packages:

@@ -2,7 +2,7 @@
 
 Invariants  A step runs at most once, and only if all steps that it needs have passed. Two steps of one lane, or with
             one build folder, never run at the same time. Each step ends with a recorded result.
-Limits      A step that takes longer than TIMEOUT fails.
+Limits      A step that takes longer than its timeout fails.
 Processes   One thread starts each step in a process group of its own, and signals only those groups.
 """
 import contextlib
@@ -15,7 +15,7 @@ import subprocess
 import time
 from collections.abc import Iterable
 
-TIMEOUT = 3000 * int(os.environ.get("TIME_SCALE", "1"))
+TIME_SCALE = int(os.environ.get("TIME_SCALE", "1"))
 GRACE = 30  # Seconds from SIGINT, at which pytest stops its clusters, to SIGKILL.
 CANNOT_RUN = 77  # The exit code of a step that this machine cannot run. Its last line says why.
 
@@ -37,6 +37,7 @@ class Step:
     lane: Lane = Lane.MAIN
     folder: str = ""  # The build folder in which it changes the state of Ninja or CTest.
     is_fatal: bool = False  # If it fails, no further step starts.
+    timeout: float = 3000  # Seconds, which TIME_SCALE multiplies.
 
 
 @dataclasses.dataclass
@@ -106,7 +107,7 @@ class Runner:
         seconds, log = time.monotonic() - job.started, self.log_of(job.step)
         pid, status, usage = os.wait4(job.process.pid, os.WNOHANG)
         if pid == 0:
-            if self.is_interrupted or seconds > TIMEOUT:
+            if self.is_interrupted or seconds > job.step.timeout * TIME_SCALE:
                 job.stop()
             return False
         code = job.process.returncode = os.waitstatus_to_exitcode(status)

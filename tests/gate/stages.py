@@ -1,7 +1,7 @@
 """The stages of check.sh: the gate, which tests each feature once, and the sweeps, which test other configurations.
 
 Within a lane, steps start in the order in which they are listed. Each part of a sweep must end within 20 minutes on
-two cores, including its builds.
+two cores, including its builds. Only the soak test takes longer.
 """
 import os
 import random
@@ -158,6 +158,8 @@ KUBERNETES = isolated(
     "kubernetes", provided("test -x build/kubernetes/bin/helm", "it needs micromamba, to install Kubernetes and Helm")
     + f"MILLRACE_BIN=build/checked/bin tests/kubernetes/run -rP --junit-xml {report('kubernetes')}", build("checked"),
     purposes="kubernetes")
+SOAK = isolated("soak", f"tests/soak/run --junit-xml {report('soak')}", PACKAGES, release("0.8.1"),
+                purposes="fleet soak", timeout=2 * 3600)
 
 # ---- Coverage ----
 
@@ -199,7 +201,8 @@ SWEEPS: dict[str, list[Stage]] = {
         ("other projects' clients and servers", [OTHER_CLIENTS]),
         ("the stage sql", [SQL, BI]),
         ("the stages opcua and embedded", [OPCUA, EMBEDDED]),
-        ("the web UI in Chromium", [BROWSER])],
+        ("the web UI in Chromium", [BROWSER]),
+        ("the stage soak", [SOAK])],
 }
 
 STAGES: dict[str, Stage] = {
@@ -231,6 +234,7 @@ STAGES: dict[str, Stage] = {
     "opcua": ("the gateway against three OPC UA servers, through outages", [OPCUA]),
     "embedded": ("the library for microcontrollers: its size, power cuts and QEMU", [EMBEDDED]),
     "sql": ("the PostgreSQL extension under faults, and the drivers of BI tools", [SQL, BI]),
+    "soak": ("a site on real hosts for an hour: everything at once, with an upgrade and faults", [SOAK]),
 }
 for sweep, stages in SWEEPS.items():
     STAGES[sweep] = ("all parts of this sweep:", [step for _, steps in stages for step in steps])

@@ -38,9 +38,8 @@ def test_a_step_that_cannot_run_fails_in_ci(tmp_path, may_skip, result):
 
 
 def test_a_step_that_hangs_is_killed(tmp_path, monkeypatch):
-    monkeypatch.setattr(runner, "TIMEOUT", 0.3)
     monkeypatch.setattr(runner, "GRACE", 0)
-    assert results(tmp_path, Step("a", "trap '' INT; sleep 100")) == {"a": "failed"}
+    assert results(tmp_path, Step("a", "trap '' INT; sleep 100", timeout=0.3)) == {"a": "failed"}
 
 
 def test_lanes_overlap_but_not_in_one_build_folder(tmp_path):
@@ -60,6 +59,12 @@ def test_each_folder_of_python_tests_is_in_the_gate_or_a_sweep():
     folders = {path.relative_to(ROOT).parts[1] for path in ROOT.glob("tests/*/**/test_*.py")}
     # Tests of `integration` and `clients` run those of `python`, each with another installation of the package.
     assert {folder for folder in folders if f"tests/{folder}" not in commands("all", *SWEEPS)} == {"python"}
+
+
+def test_the_soak_test_is_the_last_part_of_deploy_and_has_time_for_its_hour():
+    last = f"deploy:{len(SWEEPS['deploy'])}"
+    assert {name for name in STAGES if "tests/soak" in commands(name)} == {"soak", "deploy", last}
+    assert all(step.timeout > 3600 for step in STAGES[last][1])
 
 
 def test_only_the_search_draws_a_seed():

@@ -1,7 +1,8 @@
 """Two OPC UA servers with the same variables, for millrace-gateway to collect from.
 
 They share no code: tests/support/opcua_server.c uses open62541, and tests/opcua/server.js uses node-opcua. Each takes
-a port and options as NAME=NUMBER, and reads its certificate from the current folder:
+a port of loopback (open62541 also HOST:PORT) and options as NAME=NUMBER, and reads its certificate from the current
+folder:
 
     open=1       also offer an endpoint without security, and anonymous sessions; the user is historian:example
     history=1    keep the history of Tick
@@ -74,7 +75,7 @@ CONSTANTS = good({
 class Server:
     """A context manager for one of KINDS. It trusts every client, or only the certificate in the file `trusts`."""
 
-    def __init__(self, folder, kind="open62541", trusts=None, programs=BIN, **options):
+    def __init__(self, folder, kind="open62541", trusts=None, programs=BIN, host=None, **options):
         if kind == "node-opcua" and not NODE_MODULES.exists():
             cannot_run("it needs node-opcua: run tests/support/install_deps.sh node-opcua")
         if kind == "asyncua" and not ASYNCUA.exists():
@@ -89,7 +90,8 @@ class Server:
         if trusts:
             self.trust(trusts)
         self.port = reserve_ports(1)
-        self.url = f"opc.tcp://127.0.0.1:{self.port}"
+        self.place = f"{host}:{self.port}" if host else self.port
+        self.url = f"opc.tcp://{host or '127.0.0.1'}:{self.port}"
         self.process = None
 
     def __enter__(self):
@@ -129,7 +131,7 @@ class Server:
         """Start with a new ledger, and with these options changed."""
         self.options |= options
         with open(self.log, "wb") as log:
-            self.process = spawn(*self.command, self.port, *(f"{k}={int(v)}" for k, v in self.options.items()),
+            self.process = spawn(*self.command, self.place, *(f"{k}={int(v)}" for k, v in self.options.items()),
                                  cwd=self.folder, environment={"NODE_PATH": str(NODE_MODULES)},
                                  stdin=subprocess.PIPE, stdout=log, stderr=log, bufsize=0)
         wait_until(lambda: "ready\n" in self.log.read_text() or self.process.poll() is not None, self.log.read_text)

@@ -1,4 +1,4 @@
-"""A receiver of webhooks on loopback, which a test can take down, and views of a site's webhooks."""
+"""A receiver of webhooks, which a test can take down, and views of a site's webhooks."""
 import contextlib
 import http.server
 import json
@@ -15,11 +15,11 @@ class Hook:
     and a response, which may be a list of chunks, or to None for no response at all. While the receiver is not up, its
     port refuses connections."""
 
-    def __init__(self, context=None):
+    def __init__(self, context=None, host="127.0.0.1"):
         self.accepted, self.respond, self.context, self.server = [], lambda body: (200, b""), context, None
-        self.tunnels = []
+        self.tunnels, self.host = [], host
         self.port = reserve_ports(1)
-        self.url = f"{'https' if context else 'http'}://127.0.0.1:{self.port}"
+        self.url = f"{'https' if context else 'http'}://{host}:{self.port}"
 
     def up(self):
         hook = self
@@ -58,7 +58,7 @@ class Hook:
             def log_message(self, *_):
                 pass
 
-        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", self.port), Handler)
+        self.server = http.server.ThreadingHTTPServer((self.host, self.port), Handler)
         if self.context:
             self.server.socket = self.context.wrap_socket(self.server.socket, server_side=True)
         threading.Thread(target=self.server.serve_forever, args=(0.02,), daemon=True).start()

@@ -143,6 +143,7 @@ for purpose in "$@"; do
     embedded) more="gcc-arm-none-eabi nodejs qemu-system-arm" ;;
     fleet) more="ansible iproute2 mmdebstrap mosquitto-clients openssh-client prometheus python3-cryptography
         python3-pytest systemd-container" ;;
+    soak) more=python3-psycopg2 ;;
     arrow) more=
         install_arrow ;;
     spark) more=
@@ -155,7 +156,7 @@ for purpose in "$@"; do
         install_asyncua ;;
     kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"
         install_kubernetes ;;
-    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, inspect, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, embedded, fleet, arrow, spark, superset, node-opcua, asyncua, kubernetes" >&2
+    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, inspect, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, embedded, fleet, soak, arrow, spark, superset, node-opcua, asyncua, kubernetes" >&2
         exit 2 ;;
     esac
     packages="$packages $more"

@@ -1,5 +1,5 @@
 /*
- * An OPC UA server on loopback that behaves like a small PLC, built on open62541's server.
+ * An OPC UA server that behaves like a small PLC, built on open62541's server.
  * tests/harness/opcua.py describes its arguments, its variables and its output.
  */
 #include <poll.h>
@@ -331,10 +331,14 @@ static void tick(UA_Server *unused, void *context)
 static void change_sensors(UA_Server *unused, void *context)
 {
     static size_t round;
+    static UA_DateTime previous;
     UA_DateTime now = now_in_whole_ms();
 
     (void)unused;
     (void)context;
+    if (now <= previous) /* As in tick(). */
+        return;
+    previous = now;
     report("round", ++round, now);
     for (size_t i = 0; i < sensor_count; i++)
         set_number(sensors[i], (double)(round + i), now);
@@ -493,7 +497,7 @@ static void demand_sha1_for_passwords(UA_ServerConfig *config)
     UA_ByteString_clear(&key);
 }
 
-static void configure(UA_ServerConfig *config, const char *port)
+static void configure(UA_ServerConfig *config, const char *place)
 {
     static char address[64];
     static UA_String url;
@@ -502,7 +506,8 @@ static void configure(UA_ServerConfig *config, const char *port)
     configure_security(config);
     if (option("sha1"))
         demand_sha1_for_passwords(config);
-    (void)snprintf(address, sizeof address, "opc.tcp://127.0.0.1:%s", port);
+    (void)snprintf(address, sizeof address, "opc.tcp://%s%s",
+                   strchr(place, ':') == NULL ? "127.0.0.1:" : "", place);
     url = text(address);
     config->serverUrls = &url;
     config->serverUrlsSize = 1;

@@ -1,0 +1,35 @@
+"""The rule that tells a leak from a process that levels off.
+
+The first quarter of a process's life is its warm-up, and is ignored. The rest is divided into six windows. The level of
+a window is its lower quartile, which ignores the peaks of queries and compactions, and the phase of a head that fills
+and is sealed. The growth is the median step between neighboring levels, times the five steps.
+
+So a process grows only if its level rises in most of the steps. A leak does that, whether it is smooth or comes in
+small bursts. A cache that is full by the middle of the life does not, and neither does a new role, such as leading.
+"""
+import statistics
+from typing import Sequence
+
+WINDOWS = 6
+SAMPLES_MIN = 2 * WINDOWS
+LIFE_SECONDS_MIN = 12 * 60  # The warm-up takes some three minutes, until the shards have sealed a few times.
+MIB = 2**20
+
+# A node gets some 200,000 rows while it is judged, so this finds a leak of about ten bytes for each.
+MEMORY_GROWTH_MAX = 2 * MIB
+DESCRIPTOR_GROWTH_MAX = 4  # One more descriptor in each window is a leak.
+FILLING_MAX = 96 * MIB  # Four heads at the size at which they are sealed, and half as much again.
+DATA_FILES_MAX = 256  # Their number rises and falls. Without compaction, an hour would leave twice as many.
+
+
+def levels(samples: Sequence[float]) -> list[float]:
+    """The samples are of one process, at regular intervals."""
+    assert len(samples) >= SAMPLES_MIN, f"{len(samples)} samples are too few to judge"
+    judged = samples[len(samples) // 4:]
+    windows = (judged[n * len(judged) // WINDOWS:(n + 1) * len(judged) // WINDOWS] for n in range(WINDOWS))
+    return [sorted(window)[len(window) // 4] for window in windows]
+
+
+def growth(samples: Sequence[float]) -> float:
+    found = levels(samples)
+    return statistics.median(after - before for before, after in zip(found, found[1:])) * (WINDOWS - 1)
