@@ -19,7 +19,8 @@ MIB = 2**20
 MEMORY_GROWTH_MAX = 2 * MIB
 DESCRIPTOR_GROWTH_MAX = 4  # One more descriptor in each window is a leak.
 FILLING_MAX = 96 * MIB  # Four heads at the size at which they are sealed, and half as much again.
-DATA_FILES_MAX = 256  # Their number rises and falls. Without compaction, an hour would leave twice as many.
+# Compaction leaves at most seven segments of each size, for each shard and database. Without it, an hour has over 500.
+DATA_FILES_MAX = 320
 
 
 def levels(samples: Sequence[float]) -> list[float]:
