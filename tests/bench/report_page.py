@@ -118,8 +118,8 @@ def markdown(blocks: Sequence[Block]) -> str:
         if not isinstance(block, str):
             head, *rows = (f"| {' | '.join(row)} |" for row in block)
             return "\n".join([head, "|---" * len(block[0]) + "|", *rows])
-        # A link or a piece of code stays on one line.
-        text = re.sub(r"\[.*?\]|`.*?`", lambda found: found[0].replace(" ", "\0"), " ".join(block.split()))
+        # A link, a piece of code or a duration stays on one line.
+        text = re.sub(r"\[.*?\]|`.*?`|\d m?s\b", lambda found: found[0].replace(" ", "\0"), " ".join(block.split()))
         return textwrap.fill(text, COLUMNS, break_long_words=False, break_on_hyphens=False).replace("\0", " ")
 
     return "\n\n".join(map(text_of, filter(None, blocks))) + "\n"
@@ -256,8 +256,8 @@ class Report:
             "## Failover",
             f"""The C library writes 5,000 rows a second to three nodes for {self.setup['seconds']} s, and a node that
             leads a shard fails meanwhile. A killed process (SIGKILL) has its connections closed at once. A node that
-            stops responding (SIGSTOP), as after a power cut, is only noticed by timeouts. A wait counts from the time
-            at which the row was due, and every row must be read back.""",
+            stops responding (SIGSTOP) is only noticed by timeouts, like one that has lost power. A wait counts from the
+            time at which the row was due, and every row must be read back.""",
             [["Fault", "Longest wait of a write"],
              *([title, ms(self.figures["failover"][fault])] for fault, title in FAULTS.items())]]
 
@@ -366,7 +366,7 @@ class Report:
                   if contest.title == PIPELINED.title),
                 *extremes(self.write_contests("http")), *extremes(self.write_contests("mqtt"))]
         if queries:
-            rows += [[f"{len(self.queries)} queries, one node", f"wins {won}", f"wins {lost}"],
+            rows += [[f"{len(self.queries)} queries, one node", f"faster in {won}", f"faster in {lost}"],
                      queries[-1]._replace(title="Worst query").row()]
         if sizes := sorted(self.disk_contests(), key=lambda contest: contest.costs[OWN]):
             rows.append(["Bytes per recorded value", f"{sizes[0].texts[OWN]} to {sizes[-1].texts[OWN]}", ""])
@@ -377,8 +377,9 @@ class Report:
         if text.count(BEGIN) != 1 or text.count(END) != 1:
             raise SystemExit(f"README.md needs each of these lines once:\n{BEGIN}\n{END}")
         table = markdown([
-            f"""Commit {self.setup['commit']} [ran](docs/reference/benchmarks.md) on three nodes sharing
-            {self.setup['cores']}, with TLS and fsync on a quorum. The peers are single nodes without TLS:
-            {self.versions()}. Rates count values, and show each protocol's best and worst comparison.""",
+            f"""In the [benchmarks](docs/reference/benchmarks.md) of commit {self.setup['commit']}, three nodes and
+            their clients share {self.setup['cores']}, with TLS and an fsync on a quorum. The peers are
+            {self.versions()}, each on one node without TLS. VictoriaMetrics and mosquitto acknowledge without an fsync.
+            Rates count values. For HTTP and MQTT, the table shows Millrace's best and worst comparison.""",
             self.summary()])
         return f"{text[:text.index(BEGIN)]}{BEGIN}\n\n{table}\n{text[text.index(END):]}"
