@@ -227,7 +227,13 @@ static void note_change(struct alarm_timer *timer, struct alarm_track *track, in
     struct alarm_scan *scan = CONTAINER_OF(timer, struct alarm_scan, timer);
     struct alarm_series *series = CONTAINER_OF(track, struct alarm_series, alert.track);
 
-    series->has_fired |= track->phase == ALARM_FIRING;
+    if (track->phase == ALARM_FIRING) {
+        series->has_fired = true;
+    } else if (series->alert.ms[RULE_EVALUATED] < scan->task.missed_ms &&
+               time_ms <= scan->task.reported_ms) {
+        series->has_fired = false;
+        series->was_reported = true;
+    }
     if (scan->task.changed != NULL)
         scan->task.changed(scan->task.ctx, series, time_ms);
 }

@@ -48,6 +48,7 @@ struct alarm_series {
     struct rule_alert alert;
     struct alarm_track before; /* The track in the previous state. */
     bool has_fired;            /* It began to fire during this scan, if only for a moment. */
+    bool was_reported;         /* It has fired and ceased by the task's `reported_ms`. */
     struct alarm_value seed;   /* Its last value before `from_ms`, if the track has not taken it. */
     bool is_found;             /* It has a value up to `to_ms`. */
     bool is_ahead;             /* It has a later one. */
@@ -65,6 +66,9 @@ struct alarm_task {
     int64_t from_ms, to_ms; /* Both are inclusive, and between 0 and ALARM_MS_MAX. */
     /* No older value is read, and the tracks that have one keep it. 0: there is no such limit. */
     int64_t oldest_ms;
+    /* The time of an evaluation that the state has missed, and that evaluation's `to_ms`. It has
+     * reported whatever had ended by then. 0: there is none. */
+    int64_t missed_ms, reported_ms;
     /* Unless it is NULL, this is called whenever a track begins or ceases to fire. */
     void (*changed)(void *ctx, struct alarm_series *series, int64_t time_ms);
     void *ctx;

@@ -172,12 +172,28 @@ void alarm_state_warn(const struct rule *rule, const struct alarm_result *result
 
 /* ---- Decisions ----------------------------------------------------------------------------- */
 
+/* Whether a state shows the resolution at this time, or a later change that may have replaced it.
+ * Its tracks then say exactly what was reported. The time alone would also hide late rows. */
+static bool has_followed(struct slice state, int64_t resolved_ms)
+{
+    struct rule_alert alert;
+
+    while (rule_state_next(&state, &alert)) {
+        if (alert.ms[RULE_EVALUATED] >= resolved_ms &&
+            (alert.ms[RULE_RESOLVED] >= resolved_ms || alert.ms[RULE_FIRED] > resolved_ms))
+            return true;
+    }
+    return false;
+}
+
 struct alarm_task alarm_state_task(const struct rule_set *set, const struct rule *rule,
-                                   struct slice state, int64_t now_ms, bool searches)
+                                   struct slice state, int64_t now_ms, bool searches,
+                                   int64_t resolved_ms)
 {
     const struct rule_group *group = &set->groups[rule->group];
     int64_t to_ms = max_i64(now_ms - group->offset_ms, 0);
     int64_t from_ms = max_i64(to_ms - group->interval_ms - ALARM_LATE_MS, rule->alarm.created_ms);
+    int64_t missed_ms = resolved_ms == 0 || has_followed(state, resolved_ms) ? 0 : resolved_ms;
 
     return (struct alarm_task){
         .rule = rule,
@@ -186,6 +202,8 @@ struct alarm_task alarm_state_task(const struct rule_set *set, const struct rule
         .dismissed = rule->alarm.dismissed,
         .from_ms = min_i64(from_ms, to_ms),
         .to_ms = to_ms,
+        .missed_ms = missed_ms,
+        .reported_ms = max_i64(missed_ms - group->offset_ms, 0),
         .oldest_ms = searches ? 0 : max_i64(min_i64(from_ms, to_ms) - ALARM_RECENT_MS, 0)};
 }
 
@@ -234,9 +252,12 @@ struct alarm_changes alarm_state_advance(const struct rule_set *set, const struc
             alert.track = series->before;
         is = rule_state_phase(&alert);
         alert.left = is != was ? was : RULE_INACTIVE;
+        /* Make up for the missing checkpoint, which a later resolution would conceal. */
+        if (series->was_reported && is == RULE_INACTIVE && was == RULE_INACTIVE)
+            alert.left = RULE_FIRING;
         changes.has_transition |= (is == RULE_FIRING) != (was == RULE_FIRING);
-        changes.must_store |=
-            is != was || (is != RULE_INACTIVE && has_moved(&series->before, &alert.track));
+        changes.must_store |= is != was || series->was_reported ||
+                              (is != RULE_INACTIVE && has_moved(&series->before, &alert.track));
         changes.active += is != RULE_INACTIVE;
         if (!alert.track.is_gone || alert.track.phase != ALARM_CLEAR ||
             rule_state_has_rows(&alert) || alert.ms[RULE_RESOLVED] != 0)

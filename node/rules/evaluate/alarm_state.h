@@ -6,6 +6,10 @@
  * successor therefore reads the last ALARM_LATE_MS of the other series again. It repeats no alert,
  * because the checkpoint of a resolution says how far its track had come.
  *
+ * That checkpoint may be missing: a restored site has another name and so finds none, a recovery
+ * can lose the latest ones, and a full disk takes none. The queues of webhooks then still know the
+ * time of the alarm's last resolution, and what had ended by that time does not fire again.
+ *
  * A firing alert must outlast any outage, so its checkpoint never expires.
  *
  * Memory   A failed allocation sets `out->failed`.
@@ -35,9 +39,10 @@ struct alarm_changes {
 };
 
 /** Describe the scan for an evaluation. The result borrows from `set` and `state`.
- * With `searches`, it looks for values of any age. */
+ * With `searches`, it looks for values of any age. `resolved_ms` is as in struct rule_request. */
 struct alarm_task alarm_state_task(const struct rule_set *set, const struct rule *rule,
-                                   struct slice state, int64_t now_ms, bool searches);
+                                   struct slice state, int64_t now_ms, bool searches,
+                                   int64_t resolved_ms);
 
 /** Append the alerts that follow from that scan to a list, which has yet to be sorted. */
 struct alarm_changes alarm_state_advance(const struct rule_set *set, const struct rule *rule,

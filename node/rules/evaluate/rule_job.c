@@ -131,7 +131,7 @@ static enum err begin_scan(struct rule_job *self, struct job_env *env)
 {
     struct alarm_task task =
         alarm_state_task(self->request.set, self->rule, bytes_slice(&self->state),
-                         self->outcome.now_ms, self->request.searches);
+                         self->outcome.now_ms, self->request.searches, self->request.resolved_ms);
 
     end_query(self, env);
     bytes_fini(&self->result);

@@ -43,6 +43,8 @@ struct rule_request {
     bool searches;      /* An alarm looks for values of any age. */
     /* When the oldest queue of a webhook was made; 0: there is none. */
     int64_t queued_since_ms;
+    /* Unless it is settled: the last resolution of an alarm that webhooks have queued, or 0. */
+    int64_t resolved_ms;
     /* If set, this lasting error prevents writes. The job decides without writing, and reports
      * it. */
     struct err_note dry;

@@ -214,8 +214,10 @@ void rule_state_merge(struct slice known, int64_t known_ms, struct slice stored,
         int64_t gap_ms = timing->now_ms - found->ms[RULE_EVALUATED];
 
         /* Skip a stored alert that is older than the known state. At equal times, a known alert
-         * wins, but a stored one that this node does not know is adopted. */
-        if (!pairs.has[1] || found->ms[RULE_EVALUATED] < known_ms + pairs.has[0]) {
+         * wins, but a stored one that this node does not know is adopted. An alert that is known
+         * from a webhook's queue has only the time at which it fired. */
+        if (!pairs.has[1] || found->ms[RULE_EVALUATED] < known_ms + pairs.has[0] ||
+            found->ms[RULE_EVALUATED] < pairs.alerts[0].ms[RULE_FIRED]) {
             if (pairs.has[0])
                 rule_state_put(out, &pairs.alerts[0]);
             continue;

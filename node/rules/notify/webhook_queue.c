@@ -125,6 +125,17 @@ static struct webhook_rule get_rule(const struct webhook_queue *queue, uint64_t 
     return found != NULL ? *found : (struct webhook_rule){.id = id};
 }
 
+/* Unless the queue has lost some, it has had all alerts that fired before this time. */
+static int64_t complete_ms(const struct webhook_queue *queue, struct webhook_rule rule)
+{
+    return queue->lost == 0 && rule.dropped_ms == 0 ? rule.resolved_ms : 0;
+}
+
+int64_t webhook_queue_resolved_ms(const struct webhook_queue *queue, uint64_t rule)
+{
+    return complete_ms(queue, get_rule(queue, rule));
+}
+
 /* ---- Abandoning ---------------------------------------------------------------------------- */
 
 void webhook_queue_lose(struct webhook_queue *queue, uint64_t count)
@@ -341,6 +352,9 @@ static void observe_alert(struct observation *pass, const struct rule_alert *ale
     }
     if (open != NULL)
         resolve(pass->queue, open, fired_ms != 0 ? fired_ms : pass->now_ms);
+    /* The checkpoint of its resolution was lost. It counts only if it is found firing again. */
+    if (fired_ms < complete_ms(pass->queue, pass->before) && (resolved_ms != 0 || pass->is_partial))
+        return;
     if (fired_ms > pass->before.dropped_ms &&
         (resolved_ms == 0 ||
          (resolved_ms > pass->before.resolved_ms && resolved_ms >= pass->queue->since_ms)))
@@ -360,6 +374,11 @@ void webhook_queue_observe(struct webhook_queue *queue, uint64_t rule, struct sl
         pass.before.dropped_ms = 0;
         put_rule(queue, pass.before);
     }
+    if (pass.before.resolved_ms > now_ms) { /* Likewise. */
+        pass.before.resolved_ms = now_ms;
+        put_rule(queue, pass.before);
+        queue->revision++;
+    }
     while (rule_state_next(&state, &alert)) {
         observe_alert(&pass, &alert);
         has_fired |= alert.ms[RULE_FIRED] != 0;
@@ -369,7 +388,11 @@ void webhook_queue_observe(struct webhook_queue *queue, uint64_t rule, struct sl
     trim(queue);
     after = get_rule(queue, rule);
     after.resolved_ms = resolved_ms > after.resolved_ms ? resolved_ms : after.resolved_ms;
-    put_rule(queue, has_fired ? after : (struct webhook_rule){.id = rule});
+    if (!has_fired)
+        after.dropped_ms = 0;
+    if (!has_fired && queue->rule_count > WEBHOOK_RULES_KEPT)
+        after.resolved_ms = 0;
+    put_rule(queue, after);
 }
 
 void webhook_queue_recover(struct webhook_queue *queue, uint64_t rule, struct slice state,

@@ -34,6 +34,8 @@ enum {
     WEBHOOK_QUEUE_VERSION = 1,
     WEBHOOK_QUEUE_BYTES_MAX = 192 * 1024,
     WEBHOOK_QUEUE_MEMORY_MAX = 1024 * 1024,
+    /* Beyond so many, a rule's record is removed once its state has no alert that has fired. */
+    WEBHOOK_RULES_KEPT = 1000,
     WEBHOOK_ANNOTATION_MAX = 4000, /* A longer one is cut off, and ends with "...". */
     /* After so many rejections or doubts, a message no longer holds up the next of its alert. */
     WEBHOOK_REJECTIONS_MAX = 5,
@@ -60,7 +62,8 @@ struct webhook_episode {
     bool is_sending;
 };
 
-/** What keeps the alerts that remain in a rule's state from being queued again. */
+/** What keeps a rule's past alerts from being queued again. They remain in its state for a while,
+ * and can return to it from an outdated checkpoint at any later failover. */
 struct webhook_rule {
     uint64_t id;
     int64_t resolved_ms; /* The latest resolution that was observed. */
@@ -100,6 +103,9 @@ void webhook_queue_observe(struct webhook_queue *queue, uint64_t rule, struct sl
  * episodes are left to the next evaluation. */
 void webhook_queue_recover(struct webhook_queue *queue, uint64_t rule, struct slice state,
                            int64_t now_ms);
+/** The time of a rule's last resolution, if every alert that had fired before it was queued.
+ * Otherwise 0. */
+int64_t webhook_queue_resolved_ms(const struct webhook_queue *queue, uint64_t rule);
 /** Resolve the episodes of rules that are not in a set. */
 void webhook_queue_keep_rules(struct webhook_queue *queue, const struct rule_set *set,
                               int64_t now_ms);

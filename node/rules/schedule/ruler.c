@@ -229,15 +229,18 @@ static enum err get_fence(struct ruler *ruler, struct job_fence *fence)
     return err_restore(&ruler->fence_error);
 }
 
-/* The checkpoints of an alarm can be deleted, or expire in an outage. Webhooks would then be told
- * that it is resolved, so it starts from what their queues say. Checkpoints take precedence. */
+/* The checkpoints of an alarm can be missing or outdated. Webhooks would then be told that it is
+ * resolved, or that it fires again, so it starts from what their queues say. */
 static enum err make_job(const struct ruler *ruler, struct rule_request request,
                          struct job **ret_job)
 {
+    const struct rule *rule = &request.set->rules[request.rule];
     struct bytes firing = {0};
     enum err err;
 
-    if (request.known_ms == 0 && rule_set_is_alarm(&request.set->rules[request.rule])) {
+    if (!request.is_settled && rule_set_is_alarm(rule))
+        request.resolved_ms = webhooks_resolved_ms(&ruler->webhooks, rule->id, now_ms_of(ruler));
+    if (request.known_ms == 0 && rule_set_is_alarm(rule)) {
         webhooks_put_firing(&ruler->webhooks, request.rule, &firing);
         request.state = bytes_slice(&firing);
     }

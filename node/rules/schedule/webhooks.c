@@ -260,7 +260,7 @@ static void put_firing(const struct webhook_episode *episode, struct bytes *out)
                                          .phase = ALARM_FIRING}};
 
     alert.ms[RULE_ACTIVE] = alert.ms[RULE_FIRED] = episode->fired_ms;
-    alert.ms[RULE_EVALUATED] = 1; /* Any checkpoint is newer. */
+    alert.ms[RULE_EVALUATED] = 1; /* Any checkpoint since it fired is newer. */
     rule_state_put(out, &alert);
 }
 
@@ -280,6 +280,19 @@ void webhooks_put_firing(const struct webhooks *webhooks, uint32_t rule, struct 
                 put_firing(episode, out);
         }
     }
+}
+
+int64_t webhooks_resolved_ms(const struct webhooks *webhooks, uint64_t rule, int64_t now_ms)
+{
+    int64_t latest_ms = 0;
+
+    for (const struct webhook *each = webhooks->first; each != NULL; each = each->next) {
+        int64_t own_ms = webhook_queue_resolved_ms(&each->own.queue, rule);
+
+        if (own_ms > latest_ms && own_ms <= now_ms)
+            latest_ms = own_ms;
+    }
+    return latest_ms;
 }
 
 uint64_t webhooks_queued(const struct webhooks *webhooks)

@@ -52,6 +52,8 @@ uint64_t webhooks_observe(struct webhooks *webhooks, uint64_t rule,
 /** Make a state (rule_state.h) in an empty buffer, of the alerts of an alarm that a queue has as
  * firing. `rule` is its index in the table. */
 void webhooks_put_firing(const struct webhooks *webhooks, uint32_t rule, struct bytes *out);
+/** The latest time up to `now_ms` that webhook_queue_resolved_ms() has for a rule's ID, or 0. */
+int64_t webhooks_resolved_ms(const struct webhooks *webhooks, uint64_t rule, int64_t now_ms);
 /** The last observation that all queues have stored, or send from memory. */
 uint64_t webhooks_queued(const struct webhooks *webhooks);
 /** When the oldest queue was made, or 0 if there is none. */

@@ -5,11 +5,11 @@ import time
 
 import pytest
 
-from harness import BIN, Cluster, mqtt, must, releases, wait_until
+from harness import BIN, Cluster, millrace, mqtt, must, releases, wait_until
 from harness.clocks import DAY, Clocks
 from harness.managed import ManagedSite, wait_serving
 from harness.rules import Receiver, seconds
-from harness.webhooks import Hook, put
+from harness.webhooks import Hook, counts, put
 
 PAGE = {"X-Requested-With": "millrace"}
 HOT = {"name": "Oven hot", "database": "plant", "table": "oven", "field": "temp", "condition": "above", "limit": 250}
@@ -147,6 +147,42 @@ def test_an_alarm_outlasts_days_without_power(tmp_path):
         assert hook.told("a") == FIRING
         page.write('pump,id=a state="OK"', ago_s=60 - 3 * DAY)
         wait_until(lambda: hook.told("a") == BOTH, node.tail)
+
+
+def test_a_restored_site_reports_only_what_nobody_has(tmp_path):
+    rules = {"groups": [{"name": "g", "database": "plant", "interval": "100ms", "rules": [
+        {"alert": "Hot", "alarm": {"table": "oven", "field": "temp", "above": 250}}]}]}
+    with Hook() as hook, Cluster(tmp_path / "site", nodes=1, shards=1, workers=1) as cluster:
+        node = cluster.start().nodes[0]
+        page = Client(node)
+
+        def wait_told(oven, statuses):
+            wait_until(lambda: hook.told(oven) == statuses and counts(node, "phone")["waiting"] == 0, node.tail)
+
+        put(node, "webhooks/phone", {"url": hook.url})
+        page.write("oven,id=over temp=300", "oven,id=hot temp=300")
+        put(node, "rules/oven.yml", rules)
+        wait_told("over", FIRING)
+        page.write("oven,id=over temp=20")
+        wait_told("over", BOTH)
+        # These rows wait for their time, and the restored site is the first whose clock reaches it.
+        page.write("oven,id=unseen temp=300", "oven,id=unseen temp=20", ago_s=-300)
+        must(node.run("backup", node.dir, tmp_path / "backup"))
+        assert node.stop() == 0
+        node.dir.rename(tmp_path / "before")
+        must(millrace("restore", "--id", 1, "--cluster", "again", tmp_path / "backup", node.dir))
+        node.config.write_text(node.config.read_text().replace("id: test", "id: again"))
+
+        clocks = Clocks(cluster)
+        clocks.set(node, 300, synchronized=True)
+        for oven in "unseen", "later":  # By the second start, there is a newer resolution.
+            clocks.start(node)
+            wait_serving(node)
+            if oven == "later":
+                page.write("oven,id=later temp=300", "oven,id=later temp=20", ago_s=-300)
+            wait_told(oven, BOTH)
+            assert (hook.told("over"), hook.told("hot"), hook.told("unseen")) == (BOTH, FIRING, BOTH)
+            assert node.stop() == 0
 
 
 def test_an_alarm_outlasts_its_database_and_ends_when_it_is_dropped(tmp_path):

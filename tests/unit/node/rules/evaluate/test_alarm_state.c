@@ -29,15 +29,17 @@ static struct site {
     struct alarm_document document;
     struct bytes state;
     int64_t known_ms;
+    uint64_t name;       /* The hash of cluster.id, which a restore changes. */
+    int64_t resolved_ms; /* The last resolution that webhooks have queued. */
     struct rule_outcome outcome;
     uint32_t requests, writes;
     int64_t oldest_ns; /* The earliest time that the last evaluation has read. */
-    bool is_settled, restores, searches, fails_writes;
+    bool is_settled, restores, searches, fails_writes, is_full;
 } site;
 
 static void set_up(void)
 {
-    site = (struct site){.rig = query_rig_new(2)};
+    site = (struct site){.rig = query_rig_new(2), .name = 7};
     query_rig_write(site.rig, "plant", slice_from_text("other v=1 1"));
 }
 
@@ -148,7 +150,8 @@ static void fail_over(void)
 static void evaluate(int64_t time_ms)
 {
     struct rule_request request = {.set = site.document.set,
-                                   .site = 7,
+                                   .site = site.name,
+                                   .resolved_ms = site.is_settled ? 0 : site.resolved_ms,
                                    .now_ms = START + time_ms,
                                    .state = bytes_slice(&site.state),
                                    .known_ms = site.known_ms,
@@ -161,6 +164,8 @@ static void evaluate(int64_t time_ms)
     struct bytes out = {0};
     struct job *job;
 
+    if (site.is_full)
+        err_save(&request.dry, err_set(ERR_DISK_FULL, "the disk is full"));
     site.oldest_ns = INT64_MAX;
     cr_assert_eq(rule_job_new(&request, &job), ERR_OK);
     cr_assert_eq(query_rig_run_with(site.rig, job, request.now_ms * NS_PER_MS, watch, NULL, &out),
@@ -526,6 +531,87 @@ Test(alarm_state, a_spike_fires_once_even_if_it_is_brief_and_late)
         fail_over();
         cr_assert_eq(phase_at(minute * MINUTE), RULE_INACTIVE);
     }
+}
+
+/* The series "a" is too hot for the first minute, and webhooks learn of that. */
+static void report_episode(void)
+{
+    store_alarm(HOT);
+    write_at("a", 0, "temp=300");
+    evaluate(10 * SECOND);
+    write_at("a", MINUTE, "temp=20");
+    evaluate(MINUTE);
+    cr_assert_eq(alert_of("a").ms[RULE_RESOLVED], START + MINUTE);
+    site.resolved_ms = START + MINUTE;
+}
+
+static void expect_only_unreported_episodes(void)
+{
+    write_at("b", MINUTE + 1, "temp=300");
+    write_at("b", MINUTE + 2, "temp=20");
+    fail_over();
+    cr_assert_eq(phase_at(2 * MINUTE), RULE_INACTIVE);
+    cr_assert_eq(alert_of("b").ms[RULE_FIRED], START + 2 * MINUTE);
+    cr_assert_eq(phase_at(3 * MINUTE), RULE_INACTIVE);
+    site.resolved_ms = alert_of("b").ms[RULE_RESOLVED];
+    fail_over();
+    cr_assert(phase_at(4 * MINUTE) == RULE_INACTIVE && !site.outcome.has_transition);
+}
+
+Test(alarm_state, a_restored_site_reports_only_what_nobody_has)
+{
+    report_episode();
+    site.name++;
+    expect_only_unreported_episodes();
+}
+
+Test(alarm_state, an_episode_on_a_full_disk_is_not_repeated)
+{
+    site.is_full = true;
+    report_episode();
+    cr_assert_eq(site.writes, 0);
+    site.is_full = false;
+    expect_only_unreported_episodes();
+}
+
+Test(alarm_state, a_second_episode_is_not_hidden_by_a_reported_one)
+{
+    report_episode();
+    write_at("a", 2 * MINUTE, "temp=400");
+    write_at("a", 3 * MINUTE, "temp=20");
+    site.name++;
+    fail_over();
+    cr_assert(phase_at(4 * MINUTE) == RULE_FIRING && alert_of("a").value == 400);
+}
+
+Test(alarm_state, a_late_spike_fires_after_a_failover_that_has_lost_no_checkpoint)
+{
+    report_episode();
+    write_at("b", 1, "temp=300");
+    write_at("b", 2, "temp=20");
+    fail_over();
+    cr_assert_eq(phase_at(2 * MINUTE), RULE_INACTIVE);
+    cr_assert_eq(alert_of("b").ms[RULE_FIRED], START + 2 * MINUTE);
+}
+
+Test(alarm_state, an_alert_from_a_queue_outweighs_a_checkpoint_from_before_it_fired)
+{
+    struct bytes queued = {0};
+    struct rule_alert alert;
+
+    report_episode();
+    write_at("a", 2 * MINUTE, "temp=300");
+    site.is_full = true;
+    evaluate(2 * MINUTE);
+    site.is_full = false;
+    alert = alert_of("a");
+    alert.ms[RULE_EVALUATED] = 1;
+    alert.track.seen_ns = ALARM_SEEN_LOST;
+    rule_state_put(&queued, &alert);
+    fail_over();
+    site.state = queued;
+    cr_assert_eq(phase_at(3 * MINUTE), RULE_FIRING);
+    cr_assert_eq(alert_of("a").ms[RULE_FIRED], START + 2 * MINUTE);
 }
 
 Test(alarm_state, a_device_whose_clock_is_far_behind_still_fires_and_resolves)

@@ -126,6 +126,52 @@ Test(webhook_queue, a_restored_state_adds_what_has_just_fired_and_resolves_nothi
     cr_assert(drain() == 1 && strcmp(told, "F20 ") == 0, "%s", told);
 }
 
+Test(webhook_queue, an_outdated_checkpoint_counts_only_if_its_alert_still_fires)
+{
+    struct bytes stored = {0};
+    struct rule_alert alert;
+
+    observe(1, 1, 10, 0, 10);
+    cr_assert(rule_state_next(&(struct slice){(char *)state.data, state.size}, &alert));
+    alert.ms[RULE_EVALUATED] = 10;
+    rule_state_put(&stored, &alert);
+    observe(1, 1, 10, 20, 20);
+    observe(1, 0, 0, 0, 30);
+    cr_assert_eq(drain(), 2);
+    reload();
+    cr_assert_eq(webhook_queue_resolved_ms(&queue, 1), 20);
+    webhook_queue_recover(&queue, 1, bytes_text(&stored), 10);
+    bytes_fini(&stored);
+    observe(1, 1, 10, 40, 40);
+    cr_assert_eq(drain(), 0, "%s", told);
+    observe(1, 1, 10, 0, 50);
+    cr_assert_eq(drain(), 1);
+}
+
+Test(webhook_queue, a_resolution_hides_nothing_after_a_loss_or_a_clock_that_is_set_back)
+{
+    observe(1, 1, 90, 100, 100);
+    cr_assert_eq(drain(), 2);
+    observe(1, 0, 0, 0, 10);
+    cr_assert_eq(drain(), 0);
+    reload();
+    observe(1, 1, 20, 30, 30);
+    cr_assert_eq(drain(), 2);
+    webhook_queue_lose(&queue, 1);
+    cr_assert_eq(webhook_queue_resolved_ms(&queue, 1), 0);
+    observe(1, 1, 25, 40, 40);
+    cr_assert_eq(drain(), 2);
+}
+
+Test(webhook_queue, the_records_of_quiet_rules_are_limited)
+{
+    for (uint64_t rule = 1; rule <= 2 * WEBHOOK_RULES_KEPT; rule++) {
+        observe(rule, 1, 10, 20, 20);
+        observe(rule, 0, 0, 0, 30);
+    }
+    cr_assert_eq(queue.rule_count, WEBHOOK_RULES_KEPT);
+}
+
 Test(webhook_queue, a_new_webhook_gets_what_fires_but_not_what_is_over)
 {
     queue.since_ms = 100;
