@@ -206,16 +206,37 @@ struct move move_next(const struct site_map *map, const struct group_state *stat
     return move;
 }
 
+static bool has_all_nodes(const struct move_round *round, const struct move_round *needed)
+{
+    for (uint32_t i = 0; i < needed->count; i++) {
+        if (!is_listed(round->nodes, round->count, needed->nodes[i]))
+            return false;
+    }
+    return true;
+}
+
+static bool has_surplus(const struct site_map *map, const struct group_state *state)
+{
+    struct view view = view_of(map, state, NULL, 0);
+
+    return (view.voters & ~view.target) != 0;
+}
+
 void move_update_round(const struct site_map *map, const struct group_state *state,
                        enum move_kind step, uint64_t now_ms, struct move_round *round)
 {
+    bool may_resume = round->began_ms != 0 && now_ms - round->active_ms < MOVE_ROUND_PAUSE_MS;
+
     if (step == MOVE_VERIFY) {
         struct move_round needed = round_of(map, state);
 
-        needed.began_ms = now_ms;
-        if (round->began_ms == 0 || !has_same_nodes(round, &needed))
+        needed.began_ms = needed.active_ms = now_ms;
+        if (round->began_ms != 0 && has_same_nodes(round, &needed))
+            round->active_ms = now_ms;
+        else if (!may_resume || !has_all_nodes(round, &needed))
             *round = needed;
-    } else if (step != MOVE_CHANGE && state->configuration_committed) {
+    } else if (step != MOVE_CHANGE && state->configuration_committed &&
+               !(may_resume && has_surplus(map, state))) {
         *round = (struct move_round){0};
     }
 }

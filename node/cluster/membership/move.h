@@ -48,10 +48,17 @@ struct move {
     uint64_t server;
 };
 
+/* Reading a large shard takes minutes, and a busy node is often offline or behind for a moment. If
+ * that began a new round each time, the move would never end. So a round waits this long for its
+ * nodes and for a quorum. */
+enum { MOVE_ROUND_PAUSE_MS = 5000 };
+
 /** One verification of the replicas that stay, in the leader's memory. It lasts until all surplus
- * voters are gone, unless the move stalls or other nodes come to stay. Zeroed: there is none. */
+ * voters are gone, unless it pauses for too long or other nodes come to stay. Zeroed: there is
+ * none. */
 struct move_round {
-    uint64_t began_ms; /* Only files that were read after this time count. */
+    uint64_t began_ms;  /* Only files that were read after this time count. */
+    uint64_t active_ms; /* When the move last waited for exactly these nodes. */
     uint32_t count;
     uint64_t nodes[SITE_NODES_MAX];
     bool verified; /* Set by the caller before each step: all these nodes are intact. */

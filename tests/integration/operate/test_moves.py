@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness import wait_until
+from harness import TIME_SCALE, wait_until
 from harness.disks import Disks
 from harness.faults import wait_rejoined
 from harness.rows import count_rows, fill, read
@@ -46,7 +46,8 @@ def starts(node):
 
 def test_replicas_move_away_and_back_under_load(make_cluster):
     """The seals of the first node fail while it removes a replica. That must not outlast the replica."""
-    cluster = make_cluster(shards=4, workers=2, settings=SMALL)
+    # Each new leader verifies the replicas anew, so a busy machine must not cause an election every few seconds.
+    cluster = make_cluster(shards=4, workers=2, settings=SMALL + f"raft: {{election: {2 * TIME_SCALE}s}}\n")
     disks = Disks(cluster)
     disks.start(*cluster.nodes)
     cluster.wait_ready()

@@ -331,7 +331,36 @@ Test(move, a_round_begins_again_if_other_nodes_stay_or_the_move_stalls)
     cr_assert(verification.began_ms == 200 && !verification.verified);
     verification.verified = true;
     cr_assert_str_eq(tick(SHARD, "LvVv", 300), "");
-    cr_assert_str_eq(tick(SHARD, "LVVV", 400), "verify");
+    cr_assert_str_eq(tick(SHARD, "LvVv", 200 + MOVE_ROUND_PAUSE_MS), "");
+    cr_assert_str_eq(tick(SHARD, "LVVV", 300 + MOVE_ROUND_PAUSE_MS), "verify");
+}
+
+Test(move, a_round_outlasts_nodes_that_are_often_offline_or_behind_for_a_moment)
+{
+    uint64_t now_ms = 100;
+
+    aim(SHARD, "TT-T");
+    for (; now_ms < 10 * MOVE_ROUND_PAUSE_MS; now_ms += 1000) {
+        cr_assert_str_eq(tick(SHARD, "LVVV", now_ms), "verify");
+        cr_assert_str_eq(tick(SHARD, "LxVV", now_ms + 100), "verify");
+        cr_assert_str_eq(tick(SHARD, "LVVx", now_ms + 200), "verify");
+        cr_assert_str_eq(tick(SHARD, "LvVv", now_ms + 300), "");
+        cr_assert(verification.began_ms == 100 && verification.count == 3);
+    }
+    verification.verified = true;
+    cr_assert_str_eq(tick(SHARD, "LVVV", now_ms), "remove 3");
+}
+
+Test(move, a_round_begins_again_without_a_node_that_stays_offline)
+{
+    aim(SHARD, "TT-T");
+    cr_assert_str_eq(tick(SHARD, "LVVV", 100), "verify");
+    cr_assert_str_eq(tick(SHARD, "LxVV", 99 + MOVE_ROUND_PAUSE_MS), "verify");
+    cr_assert_eq(verification.count, 3);
+    cr_assert_str_eq(tick(SHARD, "LxVV", 100 + MOVE_ROUND_PAUSE_MS), "verify");
+    cr_assert(verification.began_ms == 100 + MOVE_ROUND_PAUSE_MS && verification.count == 2);
+    verification.verified = true;
+    cr_assert_str_eq(tick(SHARD, "LxVV", 200 + MOVE_ROUND_PAUSE_MS), "remove 3");
 }
 
 Test(move, only_a_copy_of_a_shard_needs_a_round)
