@@ -256,6 +256,24 @@ class Cluster:
             assert len({(shard["chain"], shard["rows"]) for shard in replicas}) == 1, f"shard {i} differs"
         return [replicas[0] for replicas in all_shards]
 
+    def wait_compacted(self, nodes=None):
+        """Wait until the running nodes, or these, have no compactions left.
+
+        A node makes one at a time, at a low priority, so on a busy machine each of them gets the whole deadline.
+        """
+        def pending():
+            return sum(shard["compactions"] for node in nodes or filter(Node.is_up, self.nodes)
+                       for shard in node.status()["shards"])
+
+        counts = [pending()]
+
+        def has_fallen():
+            counts.append(pending())
+            return counts[-1] < fewest
+
+        while fewest := counts[-1]:
+            wait_until(has_fallen, lambda: f"{counts[-1]} compactions do not end", pause_max=COMMAND_PAUSE)
+
     def finalize(self):
         """Raise the feature level, and wait until every node has done so."""
         wait_success(lambda: self.run("cluster", "finalize"))

@@ -5,7 +5,7 @@ import re
 from .cluster import Cluster, Node
 from .ports import reserve_ports
 from .programs import millrace, must
-from .waiting import COMMAND_PAUSE, wait_until
+from .waiting import COMMAND_PAUSE, TIMEOUT, wait_until
 
 
 def token_in(output):
@@ -26,9 +26,10 @@ class Machine(Node):
                                f"listen: {{host: 127.0.0.1, admin_port: {self.admin}}}\nworkers: 1\n")
 
     def set_up(self, command, *arguments, **options):
-        """Run `init` or `join` once."""
+        """Run `init` or `join` once. A join copies shard after shard, and gives up by itself if nothing advances."""
         host = ("--host", "127.0.0.1") if command == "init" and "--host" not in arguments else ()
-        return millrace(command, *arguments, *host, "--config", self.config, "--no-start", **{"data": ""} | options)
+        defaults = {"data": "", "timeout": 4 * TIMEOUT if command == "join" else TIMEOUT}
+        return millrace(command, *arguments, *host, "--config", self.config, "--no-start", **defaults | options)
 
     def complete(self, command, *arguments):
         """Run the command, start the node as it asks, and run it again. Returns the last output."""

@@ -28,7 +28,7 @@ def test_segments_become_fewer_and_stay_equal(make_cluster):
         rows += 40_000
     assert count_rows(cluster, "--db", "plant") == rows
     cluster.wait_equal()
-    wait_until(lambda: not any(total(cluster, "compactions")), "compactions do not end")
+    cluster.wait_compacted()
     replica_files(cluster)
     for node in cluster.nodes:
         assert node.metric("millrace_storage_write_amplification") < 6
@@ -39,7 +39,7 @@ def test_segments_become_fewer_and_stay_equal(make_cluster):
     cluster.wait_ready()
     assert count_rows(cluster, "--db", "plant") == rows
     cluster.wait_equal()
-    wait_until(lambda: not any(total(cluster, "compactions")), "compactions do not end")
+    cluster.wait_compacted()
     replica_files(cluster)
 
 
@@ -95,7 +95,7 @@ def delete_host(cluster, name):
 
 def settled(cluster, what):
     wait_until(lambda: not any(total(cluster, "tombstones")), what)
-    wait_until(lambda: not any(total(cluster, "compactions")), "compactions do not end")
+    cluster.wait_compacted()
     cluster.wait_equal()
     replica_files(cluster)
 
@@ -149,7 +149,7 @@ def test_a_replica_with_a_damaged_input_takes_what_others_made(make_cluster):
         assert rows < 4_000_000, "nothing was compacted"
         write(cluster, 40_000, first=rows)
         rows += 40_000
-    wait_until(lambda: not any(total(cluster, "compactions")[:2]), "compactions do not end")
+    cluster.wait_compacted(cluster.nodes[:2])
     cluster.wait_equal()
     names = [{path.name for path in node.dir.glob("shard-0/*.mrs")} for node in cluster.nodes]
     only = sorted(names[2] - names[0] - names[1])
@@ -168,7 +168,7 @@ def test_a_replica_with_a_damaged_input_takes_what_others_made(make_cluster):
     late.start()
     cluster.wait_ready()
     cluster.wait_equal()
-    wait_until(lambda: not any(total(cluster, "compactions")), "compactions do not end")
+    cluster.wait_compacted()
     replica_files(cluster)
     result = cluster.run("query", "--db", "plant", "--table", "d", "--agg", "count", "--field", "v",
                          "--format", "csv", "--consistency", "any", node=late)

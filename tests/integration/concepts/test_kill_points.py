@@ -10,7 +10,7 @@ import signal
 import subprocess
 import time
 
-from harness import BIN, SEED, TIMEOUT, replica_files, spawn, total, wait_until
+from harness import BIN, SEED, TIMEOUT, replica_files, spawn, wait_until
 
 # A node dies at a visit up to this one: renames are of segments, catalogs and manifests.
 POINTS = {"seal.segment": 3, "seal.catalog": 2, "seal.manifest": 3, "seal.remove": 3,
@@ -107,5 +107,5 @@ def test_nodes_die_at_every_named_place(make_cluster):
         node.start()
     cluster.wait_ready()
     cluster.wait_equal()
-    wait_until(lambda: not any(total(cluster, "compactions")), "compactions do not end")
+    cluster.wait_compacted()
     replica_files(cluster)

@@ -76,7 +76,7 @@ def test_large_leaders_seal_for_a_small_follower_and_all_have_the_same_files(mak
     small.start(*SMALL)
     cluster.wait_ready()
     cluster.wait_equal()
-    wait_until(lambda: sum(total(cluster, "compactions")) == 0, "merges go on")
+    cluster.wait_compacted()
     replica_files(cluster)
     assert count(cluster, small) == 24 * ROWS
     assert_within_limit(small, "RssAnon:")
