@@ -160,7 +160,7 @@ def main() -> None:
                                     for name in report_page.RECORDINGS)]:
         if folder and not folder.is_dir():
             parser.error(f"{folder} is not a folder")
-    os.environ["PATH"] = os.pathsep.join(map(str, filter(None, [options.peers, os.environ["PATH"], "/usr/sbin"])))
+    os.environ["PATH"] = os.pathsep.join(str(part) for part in (options.peers, os.environ["PATH"], "/usr/sbin") if part)
     programs, results = options.trial or (ROOT / "build/release/bin", ROOT / "build/bench")
     results.mkdir(parents=True, exist_ok=True)
     if not options.render:

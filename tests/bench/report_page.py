@@ -122,7 +122,7 @@ def markdown(blocks: Sequence[Block]) -> str:
         text = re.sub(r"\[.*?\]|`.*?`|\d m?s\b", lambda found: found[0].replace(" ", "\0"), " ".join(block.split()))
         return textwrap.fill(text, COLUMNS, break_long_words=False, break_on_hyphens=False).replace("\0", " ")
 
-    return "\n\n".join(map(text_of, filter(None, blocks))) + "\n"
+    return "\n\n".join(text_of(block) for block in blocks if block) + "\n"
 
 
 class Contest(NamedTuple):
