@@ -7,7 +7,10 @@
 #include "storage/block/entry.h"
 #include "storage/compaction/merge_stage.h"
 
-enum { GATHER_ROWS = 1024 }; /* Rows that are put in order and joined at once. */
+enum {
+    GATHER_ROWS = 1024,  /* Rows that are put in order and joined at once. */
+    SORT_STEPS_MAX = 16, /* An insertion sort gives up after this many steps for each row. */
+};
 
 /* Where rows go, with memory for rows that have to be put in order first. */
 struct output {
@@ -85,6 +88,27 @@ static int compare_ranked(const void *a, const void *b)
     return (left->row > right->row) - (left->row < right->row);
 }
 
+/* A series that is written through several connections is only slightly out of order, because a row
+ * can overtake only those in flight. An insertion sort is then several times faster than qsort().
+ * Returns false if it takes too many steps; `ranked` still has every row. */
+static bool sort_by_insertion(struct ranked *ranked, uint32_t count)
+{
+    uint64_t steps = (uint64_t)count * SORT_STEPS_MAX;
+
+    for (uint32_t i = 1; i < count; i++) {
+        struct ranked moved = ranked[i];
+        uint32_t at = i;
+
+        for (; at > 0 && ranked[at - 1].time_ns > moved.time_ns; at--)
+            ranked[at] = ranked[at - 1];
+        ranked[at] = moved;
+        if (steps < i - at)
+            return false;
+        steps -= i - at;
+    }
+    return true;
+}
+
 /* Copy the fields that a row lacks from an earlier row of the same time. */
 static void fill_in(uint64_t *row, const uint64_t *before, uint32_t fields)
 {
@@ -123,7 +147,8 @@ static enum err put_unsorted(struct output *output, const struct merge_series *s
         return err_set(ERR_NO_MEMORY, "sorting %u rows", count);
     for (uint32_t i = 0; i < count; i++)
         ranked[i] = (struct ranked){(int64_t)row_at(series, i)[0], i};
-    qsort(ranked, count, sizeof *ranked, compare_ranked);
+    if (!sort_by_insertion(ranked, count))
+        qsort(ranked, count, sizeof *ranked, compare_ranked);
     for (uint32_t i = 0; i < count && err == ERR_OK; i = end) {
         for (end = i; end < count && ranked[end].time_ns == ranked[i].time_ns; end++)
             continue;

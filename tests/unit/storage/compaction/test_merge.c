@@ -266,6 +266,37 @@ Test(merge, makes_the_same_bytes_with_any_memory)
     }
 }
 
+/* Each series is further out of order than the one before, so the first ones are sorted by
+ * insertion, and the last ones exceed its limit. Times repeat across blocks. */
+Test(merge, keeps_the_last_write_however_far_rows_are_out_of_order)
+{
+    enum { BLOCKS = 60, EACH = 8, HOSTS = 6 };
+    static const char *const hosts[HOSTS] = {"a", "b", "c", "d", "e", "f"};
+    uint64_t chance = seed_of_run("merge");
+    struct segment *segment;
+
+    for (unsigned b = 0; b < BLOCKS; b++) {
+        struct entries_value values[HOSTS * EACH];
+
+        for (unsigned i = 0; i < HOSTS * EACH; i++) {
+            unsigned host = i / EACH;
+            int64_t delay_ns = (int64_t)seed_below(&chance, 8u << host);
+
+            values[i] = (struct entries_value){.table = "cpu",
+                                               .host = hosts[host],
+                                               .time_ns = 4 * (int64_t)b - delay_ns,
+                                               .field = seed_below(&chance, 2) == 0 ? "x" : "y",
+                                               .type = FIELD_INT,
+                                               .bits = seed_next(&chance)};
+        }
+        add_block(values, HOSTS * EACH);
+    }
+    segment = merge(1, 64 << 20);
+    expect_same_values(segment);
+    expect_sorted(segment);
+    segment_unref(segment);
+}
+
 enum { CROWD = 9000, CROWD_ROWS = 6000 };
 
 /* Rows of many series in random order: one field in "cpu", and three that rows may lack in "mem".
