@@ -223,7 +223,7 @@ def unknown_names(text: str, reference: Reference, others: str) -> typing.Iterat
         section, _, key = name.partition(".")
         if key and section in sections and key not in FILES and name not in reference.settings | OTHER_SETTINGS:
             yield f"there is no setting {name}"
-        if (name.startswith("millrace_") and name not in reference.metrics
+        if (name.startswith("millrace_") and key not in FILES and name not in reference.metrics
                 and name not in others):
             yield f"there is no metric {name}"
 

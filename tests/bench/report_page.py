@@ -339,9 +339,9 @@ class Report:
             """Decimals with few digits are smallest, so round a value to the precision of its sensor before you write
             it. A decimal that was a float32, or that arithmetic has moved in its last digits, costs a few more bits.
             Other floats take 5 to 8 bytes, unless they repeat.""",
-            """Each shard has a file for each day, with an overhead of 400 bytes or more, until
-            [compaction](../operate/sizing.md#compaction) merges the small ones. With a retention of under 768 days it
-            merges fewer, so a site with only a few thousand values a day then takes more than the table shows."""]
+            """Each shard has a file for each day, with an overhead of 400 bytes or more, until compaction merges the
+            small ones. With a retention of under 768 days it merges fewer, so a site with only a few thousand values a
+            day then takes more than the table shows."""]
 
     def page(self) -> str:
         return markdown([*self.environment(), *self.writes(), *self.failover(), *self.quiet_site(),
