@@ -177,7 +177,7 @@ static int64 choose_window_us(struct top *top, struct range range, int wanted, s
     if (!trend_band(top->trend, top->scan, range, band))
         return 0;
     width_us = (band->high - band->low) / fabs(band->slope) + 2 * ROUNDING_US;
-    if (width_us > WINDOW_US_MAX || width_us * wanted * SAVING_MIN > span_us)
+    if (width_us > WINDOW_US_MAX || width_us * wanted * (double)SAVING_MIN > span_us)
         return 0;
     return (int64)ceil(width_us / USECS_PER_SEC) * USECS_PER_SEC;
 }

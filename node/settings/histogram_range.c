@@ -64,7 +64,7 @@ static enum err parse(struct slice text, struct histogram_range *ret_range)
         return err_set(ERR_INVALID, "write METRIC=LOW..HIGH without spaces, and with LOW below "
                                     "HIGH, such as mains_volts=360..440");
     if (slash != NULL && (!read_number(slash + 1, end, &scale) || scale != floor(scale) ||
-                          scale < 0 || scale > HISTOGRAM_RANGE_SCALE_MAX))
+                          scale < 0 || scale > (double)HISTOGRAM_RANGE_SCALE_MAX))
         return err_set(ERR_INVALID, "the scale after the slash must be a whole number from 0 to %d",
                        HISTOGRAM_RANGE_SCALE_MAX);
     range = enclose(low, high, (int)scale);

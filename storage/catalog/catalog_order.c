@@ -54,7 +54,7 @@ static struct catalog_order *order_ref(struct catalog_order *order)
 
 void catalog_order_release(struct catalog_selection *selection)
 {
-    struct remembered *remembered = (struct remembered *)selection;
+    struct remembered *remembered = (struct remembered *)(void *)selection;
 
     if (remembered == NULL ||
         atomic_fetch_sub_explicit(&remembered->references, 1, memory_order_acq_rel) > 1)

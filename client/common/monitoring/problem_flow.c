@@ -154,7 +154,7 @@ static void add_uplink(struct problem_origin origin, const json_t *uplink)
         flow_set_text(flow.warning, "retention is about to remove unsent rows; repair the link, "
                                     "or extend the retention with millrace db alter");
     else if (flow.state != FLOW_FAILING &&
-             json_number_value(json_object_get(uplink, "lag_s")) > UPLINK_LAG_MAX_S)
+             json_number_value(json_object_get(uplink, "lag_s")) > (double)UPLINK_LAG_MAX_S)
         flow_set_text(flow.warning, "live rows have waited for over half an hour, so the link or "
                                     "its cap is too slow");
     origin.grace_s = has_sender ? UPLINK_FAILING_GRACE_S : UPLINK_NO_SENDER_GRACE_S;

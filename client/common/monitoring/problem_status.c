@@ -89,7 +89,7 @@ static void add_corrupt_file(json_t *list, const json_t *status, const json_t *f
                        problem_string(file, "file"));
     else /* It belongs to the log. */
         (void)snprintf(path, sizeof path, "%s", problem_string(file, "file"));
-    problem.is_critical = since_s > REPAIR_MAX_S;
+    problem.is_critical = since_s > (double)REPAIR_MAX_S;
     (void)problem_add(list, problem, "%s, since %.0f s: %s; %s", path, since_s,
                       problem_string(file, "damage"), problem_string(file, "state"));
 }
@@ -162,7 +162,7 @@ static void add_certificates(json_t *list, const json_t *status)
         left_s < (expires_s - problem_integer(tls, "begins_unix_s")) / 4)
         (void)problem_add(
             list, about(status, PROBLEM_CERTIFICATE, "TLS", "expires", "renew the certificate"),
-            "the certificate expires in %.1f days", (double)left_s / DAY_S);
+            "the certificate expires in %.1f days", (double)left_s / (double)DAY_S);
 }
 
 /* ---- Settings and limits ------------------------------------------------------------------- */

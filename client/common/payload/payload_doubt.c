@@ -402,7 +402,7 @@ static void score_splits(struct payload_trail *trail, const struct payload_text 
     for (unsigned i = 0; i < PAYLOAD_COLUMNS; i++) {
         float drift = fabsf(now->numbers[i] - own->numbers[i]);
 
-        if (SPLIT_RATIO * drift < fabsf(now->numbers[i] - last->numbers[i])) {
+        if ((float)SPLIT_RATIO * drift < fabsf(now->numbers[i] - last->numbers[i])) {
             trail->splits[i] = (uint8_t)(trail->splits[i] + (trail->splits[i] < SPLITS_MAX));
             trail->drifts |= (uint8_t)((drift > 0) << i);
         } else {

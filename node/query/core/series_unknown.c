@@ -162,8 +162,8 @@ enum err series_unknown_find(struct series_set *set, const struct series_unknown
     CHECK(from->markers > 0);
     CHECK(windows->every_ns > 0);
     for (struct series *series = set->first; series != NULL; series = series->next) {
-        uint64_t most = count_events(events_of(series, from->markers, from->first_markers)) +
-                        has_ended_before(series, from);
+        size_t most = (size_t)count_events(events_of(series, from->markers, from->first_markers)) +
+                      has_ended_before(series, from);
         struct series_run *periods;
 
         if (most == 0)

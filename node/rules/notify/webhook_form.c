@@ -189,7 +189,7 @@ void webhook_form_put(const char *name, const struct webhook_form *form, struct 
 
 enum err webhook_form_find(const char *name, struct slice document, struct webhook_form *ret_form)
 {
-    enum { FORMS = WEBHOOK_FORMATS * WEBHOOK_LOGINS * 2 };
+    enum { FORMS = 2 * WEBHOOK_FORMATS * WEBHOOK_LOGINS };
     struct bytes text = {0};
     enum err err = err_set(ERR_NOT_FOUND, "the web UI has not written this webhook");
 

@@ -224,7 +224,8 @@ static const char *check_server(const struct authority_choice_server *server)
     if (left_s >= NOTICE_S || left_s >= (server->period.ends_s - server->period.begins_s) / 4)
         return NULL;
     (void)err_set(ERR_INVALID, "the certificate in %s%s expires in %.1f days", server->secret,
-                  server->period.limited_by_ca ? ", or a CA in it," : "", (double)left_s / DAY_S);
+                  server->period.limited_by_ca ? ", or a CA in it," : "",
+                  (double)left_s / (double)DAY_S);
     return "expires";
 }
 

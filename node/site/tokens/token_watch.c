@@ -200,5 +200,6 @@ void token_watch_add_findings(const struct worker *worker, json_t *list)
                                            .remedy = "set the clocks; once they are right, run "
                                                      "millrace cluster confirm-clock"},
                           "the site's time is %.1f days %s the time by which they expire",
-                          (double)llabs(doubted_s) / DAY_S, doubted_s > 0 ? "ahead of" : "behind");
+                          (double)llabs(doubted_s) / (double)DAY_S,
+                          doubted_s > 0 ? "ahead of" : "behind");
 }

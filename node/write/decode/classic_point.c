@@ -255,7 +255,7 @@ static enum classic_fit fit_of(const struct classic_ladder *ladder)
 {
     if (ladder->beyond > 0 || (!ladder->range.has_zero && ladder->inner > 0.01 * ladder->count))
         return CLASSIC_OUTSIDE;
-    if (ladder->range.is_default && ladder->count >= NARROW_COUNT_MIN &&
+    if (ladder->range.is_default && ladder->count >= (double)NARROW_COUNT_MIN &&
         ladder->steps_per_index < 1 && ladder->tenth != INT64_MIN &&
         ladder->ninetieth != INT64_MIN &&
         ((double)ladder->ninetieth + 1 - (double)ladder->tenth) * ladder->steps_per_index <= 1)
