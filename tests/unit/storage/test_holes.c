@@ -113,8 +113,10 @@ static uint32_t retire_empty_series(void)
 static uint64_t merge_all(size_t memory)
 {
     struct snapshot *snapshot = contents_snapshot(rig.store);
-    struct merge_filter filter = {
-        NULL, INT64_MIN, INT64_MAX, snapshot->tombstones, snapshot->tombstone_count, false};
+    struct merge_filter filter = {.from_ns = INT64_MIN,
+                                  .last_ns = INT64_MAX,
+                                  .tombstones = snapshot->tombstones,
+                                  .tombstone_count = snapshot->tombstone_count};
     struct segment_info info = {.number = 9999, .first_index = 1, .last_index = 1};
     struct segment_writer *writer;
 
