@@ -207,6 +207,11 @@ void sim_check_read(struct sim_replica *replica, uint64_t token, bool ok)
 
 void sim_check_state(struct sim_replica *replica, const struct group_state *state)
 {
+    const struct sim_chain *chain = &replica->node->sim->chains[replica->number];
+
+    if (state->leader != 0 && group_has_applied_all(state) && state->term > chain->last_term &&
+        state->applied < chain->last)
+        sim_found(replica->node->sim, replica, "STALE: it has caught up without an earlier term");
     if (state->commit < replica->commit_seen)
         sim_found(replica->node->sim, replica, "the commit index went back");
     replica->commit_seen = state->commit;

@@ -106,7 +106,7 @@ bool status_has_caught_up(struct node *node, uint32_t group)
            !rejoin_is_staging(node->rejoin, group) && state.group.leader != 0 &&
            status_leader(node, group) != 0 && state.at_ms != 0 && !state.group.lacks &&
            !(state.group.non_voting && should_vote(node, group)) &&
-           state.group.behind <= CAUGHT_UP_LAG;
+           group_has_earlier_terms(&state.group) && state.group.behind <= CAUGHT_UP_LAG;
 }
 
 bool status_all_caught_up(struct node *node)

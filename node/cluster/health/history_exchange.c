@@ -152,7 +152,8 @@ static struct restart_history_facts gather_facts(struct node *node, uint64_t now
         facts.alone |= group->leading && group->voters == 1;
         facts.entries += group->last;
         facts.led &= group->leader != 0;
-        current &= group->commit > 0 && group->applied + group->behind <= group->last;
+        current &= group->commit > 0 && group_has_earlier_terms(group) &&
+                   group->applied + group->behind <= group->last;
         age_ms = ms > age_ms ? ms : age_ms;
     }
     uv_mutex_unlock(&node->board_lock);

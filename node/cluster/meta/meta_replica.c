@@ -158,7 +158,7 @@ static void set_current(struct worker *worker, void *yes)
 static void tell_current(struct replica *replica, const struct group_state *state)
 {
     struct worker *worker = replica->worker;
-    bool caught_up = state->applied > 0 && state->applied == state->last && state->behind == 0;
+    bool caught_up = state->applied > 0 && group_has_applied_all(state);
     /* Once the replica has caught up, entries in flight do not count, since their commands have not
      * been acknowledged. */
     bool current = state->leader != 0 && !state->lacks && (caught_up || worker->access_current);
@@ -208,6 +208,6 @@ bool meta_may_lag(struct meta *meta)
     struct group_state state;
 
     group_state(replica->group, &state);
-    return !replica_runs(replica) || state.applied != state.last || state.behind > 0 ||
+    return !replica_runs(replica) || !group_has_applied_all(&state) ||
            replica_age_ms(replica, &state) > replica->worker->node->options.raft.election_ms;
 }

@@ -41,7 +41,7 @@ uint64_t replica_age_update(struct replica_age *age, const struct group_state *s
         age->current_ms = before(now_ms, DEPOSED_ELECTIONS * election_ms);
         return 0;
     }
-    if (!state->leading && state->leader != 0 && !state->lacks)
+    if (!state->leading && state->leader != 0 && !state->lacks && group_has_earlier_terms(state))
         follow(age, state, now_ms);
     else
         age->goal_ms = 0;

@@ -31,6 +31,17 @@ Test(replica_age, is_unknown_until_the_log_is_applied)
     cr_assert_eq(after(200, whole), 20);
 }
 
+Test(replica_age, is_unknown_without_an_entry_of_the_leaders_term)
+{
+    struct group_state state = whole;
+
+    state.term = 3;
+    state.last_term = 1;
+    cr_assert_eq(after(1000, state), REPLICA_AGE_UNKNOWN);
+    state.last_term = 3;
+    cr_assert_eq(after(100, state), 20);
+}
+
 Test(replica_age, grows_while_a_follower_hears_its_leader_and_takes_no_rows)
 {
     cr_assert_eq(after(100, whole), 20);
