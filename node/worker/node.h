@@ -51,6 +51,7 @@ struct board_group {
     struct group_state group;
     struct store_stats store; /* Zero in group 0, which has no store. */
     uint64_t drops_done;      /* That of struct shard. */
+    enum err compact_err;     /* Why the pending compaction last failed, or ERR_OK. */
     uint64_t at_ms;           /* When this row was written (worker_now_ms()). */
 };
 

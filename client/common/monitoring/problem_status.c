@@ -74,6 +74,14 @@ static void add_disk(json_t *list, const json_t *status)
                           about(status, PROBLEM_DISK, "disk", "seals", "the node's log says why"),
                           "seals of %" PRId64 " shards fail, so its log grows",
                           problem_integer(disk, "seals_failing"));
+    if (problem_integer(disk, "compactions_failing") > 0)
+        (void)problem_add(
+            list,
+            about(status, PROBLEM_DISK, "disk", "compactions",
+                  "correct the cause that the node's log gives after \"compaction failed\""),
+            "compactions of %" PRId64
+            " shards fail, so deleted rows are not erased and queries slow down",
+            problem_integer(disk, "compactions_failing"));
 }
 
 static void add_corrupt_file(json_t *list, const json_t *status, const json_t *file)

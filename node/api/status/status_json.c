@@ -162,7 +162,20 @@ static json_t *figure_json(int64_t figure)
     return figure == STATUS_UNKNOWN ? json_null() : json_integer(figure);
 }
 
-static json_t *disk_json(const struct node *node)
+/* A table that is too wide is left to status_limits.c, which knows the remedy. */
+static int count_failing_compactions(struct node *node)
+{
+    int count = 0;
+
+    for (uint32_t g = 0; g < node->groups; g++) {
+        enum err err = status_group(node, g).compact_err;
+
+        count += err != ERR_OK && err != ERR_TOO_LARGE;
+    }
+    return count;
+}
+
+static json_t *disk_json(struct node *node)
 {
     static const char *const speeds[] = {
         [DISK_HEALTH_WELL] = "well", [DISK_HEALTH_SLOW] = "slow", [DISK_HEALTH_HANGS] = "hangs"};
@@ -170,14 +183,14 @@ static json_t *disk_json(const struct node *node)
     struct status_written written = status_written();
     struct status_space space = status_space();
 
-    return json_pack("{s:s, s:I, s:b, s:b, s:i, s:o, s:o, s:o, s:o}", "speed",
-                     speeds[atomic_load(&state->speed)], "delay_us",
-                     (json_int_t)atomic_load(&state->delay_us), "full", atomic_load(&state->full),
-                     "site_full", atomic_load(&state->site_full), "seals_failing",
-                     (int)status_seals_failing(node), "written_bytes", json_number(written.total),
-                     "written_bytes_per_day", json_number(written.per_day), "free_bytes",
-                     figure_json(space.free_bytes), "growth_bytes_per_day",
-                     figure_json(space.growth_per_day));
+    return json_pack(
+        "{s:s, s:I, s:b, s:b, s:i, s:o, s:o, s:o, s:o, s:i}", "speed",
+        speeds[atomic_load(&state->speed)], "delay_us", (json_int_t)atomic_load(&state->delay_us),
+        "full", atomic_load(&state->full), "site_full", atomic_load(&state->site_full),
+        "seals_failing", (int)status_seals_failing(node), "written_bytes",
+        json_number(written.total), "written_bytes_per_day", json_number(written.per_day),
+        "free_bytes", figure_json(space.free_bytes), "growth_bytes_per_day",
+        figure_json(space.growth_per_day), "compactions_failing", count_failing_compactions(node));
 }
 
 static json_t *write_budget_json(const struct node *node)

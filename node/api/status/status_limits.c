@@ -9,7 +9,6 @@
 #include "node/settings/budget.h"
 #include "node/worker/memory.h"
 #include "node/worker/old_ids.h"
-#include "node/worker/wide_tables.h"
 #include "storage/catalog/catalog.h"
 #include "storage/compaction/manifest.h"
 
@@ -107,7 +106,7 @@ static void add_shard(struct node *node, uint32_t shard, json_t *list)
             .segments = state.store.segments,
             .index = state.group.last,
             .term = state.group.term,
-            .has_wide_table = wide_tables_block(shard)});
+            .has_wide_table = state.compact_err == ERR_TOO_LARGE});
 }
 
 static void add_site(const struct meta_state *state, json_t *list)

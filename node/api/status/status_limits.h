@@ -19,7 +19,7 @@ struct status_limits_shard {
     uint32_t shard;
     uint64_t next_id, series, series_max, tables, segments;
     uint64_t index, term;
-    bool has_wide_table; /* It blocks compactions: node/worker/wide_tables.h. */
+    bool has_wide_table; /* It blocks compactions: WIDE in storage/compaction/merge.h. */
 };
 
 /** What the meta group has used. */

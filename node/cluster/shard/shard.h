@@ -121,7 +121,7 @@ struct shard {
     struct shard_aged quiet;    /* Segments up to this entry are not written to any more. */
     struct shard_aged erase;    /* Rows that were deleted up to this entry are to be erased. */
     uint64_t proved_ms;         /* When the shard was last searched for segments with such rows. */
-    bool compact_failed;        /* The last compaction failed, and that was logged. */
+    enum err compact_err;       /* Why the pending compaction last failed, or ERR_OK. */
     uint64_t compact_wanted_ms; /* Since when there is a compaction to order; 0: there is none. */
     uint64_t converted_ms;      /* When this replica last began to convert an old segment. */
 
@@ -131,7 +131,6 @@ struct shard {
 
     uint64_t reclaim_ms;  /* Since when dead rows keep a database over its limit; 0: they do not. */
     bool reclaim_overdue; /* That has lasted too long. */
-    bool compact_lacks_space; /* The last compaction failed for lack of disk space. */
 
     /* ---- Corrupt files (shard_damage.c) ---- */
 

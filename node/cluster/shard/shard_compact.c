@@ -11,7 +11,6 @@
 #include "node/cluster/shard/shard_internal.h"
 #include "node/cluster/shard/shard_memory.h"
 #include "node/worker/compactor.h"
-#include "node/worker/wide_tables.h"
 #include "storage/base/clk.h"
 #include "storage/base/fault.h"
 #include "storage/base/integers.h"
@@ -276,10 +275,8 @@ void shard_compact_tick(struct shard *shard, uint64_t now_ms)
         prove(shard);
     }
     /* A compaction that failed may have been dropped with its inputs since. */
-    if (!store_has_pending_compaction(shard->store)) {
-        shard->compact_lacks_space = false;
-        wide_tables_publish(shard->id, false);
-    }
+    if (!store_has_pending_compaction(shard->store))
+        shard->compact_err = ERR_OK;
     if (store_wants_compaction(shard->store))
         begin(shard);
 }

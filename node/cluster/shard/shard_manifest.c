@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "node/cluster/shard/shard_internal.h"
-#include "node/worker/wide_tables.h"
 #include "replication/log/log_pace.h"
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
@@ -84,16 +83,12 @@ void shard_compact_end(struct shard *shard, struct compact_job *job, enum err er
     if (err == ERR_CORRUPT && store_compact_is_stale(shard->store, job))
         /* The inputs were dropped meanwhile. Real corruption will be detected again. */
         err = ERR_CANCELED;
-    if (err == ERR_TOO_LARGE ? !wide_tables_block(shard->id)
-                             : err != ERR_OK && err != ERR_CANCELED && !shard->compact_failed)
+    if (err != ERR_OK && err != ERR_CANCELED && err != shard->compact_err)
         log_warn("shard=%u compaction failed; keeping its input segments and retrying every %d s: "
                  "%s: %s",
                  shard->id, COMPACT_RETRY_S, err_name(err), err_detail());
-    if (err != ERR_CANCELED) {
-        shard->compact_failed = err != ERR_OK;
-        shard->compact_lacks_space = err == ERR_DISK_FULL;
-        wide_tables_publish(shard->id, err == ERR_TOO_LARGE);
-    }
+    if (err != ERR_CANCELED)
+        shard->compact_err = err;
     shard_suspect(shard, err);
     store_compact_done(shard->store, job, err != ERR_OK);
 }

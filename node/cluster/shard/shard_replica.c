@@ -187,6 +187,7 @@ static bool op_release(void *machine)
     shard->removals.entry_index = 0;
     close_store(&shard->store);
     atomic_store(shard_seals_fail(shard), false);
+    shard->compact_err = ERR_OK;
     shard->sweep = (struct shard_sweep){0};
     shard->idle = (struct shard_idle){0};
     shard->quiet = shard->erase = (struct shard_aged){0};
@@ -245,6 +246,7 @@ static bool op_inspect(void *machine, struct board_group *status, uint64_t now_m
 
     store_stats(shard->store, &status->store);
     status->drops_done = shard->drops_done;
+    status->compact_err = shard->compact_err;
     atomic_store_explicit(&shard->worker->node->series[shard->id], store_series(shard->store),
                           memory_order_relaxed);
     return corrupt;

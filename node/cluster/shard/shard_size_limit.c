@@ -29,7 +29,7 @@ static bool is_disk_short(const struct shard *shard)
 {
     const struct disk_state *state = &shard->worker->node->disk_state;
 
-    return shard->compact_lacks_space || atomic_load(&state->full) ||
+    return shard->compact_err == ERR_DISK_FULL || atomic_load(&state->full) ||
            atomic_load(&state->group_full[group_of_shard(shard->id)]);
 }
 

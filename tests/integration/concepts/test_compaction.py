@@ -2,6 +2,7 @@
 import time
 
 from harness import millrace, must, replica_files, total, wait_until
+from harness.problems import wait_problem
 from harness.rows import count_rows
 
 SECOND = 1_000_000_000
@@ -150,6 +151,7 @@ def test_a_replica_with_a_damaged_input_takes_what_others_made(make_cluster):
         write(cluster, 40_000, first=rows)
         rows += 40_000
     cluster.wait_compacted(cluster.nodes[:2])
+    wait_problem(cluster.nodes[0], "disk", "compactions of 1 shards fail")
     cluster.wait_equal()
     names = [{path.name for path in node.dir.glob("shard-0/*.mrs")} for node in cluster.nodes]
     only = sorted(names[2] - names[0] - names[1])

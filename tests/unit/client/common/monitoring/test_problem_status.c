@@ -62,6 +62,7 @@ Test(problem_status, each_condition_gives_one_problem_with_a_remedy)
         {"{'disk': {'growth_bytes_per_day': 8}}", PROBLEM_DISK, false},
         {"{'disk': {'free_bytes': 49}}", PROBLEM_DISK, false},
         {"{'disk': {'speed': 'hangs'}}", PROBLEM_DISK, false},
+        {"{'disk': {'compactions_failing': 1}}", PROBLEM_DISK, false},
         {"{'disk': {'seals_failing': 1}}", PROBLEM_DISK, false},
         {"{'site': {'lacks_space': true, 'under_replicated': 1}}", PROBLEM_DISK, true},
         {"{'damaged': [{'since_s': 60}]}", PROBLEM_CORRUPT_FILE, false},

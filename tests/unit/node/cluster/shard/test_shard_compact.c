@@ -198,7 +198,7 @@ Test(shard_compact, what_was_ordered_is_made_and_taken_in)
     cr_assert_eq(stats().segments, 2);
     to_adopt->run(to_adopt);
     to_adopt->done(to_adopt);
-    cr_assert_not(shard.compact_failed);
+    cr_assert_eq(shard.compact_err, ERR_OK);
     cr_assert_eq(stats().segments, 1);
     cr_assert_eq(stats().compactions, 0);
     shard_compact_tick(&shard, now_ms);
@@ -214,7 +214,7 @@ Test(shard_compact, a_merge_that_waits_for_the_compactor_is_canceled_without_a_f
     shard_compact_cancel(&other);
     cr_assert_eq(shard.tasks, 1);
     shard_compact_cancel(&shard);
-    cr_assert(shard.tasks == 0 && !shard.compact_failed && to_adopt == NULL);
+    cr_assert(shard.tasks == 0 && shard.compact_err == ERR_OK && to_adopt == NULL);
     cr_assert_eq(stats().segments, 2);
 }
 
@@ -226,7 +226,7 @@ Test(shard_compact, what_fails_is_said_once_and_not_tried_at_once)
     run_queued();
     cr_assert_eq(fault_arm(""), ERR_OK);
     cr_assert_null(to_adopt);
-    cr_assert(shard.compact_failed);
+    cr_assert_neq(shard.compact_err, ERR_OK);
     cr_assert_eq(suspects, 1);
     cr_assert_eq(stats().segments, 2);
     shard_compact_tick(&shard, now_ms);

@@ -113,9 +113,9 @@ Test(shard_size_limit, deleted_rows_evict_nothing)
 Test(shard_size_limit, a_disk_without_space_for_merges_evicts_at_once)
 {
     write_days("a", 3, 6);
-    shard.compact_lacks_space = true;
+    shard.compact_err = ERR_DISK_FULL;
     cr_assert(evicts());
-    shard.compact_lacks_space = false;
+    shard.compact_err = ERR_OK;
     node.disk_state.full = true;
     cr_assert(evicts());
 }
