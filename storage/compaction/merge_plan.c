@@ -193,7 +193,7 @@ static enum err count_runs(struct merge_plan *plan, struct merge_source *source,
 }
 
 /* Roughly the bytes of strings in a section: in a block their share before LZ4; in a chunk a
- * multiple of the packed size, because a repeated string is stored once. */
+ * multiple of the packed size, because a few of its rows can need all of its repeated strings. */
 enum { CHUNK_TEXT_GROWS = 8 };
 
 static uint64_t text_bytes(const struct merge_source *source, uint32_t rows, uint64_t packed)

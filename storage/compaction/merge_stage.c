@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 #include "storage/codec/column_string.h"
 #include "storage/compaction/merge_hidden.h"
 
@@ -387,23 +388,56 @@ static void find_pieces(const struct merge_slice *slice, const struct merge_stag
         find_runs(stages, loaded);
 }
 
-/* Copy the strings of all pieces into the stage's text, and let the values refer to it. */
-static enum err copy_text(struct bytes *into, const struct loaded *loaded, const uint8_t *present,
-                          uint64_t *values, const char *text)
+/* The size of the strings of all pieces, and where the last of them ends in the column's text. */
+static uint64_t measure_text(const struct loaded *loaded, const uint8_t *present,
+                             const uint64_t *values, uint64_t *ret_end)
 {
+    uint64_t total = 0, end = 0;
+
     for (uint32_t i = 0; i < loaded->piece_count; i++) {
         const struct piece *piece = &loaded->pieces[i];
 
         for (uint32_t row = piece->from; row < piece->from + piece->count; row++) {
-            uint32_t size = column_string_size(values[row]);
-            size_t offset = into->size;
+            uint64_t size = column_string_size(values[row]);
 
             if (!present[row])
                 continue;
-            if (offset + size > UINT32_MAX)
-                return err_set(ERR_LIMIT, "over 4 GiB of text in one slice");
-            bytes_put(into, text + column_string_offset(values[row]), size);
-            values[row] = column_string_make((uint32_t)offset, size);
+            total += size;
+            end = max_u64(end, column_string_offset(values[row]) + size);
+        }
+    }
+    *ret_end = end;
+    return total;
+}
+
+/* Copy the strings of all pieces into the stage's text, and let the values refer to it.
+ *
+ * A column stores a repeated string once, and slices are planned by that size. A copy for each row
+ * could take thousands of times more. So the rows share the column's text if that is smaller. */
+static enum err copy_text(struct bytes *into, const struct loaded *loaded, const uint8_t *present,
+                          uint64_t *values, const char *text)
+{
+    uint64_t end, total = measure_text(loaded, present, values, &end);
+    bool is_shared = end <= total;
+    size_t start = into->size;
+
+    if (start + min_u64(end, total) > UINT32_MAX)
+        return err_set(ERR_LIMIT, "over 4 GiB of text in one slice");
+    if (is_shared)
+        bytes_put(into, text, (size_t)end);
+    for (uint32_t i = 0; i < loaded->piece_count; i++) {
+        const struct piece *piece = &loaded->pieces[i];
+
+        for (uint32_t row = piece->from; row < piece->from + piece->count; row++) {
+            uint32_t from = column_string_offset(values[row]);
+            uint32_t size = column_string_size(values[row]);
+
+            if (!present[row])
+                continue;
+            values[row] =
+                column_string_make((uint32_t)(is_shared ? start + from : into->size), size);
+            if (!is_shared)
+                bytes_put(into, text + from, size);
         }
     }
     return into->failed ? err_set(ERR_NO_MEMORY, "text of a slice") : ERR_OK;

@@ -7,6 +7,7 @@
 #include "storage/base/check.h"
 #include "storage/block/block_builder.h"
 #include "storage/compaction/merge.h"
+#include "storage/compaction/merge_stage.h"
 #include "storage/snapshot/section.h"
 #include "tests/support/contents.h"
 #include "tests/support/entries.h"
@@ -664,6 +665,61 @@ Test(merge, takes_long_strings)
     expect_sorted(segment);
     segment_unref(segment);
     free(text);
+}
+
+/* The most text of the only field that a slice of list_sources() holds. */
+static size_t largest_text(struct segment *segment, size_t memory)
+{
+    const struct merge_filter all = {.from_ns = INT64_MIN, .last_ns = INT64_MAX};
+    struct catalog_view view = catalog_view(fixture.catalog);
+    struct snapshot_source sources[SOURCES_MAX];
+    uint32_t count = list_sources(segment, 0, sources);
+    struct merge_stages stages = {0};
+    struct merge_slice slice;
+    struct merge_plan plan;
+    size_t largest = 0;
+
+    for (uint32_t i = 0; i < count; i++)
+        sources[i].table_max = CATALOG_NONE;
+    cr_assert_eq(merge_plan_init(&plan, sources, count, &view, &all, memory, NULL), ERR_OK);
+    while (merge_plan_next(&plan, &slice) == ERR_OK) {
+        cr_assert_eq(merge_stage_fill(&plan, &slice, &stages), ERR_OK);
+        if (stages.stages[0].texts[0].size > largest)
+            largest = stages.stages[0].texts[0].size;
+    }
+    cr_assert_gt(largest, 0);
+    merge_stage_fini(&stages);
+    merge_plan_fini(&plan);
+    catalog_view_fini(&view);
+    return largest;
+}
+
+Test(merge, repeated_strings_stay_within_the_memory)
+{
+    enum { ROWS = 1000, BLOCKS = 8, SIZE = 1000, MEMORY = 1 << 20 };
+    static struct entries_value values[ROWS];
+    static char texts[BLOCKS + 1][SIZE + 1];
+    struct segment *segment;
+
+    for (int i = 0; i <= BLOCKS; i++)
+        memset(texts[i], 'a' + i, SIZE);
+    for (int block = 0; block < BLOCKS; block++) {
+        for (int i = 0; i < ROWS; i++)
+            values[i] = (struct entries_value){"cpu",
+                                               i % 3 ? "a" : "b",
+                                               block * ROWS + i,
+                                               "s",
+                                               FIELD_STRING,
+                                               0,
+                                               texts[block + i % 2],
+                                               0};
+        add_block(values, ROWS);
+    }
+    cr_assert_leq(largest_text(NULL, MEMORY), MEMORY);
+    segment = merge(1, MEMORY);
+    expect_same_values(segment);
+    cr_assert_leq(largest_text(segment, MEMORY), MEMORY);
+    segment_unref(segment);
 }
 
 static void expect_corrupt(const char *text)
