@@ -103,7 +103,7 @@ def aio(port: int) -> Iterator[Any]:
         yield wait(client.query(f"SELECT sum(rpm) FROM pump WHERE {RANGE} GROUP BY time(10s) fill(previous)"))
         yield wait(client.query("SELECT count(distinct(state)) FROM /pu/ GROUP BY hall"))
         yield wait(chunks("SELECT state FROM pump"))
-        yield wait(chunks("SELECT open FROM pump GROUP BY hall; SELECT bar FROM nothing"))
+        yield wait(chunks("SELECT open FROM pump GROUP BY hall; SELECT bar FROM pump WHERE time < 0"))
         yield error_of(lambda: wait(client.query("SELECT mean(bar), rpm FROM pump")))
         yield wait(client.drop_measurement("pump"))
         yield wait(client.show_field_keys())
