@@ -5,6 +5,7 @@ import pathlib
 import re
 import shutil
 import tempfile
+import time
 
 from harness import BIN, ROOT, cannot_run, millrace, must, run, wait_until
 from harness.cluster import Cluster
@@ -12,6 +13,7 @@ from harness.disks import MIB, SMALL_LOG, SmallDisk
 from harness.managed import ManagedSite
 from harness.problems import listed, wait_healthy, wait_problem
 from harness.programs import spawn, wait_success
+from harness.rollups import do, values, wait_complete
 
 USER = 1234
 ROWS = "".join(f"tank,id=t{i % 10} level={i},volume={i}i {1_700_000_000 + i}000000000\n" for i in range(1000))
@@ -111,6 +113,34 @@ def test_a_managed_site_is_backed_up_by_one_command_and_restored(tmp_path):
         for _ in range(2):
             wait_until(lambda: must(poll(node)), "no backup is due")
         assert names(folder) == ["2", "3"] and [names(new) for new in to.glob("plant-7b-*")] == [["2"]]
+
+
+def test_a_dropped_database_comes_back_with_its_policies_and_rollups(make_cluster, tmp_path):
+    cluster = make_cluster(nodes=1, shards=2, workers=1).start()
+    node, now, day = cluster.nodes[0], int(time.time()), 86400
+    # The retention ends in the middle of a window, whose first row expires.
+    query = f"""CREATE CONTINUOUS QUERY sums ON mill RESAMPLE EVERY 1s BEGIN
+        SELECT sum(v) AS v INTO year.pump FROM pump GROUP BY time(2d, {now % (2 * day)}s) END"""
+
+    def column(source):
+        return [*values(do(node, "mill", f"SELECT v FROM {source}")).values()]
+
+    do(node, "", "CREATE DATABASE mill WITH NAME raw; CREATE RETENTION POLICY year ON mill DURATION 52w REPLICATION 1")
+    do(node, "", query)
+    node.write("/write?db=mill&precision=s", "".join(f"pump v=1 {now - day // 2 - age * day}\n" for age in range(10)))
+    do(node, "", "ALTER RETENTION POLICY raw ON mill DURATION 7d")
+    wait_until(lambda: len(column("pump")) == 7, "the old rows do not expire")
+    assert column("year.pump") == [2] * 5
+    must(node.run("backup", node.dir, tmp_path / "backup"))
+    do(node, "", "DROP DATABASE mill")
+
+    example(node, "for policy in", {"/mnt/monday": tmp_path / "backup"})
+    do(node, "", query)
+    node.write("/write?db=mill&precision=s", f"pump v=1 {now - 1}")
+    wait_complete(cluster, time.time_ns(), "sums")
+    assert (column("pump"), column("year.pump")) == ([1] * 8, [2, 2, 2, 2, 3])
+    do(node, "", "DROP DATABASE mill")
+    assert "mill" not in must(node.run("db", "list")), "the rollups came back as a separate database"
 
 
 def test_a_backup_is_late_if_its_timer_never_runs_or_its_node_is_down(make_cluster, tmp_path):
