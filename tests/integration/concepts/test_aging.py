@@ -59,11 +59,12 @@ def test_a_rollback_is_refused_and_removes_no_segment_with_a_long_name(make_clus
     cluster = make_cluster(nodes=1, shards=1, workers=1)
     node = cluster.nodes[0]
     new, old = node.bin, releases.programs("0.8.1")
-    node.bin = old if is_wrapped_by_old else new
+    node.bin = old  # It would refuse a newer site for its feature level, before it looks at any segment.
     cluster.start()
     write_days(cluster, [100])
     assert node.stop() == 0
     skip_to_segment(node, WRAP + 50)
+    node.bin = old if is_wrapped_by_old else new
     cluster.start()
     write_days(cluster, [200, 300])
     assert node.stop() == 0
