@@ -89,6 +89,15 @@ def test_project_finds_the_library_by_an_older_version(prefix, tmp_path, make_cl
     assert "pressure" in output_of(tmp_path / "pump/build/pump", cluster.natives())
 
 
+def test_pkg_config_names_all_that_the_static_library_needs(prefix, tmp_path):
+    folder, = prefix.rglob("pkgconfig")
+    flags = output_of("pkg-config", "--static", "--cflags", "--libs", "millrace",
+                      environment={"PKG_CONFIG_PATH": str(folder)}).split()
+    flags[flags.index("-lmillrace")] = "-l:libmillrace.a"
+    output_of("cc", "-o", tmp_path / "pump", ROOT / "docs/example.c", *flags)
+    assert "libmillrace" not in output_of("readelf", "--dynamic", tmp_path / "pump")
+
+
 def test_project_fetches_the_library_from_git(tmp_path):
     """Alone: a target of the same name as one of ours, and none of the daemon's libraries."""
     if not (ROOT / ".git").exists():
