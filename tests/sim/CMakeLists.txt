@@ -41,6 +41,10 @@ sim_test(copies 300 --copies)
 sim_test(leaders 200 --leaders)
 sim_test(members 1200 --members)
 
+# A replica with a long uncommitted tail takes a snapshot, and its vote is needed at once.
+add_test(NAME sim.rejoin_long_tail COMMAND millrace-sim --seeds 20261707 1 --rejoin)
+set_tests_properties(sim.rejoin_long_tail PROPERTIES LABELS sim TIMEOUT 600)
+
 # The simulator itself: without RULE, `seeds` from SEED on have to find it. Takes RULE:SEED...
 function(sim_finds kind seeds finding)
     if(SANITIZE) # What a seed finds is the same in each build.

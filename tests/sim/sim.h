@@ -357,6 +357,8 @@ bool sim_rejoin_install(struct sim_replica *replica);
 /** The last step of a node's turn: the node may be down after it. */
 void sim_rejoin_turn(struct sim_node *node);
 void sim_rejoin_faults(struct sim *sim);
+/** The entry that a replica with an intact log needs before it votes, as in rejoin_stage.c. */
+uint64_t sim_rejoin_promised(const struct sim_replica *replica, const struct group_install *offer);
 /** This replica won an election. */
 void sim_rejoin_elected(const struct sim_replica *replica);
 /** The log of a node that is down is gone. */

@@ -276,10 +276,8 @@ static void take_snapshot(struct sim_replica *replica, const struct sim_offer *o
         install.until_term = own.term;
     if (lost)
         install.until = 1; /* A new learner has promised nothing. */
-    else if (may_go_on(replica) && own.last < install.until)
-        install.until = own.last > 0 ? own.last : 1;
-    if (may_go_on(replica) && install.until > install.index && own.last_term < install.term)
-        install.until = install.index;
+    else if (may_go_on(replica))
+        install.until = sim_rejoin_promised(replica, &install);
     if (install.index >= own.snapshot)
         start_staged(replica, offer, install);
 }

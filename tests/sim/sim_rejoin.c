@@ -382,6 +382,18 @@ static bool has_entry(const struct sim_replica *replica, const struct group_inst
     return term == install->term;
 }
 
+uint64_t sim_rejoin_promised(const struct sim_replica *replica, const struct group_install *offer)
+{
+    struct group_state own;
+    uint64_t until = offer->until;
+
+    group_state(replica->group, &own);
+    if (own.last < until)
+        until = own.last > 0 ? own.last : 1;
+    /* Entries that follow the snapshot but are of an earlier term were never committed. */
+    return until > offer->index && own.last_term < offer->term ? offer->index : until;
+}
+
 static void fetch(struct sim_replica *replica)
 {
     struct sim *sim = replica->node->sim;
@@ -409,20 +421,16 @@ static void fetch(struct sim_replica *replica)
         rejoin->state = SIM_WHOLE; /* That leader has sealed no more than we: its log may do. */
         return;
     }
-    if (rejoin->state == SIM_BEHIND && !rejoin->was_lost && !rejoin->bare) {
-        struct group_state own;
-
-        group_state(replica->group, &own);
-        install.until = own.last > 0 ? own.last : 1; /* Our log was not lost. */
-    }
     forget_install(rejoin);
     if (group_snapshot_at(leading->group, install.index, &install.term,
                           &install.configuration_index, &rejoin->configuration) != ERR_OK)
         return;
-    if (rejoin->state == SIM_BEHIND && !rejoin->was_lost && !rejoin->bare &&
-        has_entry(replica, &install)) {
-        rejoin->state = SIM_WHOLE;
-        return;
+    if (rejoin->state == SIM_BEHIND && !rejoin->was_lost && !rejoin->bare) {
+        if (has_entry(replica, &install)) {
+            rejoin->state = SIM_WHOLE;
+            return;
+        }
+        install.until = sim_rejoin_promised(replica, &install);
     }
     install.configuration = rejoin->configuration->bytes;
     install.configuration_size = rejoin->configuration->size;
