@@ -222,9 +222,11 @@ class Cluster:
             code, body = node.get("/status")
             if code == 200:
                 status = json.loads(body)
-            else:  # The admin socket needs no token.
-                statuses = json.loads(wait_success(lambda: node.run("status", "--json")))["nodes"]
-                status = next(each for each in statuses if each["server"] == node.number)
+            else:  # The admin socket needs no token. The command also fails for problems that a test intends.
+                statuses = json.loads(node.run("status", "--json").stdout or "{}").get("nodes", [])
+                status = next((each for each in statuses if each["server"] == node.number), None)
+                if status is None:
+                    return None
             return [status["meta_leader"], *(shard["leader"] for shard in status["shards"])][first:]
 
         first = int("brokers" in self.nodes[0].config.read_text())  # The meta leader then follows the brokers.
