@@ -151,6 +151,10 @@ class TestFleet:
     def test_a_site_is_restored_from_its_scheduled_backup(self, ledger):
         fleet = ledger.fleet
         key, ca = (fleet.pki / "site_s12/site.key").read_text(), fleet.ca(LARGE).read_text()
+        # The rotations have made backups due. One that a timer took after the drop would be the newest.
+        for host in fleet.hosts_of(LARGE):
+            fleet.lab.ssh(host, "sudo systemctl stop millrace-scheduled-backup.timer && "
+                                "sudo systemctl start millrace-scheduled-backup.service")
         backed_up = set(ledger.acknowledged[LARGE])
         with ledger.load(LARGE):
             fleet.lab.ssh("s12n2", BACK_UP)
