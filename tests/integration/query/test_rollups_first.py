@@ -71,8 +71,9 @@ def test_rollups_are_computed_before_their_rows_are_removed(make_cluster):
 
     # The late row is the only loss, and the next leader knows of it too.
     assert wait_problem(node, "flow_loss", "rollup pruned: frozen windows: 1 window from")["count"] == 1
+    before_ns = time.time_ns()  # The next leader may begin its only round before the killed process has exited.
     next(one for one in cluster.nodes if one.status()["continuous_queries"]).kill()
-    found = wait_complete(cluster, time.time_ns(), "aged", "pruned")
+    found = wait_complete(cluster, before_ns, "aged", "pruned")
     assert found["aged"]["lost"] is None
     assert found["pruned"]["lost"] == {"count": 1, "first_ns": TODAY - 30 * DAY, "last_ns": TODAY - 29 * DAY - 1}
 
