@@ -5,6 +5,7 @@ import gzip
 import io
 import json
 import subprocess
+import time
 
 import pytest
 
@@ -305,6 +306,16 @@ def test_the_ddl_of_a_dump_changes_nothing_that_exists(site):
     assert policies(site, "kept") == {"autogen": ("0s", True), "day": ("24h0m0s", False)}
     assert stored(site, "kept") == ["old v=1 1", "t v=0 1000"]
     assert "expire at the age of 24h" in site.run("import", data=dump(("kept", "day"))).stderr
+
+
+def test_expired_rows_fail_an_import_and_the_others_are_stored(site, tmp_path):
+    recent = f"t v=2 {time.time_ns()}"
+    ok(site, "write", "--db", "unlimited", data=f"t v=1 1000\n{recent}\n")
+    ok(site, "export", "--db", "unlimited", tmp_path / "rows.jsonl.gz")
+    ok(site, "db", "create", "week", "--retention", "7d")
+    result = site.run("import", "--db", "week", tmp_path / "rows.jsonl.gz")
+    assert result.returncode == 1 and "retention" in result.stderr
+    assert stored(site, "week") == [recent]
 
 
 def test_write_says_that_it_ignores_the_contexts_of_a_dump(site):
