@@ -21,7 +21,7 @@ def test_scans_end_with_the_clients_that_wait_for_them(make_cluster):
     # Each node has a client of its own to ask, and asks the others for their shards.
     clients = [
         spawn(BIN / "millrace", "query", "--node", f"127.0.0.1:{cluster.nodes[i % 3].native}", "--table", "load_rows",
-              "--agg", "mean", "--every", "1ms", "--group-by", "series", stdout=subprocess.DEVNULL,
+              "--agg", "mean", "--every", "1ms", "--group-by", "device", stdout=subprocess.DEVNULL,
               stderr=subprocess.DEVNULL)
         for i in range(CLIENTS)]
     try:
