@@ -18,7 +18,7 @@ static unsigned crashed;
 
 /* Shared with the child, whose exit code is the test's own to choose. */
 static struct outcome {
-    atomic_bool failed, returned;
+    atomic_bool failed, returned, skipped;
 } * outcome;
 
 void runner_add(struct runner_test *test)
@@ -78,6 +78,13 @@ void runner_abort(void)
     finish();
 }
 
+void cr_skip_test(const char *reason)
+{
+    (void)printf("[SKIP] %s::%s: %s\n", current->suite, current->name, reason);
+    outcome->skipped = outcome->returned = true;
+    finish();
+}
+
 static const struct runner_test *suite_of(const struct runner_test *test)
 {
     static const struct runner_test plain;
@@ -95,7 +102,7 @@ static bool passes(const struct runner_test *test)
 
     current = test;
     current_suite = suite_of(test);
-    outcome->failed = outcome->returned = false;
+    outcome->failed = outcome->returned = outcome->skipped = false;
     (void)fflush(NULL);
     child = fork();
     if (child == 0) {
@@ -131,6 +138,8 @@ int main(int argc, char **argv)
         if (!passes(test)) {
             (void)printf("[FAIL] %s::%s\n", test->suite, test->name);
             failed++;
+        } else if (outcome->skipped) {
+            tested--;
         }
     }
     (void)printf("Synthesis: Tested: %u | Passing: %u | Failing: %u | Crashing: %u\n", tested,

@@ -28,6 +28,11 @@ Test(runner, passes_with_its_signal, .signal = SIGABRT)
     abort();
 }
 
+Test(runner, is_not_counted)
+{
+    cr_skip_test("it cannot run here");
+}
+
 Test(runner, fails_an_assertion)
 {
     cr_assert_eq(prepared, 0, "it is %d", prepared);

@@ -32,6 +32,8 @@ void runner_add(struct runner_test *test);
 void runner_report(const char *file, int line, const char *condition, const char *format, ...);
 /** Run the test's `fini` functions, and end its process as failed. */
 _Noreturn void runner_abort(void);
+/** End the test, which counts as neither passed nor failed unless an expectation has failed. */
+_Noreturn void cr_skip_test(const char *reason);
 
 #define RUNNER_ADD(id, ...)                                 \
     __attribute__((constructor)) static void id##_add(void) \
@@ -76,14 +78,20 @@ _Noreturn void runner_abort(void);
 #define cr_assert_float_eq(a, b, margin, ...) \
     cr_assert(__builtin_fabs((a) - (b)) <= (margin), __VA_ARGS__)
 
-#define cr_expect(a, ...)           RUNNER_CHECK(a, (void)0, __VA_ARGS__)
-#define cr_expect_not(a, ...)       cr_expect(!(a), __VA_ARGS__)
-#define cr_expect_null(a, ...)      cr_expect((a) == NULL, __VA_ARGS__)
-#define cr_expect_not_null(a, ...)  cr_expect((a) != NULL, __VA_ARGS__)
-#define cr_expect_eq(a, b, ...)     cr_expect((a) == (b), __VA_ARGS__)
-#define cr_expect_neq(a, b, ...)    cr_expect((a) != (b), __VA_ARGS__)
-#define cr_expect_gt(a, b, ...)     cr_expect((a) > (b), __VA_ARGS__)
-#define cr_expect_str_eq(a, b, ...) cr_expect(strcmp(a, b) == 0, __VA_ARGS__)
+#define cr_expect(a, ...)            RUNNER_CHECK(a, (void)0, __VA_ARGS__)
+#define cr_expect_not(a, ...)        cr_expect(!(a), __VA_ARGS__)
+#define cr_expect_fail(...)          cr_expect(false, __VA_ARGS__)
+#define cr_expect_null(a, ...)       cr_expect((a) == NULL, __VA_ARGS__)
+#define cr_expect_not_null(a, ...)   cr_expect((a) != NULL, __VA_ARGS__)
+#define cr_expect_eq(a, b, ...)      cr_expect((a) == (b), __VA_ARGS__)
+#define cr_expect_neq(a, b, ...)     cr_expect((a) != (b), __VA_ARGS__)
+#define cr_expect_lt(a, b, ...)      cr_expect((a) < (b), __VA_ARGS__)
+#define cr_expect_leq(a, b, ...)     cr_expect((a) <= (b), __VA_ARGS__)
+#define cr_expect_gt(a, b, ...)      cr_expect((a) > (b), __VA_ARGS__)
+#define cr_expect_geq(a, b, ...)     cr_expect((a) >= (b), __VA_ARGS__)
+#define cr_expect_str_eq(a, b, ...)  cr_expect(strcmp(a, b) == 0, __VA_ARGS__)
+#define cr_expect_str_neq(a, b, ...) cr_expect(strcmp(a, b) != 0, __VA_ARGS__)
+#define cr_expect_str_empty(a, ...)  cr_expect_str_eq(a, "", __VA_ARGS__)
 
 #define cr_log_info(...) ((void)fprintf(stderr, __VA_ARGS__))
 
