@@ -6,7 +6,9 @@
  * the ID of the victim. Without a victim, the caller's process group is killed. The test arms a
  * running program by writing the file; a count of 0 is off.
  */
+#ifndef _GNU_SOURCE
 #define _GNU_SOURCE
+#endif
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <signal.h>

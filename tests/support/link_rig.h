@@ -16,6 +16,7 @@
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "replication/link/link.h"
+#include "replication/raft/group_message.h"
 #include "replication/raft/raft_wire.h"
 #include "tests/support/certs.h"
 #include "tests/support/port.h"

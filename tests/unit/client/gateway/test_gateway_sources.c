@@ -1,6 +1,7 @@
 #include "client/gateway/gateway_sources.h"
 
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 static char example[GATEWAY_REPORT_ERROR_MAX + 1];
 
