@@ -111,8 +111,8 @@ Test(payload_ties, memory_follows_the_series_up_to_the_limit)
     enum { SERIES = 20000, ROUNDS = 10 };
 
     (void)send_at("t", 0, "\"a\":1");
-    for (size_t limit = 1 << 20; limit <= 1 << 30; limit <<= 10) {
-        struct payload_ties_source source = payload_ties_begin(payload_ties_new(limit), 0);
+    for (uint64_t limit = 1 << 20; limit <= 1 << 30; limit <<= 10) {
+        struct payload_ties_source source = payload_ties_begin(payload_ties_new((size_t)limit), 0);
         uint32_t placed = 0, known = 0;
 
         cr_assert_eq(payload_ties_bytes(source.ties), 0);
