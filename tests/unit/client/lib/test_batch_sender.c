@@ -282,16 +282,17 @@ Test(batch_sender, sends_the_keys_of_forgotten_series_and_stores_each_row_once_i
     struct fake_script script = {.on_write = forget_by_chance, .ctx = &state};
     struct fake_site *site = fake_site_start(3, 2, &script);
     struct millrace *m = open_client(site, 20000);
-    uint64_t first_keys = 0;
+    struct fake_counts first = {0};
 
     for (uint32_t row = 0; row < ROWS; row += 500) { /* Only a response brings IDs. */
         write_rows(m, row, row + 500);
         cr_assert_eq(millrace_flush(m, 20000), MILLRACE_OK, "%s", millrace_last_error(m));
-        first_keys = row == 0 ? fake_site_counts(site).fresh_keys : first_keys;
+        first = row == 0 ? fake_site_counts(site) : first;
     }
     expect_all_stored_once(site, ROWS);
-    cr_assert_gt(fake_site_counts(site).fresh_keys, first_keys);
-    cr_assert_eq(fake_site_counts(site).epoch_max, 1);
+    cr_assert_gt(fake_site_counts(site).fresh_keys, first.fresh_keys);
+    /* A connection that closes while a shard's epoch is being opened costs that epoch. */
+    cr_assert_eq(fake_site_counts(site).epoch_max, first.epoch_max);
     for (uint32_t row = SERIES; row < ROWS; row++)
         cr_assert_eq(fake_site_key(site, row), fake_site_key(site, row - SERIES), "row %u", row);
     cr_assert_eq(millrace_close(m), MILLRACE_OK);
