@@ -37,7 +37,10 @@ static __attribute__((noinline)) bool grow(struct bytes *bytes, size_t size)
 
 uint8_t *bytes_add(struct bytes *bytes, size_t size)
 {
-    if (bytes->failed || (size > bytes->capacity - bytes->size && !grow(bytes, size)))
+    /* Callers take NULL for a failure, so a new buffer allocates even for zero bytes. */
+    bool fits = bytes->data != NULL && size <= bytes->capacity - bytes->size;
+
+    if (bytes->failed || (!fits && !grow(bytes, size)))
         return NULL;
     bytes->size += size;
     DCHECK(bytes->size <= bytes->capacity);
@@ -101,6 +104,8 @@ const uint8_t *reader_take(struct reader *reader, size_t size)
         reader->bad = true;
         return NULL;
     }
+    if (at == NULL) /* An empty input may have no memory, but zero bytes can be read from it. */
+        return (const uint8_t *)"";
     reader->at += size;
     return at;
 }

@@ -62,6 +62,24 @@ Test(bytes, grow_and_keep_what_they_hold)
     cr_assert_null(out.data);
 }
 
+Test(bytes, zero_bytes_can_be_added_to_a_new_buffer)
+{
+    struct bytes out = {0};
+
+    cr_assert_not_null(bytes_add(&out, 0));
+    cr_assert(out.size == 0 && !out.failed);
+    bytes_fini(&out);
+}
+
+Test(bytes, zero_bytes_can_be_read_from_an_input_without_memory)
+{
+    struct reader reader = reader_on(NULL, 0);
+
+    cr_assert_not_null(reader_take(&reader, 0));
+    cr_assert(reader_done(&reader));
+    cr_assert_null(reader_take(&reader, 1));
+}
+
 Test(bytes, refuse_a_size_that_no_memory_has_and_stay_refused)
 {
     struct bytes out = {0};

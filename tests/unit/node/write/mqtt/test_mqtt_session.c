@@ -501,6 +501,20 @@ Test(mqtt_session, no_message_that_can_be_acknowledged_closes_the_connection, .i
     stop();
 }
 
+Test(mqtt_session, a_first_message_without_topic_and_payload_is_rejected, .init = start)
+{
+    struct slice publish = S("\x32\5\0\0\0\7\0");
+
+    connect_device();
+    bytes_put(&out, publish.data, publish.size);
+    send_out(SIZE_MAX);
+    respond();
+    expect_ack(MQTT_PUBACK, 7, MQTT_BAD_TOPIC);
+    cr_assert_eq(counted(MQTT_COUNT_REJECTED), 1);
+    cr_assert(peer.conn->reading);
+    stop();
+}
+
 Test(mqtt_session, a_slow_link_gets_a_large_message_through, .init = start)
 {
     static char text[64000];
