@@ -136,7 +136,9 @@ static enum err check_space(struct user *user, const struct documents *stored,
     const struct access_client *client = access_find(&user->worker->access, &user->key);
     struct usage all = {1, edit->body.size}, of_kind = all, own = all;
 
-    for (const struct document *at = stored->items; at < stored->items + stored->count; at++) {
+    for (uint32_t i = 0; i < stored->count; i++) {
+        const struct document *at = &stored->items[i];
+
         if (slice_is(edit->name, at->name) || text_starts_with(at->name, DOCUMENT_SITE))
             continue;
         add(&all, at->body->size);

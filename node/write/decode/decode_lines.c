@@ -116,7 +116,9 @@ static size_t parse(struct lines *lines, const char *text, size_t size)
 
 static size_t parse_kept(struct lines *lines)
 {
-    return parse(lines, (const char *)lines->request.input.data, lines->request.input.size);
+    struct slice text = bytes_text(&lines->request.input);
+
+    return parse(lines, text.data, text.size);
 }
 
 /* Validate all lines before any is stored. Returns ERR_END if a line waits for its types, and
@@ -177,7 +179,9 @@ static void take_text(struct lines *lines, struct slice text, bool last)
     if (request->input.size > 0 && text.size > 0 && !last && !request->checking)
         text = finish_kept_line(request, text);
     if (request->input.size == 0 && request->state.now == INGEST_OPEN && !request->checking) {
-        size_t used = text.size > 0 || last ? parse(lines, text.data, text.size) : 0;
+        size_t used = text.size > 0 ? parse(lines, text.data, text.size)
+                      : last        ? parse(lines, "", 0)
+                                    : 0;
 
         if (used == text.size) {
             ingest_settle(request);
