@@ -204,7 +204,8 @@ static uint64_t digest_of(const struct documents *listing)
 {
     uint64_t digest = 0;
 
-    for (const struct document *at = listing->items; at < listing->items + listing->count; at++) {
+    for (uint32_t i = 0; i < listing->count; i++) {
+        const struct document *at = &listing->items[i];
         uint64_t words[] = {digest, at->version, key_hash(at->name, strlen(at->name)),
                             key_hash(at->body->bytes, at->body->size)};
 

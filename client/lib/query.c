@@ -342,23 +342,20 @@ static void forget_page(void *ctx)
 static enum err hand_out(const struct query *from, const struct page *page,
                          millrace_part_cb on_part, void *ctx)
 {
-    const uint8_t *at = page->batches.data, *end = at + page->batches.size;
+    struct reader batches = reader_on(page->batches.data, page->batches.size);
     uint64_t rows = 0;
     enum err err = ERR_OK;
 
-    while (at < end && err == ERR_OK) {
+    while (reader_left(&batches) > 0 && err == ERR_OK) {
         struct millrace_result part = {0};
-        uint32_t size;
+        uint32_t size = reader_u32(&batches);
 
-        memcpy(&size, at, sizeof size);
-        at += sizeof size;
-        err = result_add(&part, at, size);
+        err = result_add(&part, reader_take(&batches, size), size);
         if (err == ERR_OK)
             err = result_keep(&part, from->fields, from->field_count);
         rows += part.row_count;
         if (err == ERR_OK && on_part(ctx, &part) != 0)
             err = err_set(ERR_CANCELED, "the caller stopped reading rows");
-        at += size;
         result_fini(&part);
     }
     if (err == ERR_OK && rows != page->rows)

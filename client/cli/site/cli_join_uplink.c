@@ -130,7 +130,9 @@ static enum err find_repeat(struct joiner *joiner, bool *ret_found)
 {
     const struct documents *all = &joiner->stored.documents;
 
-    for (const struct document *at = all->items; at < all->items + all->count; at++) {
+    for (uint32_t i = 0; i < all->count; i++) {
+        const struct document *at = &all->items[i];
+
         if (parse(joiner, at->name, document_body(at)) != ERR_OK ||
             strcmp(joiner->uplink.invitation, cli_redeem_id(joiner->token).text) != 0)
             continue;
@@ -195,7 +197,9 @@ static enum err choose_default_name(struct joiner *joiner, const struct join_res
     const struct uplink_document *old = &joiner->uplink;
     enum err err;
 
-    for (const struct document *at = all->items; at < all->items + all->count; at++) {
+    for (uint32_t i = 0; i < all->count; i++) {
+        const struct document *at = &all->items[i];
+
         if (parse(joiner, at->name, document_body(at)) != ERR_OK ||
             strcmp(old->keys.database, joiner->database) != 0 || !has_same_rows(old, response))
             continue;
