@@ -18,6 +18,22 @@ enum err position_set_copy(const struct buf *set, uint32_t count, struct buf **r
     return ERR_OK;
 }
 
+enum err position_set_trim(struct buf **set)
+{
+    struct buf *old = *set, *trimmed = NULL;
+    uint32_t size = old != NULL ? old->size : 0;
+
+    while (size > 0 && old->bytes[size - 1] == 0)
+        size--;
+    if (size > 0 && size == old->size)
+        return ERR_OK;
+    if (size > 0 && position_set_copy(old, 8 * size - 1, &trimmed) != ERR_OK)
+        return ERR_NO_MEMORY;
+    buf_unref(old);
+    *set = trimmed;
+    return ERR_OK;
+}
+
 uint32_t position_set_next(const struct buf *set, uint32_t first, uint32_t end)
 {
     uint64_t at = first;

@@ -39,6 +39,9 @@ static inline bool position_set_remove(struct buf *set, uint32_t position)
 
 /** Copy a set into one that has bits for `count` positions. ERR_NO_MEMORY. */
 MUST_CHECK enum err position_set_copy(const struct buf *set, uint32_t count, struct buf **ret_set);
+/** Replace a counted set by its shortest form, which is NULL if it is empty. Equal sets then have
+ * equal bytes. ERR_NO_MEMORY: the set is unchanged. */
+MUST_CHECK enum err position_set_trim(struct buf **set);
 
 /** The first position of the set from `first` up to `end`; `end` if there is none. */
 uint32_t position_set_next(const struct buf *set, uint32_t first, uint32_t end);

@@ -14,6 +14,7 @@
 #include "storage/block/seal_order.h"
 #include "storage/block/tombstone.h"
 #include "storage/catalog/catalog_run.h"
+#include "storage/catalog/position_set.h"
 #include "storage/compaction/compact_order.h"
 #include "storage/compaction/merge.h"
 #include "storage/compaction/seal_parts.h"
@@ -416,6 +417,10 @@ static enum err copy_manifest(const struct seal_job *job, struct manifest *ret_m
     buf_unref(ret_manifest->retired);
     ret_manifest->retired = NULL;
     err = catalog_view_squeeze(&job->series, job->retired, &ret_manifest->retired);
+    /* Only version 12 omits the set's trailing zeros, and a manifest can return to a lower version.
+     * Without trimming, a replica that has loaded it in between would write different bytes. */
+    if (err == ERR_OK)
+        err = position_set_trim(&ret_manifest->retired);
     bytes_put(&ret_manifest->producers, job->producers.data, job->producers.size);
     bytes_clear(&ret_manifest->marks);
     bytes_put(&ret_manifest->marks, job->marks.data, job->marks.size);

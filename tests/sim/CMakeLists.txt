@@ -45,6 +45,10 @@ sim_test(members 1200 --members)
 add_test(NAME sim.rejoin_long_tail COMMAND millrace-sim --seeds 20261707 1 --rejoin)
 set_tests_properties(sim.rejoin_long_tail PROPERTIES LABELS sim TIMEOUT 600)
 
+# A replica loads a manifest that has version 12 only while a compaction is pending.
+add_test(NAME sim.store_retired_length COMMAND millrace-sim --seeds 20270439 1 --store)
+set_tests_properties(sim.store_retired_length PROPERTIES LABELS sim TIMEOUT 600)
+
 # The simulator itself: without RULE, `seeds` from SEED on have to find it. Takes RULE:SEED...
 function(sim_finds kind seeds finding)
     if(SANITIZE) # What a seed finds is the same in each build.

@@ -77,3 +77,21 @@ Test(position_set, operations_on_bytes_agree_with_single_positions)
         buf_unref(other);
     }
 }
+
+Test(position_set, trimming_keeps_the_positions_and_leaves_no_trailing_zero)
+{
+    uint64_t random = seed_of_run("position_set");
+
+    for (uint32_t round = 0; round < ROUNDS; round++) {
+        struct buf *set = random_set(&random, round % COUNT_MAX), *trimmed = buf_ref(set);
+        uint32_t size = set->size;
+        bool is_equal = position_set_trim(&trimmed) == ERR_OK;
+
+        for (uint32_t at = 0; at < COUNT_MAX; at++)
+            is_equal &= position_set_has(trimmed, at) == position_set_has(set, at);
+        cr_assert(is_equal && set->size == size, "round %u", round);
+        cr_assert(trimmed == NULL || trimmed->bytes[trimmed->size - 1] != 0, "round %u", round);
+        buf_unref(trimmed);
+        buf_unref(set);
+    }
+}
