@@ -444,10 +444,13 @@ static enum role choose_role(struct source *source)
     if (!server_of(source)->has_standby)
         return is_holder ? ROLE_HOLDER : ROLE_NONE;
     standby = gateway_lease_state(leases, source->lease + 1);
-    if (is_ours(lease))
-        yield(source, source->lease + 1);
-    if (is_holder)
+    /* A gateway that restarts quickly may get its lease back before the standby requests it. Only
+     * the standby has the samples of that time, so a gateway without a role yields to it. */
+    if (is_holder && (source->role != ROLE_NONE || standby != GATEWAY_LEASE_TAKEN)) {
+        if (is_ours(lease))
+            yield(source, source->lease + 1);
         return ROLE_HOLDER;
+    }
     if (is_ours(standby) || (source->role == ROLE_STANDBY && standby != GATEWAY_LEASE_TAKEN))
         return ROLE_STANDBY;
     if (standby == GATEWAY_LEASE_TAKEN)

@@ -134,6 +134,40 @@ def test_the_standby_takes_over_from_a_holder_that_is_cut_off(site, tmp_path):
         assert "is collected by" not in third.said() and "may lack" not in standby.said()
 
 
+def restart_before_the_standby_notices(line):
+    """Returns False if the restart was so slow that the lease of the paused standby may have expired."""
+    with contextlib.ExitStack() as stack:
+        with line.gateway("holder"):
+            line.wait_state("ok")
+            first = line.wait_next_tick()
+            standby = stack.enter_context(line.gateway("standby"))
+            standby.wait_said("is ready as the standby")
+            for _ in range(3):  # The holder has to get past the time at which the standby subscribed.
+                line.wait_next_tick()
+            paused = time.monotonic()
+            standby.process.send_signal(signal.SIGSTOP)
+        restarted = stack.enter_context(line.gateway("restarted"))
+        time.sleep(0.5)  # It requests the free lease meanwhile, and logs nothing if it yields.
+        standby.process.send_signal(signal.SIGCONT)
+        if time.monotonic() - paused > 2.5:
+            return False
+        wait_until(lambda: "state=ok" in restarted.said(), restarted.said)
+        assert "is collected by" not in restarted.said()
+        standby.wait_said("is collected by this gateway")
+        line.wait_exact(first)
+        assert "may lack" not in standby.said()
+        return True
+
+
+@pytest.mark.extra
+def test_a_holder_that_restarts_quickly_yields_to_the_standby(site, tmp_path_factory):
+    for attempt in range(10):
+        with Server(tmp_path_factory.mktemp("attempt") / "server") as server:
+            if restart_before_the_standby_notices(Collection(site, server, f"quick{attempt}", standby=True)):
+                return
+    pytest.fail("no restart has ended within the lease of the standby")
+
+
 @pytest.mark.extra
 def test_a_server_that_never_responds_does_not_hold_up_a_stop(site, tmp_path):
     with Server(tmp_path / "server") as server, socket.create_server(("127.0.0.1", 0)) as silent:
