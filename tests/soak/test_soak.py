@@ -60,6 +60,20 @@ def test_the_site_was_upgraded_and_has_recovered_from_each_fault(soak):
         (TODAY, True)] * len(NODES)
 
 
+@pytest.mark.parametrize("host", [*NODES, CENTER])
+def test_the_list_of_problems_ends_empty(soak, host):
+    """Nothing was acknowledged, so a loss at any time of the run would still be listed.
+
+    Five minutes after the machines have stopped, the rules rightly warn that they have no data. So this check comes
+    before those that read all rows.
+    """
+    def find_faults():
+        status = soak.site.status(host)
+        return [*map(str, status["problems"]), *(["millrace status fails"] if status["exit_code"] else [])]
+
+    expect_none_soon(find_faults)
+
+
 def test_each_mqtt_message_is_stored_once(soak, raw):
     messages = list(soak.machines.messages())
     show(f"{len(messages)} messages and {len(raw)} rows; {sum(each.sends > 1 for each in messages)} were resent, "
@@ -148,13 +162,13 @@ def test_memory_and_descriptors_level_off(soak, host, unit):
 
 
 @pytest.mark.parametrize("host", [*NODES, CENTER])
-def test_the_list_of_problems_ends_empty(soak, host):
-    """Nothing was acknowledged, so a loss at any time of the run would still be listed."""
-    def find_faults():
-        status = soak.site.status(host)
-        return [*map(str, status["problems"]), *(["millrace status fails"] if status["exit_code"] else [])]
+def test_the_last_rows_and_the_checks_have_caused_no_problem(soak, host):
+    def is_due_to_stopped_machines(problem):
+        return (problem["subject"] in [f"rule {name}" for name in alarms.RULES]
+                and problem["cause"].startswith("it has no data"))
 
-    expect_none_soon(find_faults)
+    expect_none_soon(lambda: [str(problem) for problem in soak.site.status(host)["problems"]
+                              if not is_due_to_stopped_machines(problem)])
 
 
 def test_the_backups_were_taken_on_schedule_and_verify(soak):
