@@ -41,7 +41,7 @@ struct part_ops {
 
     /* Shutdown has begun: accept no new clients. Requests in flight continue. */
     void (*drain)(struct part *part);
-    /* Whether accepted rows are still unacknowledged. Shutdown waits a few seconds for them. */
+    /* Whether rows are still arriving or unacknowledged. Shutdown waits a few seconds for them. */
     bool (*has_writes)(struct part *part);
     /* Whether clients have yet to be told to go elsewhere. Shutdown waits briefly for them. */
     bool (*has_clients)(struct part *part);

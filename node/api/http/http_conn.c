@@ -334,6 +334,7 @@ static void written(struct conn_write *write, enum err err)
     } else if (!conn->request.keep_alive) {
         linger(conn);
     } else {
+        conn->is_reused = true;
         reset_request(conn);
         http_request_begin(conn);
         move(conn, HTTP_READING);
@@ -361,6 +362,16 @@ static uint64_t time_allowed(const struct http_conn *conn)
     default:
         return UINT64_MAX;
     }
+}
+
+bool http_conn_is_receiving(const struct http_conn *conn)
+{
+    if (conn->sm.now != HTTP_READING)
+        return conn->sm.now == HTTP_INFLATING || conn->sm.now == HTTP_HOLDING;
+    if (conn->request.since_ms != 0)
+        return true;
+    /* Browsers open connections that they never use, so one that stays silent counts as idle. */
+    return !conn->is_reused && uv_now(conn->server->loop) - conn->since_ms <= HTTP_GRACE_MS;
 }
 
 void http_conn_check_time(struct http_conn *conn, uint64_t now_ms)

@@ -281,6 +281,7 @@ struct http_conn {
     struct bytes input; /* Owned: bytes that were read, but not parsed yet. */
     size_t input_at;
     bool ended;          /* No more can be read: it is closed after the answer. */
+    bool is_reused;      /* It was kept alive after a response. */
     struct bytes packed; /* Owned: bytes that were parsed, but not inflated yet. */
     size_t packed_at;
     struct bytes out; /* Owned: the answer. */
@@ -330,6 +331,8 @@ const char *http_server_date(struct http_server *server);
 
 /** Accept the connection that waits at the listener. */
 void http_conn_accept(struct http_server *server);
+/** See http_server_is_receiving(). */
+bool http_conn_is_receiving(const struct http_conn *conn);
 /** Close the connection if it has exceeded a time limit. */
 void http_conn_check_time(struct http_conn *conn, uint64_t now_ms);
 void http_conn_close(struct http_conn *conn);

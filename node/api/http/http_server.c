@@ -195,6 +195,15 @@ void http_server_drain(struct http_server *server)
     (void)listener_close(&server->listener, listener_closed);
 }
 
+bool http_server_is_receiving(const struct http_server *server)
+{
+    for (const struct http_conn *conn = server->conns; conn != NULL; conn = conn->next) {
+        if (http_conn_is_receiving(conn))
+            return true;
+    }
+    return false;
+}
+
 void http_server_close(struct http_server *server, void (*closed)(void *ctx), void *ctx)
 {
     server->closing = true;

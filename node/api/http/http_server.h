@@ -111,6 +111,10 @@ void http_server_wake(struct http_server *server);
  * close after it. Those without a request stay: their client may be sending one just now. */
 void http_server_drain(struct http_server *server);
 
+/** Whether a request has only partly arrived. That includes the first request of a new connection,
+ * which may still be in its TLS handshake: clients do not expect such a connection to close. */
+bool http_server_is_receiving(const struct http_server *server);
+
 /** Close everything. `closed` is called on the loop when all memory is freed, that of the server
  * too. */
 void http_server_close(struct http_server *server, void (*closed)(void *ctx), void *ctx);

@@ -186,6 +186,12 @@ static void drain(struct part *part)
     http_server_drain(port_of(part)->server);
 }
 
+/* The ingest learns of a write only after its headers, and any request may turn out to be one. */
+static bool has_writes(struct part *part)
+{
+    return http_server_is_receiving(port_of(part)->server);
+}
+
 static bool has_clients(struct part *part)
 {
     return http_server_connections(port_of(part)->server) > 0;
@@ -216,6 +222,7 @@ static enum err open_port(struct worker *worker, bool admin)
     static const struct part_ops data_ops = {.wake = wake,
                                              .reconfigure = reconfigure,
                                              .drain = drain,
+                                             .has_writes = has_writes,
                                              .has_clients = has_clients,
                                              .close = close_port,
                                              .free = free_port};

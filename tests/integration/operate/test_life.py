@@ -199,6 +199,32 @@ def test_a_node_that_stops_keeps_its_links_for_a_write_under_way(make_cluster):
     assert node.wait_exit() == 0
 
 
+@pytest.mark.parametrize("sent", [0, 10], ids=["connected", "in the headers"])
+def test_a_node_that_stops_waits_for_the_request_of_a_slow_device(make_cluster, sent):
+    cluster = make_cluster(nodes=1, workers=1)
+    cluster.start()
+    node = cluster.nodes[0]
+    request = b"POST /write HTTP/1.1\r\nContent-Length: 8\r\n\r\npump v=1"
+    with socket.create_connection(("127.0.0.1", node.http), TIMEOUT) as device:
+        device.sendall(request[:sent])
+        node.get("/ping", node.http)  # The worker accepts connections in order, so it has the device's by now.
+        node.process.terminate()
+        time.sleep(0.3)
+        device.sendall(request[sent:])
+        assert device.recv(1000).startswith(b"HTTP/1.1 204")
+    assert node.wait_exit() == 0
+
+
+def test_a_silent_connection_does_not_keep_a_node_from_stopping(make_cluster):
+    cluster = make_cluster(nodes=1, workers=1)
+    cluster.start()
+    node = cluster.nodes[0]
+    with socket.create_connection(("127.0.0.1", node.http), TIMEOUT) as silent:
+        node.get("/ping", node.http)
+        assert node.stop() == 0
+        assert silent.recv(1000) == b""
+
+
 @pytest.mark.parametrize("protocol", ["native", "http"])
 def test_a_site_that_restarts_node_by_node_fails_no_request(cluster, protocol):
     wait_until(lambda: leads(cluster.nodes[0]), "leaders are not balanced")

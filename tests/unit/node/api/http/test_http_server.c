@@ -508,6 +508,26 @@ Test(http, drains, .init = start, .fini = stop)
     hang_up(busy);
 }
 
+Test(http, is_receiving_on_new_connections_and_amid_requests, .init = start, .fini = stop)
+{
+    struct client *client = dial();
+
+    TURN_UNTIL(http_server_connections(site.server) == 1);
+    cr_assert(http_server_is_receiving(site.server));
+    say(client, "GET /ping HTTP/1.1\r\n\r\n");
+    wait_answers(client, 1);
+    turn();
+    cr_assert_not(http_server_is_receiving(site.server));
+    say(client, "GET /pi");
+    TURN_UNTIL(http_server_is_receiving(site.server));
+    http_server_drain(site.server);
+    say(client, "ng HTTP/1.1\r\n\r\n");
+    wait_end(client);
+    cr_assert_eq(client->status[1], 204);
+    cr_assert_not(http_server_is_receiving(site.server));
+    hang_up(client);
+}
+
 Test(http, says_why_it_cannot_listen, .init = start, .fini = stop)
 {
     struct http_options options = default_options();

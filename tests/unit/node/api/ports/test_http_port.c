@@ -40,6 +40,7 @@ static void (*http_ends[SERVERS_MAX])(void *ctx);
 static void *http_end_ctx[SERVERS_MAX];
 static unsigned closes;
 static uint32_t connections[SERVERS_MAX];
+static bool receiving[SERVERS_MAX];
 
 enum err http_server_new(uv_loop_t *loop, const struct http_options *options,
                          const struct http_handlers *with, struct http_server **ret_server)
@@ -79,6 +80,11 @@ void http_server_close(struct http_server *server, void (*closed)(void *ctx), vo
 uint32_t http_server_connections(const struct http_server *server)
 {
     return connections[(const max_align_t *)server - server_places];
+}
+
+bool http_server_is_receiving(const struct http_server *server)
+{
+    return receiving[(const max_align_t *)server - server_places];
 }
 
 /* Handed on, and not called in here. */
@@ -277,6 +283,10 @@ Test(http_port, only_the_data_port_is_woken_drained_and_waited_for)
     cr_assert_not(parts_have_clients(&worker.parts));
     connections[0] = 1;
     cr_assert(parts_have_clients(&worker.parts));
+    receiving[1] = true;
+    cr_assert_not(parts_have_writes(&worker.parts));
+    receiving[0] = true;
+    cr_assert(parts_have_writes(&worker.parts));
 }
 
 Test(http_port, the_worker_waits_until_each_server_has_closed)
