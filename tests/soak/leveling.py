@@ -2,7 +2,8 @@
 
 The first quarter of a process's life is its warm-up, and is ignored. The rest is divided into six windows. The level of
 a window is its lower quartile, which ignores the peaks of queries and compactions, and the phase of a head that fills
-and is sealed. The growth is the median step between neighboring levels, times the five steps.
+and is sealed. The growth is the median step between neighboring levels, times the five steps. Levels that go up
+and down in turn would inflate that, so the growth is at most the distance between the lowest and the highest level.
 
 So a process grows only if its level rises in most of the steps. A leak does that, whether it is smooth or comes in
 small bursts. A cache that is full by the middle of the life does not, and neither does a new role, such as leading.
@@ -33,4 +34,5 @@ def levels(samples: Sequence[float]) -> list[float]:
 
 def growth(samples: Sequence[float]) -> float:
     found = levels(samples)
-    return statistics.median(after - before for before, after in zip(found, found[1:])) * (WINDOWS - 1)
+    step = statistics.median(after - before for before, after in zip(found, found[1:]))
+    return min(step * (WINDOWS - 1), max(found) - min(found))

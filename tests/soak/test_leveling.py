@@ -31,6 +31,7 @@ def planted(*parts):
 
 HARMLESS = {"flat": [], "a head that is sealed": [head], "queries": [peaks], "a cache that fills": [cache],
             "a new role": [lambda at: 30 * (at > 140)], "memory that is returned": [lambda at: -30 * (at > 140)],
+            "levels that alternate": [lambda at: 0.4 * (at // 25 % 2)],
             "all together": [head, peaks, cache]}
 
 
