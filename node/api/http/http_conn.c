@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/common/net/conn.h"
+#include "node/api/http/http_cors.h"
 #include "node/api/http/http_internal.h"
 #include "node/api/http/http_otlp.h"
 #include "node/api/http/http_redirect.h"

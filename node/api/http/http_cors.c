@@ -11,6 +11,8 @@
  *                                       passwords for any page, so they prove nothing.
  *   other routes, and the admin port    The browser hides the response from the page.
  */
+#include "node/api/http/http_cors.h"
+
 #include <string.h>
 
 #include "node/api/http/http_internal.h"

@@ -391,13 +391,4 @@ void http_access_note_write(struct http_conn *conn);
 /** Keys were not needed until now, or the reverse. False: the request in flight lacks one. */
 bool http_access_check_again(struct http_conn *conn);
 
-/* ---- http_cors.c --------------------------------------------------------------------------- */
-
-/** Whether pages may read answers at the request's path. */
-bool http_cors_is_open(const struct http_conn *conn);
-/** Headers for any answer to the request, each with \r\n. Static; "": none. */
-const char *http_cors_headers(const struct http_conn *conn);
-/** Why the request of a page is refused, after its key was judged. Static; NULL: it is not. */
-const char *http_cors_objection(const struct http_conn *conn);
-
 #endif

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "node/api/http/http_cors.h"
 #include "node/api/http/http_internal.h"
 
 void http_refuse(struct http_conn *conn, unsigned status, const char *format, ...)

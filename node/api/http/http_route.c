@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/api/http/http_alarms.h"
+#include "node/api/http/http_cors.h"
 #include "node/api/http/http_dashboards.h"
 #include "node/api/http/http_fleet.h"
 #include "node/api/http/http_internal.h"

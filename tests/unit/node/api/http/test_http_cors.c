@@ -1,6 +1,7 @@
 /*
  * What a web page may send, and read.
  */
+#include "node/api/http/http_cors.h"
 #include "node/api/http/http_internal.h"
 #include "tests/unit/node/api/http/http_client.h"
 
