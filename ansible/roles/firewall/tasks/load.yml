@@ -1,10 +1,11 @@
 ---
 # A rule that locks Ansible out would leave a machine that somebody has to travel to.
-- name: Former rules come back in 30 seconds
+# Each of the next tasks waits for all hosts, so the delay must allow for many hosts and slow links.
+- name: Former rules come back in three minutes
   ansible.builtin.command:
     argv:
       - systemd-run
-      - --on-active=30s
+      - --on-active=3min
       - --unit=millrace-firewall-back
       - --collect
       - /bin/sh
@@ -33,9 +34,17 @@
     timeout: 20
 
 - name: New rules stay
-  ansible.builtin.systemd:
-    name: millrace-firewall-back.timer
-    state: stopped
+  block:
+    - name: Cancel the return of the former rules
+      ansible.builtin.systemd:
+        name: millrace-firewall-back.timer
+        state: stopped
+  rescue:
+    - name: Explain why the new rules do not stay
+      ansible.builtin.fail:
+        msg: >-
+          The new firewall rules were not confirmed within three minutes, so the host returns to its former rules.
+          Run the playbook again, for fewer hosts (--limit) or with more --forks.
 
 - name: Remove the former rules
   ansible.builtin.file:
