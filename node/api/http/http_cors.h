@@ -14,7 +14,7 @@ struct http_conn;
 bool http_cors_is_open(const struct http_conn *conn);
 /** Headers for any response to the request, each with \r\n. Static; "": none. */
 const char *http_cors_headers(const struct http_conn *conn);
-/** Why the request of a page is refused, after its key was judged. Static; NULL: it is not. */
+/** Why the request of a page is refused, after its key was checked. Static; NULL: it is not. */
 const char *http_cors_objection(const struct http_conn *conn);
 
 #endif
