@@ -21,7 +21,7 @@ from releases import ROOT, TODAY
 
 LOGS = ROOT / "build/fleet/logs"
 PASSPHRASE = "seven-herons-at-the-weir"
-LOAD_SECONDS_MAX = 600
+LOAD_SECONDS_MAX = 3600  # The test ends the load. This only bounds one that is left behind.
 DEVICE = {"name": "device", "roles": ["reader", "writer"]}
 
 
