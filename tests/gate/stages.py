@@ -234,7 +234,7 @@ STAGES: dict[str, Stage] = {
     "opcua": ("the gateway against three OPC UA servers, through outages", [OPCUA]),
     "embedded": ("the library for microcontrollers: its size, power cuts and QEMU", [EMBEDDED]),
     "sql": ("the PostgreSQL extension under faults, and the drivers of BI tools", [SQL, BI]),
-    "soak": ("a site on real hosts for an hour: everything at once, with an upgrade and faults", [SOAK]),
+    "soak": ("a site on real hosts for 75 minutes: everything at once, with an upgrade and faults", [SOAK]),
 }
 for sweep, stages in SWEEPS.items():
     STAGES[sweep] = ("all parts of this sweep:", [step for _, steps in stages for step in steps])

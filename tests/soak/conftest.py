@@ -4,7 +4,7 @@ MINUTES_MAX = 360  # The OPC UA server keeps the history of almost seven hours.
 
 
 def pytest_addoption(parser):
-    parser.addoption("--minutes", type=float, default=60, help="how long the sources run")
+    parser.addoption("--minutes", type=float, default=75, help="how long the sources run")
 
 
 def pytest_configure(config):

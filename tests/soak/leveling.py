@@ -13,10 +13,12 @@ from typing import Sequence
 
 WINDOWS = 6
 SAMPLES_MIN = 2 * WINDOWS
-LIFE_SECONDS_MIN = 12 * 60  # The warm-up takes some three minutes, until the shards have sealed a few times.
+# A node caches the directory of each new segment, until a compaction merges eight of them. No metric counts that
+# cache, and a life that is shorter than one such cycle sees it only rise.
+LIFE_SECONDS_MIN = 25 * 60
 MIB = 2**20
 
-# A node gets some 200,000 rows while it is judged, so this finds a leak of about ten bytes for each.
+# A node gets some 400,000 rows while it is judged, so this finds a leak of about five bytes for each.
 MEMORY_GROWTH_MAX = 2 * MIB
 DESCRIPTOR_GROWTH_MAX = 4  # One more descriptor in each window is a leak.
 FILLING_MAX = 96 * MIB  # Four heads at the size at which they are sealed, and half as much again.

@@ -12,7 +12,8 @@ from .timeline import Routine, Timeline
 
 WATCHED = [*((host, unit) for unit in (NODE, GATEWAY) for host in NODES), (CENTER, NODE)]
 # These grow with the rows and the series until a seal or a budget bounds them, which can take longer than a run.
-FILLING = ("heads", "series_cache")
+FILLING = ('millrace_memory_used_bytes{budget="heads"}', 'millrace_memory_used_bytes{budget="series_cache"}',
+           "millrace_memory_repacked_bytes")
 
 
 class Sample(NamedTuple):
@@ -68,7 +69,7 @@ class Resources:
                                                                      (folder / "status").read_text())}
         if "VmRSS" not in sizes:
             return
-        filling = sum(metrics.get(f'millrace_memory_used_bytes{{budget="{name}"}}', 0) for name in FILLING)
+        filling = sum(value for name, value in metrics.items() if name.startswith(FILLING))
         ticks = sum(map(int, (folder / "stat").read_text().rpartition(")")[2].split()[11:13]))
         self.open_files[host, unit] = files = open_files(folder)
         data = len({name for name in files if name.endswith((".mrs", ".log"))})

@@ -3,7 +3,7 @@
     0      All sources run on the older release, with rollups, a rule, SQL, the uplink and the site's own monitoring.
     1/9    The rolling upgrade begins. Once it is finalized, the site gets an alarm and scheduled backups.
     1/6    The faults begin.
-    3/4    The quiet stretch begins, which is never shortened.
+    3/5    The quiet stretch begins, which is never shortened.
 """
 import contextlib
 import pathlib
@@ -27,7 +27,7 @@ from .site import CONTROLLER, GATEWAY, NODE, NODES, PATIENCE, Site
 from .timeline import Timeline
 
 LOGS = packages.FOLDER.with_name("logs")
-SECONDS_PER_ROUND = 20 * 60  # Each round has every kind of fault.
+SECONDS_PER_ROUND = 25 * 60  # Each round has every kind of fault.
 
 
 def make_certificate(folder: pathlib.Path) -> tuple[ssl.SSLContext, str]:
@@ -78,13 +78,13 @@ class Scenario:
         plan = self.faults.plan(rounds=max(1, round(self.seconds / SECONDS_PER_ROUND)))
         for number, fault in enumerate(plan):
             share = (number + self.faults.random.random() / 2) / len(plan)
-            self.timeline.sleep_until(self.seconds * (1 / 6 + share * (3 / 4 - 1 / 6)))
+            self.timeline.sleep_until(self.seconds * (1 / 6 + share * (3 / 5 - 1 / 6)))
             with self.timeline.surviving(fault.__name__):
                 fault()
 
-        self.timeline.sleep_until(self.seconds * 3 / 4)
+        self.timeline.sleep_until(self.seconds * 3 / 5)
         self.timeline.say("the quiet stretch begins")
-        time.sleep(self.seconds / 4)
+        time.sleep(self.seconds * 2 / 5)
         self.resources.routine.stop()
         self.reports.routine.stop()
         self.alarms.stop()

@@ -152,7 +152,7 @@ def test_memory_and_descriptors_level_off(soak, host, unit):
          f"{(life[-1].cpu_seconds - life[0].cpu_seconds) / seconds:.1%} of a core",
          *(f"{name:17}" + "".join(f"{level:7.1f}" for level in leveling.levels(values)) +
            f"   peak {max(values):6.1f}   growth {leveling.growth(values):5.1f}" for name, values in series.items()))
-    assert seconds > soak.seconds / 5
+    assert seconds > soak.seconds / 3
     assert max(series["heads and caches"]) <= leveling.FILLING_MAX / MIB
     assert max(series["open data files"]) <= leveling.DATA_FILES_MAX
     if seconds < leveling.LIFE_SECONDS_MIN:
