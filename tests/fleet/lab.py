@@ -64,7 +64,9 @@ def run(*command: str | pathlib.Path, **options: object) -> str:
     """Returns its output. Raises CalledProcessError if it fails, with what it said on standard error."""
     done = subprocess.run([str(word) for word in command], text=True, capture_output=True, **options)  # type: ignore
     if done.returncode:
-        raise subprocess.CalledProcessError(done.returncode, done.args, done.stdout, done.stderr)
+        error = subprocess.CalledProcessError(done.returncode, done.args, done.stdout, done.stderr)
+        error.add_note(done.stderr)
+        raise error
     return str(done.stdout)
 
 

@@ -396,7 +396,8 @@ def test_without_a_time_server_two_nodes_follow_the_third(fleet):
 
 @sweep
 def test_the_installed_collection_finds_what_was_changed_by_hand_and_nothing_else(fleet, tmp_path):
-    fleet.lab.ssh("s1n2", "echo 'workers: 1' | sudo tee -a /etc/millrace/millraced.yaml /usr/bin/millrace"
+    # A running program cannot be written to, and a timer runs this one each minute. sed replaces the file instead.
+    fleet.lab.ssh("s1n2", "sudo sed -i '$a workers: 1' /etc/millrace/millraced.yaml /usr/bin/millrace"
                           " && sudo systemctl stop millrace-firewall")
     fleet.hosts["s1n2"]["millrace_typo"] = 1
     fleet.play("millrace.edge.verify", fails=True, millrace_report=str(tmp_path / "report"))
