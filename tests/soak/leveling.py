@@ -18,7 +18,7 @@ SAMPLES_MIN = 2 * WINDOWS
 LIFE_SECONDS_MIN = 25 * 60
 MIB = 2**20
 
-# A node gets some 400,000 rows while it is judged, so this finds a leak of about five bytes for each.
+# A node gets over 6,000 rows a minute, and is judged for at least 18 minutes, so this finds a leak of 20 bytes a row.
 MEMORY_GROWTH_MAX = 2 * MIB
 DESCRIPTOR_GROWTH_MAX = 4  # One more descriptor in each window is a leak.
 FILLING_MAX = 96 * MIB  # Four heads at the size at which they are sealed, and half as much again.
