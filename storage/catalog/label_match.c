@@ -116,7 +116,7 @@ static bool may_repeat(const char *rest)
 
 struct slice label_match_prefix(const struct label_match *match, uint32_t at)
 {
-    const char *pattern = match->where[at].value;
+    const char *pattern = match->where[at].value, *replacement;
     bool anywhere = match->where[at].op >= QUERY_FINDS;
     size_t size;
 
@@ -129,5 +129,9 @@ struct slice label_match_prefix(const struct label_match *match, uint32_t at)
         size--;
     while (anywhere && size > 0 && ((uint8_t)pattern[size] & 0xc0) == 0x80)
         size--;
+    /* U+FFFD also matches any byte that is not valid UTF-8, so the prefix ends before it. */
+    replacement = anywhere ? strstr(pattern, "\xef\xbf\xbd") : NULL;
+    if (replacement != NULL && replacement < pattern + size)
+        size = (size_t)(replacement - pattern);
     return (struct slice){pattern, size};
 }

@@ -89,3 +89,16 @@ Test(label_match, knows_what_all_matching_values_begin_with)
         label_match_free(match);
     }
 }
+
+Test(label_match, the_prefix_admits_invalid_bytes_that_match_the_replacement_character)
+{
+    const struct query_match where = {"n", "^K\xef\xbf\xbdhler", QUERY_FINDS};
+    struct label_match *match;
+    bool result = false;
+
+    cr_assert_eq(label_match_new(&where, 1, &match), ERR_OK);
+    cr_assert_eq(label_match_holds(match, 0, slice_from_text("K\xfchler"), &result), ERR_OK);
+    cr_assert(result);
+    cr_assert(slice_equal(label_match_prefix(match, 0), slice_from_text("K")));
+    label_match_free(match);
+}
