@@ -343,6 +343,20 @@ static struct slice repair(struct pattern *pattern, struct slice value)
     return (struct slice){(const char *)pattern->repaired.data, pattern->repaired.size};
 }
 
+static enum err test_set(struct pattern *pattern, struct slice value, bool *ret_fits)
+{
+    struct slice repaired;
+
+    *ret_fits = has_word(pattern, value);
+    if (*ret_fits || pattern->kind != PATTERN_ANYWHERE)
+        return ERR_OK;
+    repaired = repair(pattern, value);
+    if (pattern->repaired.failed)
+        return no_memory(pattern->what);
+    *ret_fits = repaired.data != value.data && has_word(pattern, repaired);
+    return ERR_OK;
+}
+
 static enum err test_re2(struct pattern *pattern, struct slice value, bool *ret_fits)
 {
     int found = -1;
@@ -384,10 +398,8 @@ enum err pattern_test(struct pattern *pattern, struct slice value, bool *ret_fit
     bool fits_re2 = pattern->re2 != NULL && value.size <= pattern->value_max;
     int shown = value.size < SHOWN_MAX ? (int)value.size : SHOWN_MAX;
 
-    if (pattern->re2 == NULL && pattern->pcre == NULL) {
-        *ret_fits = has_word(pattern, value);
-        return ERR_OK;
-    }
+    if (pattern->re2 == NULL && pattern->pcre == NULL)
+        return test_set(pattern, value, ret_fits);
     if ((!fits_re2 || needs_perl(pattern, value)) && has_pcre(pattern)) {
         if (pattern_pcre_test(pattern->pcre, value, ret_fits) == ERR_OK)
             return ERR_OK;

@@ -47,6 +47,8 @@ Test(pattern, is_found_anywhere_by_characters)
         {"[äö]", "ü", 0},
         {"(?i)Ä", "ä", 1},
         {"x", "\xffx", 1},
+        {"^(x|K\xef\xbf\xbdhler)$", "K\xfchler", 1},
+        {"^(x|K\xef\xbf\xbdhler)$", "Kühler", 0},
         {"a.b", "a\nb", 0},
         {"a$", "a\n", 0},
         {"^$", "", 1},
