@@ -106,15 +106,6 @@ static enum err take_listing(struct dashboard_job *self, struct job_env *env, en
     return ERR_OK;
 }
 
-static enum job_next write_piece(struct dashboard_job *self, struct job_env *env)
-{
-    size_t left = self->response.size - self->written, size = left < JOB_PIECE ? left : JOB_PIECE;
-
-    bytes_put(&env->out, self->response.data + self->written, size);
-    self->written += size;
-    return size == left ? JOB_DONE : JOB_MORE;
-}
-
 static enum err step(struct job *job, struct job_env *env, enum job_next *ret_next)
 {
     struct dashboard_job *self = (struct dashboard_job *)job;
@@ -136,7 +127,7 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
     case WRITING:
         break;
     }
-    *ret_next = write_piece(self, env);
+    *ret_next = job_put_piece(env, bytes_slice(&self->response), &self->written);
     return ERR_OK;
 }
 

@@ -21,7 +21,6 @@ struct fleet_job {
 static enum err step(struct job *job, struct job_env *env, enum job_next *ret_next)
 {
     struct fleet_job *self = (struct fleet_job *)job;
-    size_t left, size;
     enum err err;
 
     if (!self->has_called) {
@@ -40,11 +39,7 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
     }
     if (err != ERR_OK)
         return err;
-    left = env->command.response.size - self->written;
-    size = left < JOB_PIECE ? left : JOB_PIECE;
-    bytes_put(&env->out, env->command.response.data + self->written, size);
-    self->written += size;
-    *ret_next = size == left ? JOB_DONE : JOB_MORE;
+    *ret_next = job_put_piece(env, env->command.response, &self->written);
     return ERR_OK;
 }
 

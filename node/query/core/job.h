@@ -204,6 +204,19 @@ static inline bool job_is_full(const struct job_env *env)
     return env->out.size >= JOB_PIECE + env->slack || env->out.failed || job_has_enough_rows(env);
 }
 
+/** Append the next piece of a complete response, which may be empty, and advance `written`. Returns
+ * JOB_DONE for the last piece, and JOB_MORE for the others. */
+static inline enum job_next job_put_piece(struct job_env *env, struct slice response,
+                                          size_t *written)
+{
+    size_t left = response.size - *written, size = left < JOB_PIECE ? left : JOB_PIECE;
+
+    if (size > 0)
+        bytes_put(&env->out, response.data + *written, size);
+    *written += size;
+    return size == left ? JOB_DONE : JOB_MORE;
+}
+
 /** Begin a snapshot: all further queries see each shard as the first of them does. If a shard loses
  * that state, the query fails with ERR_UNAVAILABLE, and `snapshot_lost` is set. */
 static inline void job_begin_snapshot(struct job_env *env)

@@ -36,7 +36,6 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
     struct api_job *self = (struct api_job *)job;
     struct slice response = env->command.response;
     enum err err = self->is_sent ? err_restore(&env->command.outcome) : ERR_OK;
-    size_t size;
 
     if (env->level < LEVEL_RULES) {
         *ret_next = JOB_DONE;
@@ -60,11 +59,7 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
         err = admit(&env->memory, response.size);
     if (err != ERR_OK)
         return err == ERR_NOT_LEADER ? ERR_UNAVAILABLE : err;
-    size = response.size - self->written < JOB_PIECE ? response.size - self->written : JOB_PIECE;
-    if (size > 0)
-        bytes_put(&env->out, response.data + self->written, size);
-    self->written += size;
-    *ret_next = self->written == response.size ? JOB_DONE : JOB_MORE;
+    *ret_next = job_put_piece(env, response, &self->written);
     return ERR_OK;
 }
 
