@@ -11,8 +11,8 @@
  *          late, as after an outage, unless the old value has been repeated meanwhile.
  *          A first sample and a change of the status prove nothing, since they may have an old
  *          value. They, and samples without a timestamp, borrow the next clock if they must.
- * ORDER    A sample never gets the time of the last row or of a repeat, which it would replace. If
- *          it would come shortly before one, it follows it by a nanosecond.
+ * ORDER    A live sample never gets the time of the last row or of a repeat, which it would
+ *          replace. If it would come shortly before one, it follows it by a nanosecond.
  * RESTART  The first sample of a gateway is compared with the last stored row. If it has the same
  *          value and is no newer, it is that row. If its value differs, it is a change, which
  *          follows that row, and proves the source's clock wrong if its timestamp does not.

@@ -146,14 +146,19 @@ static enum err take_sample(struct opcua_history *history, struct opcua_series *
     reading->newest = max_i64(reading->newest, position_of(sample));
     if (time_ns == 0)
         return ERR_OK;
-    reading->ties = time_ns == reading->newest_ns ? reading->ties + 1 : 0;
-    reading->newest_ns = time_ns;
     reading->digest = opcua_series_digest(series, variable, sample);
+    /* The row on a slot may be a repeat or this very sample, which a move would store twice. So a
+     * value keeps its time. A marker must move, since it would not end the text of a repeat in the
+     * same row, and a second marker adds no reading. */
+    if (time_ns == reading->newest_ns)
+        reading->ties++;
+    else
+        reading->ties = reading->digest == 0 && may_be_repeat(series, variable, time_ns);
+    reading->newest_ns = time_ns;
     reading->has_start |= time_ns <= reading->start_ns && !reading->is_cut;
     /* If the source's clock stands still, any period has its whole history. */
     if (time_ns >= reading->start_ns - OVERLAP_NS)
-        opcua_series_put_past(series, variable, sample,
-                              time_ns + reading->ties + may_be_repeat(series, variable, time_ns));
+        opcua_series_put_past(series, variable, sample, time_ns + reading->ties);
     return ERR_OK;
 }
 

@@ -2,7 +2,8 @@
  * opcua_history.h - fills a gap from the history that a server keeps of some variables.
  *
  * It reads one page of one variable in each step, so the caller can go on publishing. The period
- * overlaps the samples on both sides of the gap, which replace themselves.
+ * overlaps the samples on both sides of the gap, which replace themselves. A value also replaces a
+ * repeat at exactly its time, which it proves outdated.
  *
  * A response proves nothing by itself: many histories are rings, and some servers end a page
  * without a continuation point. So a gap is a loss, and counts as OPCUA_GAPS, unless for each of
@@ -31,7 +32,7 @@ struct opcua_reading {
     UA_DateTime newest;      /* That timestamp of the newest sample so far, or 0. */
     int64_t newest_ns;       /* Its time, without `ties`. */
     uint64_t digest;         /* That of its value. */
-    uint32_t ties;           /* The samples before it that have the same time. */
+    uint32_t ties;           /* The rows before it that may have the same time. */
     uint32_t pages, failures;
     UA_ByteString continuation; /* Owned. */
     bool has_start;             /* A sample is from before the gap. */

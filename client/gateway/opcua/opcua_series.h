@@ -140,7 +140,7 @@ int64_t opcua_series_put(struct opcua_series *series, struct opcua_variable *var
 /** Write the rows of a sample from the server's history. It does not affect the current values. */
 void opcua_series_put_past(struct opcua_series *series, struct opcua_variable *variable,
                            const UA_DataValue *sample, int64_t time_ns);
-/** A hash of the value of a sample. */
+/** A hash of the value of a sample, or 0 if it has none. */
 uint64_t opcua_series_digest(const struct opcua_series *series,
                              const struct opcua_variable *variable, const UA_DataValue *sample);
 /** Count and log that samples may be missing since a time. */

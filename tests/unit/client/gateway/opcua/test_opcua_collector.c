@@ -38,11 +38,13 @@ static struct {
     UA_StatusCode v0_status;  /* It replaces `status` for v0, unless it is 0. */
     int64_t skew_s;           /* The error of the source timestamps. */
     bool hides_arrival;       /* Its history has no server timestamps. */
+    uint32_t failure;         /* The tick that is Bad in its history, or 0. */
 } plc;
 static struct opcua_server server;
 static struct opcua_collector *collector;
 static uint32_t stored[TICKS_MAX]; /* The rows of each value. */
 static uint32_t on_slots;          /* The rows at a multiple of 10 s. */
+static uint32_t moved;             /* The rows that are not at a full second. */
 static uint32_t markers;           /* The rows without a value. */
 
 static int64_t now_ns(void *ctx)
@@ -56,6 +58,7 @@ static void put(void *ctx, const struct line *row, bool may_be_old)
     (void)ctx;
     (void)may_be_old;
     on_slots += row->time_ns % (10 * NS_PER_S) == 0;
+    moved += row->time_ns % NS_PER_S != 0;
     if (isnan(float_from_bits(row->fields[0].bits)))
         markers++;
     else
@@ -202,6 +205,8 @@ static void read_history(const UA_HistoryReadRequest *request, UA_HistoryReadRes
     data->dataValues = NEW(data->dataValuesSize = (size_t)max_i64(count, 0), DATAVALUE);
     for (int64_t i = 0; i < count; i++) {
         set_value(&data->dataValues[i], (uint32_t)(tick + i));
+        if (tick + i == plc.failure)
+            data->dataValues[i].status = UA_STATUSCODE_BADSENSORFAILURE;
         if (plc.hides_arrival)
             data->dataValues[i].serverTimestamp = 0;
     }
@@ -685,7 +690,33 @@ Test(opcua_collector, a_wrong_clock_is_not_used_for_the_history_after_a_restart)
     cr_assert_eq(collector->series.lost, 0, "%s", collector->series.loss);
 }
 
-Test(opcua_collector, the_history_replaces_no_repeat)
+Test(opcua_collector, samples_on_slots_are_stored_once_after_a_failover)
+{
+    server.repeat_ns = 2 * NS_PER_S;
+    plc.has_history = true;
+    run_until(13);
+    restart_gateway(16);
+    run_until(19);
+    cr_assert_eq(stored[10], 2 * VARIABLES, "the history must overlap the live samples");
+    cr_assert_eq(moved, 0);
+}
+
+Test(opcua_collector, a_sample_before_a_repeat_is_stored_once_after_a_reconnection)
+{
+    server.repeat_ns = 2 * NS_PER_S;
+    plc.has_history = true;
+    plc.last_change = plc.newest = 9;
+    run_until(15);
+    cr_assert_gt(stored[9], VARIABLES, "the last value must have repeated");
+    opcua_collector_close(collector);
+    plc.last_change = 0;
+    run_until(19);
+    cr_assert_eq(stored[8], 2 * VARIABLES, "the history must overlap the live samples");
+    cr_assert_eq(moved, 0);
+}
+
+/* The value 3 repeats at tick 10. The history then turns out to have a sample at that time. */
+static void contradict_a_repeat(void)
 {
     server.repeat_ns = 10 * NS_PER_S;
     plc.has_history = true;
@@ -695,8 +726,23 @@ Test(opcua_collector, the_history_replaces_no_repeat)
     opcua_collector_close(collector);
     plc.last_change = 0;
     run_until(19);
+}
+
+Test(opcua_collector, a_value_of_the_history_replaces_the_repeat_at_its_time)
+{
+    contradict_a_repeat();
     cr_assert_eq(stored[10], VARIABLES);
+    cr_assert_eq(on_slots, 2 * VARIABLES);
+    cr_assert_eq(moved, 0);
+}
+
+Test(opcua_collector, a_failure_in_the_history_follows_the_repeat_at_its_time)
+{
+    plc.failure = 10;
+    contradict_a_repeat();
+    cr_assert_eq(markers, VARIABLES);
     cr_assert_eq(on_slots, VARIABLES);
+    cr_assert_eq(moved, VARIABLES);
 }
 
 Test(opcua_collector, a_constant_needs_no_sample_in_the_history)
