@@ -108,6 +108,6 @@ bool verify_prepare(struct run *run);
 /** Read everything back. False if that failed; ret_verdict->first says why. */
 bool verify_run(struct run *run, struct run_verdict *ret_verdict);
 /** Rows that all shards have applied, and the CPU time of all nodes since they were first seen. */
-bool verify_status(struct run *run, uint64_t *ret_rows, uint64_t *ret_cpu_ms);
+MUST_CHECK enum err verify_status(struct run *run, uint64_t *ret_rows, uint64_t *ret_cpu_ms);
 
 #endif

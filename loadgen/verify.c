@@ -34,8 +34,8 @@ static void add_ready_shards(const json_t *shards, uint8_t *leaders, uint64_t *r
 
 /* *ret_missing is the number of shards without exactly one ready leader: while leadership moves
  * there may be none, or two. */
-static bool read_status(struct run *run, uint64_t *ret_rows, uint64_t *ret_cpu_ms,
-                        size_t *ret_missing)
+static enum err read_status(struct run *run, uint64_t *ret_rows, uint64_t *ret_cpu_ms,
+                            size_t *ret_missing)
 {
     uint8_t leaders[SHARDS_MAX] = {0};
     size_t shards = 0, at;
@@ -44,7 +44,7 @@ static bool read_status(struct run *run, uint64_t *ret_rows, uint64_t *ret_cpu_m
     json_t *root;
 
     if (millrace_status(run->client, 1, &text) != MILLRACE_OK)
-        return false;
+        return err_set(ERR_UNAVAILABLE, "%s", millrace_last_error(run->client));
     root = json_loads(text, 0, NULL);
     free(text);
     *ret_rows = 0;
@@ -61,24 +61,28 @@ static bool read_status(struct run *run, uint64_t *ret_rows, uint64_t *ret_cpu_m
     *ret_cpu_ms = (uint64_t)(run->roster.cpu_s * 1000);
     for (size_t i = 0; i < shards && i < SHARDS_MAX; i++)
         *ret_missing += leaders[i] != 1;
-    return shards > 0;
+    /* The request succeeds even if it lists every node as unreachable. */
+    if (shards == 0)
+        return err_set(ERR_UNAVAILABLE, "no node responds; check the site with millrace status");
+    return ERR_OK;
 }
 
-bool verify_status(struct run *run, uint64_t *ret_rows, uint64_t *ret_cpu_ms)
+enum err verify_status(struct run *run, uint64_t *ret_rows, uint64_t *ret_cpu_ms)
 {
     const struct timespec settle = {.tv_nsec = SETTLE_MS * 1000000};
     size_t missing = 0;
 
     for (int i = 0; i < SETTLE_TRIES; i++) {
+        enum err err;
+
         /* A node's figures of its shards are up to 100 ms old. */
         (void)nanosleep(&settle, NULL);
-        if (!read_status(run, ret_rows, ret_cpu_ms, &missing))
-            return false; /* No node answers: the client's error says why. */
-        if (missing == 0)
-            return true;
+        err = read_status(run, ret_rows, ret_cpu_ms, &missing);
+        if (err != ERR_OK || missing == 0)
+            return err;
     }
     fprintf(stderr, "millrace-loadgen: %zu shards have no leader that is ready\n", missing);
-    return false;
+    return err_set(ERR_UNAVAILABLE, "a shard has no leader; check the site with millrace status");
 }
 
 /* ---- Reading back -------------------------------------------------------------------------- */
@@ -399,9 +403,8 @@ static bool count_applied(struct run *run, struct run_verdict *verdict, uint64_t
 {
     uint64_t rows = 0, cpu_ms = 0, others = run->rows_before + run->strays;
 
-    if (!verify_status(run, &rows, &cpu_ms)) {
-        (void)snprintf(verdict->first, sizeof verdict->first, "status: %s",
-                       millrace_last_error(run->client));
+    if (verify_status(run, &rows, &cpu_ms) != ERR_OK) {
+        (void)snprintf(verdict->first, sizeof verdict->first, "status: %s", err_detail());
         return false;
     }
     *ret_applied = rows > others ? rows - others : 0;

@@ -4,6 +4,7 @@
  */
 #include <criterion/criterion.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "loadgen/run.h"
 #include "storage/base/clk.h"
@@ -20,6 +21,7 @@ static struct site {
     unsigned stored;   /* It has the rows below this number. */
     unsigned twice;    /* So many of them were applied twice. */
     unsigned arrivals; /* After each of so many queries five more rows arrive. */
+    unsigned silences; /* No node responds to this many requests for the status. */
 } site;
 static unsigned returned;
 
@@ -41,6 +43,11 @@ enum millrace_code millrace_scan(struct millrace *m, const struct millrace_query
 enum millrace_code millrace_status(struct millrace *m, int all, char **ret_json)
 {
     (void)m, (void)all;
+    if (site.silences > 0) {
+        site.silences--;
+        *ret_json = strdup("{\"nodes\": [], \"unreachable\": [1]}");
+        return MILLRACE_OK;
+    }
     cr_assert_gt(asprintf(ret_json,
                           "{\"nodes\": [{\"shards\": [{\"ready\": true, \"rows\": %u}]}]}",
                           site.stored + site.twice),
@@ -148,6 +155,16 @@ Test(verify, only_a_message_that_was_sent_again_may_be_applied_again)
 Test(verify, an_acknowledged_row_that_arrives_meanwhile_was_lost)
 {
     expect((struct site){.stored = ACKNOWLEDGED - 2, .arrivals = 1}, 2, 0);
+}
+
+Test(verify, says_that_no_node_responds)
+{
+    struct run_verdict verdict;
+
+    site.silences = 1;
+    workload_init(&run.workload, &run.plan, 1000);
+    cr_assert_not(verify_run(&run, &verdict));
+    cr_assert_not_null(strstr(verdict.first, "no node responds"), "%s", verdict.first);
 }
 
 /* ---- Independent devices ---- */
