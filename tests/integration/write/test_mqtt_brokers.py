@@ -257,7 +257,9 @@ def test_a_broker_that_closes_the_connection_for_a_rebirth_request_gets_no_more(
             with mqtt.Connection(server.accept()[0]) as peer:
                 peer.socket.settimeout(TIMEOUT)
                 assert peer.read().kind == mqtt.CONNECT
-                peer.send(mqtt.packet(mqtt.CONNACK, b"\0\0\0"))
+                # The status shows only the latest problem, and a lost session would replace the expected one.
+                session_present = requests > 0
+                peer.send(mqtt.packet(mqtt.CONNACK, bytes([session_present, 0, 0])))
                 assert next_of(peer).kind == mqtt.SUBSCRIBE
                 peer.send(mqtt.packet(mqtt.SUBACK, b"\0\1\0\1"),
                           mqtt.publish(5, "spBv1.0/g/NDATA/n", bytes.fromhex("1204 1005 5001")))
