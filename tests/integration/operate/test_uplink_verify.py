@@ -1,12 +1,11 @@
 """`millrace uplink verify` between sites with different numbers of shards. The unit tests cover the comparison."""
 import json
-import os
-import pty
 import time
 
 import pytest
 
-from harness import BIN, TIMEOUT, millrace, must, spawn, wait_until
+from harness import BIN, millrace, must, wait_until
+from harness.terminal import run_on_terminal
 from harness.uplink import Center, Site
 
 HOUR = 3600 * 10**9
@@ -74,24 +73,17 @@ def test_exact_prompts_makes_up_for_skipped_deletes_and_spares_what_is_about_to_
         site.delete("--table", "pump", "--where", condition)
 
     def exact(response):
-        terminal, program = pty.openpty()
-        with spawn(BIN / "millrace", "uplink", "verify", "hq", "--config", gateway.path, "--repair", "--exact",
-                   "--node", site.cluster.natives(), stdin=program, stdout=program, stderr=program) as command:
-            os.write(terminal, response)
-            command.wait(TIMEOUT)
-        said = os.read(terminal, 1 << 16).decode()
-        os.close(program)
-        os.close(terminal)
-        return said
+        return run_on_terminal(BIN / "millrace", "uplink", "verify", "hq", "--config", gateway.path, "--repair",
+                               "--exact", "--node", site.cluster.natives(), typed=response)[1]
 
     with gateway:
         assert site.wait_sent()["deletes_skipped"]
-        assert "nothing was changed" in exact(b"n\n") and len(center.export()) == 3
-        assert "This deletes up to 2 values" in exact(b"y\n")
+        assert "nothing was changed" in exact("n\n") and len(center.export()) == 3
+        assert "This deletes up to 2 values" in exact("y\n")
         site.wait_equal()
         assert not site.wait_sent()["deletes_skipped"]
         center.write(f"pump,id=4,site=ship-7 v=4 {now - 95 * HOUR}")
-        assert "about to expire" in exact(b"y\n") and len(center.export()) == 3
+        assert "about to expire" in exact("y\n") and len(center.export()) == 3
 
 
 def test_wrong_options_are_refused(tmp_path):

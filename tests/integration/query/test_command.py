@@ -1,25 +1,18 @@
 """The CLI as people and scripts use it: mistakes, typos, sort order, time zones and narrow screens."""
 import collections
-import contextlib
 import datetime
-import fcntl
 import json
-import os
-import pty
 import random
 import re
-import select
-import struct
 import subprocess
-import termios
 import time
 import zoneinfo
 
 import pytest
 
-from harness import BIN, TIMEOUT, spawn
+from harness import BIN, TIMEOUT
+from harness.terminal import PROMPT, run_on_terminal
 
-PROMPT = "Continue? [y/N]"
 PUMPS = ["pump,hall=north pressure=1,rpm=10i 1700000000", "pump,hall=north pressure=3 1700000060",
          "pump,hall=south rpm=30i 1700000120"]
 
@@ -47,19 +40,8 @@ def rows(site, line):
 
 def on_terminal(site, line, typed="\n", **streams):
     """Exit code and screen of a command on a terminal of 80 columns."""
-    ours, theirs = pty.openpty()
-    fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", 24, 80, 0, 0))
-    process = spawn(BIN / "millrace", *line.split(), environment={"MILLRACE_NODE": site.natives(), "NO_COLOR": "1"},
-                    **{"stdin": theirs, "stdout": theirs, "stderr": theirs, **streams})
-    os.close(theirs)
-    screen = b""
-    with contextlib.suppress(OSError):  # The other side is closed.
-        while select.select([ours], [], [], TIMEOUT)[0] and (more := os.read(ours, 65536)):
-            screen += more
-            if screen.endswith(PROMPT.encode() + b" "):
-                os.write(ours, typed.encode())
-    os.close(ours)
-    return process.wait(timeout=TIMEOUT), screen.decode().replace("\r\n", "\n")
+    return run_on_terminal(BIN / "millrace", *line.split(), typed=typed,
+                           environment={"MILLRACE_NODE": site.natives(), "NO_COLOR": "1"}, **streams)
 
 
 # ---- Slips ---------------------------------------------------------------------------------------
