@@ -162,7 +162,7 @@ def test_a_rollout_pauses_if_a_lower_pod_fails_during_it(site, ledger):
     must(run("helm", "upgrade", "plant", CHART, "--reuse-values", "--set", "settings.log_level=info"))
     wait_until(lambda: uids(site).get("plant-3") not in (None, before["plant-3"]), "pod 3 is not replaced")
     site.kubelet.down.add("plant-1")
-    site.wait_ready(1)
+    site.wait_ready(0)  # Pod 2 has lost its quorum, so it stays ready only until its next probe.
     site.kubelet.down.remove("plant-3")
     wait_until(lambda: site.request("/ready", address=site.address(3))[0] == 200, "pod 3 does not serve")
     site.kubelet.exec("plant-3", "millrace", "node", "wait", "--caught-up")
