@@ -184,7 +184,7 @@ def test_a_panel_costs_one_request(browser, node):
     browser.click("#refresh-now")
     settle(browser)
     sent = [unquote_plus(url) for url in browser.value("performance.getEntriesByType('resource').map(e => e.name)")
-            if "q=SELECT" in url]
+            if "q=SELECT" in url and "modbus_status" not in url]  # The health view polls that table meanwhile.
     # Looking for the last marker would read the whole history of a field that has none.
     assert len(sent) == 7 and all("stale(" in q and ("$from" in q or "DESC LIMIT 1" in q) for q in sent), sent
 
