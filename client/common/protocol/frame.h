@@ -84,6 +84,7 @@ enum frame_type {
     FRAME_USE_OK = 59,     /* empty */
     FRAME_ROW = 60,        /* a message: one line of line protocol */
     FRAME_ROW_OK = 61,     /* u32: so many rows, from this request on, are stored */
+    FRAME_ROWS = 62,       /* messages with the same fields, in binary (binary_rows.h) */
 
     FRAME_INFLUXQL = 64,      /* statements (statement.h) */
     FRAME_INFLUXQL_PART = 65, /* of their answer */

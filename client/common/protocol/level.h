@@ -106,14 +106,19 @@ enum {
     LEVEL_ALARMS = 11,  /* Alarms that read text, and keep firing while their sensor is silent. */
     LEVEL_MARKERS = 11, /* A query can ask for staleness markers. */
 
-    LEVEL = 11, /* The highest level that this program supports. */
+    /* Release 0.13.0. */
+    LEVEL_BINARY_ROWS = 12,   /* ROWS frames. */
+    LEVEL_ONE_LEADER = 12,    /* Where every node has every shard, one node leads them all. */
+    LEVEL_REPLICA_SCANS = 12, /* A follower that is up to date scans for a query. */
+
+    LEVEL = 12, /* The highest level that this program supports. */
 };
 
 /* The words of an agent string. The recovery generation and the site's level precede the end. */
 #define AGENT_ERA  " era="
 #define AGENT_SITE " site="
 #define AGENT_ID   " id="
-#define LEVEL_SAID " level 11"
+#define LEVEL_SAID " level 12"
 
 /** The level that an agent string reports; LEVEL_FIRST if it reports none. */
 uint32_t level_of(struct slice agent);
