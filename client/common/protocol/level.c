@@ -70,6 +70,8 @@ uint32_t level_of_frame(uint16_t type)
         return LEVEL_POLICIES;
     if (type >= FRAME_APPLIED)
         return LEVEL_FENCING;
+    if (type == FRAME_ROWS)
+        return LEVEL_BINARY_ROWS;
     if (type > FRAME_ROW_OK)
         return LEVEL_INFLUXQL;
     if (type >= FRAME_USE)

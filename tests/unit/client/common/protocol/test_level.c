@@ -43,5 +43,6 @@ Test(level, brings_frames_that_older_nodes_do_not_answer)
     cr_assert_eq(level_of_frame(FRAME_FINALIZE), 2);
     cr_assert_eq(level_of_frame(FRAME_FORGET_OK), 2);
     cr_assert_eq(level_of_frame(FRAME_USE), 3);
+    cr_assert_eq(level_of_frame(FRAME_ROWS), 12);
     cr_assert_eq(level_of_frame(FRAME_RESOLVE), 5);
 }
