@@ -744,35 +744,55 @@ static bool takes_builder(const struct block_builder *builder, const struct bloc
 static enum err append_field(struct block_builder *builder, const struct builder_field *other,
                              uint32_t first_row)
 {
-    uint32_t at = 0;
+    uint32_t at = 0, count = other->count;
     enum err err = find_field(builder, other->name.data, other->name.size, other->type, &at);
+    struct builder_field *field;
+    uint64_t *values, text = 0;
+    uint16_t *rows;
 
-    for (uint32_t i = 0; i < other->count && err == ERR_OK; i++) {
-        struct builder_field *field = &builder->table->fields[at];
-        uint64_t value = other->values[i];
-        uint32_t size = column_string_size(value);
-
-        if (other->type == FIELD_STRING)
-            err = add_text(builder, field,
-                           size > 0 ? other->text + column_string_offset(value) : "", size, &value);
-        if (err == ERR_OK)
-            err = add_value_to(builder, field, first_row + other->rows[i], value);
+    if (err != ERR_OK || count == 0)
+        return err;
+    field = &builder->table->fields[at];
+    while (field->capacity < field->count + count) {
+        if (!grow_values(builder, field))
+            return no_memory(builder);
     }
-    return err;
+    values = memcpy(field->values + field->count, other->values, count * sizeof *values);
+    rows = field->rows + field->count;
+    for (uint32_t i = 0; i < count; i++)
+        rows[i] = (uint16_t)(first_row + other->rows[i]);
+    if (other->type == FIELD_STRING) {
+        err = add_text(builder, field, other->text, other->text_size, &text);
+        if (err != ERR_OK)
+            return err;
+        for (uint32_t i = 0; i < count; i++)
+            values[i] =
+                column_string_make(column_string_offset(text) + column_string_offset(values[i]),
+                                   column_string_size(values[i]));
+    }
+    field->count += count;
+    builder->points += count;
+    builder->encoded_max += (size_t)count * VALUE_COST;
+    return ERR_OK;
 }
 
 static enum err append_table(struct block_builder *builder, struct builder_table *table,
                              const struct builder_table *other, uint32_t first_series)
 {
-    uint32_t first_row = table->rows;
+    uint32_t first_row = table->rows, count = other->rows;
     enum err err = ERR_OK;
 
-    while (table->row_capacity < first_row + other->rows) {
+    while (table->row_capacity < first_row + count) {
         if (!grow_rows(builder, table))
             return no_memory(builder);
     }
-    for (uint32_t row = 0; row < other->rows; row++)
-        put_row(builder, table, first_series + other->series[row], other->times_ns[row]);
+    if (count > 0)
+        memcpy(table->times_ns + first_row, other->times_ns, count * sizeof *table->times_ns);
+    for (uint32_t row = 0; row < count; row++)
+        table->series[first_row + row] = first_series + other->series[row];
+    table->rows += count;
+    builder->rows += count;
+    builder->encoded_max += (size_t)count * ROW_COST;
     builder->table = table;
     builder->last = KEY_MAP_NONE;
     for (uint32_t i = 0; i < other->names.count && err == ERR_OK; i++)
@@ -802,10 +822,15 @@ enum err block_builder_append(struct block_builder *builder, const struct block_
         if (err != ERR_OK)
             return err;
     }
-    for (uint32_t i = 0; i < other->series_count; i++) {
-        CHECK(other->series[i].id != BLOCK_ID_NONE);
-        CHECK(other->series[i].table < other->table_keys.count);
-        put_series(builder, other->series[i].id, tables[other->series[i].table]);
+    for (uint32_t i = 0, count = other->series_count; i < count; i++) {
+        struct builder_series series = other->series[i];
+
+        CHECK(series.id != BLOCK_ID_NONE);
+        DCHECK(series.table < other->table_keys.count);
+        builder->series[first_series + i] =
+            (struct builder_series){series.id, tables[series.table]};
     }
+    builder->series_count += other->series_count;
+    builder->encoded_max += (size_t)other->series_count * SERIES_COST;
     return ERR_OK;
 }

@@ -25,6 +25,7 @@
 enum {
     SAVED_PERCENT_MIN = 3, /* If LZ4 saves less, decompressing is not worth the reader's time. */
     SORT_STEPS_MAX = 8,    /* If insertion takes more steps for each row, radix sort is faster. */
+    DENSE_IDS_MAX = 16,    /* If ids are on average further apart, radix sort beats a bitmap. */
 };
 
 /* What the steps share. The arrays are in the arena and large enough for the largest table. */
@@ -32,7 +33,7 @@ struct work {
     struct block_builder *builder;
     uint32_t known;      /* Series with an id. */
     uint32_t fresh;      /* Series without one. */
-    uint32_t *directory; /* The series of each place. */
+    uint32_t *directory; /* The series of each fresh place. */
     uint32_t *ids;       /* The id of each known place. */
     uint32_t *places;    /* The place of each series. */
     uint64_t *keys;      /* Sort keys, then values of a field. */
@@ -41,9 +42,10 @@ struct work {
     int64_t *times_ns;   /* The rows' times, in their new order. */
     uint32_t *order;     /* The rows in their new order. */
     uint32_t *spare;     /* For radix_sort(). */
-    uint32_t *ranks;     /* The new position of each row, if `ranked`. */
+    uint32_t *ranks;     /* Counters of places, then each row's new position, if `ranked`. */
     uint64_t *bitmap;    /* The rows, in their new order, that have the field. */
     uint32_t *before;    /* For each word of `bitmap`, the bits set in the words before. */
+    uint32_t runs;       /* A run is all rows of one place. */
     bool ranked;         /* Only fields that some rows lack need `ranks`. */
     bool moved;          /* The new order differs from the old one. */
     struct builder_table **tables; /* The tables with rows, by key. */
@@ -90,12 +92,49 @@ static bool take_work(struct block_builder *builder, struct work *ret_work)
 
 /* ---- Directory ----------------------------------------------------------------------------- */
 
-/* Known series are ordered by id. The fresh ones follow in the order in which they were added. */
-static void give_places(struct work *work)
+/* Find the places of series whose ids are from `low` to `low + span - 1`. A bitmap of the ids has
+ * them in order, and each of them once. False: no memory. */
+static bool place_dense_ids(struct work *work, uint32_t low, uint32_t span)
+{
+    struct block_arena *arena = &work->builder->arena;
+    const struct builder_series *series = work->builder->series;
+    uint32_t count = work->builder->series_count, words = (span + 63) / 64, known = 0;
+    uint32_t *ids = work->ids, *places = work->places;
+    uint64_t *present = block_arena_take(arena, words * sizeof *present);
+    uint16_t *place_of = block_arena_take(arena, span * sizeof *place_of);
+
+    static_assert(BLOCK_SERIES_MAX <= 1 << 16, "a place is kept in 16 bits");
+    if (present == NULL || place_of == NULL)
+        return false;
+    memset(present, 0, words * sizeof *present);
+    for (uint32_t at = 0; at < count; at++) {
+        uint32_t offset = series[at].id - low;
+
+        if (offset < span)
+            present[offset / 64] |= 1ull << offset % 64;
+    }
+    for (uint32_t word = 0; word < words; word++)
+        for (uint64_t bits = present[word]; bits != 0; bits &= bits - 1) {
+            uint32_t offset = word * 64 + (uint32_t)__builtin_ctzll(bits);
+
+            place_of[offset] = (uint16_t)known;
+            ids[known++] = low + offset;
+        }
+    for (uint32_t at = 0; at < count; at++) {
+        uint32_t offset = series[at].id - low;
+
+        if (offset < span)
+            places[at] = place_of[offset];
+    }
+    work->known = known;
+    return true;
+}
+
+static void place_sparse_ids(struct work *work)
 {
     const struct builder_series *series = work->builder->series;
     uint32_t count = work->builder->series_count, with_id = 0, known = 0;
-    uint32_t *directory = work->directory, *ids = work->ids, *places = work->places;
+    uint32_t *ids = work->ids, *places = work->places;
     uint64_t *pairs = work->keys;
 
     for (uint32_t at = 0; at < count; at++)
@@ -103,20 +142,40 @@ static void give_places(struct work *work)
             pairs[with_id++] = radix_pair(series[at].id, at);
     pairs = radix_sort_pairs(pairs, with_id, work->counts);
     for (uint32_t i = 0, last = BLOCK_ID_NONE; i < with_id; i++) {
-        uint32_t at = (uint32_t)pairs[i], id = (uint32_t)(pairs[i] >> 32);
+        uint32_t id = (uint32_t)(pairs[i] >> 32);
 
-        known += id != last; /* block_builder_append() may have added it again. */
+        known += id != last;
         ids[known - 1] = last = id;
-        directory[known - 1] = at;
-        places[at] = known - 1;
+        places[(uint32_t)pairs[i]] = known - 1;
     }
-    for (uint32_t at = 0, place = known; place < known + count - with_id; at++)
-        if (series[at].id == BLOCK_ID_NONE) {
-            directory[place] = at;
-            places[at] = place++;
-        }
     work->known = known;
-    work->fresh = count - with_id;
+}
+
+/* Known series are ordered by id, and share a place if an id was added twice. The fresh ones follow
+ * in the order in which they were added. False: no memory. */
+static bool give_places(struct work *work)
+{
+    const struct builder_series *series = work->builder->series;
+    uint32_t count = work->builder->series_count, low = BLOCK_ID_NONE, end = 0, fresh = 0;
+
+    for (uint32_t at = 0; at < count; at++) {
+        uint32_t id = series[at].id, after = id + 1; /* BLOCK_ID_NONE wraps around to 0. */
+
+        low = id < low ? id : low;
+        end = after > end ? after : end;
+        fresh += after == 0;
+    }
+    if (fresh == count || (end - low) / DENSE_IDS_MAX > count - fresh)
+        place_sparse_ids(work);
+    else if (!place_dense_ids(work, low, end - low))
+        return false;
+    for (uint32_t at = 0, place = work->known; place < work->known + fresh; at++)
+        if (series[at].id == BLOCK_ID_NONE) {
+            work->directory[place] = at;
+            work->places[at] = place++;
+        }
+    work->fresh = fresh;
+    return true;
 }
 
 /* Put the distance of each known id from the first of its group into work->keys. Returns the bits
@@ -173,36 +232,34 @@ static uint8_t *put_directory(const struct work *work, unsigned id_width, uint8_
 
 /* ---- Order of rows ------------------------------------------------------------------------- */
 
-/* Put the place of each row into work->keys. Returns whether the rows are sorted by (place, time).
- * It has no branch, because those of rows in random order cannot be predicted. */
-static bool find_places(struct work *work, const struct builder_table *table)
+/* Put the place of each row into work->keys. */
+static void find_places(struct work *work, const struct builder_table *table)
 {
     const uint32_t *places = work->places, *series = table->series;
     const int64_t *times_ns = table->times_ns;
-    uint64_t *keys = work->keys, last = keys[0] = places[series[0]];
-    bool descends = false;
+    int64_t min_ns = work->time_min_ns, max_ns = work->time_max_ns;
+    uint64_t *keys = work->keys;
 
-    for (uint32_t row = 1; row < table->rows; row++) {
-        uint64_t place = places[series[row]];
-
-        descends |= place < last + (times_ns[row] < times_ns[row - 1]);
-        keys[row] = last = place;
+    for (uint32_t row = 0, rows = table->rows; row < rows; row++) {
+        min_ns = times_ns[row] < min_ns ? times_ns[row] : min_ns;
+        max_ns = times_ns[row] > max_ns ? times_ns[row] : max_ns;
+        keys[row] = places[series[row]];
     }
-    return !descends;
+    work->time_min_ns = min_ns;
+    work->time_max_ns = max_ns;
 }
 
-/* Sort work->order by the places in work->keys. */
-static void sort_by_places(struct work *work, const struct builder_table *table)
+/* Order the rows by a counting sort of their places, whose counters also are the runs. Its loops
+ * have no branch, because those of rows in random order cannot be predicted. */
+static void count_places(struct work *work, const struct builder_table *table)
 {
-    uint32_t places = work->builder->series_count, rows = table->rows;
-    uint32_t *starts = work->ranks, *from = work->order, *to = work->spare;
+    uint32_t places = work->known + work->fresh, rows = table->rows, runs = 0, moved = 0;
+    uint32_t *starts = work->ranks, *order = work->order;
     const uint64_t *keys = work->keys;
+    const int64_t *from_ns = table->times_ns;
+    uint64_t *run_places = work->scratch, *counts = work->counts;
+    int64_t *to_ns = work->times_ns;
 
-    if (rows < places / 2) {
-        radix_sort(keys, rows, from, to);
-        return;
-    }
-    /* With so many rows a counter for each place pays: one pass does it, and is stable too. */
     memset(starts, 0, places * sizeof *starts);
     for (uint32_t row = 0; row < rows; row++)
         starts[keys[row]]++;
@@ -211,35 +268,69 @@ static void sort_by_places(struct work *work, const struct builder_table *table)
 
         starts[place] = start;
         start += count;
+        run_places[runs] = place;
+        counts[runs] = count;
+        runs += count > 0;
     }
-    for (uint32_t at = 0; at < rows; at++)
-        to[starts[keys[from[at]]]++] = from[at];
-    work->order = to;
-    work->spare = from;
-}
+    for (uint32_t row = 0; row < rows; row++) {
+        uint32_t at = starts[keys[row]]++;
 
-static void sort_by_times(struct work *work, const struct builder_table *table, int64_t min)
-{
-    for (uint32_t row = 0; row < table->rows; row++)
-        work->keys[row] = (uint64_t)table->times_ns[row] - (uint64_t)min;
-    radix_sort(work->keys, table->rows, work->order, work->spare);
-}
-
-/* The rows are in order of their places: sort those of each place by time. Usually there are few,
- * or they are nearly sorted. False: it takes too many steps, and the order is unusable. */
-static bool sort_inside_places(const struct work *work, const struct builder_table *table)
-{
-    uint32_t *order = work->order;
-    uint64_t steps = (uint64_t)table->rows * SORT_STEPS_MAX;
-
-    for (uint32_t i = 1; i < table->rows; i++) {
-        uint32_t row = order[i], at = i;
-
-        for (; at > 0 && work->keys[order[at - 1]] == work->keys[row] &&
-               table->times_ns[order[at - 1]] > table->times_ns[row];
-             at--)
-            order[at] = order[at - 1];
         order[at] = row;
+        to_ns[at] = from_ns[row];
+        moved |= at ^ row;
+    }
+    work->runs = runs;
+    work->moved = moved != 0;
+}
+
+/* Find the times and the runs of the rows in work->order, which is sorted by place. */
+static void find_runs(struct work *work, const struct builder_table *table)
+{
+    const uint64_t *keys = work->keys;
+    const uint32_t *order = work->order;
+    uint64_t *places = work->scratch, *counts = work->counts, last = UINT64_MAX, count = 0;
+    uint32_t runs = 0, rows = table->rows, moved = 0;
+
+    for (uint32_t at = 0; at < rows; at++) {
+        uint64_t place = keys[order[at]];
+
+        work->times_ns[at] = table->times_ns[order[at]];
+        moved |= at ^ order[at];
+        runs += place != last;
+        count = place != last ? 1 : count + 1;
+        places[runs - 1] = last = place;
+        counts[runs - 1] = count;
+    }
+    work->runs = runs;
+    work->moved = moved != 0;
+}
+
+/* Sort the rows of each run by time, by insertion: usually there are few, or they are nearly
+ * sorted. False: it takes too many steps, and only a part of the rows is sorted. */
+static bool sort_inside_runs(struct work *work, uint32_t rows)
+{
+    const uint64_t *keys = work->keys;
+    uint32_t *order = work->order;
+    int64_t *times_ns = work->times_ns;
+    uint64_t steps = (uint64_t)rows * SORT_STEPS_MAX, last = keys[order[0]];
+
+    for (uint32_t i = 1; i < rows; i++) {
+        uint32_t row = order[i], at = i;
+        uint64_t place = keys[row];
+        int64_t time_ns = times_ns[i];
+        /* Each half of the condition is unpredictable, but the whole is nearly always false. */
+        bool is_early = (place == last) & (time_ns < times_ns[i - 1]);
+
+        last = place;
+        if (!is_early)
+            continue;
+        for (; at > 0 && keys[order[at - 1]] == place && times_ns[at - 1] > time_ns; at--) {
+            order[at] = order[at - 1];
+            times_ns[at] = times_ns[at - 1];
+        }
+        order[at] = row;
+        times_ns[at] = time_ns;
+        work->moved = true;
         if (steps < i - at)
             return false;
         steps -= i - at;
@@ -247,36 +338,33 @@ static bool sort_inside_places(const struct work *work, const struct builder_tab
     return true;
 }
 
-/* Sort a table's rows by (place, time). Rows that are equal in both keep their order. */
+/* Sort a table's rows by (place, time) into work->order and work->times_ns. Rows that are equal in
+ * both keep their order. Put the place of each run into work->scratch, its rows into
+ * work->counts. */
 static void order_rows(struct work *work, const struct builder_table *table)
 {
-    const int64_t *times_ns = table->times_ns;
-    int64_t min = times_ns[0], max = min;
-    uint32_t rows = table->rows, *order = work->order;
-    bool times_ascend = true;
+    uint32_t places = work->known + work->fresh, rows = table->rows;
 
-    order[0] = 0;
-    for (uint32_t row = 1; row < rows; row++) {
-        times_ascend &= times_ns[row] >= times_ns[row - 1];
-        min = times_ns[row] < min ? times_ns[row] : min;
-        max = times_ns[row] > max ? times_ns[row] : max;
-        order[row] = row;
-    }
-    work->time_min_ns = min < work->time_min_ns ? min : work->time_min_ns;
-    work->time_max_ns = max > work->time_max_ns ? max : work->time_max_ns;
-    work->moved = !find_places(work, table);
     work->ranked = false;
-    if (!work->moved)
-        return;
-    sort_by_places(work, table);
-    if (!times_ascend && !sort_inside_places(work, table)) {
-        /* The sort is stable: after the second one, rows of the same place are in order of time. */
-        for (uint32_t row = 0; row < table->rows; row++)
+    find_places(work, table);
+    if (rows >= places / 2) {
+        count_places(work, table);
+    } else { /* Each of many small tables must not pay for the places of all. */
+        for (uint32_t row = 0; row < rows; row++)
             work->order[row] = row;
-        sort_by_times(work, table, min);
-        (void)find_places(work, table);
-        sort_by_places(work, table);
+        radix_sort(work->keys, rows, work->order, work->spare);
+        find_runs(work, table);
     }
+    if (work->runs < rows && !sort_inside_runs(work, rows)) {
+        /* The sort is stable: after the second one, rows of the same place are in order of time. */
+        for (uint32_t row = 0; row < rows; row++)
+            work->scratch[row] = (uint64_t)table->times_ns[row] - (uint64_t)work->time_min_ns;
+        radix_sort(work->scratch, rows, work->order, work->spare);
+        radix_sort(work->keys, rows, work->order, work->spare);
+        find_runs(work, table);
+    }
+    CHECK(work->runs >= 1);
+    CHECK(work->runs <= places); /* Rows of one place are next to each other. */
 }
 
 /* ---- Sections ------------------------------------------------------------------------------ */
@@ -287,28 +375,6 @@ static void put_piece(struct block_builder *builder)
     bytes_put_string(&builder->body, builder->piece.data, builder->piece.size);
     builder->body.failed |= builder->piece.failed;
     bytes_clear(&builder->piece);
-}
-
-/* A run is all rows of one place: put its place into work->scratch, its rows into work->counts. */
-static uint32_t find_runs(struct work *work, const struct builder_table *table)
-{
-    const uint64_t *keys = work->keys;
-    const uint32_t *order = work->order;
-    uint64_t *places = work->scratch, *counts = work->counts, last = UINT64_MAX, count = 0;
-    uint32_t runs = 0, rows = table->rows;
-
-    for (uint32_t at = 0; at < rows; at++) {
-        uint64_t place = keys[order[at]];
-
-        work->times_ns[at] = table->times_ns[order[at]];
-        runs += place != last;
-        count = place != last ? 1 : count + 1;
-        places[runs - 1] = last = place;
-        counts[runs - 1] = count;
-    }
-    CHECK(runs >= 1);
-    CHECK(runs <= work->known + work->fresh); /* Rows of one place are next to each other. */
-    return runs;
 }
 
 /* Put the field's values into work->keys in the new order of rows, and its rows into
@@ -378,7 +444,7 @@ static void put_section(struct work *work, const struct builder_table *table)
     uint32_t runs;
 
     order_rows(work, table);
-    runs = find_runs(work, table);
+    runs = work->runs;
     for (uint32_t at = 0; at < table->names.count; at++)
         if (table->fields[at].count > 0) /* All rows that had it may have been removed. */
             work->fields[fields++] = &table->fields[at];
@@ -474,9 +540,8 @@ enum err block_builder_finish(struct block_builder *builder, size_t headroom, st
     unsigned id_width;
     uint8_t *block, *end;
 
-    if (!take_work(builder, &work))
+    if (!take_work(builder, &work) || !give_places(&work))
         return err_set(ERR_NO_MEMORY, "block of %u rows", builder->rows);
-    give_places(&work);
     put_sections(&work);
     if (builder->body.failed)
         return err_set(ERR_NO_MEMORY, "block of %u rows", builder->rows);

@@ -505,6 +505,77 @@ Test(block_builder, ids_of_any_width_read_the_same_together_and_alone)
     block_builder_free(builder);
 }
 
+/* ---- Order of rows ------------------------------------------------------------------------- */
+
+struct ordered_row {
+    uint32_t id, number;
+    int64_t time_ns;
+};
+
+static int compare_rows(const void *left, const void *right)
+{
+    const struct ordered_row *a = left, *b = right;
+
+    if (a->id != b->id)
+        return a->id < b->id ? -1 : 1;
+    if (a->time_ns != b->time_ns)
+        return a->time_ns < b->time_ns ? -1 : 1;
+    return a->number < b->number ? -1 : 1;
+}
+
+/* Each row adds its series again. One series of seven is in a second table. */
+static struct buf *build_rows(const struct ordered_row *rows, uint32_t count)
+{
+    struct block_builder *builder;
+    struct buf *block = NULL;
+    enum err err = block_builder_new(&builder);
+
+    for (uint32_t i = 0, series = 0; i < count && err == ERR_OK; i++) {
+        err = block_builder_add_series(builder, rows[i].id % 7 == 0 ? "\1d\1a" : "\1d\1b", 4, 4,
+                                       rows[i].id, &series);
+        if (err == ERR_OK)
+            err = block_builder_row(builder, series, rows[i].time_ns);
+        if (err == ERR_OK)
+            err = block_builder_value(builder, "n", 1, FIELD_INT, rows[i].number);
+    }
+    cr_assert_eq(err, ERR_OK);
+    cr_assert_eq(block_builder_finish(builder, 0, &block, NULL), ERR_OK);
+    block_builder_free(builder);
+    return block;
+}
+
+/* The ids are dense or sparse, up to the highest one, and the runs are short or long. */
+Test(block_builder, rows_in_any_order_give_the_same_bytes_as_sorted_rows)
+{
+    static struct ordered_row rows[3000];
+    uint64_t state = seed_of_run("order of rows");
+
+    for (unsigned round = 0; round < 68; round++) {
+        uint32_t count = 1 + (uint32_t)seed_below(&state, 3000), span = 1u << round / 4, known = 0;
+        uint32_t low = round % 2 == 0 ? 0 : BLOCK_ID_NONE - span, wrong = 0;
+        struct buf *got, *expected;
+        struct block_view view;
+
+        for (uint32_t i = 0; i < count; i++)
+            rows[i] =
+                (struct ordered_row){low + (uint32_t)seed_below(&state, span), i,
+                                     (int64_t)seed_below(&state, 20) - 10 + round % 4 / 2 * i};
+        got = build_rows(rows, count);
+        qsort(rows, count, sizeof *rows, compare_rows);
+        expected = build_rows(rows, count);
+        cr_assert_eq(got->size, expected->size);
+        cr_assert_eq(memcmp(got->bytes, expected->bytes, got->size), 0);
+        cr_assert_eq(block_view(got->bytes, got->size, true, &view), ERR_OK);
+        for (uint32_t i = 0; i < count; i++)
+            if (i == 0 || rows[i].id != rows[i - 1].id)
+                wrong += known == view.header.known || block_view_id(&view, known++) != rows[i].id;
+        cr_assert_eq(wrong, 0);
+        cr_assert_eq(view.header.known, known);
+        buf_unref(got);
+        buf_unref(expected);
+    }
+}
+
 /* ---- Rows of another builder --------------------------------------------------------------- */
 
 /* A row of one of three tables, with some of its fields. Series and timestamps repeat. */
