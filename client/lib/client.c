@@ -357,6 +357,8 @@ enum millrace_code millrace_series(struct millrace *m, const char *table,
         slices[i].name = slice_from_text(tags[i].name);
         slices[i].value = slice_from_text(tags[i].value);
     }
+    if (names_find_series(m->names, name, slices, tag_count, ret_series))
+        return MILLRACE_OK; /* Its names were checked when it was added. */
     err = client_take_head(m, &name, slices, tag_count);
     if (err == ERR_OK)
         err = client_series(m, name, slices, tag_count, ret_series);
@@ -415,7 +417,7 @@ static enum err wait_for_room(struct millrace *m)
 {
     if (atomic_load_explicit(&m->io->counts.bytes_pending, memory_order_relaxed) < m->room)
         return ERR_OK;
-    if (m->nonblocking)
+    if (m->nonblocking || m->never_waits)
         return err_set(ERR_BUSY, "%zu bytes of rows are awaiting acknowledgment", m->room);
     return io_wait_room(m->io, m->room, m->timeout_ns);
 }
@@ -446,6 +448,8 @@ enum err client_write_row(struct millrace *m, uint32_t series_number, int64_t ti
                        FIELD_COUNT_MAX);
     table = names_table(m->names, series->table);
     err = check_types(table, fields, count, &known);
+    if (m->never_waits && (err == ERR_TYPE_CONFLICT || !known))
+        return err_set(ERR_BUSY, "the site must name the types of the fields first");
     if (err == ERR_TYPE_CONFLICT) {
         doubt_types(m, table, fields, count);
         err = check_types(table, fields, count, &known);

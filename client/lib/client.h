@@ -24,6 +24,8 @@ struct millrace {
     size_t room; /* millrace_write() waits while the batches under way take this many bytes. */
     uint64_t timeout_ns;
     bool nonblocking;
+    /* millrace_write() returns MILLRACE_BUSY for each row that may have to wait for the site. */
+    bool never_waits;
     void *tag;
     struct line_field *fields; /* Owned. Scratch for millrace_write(): FIELD_COUNT_MAX elements. */
     enum encoding encoding;    /* What becomes of names and lines that are not UTF-8. */

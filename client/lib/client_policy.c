@@ -109,6 +109,8 @@ enum err client_policy_follow(struct millrace *m)
 
     if (!client_policy_is_due(m))
         return ERR_OK;
+    if (m->never_waits)
+        return err_set(ERR_BUSY, "the site must name the retention policy first");
     err = client_policy_resolve(m, m->database, &storage);
     if (err == ERR_OK && !slice_equal(policy_storage_name(&storage), names_database(m->names)))
         err = move_names(m, policy_storage_name(&storage));

@@ -105,7 +105,12 @@ void io_answer_part(struct io *io, struct batch *part, enum err code, const char
 
 void io_wake(struct io *io)
 {
+    int cancel;
+
+    /* Its write() is a cancellation point, and callers hold locks here. */
+    pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel);
     uv_async_send(&io->doorbell);
+    pthread_setcancelstate(cancel, NULL);
 }
 
 void io_submit(struct io *io, struct batch *batch)

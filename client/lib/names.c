@@ -323,14 +323,38 @@ static enum err add_series(struct names *names, const uint8_t *key, size_t size,
     return ERR_OK;
 }
 
+static inline bool find_series(struct names *names, const uint8_t *key, size_t size, uint64_t hash,
+                               uint32_t *ret_series)
+{
+    struct hash_cursor cursor = hash_index_find(&names->series_by_key, hash);
+    uint32_t at;
+
+    while (hash_index_next(&names->series_by_key, &cursor, &at)) {
+        const struct series *series = names_series_at(names, at);
+
+        if (series->key_size == size && memcmp(series->key, key, size) == 0) {
+            *ret_series = at;
+            return true;
+        }
+    }
+    return false;
+}
+
+bool names_find_series(struct names *names, struct slice table, const struct tag *tags,
+                       size_t tag_count, uint32_t *ret_series)
+{
+    uint8_t key[KEY_SIZE_MAX];
+    size_t size = key_write(names->database, table, tags, tag_count, key, sizeof key);
+
+    return size > 0 && find_series(names, key, size, key_hash(key, size), ret_series);
+}
+
 enum err names_series(struct names *names, struct slice table, const struct tag *tags,
                       size_t tag_count, uint32_t *ret_series)
 {
     uint8_t key[KEY_SIZE_MAX];
-    struct hash_cursor cursor;
     size_t size, table_key_size;
     uint64_t hash;
-    uint32_t at;
     enum err err = check_name("table", table);
 
     if (err == ERR_OK)
@@ -341,15 +365,8 @@ enum err names_series(struct names *names, struct slice table, const struct tag 
     if (size == 0)
         return line_text_refuse_key(table, tags, tag_count);
     hash = key_hash(key, size);
-    cursor = hash_index_find(&names->series_by_key, hash);
-    while (hash_index_next(&names->series_by_key, &cursor, &at)) {
-        const struct series *series = names_series_at(names, at);
-
-        if (series->key_size == size && memcmp(series->key, key, size) == 0) {
-            *ret_series = at;
-            return ERR_OK;
-        }
-    }
+    if (find_series(names, key, size, hash, ret_series))
+        return ERR_OK;
 
     err = line_text_check_head(table, tags, tag_count);
     if (err != ERR_OK)

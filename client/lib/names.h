@@ -74,6 +74,11 @@ uint32_t names_series_count(const struct names *names);
 MUST_CHECK enum err names_series(struct names *names, struct slice table, const struct tag *tags,
                                  size_t tag_count, uint32_t *ret_series);
 
+/** The number of a series that exists, without any check of its names. It has at most TAG_COUNT_MAX
+ * tags. False: there is none. */
+bool names_find_series(struct names *names, struct slice table, const struct tag *tags,
+                       size_t tag_count, uint32_t *ret_series);
+
 /** The series with this number; NULL: there is none. It never moves. */
 struct series *names_series_at(struct names *names, uint32_t series);
 

@@ -59,6 +59,7 @@ struct shard_rows {
     const char *table_key;   /* Of the last row in the builder; only its address is used. */
     uint64_t first_ns;
     size_t bytes;
+    uint64_t in_flight; /* Rows of its batches that were not reported to rows_completed(). */
 };
 
 struct rows {
@@ -68,6 +69,7 @@ struct rows {
     uint32_t filled;  /* Number of builders that have rows. */
     size_t bytes;     /* Bytes in all builders. */
     uint32_t fullest; /* No builder has more rows. */
+    bool cuts_when_idle;
     struct queue queue;
 };
 
@@ -199,6 +201,7 @@ static enum err cut(struct rows *rows, uint32_t at)
     shard->tagged = NULL;
     shard->tag_capacity = 0;
     shard->rows_before = batch->rows;
+    shard->in_flight += batch->rows;
     begin_batch(rows, shard);
     rows->filled--;
     /* A figure that is too high does no harm until it shortens the queue. */
@@ -229,16 +232,31 @@ enum err rows_cut_all(struct rows *rows)
     return err;
 }
 
-enum err rows_cut(struct rows *rows, uint32_t shard)
+void rows_cut_when_idle(struct rows *rows)
 {
-    enum err err;
-
     pthread_mutex_lock(&rows->mutex);
-    err = drain(rows);
-    if (err == ERR_OK)
-        err = cut(rows, shard);
+    rows->cuts_when_idle = true;
     pthread_mutex_unlock(&rows->mutex);
-    return err;
+}
+
+/* Whether a row of this series must leave at once. Most writers need not read the series for it. */
+static inline bool is_idle(const struct rows *rows, const struct series *series)
+{
+    return rows->cuts_when_idle && rows->shards[series->shard].in_flight == 0;
+}
+
+void rows_completed(struct rows *rows, uint32_t shard, uint32_t count)
+{
+    pthread_mutex_lock(&rows->mutex);
+    CHECK(rows->cuts_when_idle);
+    CHECK(rows->shards[shard].in_flight >= count);
+    /* The queue goes first. Otherwise its first row would find the shard idle, and leave alone. */
+    if (rows->shards[shard].in_flight == count)
+        (void)drain(rows);
+    rows->shards[shard].in_flight -= count;
+    if (rows->shards[shard].in_flight == 0)
+        (void)cut(rows, shard);
+    pthread_mutex_unlock(&rows->mutex);
 }
 
 bool rows_linger(struct rows *rows, uint64_t now_ns)
@@ -429,7 +447,8 @@ static enum err add_row(struct rows *rows, uint32_t at, const struct row *row)
     shard->bytes = bytes;
     /* The row was taken in any case. If the cut fails for lack of memory, a later row tries
      * again. */
-    if (block_builder_rows(shard->builder) >= rows->options.batch_rows || bytes >= BATCH_BYTES_MAX)
+    if (block_builder_rows(shard->builder) >= rows->options.batch_rows ||
+        bytes >= BATCH_BYTES_MAX || is_idle(rows, row->series))
         cut(rows, at);
     if (rows->bytes > rows->options.bytes_max)
         cut_all(rows);
@@ -523,8 +542,9 @@ enum err rows_queue(struct rows *rows, struct series *series, const struct table
             queue->first_ns = uv_hrtime();
         queue->field_count += (uint32_t)count;
         queue->rows[queue->end++] = (struct row){series, key, time_ns, NULL, copies, count, tag};
-        /* A batch may be full now; or the builders are empty, and nobody calls rows_linger(). */
-        if ((rows->fullest + queue->end >= rows->options.batch_rows || rows->filled == 0) &&
+        /* A batch may be due now; or the builders are empty, and nobody calls rows_linger(). */
+        if ((rows->fullest + queue->end >= rows->options.batch_rows || rows->filled == 0 ||
+             is_idle(rows, series)) &&
             drain(rows) != ERR_OK)
             rows->options.on_rows(rows->options.ctx);
     }

@@ -56,8 +56,13 @@ MUST_CHECK enum err rows_queue(struct rows *rows, struct series *series, const s
 /** Make batches of all rows. ERR_NO_MEMORY: some rows stay until the next time. Caller's thread. */
 MUST_CHECK enum err rows_cut_all(struct rows *rows);
 
-/** The same for the rows of one shard. */
-MUST_CHECK enum err rows_cut(struct rows *rows, uint32_t shard);
+/** From now on, rows wait only while earlier rows of their shard are in flight, as in Nagle's
+ * algorithm. Call it before the first row, and report every row to rows_completed(). */
+void rows_cut_when_idle(struct rows *rows);
+
+/** `count` rows of a shard are no longer in flight. If they were the last ones, make a batch of the
+ * waiting rows; without memory, those wait for rows_linger(). Any thread. */
+void rows_completed(struct rows *rows, uint32_t shard, uint32_t count);
 
 /** Make batches of the rows that have waited long enough. False: no rows are left. If the lock is
  * taken, returns true at once. I/O thread. */

@@ -1,9 +1,11 @@
 /*
  * Blocking threads and a non-blocking event loop share one client, while the site disconnects at
  * random. Each row must get one result and be stored once, and only rows with a wrong type may be
- * rejected. ThreadSanitizer must report nothing.
+ * rejected. Then several event loops share one, while the site rejects whole batches.
+ * ThreadSanitizer must report nothing.
  */
 #include <poll.h>
+#include <stdio.h>
 
 #include "client/millrace_messages.h"
 #include "storage/base/thread.h"
@@ -86,6 +88,83 @@ static void run_without_a_site(struct fake_site *site)
     CHECK(millrace_messages_close(messages) == MILLRACE_UNAVAILABLE);
 }
 
+/* ---- Several event loops ------------------------------------------------------------------- */
+
+enum { SHARED_ROWS = 20000, SHARED_WINDOW = 100 };
+
+static _Atomic uint8_t shared_codes[SHARED_ROWS]; /* The code of each result, plus 1. */
+static _Atomic uint32_t collected, rejections;
+
+static enum fake_deed reject_some(void *ctx, uint64_t at, const struct entry_header *header)
+{
+    (void)at;
+    (void)header;
+    if (seed_below(ctx, 200) != 0)
+        return FAKE_STORE;
+    rejections++;
+    return FAKE_REFUSE;
+}
+
+/* New tables and fields keep coming, so that the client often passes to the pump and back. */
+static void send_next(void)
+{
+    uint32_t number = next++;
+    char table[16], host[] = {(char)('a' + number % 26), '\0'};
+    struct millrace_tag tag = {"host", host};
+    struct millrace_value values[] = {millrace_int("n", number), millrace_string("s", host)};
+    struct millrace_message row = {table, &tag, 1, values, number % 10 == 0 ? 2 : 1, number};
+
+    snprintf(table, sizeof table, "t%u", (unsigned)number / 500);
+    if (number < SHARED_ROWS)
+        CHECK(millrace_messages_send(messages, &row, number) == MILLRACE_OK);
+}
+
+static void on_shared_result(void *ctx, uint64_t number, enum millrace_code code, const char *text)
+{
+    (void)ctx;
+    CHECK(code == MILLRACE_OK || code == MILLRACE_INVALID);
+    CHECK((code == MILLRACE_OK) == (*text == '\0'));
+    CHECK(atomic_exchange(&shared_codes[number], (uint8_t)(code + 1)) == 0);
+    send_next();
+}
+
+static void run_shared_loop(void *arg)
+{
+    struct pollfd ready = {.fd = millrace_messages_fd(messages), .events = POLLIN};
+
+    for (int i = 0; i < SHARED_WINDOW; i++)
+        send_next();
+    while (collected < SHARED_ROWS)
+        if (poll(&ready, 1, 10) == 1)
+            collected += (uint32_t)millrace_messages_answers(messages, on_shared_result, arg);
+}
+
+static void run_shared_loops(uint64_t seed)
+{
+    struct fake_site *site =
+        fake_site_start(3, 4, &(struct fake_script){.on_write = reject_some, .ctx = &seed});
+    struct millrace_options options = {.linger_ms = 1, .timeout_ms = 120000};
+    struct thread threads[THREADS];
+    uint32_t failed = 0;
+
+    CHECK(site != NULL);
+    options.nodes = fake_site_nodes(site);
+    next = 0;
+    CHECK(millrace_messages_open(&options, NULL, &messages) == MILLRACE_OK);
+    for (int i = 0; i < THREADS; i++)
+        CHECK(thread_start(&threads[i], "loop", 0, run_shared_loop, NULL) == ERR_OK);
+    for (int i = 0; i < THREADS; i++)
+        thread_join(&threads[i]);
+    CHECK(millrace_messages_close(messages) == MILLRACE_OK);
+    for (uint32_t i = 0; i < SHARED_ROWS; i++) {
+        CHECK(shared_codes[i] != 0);
+        CHECK(fake_site_stored(site, i) == (shared_codes[i] == MILLRACE_OK + 1));
+        failed += shared_codes[i] != MILLRACE_OK + 1;
+    }
+    CHECK(failed <= rejections); /* No row has failed with its batch. */
+    fake_site_stop(site);
+}
+
 int main(void)
 {
     uint64_t seed = seed_of_run("messages_stress");
@@ -113,5 +192,6 @@ int main(void)
     }
     run_without_a_site(site);
     fake_site_stop(site);
+    run_shared_loops(seed);
     return 0;
 }

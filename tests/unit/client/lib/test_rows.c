@@ -117,11 +117,9 @@ Test(rows, makes_the_same_batches_as_early_with_the_queue)
                     put(&both[w], w && row % 211 != 0, row * (row + 1) / 2 % SERIES, fields, count),
                     ERR_OK);
                 cr_assert(both[w].ticking);
-                if (row % 701 == 0)
-                    cr_assert_eq(rows_cut(both[w].rows, row % SHARDS), ERR_OK);
                 if (row % 997 == 0)
                     both[w].ticking = rows_linger(both[w].rows, UINT64_MAX);
-                if (row == 3000)
+                if (row % 701 == 0 || row == 3000)
                     cr_assert_eq(rows_cut_all(both[w].rows), ERR_OK);
             }
             rows += take_same(&both[0], &both[1]);
@@ -233,4 +231,37 @@ Test(rows, ends_a_batch_early_enough_for_all_its_ids_to_be_replaced_by_keys)
     cr_assert_eq(rows, COUNT);
     rows_free(writer.rows);
     names_free(writer.names);
+}
+
+Test(rows, can_wait_only_while_earlier_rows_of_their_shard_are_in_flight)
+{
+    for (int queued = 0; queued < 2; queued++) {
+        struct line_field field = {.name = {"a", 1}, .type = FIELD_INT};
+        uint32_t shard, other = 1;
+        struct writer writer;
+
+        writer_init(&writer, 4096);
+        rows_cut_when_idle(writer.rows);
+        shard = names_series_at(writer.names, 0)->shard;
+        while (names_series_at(writer.names, other)->shard == shard)
+            other++;
+        for (int row = 0; row < 10; row++)
+            cr_assert_eq(put(&writer, queued, 0, &field, 1), ERR_OK);
+        cr_assert_eq(writer.batches.count, 1);
+        cr_assert_eq(writer.batches.last->rows, 1);
+        cr_assert_eq(put(&writer, queued, other, &field, 1), ERR_OK);
+        cr_assert_eq(writer.batches.count, 2);
+        cr_assert_eq(put(&writer, queued, 0, &field, 1), ERR_OK);
+        rows_completed(writer.rows, shard, 1);
+        cr_assert_eq(writer.batches.count, 3);
+        cr_assert_eq(writer.batches.last->rows, 10);
+
+        /* A batch may be answered in parts. */
+        cr_assert_eq(put(&writer, queued, 0, &field, 1), ERR_OK);
+        rows_completed(writer.rows, shard, 4);
+        cr_assert_eq(writer.batches.count, 3);
+        rows_completed(writer.rows, shard, 6);
+        cr_assert_eq(writer.batches.count, 4);
+        writer_fini(&writer);
+    }
 }
