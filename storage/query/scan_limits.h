@@ -4,7 +4,7 @@
  * Whatever may work long for a query calls scan_check() now and then, and returns its error.
  *
  * Thread   The limits do not change during a scan, so that any thread may read them. The two flags
- *          are set by other threads.
+ *          are set by other threads. `*values_left` belongs to the scan's thread.
  */
 #ifndef STORAGE_QUERY_SCAN_LIMITS_H
 #define STORAGE_QUERY_SCAN_LIMITS_H
@@ -24,6 +24,9 @@ struct scan_limits {
     uint64_t deadline_ns;      /* On the clock of clk_now_ns(); ERR_TIMEOUT after it. 0: none. */
     const atomic_bool *cancel; /* True once the answer is not needed any more. NULL: never. */
     const atomic_bool *stop;   /* True once all scans have to end. NULL: never. */
+    /* How many more values the scan may read; NULL: any number. Before it reads a table, the scan
+     * subtracts an estimate. If the result is negative, it ends with ERR_TOO_LARGE. */
+    double *values_left;
 };
 
 /**

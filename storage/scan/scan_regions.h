@@ -46,7 +46,7 @@ typedef enum err (*scan_regions_cb)(void *arg, const struct scan_region *region,
                                     enum scan_fit *ret_fit);
 
 /** Find the series of a query; NULL for a digest. All pointers are borrowed. ERR_NO_MEMORY,
- * ERR_CANCELED, ERR_TIMEOUT. */
+ * ERR_CANCELED, ERR_TIMEOUT; ERR_TOO_LARGE: `limits->values_left` does not cover the scan. */
 MUST_CHECK enum err scan_regions_init(struct scan_regions *regions, const struct snapshot *snapshot,
                                       const struct query *query, const struct scan_limits *limits);
 /** As scan_regions_init(), with a match that the caller has found. Only on success does it become

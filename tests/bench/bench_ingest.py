@@ -43,6 +43,12 @@ POSTS = "--protocol http --workload sensors --batch 1000"
 SETTLE_S = 10  # The longest wait for a server's seals and merges, before the next one has its turn.
 
 
+def has_preferred_leaders(node: Any) -> bool:
+    statuses = json.loads(node.run("status", "--json").stdout or "{}").get("nodes", [])
+    return bool(statuses) and all(shard["leader"] == shard["preferred_leader"]
+                                  for status in statuses for shard in status["site"]["shards"])
+
+
 class Shape(NamedTuple):
     flags: str
     series: int
@@ -147,8 +153,7 @@ class Site(Server):
         token = wait_success(lambda: first.run("token", "add", "devices", "--role", "reader,writer")).strip()
         self.ca = first.config.parent / "tls/ca.crt"
         self.address += ["--tls-ca", self.ca, "--token", token]
-        wait_until(lambda: {leader for leader, _ in self.groups()} == {node.number for node in self.cluster.nodes},
-                   "the leaders do not spread", pause_max=0.5)
+        wait_until(lambda: has_preferred_leaders(first), "the preferred leaders do not take over", pause_max=0.5)
 
     def groups(self) -> list[tuple[int, int]]:
         """The leader and the term of the meta group and of each shard, as the first running node sees them."""

@@ -217,7 +217,10 @@ class Cluster:
         return wait_until(running_leader, f"shard {shard} has no leader")
 
     def wait_preferred_leaders(self):
-        """Wait until all nodes know that the founders lead the groups in rotation."""
+        """Wait until all nodes know that the first founder leads the meta group, and the second all shards.
+
+        Beside a release before 0.13.0, the founders lead the groups in rotation.
+        """
         def leaders(node):
             code, body = node.get("/status")
             if code == 200:
@@ -227,11 +230,18 @@ class Cluster:
                 status = next((each for each in statuses if each["server"] == node.number), None)
                 if status is None:
                     return None
+            levels[node.number] = status.get("speaks", 1)
             return [status["meta_leader"], *(shard["leader"] for shard in status["shards"])][first:]
 
+        def are_preferred():
+            found = [leaders(node) for node in self.nodes]
+            last = 1 if min(levels.values(), default=0) >= 12 else self.shards
+            expected = [self.nodes[min(group, last) % len(self.nodes)].number for group in range(self.shards + 1)]
+            return found == [expected[first:]] * len(self.nodes)
+
+        levels = {}
         first = int("brokers" in self.nodes[0].config.read_text())  # The meta leader then follows the brokers.
-        expected = [self.nodes[group % len(self.nodes)].number for group in range(first, self.shards + 1)]
-        wait_until(lambda: all(leaders(node) == expected for node in self.nodes), lambda: leaders(self.nodes[0]))
+        wait_until(are_preferred, lambda: leaders(self.nodes[0]))
         self.wait_ready()
 
     def wait_rows(self, load):

@@ -38,7 +38,7 @@ sim_test(disks 300 --disks)
 sim_test(settings 200 --settings)
 sim_test(files 100 --files --rejoin)
 sim_test(copies 300 --copies)
-sim_test(leaders 200 --leaders)
+sim_test(leaders 120 --leaders)
 sim_test(members 1200 --members)
 
 # A replica with a long uncommitted tail takes a snapshot, and its vote is needed at once.
@@ -72,7 +72,7 @@ sim_finds(disks 1 "DISKS: " LEAVE:7 SHY:64 COMPARE:3 HOLD:7 PROBE:57 FIT:2 ORDER
     REFUSE:5 BACKLOG:62)
 sim_finds(charter 4 "${any}" NODES:16 SHARDS:9 PRODUCERS:1 START:9 LEARN:18 PEERS:1)
 sim_finds(witness 4 "${any}" OLD:1 POSITION:1 REMEMBER:7 GRACE:1 FORK:7 LAST:1 GENERATION:1)
-sim_finds(leaders 1 "LEADERS: " SORT:3 GATE:47 UNSEEN:82 DECLINE:12)
+sim_finds(leaders 1 "LEADERS: " SORT:1 GATE:2 UNSEEN:19 DECLINE:5 LEARN:8 GATHER:1 PRIORITY:1)
 
 # The same with changing members. The search starts at a seed that is known to find it, and ends at
 # the first finding. If a change makes such a test slow, put the seed that it prints here.

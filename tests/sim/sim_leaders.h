@@ -3,9 +3,11 @@
  * node/cluster/membership/leadership.h.
  *
  * In some runs, every node lists the members in a different order. In the others, all share one
- * unsorted list, and some run a release that counts in that order until they are upgraded. Nodes
- * are also drained at random. After the faults comes a trial, possibly with one link cut or one
- * node drained, in which leadership has to settle.
+ * unsorted list, and some run an older release until they are upgraded. That release spreads the
+ * leaders, and may count in the order of the list. Each node learns of the site's new level at its
+ * own time, or never. Nodes are also drained at random. After the faults comes a trial, possibly
+ * with one link cut, or one node drained, killed or frozen. In it, leadership has to settle, and
+ * one node has to lead all shards. The healthy nodes have to share their large scans.
  *
  * Without --leaders, no call changes anything or draws a random number.
  */
@@ -21,6 +23,9 @@
  * GATE     While an older node is connected, they are counted as it does.
  * UNSEEN   A disconnected node may be an older one.
  * DECLINE  No group is transferred to a drained node.
+ * LEARN    Once all nodes are upgraded, they prefer one leader even without the site's level.
+ * GATHER   Without the preferred leader, the shards meet on the node with the next priority.
+ * PRIORITY A healthy leader yields only to a node with a higher priority.
  */
 bool sim_leaders_choose(const char *rule);
 

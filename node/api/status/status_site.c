@@ -13,7 +13,7 @@
 enum { META = 0, FIRST_SHARD = 1, GROUP_NAME_SIZE = 24, MEBIBYTE = 1 << 20 };
 
 struct site_view *status_site_view(const struct members *members, const struct reports *reports,
-                                   uint64_t now_ms)
+                                   uint32_t site_level, uint64_t now_ms)
 {
     struct site_view *view = members_version(members) == 0 ? NULL : calloc(1, sizeof *view);
 
@@ -31,6 +31,7 @@ struct site_view *status_site_view(const struct members *members, const struct r
 
         if (reports_is_valid(report.at_ms, now_ms))
             view->groups[g] = report;
+        view->preferred[g] = placement_preferred_leader(members, g, site_level);
         SITE_EACH (at, group->voters != group->target ? group->voters : 0)
             if (placement_is_corrupt(members, g, view->map.nodes[at].id, now_ms))
                 view->corrupt[g] |= site_bit(at);
@@ -261,13 +262,15 @@ static json_t *group_json(const struct site_view *view, uint32_t g)
 {
     const struct site_map *map = &view->map;
     const struct site_group *group = &map->groups[g];
+    uint64_t preferred =
+        view->preferred[g] != 0 ? view->preferred[g] : map->nodes[group->leader].id;
 
-    return json_pack(
-        "{s:o*, s:o, s:o, s:o, s:I, s:I, s:I}", "shard",
-        g == META ? NULL : json_integer(g - FIRST_SHARD), "target", ids_json(map, group->target),
-        "voters", ids_json(map, group->voters), "learners", ids_json(map, group->learners),
-        "leader", (json_int_t)view->groups[g].leader, "preferred_leader",
-        (json_int_t)map->nodes[group->leader].id, "bytes", (json_int_t)view->facts.group_bytes[g]);
+    return json_pack("{s:o*, s:o, s:o, s:o, s:I, s:I, s:I}", "shard",
+                     g == META ? NULL : json_integer(g - FIRST_SHARD), "target",
+                     ids_json(map, group->target), "voters", ids_json(map, group->voters),
+                     "learners", ids_json(map, group->learners), "leader",
+                     (json_int_t)view->groups[g].leader, "preferred_leader", (json_int_t)preferred,
+                     "bytes", (json_int_t)view->facts.group_bytes[g]);
 }
 
 /* The size of a move is the leader's estimate until the receiver has begun to copy. */

@@ -8,7 +8,7 @@
  *          has nothing left to do. A node that is merely down does not prevent that, as long as it
  *          is a voter somewhere and no move depends on it. A node without a recent report from the
  *          meta leader never calls the site settled, since its map may be stale.
- * Memory   A view holds no pointers, and takes about 90 KiB.
+ * Memory   A view holds no pointers, and takes about 100 KiB.
  * Thread   Any.
  */
 #ifndef NODE_API_STATUS_STATUS_SITE_H
@@ -26,11 +26,12 @@ struct site_view {
     struct replicas_report nodes[SITE_NODES_MAX]; /* By index in the map; zeroed if it is down. */
     struct group_report groups[SITE_GROUPS_MAX];  /* Zeroed where no recent report is known. */
     uint32_t corrupt[SITE_GROUPS_MAX]; /* For a shard that moves: the voters with corrupt files. */
+    uint64_t preferred[SITE_GROUPS_MAX]; /* The preferred leader; 0: there is none for now. */
 };
 
 /** Create a view, which the caller frees. Returns NULL if this node has no map, or no memory. */
 struct site_view *status_site_view(const struct members *members, const struct reports *reports,
-                                   uint64_t now_ms);
+                                   uint32_t site_level, uint64_t now_ms);
 
 enum { STATUS_SITE_TEXT_SIZE = 200 };
 

@@ -15,6 +15,11 @@
  *              otherwise                             no preference, unless both rules agree
  *
  *          The last row covers a peer that this node cannot see, but others may.
+ * ONE LEADER   Each leader makes all replicas sync on its own, so a commit is cheapest if one node
+ *          leads all shards. If the site has no more data nodes than a shard has replicas, all
+ *          shards therefore prefer the leader that shard 0 prefers. Below LEVEL_ONE_LEADER, the
+ *          table above decides between this rule and the older one. So a node that has not learned
+ *          of the site's new level yet never contradicts one that has.
  * Thread   Any. These functions do no I/O, read no clock and change nothing.
  */
 #ifndef NODE_CLUSTER_MEMBERSHIP_PLACEMENT_H
@@ -42,6 +47,8 @@ struct placement placement_with(const struct members *members, uint32_t group, u
 /** Whether a member is among them. */
 bool placement_has(const struct placement *placement, uint64_t id);
 
+/** Whether one node should lead all shards. */
+bool placement_has_one_leader(const struct members *members, uint32_t site_level);
 /** The member that should lead a group when all are healthy; 0: no preference. */
 uint64_t placement_preferred_leader(const struct members *members, uint32_t group,
                                     uint32_t site_level);

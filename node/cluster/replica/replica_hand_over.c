@@ -7,7 +7,7 @@
  *    it has corrupt files              to a healthy node only
  *    it cannot reach an MQTT broker    the meta group, to the next healthy node
  *    its rule files have errors        the meta group, to a healthy node whose files have none
- *    none of these                     to the preferred leader, if that is healthy
+ *    none of these                     to the preferred leader or its stand-in, if that is healthy
  *
  * In the first two cases the node also declines to lead (node/cluster/health/peer_reports.h), so
  * that the others do not return the group. With mqtt.brokers, the meta group has no preferred
@@ -45,7 +45,9 @@ bool replica_hand_over(struct replica *replica)
     uint64_t server;
 
     group_state(replica->group, &state);
-    server = state.leading ? leadership_any_successor(&node->members, &state, worker_now_ms()) : 0;
+    if (!state.leading)
+        return false;
+    server = leadership_any_successor(&node->members, &state, node_level(node), worker_now_ms());
     if (server == 0)
         return false;
     if (replica_transfer(replica, server) != ERR_OK)
@@ -73,7 +75,8 @@ bool replica_avoid_disk(struct replica *replica, const struct group_state *state
 
 void replica_leave(struct replica *replica, const struct group_state *state, uint64_t now_ms)
 {
-    uint64_t server = leadership_healthy_successor(&replica->worker->node->members, state, now_ms);
+    const struct node *node = replica->worker->node;
+    uint64_t server = leadership_healthy_successor(&node->members, state, node_level(node), now_ms);
 
     if (server == 0 || now_ms - replica->left_ms < LEAVE_AGAIN_MS)
         return;
@@ -125,7 +128,7 @@ static bool follow_rule_files(struct replica *replica, const struct group_state 
     for (uint32_t i = 0; i < among.servers; i++)
         among.peers[i].online &=
             is_among(node, replica->tasks.valid_rule_files, among.peers[i].server);
-    server = leadership_healthy_successor(&node->members, &among, now_ms);
+    server = leadership_healthy_successor(&node->members, &among, node_level(node), now_ms);
     if (server == 0 || (replica->left_ms != 0 && now_ms - replica->left_ms < pause_ms))
         return false;
     replica->left_ms = now_ms;

@@ -76,7 +76,9 @@ static uint64_t find_successor(const struct replica *replica, const struct site_
             (map->groups[replica->number].target & site_map_bit(map, member->server)) != 0;
     }
     preferred = leadership_rebalance(&node->members, &among, node_level(node), now_ms);
-    return preferred != 0 ? preferred : leadership_any_successor(&node->members, &among, now_ms);
+    return preferred != 0
+               ? preferred
+               : leadership_any_successor(&node->members, &among, node_level(node), now_ms);
 }
 
 /* An attempt that fails holds writes up for an election timeout. So the next one goes to another

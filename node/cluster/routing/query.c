@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cluster/health/peer_probe.h"
 #include "node/cluster/membership/placement.h"
 #include "node/cluster/routing/query_snapshot.h"
 #include "node/cluster/routing/router.h"
@@ -14,6 +15,7 @@
 #include "storage/base/buf.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 #include "storage/base/metric.h"
 #include "storage/base/probe.h"
 #include "storage/query/columns.h"
@@ -22,6 +24,7 @@ enum {
     ASK_AGAIN_MS = 50,
     /* If files are damaged on every node, they are mended within this time, or probably never. */
     DAMAGED_MS_MAX = 2000,
+    PROBE_AFTER_MS = 100,      /* A follower that scans for longer has to show that it is alive. */
     AGGREGATE_GROWS = 8,       /* An aggregate takes about so many times its encoded size. */
     AT_ONCE_BYTES = 32 * 1024, /* So much is merged and finished in about 0.1 ms. */
 };
@@ -36,6 +39,15 @@ struct query_runs {
 
 static struct query_runs *runs_of(const struct worker *worker);
 
+/* A scan that a shard's leader has left to a follower. */
+struct delegation {
+    uint64_t index; /* The log index to read; 0: the scan is not delegated. */
+    uint64_t leader;
+    uint64_t follower; /* 0: it has failed, so the leader scans after all. */
+    uint64_t began_ms;
+    uint64_t probed_ms; /* When the follower was first probed; 0: it was not. */
+};
+
 struct shard_ask {
     /* The request under way; NULL: the shard was not asked, or has answered. */
     struct query_request *request;
@@ -43,6 +55,7 @@ struct shard_ask {
     uint32_t tries;      /* Nodes that were asked in vain, if any replica will do. */
     uint64_t damaged_ms; /* When the shard first met damaged files; 0: it did not. */
     uint64_t again_ms;   /* When to ask again; 0: not planned. */
+    struct delegation delegation;
 };
 
 /* Merges the partial aggregates of the shards. A large aggregate takes many milliseconds, during
@@ -91,6 +104,7 @@ struct query_run {
 struct run_request {
     struct query_request request; /* First, so that both are freed together. */
     struct query_run *run;
+    struct query delegated[]; /* Only if the scan is delegated: a shallow copy of the query. */
 };
 
 static bool is_aggregate(const struct query_run *run)
@@ -455,42 +469,116 @@ static uint64_t next_node_at_index(const struct query_run *run, uint32_t shard)
     return server == run->worker->node->server ? 0 : server;
 }
 
+static void ask_shard(struct query_run *run, uint32_t number, uint64_t now_ms);
+
+/* Whether the error is the query's own, so that the leader would fail in the same way. */
+static bool is_final(enum err code)
+{
+    return code == ERR_OK || code == ERR_LIMIT || code == ERR_TIMEOUT;
+}
+
+/* Follow a response that delegates a scan, or that of a follower that has failed. True: the shard
+ * is to be asked again at once. */
+static bool follow_delegation(struct query_run *run, const struct query_request *request,
+                              uint64_t server, uint64_t now_ms)
+{
+    struct delegation *delegation = &run->shards[request->shard].delegation;
+    const struct answer *answer = &request->route.answer;
+
+    if (run->code != ERR_OK || now_ms >= run->deadline_ms)
+        return false;
+    if (delegation->follower != 0 && !is_final(answer->code)) {
+        metric_add(METRIC_SCAN_FALLBACKS, 1);
+        delegation->follower = 0;
+        return true;
+    }
+    if (delegation->index != 0 || answer->code != ERR_NOT_LEADER || answer->leader == 0 ||
+        request->state.applied_index == 0)
+        return false;
+    *delegation = (struct delegation){.index = request->state.applied_index,
+                                      .leader = server,
+                                      .follower = answer->leader,
+                                      .began_ms = now_ms};
+    /* The leader keeps a statement's lease, and decides on each of its scans. */
+    if (run->sink.snapshot != NULL)
+        query_snapshot_record(run->sink.snapshot, request->shard, server, delegation->index,
+                              now_ms);
+    return true;
+}
+
+static void take_response(struct query_run *run, struct query_request *request, uint64_t server,
+                          uint64_t now_ms)
+{
+    struct shard_ask *shard = &run->shards[request->shard];
+    const struct answer *answer = &request->route.answer;
+    bool was_delegated = shard->delegation.index != 0;
+    /* Only a statement depends on that index. Any other query can begin anew. */
+    bool owns_index = was_delegated && run->sink.snapshot == NULL;
+
+    shard->delegation = (struct delegation){0};
+    make_room(run, request);
+    if (answer->code == ERR_OK) {
+        shard->answered = true;
+        run->left--;
+        if (owns_index)
+            request->state = (struct query_state){0};
+        if (run->sink.snapshot != NULL && !was_delegated)
+            query_snapshot_record(run->sink.snapshot, request->shard, server,
+                                  request->state.applied_index, now_ms);
+        if (run->sink.end != NULL)
+            take_parts(run, request);
+    } else if ((may_pass(run, shard, answer->code, now_ms) ||
+                (owns_index && answer->code == ERR_TOO_OLD)) &&
+               now_ms + ASK_AGAIN_MS < run->deadline_ms && run->code == ERR_OK &&
+               run->sink.end != NULL) {
+        shard->again_ms = now_ms + ASK_AGAIN_MS;
+        shard->tries += request->index == 0 || answer->code != ERR_BUSY;
+    } else {
+        fail(run, answer->code == ERR_NOT_LEADER ? ERR_UNAVAILABLE : answer->code, answer->text);
+    }
+}
+
 static void shard_answered(struct route *route)
 {
     struct run_request *asked = (struct run_request *)route;
     struct query_run *run = asked->run;
-    struct shard_ask *shard = &run->shards[asked->request.shard];
-    const struct answer *answer = &route->answer;
+    uint32_t number = asked->request.shard;
+    uint64_t server = route->peer != 0 ? route->peer : run->worker->node->server;
     uint64_t now_ms = worker_now_ms();
 
-    PROBE(part_received, asked->request.shard);
-    shard->request = NULL;
+    PROBE(part_received, number);
+    run->shards[number].request = NULL;
     run->under_way--;
-    make_room(run, &asked->request);
-    if (answer->code == ERR_OK) {
-        shard->answered = true;
-        run->left--;
-        if (run->sink.snapshot != NULL)
-            query_snapshot_record(run->sink.snapshot, asked->request.shard,
-                                  route->peer != 0 ? route->peer : run->worker->node->server,
-                                  asked->request.state.applied_index, now_ms);
-        if (run->sink.end != NULL)
-            take_parts(run, &asked->request);
-    } else if (may_pass(run, shard, answer->code, now_ms) &&
-               now_ms + ASK_AGAIN_MS < run->deadline_ms && run->code == ERR_OK &&
-               run->sink.end != NULL) {
-        shard->again_ms = now_ms + ASK_AGAIN_MS;
-        shard->tries += asked->request.index == 0 || answer->code != ERR_BUSY;
+    if (follow_delegation(run, &asked->request, server, now_ms)) {
+        bool was_starting = run->starting;
+
+        run->starting = true; /* An answer may come during the call. It must not free the query. */
+        ask_shard(run, number, now_ms);
+        run->starting = was_starting;
     } else {
-        fail(run, answer->code == ERR_NOT_LEADER ? ERR_UNAVAILABLE : answer->code, answer->text);
+        take_response(run, &asked->request, server, now_ms);
     }
     router_free_query(&asked->request);
     (void)end_if_done(run);
 }
 
+/* The log index has met the query's consistency level. With QUERY_ANY, the receiver scans itself. */
+static void address_delegated(struct run_request *asked, const struct delegation *delegation)
+{
+    uint64_t server = delegation->follower != 0 ? delegation->follower : delegation->leader;
+
+    *asked->delegated = *asked->request.query;
+    asked->delegated->consistency = QUERY_ANY;
+    asked->request.query = asked->delegated;
+    asked->request.in_snapshot = asked->request.local = true;
+    asked->request.index = delegation->index;
+    asked->request.at = server == asked->run->worker->node->server ? 0 : server;
+}
+
 static void ask_shard(struct query_run *run, uint32_t number, uint64_t now_ms)
 {
-    struct run_request *asked = calloc(1, sizeof *asked);
+    bool is_delegated = run->shards[number].delegation.index != 0;
+    struct run_request *asked = calloc(1, sizeof *asked + is_delegated * sizeof *asked->delegated);
 
     run->shards[number].again_ms = 0;
     if (asked == NULL) {
@@ -508,7 +596,9 @@ static void ask_shard(struct query_run *run, uint32_t number, uint64_t now_ms)
     if (asked->request.in_snapshot)
         asked->request.index = run->sink.snapshot->shards[number].index;
     asked->request.local = run->message.query.consistency == QUERY_ANY || asked->request.index != 0;
-    if (asked->request.index != 0)
+    if (is_delegated)
+        address_delegated(asked, &run->shards[number].delegation);
+    else if (asked->request.index != 0)
         asked->request.at = next_node_at_index(run, number);
     else if (asked->request.local)
         asked->request.at = next_node(run, number);
@@ -602,6 +692,22 @@ void query_abandon(struct query_run *run)
 
 /* ---- Life cycle ------------------------------------------------------------------------------ */
 
+/* A frozen node keeps its connections. It gets as long to respond as a frozen leader would. */
+static void watch_follower(struct query_run *run, struct shard_ask *shard, uint64_t now_ms)
+{
+    struct delegation *delegation = &shard->delegation;
+    uint64_t heard_ms;
+
+    if (delegation->follower == 0 || shard->request == NULL || shard->request->at == 0 ||
+        now_ms < delegation->began_ms + PROBE_AFTER_MS)
+        return;
+    if (delegation->probed_ms == 0)
+        delegation->probed_ms = now_ms;
+    heard_ms = max_u64(delegation->probed_ms, peer_probe_one(run->worker, delegation->follower));
+    if (now_ms > heard_ms + PROBE_AFTER_MS + run->worker->node->options.raft.election_ms)
+        router_cancel(run->worker, shard->request);
+}
+
 /* Retry the shards that are due, and fail the queries that have timed out. */
 static void tick(struct part *part, uint64_t now_ms)
 {
@@ -618,6 +724,7 @@ static void tick(struct part *part, uint64_t now_ms)
         for (uint32_t i = 0; i < worker->node->shards && run->code == ERR_OK; i++) {
             if (run->shards[i].again_ms != 0 && run->shards[i].again_ms <= now_ms)
                 ask_shard(run, i, now_ms);
+            watch_follower(run, &run->shards[i], now_ms);
         }
         run->starting = false;
         (void)end_if_done(run);

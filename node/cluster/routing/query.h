@@ -7,6 +7,8 @@
  *    sink.batch, ..., sink.end <---'
  *
  * A shard whose leader is not known or has just moved is asked again until the query's time is up.
+ * A leader may delegate a large scan to a follower, which is then asked for the leader's log index.
+ * If that follower fails or falls silent, the leader is asked for the same index at once.
  * Rows come by shard and series, each series in time order; limit is any so many of them.
  *
  * Thread    The worker's.

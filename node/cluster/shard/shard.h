@@ -88,6 +88,10 @@ struct shard {
     bool declaring;     /* The first parked write has requested its types. */
     bool resuming;      /* The loop over `parked` is on the stack, and must not be reentered. */
 
+    /* ---- Queries (shard_query.c) ---- */
+
+    uint64_t awaited_index; /* The lowest log index that a queued scan waits for; 0: none does. */
+
     /* ---- Seals (shard_seal.c, shard_manifest.c) ---- */
 
     uint64_t seal_index; /* Index of the seal that this leader has proposed; 0: it is applied. */

@@ -56,6 +56,11 @@ void shard_cancel(void *machine);
 /** Continue with the writes that wait for a leader, once there is one. */
 void shard_end_turn(void *machine);
 
+/* ---- shard_query.c -------------------------------------------------------------------------- */
+
+/** At the end of a turn: start the scans whose log index has been applied. */
+void shard_query_end_turn(struct shard *shard);
+
 /* ---- shard_marks.c -------------------------------------------------------------------------- */
 
 /** Right after an entry was applied: respond to the request that waits for it, if there is one. */

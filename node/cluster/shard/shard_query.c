@@ -12,13 +12,21 @@
  * thread, with little time and memory. If that is not enough, it waits like any other (ADR 129).
  *
  * Writes wait for a query that lists its series, so its scan does not pause for them (ADR 159).
+ *
+ * A node that leads all shards would do all the scanning. So it delegates: if a scan turns out to
+ * be large before it reads rows, the response names a follower and the log index of the snapshot.
+ * The follower waits until it has applied that index, and returns the same rows that the leader
+ * would have (docs/adr/query-execution.md).
  */
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cluster/membership/leadership.h"
 #include "node/cluster/shard/shard_internal.h"
 #include "node/worker/memory.h"
 #include "node/worker/query_pool.h"
+#include "replication/raft/group_announce.h"
 #include "storage/aggregate/aggregate.h"
 #include "storage/base/clk.h"
 #include "storage/base/crc32c.h"
@@ -51,6 +59,9 @@ enum {
     PAGES_AT_ONCE = 4,           /* So many fit the budget of answers, on whichever node asks. */
     EXPRESS_NS = 10 * 1000 * 1000,
     EXPRESS_MEMORY_SHARE = 4, /* An express scan gets this fraction of a scan's memory. */
+    /* A scan of more values takes a millisecond or more, which is worth another round trip. */
+    LARGE_SCAN_VALUES = 1 << 19,
+    APPLY_WAIT_MS = 100, /* How long a scan waits for its log index to be applied. */
 };
 
 struct scan_task {
@@ -66,6 +77,11 @@ struct scan_task {
     uint64_t needs;   /* Its answer found no memory, and it runs again with so much room; or 0. */
     bool is_express;  /* It is in the express queue. */
     bool is_long;     /* It has failed there, or a scan with the same signature has. */
+    uint64_t waits_until_ms; /* It waits no longer for its log index. */
+    /* The follower that gets the scan if `values_left` becomes negative; 0: it stays here. */
+    uint64_t scanner;
+    uint64_t index; /* With `scanner`: the log index of the snapshot. */
+    double values_left;
     enum err err;
     struct err_note note;
 };
@@ -246,6 +262,49 @@ static bool reads_present(const struct shard *shard, const struct query_request 
     return request->index == 0 || store_history_is_now(shard->store, request->index);
 }
 
+/* A query that any replica may serve was sent here on purpose, and writes wait for one that lists
+ * its series. Changes and digests cannot be read at a log index. */
+static bool may_delegate(const struct scan_task *task)
+{
+    const struct query *query = task->request->query;
+
+    return query->consistency != QUERY_ANY && query->about == QUERY_ROWS &&
+           !query_tells_state(query) && task->ids.size == 0 && replica_leads(task->shard->replica);
+}
+
+static void choose_scanner(struct scan_task *task)
+{
+    const struct node *node = task->shard->worker->node;
+    struct group_state state;
+
+    task->scanner = 0;
+    if (may_delegate(task)) {
+        group_state(task->shard->replica->group, &state);
+        task->scanner = leadership_scanner(&node->members, &state, node->shards, node_level(node),
+                                           worker_now_ms());
+    }
+    task->index =
+        task->request->index != 0 ? task->request->index : store_history_now(task->shard->store);
+    task->values_left = LARGE_SCAN_VALUES;
+    task->limits.values_left = task->scanner != 0 ? &task->values_left : NULL;
+}
+
+/* The lease lets the query come back for the same rows if the follower fails. */
+static void delegate(struct scan_task *task)
+{
+    struct shard *shard = task->shard;
+
+    metric_add(METRIC_SCAN_DELEGATED, 1);
+    group_announce_commit(shard->replica->group, task->scanner);
+    store_history_touch(shard->store, task->index, worker_now_ms());
+    task->request->state.applied_index = task->index;
+    answer_set(&task->request->route.answer,
+               err_set(ERR_NOT_LEADER, "shard %u: node %" PRIu64 " runs this scan", shard->id,
+                       task->scanner),
+               task->scanner, 0);
+    router_answer(shard->worker, &task->request->route);
+}
+
 static enum err take_snapshot(struct scan_task *task)
 {
     struct store *store = task->shard->store;
@@ -257,6 +316,7 @@ static enum err take_snapshot(struct scan_task *task)
     if (reads_present(task->shard, request))
         store_last_begin(store, request->query, &task->found);
     note_state(task->shard, request);
+    choose_scanner(task);
     if (request->in_snapshot)
         return store_history_acquire(store, request->query, request->state.applied_index,
                                      &task->snapshot);
@@ -280,7 +340,10 @@ static void end_scan(struct scan_task *task)
         (void)err_restore(&task->note);
     last_found_fini(&task->found);
     bytes_fini(&task->ids);
-    answer(task->shard, task->request, task->err);
+    if (task->err == ERR_TOO_LARGE && task->values_left < 0)
+        delegate(task);
+    else
+        answer(task->shard, task->request, task->err);
     free(task);
 }
 
@@ -345,6 +408,18 @@ static bool waits_for_memory(const struct scan_task *task)
            scan_check(&task->limits) == ERR_OK;
 }
 
+static bool waits_for_index(const struct scan_task *task)
+{
+    struct shard *shard = task->shard;
+    uint64_t index = task->request->index;
+
+    if (index <= store_history_now(shard->store) || worker_now_ms() >= task->waits_until_ms)
+        return false;
+    if (shard->awaited_index == 0 || index < shard->awaited_index)
+        shard->awaited_index = index;
+    return true;
+}
+
 /* Take the first scan that can start off the queue, and set its `is_express`. NULL: there is none.
  * A scan that may be express waits for that thread, rather than behind another worker's scan. */
 static struct scan_task *next_scan(struct worker *worker)
@@ -357,7 +432,7 @@ static struct scan_task *next_scan(struct worker *worker)
     for (struct scan_task **at = &worker->scans; *at != NULL; at = &(*at)->next) {
         struct scan_task *task = *at;
 
-        if (pauses && task->ids.size == 0)
+        if ((pauses && task->ids.size == 0) || waits_for_index(task))
             continue;
         task->is_express = may_be_express(task);
         if (task->is_express ? worker->has_express_scan : !has_room || waits_for_memory(task))
@@ -542,7 +617,13 @@ static void start_scan(struct shard *shard, struct query_request *request)
         .request = request,
         .limits = limits,
         .ids = ids,
+        /* Under a write budget, entries may be applied seconds later. */
+        .waits_until_ms =
+            pacing_is_active(&shard->worker->pacing) ? 0 : worker_now_ms() + APPLY_WAIT_MS,
     };
+    /* A seal may be applied before the scan begins. */
+    if (request->index != 0)
+        store_history_touch(shard->store, request->index, worker_now_ms());
     shard->tasks++;
     metric_add(METRIC_SCAN_OPEN, 1);
     queue_scan(task);
@@ -557,6 +638,15 @@ void shard_renew(struct shard *shard, uint64_t index)
 void shard_scan_tick(struct worker *worker)
 {
     run_scans(worker);
+}
+
+void shard_query_end_turn(struct shard *shard)
+{
+    if (shard->awaited_index == 0 ||
+        (shard->store != NULL && store_history_now(shard->store) < shard->awaited_index))
+        return;
+    shard->awaited_index = 0;
+    run_scans(shard->worker);
 }
 
 static void read_done(void *machine, void *arg, bool confirmed)

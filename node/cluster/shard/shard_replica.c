@@ -277,6 +277,7 @@ static void op_end_turn(void *machine)
     if (atomic_load_explicit(&shard->worker->node->stopping, memory_order_relaxed))
         atomic_store(&shard->cancel, true);
     shard_end_turn(shard);
+    shard_query_end_turn(shard);
 }
 
 const struct replica_ops shard_replica_ops = {

@@ -179,8 +179,8 @@ def hang(node, seconds):
 
 
 def another_leader(cluster, asked):
-    """One that leads a shard and is not the node that is asked. That one may win all elections: it
-    keeps what it prefers, and hands the rest over after some seconds."""
+    """One that leads a shard and is not the node that is asked. That one may win all elections, but
+    it hands the shards to their preferred leader after some seconds."""
     found = []
 
     def look():
@@ -188,7 +188,7 @@ def another_leader(cluster, asked):
         found[:] = [n for n in cluster.nodes if n is not asked and n.number in leaders]
         return found
 
-    wait_until(look, "one node leads all shards")
+    wait_until(look, "the node that is asked leads all shards")
     return found[0]
 
 

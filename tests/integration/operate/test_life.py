@@ -144,15 +144,15 @@ def test_a_site_that_stops_whole_does_not_hand_its_shards_to_and_fro(cluster):
 
 
 def test_a_drained_node_leads_nothing_until_it_may_again(cluster):
-    node = cluster.nodes[0]
+    node = cluster.nodes[1]
     socket_path = str(node.dir / "admin.sock")
-    wait_until(lambda: leads(node), "leaders are not balanced")
+    wait_until(lambda: leads(node), "the preferred node does not lead")
     drained = node.run("node", "drain", "--json")
     assert drained.returncode == 0, drained.stderr
     answer = json.loads(drained.stdout)
     assert answer["state"] == "drained" and answer["leads"] == 0 and answer["caught_up"]
     time.sleep(4)  # Longer than after which leaders move to their preferred nodes.
-    assert leads(node) == [] and node.status()["meta_leader"] != 1
+    assert leads(node) == [] and node.status()["meta_leader"] != node.number
     assert node.run("node", "wait", "--state", "serving", "--timeout", "100ms").returncode == 1
     wait_success(lambda: cluster.run("status", node=node))  # It still answers.
     assert node.run("node", "undrain", "--socket", socket_path).returncode == 0
@@ -227,7 +227,7 @@ def test_a_silent_connection_does_not_keep_a_node_from_stopping(make_cluster):
 
 @pytest.mark.parametrize("protocol", ["native", "http"])
 def test_a_site_that_restarts_node_by_node_fails_no_request(cluster, protocol):
-    wait_until(lambda: leads(cluster.nodes[0]), "leaders are not balanced")
+    wait_until(lambda: leads(cluster.nodes[1]), "the preferred node does not lead")
     load = cluster.load("--duration", "3600", "--rate", "2000", "--batch", "50", "--series", "500",
                         "--protocol", protocol, "--verify", "--json", "-")
     cluster.wait_rows(load)

@@ -35,7 +35,7 @@ class Center:
         (self.cluster.dir / name).write_text(self.admin("token", "add", name))
 
     def target(self, name, link=None, **options):
-        """All of its requests go to one node, which leads only some of the shards."""
+        """All of its requests go to one node, which need not lead the shards."""
         to = link.address if link else f"127.0.0.1:{self.node.native}"
         return Target(to, **{"into": "fleet", "token_file": self.cluster.dir / name} | options)
 

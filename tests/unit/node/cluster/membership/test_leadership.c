@@ -4,7 +4,7 @@
 #include "client/common/protocol/level.h"
 #include "node/cluster/membership/leadership.h"
 
-enum { HERE = 1, NODES = 3, LAST = 1000, NOW_MS = 5000 };
+enum { HERE = 1, NODES = 3, LAST = 1000, NOW_MS = 5000, SPREAD = LEVEL_ONE_LEADER - 1 };
 
 enum condition {
     OFFLINE = 1,
@@ -32,6 +32,7 @@ static struct group_state state_of(uint32_t group, const unsigned conditions[NOD
         state.peers[i].online = !(is & OFFLINE);
         state.peers[i].non_voting = is & NON_VOTING;
         state.peers[i].match = LAST - LEADERSHIP_LAG_MAX - (is & LAGS ? 1 : 0);
+        health->level = SPREAD;
         health->reported_ms = NOW_MS;
         health->corrupt[group] = is & CORRUPT;
         health->seal_request[group] = is & DECLINES ? PEER_HEALTH_DECLINES : is & NEEDS_SEAL;
@@ -43,10 +44,10 @@ static bool chooses_well(uint32_t group, const unsigned is[NODES + 1])
 {
     struct group_state state = state_of(group, is);
     uint64_t preferred = group + 1;
-    uint64_t healthy = leadership_healthy_successor(&members, &state, NOW_MS);
-    uint64_t any = leadership_any_successor(&members, &state, NOW_MS);
+    uint64_t healthy = leadership_healthy_successor(&members, &state, SPREAD, NOW_MS);
+    uint64_t any = leadership_any_successor(&members, &state, SPREAD, NOW_MS);
 
-    if (leadership_rebalance(&members, &state, LEVEL, NOW_MS) !=
+    if (leadership_rebalance(&members, &state, SPREAD, NOW_MS) !=
         (preferred != HERE && is[preferred] == 0 ? preferred : 0))
         return false;
     if (is[2] == 0 || is[3] == 0)
@@ -74,7 +75,89 @@ Test(leadership, spreads_groups_over_the_healthy_peers)
     for (uint32_t group = 1; group < NODES; group++) {
         struct group_state state = state_of(group, (unsigned[NODES + 1]){0});
 
-        cr_assert_eq(leadership_healthy_successor(&members, &state, NOW_MS), group + 1);
+        cr_assert_eq(leadership_healthy_successor(&members, &state, SPREAD, NOW_MS), group + 1);
+    }
+}
+
+/* Node 2 is preferred, so the priorities are 2, 3, 1. */
+static bool follows_priorities(uint32_t group, uint64_t leader, const unsigned is[NODES + 1])
+{
+    static const uint64_t by_priority[NODES] = {2, 3, 1};
+    struct group_state state = state_of(group, is);
+    uint64_t best = 0, above = 0;
+    bool is_above = true;
+
+    state.server = leader;
+    for (uint32_t i = 0; i < NODES && best == 0; i++) {
+        is_above &= by_priority[i] != leader;
+        best = by_priority[i] != leader && is[by_priority[i]] == 0 ? by_priority[i] : 0;
+        above = is_above ? best : 0;
+    }
+    return leadership_rebalance(&members, &state, LEVEL, NOW_MS) == above &&
+           leadership_healthy_successor(&members, &state, LEVEL, NOW_MS) == best;
+}
+
+Test(leadership, with_one_leader_all_shards_go_to_the_healthy_peer_of_the_highest_priority)
+{
+    for (uint32_t group = 1; group <= NODES; group++) {
+        for (uint64_t leader = 1; leader <= NODES; leader++) {
+            for (unsigned both = 0; both < CONDITIONS_END * CONDITIONS_END; both++) {
+                unsigned is[NODES + 1] = {0};
+
+                is[leader % NODES + 1] = both % CONDITIONS_END;
+                is[(leader + 1) % NODES + 1] = both / CONDITIONS_END;
+                if (!follows_priorities(group, leader, is))
+                    cr_assert_fail("group %u, leader %u, %u", group, (unsigned)leader, both);
+            }
+        }
+    }
+}
+
+Test(leadership, a_node_outside_the_target_has_no_priority)
+{
+    struct group_state state = state_of(1, (unsigned[]){0, 0, OFFLINE, 0});
+    struct site_map *map = &members.map;
+
+    members.version = map->version = 1;
+    map->settings.replicas = map->node_count = NODES;
+    for (uint32_t at = 0; at < NODES; at++)
+        map->nodes[at].id = at + 1;
+    map->groups[1] = (struct site_group){.target = 7, .leader = 1};
+    cr_assert_eq(leadership_rebalance(&members, &state, LEVEL, NOW_MS), 3);
+    map->groups[1].target = 3;
+    cr_assert_eq(leadership_rebalance(&members, &state, LEVEL, NOW_MS), 0);
+}
+
+Test(leadership, healthy_replicas_share_the_scans_and_none_gets_more_than_half)
+{
+    for (uint32_t shards = 2; shards <= 16; shards++) {
+        uint32_t scans[NODES + 1] = {0};
+
+        for (uint32_t group = 1; group <= shards; group++) {
+            struct group_state state = state_of(group, (unsigned[NODES + 1]){0});
+            uint64_t scanner = leadership_scanner(&members, &state, shards, LEVEL, NOW_MS);
+            struct group_member second = state.peers[1];
+
+            state.peers[1] = state.peers[2];
+            state.peers[2] = second;
+            cr_assert_eq(leadership_scanner(&members, &state, shards, LEVEL, NOW_MS), scanner);
+            cr_assert_eq(leadership_scanner(&members, &state, shards, SPREAD, NOW_MS), 0);
+            scans[scanner]++;
+        }
+        cr_assert_eq(scans[0], shards / NODES, "the leader gets the smallest share");
+        cr_assert(scans[2] <= shards / 2 && scans[3] <= shards / 2, "%u shards", shards);
+    }
+}
+
+Test(leadership, only_a_healthy_peer_scans)
+{
+    for (unsigned is = 1; is < CONDITIONS_END; is++) {
+        for (uint32_t group = 1; group <= 4; group++) {
+            struct group_state state = state_of(group, (unsigned[]){0, 0, is, 0});
+
+            cr_assert_eq(leadership_scanner(&members, &state, 4, LEVEL, NOW_MS),
+                         group <= 2 ? 3 : 0);
+        }
     }
 }
 
@@ -82,8 +165,8 @@ Test(leadership, disregards_reports_that_have_expired)
 {
     struct group_state state = state_of(1, (unsigned[]){0, 0, DECLINES | CORRUPT, 0});
 
-    cr_assert_eq(leadership_rebalance(&members, &state, LEVEL, NOW_MS), 0);
-    cr_assert_eq(leadership_rebalance(&members, &state, LEVEL, NOW_MS + PEER_HEALTH_VALID_MS), 2);
+    cr_assert_eq(leadership_rebalance(&members, &state, SPREAD, NOW_MS), 0);
+    cr_assert_eq(leadership_rebalance(&members, &state, SPREAD, NOW_MS + PEER_HEALTH_VALID_MS), 2);
 }
 
 Test(leadership, never_chooses_a_server_that_is_not_a_member)
@@ -91,7 +174,7 @@ Test(leadership, never_chooses_a_server_that_is_not_a_member)
     struct group_state state = state_of(1, (unsigned[]){0, 0, 0, OFFLINE});
 
     state.peers[1].server = 9;
-    cr_assert_eq(leadership_any_successor(&members, &state, NOW_MS), 0);
+    cr_assert_eq(leadership_any_successor(&members, &state, SPREAD, NOW_MS), 0);
 }
 
 Test(leadership, gives_an_arbiter_the_meta_group_but_no_shard)
@@ -101,6 +184,7 @@ Test(leadership, gives_an_arbiter_the_meta_group_but_no_shard)
     for (uint32_t group = 0; group <= 1; group++) {
         struct group_state state = state_of(group, (unsigned[]){0, 0, 0, OFFLINE});
 
-        cr_assert_eq(leadership_any_successor(&members, &state, NOW_MS), group == 0 ? 2 : 0);
+        cr_assert_eq(leadership_any_successor(&members, &state, SPREAD, NOW_MS),
+                     group == 0 ? 2 : 0);
     }
 }

@@ -5,6 +5,7 @@
 #include "client/common/protocol/level.h"
 #include "node/cluster/membership/placement.h"
 
+enum { SPREAD = LEVEL_ONE_LEADER - 1 };
 enum { OLD = LEVEL_LEADERS_BY_ID - 1, NODES = 5, ORDERS = 120, GROUPS = 2 * NODES, NOW_MS = 5000 };
 
 static const uint64_t ids[NODES] = {2, 3, 10, 400, 65535};
@@ -30,7 +31,7 @@ static void configure(uint32_t order)
 static void connect_peers(uint32_t connected, uint32_t old)
 {
     for (uint32_t slot = 0; slot < NODES; slot++) {
-        uint32_t level = (old >> slot & 1) != 0 ? OLD : LEVEL;
+        uint32_t level = (old >> slot & 1) != 0 ? OLD : SPREAD;
 
         members.list[slot].health.level = (connected >> slot & 1) != 0 ? level : 0;
     }
@@ -56,7 +57,7 @@ Test(placement, preferred_leaders_rotate_by_id_in_every_order_of_the_list)
         configure(order);
         for (uint32_t group = 0; group < GROUPS; group++) {
             connect_peers(1, 0);
-            wrong += placement_preferred_leader(&members, group, LEVEL) != ids[group % NODES];
+            wrong += placement_preferred_leader(&members, group, SPREAD) != ids[group % NODES];
             connect_peers(UINT32_MAX, 0);
             wrong += placement_preferred_leader(&members, group, OLD) != ids[group % NODES];
         }
@@ -89,9 +90,60 @@ Test(placement, never_contradicts_an_older_member_whichever_peers_are_connected)
 Test(placement, a_sorted_list_keeps_its_preferences_while_peers_are_disconnected)
 {
     configure(ORDERS - 1);
+    members_own_health(&members)->level = SPREAD;
     for (uint32_t group = 0; group < NODES; group++) {
         cr_assert_eq(members.list[group].id, ids[group]);
         cr_assert_eq(placement_preferred_leader(&members, group, OLD), ids[group]);
+    }
+}
+
+Test(placement, all_shards_prefer_one_leader_in_every_order_of_the_list)
+{
+    unsigned wrong = 0;
+
+    for (uint32_t order = 0; order < ORDERS; order++) {
+        configure(order);
+        for (uint32_t group = 0; group < GROUPS; group++)
+            wrong += placement_preferred_leader(&members, group, LEVEL) != ids[group > 0];
+    }
+    cr_assert_eq(wrong, 0);
+}
+
+Test(placement, before_the_level_rises_one_leader_needs_all_peers_to_be_known_and_new)
+{
+    configure(ORDERS - 1);
+    for (uint32_t slot = 0; slot < NODES; slot++)
+        members.list[slot].health.level = LEVEL;
+    cr_assert(placement_has_one_leader(&members, SPREAD));
+    cr_assert_eq(placement_preferred_leader(&members, 3, SPREAD), ids[1]);
+    members.list[4].health.level = 0;
+    cr_assert_not(placement_has_one_leader(&members, SPREAD));
+    cr_assert_eq(placement_preferred_leader(&members, 3, SPREAD), 0);
+    cr_assert_eq(placement_preferred_leader(&members, 1 + NODES, SPREAD), ids[1], "both agree");
+    members.list[2].health.level = SPREAD;
+    cr_assert_not(placement_has_one_leader(&members, SPREAD));
+    cr_assert_eq(placement_preferred_leader(&members, 3, SPREAD), ids[3]);
+}
+
+Test(placement, leaders_are_spread_only_over_more_data_nodes_than_a_shard_has_replicas)
+{
+    struct site_map *map = &members.map;
+
+    configure(ORDERS - 1);
+    members.version = map->version = 1;
+    map->settings.replicas = 3;
+    map->groups[1] = (struct site_group){.target = 7, .leader = 1};
+    map->groups[2] = (struct site_group){.target = 7, .leader = 2};
+    map->groups[3] = (struct site_group){.target = 13, .leader = 0};
+    map->nodes[4].arbiter = true;
+    cr_assert_not(placement_has_one_leader(&members, LEVEL));
+    cr_assert_eq(placement_preferred_leader(&members, 2, LEVEL), ids[2]);
+    for (int is_dead = 0; is_dead <= 1; is_dead++) {
+        map->nodes[3].dead = is_dead;
+        map->nodes[3].leaving = !is_dead;
+        cr_assert(placement_has_one_leader(&members, LEVEL));
+        cr_assert_eq(placement_preferred_leader(&members, 2, LEVEL), ids[1]);
+        cr_assert_eq(placement_preferred_leader(&members, 3, LEVEL), ids[0], "not in the target");
     }
 }
 

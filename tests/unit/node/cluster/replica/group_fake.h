@@ -10,6 +10,7 @@
 #include <criterion/criterion.h>
 
 #include "node/cluster/replica/replica_internal.h"
+#include "replication/raft/group_announce.h"
 #include "replication/raft/group_disk.h"
 #include "replication/raft/group_paced.h"
 
@@ -25,6 +26,7 @@ static void (*meanwhile)(void); /* Called once, while an entry is proposed. */
 static uint64_t read_token;     /* Of the last group_read(). */
 static uint64_t moved_to;       /* Of the last group_transfer(). */
 static unsigned transfers;
+static uint64_t announced_to; /* Of the last group_announce_commit(). */
 
 uint64_t worker_now_ms(void)
 {
@@ -47,6 +49,12 @@ bool group_is_ready(const struct group *group)
 {
     (void)group;
     return state.ready;
+}
+
+void group_announce_commit(struct group *group, uint64_t server)
+{
+    (void)group;
+    announced_to = server;
 }
 
 bool group_is_moving(const struct group *group)

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cluster/health/peer_probe.h"
 #include "node/cluster/routing/query_snapshot.h"
 #include "node/cluster/routing/router.h"
 #include "node/cluster/shard/shard.h"
@@ -32,6 +33,15 @@ static enum err at_once_how; /* with that. */
 uint64_t worker_now_ms(void)
 {
     return now_ms;
+}
+
+static bool responds_to_probes;
+
+uint64_t peer_probe_one(struct worker *worker, uint64_t id)
+{
+    (void)worker;
+    (void)id;
+    return responds_to_probes ? now_ms : 0;
 }
 
 static uint64_t link_down;
@@ -731,5 +741,107 @@ Test(query, only_a_long_statement_renews_its_snapshot)
     cr_assert_eq(renewals, 1);
     cr_assert_eq(renewed_server, HOLDER);
     cr_assert_eq(renewed_index, INDEX);
+    free(snapshot);
+}
+
+/* ---- Delegated scans ----------------------------------------------------------------------- */
+
+enum { FOLLOWER = 1, ELECTION_MS = 300 };
+
+static void expect_request_at(uint64_t server)
+{
+    cr_assert_eq(held_count, 1);
+    cr_assert_eq(held[0]->at, server);
+    cr_assert_eq(held[0]->index, INDEX);
+    cr_assert_eq(held[0]->query->consistency, QUERY_ANY, "it must not be delegated again");
+    held[0]->route.peer = server;
+    held[0]->state.applied_index = INDEX;
+}
+
+static void delegate(void)
+{
+    held[0]->route.peer = HOLDER;
+    held[0]->route.answer.leader = FOLLOWER;
+    held[0]->state.applied_index = INDEX;
+    answer(0, ERR_NOT_LEADER);
+    expect_request_at(FOLLOWER);
+}
+
+static void start_delegated(void)
+{
+    struct message_query message = plain();
+
+    node.options.raft.election_ms = ELECTION_MS;
+    message.query.page = (struct query_page){.on = true, .shard = 1};
+    end_count = 0;
+    start_good(message);
+    delegate();
+}
+
+Test(query, a_delegated_scan_goes_to_the_follower_and_the_client_sees_no_difference)
+{
+    start_delegated();
+    answer_rows(0, 5);
+    cr_assert(end_count == 1 && end.code == ERR_OK && end.rows == 5);
+    cr_assert_eq(end.state.applied_index, 0);
+}
+
+Test(query, a_follower_that_fails_is_replaced_by_the_leader_at_once)
+{
+    static const enum err codes[] = {ERR_UNAVAILABLE, ERR_TOO_OLD, ERR_CORRUPT,  ERR_NOT_LEADER,
+                                     ERR_CANCELED,    ERR_BUSY,    ERR_NO_MEMORY};
+
+    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++) {
+        start_delegated();
+        answer(0, codes[i]);
+        expect_request_at(HOLDER);
+        answer_rows(0, 5);
+        cr_assert(end_count == 1 && end.code == ERR_OK && end.rows == 5);
+    }
+    start_delegated();
+    answer(0, ERR_LIMIT);
+    cr_assert_eq(end.code, ERR_LIMIT, "the leader has the same limits");
+}
+
+Test(query, a_follower_may_scan_for_long_but_not_fall_silent)
+{
+    start_delegated();
+    responds_to_probes = true;
+    for (int i = 0; i < 20; i++)
+        tick(100);
+    expect_request_at(FOLLOWER);
+    responds_to_probes = false;
+    tick(100);
+    expect_request_at(HOLDER);
+    for (int i = 0; i < 20; i++)
+        tick(100);
+    cr_assert_eq(canceled_count, 1, "the leader is waited for");
+    answer(0, ERR_OK);
+}
+
+Test(query, begins_anew_if_the_leader_has_lost_the_delegated_index_too)
+{
+    start_delegated();
+    answer(0, ERR_TOO_OLD);
+    answer(0, ERR_TOO_OLD);
+    tick(100);
+    cr_assert(held[0]->index == 0 && !held[0]->local && !held[0]->in_snapshot);
+    answer(0, ERR_OK);
+    cr_assert_eq(end.code, ERR_OK);
+}
+
+Test(query, a_statement_stays_with_the_leader_that_has_delegated_its_scan)
+{
+    struct query_snapshot *snapshot = query_snapshot_new(SHARDS);
+
+    start_in(snapshot);
+    delegate();
+    answer(0, ERR_OK);
+    start_in(snapshot);
+    cr_assert(held[0]->at == HOLDER && held[0]->index == INDEX);
+    delegate();
+    answer(0, ERR_TOO_OLD);
+    answer(0, ERR_TOO_OLD);
+    cr_assert_eq(end.code, ERR_TOO_OLD, "it never sees other rows");
     free(snapshot);
 }

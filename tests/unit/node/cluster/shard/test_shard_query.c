@@ -8,11 +8,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/protocol/level.h"
 #include "node/cluster/shard/shard_internal.h"
 #include "node/worker/memory.h"
 #include "node/worker/query_pool.h"
 #include "storage/base/metric.h"
 #include "storage/query/columns.h"
+#include "storage/store_history.h"
 #include "tests/support/store_rig.h"
 #include "tests/unit/node/cluster/replica/group_fake.h"
 
@@ -64,7 +66,7 @@ void scrub_suspect(struct scrub_list *list, uint32_t shard)
 
 static struct store_rig stored;
 static _Atomic uint64_t leaders[2] = {2, 2};
-static struct node node = {.server = 1, .leaders = leaders};
+static struct node node = {.server = 1, .shards = 1, .leaders = leaders};
 static struct worker worker = {.node = &node};
 static const struct replica_ops ops;
 static struct shard shard;
@@ -73,7 +75,7 @@ static struct shard shard = {.replica = &replica, .worker = &worker};
 static struct query query;
 static unsigned done_count;
 static struct answer last;
-static uint64_t last_rows, last_stale_ms;
+static uint64_t last_rows, last_stale_ms, last_applied;
 
 static void set_up(void)
 {
@@ -90,7 +92,7 @@ static void set_up(void)
     worker.scans_end = &worker.scans;
     shard.store = stored.store;
     state = (struct group_state){
-        .leading = true, .ready = true, .leader = 2, .servers = 3, .silent_ms = 77};
+        .number = 1, .leading = true, .ready = true, .leader = 2, .servers = 3, .silent_ms = 77};
     query =
         (struct query){.database = "db", .table = "cpu", .from_ns = INT64_MIN, .to_ns = INT64_MAX};
 }
@@ -117,6 +119,7 @@ static void done(struct route *route)
     last = route->answer;
     last_rows = request->rows;
     last_stale_ms = request->stale_ms;
+    last_applied = request->state.applied_index;
     for (uint32_t i = 0; i < request->part_count; i++)
         buf_unref(request->parts[i].bytes);
     free(request->parts);
@@ -403,4 +406,88 @@ Test(shard_query, a_scan_that_exceeds_the_express_limits_runs_again_in_its_turn)
     run_all();
     cr_assert_eq(done_count, THREADS + 2);
     cr_assert_eq(last.code, ERR_OK, "%s", last.text);
+}
+
+/* ---- Delegated scans ----------------------------------------------------------------------- */
+
+static void write_host(const char *host, int rows)
+{
+    static struct entries_value values[BLOCK_ROWS_MAX];
+    static int64_t time_ns = ROWS;
+
+    for (int i = 0; i < rows; i++)
+        values[i] = (struct entries_value){"cpu", host, time_ns++, "v", FIELD_INT, 1, NULL, 0};
+    store_rig_write(&stored, &(struct entries_from){0}, values, (size_t)rows);
+}
+
+static void ask_at(uint64_t index)
+{
+    struct query_request *request = calloc(1, sizeof *request);
+
+    *request = (struct query_request){
+        .route.done = done, .query = &query, .in_snapshot = true, .index = index};
+    shard_query(&shard, request);
+}
+
+static enum err result_of_asking(void)
+{
+    (void)ask_with(query.consistency == QUERY_ANY);
+    run_all();
+    return last.code;
+}
+
+Test(shard_query, the_leader_of_all_shards_delegates_only_large_scans)
+{
+    node.shards = 4;
+    node.members.count = 3;
+    state.server = 1;
+    for (uint32_t i = 0; i < 3; i++) {
+        node.members.list[i].id = state.peers[i].server = i + 1;
+        node.members.list[i].health.level = LEVEL;
+        state.peers[i].online = true;
+    }
+    for (int rows = 0; rows < 600000; rows += BLOCK_ROWS_MAX)
+        write_host("b", BLOCK_ROWS_MAX);
+    query.agg = QUERY_SUM;
+    query.fields[query.field_count++] = "v";
+    cr_assert_eq(result_of_asking(), ERR_NOT_LEADER);
+    cr_assert(last.leader == 2 && announced_to == 2);
+    cr_assert_eq(last_applied, store_history_now(stored.store));
+
+    query.to_ns = 100000;
+    cr_assert_eq(result_of_asking(), ERR_OK, "few times");
+    query.to_ns = INT64_MAX;
+    query.where[query.where_count++] = (struct query_match){"host", "a", QUERY_EQUAL};
+    cr_assert_eq(result_of_asking(), ERR_OK, "few series");
+    query.where_count = 0;
+    query.consistency = QUERY_ANY;
+    cr_assert_eq(result_of_asking(), ERR_OK, "it was sent here on purpose");
+    query.consistency = QUERY_LEADER;
+    state.peers[1].online = state.peers[2].online = false;
+    cr_assert_eq(result_of_asking(), ERR_OK, "no follower is healthy");
+    cr_assert_eq(metric_sum(METRIC_SCAN_DELEGATED), 1);
+}
+
+Test(shard_query, a_follower_waits_for_the_index_and_reads_nothing_after_it)
+{
+    state.leading = state.ready = false;
+    ask_at(store_history_now(stored.store) + 1);
+    shard_query_end_turn(&shard);
+    cr_assert(job_count == 0 && done_count == 0);
+    write_host("a", 1);
+    write_host("a", 10);
+    shard_query_end_turn(&shard);
+    run_all();
+    cr_assert_eq(last.code, ERR_OK, "%s", last.text);
+    cr_assert_eq(last_rows, ROWS + 1);
+}
+
+Test(shard_query, a_follower_that_lags_gives_up_soon)
+{
+    ask_at(store_history_now(stored.store) + 1);
+    cr_assert_eq(done_count, 0);
+    now_ms += 100;
+    shard_scan_tick(&worker);
+    cr_assert_eq(done_count, 1);
+    cr_assert_eq(last.code, ERR_UNAVAILABLE);
 }

@@ -1,0 +1,112 @@
+"""One node leads all shards, and its followers run the large scans, with the rows that the leader has."""
+import contextlib
+import itertools
+import json
+import urllib.parse
+
+import pytest
+from harness import must, wait_until
+from harness.disks import Disks
+
+SERIES, TIMES, FIELDS = 200, 250, 64
+VALUES = ",".join(f"f{i}=1i" for i in range(FIELDS))
+LARGE = "SELECT count(*) FROM m"
+times = itertools.count()
+
+
+def write(node, count):
+    """Write so many rows to each series, and return how many rows the table has."""
+    new = list(itertools.islice(times, count))
+    node.write("/write", "".join(f"m,id={i} {VALUES} {at}\n" for at in new for i in range(SERIES)))
+    return (new[-1] + 1) * SERIES
+
+
+@pytest.fixture(scope="module")
+def site(make_shared_cluster):
+    site = make_shared_cluster()
+    site.disks = Disks(site)
+    site.disks.start(*site.nodes)
+    site.wait_ready()
+    for _ in range(TIMES // 25):
+        write(site.nodes[1], 25)
+    return site
+
+
+def count(node, q=LARGE, consistency="leader"):
+    status, body = node.post("/query?" + urllib.parse.urlencode({"db": "default", "consistency": consistency}),
+                             urllib.parse.urlencode({"q": q}).encode())
+    assert status == 200, body
+    found, = set(json.loads(body)["results"][0]["series"][0]["values"][0][1:])
+    return found
+
+
+def scans(site):
+    """How many scans each node has run itself."""
+    return [node.metric("millrace_scan_ended_total") - node.metric("millrace_scan_delegated_total")
+            for node in site.nodes]
+
+
+def wait_shares(site, query, expected):
+    """On a busy machine, a follower may be late for a query, so it is repeated."""
+    def shares():
+        before = scans(site)
+        query()
+        return [now - then for now, then in zip(scans(site), before)]
+
+    site.wait_preferred_leaders()
+    wait_until(lambda: shares() == expected, shares)
+
+
+def test_no_node_scans_more_than_half_of_a_large_query(site):
+    for node in site.nodes:
+        wait_shares(site, lambda: count(node), [2, 1, 1])
+    fields = [word for i in range(FIELDS) for word in ("--field", f"f{i}")]
+    wait_shares(site, lambda: must(site.run("query", "--table", "m", "--agg", "count", *fields)), [2, 1, 1])
+
+
+@pytest.mark.parametrize("q", ["SELECT count(f0) FROM m", LARGE + " WHERE time < 10", LARGE + " WHERE id =~ /^1.$/"])
+def test_a_small_query_stays_on_the_leader(site, q):
+    wait_shares(site, lambda: count(site.nodes[0], q), [0, 4, 0])
+
+
+@pytest.mark.parametrize("consistency", ["leader", "linearizable"])
+def test_followers_return_every_row_that_was_acknowledged(site, consistency):
+    site.wait_preferred_leaders()
+    before = scans(site)
+    for writer, reader in itertools.product(site.nodes, repeat=2):
+        rows = write(writer, 1)
+        assert count(reader, consistency=consistency) == rows
+    assert all(now > then for now, then in zip(scans(site), before))
+
+
+@contextlib.contextmanager
+def frozen(_, node):
+    node.freeze()
+    try:
+        yield
+    finally:
+        node.thaw()
+
+
+@contextlib.contextmanager
+def lagging(site, node):
+    site.disks.set(node, sync_ms=1000)
+    try:
+        yield
+    finally:
+        site.disks.set(node)
+
+
+@pytest.mark.parametrize("fault", [frozen, lagging])
+def test_the_leader_scans_for_a_follower_that_fails(site, fault):
+    first, _, follower = site.nodes
+
+    def falls_back():  # If the leader notices the fault before the query, it does not delegate.
+        wait_shares(site, lambda: count(first), [2, 1, 1])
+        before = first.metric("millrace_scan_fallbacks_total")
+        with fault(site, follower):
+            rows = write(first, 1)
+            assert count(first) == rows
+        return first.metric("millrace_scan_fallbacks_total") > before
+
+    wait_until(falls_back, "no scan has returned to the leader")
