@@ -151,7 +151,7 @@ static void keep_messages(struct devices *devices, struct device *device)
         device->own.has_sent = false;
         return;
     }
-    while (flight_take(flight, flight->oldest, &devices->again[devices->again_count]))
+    while (flight_take(flight, flight->oldest, 1, &devices->again[devices->again_count]) > 0)
         devices->again_count++;
 }
 
@@ -290,16 +290,18 @@ enum err devices_misnumbered(struct devices *devices, uint64_t number)
                    (unsigned long long)number);
 }
 
-static void record_acknowledged(struct devices *devices, uint64_t row)
+static void record_acknowledged(struct devices *devices, uint64_t first, uint32_t count)
 {
     struct run_writer *writer = devices->writer;
     const struct workload *workload = &devices->run->workload;
 
-    if (devices->independent)
+    if (!devices->independent) {
+        ledger_acknowledge_many(&writer->ledger, first, count);
+        return;
+    }
+    for (uint64_t row = first; row < first + count; row++)
         census_acknowledge(&writer->run->census, workload_row_series(workload, writer->number, row),
                            workload_time(workload, writer->number, row));
-    else
-        ledger_acknowledge(&writer->ledger, row);
 }
 
 enum err devices_stored(struct devices *devices, struct device *device, uint64_t first,
@@ -307,20 +309,14 @@ enum err devices_stored(struct devices *devices, struct device *device, uint64_t
 {
     struct run_writer *writer = devices->writer;
     struct flight_message message;
-    /* Messages of one write have the same latency, and are counted together. */
-    uint64_t since_ns = 0;
-    uint32_t good = 0, timed = 0;
+    uint32_t good = 0, taken;
 
-    for (; good < count && flight_take(&device->flight, first + good, &message); good++) {
-        if (message.since_ns != since_ns) {
-            histogram_record_many(&writer->latency, devices->now_ns - since_ns, good - timed);
-            since_ns = message.since_ns;
-            timed = good;
-        }
+    while ((taken = flight_take(&device->flight, first + good, count - good, &message)) > 0) {
+        histogram_record_many(&writer->latency, devices->now_ns - message.since_ns, taken);
         if (devices->run->plan.verify)
-            record_acknowledged(devices, message.row);
+            record_acknowledged(devices, message.row, taken);
+        good += taken;
     }
-    histogram_record_many(&writer->latency, devices->now_ns - since_ns, good - timed);
     devices->open -= good;
     run_count(writer, good, (uint64_t)good * devices->run->plan.fields, good);
     return good == count ? ERR_OK : devices_misnumbered(devices, first + good);
@@ -365,6 +361,51 @@ static void serve(struct devices *devices, struct device *device, uint32_t event
 
 /* ---- Messages ------------------------------------------------------------------------------ */
 
+static void begin_write(struct devices *devices, struct device *device)
+{
+    devices->now_ns = clk_now_ns();
+    if (flight_is_empty(&device->flight))
+        device->heard_ns = devices->now_ns;
+    bytes_clear(&devices->out);
+}
+
+/* Format the batch, whose messages are the last in flight. */
+static void put_batch(struct devices *devices, const struct device *device)
+{
+    struct workload_batch *batch = devices->batch;
+
+    if (batch->count > 0)
+        devices->protocol->put(devices, device, device->flight.next - batch->count, false);
+    batch->count = 0;
+}
+
+/* Add `count` messages with consecutive rows and the same start to this write. */
+static void add_messages(struct devices *devices, struct device *device,
+                         struct flight_message first, uint32_t count)
+{
+    while (count > 0) {
+        uint32_t part = min_u32(count, WORKLOAD_BATCH_MAX - devices->batch->count);
+
+        flight_add(&device->flight, first, part);
+        workload_batch_add(&devices->run->workload, devices->writer->number, first.row, part,
+                           devices->batch);
+        if (devices->batch->count == WORKLOAD_BATCH_MAX)
+            put_batch(devices, device);
+        first.row += part;
+        count -= part;
+    }
+}
+
+static void end_write(struct devices *devices, struct device *device)
+{
+    enum err err;
+
+    put_batch(devices, device);
+    err = channel_send(&device->channel, &devices->out);
+    if (err != ERR_OK)
+        drop(devices, device, err);
+}
+
 /* Return when the next message is due, or UINT64_MAX if there is none. */
 static uint64_t next_due_ns(const struct devices *devices)
 {
@@ -379,33 +420,30 @@ static void write_once(struct devices *devices, struct device *device)
 {
     struct run_writer *writer = devices->writer;
     const struct plan *plan = &devices->run->plan;
+    uint32_t left = plan->batch;
     uint64_t due_ns;
-    enum err err;
 
     if (plan->verify && ledger_reserve(&writer->ledger, devices->row + plan->batch) != ERR_OK) {
         run_error(writer, MILLRACE_NO_MEMORY, err_detail());
         devices->end_row = devices->row;
     }
-    devices->now_ns = clk_now_ns();
-    if (flight_is_empty(&device->flight))
-        device->heard_ns = devices->now_ns;
-    bytes_clear(&devices->out);
-    for (uint32_t i = 0; i < plan->batch && (due_ns = next_due_ns(devices)) <= devices->now_ns;
-         i++) {
-        struct flight_message message = {devices->row, due_ns != 0 ? due_ns : devices->now_ns};
-
-        if (devices->again_count > 0) {
-            message = devices->again[--devices->again_count];
-            writer->messages.sent_again++;
-        } else {
-            devices->row++;
-            devices->open++;
-        }
-        devices->protocol->put(devices, message.row, flight_add(&device->flight, message), false);
+    begin_write(devices, device);
+    for (; left > 0 && devices->again_count > 0; left--) {
+        add_messages(devices, device, devices->again[--devices->again_count], 1);
+        writer->messages.sent_again++;
     }
-    err = channel_send(&device->channel, &devices->out);
-    if (err != ERR_OK)
-        drop(devices, device, err);
+    while (left > 0 && (due_ns = next_due_ns(devices)) <= devices->now_ns) {
+        struct flight_message first = {devices->row, due_ns != 0 ? due_ns : devices->now_ns};
+        /* With a rate, each message has a start of its own. */
+        uint32_t count =
+            plan->rate > 0 ? 1 : (uint32_t)min_u64(left, devices->end_row - devices->row);
+
+        add_messages(devices, device, first, count);
+        devices->row += count;
+        devices->open += count;
+        left -= count;
+    }
+    end_write(devices, device);
 }
 
 /* Send the messages that are due. Returns the time until there is more to send. */
@@ -456,42 +494,50 @@ static inline uint64_t own_due_ns(const struct devices *devices, const struct de
     return devices->row < devices->end_row && due_ns < run->end_ns ? due_ns : UINT64_MAX;
 }
 
-/* Each round through the series begins in a later millisecond, so that no two rows tie. */
-static uint64_t next_own_row(struct devices *devices, struct device_own *own)
+/* Add new messages for the device's next `count` series, which must not pass its last. Each round
+ * through the series begins in a later millisecond, so that no two rows tie. */
+static void add_own(struct devices *devices, struct device *device, uint32_t count, uint64_t due_ns)
 {
     struct run *run = devices->writer->run;
+    struct device_own *own = &device->own;
     uint64_t row = workload_device_row(own->series, (uint64_t)own->after_ms);
+    int64_t time_ns = workload_time(&run->workload, devices->writer->number, row);
 
-    if (run->plan.verify)
-        census_send(&run->census, own->series,
-                    workload_time(&run->workload, devices->writer->number, row));
-    if (++own->series == own->end_series) {
+    add_messages(devices, device, (struct flight_message){row, due_ns}, count);
+    for (uint32_t i = 0; run->plan.verify && i < count; i++)
+        census_send(&run->census, own->series + i, time_ns);
+    own->series += count;
+    if (own->series == own->end_series) {
         own->series = own->first_series;
         own->after_ms++;
     }
-    own->slot += devices->count;
+    own->slot += (uint64_t)count * devices->count;
     own->has_sent = true;
-    devices->row++;
-    devices->open++;
-    return row;
+    devices->row += count;
+    devices->open += count;
 }
 
 static void put_new(struct devices *devices, struct device *device)
 {
+    const struct plan *plan = &devices->run->plan;
     struct result_devices *counts = &devices->writer->devices;
+    struct device_own *own = &device->own;
     int64_t clock_ms = (clk_wall_ns() - devices->run->workload.start_ns) / NS_PER_MS;
-    uint32_t count = min_u32(flight_available(&device->flight), devices->run->plan.batch);
+    uint32_t left = min_u32(flight_available(&device->flight), plan->batch);
+    bool one_at_a_time = plan->rate > 0 || plan->workload == WORKLOAD_IDLE;
     uint64_t due_ns;
 
-    device->own.after_ms = max_i64(device->own.after_ms, clock_ms);
-    for (; count > 0 && (due_ns = own_due_ns(devices, device)) <= devices->now_ns; count--) {
-        struct flight_message message = {next_own_row(devices, &device->own), due_ns};
+    own->after_ms = max_i64(own->after_ms, clock_ms);
+    while (left > 0 && (due_ns = own_due_ns(devices, device)) <= devices->now_ns) {
+        uint32_t count = one_at_a_time ? 1 : min_u32(left, own->end_series - own->series);
 
-        devices->protocol->put(devices, message.row, flight_add(&device->flight, message), false);
+        add_own(devices, device, count, due_ns);
+        left -= count;
     }
-    counts->ahead_ms = max_i64(counts->ahead_ms, device->own.after_ms - 1 - clock_ms);
+    counts->ahead_ms = max_i64(counts->ahead_ms, own->after_ms - 1 - clock_ms);
 }
 
+/* These messages keep their numbers, which may have gaps. */
 static void put_unacknowledged(struct devices *devices, struct device *device)
 {
     for (uint64_t number = device->flight.oldest; number < device->flight.next; number++) {
@@ -499,7 +545,10 @@ static void put_unacknowledged(struct devices *devices, struct device *device)
 
         if (message == NULL)
             continue;
-        devices->protocol->put(devices, message->row, number, true);
+        workload_batch_add(&devices->run->workload, devices->writer->number, message->row, 1,
+                           devices->batch);
+        devices->protocol->put(devices, device, number, true);
+        devices->batch->count = 0;
         devices->writer->messages.sent_again++;
     }
     device->own.must_resend = false;
@@ -507,19 +556,12 @@ static void put_unacknowledged(struct devices *devices, struct device *device)
 
 static void write_own(struct devices *devices, struct device *device)
 {
-    enum err err;
-
-    devices->now_ns = clk_now_ns();
-    if (flight_is_empty(&device->flight))
-        device->heard_ns = devices->now_ns;
-    bytes_clear(&devices->out);
+    begin_write(devices, device);
     if (device->own.must_resend)
         put_unacknowledged(devices, device);
     else
         put_new(devices, device);
-    err = channel_send(&device->channel, &devices->out);
-    if (err != ERR_OK)
-        drop(devices, device, err);
+    end_write(devices, device);
 }
 
 /* Queue the devices whose places in the schedule have come. Returns the time until the next. */
@@ -637,8 +679,9 @@ static enum err prepare(struct devices *devices)
         return err_set(ERR_IO, "%s has no address", run->roster.nodes[0].host);
     devices->all = calloc(count, sizeof *devices->all);
     devices->again = calloc((size_t)count * run->plan.in_flight, sizeof *devices->again);
-    if (devices->all == NULL || devices->again == NULL ||
-        !workload_scribe_init(&devices->scribe, &run->workload, number))
+    devices->batch = calloc(1, sizeof *devices->batch);
+    if (devices->all == NULL || devices->again == NULL || devices->batch == NULL ||
+        !scribe_init(&devices->scribe, &run->workload))
         return err_set(ERR_NO_MEMORY, "%u connections", count);
     for (; devices->count < count; devices->count++) {
         struct device *device = &devices->all[devices->count];
@@ -657,8 +700,6 @@ static enum err prepare(struct devices *devices)
 
 static const struct devices_protocol *protocol_of(const struct plan *plan)
 {
-    if (plan_is_independent(plan->workload))
-        return &devices_mqtt_independent;
     return plan->protocol == PLAN_MQTT ? &devices_mqtt : &devices_native;
 }
 
@@ -685,10 +726,10 @@ void devices_writer(struct run_writer *writer)
     }
     if (devices.epoll >= 0)
         (void)close(devices.epoll);
-    workload_scribe_fini(&devices.scribe);
+    scribe_fini(&devices.scribe);
     bytes_fini(&devices.in);
     bytes_fini(&devices.out);
-    bytes_fini(&devices.text);
+    free(devices.batch);
     free(devices.again);
     free(devices.all);
 }

@@ -10,7 +10,7 @@
 #include "loadgen/channel.h"
 #include "loadgen/flight.h"
 #include "loadgen/run.h"
-#include "loadgen/workload.h"
+#include "loadgen/scribe.h"
 
 enum {
     ADDRESSES_MAX = 4 * ROSTER_NODES_MAX,
@@ -71,7 +71,8 @@ struct devices {
     bool independent; /* See plan_is_independent(). `row` then only counts the messages. */
     uint64_t slot;    /* The first place in the schedule whose device has not been woken. */
     struct scribe scribe;
-    struct bytes in, out, text;
+    struct workload_batch *batch; /* Owned: the rows of this write that are not yet in `out`. */
+    struct bytes in, out;
 };
 
 /** If one of these functions fails, the connection is closed and the device moves to the next
@@ -79,15 +80,16 @@ struct devices {
 struct devices_protocol {
     /* Send the first request of the handshake. */
     enum err (*begin_handshake)(struct devices *devices, struct device *device);
-    /* Append the message of a row to `out`. */
-    void (*put)(struct devices *devices, uint64_t row, uint64_t number, bool is_resent);
+    /* Append a message for each row of `batch` to `out`, with the numbers from `number` on. */
+    void (*put)(struct devices *devices, const struct device *device, uint64_t number,
+                bool is_resent);
     /* Handle the first response in `bytes`, and return its size. ERR_END means that it is
      * incomplete. */
     enum err (*take)(struct devices *devices, struct device *device, struct slice bytes,
                      size_t *ret_size);
 };
 
-extern const struct devices_protocol devices_native, devices_mqtt, devices_mqtt_independent;
+extern const struct devices_protocol devices_native, devices_mqtt;
 
 /** Return the token with which a device logs in, or NULL. */
 const char *devices_token(const struct devices *devices, const struct device *device);

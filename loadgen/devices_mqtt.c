@@ -11,8 +11,12 @@
 #include "client/common/formats/mqtt_packet.h"
 #include "loadgen/devices.h"
 
+#define LINES_TOPIC "load"
+
 enum { IDS = UINT16_MAX }; /* Packet identifiers are 1 to IDS. */
-enum { PUBACK_SIZE = 4, PUBLISH_EXTRA = 7, FLAG_QOS_1 = 2, FLAG_DUPLICATE = 8 };
+enum { PUBACK_SIZE = 4, FLAG_QOS_1 = 2, FLAG_DUPLICATE = 8 };
+/* The fixed header, the size of the topic, the packet identifier, and the topic of a line. */
+enum { PUBLISH_EXTRA = 3 + 2 + 2 + sizeof LINES_TOPIC };
 
 static_assert(2 * PLAN_MQTT_IN_FLIGHT_MAX <= IDS, "the numbers of a flight have different ids");
 
@@ -40,55 +44,57 @@ static uint16_t id_of(uint64_t number)
     return (uint16_t)(number % IDS + 1);
 }
 
-static void put(struct devices *devices, uint64_t row, uint64_t number, bool is_resent)
+static uint16_t next_id(uint16_t id)
 {
-    struct mqtt_publish publish = {
-        .topic = slice_from_text("load"), .id = id_of(number), .qos = 1, .duplicate = is_resent};
-    struct bytes *text = &devices->text;
-
-    bytes_clear(text);
-    workload_scribe_put(&devices->scribe, row, text);
-    devices->out.failed |= text->failed;
-    if (text->failed)
-        return;
-    publish.payload = (struct slice){(const char *)text->data, text->size};
-    if (devices->run->workload.as_json) {
-        const char *space = memchr(text->data, ' ', text->size);
-
-        publish.topic =
-            (struct slice){publish.payload.data, (size_t)(space - publish.payload.data)};
-        publish.payload = (struct slice){space + 1, text->size - publish.topic.size - 1};
-    }
-    mqtt_packet_put_publish(&devices->out, MQTT_V311, &publish);
+    return id == IDS ? 1 : (uint16_t)(id + 1);
 }
 
-/* This formats the packet in place, since copying it through mqtt_packet_put_publish() takes a
- * third of the generator's CPU time. */
-static void put_independent(struct devices *devices, uint64_t row, uint64_t number, bool is_resent)
+/* Write the fixed header of a packet whose body begins two bytes after it, and return its end. */
+static char *end_packet(char *packet, char *end, uint8_t first_byte)
 {
-    char *packet = (char *)bytes_add(&devices->out, PUBLISH_EXTRA + WORKLOAD_MESSAGE_MAX);
-    uint16_t id = htons(id_of(number));
-    char *body, *at;
-    size_t size;
+    size_t size = (size_t)(end - packet) - 2;
 
-    static_assert(PUBLISH_EXTRA + WORKLOAD_MESSAGE_MAX < 1 << 14, "a size takes at most two bytes");
+    static_assert(PUBLISH_EXTRA + SCRIBE_ROW_MAX < 1 << 14, "a size takes at most two bytes");
+    packet[0] = (char)first_byte;
+    packet[1] = (char)size;
+    if (size < 0x80)
+        return end;
+    memmove(packet + 3, packet + 2, size);
+    packet[1] = (char)(size | 0x80);
+    packet[2] = (char)(size >> 7);
+    return end + 1;
+}
+
+/* This formats the packets in place, since copying them through mqtt_packet_put_publish() takes a
+ * third of the generator's CPU time. JSON has its series as the topic. Line protocol has it in the
+ * payload. */
+static void put(struct devices *devices, const struct device *device, uint64_t number,
+                bool is_resent)
+{
+    const struct workload_batch *batch = devices->batch;
+    struct scribe *scribe = &devices->scribe;
+    uint8_t first_byte = MQTT_PUBLISH << 4 | FLAG_QOS_1 | (is_resent ? FLAG_DUPLICATE : 0);
+    bool as_json = devices->run->workload.as_json;
+    uint32_t count = batch->count;
+    uint16_t id = id_of(number);
+    char *packet = (char *)bytes_add(&devices->out, count * (PUBLISH_EXTRA + scribe->row_size_max));
+
+    (void)device;
     if (packet == NULL)
         return;
-    body = packet + 2;
-    at = workload_scribe_topic(&devices->scribe, row, body + 2);
-    body[0] = 0;
-    body[1] = (char)(at - body - 2);
-    at = workload_scribe_json(&devices->scribe, row, mempcpy(at, &id, sizeof id));
-    size = (size_t)(at - body);
-    packet[0] = (char)(MQTT_PUBLISH << 4 | FLAG_QOS_1 | (is_resent ? FLAG_DUPLICATE : 0));
-    packet[1] = (char)size;
-    if (size >= 0x80) {
-        memmove(body + 1, body, size);
-        packet[1] = (char)(size | 0x80);
-        packet[2] = (char)(size >> 7);
-        at++;
+    for (uint32_t i = 0; i < count; i++, id = next_id(id)) {
+        char *topic = packet + 4;
+        char *at = as_json ? scribe_put_series(scribe, batch->series[i], topic)
+                           : stpcpy(topic, LINES_TOPIC);
+        uint16_t topic_size = htons((uint16_t)(at - topic)), sent_id = htons(id);
+
+        memcpy(packet + 2, &topic_size, sizeof topic_size);
+        at = mempcpy(at, &sent_id, sizeof sent_id);
+        if (!as_json)
+            at = scribe_put_series(scribe, batch->series[i], at);
+        packet = end_packet(packet, scribe_put_values(scribe, batch, i, at), first_byte);
     }
-    devices->out.size = (size_t)(at - (char *)devices->out.data);
+    devices->out.size = (size_t)(packet - (char *)devices->out.data);
 }
 
 static enum err take_connack(struct devices *devices, struct device *device,
@@ -115,13 +121,14 @@ static enum err take_connack(struct devices *devices, struct device *device,
 /* Count the PUBACKs at the start of `bytes` that acknowledge the messages from `number` on. */
 static uint32_t count_pubacks(struct slice bytes, uint64_t number)
 {
-    const uint8_t *at = (const uint8_t *)bytes.data;
     uint32_t count = 0;
 
-    while (count < bytes.size / PUBACK_SIZE && at[0] == MQTT_PUBACK << 4 && at[1] == 2 &&
-           (at[2] << 8 | at[3]) == id_of(number + count)) {
-        at += PUBACK_SIZE;
-        count++;
+    for (uint16_t id = id_of(number); count < bytes.size / PUBACK_SIZE; id = next_id(id), count++) {
+        uint32_t packet;
+
+        memcpy(&packet, bytes.data + (size_t)count * PUBACK_SIZE, sizeof packet);
+        if (ntohl(packet) != ((uint32_t)MQTT_PUBACK << 28 | 2 << 16 | id))
+            break;
     }
     return count;
 }
@@ -164,5 +171,3 @@ static enum err take(struct devices *devices, struct device *device, struct slic
 
 const struct devices_protocol devices_mqtt = {
     .begin_handshake = begin_handshake, .put = put, .take = take};
-const struct devices_protocol devices_mqtt_independent = {
-    .begin_handshake = begin_handshake, .put = put_independent, .take = take};

@@ -5,6 +5,7 @@
 #include "client/common/protocol/message.h"
 #include "loadgen/devices.h"
 #include "storage/base/clk.h"
+#include "storage/base/crc32c.h"
 
 static size_t begin_frame(struct bytes *out)
 {
@@ -51,13 +52,43 @@ static enum err begin_handshake(struct devices *devices, struct device *device)
     return send_request(devices, device, FRAME_HELLO);
 }
 
-static void put(struct devices *devices, uint64_t row, uint64_t number, bool is_resent)
+/* Append a ROW frame for each row. The checksums come last, because a processor stalls when it
+ * loads bytes that it has just stored in smaller pieces. */
+static void put_text(struct devices *devices, uint64_t number)
 {
-    size_t at = begin_frame(&devices->out);
+    enum { SUMMED_AT = offsetof(struct frame_header, size) };
+    const struct workload_batch *batch = devices->batch;
+    struct scribe *scribe = &devices->scribe;
+    struct frame_header header = {.magic = FRAME_MAGIC, .type = FRAME_ROW};
+    uint32_t count = batch->count;
+    char *frames[WORKLOAD_BATCH_MAX + 1];
 
-    (void)is_resent;
-    workload_scribe_put(&devices->scribe, row, &devices->out);
-    end_frame(&devices->out, at, FRAME_ROW, number);
+    frames[0] = (char *)bytes_add(&devices->out, count * (sizeof header + scribe->row_size_max));
+    if (frames[0] == NULL)
+        return;
+    for (uint32_t i = 0; i < count; i++) {
+        char *line = frames[i] + sizeof header;
+
+        frames[i + 1] =
+            scribe_put_values(scribe, batch, i, scribe_put_series(scribe, batch->series[i], line));
+        header.size = (uint32_t)(frames[i + 1] - line);
+        header.request = number + i;
+        memcpy(frames[i], &header, sizeof header);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t crc =
+            crc32c(0, frames[i] + SUMMED_AT, (size_t)(frames[i + 1] - frames[i]) - SUMMED_AT);
+
+        memcpy(frames[i] + offsetof(struct frame_header, crc), &crc, sizeof crc);
+    }
+    devices->out.size = (size_t)(frames[count] - (char *)devices->out.data);
+}
+
+static void put(struct devices *devices, const struct device *device, uint64_t number,
+                bool is_resent)
+{
+    (void)device, (void)is_resent;
+    put_text(devices, number);
 }
 
 static enum err take_error(struct devices *devices, struct device *device, uint64_t number,
@@ -80,7 +111,7 @@ static enum err take_error(struct devices *devices, struct device *device, uint6
         }
         return err_set(err, "%s", text);
     }
-    if (!flight_take(&device->flight, number, &message))
+    if (flight_take(&device->flight, number, 1, &message) == 0)
         return devices_misnumbered(devices, number);
     run_error(devices->writer, (enum millrace_code)err, text);
     if (error->retry_ms == 0) {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 
 bool flight_init(struct flight *flight, uint32_t most, uint64_t first)
 {
@@ -27,12 +28,16 @@ uint32_t flight_available(const struct flight *flight)
     return slots < flight->left ? slots : flight->left;
 }
 
-uint64_t flight_add(struct flight *flight, struct flight_message message)
+void flight_add(struct flight *flight, struct flight_message first, uint32_t count)
 {
-    DCHECK(flight_available(flight) > 0);
-    flight->left--;
-    flight->slots[flight->next & flight->mask] = message;
-    return flight->next++;
+    struct flight_message *slots = flight->slots;
+    uint32_t next = (uint32_t)flight->next, mask = flight->mask;
+
+    CHECK(count <= flight_available(flight));
+    for (uint32_t i = 0; i < count; i++)
+        slots[(next + i) & mask] = (struct flight_message){first.row + i, first.since_ns};
+    flight->left -= count;
+    flight->next += count;
 }
 
 const struct flight_message *flight_find(const struct flight *flight, uint64_t number)
@@ -42,16 +47,30 @@ const struct flight_message *flight_find(const struct flight *flight, uint64_t n
     return number >= flight->oldest && number < flight->next && slot->since_ns != 0 ? slot : NULL;
 }
 
-bool flight_take(struct flight *flight, uint64_t number, struct flight_message *ret_message)
+uint32_t flight_take(struct flight *flight, uint64_t number, uint32_t count_max,
+                     struct flight_message *ret_first)
 {
-    const struct flight_message *message = flight_find(flight, number);
+    const struct flight_message *found = flight_find(flight, number);
+    struct flight_message *slots = flight->slots, first;
+    uint32_t count = 0, mask = flight->mask;
 
-    if (message == NULL)
-        return false;
-    *ret_message = *message;
-    flight->slots[number & flight->mask].since_ns = 0;
-    flight->left++;
-    while (!flight_is_empty(flight) && flight->slots[flight->oldest & flight->mask].since_ns == 0)
-        flight->oldest++;
-    return true;
+    if (found == NULL || count_max == 0)
+        return 0;
+    first = *found;
+    count_max = (uint32_t)min_u64(count_max, flight->next - number);
+    for (; count < count_max; count++) {
+        struct flight_message *slot = &slots[(number + count) & mask];
+
+        if (slot->since_ns != first.since_ns || slot->row != first.row + count)
+            break;
+        slot->since_ns = 0;
+    }
+    flight->left += count;
+    if (number == flight->oldest) {
+        flight->oldest += count;
+        while (!flight_is_empty(flight) && slots[flight->oldest & mask].since_ns == 0)
+            flight->oldest++;
+    }
+    *ret_first = first;
+    return count;
 }

@@ -34,10 +34,14 @@ bool flight_init(struct flight *flight, uint32_t most, uint64_t first);
 void flight_fini(struct flight *flight);
 /** Return how many messages may be added now. */
 uint32_t flight_available(const struct flight *flight);
-/** Add a message, and return its number. flight_available() must not be 0. */
-uint64_t flight_add(struct flight *flight, struct flight_message message);
-/** Remove a message. Returns false if its number was never assigned, or was removed before. */
-bool flight_take(struct flight *flight, uint64_t number, struct flight_message *ret_message);
+/** Add `count` messages with consecutive rows, which get the numbers from flight->next on. `count`
+ * is at most flight_available(). */
+void flight_add(struct flight *flight, struct flight_message first, uint32_t count);
+/** Remove the message with this number, and those after it that have consecutive rows and the same
+ * start, up to `count_max` in all. Returns how many. That is 0 if the number was never assigned, or
+ * was removed before. */
+uint32_t flight_take(struct flight *flight, uint64_t number, uint32_t count_max,
+                     struct flight_message *ret_first);
 /** Return a message that is in flight, or NULL. It is borrowed until the next change. */
 const struct flight_message *flight_find(const struct flight *flight, uint64_t number);
 

@@ -7,9 +7,10 @@
 #include "client/common/formats/line_protocol.h"
 #include "loadgen/channel.h"
 #include "loadgen/run.h"
-#include "loadgen/workload.h"
+#include "loadgen/scribe.h"
 #include "storage/base/bytes.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 
 enum { ANSWER_MAX = 64 * 1024, HEAD_MAX = 1024, RECONNECT_US = 50000 };
 
@@ -19,6 +20,7 @@ struct http {
     uint32_t node;
     struct bytes request; /* HEAD_MAX bytes of room for the head, then the body. */
     struct scribe scribe;
+    struct workload_batch batch;
     uint64_t answered_ns; /* When the last answer came. */
     struct bytes answer;
     bool last; /* The node takes no more requests on this connection. */
@@ -165,8 +167,8 @@ static void count(struct http *http, uint64_t first, uint32_t rows, uint64_t poi
 
     run_count(writer, rows, points, 1);
     histogram_record(&writer->latency, http->answered_ns - since_ns);
-    for (uint64_t row = first; writer->run->plan.verify && row < first + rows; row++)
-        ledger_acknowledge(&writer->ledger, row);
+    if (writer->run->plan.verify)
+        ledger_acknowledge_many(&writer->ledger, first, rows);
 }
 
 /* Wait for the rows of the next request. Returns their number; 0: the run is over. */
@@ -200,8 +202,12 @@ static void generate(struct http *http)
         uint64_t since_ns;
 
         clear_request(http);
-        for (uint32_t i = 0; i < rows; i++)
-            workload_scribe_put(&http->scribe, row + i, &http->request);
+        for (uint32_t i = 0; i < rows; i += WORKLOAD_BATCH_MAX) {
+            http->batch.count = 0;
+            workload_batch_add(&writer->run->workload, writer->number, row + i,
+                               min_u32(rows - i, WORKLOAD_BATCH_MAX), &http->batch);
+            scribe_put_lines(&http->scribe, &http->batch, &http->request);
+        }
         if (plan->verify && ledger_reserve(&writer->ledger, row + rows) != ERR_OK)
             http->request.failed = true;
         if (http->request.failed) {
@@ -267,7 +273,7 @@ void http_writer(struct run_writer *writer)
     struct http *http = calloc(1, sizeof *http);
 
     if (http == NULL ||
-        !workload_scribe_init(&http->scribe, &writer->run->workload, writer->number)) {
+        !scribe_init(&http->scribe, &writer->run->workload)) {
         free(http);
         run_error(writer, MILLRACE_NO_MEMORY, "no memory for a writer");
         return;
@@ -280,7 +286,7 @@ void http_writer(struct run_writer *writer)
     else
         generate(http);
     channel_close(&http->channel);
-    workload_scribe_fini(&http->scribe);
+    scribe_fini(&http->scribe);
     bytes_fini(&http->request);
     bytes_fini(&http->answer);
     free(http);

@@ -34,6 +34,16 @@ void ledger_acknowledge(struct ledger *ledger, uint64_t row)
     chunk->acknowledged[bit / 64] |= 1ull << bit % 64;
 }
 
+void ledger_acknowledge_many(struct ledger *ledger, uint64_t row, uint32_t count)
+{
+    for (uint64_t end = row + count; row < end; row += 64 - row % 64) {
+        struct ledger_chunk *chunk = ledger->chunks[row / LEDGER_CHUNK_ROWS];
+        uint64_t bits = end - row < 64 ? (1ull << (end - row)) - 1 : UINT64_MAX;
+
+        chunk->acknowledged[row % LEDGER_CHUNK_ROWS / 64] |= bits << row % 64;
+    }
+}
+
 bool ledger_read(struct ledger *ledger, uint64_t row)
 {
     uint64_t at = row / LEDGER_CHUNK_ROWS;

@@ -37,6 +37,8 @@ struct ledger_count {
 MUST_CHECK enum err ledger_reserve(struct ledger *ledger, uint64_t rows);
 void ledger_fini(struct ledger *ledger);
 void ledger_acknowledge(struct ledger *ledger, uint64_t row);
+/** The same for `count` rows from `row` on. */
+void ledger_acknowledge_many(struct ledger *ledger, uint64_t row, uint32_t count);
 /** Note that a row was read back. False: it was before, or it was never reserved. */
 bool ledger_read(struct ledger *ledger, uint64_t row);
 /** Forget what was read back, to read it again. */

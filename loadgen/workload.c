@@ -5,9 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 #include "storage/base/rand.h"
-#include "storage/text/decimal.h"
 
 enum {
     LATE_BANDS = 6,
@@ -229,11 +230,15 @@ static inline int64_t scheduled_time(const struct workload *workload, uint32_t w
     return workload_slot_ns(workload, band, slot) + (int64_t)(chance * workload->step_ns >> 32);
 }
 
+static int64_t device_time(const struct workload *workload, uint64_t row)
+{
+    return workload->start_ns + (int64_t)(row >> WORKLOAD_SERIES_BITS) * NS_PER_MS;
+}
+
 int64_t workload_time(const struct workload *workload, uint32_t writer, uint64_t row)
 {
-    if (plan_is_independent(workload->kind))
-        return workload->start_ns + (int64_t)(row >> WORKLOAD_SERIES_BITS) * NS_PER_MS;
-    return scheduled_time(workload, writer, row);
+    return plan_is_independent(workload->kind) ? device_time(workload, row)
+                                               : scheduled_time(workload, writer, row);
 }
 
 static inline int64_t value_of(const struct workload *workload, uint32_t series, uint64_t row,
@@ -273,186 +278,59 @@ bool workload_locate(const struct workload *workload, int64_t time_ns, uint32_t 
     return false;
 }
 
-/* ---- Rows as line protocol ------------------------------------------------------------------- */
+/* ---- Batches --------------------------------------------------------------------------------- */
 
-/* Bytes that the parts of a line may take, with room for whole pieces. */
-enum { HEAD_MAX = WORKLOAD_TAGS_MAX * 64, FIELD_MAX = 64, TIME_MAX = 64 };
-enum { EIGHT_DIGITS = 100000000 };
+static_assert((WORKLOAD_WHOLE_MAX + 1) * 100 <= INT16_MAX, "a batch holds any value");
 
-#define SET_PIECE(piece, ...) \
-    ((piece)->size = (uint8_t)snprintf((piece)->text, sizeof(piece)->text, __VA_ARGS__))
-
-bool workload_scribe_init(struct scribe *scribe, const struct workload *workload, uint32_t writer)
+/* The series of consecutive rows. Within a round, or within a group of neighbors, each is a fixed
+ * step from the one before, so only the first needs a division. */
+static void fill_scheduled_series(const struct workload *workload, uint32_t writer, uint64_t row,
+                                  uint32_t count, uint32_t *ret_series)
 {
-    const char *opening = plan_is_independent(workload->kind) ? "{" : " {";
-    char room[16];
+    uint32_t own = own_series(workload, writer), writers = workload->writers;
 
-    *scribe = (struct scribe){
-        .workload = workload, .writer = writer, .time_high = UINT64_MAX, .ending_ms = UINT64_MAX};
-    for (uint32_t f = 0; f < workload->fields; f++) {
-        const char *name = workload_field(workload, f, room);
+    for (uint32_t i = 0; i < count;) {
+        uint32_t place = (uint32_t)((row + i) % own), first = 0, size = own, step = 1, at = place;
 
-        if (workload->as_json)
-            SET_PIECE(&scribe->fields[f], "%s\"%s\":", f == 0 ? opening : ",", name);
-        else
-            SET_PIECE(&scribe->fields[f], "%c%s=", f == 0 ? ' ' : ',', name);
+        if (workload->kind == WORKLOAD_SENSORS) {
+            first = place - place % NEIGHBOURS;
+            size = min_u32(own - first, NEIGHBOURS);
+            step = STRIDE % size;
+            at = jittered(workload, own, row + i) - first;
+        }
+        for (uint32_t end = min_u32(count, i + first + size - place); i < end; i++) {
+            ret_series[i] = (first + at) * writers + writer;
+            at = at + step >= size ? at + step - size : at + step;
+        }
     }
-    for (uint32_t i = 0; i <= WORKLOAD_WHOLE_MAX; i++)
-        SET_PIECE(&scribe->wholes[i], "%u%c", i, workload_is_integer(workload) ? 'i' : '.');
-    for (uint32_t i = 0; i < 100; i++)
-        (void)snprintf(scribe->hundredths[i], sizeof scribe->hundredths[i], "%02u", i);
-    if (workload->kind == WORKLOAD_TSBS) {
-        scribe->heads = calloc(workload->series / workload->writers + 1, sizeof *scribe->heads);
-        return scribe->heads != NULL;
+}
+
+void workload_batch_add(const struct workload *workload, uint32_t writer, uint64_t row,
+                        uint32_t count, struct workload_batch *batch)
+{
+    /* Without a copy, the compiler must assume that each store has changed the workload. */
+    const struct workload copy = *workload;
+    uint32_t *series = &batch->series[batch->count];
+    int64_t *times_ns = &batch->times_ns[batch->count];
+    int16_t *values = &batch->values[batch->count * copy.fields];
+
+    CHECK(count <= WORKLOAD_BATCH_MAX - batch->count);
+    batch->count += count;
+    if (plan_is_independent(copy.kind)) {
+        for (uint32_t i = 0; i < count; i++) {
+            series[i] = device_series(row + i);
+            times_ns[i] = device_time(&copy, row + i);
+        }
+    } else {
+        if (copy.kind != WORKLOAD_RANDOM)
+            fill_scheduled_series(&copy, writer, row, count, series);
+        for (uint32_t i = 0; copy.kind == WORKLOAD_RANDOM && i < count; i++)
+            series[i] = scheduled_series(&copy, writer, row + i);
+        for (uint32_t i = 0; i < count; i++)
+            times_ns[i] = scheduled_time(&copy, writer, row + i);
     }
-    SET_PIECE(&scribe->before, "%s%s", workload_table(workload),
-              workload->as_json ? "/d" : ",device=d");
-    if (workload->run[0] != '\0')
-        SET_PIECE(&scribe->after, "," WORKLOAD_RUN_TAG "=%s", workload->run);
-    return true;
-}
-
-void workload_scribe_fini(struct scribe *scribe)
-{
-    if (scribe->heads == NULL)
-        return;
-    for (uint32_t i = 0; i <= scribe->workload->series / scribe->workload->writers; i++)
-        free(scribe->heads[i]);
-    free(scribe->heads);
-}
-
-static char *put_piece(char *out, const struct scribe_piece *piece)
-{
-    memcpy(out, piece, sizeof *piece);
-    return out + piece->size;
-}
-
-/* The eight digits of a value below EIGHT_DIGITS, as bytes from 0 to 9 in the order of the text.
- * Each step splits all parts of the word at once: into fours, into pairs, into digits. The products
- * divide by 100 and by 10, exactly for parts of that size. */
-static inline uint64_t eight_digits(uint32_t value)
-{
-    uint64_t word = value / 10000 | (uint64_t)(value % 10000) << 32;
-    uint64_t high = word * 5243 >> 19 & 0x0000007f0000007fu;
-
-    word = high | (word - high * 100) << 16;
-    high = word * 103 >> 10 & 0x000f000f000f000fu;
-    return high | (word - high * 10) << 8;
-}
-
-/* Append the digits without leading zeros, but at least `count_min` of them. Writes eight bytes. */
-static inline char *put_digits(char *out, uint64_t digits, unsigned count_min)
-{
-    unsigned zeros = (unsigned)__builtin_ctzll(digits | UINT64_C(1) << (64 - 8 * count_min)) / 8;
-    uint64_t text = (digits | DECIMAL_ZEROS) >> 8 * zeros;
-
-    memcpy(out, &text, sizeof text);
-    return out + sizeof text - zeros;
-}
-
-static inline char *put_number(char *out, uint32_t value)
-{
-    if (value < EIGHT_DIGITS)
-        return put_digits(out, eight_digits(value), 1);
-    out = put_digits(out, eight_digits(value / EIGHT_DIGITS), 1);
-    return put_digits(out, eight_digits(value % EIGHT_DIGITS), 8);
-}
-
-static char *put_head(struct scribe *scribe, uint32_t series, char *out)
-{
-    struct workload_tag tags[WORKLOAD_TAGS_MAX];
-    const char *start = out;
-    uint32_t count;
-    char **known;
-
-    if (scribe->heads == NULL)
-        return put_piece(put_number(put_piece(out, &scribe->before), series), &scribe->after);
-    known = &scribe->heads[series / scribe->workload->writers];
-    if (*known != NULL)
-        return stpcpy(out, *known);
-    count = workload_tags(scribe->workload, series, tags);
-    out = stpcpy(out, workload_table(scribe->workload));
-    for (uint32_t i = 0; i < count; i++) {
-        *out++ = ',';
-        out = stpcpy(out, tags[i].name);
-        *out++ = '=';
-        out = stpcpy(out, tags[i].value);
+    for (uint32_t f = 0; f < copy.fields; f++) {
+        for (uint32_t i = 0; i < count; i++)
+            values[i * copy.fields + f] = (int16_t)value_of(&copy, series[i], row + i, f);
     }
-    *known = strdup(start); /* Without memory it is made again. */
-    return out;
-}
-
-static inline char *put_value(const struct scribe *scribe, char *out, int64_t value, bool integer)
-{
-    uint32_t amount = (uint32_t)llabs(value);
-    const struct scribe_number *whole = &scribe->wholes[integer ? amount : amount / 100];
-    size_t size = whole->size;
-
-    if (value < 0)
-        *out++ = '-';
-    memcpy(out, whole, sizeof *whole);
-    if (integer)
-        return out + size;
-    memcpy(out + size, scribe->hundredths[amount % 100], 2);
-    return out + size + 2;
-}
-
-static char *put_time(struct scribe *scribe, uint64_t time_ns, char *out)
-{
-    if (time_ns / EIGHT_DIGITS != scribe->time_high) {
-        scribe->time_high = time_ns / EIGHT_DIGITS;
-        SET_PIECE(&scribe->time, "%s%llu", scribe->workload->as_json ? ",\"ts\":" : " ",
-                  (unsigned long long)scribe->time_high);
-    }
-    out = put_piece(out, &scribe->time);
-    return put_digits(out, eight_digits((uint32_t)(time_ns % EIGHT_DIGITS)), 8);
-}
-
-void workload_scribe_put(struct scribe *scribe, uint64_t row, struct bytes *out)
-{
-    /* A copy, since each byte of text that is stored could otherwise have changed the original. */
-    const struct workload copy = *scribe->workload, *workload = &copy;
-    uint32_t series = scheduled_series(workload, scribe->writer, row);
-    char *at = (char *)bytes_add(out, HEAD_MAX + workload->fields * FIELD_MAX + TIME_MAX);
-
-    if (at == NULL)
-        return;
-    at = put_head(scribe, series, at);
-    for (uint32_t f = 0; f < workload->fields; f++)
-        at = put_value(scribe, put_piece(at, &scribe->fields[f]),
-                       value_of(workload, series, row, f), workload_is_integer(workload));
-    at = put_time(scribe, (uint64_t)scheduled_time(workload, scribe->writer, row), at);
-    *at++ = workload->as_json ? '}' : '\n';
-    out->size = (size_t)(at - (char *)out->data);
-}
-
-/* ---- Messages of independent devices --------------------------------------------------------- */
-
-char *workload_scribe_topic(const struct scribe *scribe, uint64_t row, char *out)
-{
-    return put_number(put_piece(out, &scribe->before), device_series(row));
-}
-
-static void set_ending(struct scribe *scribe, uint64_t after_ms)
-{
-    uint64_t time_ms = (uint64_t)scribe->workload->start_ns / NS_PER_MS + after_ms;
-    char *at = stpcpy(scribe->ending.text, ",\"ts\":");
-
-    at = put_number(at, (uint32_t)(time_ms / EIGHT_DIGITS));
-    at = put_digits(at, eight_digits((uint32_t)(time_ms % EIGHT_DIGITS)), 8);
-    *at++ = '}';
-    scribe->ending.size = (uint8_t)(at - scribe->ending.text);
-    scribe->ending_ms = after_ms;
-}
-
-char *workload_scribe_json(struct scribe *scribe, uint64_t row, char *out)
-{
-    const struct workload *workload = scribe->workload;
-
-    if (row >> WORKLOAD_SERIES_BITS != scribe->ending_ms)
-        set_ending(scribe, row >> WORKLOAD_SERIES_BITS);
-    for (uint32_t f = 0; f < workload->fields; f++)
-        out = put_value(scribe, put_piece(out, &scribe->fields[f]),
-                        value_of(workload, device_series(row), row, f), false);
-    return put_piece(out, &scribe->ending);
 }

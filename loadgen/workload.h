@@ -24,7 +24,6 @@
 #include <stdint.h>
 
 #include "loadgen/plan.h"
-#include "storage/base/bytes.h"
 
 #define WORKLOAD_BAND_NS INT64_C(600000000000)
 #define WORKLOAD_RUN_TAG "run"
@@ -97,55 +96,22 @@ int64_t workload_value(const struct workload *workload, uint32_t series, uint64_
 bool workload_locate(const struct workload *workload, int64_t time_ns, uint32_t *ret_writer,
                      uint64_t *ret_row);
 
-/* ---- Rows as line protocol ------------------------------------------------------------------- */
+/* ---- Batches --------------------------------------------------------------------------------- */
 
-/*
- * The rows of one writer as line protocol, at little cost.
- *
- * Thread   That of the writer.
- */
+enum { WORKLOAD_BATCH_MAX = 256 };
 
-/** A short text, which is copied whole: that is faster than a copy of its size. */
-struct scribe_piece {
-    char text[31];
-    uint8_t size;
+/** Rows that are computed together, which saves most of the divisions. It is too large for the
+ * stack, and is emptied by setting `count` to 0. */
+struct workload_batch {
+    uint32_t count;
+    uint32_t series[WORKLOAD_BATCH_MAX];
+    int64_t times_ns[WORKLOAD_BATCH_MAX];
+    /* What workload_value() returns, for all fields of one row after those of another. */
+    int16_t values[WORKLOAD_BATCH_MAX * PLAN_FIELDS_MAX];
 };
 
-/** The same for the whole part of a value, with the point or the "i" that follows it. */
-struct scribe_number {
-    char text[7];
-    uint8_t size;
-};
-
-struct scribe {
-    const struct workload *workload; /* Borrowed until workload_scribe_fini(). */
-    uint32_t writer;
-    /* Owned. Table and tags of each series of this writer, made on first use. NULL where series
-     * differ only by their number, which then stands between `before` and `after`. */
-    char **heads;
-    struct scribe_piece before, after;
-    struct scribe_piece fields[PLAN_FIELDS_MAX]; /* " name=" or ",name=". */
-    struct scribe_number wholes[WORKLOAD_WHOLE_MAX + 1];
-    char hundredths[100][4];
-    uint64_t time_high;         /* The last time without its last 8 digits. */
-    struct scribe_piece time;   /* A space, and that number. */
-    uint64_t ending_ms;         /* Independent devices: the last row's time after the start. */
-    struct scribe_piece ending; /* The end of its JSON, from the timestamp on. */
-};
-
-/** False: no memory, and nothing to free. */
-bool workload_scribe_init(struct scribe *scribe, const struct workload *workload, uint32_t writer);
-void workload_scribe_fini(struct scribe *scribe);
-/** Append the line of a row with its end, or its topic, a space and its JSON. Without
- * memory out->failed is set. */
-void workload_scribe_put(struct scribe *scribe, uint64_t row, struct bytes *out);
-
-/* The space that the next two functions need together, for a row of any size. */
-enum { WORKLOAD_MESSAGE_MAX = 128 + 24 * PLAN_FIELDS_MAX };
-
-/** Write the topic or the JSON of an independent device's row, and return its end. Such rows are
- * not for workload_scribe_put(). */
-char *workload_scribe_topic(const struct scribe *scribe, uint64_t row, char *out);
-char *workload_scribe_json(struct scribe *scribe, uint64_t row, char *out);
+/** Append `count` rows of a writer, from number `row` on. The batch must have space for them. */
+void workload_batch_add(const struct workload *workload, uint32_t writer, uint64_t row,
+                        uint32_t count, struct workload_batch *batch);
 
 #endif

@@ -123,3 +123,23 @@ Test(ledger, counts_what_a_plain_list_says)
     cr_assert_eq(expect(plain.acknowledged, plain.read, plain.lost, plain.unknown).first_lost,
                  plain.first_lost);
 }
+
+Test(ledger, a_range_acknowledges_its_rows_and_no_others)
+{
+    static struct ledger ranged;
+
+    for (uint64_t first = LEDGER_CHUNK_ROWS - 66; first < LEDGER_CHUNK_ROWS - 61; first++) {
+        for (uint32_t rows = 0; rows <= 132; rows += rows % 64 == 4 ? 57 : 1) {
+            struct ledger_count count;
+
+            cr_assert_eq(ledger_reserve(&ranged, first + 200), ERR_OK);
+            ledger_acknowledge_many(&ranged, first, rows);
+            count = ledger_count(&ranged);
+            cr_assert_eq(count.acknowledged, rows);
+            for (uint64_t row = first; row < first + rows; row++)
+                (void)ledger_read(&ranged, row);
+            cr_assert_eq(ledger_count(&ranged).lost, 0);
+            ledger_fini(&ranged);
+        }
+    }
+}

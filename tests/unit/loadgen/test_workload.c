@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/support/seed.h"
+
 enum { SERIES = 103, WRITERS = 4, START_NS = 1000 };
 
 static const enum plan_workload kinds[] = {WORKLOAD_RANDOM,  WORKLOAD_ROWS, WORKLOAD_TSBS,
@@ -168,52 +170,39 @@ Test(workload, fields_have_names_of_their_own)
     }
 }
 
-/* The line of a row, by way of printf. */
-static void print_row(const struct workload *workload, uint32_t writer, uint64_t row, FILE *out)
+static void expect_row(const struct workload *workload, const struct workload_batch *batch,
+                       uint32_t at, uint64_t row)
 {
-    struct workload_tag tags[WORKLOAD_TAGS_MAX];
-    uint32_t series = workload_row_series(workload, writer, row);
-    uint32_t count = workload_tags(workload, series, tags);
-    char room[16];
+    uint32_t series = workload_row_series(workload, 1, row);
+    bool same = batch->series[at] == series && batch->times_ns[at] == workload_time(workload, 1, row);
 
-    (void)fputs(workload_table(workload), out);
-    for (uint32_t i = 0; i < count; i++)
-        (void)fprintf(out, ",%s=%s", tags[i].name, tags[i].value);
-    for (uint32_t f = 0; f < workload->fields; f++) {
-        double value = (double)workload_value(workload, series, row, f);
-
-        (void)fprintf(out, "%c%s=", f == 0 ? ' ' : ',', workload_field(workload, f, room));
-        if (workload_is_integer(workload))
-            (void)fprintf(out, "%.0fi", value);
-        else
-            (void)fprintf(out, "%.2f", value / 100);
-    }
-    (void)fprintf(out, " %lld\n", (long long)workload_time(workload, writer, row));
+    for (uint32_t f = 0; f < workload->fields; f++)
+        same &= batch->values[at * workload->fields + f] == workload_value(workload, series, row, f);
+    if (!same)
+        cr_assert_fail("kind %u, row %llu", workload->kind, (unsigned long long)row);
 }
 
-Test(workload, the_scribe_writes_what_printf_would)
+Test(workload, a_batch_has_the_same_rows_however_it_is_filled)
 {
-    for (size_t k = 0; k < sizeof kinds / sizeof *kinds; k++) {
-        struct workload workload = make(kinds[k]);
-        struct scribe scribe;
-        struct bytes text = {0};
-        char *expected;
-        size_t size;
-        FILE *out = open_memstream(&expected, &size);
+    /* A writer's series end within a group of neighbors, or with one, or are a single one. */
+    static const uint32_t series_counts[] = {WRITERS, SERIES, 1024 * WRITERS, 2500 * WRITERS};
+    static struct workload_batch batch;
+    uint64_t chance = seed_of_run("workload");
 
-        workload.start_ns = INT64_C(1799999999999999000); /* Nearly all digits soon change. */
-        if (kinds[k] == WORKLOAD_RANDOM)
-            workload.series = 1000000000;
-        cr_assert(workload_scribe_init(&scribe, &workload, 1));
-        for (uint64_t row = 0; row < 3000; row++) {
-            workload_scribe_put(&scribe, row, &text);
-            print_row(&workload, 1, row, out);
-        }
-        cr_assert_eq(fclose(out), 0);
-        cr_assert_eq(text.size, size);
-        cr_assert_arr_eq(text.data, expected, size);
-        workload_scribe_fini(&scribe);
-        bytes_fini(&text);
-        free(expected);
+    for (uint32_t round = 0; round < 3000; round++) {
+        struct workload workload =
+            make(round % 7 < sizeof kinds / sizeof *kinds ? kinds[round % 7] : WORKLOAD_DEVICES);
+        uint64_t row = seed_below(&chance, UINT64_C(1) << 34);
+        uint32_t count = 1 + (uint32_t)seed_below(&chance, WORKLOAD_BATCH_MAX);
+        uint32_t before = (uint32_t)seed_below(&chance, WORKLOAD_BATCH_MAX - count + 1);
+
+        workload.series = series_counts[seed_below(&chance, 4)];
+        workload.fields = 1 + round % 3;
+        batch.count = 0;
+        workload_batch_add(&workload, 1, 5, before, &batch);
+        workload_batch_add(&workload, 1, row, count, &batch);
+        cr_assert_eq(batch.count, before + count);
+        for (uint32_t i = 0; i < batch.count; i++)
+            expect_row(&workload, &batch, i, i < before ? 5 + i : row + i - before);
     }
 }
