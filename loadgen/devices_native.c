@@ -96,8 +96,7 @@ static enum err take_error(struct devices *devices, struct device *device, uint6
 {
     enum err err =
         error->code > ERR_END && error->code <= ERR_DENIED ? (enum err)error->code : ERR_IO;
-    bool lasting = err == ERR_VERSION || err == ERR_DENIED || err == ERR_INVALID ||
-                   err == ERR_TYPE_CONFLICT || err == ERR_NOT_FOUND;
+    bool lasting = run_is_lasting((enum millrace_code)err);
     struct flight_message message;
     char text[RUN_TEXT_MAX];
 

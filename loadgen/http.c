@@ -272,8 +272,7 @@ void http_writer(struct run_writer *writer)
 {
     struct http *http = calloc(1, sizeof *http);
 
-    if (http == NULL ||
-        !scribe_init(&http->scribe, &writer->run->workload)) {
+    if (http == NULL || !scribe_init(&http->scribe, &writer->run->workload)) {
         free(http);
         run_error(writer, MILLRACE_NO_MEMORY, "no memory for a writer");
         return;

@@ -16,6 +16,8 @@ static const char usage[] =
     "millrace-loadgen " MILLRACE_VERSION_TEXT
     ": generate load on a Millrace site and verify what it stored\n"
     "\n"
+    "  --benchmark                 measure transactions a second, beside the target of 1.2 "
+    "million\n"
     "  --nodes HOST:PORT,...       native ports of the nodes       [MILLRACE_NODE, "
     "127.0.0.1:7400]\n"
     "  --tls-ca FILE               connect with TLS, and verify the nodes against this CA\n"
@@ -28,6 +30,7 @@ static const char usage[] =
     "        http        line protocol over HTTP\n"
     "        messages    one row per message, each acknowledged separately\n"
     "        mqtt        the same as JSON, published with QoS 1 to mqtt.port\n"
+    "        library-messages    one row per call of millrace_messages_send()\n"
     "  --workload NAME                                             [rows]\n"
     "        rows        every series in turn, like devices that report at an interval\n"
     "        random      series in random order\n"
@@ -63,6 +66,13 @@ static const char usage[] =
 
 static const char usage_notes[] =
     "\n"
+    "A transaction is one row that is acknowledged by itself. --benchmark changes the defaults to\n"
+    "--protocol messages --workload sensors --series 10000 --connections 64 --in-flight 500\n"
+    "--batch 100 --warmup 12 --duration 20. With mqtt, they are --workload devices and\n"
+    "--in-flight 1000, and with library-messages, --connections 1 and --in-flight 32000.\n"
+    "\n"
+    "With library-messages, each connection is a client of the library with a thread of its own.\n"
+    "\n"
     "With devices and idle, the defaults are one field, a --batch of --in-flight, and for each\n"
     "connection as many series as it has messages in flight, up to 100.\n"
     "\n"
@@ -75,6 +85,7 @@ static const char usage_notes[] =
     "The summary calls duplicate rows \"doubled\" and unexpected rows \"invented\".\n"
     "\n"
     "Examples\n"
+    "  millrace-loadgen --benchmark\n"
     "  millrace-loadgen --duration 5 --verify\n"
     "  millrace-loadgen --protocol http --workload tsbs --connections 4\n"
     "  millrace-loadgen --rate 50000 --batch 100 --json result.json\n"
@@ -87,7 +98,7 @@ static const char usage_notes[] =
 
 const char *plan_protocol_name(enum plan_protocol protocol)
 {
-    static const char *const names[] = {"native", "http", "messages", "mqtt"};
+    static const char *const names[] = {"native", "http", "messages", "mqtt", "library-messages"};
 
     return names[protocol];
 }
@@ -155,12 +166,12 @@ static int take_time(const char *option, const char *text, int64_t unit_ns, bool
 
 static int take_protocol(struct plan *plan, const char *text)
 {
-    for (int i = PLAN_NATIVE; i <= PLAN_MQTT; i++) {
+    for (int i = PLAN_NATIVE; i <= PLAN_LIBRARY_MESSAGES; i++) {
         plan->protocol = (enum plan_protocol)i;
         if (strcmp(text, plan_protocol_name(plan->protocol)) == 0)
             return -1;
     }
-    return wrong("protocol", text, "native, http, messages or mqtt");
+    return wrong("protocol", text, "native, http, messages, mqtt or library-messages");
 }
 
 static int take_workload(struct plan *plan, const char *text)
@@ -278,6 +289,7 @@ static const struct option options[] = {
     {"target", required_argument, NULL, 'o'},
     {"html", required_argument, NULL, 'H'},
     {"seed", required_argument, NULL, 'S'},
+    {"benchmark", no_argument, NULL, 'B'},
     {"verify", no_argument, NULL, 'V'},
     {"json", required_argument, NULL, 'j'},
     {"quiet", no_argument, NULL, 'q'},
@@ -286,17 +298,24 @@ static const struct option options[] = {
     {NULL, 0, NULL, 0},
 };
 
-static int finish_requests(struct plan *plan)
+/* Each connection has a thread of its own. */
+static int finish_threads(struct plan *plan)
 {
-    if (plan->in_flight != 0 || plan->writers != 0)
-        return wrong(plan->in_flight != 0 ? "in-flight" : "threads", "N",
-                     "requires --protocol messages or mqtt");
+    if (plan->writers != 0)
+        return wrong("threads", "N", "requires --protocol messages or mqtt");
     if (plan->connections > PLAN_WRITERS_MAX)
         return wrong("connections", "N", "1 to 256; more require --protocol messages or mqtt");
-    if (plan->batch == 0)
-        plan->batch = plan->workload == WORKLOAD_SINGLE ? 1 : 10000;
     plan->writers = plan->connections;
     return -1;
+}
+
+static int finish_requests(struct plan *plan)
+{
+    if (plan->in_flight != 0)
+        return wrong("in-flight", "N", "requires --protocol messages, mqtt or library-messages");
+    if (plan->batch == 0)
+        plan->batch = plan->workload == WORKLOAD_SINGLE ? 1 : 10000;
+    return finish_threads(plan);
 }
 
 static int finish_messages(struct plan *plan)
@@ -313,6 +332,8 @@ static int finish_messages(struct plan *plan)
         return wrong("in-flight", "N", "at most 16384 with MQTT");
     if ((uint64_t)plan->in_flight * plan->connections > PLAN_UNDER_WAY_MAX)
         return wrong("in-flight", "N", "at most 10000000 on all connections together");
+    if (!plan_has_devices(plan))
+        return finish_threads(plan);
     if (plan->writers == 0)
         plan->writers = 1;
     if (plan->writers > plan->connections)
@@ -355,12 +376,12 @@ static int finish(struct plan *plan, int argc, char **argv)
     if (plan->workload == WORKLOAD_SINGLE && (plan->batch > 1 || plan->in_flight > 1))
         return wrong("workload", "single",
                      "has only one row in flight: omit --batch and --in-flight");
-    if (plan->target_port != 0 && (plan->protocol == PLAN_NATIVE || plan->verify))
+    if (plan->target_port != 0 && (plan_uses_library(plan) || plan->verify))
         return wrong(
             "target", plan->target,
             "requires --protocol http, messages or mqtt, and cannot be combined with --verify");
     if ((plan->logins != NULL || plan->on_node != 0) &&
-        (!plan_has_messages(plan) || plan->target_port != 0))
+        (!plan_has_devices(plan) || plan->target_port != 0))
         return wrong(plan->logins != NULL ? "logins" : "on-node",
                      plan->logins != NULL ? "FILE" : "ID",
                      "requires --protocol messages or mqtt, and cannot be combined with --target");
@@ -378,31 +399,28 @@ static int finish(struct plan *plan, int argc, char **argv)
     return plan_has_messages(plan) ? finish_messages(plan) : finish_requests(plan);
 }
 
-int plan_parse(int argc, char **argv, struct plan *ret_plan)
+/* Let the options override what the plan has. Returns -1, or the exit code. */
+static int take_all(struct plan *plan, int argc, char **argv)
 {
-    struct plan plan = {.nodes = getenv("MILLRACE_NODE"),
-                        .database = "default",
-                        .workload = WORKLOAD_ROWS,
-                        .connections = 2,
-                        .duration_s = 10,
-                        .seed = 1};
     int option, code;
 
-    if (plan.nodes == NULL || plan.nodes[0] == '\0')
-        plan.nodes = "127.0.0.1:7400";
+    optind = 0; /* From the start, also the second time. */
     while ((option = getopt_long(argc, argv, "h", options, NULL)) != -1) {
         switch (option) {
+        case 'B':
+            plan->benchmark = true;
+            break;
         case 'V':
-            plan.verify = true;
+            plan->verify = true;
             break;
         case 'q':
-            plan.quiet = true;
+            plan->quiet = true;
             break;
         case 'j':
-            plan.json = optarg;
+            plan->json = optarg;
             break;
         case 'H':
-            plan.html = optarg;
+            plan->html = optarg;
             break;
         case 'h':
             fputs(usage, stdout);
@@ -412,12 +430,61 @@ int plan_parse(int argc, char **argv, struct plan *ret_plan)
             puts("millrace-loadgen " MILLRACE_VERSION_TEXT);
             return 0;
         default:
-            code = take(&plan, option, optarg);
+            code = take(plan, option, optarg);
             if (code >= 0)
                 return code;
         }
     }
-    code = finish(&plan, argc, argv);
+    return -1;
+}
+
+/* The defaults of --benchmark depend on the protocol, so the options are read again after them. */
+static int take_benchmark(struct plan *plan, int argc, char **argv)
+{
+    int code;
+
+    if (!plan_has_messages(plan))
+        plan->protocol = PLAN_MESSAGES;
+    plan->workload = WORKLOAD_SENSORS;
+    plan->series = 10000;
+    plan->connections = 64;
+    plan->in_flight = 500;
+    plan->batch = 0;
+    plan->warmup_s = 12; /* The first seal comes after 10 s, and seals slow down the writes. */
+    plan->duration_s = 20;
+    if (plan->protocol == PLAN_MQTT) {
+        plan->workload = WORKLOAD_DEVICES;
+        plan->in_flight = 1000;
+    } else if (plan->protocol == PLAN_LIBRARY_MESSAGES) {
+        plan->in_flight *= plan->connections;
+        plan->connections = 1;
+    }
+    code = take_all(plan, argc, argv);
+    if (plan->batch == 0 && !plan_is_independent(plan->workload))
+        plan->batch = min_u32(plan->in_flight, 100);
+    if (code < 0 && !plan_has_messages(plan))
+        return wrong("protocol", plan_protocol_name(plan->protocol),
+                     "--benchmark requires messages, mqtt or library-messages");
+    return code;
+}
+
+int plan_parse(int argc, char **argv, struct plan *ret_plan)
+{
+    struct plan plan = {.nodes = getenv("MILLRACE_NODE"),
+                        .database = "default",
+                        .workload = WORKLOAD_ROWS,
+                        .connections = 2,
+                        .duration_s = 10,
+                        .seed = 1};
+    int code;
+
+    if (plan.nodes == NULL || plan.nodes[0] == '\0')
+        plan.nodes = "127.0.0.1:7400";
+    code = take_all(&plan, argc, argv);
+    if (code < 0 && plan.benchmark)
+        code = take_benchmark(&plan, argc, argv);
+    if (code < 0)
+        code = finish(&plan, argc, argv);
     if (code < 0)
         *ret_plan = plan;
     return code;

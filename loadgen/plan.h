@@ -8,7 +8,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-enum plan_protocol { PLAN_NATIVE, PLAN_HTTP, PLAN_MESSAGES, PLAN_MQTT };
+enum plan_protocol { PLAN_NATIVE, PLAN_HTTP, PLAN_MESSAGES, PLAN_MQTT, PLAN_LIBRARY_MESSAGES };
 
 enum plan_workload {
     WORKLOAD_RANDOM,
@@ -34,6 +34,7 @@ enum {
     PLAN_SERIES_MAX = 100000000,
     PLAN_FIELDS_MAX = 256,
     PLAN_HOST_MAX = 256,
+    PLAN_TARGET_RATE = 1200000, /* The transactions a second that Millrace is designed for. */
 };
 
 /** Texts are borrowed from the command line. */
@@ -57,6 +58,7 @@ struct plan {
     double warmup_s; /* Comes before the duration, and is left out of rates and latencies. */
     double p99_ms;   /* Look for the highest rate that keeps this P99; 0: run once. */
     uint64_t seed;
+    bool benchmark;   /* Options that are not given are those of the published benchmark. */
     bool verify;      /* Read everything back at the end, and compare. */
     bool quiet;       /* Print no line each second. */
     const char *json; /* File for the summary; NULL: none; "-": standard output. */
@@ -67,9 +69,21 @@ struct plan {
 };
 
 /** Whether each row is a message of its own, on one of many connections. */
-static inline bool plan_has_messages(const struct plan *plan)
+static inline bool plan_has_devices(const struct plan *plan)
 {
     return plan->protocol == PLAN_MESSAGES || plan->protocol == PLAN_MQTT;
+}
+
+/** Whether each row is a message of its own, from a device or through libmillrace. */
+static inline bool plan_has_messages(const struct plan *plan)
+{
+    return plan_has_devices(plan) || plan->protocol == PLAN_LIBRARY_MESSAGES;
+}
+
+/** Whether libmillrace sends the rows, and finds the nodes by itself. */
+static inline bool plan_uses_library(const struct plan *plan)
+{
+    return plan->protocol == PLAN_NATIVE || plan->protocol == PLAN_LIBRARY_MESSAGES;
 }
 
 /** Whether each connection is a device with its own series, clock and schedule. */

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <jansson.h>
+#include <math.h>
 #include <string.h>
 
 #include "client/millrace.h"
@@ -14,7 +15,7 @@ enum { AHEAD_NOTICE_MS = 1000 };
 static void print_title(const struct result *result)
 {
     static const char *const protocols[] = {"native protocol", "line protocol over HTTP",
-                                            "messages", "MQTT"};
+                                            "messages", "MQTT", "messages through libmillrace"};
     const struct plan *plan = &result->plan;
 
     printf("%s, %s, ", protocols[plan->protocol], plan_workload_name(plan->workload));
@@ -41,8 +42,9 @@ static void print_messages(const struct result *result)
 {
     const struct result_messages *messages = &result->messages;
 
-    printf("  connections   %" PRIu64 " open at the start, %" PRIu64 " dropped\n",
-           messages->connected, messages->dropped);
+    if (plan_has_devices(&result->plan))
+        printf("  connections   %" PRIu64 " open at the start, %" PRIu64 " dropped\n",
+               messages->connected, messages->dropped);
     printf("  messages      sent %" PRIu64 ", acknowledged by their own number %" PRIu64
            ", misnumbered %" PRIu64 ", sent again %" PRIu64,
            result->sent, result->acknowledged, messages->misnumbered, messages->sent_again);
@@ -91,6 +93,15 @@ static void print_findings(const struct result *result)
         printf("  %s\n", verdict->first);
 }
 
+static void print_transactions(const struct tally *tally)
+{
+    double rate = tally_per_s(tally, tally->counts.rows);
+
+    /* Rounding must not turn a near miss into the target. */
+    printf("  transactions  %.2f million a second, %.0f %% of the target of %.1f million\n",
+           floor(rate / 1e4) / 100, floor(rate * 100 / PLAN_TARGET_RATE), PLAN_TARGET_RATE / 1e6);
+}
+
 static void print_summary(const struct result *result, const struct search *search)
 {
     const struct tally *tally = &result->tally;
@@ -102,6 +113,9 @@ static void print_summary(const struct result *result, const struct search *sear
     printf("  latency       P50 %.2f  P99 %.2f  P99.9 %.2f  max %.2f ms%s\n", tally_ms(tally, 50),
            tally_ms(tally, 99), tally_ms(tally, 99.9), tally_ms(tally, 100),
            result->plan.rate > 0 ? " (from the time due)" : "");
+    if (timeline_has_second(&result->seconds))
+        printf("  worst         slowest second %.0f rows/s, longest wait %.2f ms\n",
+               result->seconds.slowest_rows_per_s, tally_ms(tally, 100));
     printf("  CPU           generator %.2f s, nodes %.2f s\n", result->own_cpu_s,
            result->nodes_cpu_s);
     printf("  generator     took %.0f %% of %u cores%s\n", result->own_share * 100, usage_cores(),
@@ -114,6 +128,8 @@ static void print_summary(const struct result *result, const struct search *sear
                result->plan.p99_ms);
     else if (search->count > 0)
         printf("  highest rate  none that was tried keeps a P99 of %g ms\n", result->plan.p99_ms);
+    if (result->plan.benchmark)
+        print_transactions(tally);
 }
 
 /* ---- JSON ---------------------------------------------------------------------------------- */
@@ -184,6 +200,11 @@ static json_t *summary_json(const struct result *result, const struct search *se
         tally_ms(tally, 100) * 1e3, "cpu_s", "loadgen", result->own_cpu_s, "nodes",
         result->nodes_cpu_s, "errors", errors, "cores", (int)usage_cores(), "loadgen_share",
         result->own_share, "load_average", result->load);
+    if (root != NULL && timeline_has_second(&result->seconds))
+        (void)json_object_set_new(root, "slowest_second_rows_per_s",
+                                  json_real(result->seconds.slowest_rows_per_s));
+    if (root != NULL && plan->benchmark)
+        (void)json_object_set_new(root, "target_rows_per_s", json_integer(PLAN_TARGET_RATE));
     if (root != NULL && plan_has_messages(plan))
         (void)json_object_set_new(root, "messages", messages_json(result));
     if (root != NULL && plan_is_independent(plan->workload))

@@ -52,11 +52,12 @@ static inline double result_attempts_per_device(const struct result_devices *dev
 
 struct result {
     struct plan plan;
-    struct tally tally;          /* It excludes the warm-up, unlike all other members. */
-    int64_t began_ns;            /* The start of the run, since 1970. */
-    double load;                 /* The machine's load average at that time. */
-    double whole_s;              /* The time from the start to the last response. */
-    uint64_t sent, acknowledged; /* Rows. */
+    struct tally tally;              /* It excludes the warm-up. */
+    struct timeline_seconds seconds; /* So does this, unlike all other members. */
+    int64_t began_ns;                /* The start of the run, since 1970. */
+    double load;                     /* The machine's load average at that time. */
+    double whole_s;                  /* The time from the start to the last response. */
+    uint64_t sent, acknowledged;     /* Rows. */
     struct result_messages messages;
     struct result_devices devices;
     uint64_t errors[RUN_CODES];    /* By enum millrace_code. */

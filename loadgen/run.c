@@ -144,6 +144,16 @@ static bool runs_by_the_clock(struct run *run)
            !atomic_load(&run->stop);
 }
 
+/* While the last responses arrive, the rate is no longer that of the site. */
+static void time_second(struct run *run, double seconds, struct timeline_seconds *timed)
+{
+    const struct plan *plan = &run->plan;
+    double due_s = plan->warmup_s + timed->marks;
+
+    if (seconds >= due_s && due_s <= plan->warmup_s + plan->duration_s && !atomic_load(&run->stop))
+        timeline_mark_second(timed, seconds, count_all(run).rows);
+}
+
 /* Returns a time up to which the run counts, even if its writers have ended before. */
 static uint64_t watch(struct run *run, struct result *result, struct tally *warm)
 {
@@ -151,6 +161,7 @@ static uint64_t watch(struct run *run, struct result *result, struct tally *warm
     struct tally_counts printed = {0};
     uint64_t second = 1, until_ns = run->start_ns;
 
+    time_second(run, 0, &result->seconds);
     while (atomic_load(&run->ended) < plan->writers ||
            (runs_by_the_clock(run) && clk_now_ns() < run->end_ns)) {
         uint64_t now_ns;
@@ -163,6 +174,7 @@ static uint64_t watch(struct run *run, struct result *result, struct tally *warm
             until_ns = now_ns < run->end_ns ? now_ns : run->end_ns;
         if (plan->warmup_s > 0 && warm->seconds == 0 && seconds >= plan->warmup_s)
             tally_all(run, now_ns, warm);
+        time_second(run, seconds, &result->seconds);
         if (plan->html != NULL && timeline_is_due(&result->timeline, seconds)) {
             tally_all(run, now_ns, &result->tally);
             timeline_add(&result->timeline, &result->tally);
@@ -213,8 +225,8 @@ static void end_writer(struct run_writer *writer)
 
 static void *writer_main(void *arg)
 {
-    static void (*const by_protocol[])(struct run_writer *) = {native_writer, http_writer,
-                                                               devices_writer, devices_writer};
+    static void (*const by_protocol[])(struct run_writer *) = {
+        native_writer, http_writer, devices_writer, devices_writer, library_messages_writer};
     struct run_writer *writer = arg;
 
     by_protocol[writer->run->plan.protocol](writer);

@@ -86,6 +86,7 @@ void run_writers(struct run *run, struct result *result);
 void native_writer(struct run_writer *writer);
 void http_writer(struct run_writer *writer);
 void devices_writer(struct run_writer *writer);
+void library_messages_writer(struct run_writer *writer);
 
 /** Say that this writer has connected, and wait for the others. */
 void run_begin(struct run_writer *writer);
@@ -94,6 +95,12 @@ void run_count(struct run_writer *writer, uint64_t rows, uint64_t points, uint64
 
 /** Count an error of a request and keep its text. Any thread. */
 void run_error(struct run_writer *writer, enum millrace_code code, const char *text);
+/** Whether the next rows would be rejected as well, after one was rejected with this code. */
+static inline bool run_is_lasting(enum millrace_code code)
+{
+    return code == MILLRACE_VERSION || code == MILLRACE_DENIED || code == MILLRACE_INVALID ||
+           code == MILLRACE_TYPE_CONFLICT || code == MILLRACE_NOT_FOUND;
+}
 /** Sleep until row `row` of this writer is due. False when the run is over. */
 bool run_pace(struct run_writer *writer, uint64_t row);
 /** When row `row` is due, monotonic; 0 without a rate. */

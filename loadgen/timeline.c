@@ -2,6 +2,24 @@
 
 #include <math.h>
 
+void timeline_mark_second(struct timeline_seconds *timed, double seconds, uint64_t rows)
+{
+    /* After the generator itself was held up, the marks that it has missed follow each other
+     * closely. Their rates would be noise, so they count for the next second. */
+    bool is_short = seconds - timed->marked_s < 0.5;
+
+    if (timed->marks++ > 0) {
+        double rate = (double)(rows - timed->marked_rows) / (seconds - timed->marked_s);
+
+        if (is_short && timed->marks > 2)
+            return;
+        if (timed->marks == 2 || rate < timed->slowest_rows_per_s)
+            timed->slowest_rows_per_s = rate;
+    }
+    timed->marked_s = seconds;
+    timed->marked_rows = rows;
+}
+
 void timeline_init(struct timeline *timeline, double seconds)
 {
     timeline->every_s = seconds <= 5 ? 0.1 : 0.25;

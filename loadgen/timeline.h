@@ -37,6 +37,22 @@ static inline double tally_per_s(const struct tally *tally, uint64_t count)
     return (double)count / tally->seconds;
 }
 
+/** The slowest whole second of a measurement. It is zeroed at the start. */
+struct timeline_seconds {
+    uint32_t marks; /* The calls of timeline_mark_second(). Two of them enclose a second. */
+    double marked_s;
+    uint64_t marked_rows;
+    double slowest_rows_per_s;
+};
+
+/** Begin the first second, or end one and begin the next. `rows` are those of the whole run. */
+void timeline_mark_second(struct timeline_seconds *timed, double seconds, uint64_t rows);
+
+static inline bool timeline_has_second(const struct timeline_seconds *timed)
+{
+    return timed->marks >= 2;
+}
+
 enum { TIMELINE_STEPS_MAX = 300 };
 
 struct timeline_step {

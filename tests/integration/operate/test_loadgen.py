@@ -1,6 +1,7 @@
 """The load generator: each workload is verified, faults of a server are found, and the page keeps text as text."""
 import concurrent.futures
 import html.parser
+import json
 import shlex
 import socket
 import struct
@@ -23,7 +24,8 @@ def site(make_shared_cluster):
 
 @pytest.mark.parametrize("workload, protocol", [
     ("sensors", "messages"), ("single", "native"), ("late", "http"), ("bursts", "http"), ("new-series", "native"),
-    ("rows", "mqtt"), ("tsbs", "mqtt")])
+    ("rows", "mqtt"), ("tsbs", "mqtt"), ("tsbs", "library-messages"), ("late", "library-messages"),
+    ("new-series", "library-messages")])
 def test_workloads_are_verified(site, workload, protocol):
     before = sum(shard["series"] for shard in site.wait_equal())
     result = site.load("--workload", workload, "--protocol", protocol, "--series", "301", "--verify",
@@ -35,6 +37,31 @@ def test_workloads_are_verified(site, workload, protocol):
         assert result["requests_per_s"] == result["acknowledged_rows_per_s"] == result["acknowledged_points_per_s"]
     if workload == "new-series":
         assert sum(shard["series"] for shard in site.wait_equal()) - before == result["verify"]["read"] == 301
+
+
+@pytest.mark.parametrize("protocol", ["messages", "mqtt", "library-messages"])
+def test_the_benchmark_reports_transactions_beside_the_target(site, tmp_path, protocol):
+    text = site.load("--benchmark", "--protocol", protocol, "--warmup", "0", "--duration", "1.2", "--rate", "5000",
+                     "--verify", "--json", tmp_path / "summary").verified()
+    result = json.loads((tmp_path / "summary").read_text())
+    assert result["errors"] == {} and 0 < result["messages"]["acknowledged"] == result["verify"]["read"] <= 6000
+    assert result["target_rows_per_s"] == 1_200_000 and result["latency_us"]["p50"] > 0
+    assert f"slowest second {result['slowest_second_rows_per_s']:.0f} rows/s, longest wait" in text
+    assert text.endswith("transactions  0.00 million a second, 0 % of the target of 1.2 million\n")
+
+
+@pytest.mark.parametrize("protocol", ["messages", "mqtt", "library-messages"])
+def test_a_write_may_have_more_messages_than_are_made_together(site, protocol):
+    result = site.load("--protocol", protocol, "--workload", "new-series", "--series", "1500", "--connections", "1",
+                       "--batch", "700", "--duration", "60", "--verify", "--json", "-").summary()
+    assert result["errors"] == {} and result["verify"]["acknowledged"] == result["verify"]["read"] == 1500
+
+
+def test_the_library_stops_at_rows_that_the_site_rejects(site):
+    site.run("write", "--db", "conflict", "-", data='load_sensors,device=d0 value="text"\n')
+    result = site.load("--protocol", "library-messages", "--workload", "sensors", "--db", "conflict",
+                       "--duration", "600", "--json", "-").summary(1)
+    assert list(result["errors"]) == ["type conflict"] and result["messages"]["acknowledged"] == 0
 
 
 @pytest.mark.parametrize("protocol", ["native", "http"])

@@ -197,3 +197,35 @@ Test(plan, a_duration_keeps_the_unit_of_its_option_unless_it_has_its_own)
     cr_assert_eq(parse("--duration 1m30s --warmup 500ms --find-max 0.05s"), -1);
     cr_assert(plan.duration_s == 90 && plan.warmup_s == 0.5 && plan.p99_ms == 50);
 }
+
+Test(plan, the_benchmark_is_the_published_load)
+{
+    cr_assert_eq(parse("--benchmark"), -1);
+    cr_assert(plan.protocol == PLAN_MESSAGES && plan.workload == WORKLOAD_SENSORS);
+    cr_assert(plan.series == 10000 && plan.fields == 1);
+    cr_assert(plan.connections == 64 && plan.in_flight == 500 && plan.batch == 100);
+    cr_assert(plan.warmup_s == 12 && plan.duration_s == 20);
+    cr_assert_eq(parse("--benchmark --protocol mqtt"), -1);
+    cr_assert(plan.workload == WORKLOAD_DEVICES && plan.series == 10000);
+    cr_assert(plan.connections == 64 && plan.in_flight == 1000 && plan.batch == 1000);
+    cr_assert_eq(parse("--protocol library-messages --benchmark"), -1);
+    cr_assert(plan.writers == 1 && plan.in_flight == 32000 && plan.batch == 100);
+}
+
+Test(plan, options_override_the_benchmark_in_any_order)
+{
+    cr_assert_eq(parse("--duration 300 --benchmark --in-flight 20 --warmup 0"), -1);
+    cr_assert(plan.duration_s == 300 && plan.warmup_s == 0);
+    cr_assert(plan.connections == 64 && plan.in_flight == 20 && plan.batch == 20);
+    cr_assert_eq(parse("--benchmark --protocol native"), USAGE, "its rows are no transactions");
+}
+
+Test(plan, the_library_has_a_thread_for_each_client_and_finds_the_nodes_itself)
+{
+    cr_assert_eq(parse("--protocol library-messages --connections 3 --in-flight 9"), -1);
+    cr_assert_eq(plan.writers, 3);
+    cr_assert_eq(parse("--protocol library-messages --threads 2"), USAGE);
+    cr_assert_eq(parse("--protocol library-messages --connections 257"), USAGE);
+    cr_assert_eq(parse("--protocol library-messages --on-node 1"), USAGE);
+    cr_assert_eq(parse("--protocol library-messages --target localhost:1"), USAGE);
+}

@@ -174,10 +174,12 @@ static void expect_row(const struct workload *workload, const struct workload_ba
                        uint32_t at, uint64_t row)
 {
     uint32_t series = workload_row_series(workload, 1, row);
-    bool same = batch->series[at] == series && batch->times_ns[at] == workload_time(workload, 1, row);
+    bool same =
+        batch->series[at] == series && batch->times_ns[at] == workload_time(workload, 1, row);
 
     for (uint32_t f = 0; f < workload->fields; f++)
-        same &= batch->values[at * workload->fields + f] == workload_value(workload, series, row, f);
+        same &=
+            batch->values[at * workload->fields + f] == workload_value(workload, series, row, f);
     if (!same)
         cr_assert_fail("kind %u, row %llu", workload->kind, (unsigned long long)row);
 }
