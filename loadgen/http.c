@@ -248,11 +248,11 @@ static void replay(struct http *http)
     struct run_writer *writer = http->writer;
     const char *text;
     uint32_t rows;
-    uint64_t points;
+    uint64_t points, last_row;
     size_t size;
 
-    while (run_pace(writer, 0) && (size = run_replay(writer->run, &text)) > 0) {
-        uint64_t since_ns;
+    while ((size = run_replay(writer, &text, &last_row)) > 0) {
+        uint64_t due_ns = run_due_ns(writer, last_row), since_ns;
 
         count_lines(text, size, &rows, &points);
         clear_request(http);
@@ -263,7 +263,7 @@ static void replay(struct http *http)
         }
         since_ns = clk_now_ns();
         if (post(http))
-            count(http, 0, rows, points, since_ns);
+            count(http, 0, rows, points, due_ns != 0 ? due_ns : since_ns);
         writer->sent += rows;
     }
 }

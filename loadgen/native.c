@@ -134,12 +134,15 @@ static void replay(struct native *native)
 {
     struct run_writer *writer = native->writer;
     const char *text;
+    uint64_t last_row;
     size_t size;
 
-    while (run_pace(writer, 0) && (size = run_replay(writer->run, &text)) > 0) {
+    while ((size = run_replay(writer, &text, &last_row)) > 0) {
         uint64_t rows = 0, bad = 0;
-        enum millrace_code code = millrace_write_lines(native->client, text, size, 1, &rows, &bad);
+        enum millrace_code code;
 
+        millrace_tag_rows(native->client, (void *)(uintptr_t)last_row);
+        code = millrace_write_lines(native->client, text, size, 1, &rows, &bad);
         if (code != MILLRACE_OK || bad > 0)
             run_error(writer, code == MILLRACE_OK ? MILLRACE_INVALID : code,
                       millrace_last_error(native->client));

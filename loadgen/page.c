@@ -231,6 +231,9 @@ static void write_verdict(FILE *out, const struct result *result)
     if (result->messages.misnumbered > 0)
         fprintf(out, "%" PRIu64 " answers named messages that were not under way. ",
                 result->messages.misnumbered);
+    if (verdict->surplus > 0)
+        fprintf(out, "The shards applied %" PRIu64 " more rows: " REPORT_SURPLUS ". ",
+                verdict->surplus);
     if (verdict->done && result->messages.sent_again > 0)
         fprintf(out, "%" PRIu64 " messages were sent again, %" PRIu64 " replaced themselves. ",
                 result->messages.sent_again, verdict->replaced);
@@ -442,6 +445,34 @@ static void write_percentiles(FILE *out, const struct result *result)
     fputs("</table></section>\n", out);
 }
 
+static void write_queries(FILE *out, const struct result_queries *queries)
+{
+    static const double percents[] = {50, 99, 100};
+
+    fputs("<section class=wide><h2>Queries <small>from the time due to the response</small></h2>"
+          "<div class=scroll><table><tr><th>kind<th>count<th>P50<th>P99<th>max",
+          out);
+    for (uint32_t kind = 0; kind < RESULT_QUERY_KINDS; kind++) {
+        const struct histogram *latency = &queries->latency[kind];
+
+        fprintf(out, "\n<tr><td>%s<td>", result_query_name(kind));
+        html_count(out, histogram_count(latency));
+        for (size_t i = 0; i < sizeof percents / sizeof *percents; i++)
+            write_cell(out,
+                       histogram_count(latency) == 0
+                           ? NAN
+                           : (double)histogram_percentile(latency, percents[i]) / 1e6,
+                       "ms");
+    }
+    fputs("</table></div>", out);
+    if (queries->errors > 0) {
+        fprintf(out, "<p class=bad>%" PRIu64 " failed. The last error: <code>", queries->errors);
+        html_text(out, queries->last_error);
+        fputs("</code></p>", out);
+    }
+    fputs("</section>\n", out);
+}
+
 static void write_search(FILE *out, const struct search *search)
 {
     fputs("<section class=wide><h2>Rates tried <small>rows a second</small></h2><div class=scroll>"
@@ -546,6 +577,8 @@ bool page_write(const struct result *result, const struct search *search, int ar
             write_memory(out, result);
             write_nodes(out, &result->usage);
         }
+        if (result->plan.queries > 0)
+            write_queries(out, &result->queries);
         if (search->count > 0)
             write_search(out, search);
         write_errors(out, result);

@@ -18,8 +18,8 @@ static const char usage[] =
     "\n"
     "  --benchmark                 measure transactions a second, beside the target of 1.2 "
     "million\n"
-    "  --nodes HOST:PORT,...       native ports of the nodes       [MILLRACE_NODE, "
-    "127.0.0.1:7400]\n"
+    "  --nodes HOST:PORT,...       native ports of the nodes\n"
+    "                              [MILLRACE_NODE, client.conf, " PLAN_LOCAL_NODE "]\n"
     "  --tls-ca FILE               connect with TLS, and verify the nodes against this CA\n"
     "  --tls-cert FILE, --tls-key FILE    authenticate with this client certificate and key\n"
     "  --token TOKEN               or with this token; both require the reader and writer roles\n"
@@ -52,7 +52,8 @@ static const char usage[] =
     "  --threads N                 threads that send messages      [1]\n"
     "  --on-node ID                messages: connect only to this node until the run begins\n"
     "  --rate N                    total rows/s; 0: as fast as they are acknowledged    [0]\n"
-    "  --duration DURATION         length of the measurement       [10s]\n"
+    "  --queries N                 run N queries a second beside the writes, and time them\n"
+    "  --duration DURATION         length of the measurement       [10s; replay with --rate: all]\n"
     "  --warmup DURATION           warm-up time, excluded from rates and latencies\n"
     "  --find-max MS               find the highest rate with a P99 latency of at most MS\n"
     "                              milliseconds; each rate is tried for --duration\n"
@@ -77,8 +78,7 @@ static const char usage_notes[] =
     "connection as many series as it has messages in flight, up to 100.\n"
     "\n"
     "Latency is measured from the first row of a request to its response; with --rate, from the\n"
-    "time at which the row was due. --verify counts rows from other writers during the run as\n"
-    "duplicates.\n"
+    "time at which the row was due. With --verify, other clients may write to other tables.\n"
     "\n"
     "A DURATION is in seconds and MS in milliseconds, unless it has a unit: 500ms, 90s, 5m.\n"
     "\n"
@@ -86,6 +86,7 @@ static const char usage_notes[] =
     "\n"
     "Examples\n"
     "  millrace-loadgen --benchmark\n"
+    "  millrace-loadgen --benchmark --rate 500000 --queries 30\n"
     "  millrace-loadgen --duration 5 --verify\n"
     "  millrace-loadgen --protocol http --workload tsbs --connections 4\n"
     "  millrace-loadgen --rate 50000 --batch 100 --json result.json\n"
@@ -158,7 +159,7 @@ static int take_time(const char *option, const char *text, int64_t unit_ns, bool
         value = amount_duration(text, &ns) == ERR_OK ? (double)ns / (double)unit_ns : -1;
     (void)snprintf(allowed, sizeof allowed, "%s to 86400 %s", may_be_0 ? "0" : "above 0,",
                    unit_ns == NS_PER_S ? "seconds" : "milliseconds");
-    if (!(may_be_0 ? value >= 0 : value > 0) || value > 86400)
+    if (!(may_be_0 ? value >= 0 : value > 0) || value > PLAN_SECONDS_MAX)
         return wrong(option, text, allowed);
     *ret_time = value;
     return -1;
@@ -242,6 +243,8 @@ static int take(struct plan *plan, int option, const char *value)
         return take_count("connections", value, PLAN_CONNECTIONS_MAX, &plan->connections);
     case 'i':
         return take_count("in-flight", value, PLAN_IN_FLIGHT_MAX, &plan->in_flight);
+    case 'Q':
+        return take_count("queries", value, PLAN_QUERIES_MAX, &plan->queries);
     case 't':
         return take_count("threads", value, PLAN_WRITERS_MAX, &plan->writers);
     case 'r':
@@ -281,6 +284,7 @@ static const struct option options[] = {
     {"batch", required_argument, NULL, 'b'},
     {"connections", required_argument, NULL, 'c'},
     {"rate", required_argument, NULL, 'r'},
+    {"queries", required_argument, NULL, 'Q'},
     {"duration", required_argument, NULL, 'd'},
     {"warmup", required_argument, NULL, 'W'},
     {"find-max", required_argument, NULL, 'F'},
@@ -385,6 +389,10 @@ static int finish(struct plan *plan, int argc, char **argv)
         return wrong(plan->logins != NULL ? "logins" : "on-node",
                      plan->logins != NULL ? "FILE" : "ID",
                      "requires --protocol messages or mqtt, and cannot be combined with --target");
+    if (plan->queries > 0 && (plan->workload == WORKLOAD_REPLAY || plan->target_port != 0))
+        return wrong("queries", "N", "cannot be combined with --workload replay or --target");
+    if (plan->duration_s == 0)
+        plan->duration_s = plan->replay != NULL && plan->rate > 0 ? PLAN_SECONDS_MAX : 10;
     if (plan->series == 0)
         plan->series = 100000;
     if (plan->fields == 0)
@@ -474,12 +482,11 @@ int plan_parse(int argc, char **argv, struct plan *ret_plan)
                         .database = "default",
                         .workload = WORKLOAD_ROWS,
                         .connections = 2,
-                        .duration_s = 10,
                         .seed = 1};
     int code;
 
-    if (plan.nodes == NULL || plan.nodes[0] == '\0')
-        plan.nodes = "127.0.0.1:7400";
+    if (plan.nodes != NULL && plan.nodes[0] == '\0')
+        plan.nodes = PLAN_LOCAL_NODE;
     code = take_all(&plan, argc, argv);
     if (code < 0 && plan.benchmark)
         code = take_benchmark(&plan, argc, argv);

@@ -8,6 +8,8 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#define PLAN_LOCAL_NODE "127.0.0.1:7400"
+
 enum plan_protocol { PLAN_NATIVE, PLAN_HTTP, PLAN_MESSAGES, PLAN_MQTT, PLAN_LIBRARY_MESSAGES };
 
 enum plan_workload {
@@ -34,12 +36,14 @@ enum {
     PLAN_SERIES_MAX = 100000000,
     PLAN_FIELDS_MAX = 256,
     PLAN_HOST_MAX = 256,
+    PLAN_QUERIES_MAX = 100000,
+    PLAN_SECONDS_MAX = 86400,
     PLAN_TARGET_RATE = 1200000, /* The transactions a second that Millrace is designed for. */
 };
 
 /** Texts are borrowed from the command line. */
 struct plan {
-    const char *nodes; /* "HOST:PORT,...", the native ports. */
+    const char *nodes; /* "HOST:PORT,...", the native ports; NULL: as client.conf says. */
     const char *database;
     char target[PLAN_HOST_MAX]; /* The host of a server that is loaded instead; "": none. */
     uint16_t target_port;
@@ -53,7 +57,8 @@ struct plan {
     uint32_t
         writers; /* Threads. Each has series of its own, and but for messages one connection. */
     uint32_t in_flight; /* Messages that a connection may have under way. */
-    uint64_t rate; /* Rows/s of all connections together; 0: as fast as they are acknowledged. */
+    uint64_t rate;    /* Rows/s of all connections together; 0: as fast as they are acknowledged. */
+    uint32_t queries; /* Queries a second beside the writes; 0: none. */
     double duration_s;
     double warmup_s; /* Comes before the duration, and is left out of rates and latencies. */
     double p99_ms;   /* Look for the highest rate that keeps this P99; 0: run once. */

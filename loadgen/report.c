@@ -69,6 +69,25 @@ static void print_devices(const struct result *result)
                (double)devices->ahead_ms / 1e3);
 }
 
+static double latency_us(const struct histogram *latency, double percent)
+{
+    return (double)histogram_percentile(latency, percent) / 1e3;
+}
+
+static void print_queries(const struct result_queries *queries)
+{
+    for (uint32_t kind = 0; kind < RESULT_QUERY_KINDS; kind++) {
+        const struct histogram *latency = &queries->latency[kind];
+
+        printf("  queries       %" PRIu64 " x %s: P50 %.2f  P99 %.2f  max %.2f ms\n",
+               histogram_count(latency), result_query_name(kind), latency_us(latency, 50) / 1e3,
+               latency_us(latency, 99) / 1e3, latency_us(latency, 100) / 1e3);
+    }
+    if (queries->errors > 0)
+        printf("  errors        %" PRIu64 " x a query failed, the last with: %s\n", queries->errors,
+               queries->last_error);
+}
+
 static void print_findings(const struct result *result)
 {
     const struct run_verdict *verdict = &result->verdict;
@@ -80,6 +99,12 @@ static void print_findings(const struct result *result)
     }
     if (result->last_error[0] != '\0')
         printf("  last error    %s\n", result->last_error);
+    if (result->plan.queries > 0)
+        print_queries(&result->queries);
+    if (result->replay_left > 0)
+        printf("  replay        ended before the last %" PRIu64
+               " bytes of the file: a longer --duration sends more\n",
+               result->replay_left);
     if (plan_has_messages(&result->plan))
         print_messages(result);
     if (plan_is_independent(result->plan.workload))
@@ -89,6 +114,9 @@ static void print_findings(const struct result *result)
                ", doubled %" PRIu64 ", invented %" PRIu64 "\n",
                verdict->acknowledged, verdict->read, verdict->lost, verdict->doubled,
                verdict->invented);
+    if (verdict->surplus > 0)
+        printf("  note          the shards applied %" PRIu64 " more rows: " REPORT_SURPLUS "\n",
+               verdict->surplus);
     if (verdict->first[0] != '\0')
         printf("  %s\n", verdict->first);
 }
@@ -173,11 +201,59 @@ static json_t *devices_json(const struct result_devices *devices)
                      (double)devices->outage_ns / 1e9, "ahead_ms", (json_int_t)devices->ahead_ms);
 }
 
+static json_t *queries_json(const struct result_queries *queries)
+{
+    json_t *root = json_pack("{s:I}", "errors", (json_int_t)queries->errors);
+
+    for (uint32_t kind = 0; root != NULL && kind < RESULT_QUERY_KINDS; kind++) {
+        const struct histogram *latency = &queries->latency[kind];
+
+        (void)json_object_set_new(root, result_query_name(kind),
+                                  json_pack("{s:I, s:I, s:{s:f, s:f, s:f}}", "count",
+                                            (json_int_t)histogram_count(latency), "rows",
+                                            (json_int_t)queries->rows[kind], "latency_us", "p50",
+                                            latency_us(latency, 50), "p99", latency_us(latency, 99),
+                                            "max", latency_us(latency, 100)));
+    }
+    return root;
+}
+
+/* Add the members that only some runs have. */
+static void add_optional(json_t *root, const struct result *result, const struct search *search)
+{
+    const struct plan *plan = &result->plan;
+    const struct run_verdict *verdict = &result->verdict;
+
+    if (timeline_has_second(&result->seconds))
+        (void)json_object_set_new(root, "slowest_second_rows_per_s",
+                                  json_real(result->seconds.slowest_rows_per_s));
+    if (plan->benchmark)
+        (void)json_object_set_new(root, "target_rows_per_s", json_integer(PLAN_TARGET_RATE));
+    if (plan_has_messages(plan))
+        (void)json_object_set_new(root, "messages", messages_json(result));
+    if (plan_is_independent(plan->workload))
+        (void)json_object_set_new(root, "devices", devices_json(&result->devices));
+    if (verdict->done)
+        (void)json_object_set_new(
+            root, "verify",
+            json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "acknowledged",
+                      (json_int_t)verdict->acknowledged, "read", (json_int_t)verdict->read, "lost",
+                      (json_int_t)verdict->lost, "doubled", (json_int_t)verdict->doubled,
+                      "invented", (json_int_t)verdict->invented, "surplus",
+                      (json_int_t)verdict->surplus));
+    if (search->count > 0)
+        (void)json_object_set_new(root, "find_max", search_json(result, search));
+    if (plan->queries > 0)
+        (void)json_object_set_new(root, "queries", queries_json(&result->queries));
+    if (plan->workload == WORKLOAD_REPLAY)
+        (void)json_object_set_new(root, "replay_bytes_left",
+                                  json_integer((json_int_t)result->replay_left));
+}
+
 static json_t *summary_json(const struct result *result, const struct search *search)
 {
     const struct plan *plan = &result->plan;
     const struct tally *tally = &result->tally;
-    const struct run_verdict *verdict = &result->verdict;
     json_t *errors = json_object();
     json_t *root;
 
@@ -200,24 +276,8 @@ static json_t *summary_json(const struct result *result, const struct search *se
         tally_ms(tally, 100) * 1e3, "cpu_s", "loadgen", result->own_cpu_s, "nodes",
         result->nodes_cpu_s, "errors", errors, "cores", (int)usage_cores(), "loadgen_share",
         result->own_share, "load_average", result->load);
-    if (root != NULL && timeline_has_second(&result->seconds))
-        (void)json_object_set_new(root, "slowest_second_rows_per_s",
-                                  json_real(result->seconds.slowest_rows_per_s));
-    if (root != NULL && plan->benchmark)
-        (void)json_object_set_new(root, "target_rows_per_s", json_integer(PLAN_TARGET_RATE));
-    if (root != NULL && plan_has_messages(plan))
-        (void)json_object_set_new(root, "messages", messages_json(result));
-    if (root != NULL && plan_is_independent(plan->workload))
-        (void)json_object_set_new(root, "devices", devices_json(&result->devices));
-    if (root != NULL && verdict->done)
-        (void)json_object_set_new(
-            root, "verify",
-            json_pack("{s:I, s:I, s:I, s:I, s:I}", "acknowledged",
-                      (json_int_t)verdict->acknowledged, "read", (json_int_t)verdict->read, "lost",
-                      (json_int_t)verdict->lost, "doubled", (json_int_t)verdict->doubled,
-                      "invented", (json_int_t)verdict->invented));
-    if (root != NULL && search->count > 0)
-        (void)json_object_set_new(root, "find_max", search_json(result, search));
+    if (root != NULL)
+        add_optional(root, result, search);
     return root;
 }
 

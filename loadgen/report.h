@@ -10,6 +10,9 @@
 
 #include "loadgen/search.h"
 
+/* What run_verdict.surplus means. */
+#define REPORT_SURPLUS "other clients wrote them, or else rows were applied twice"
+
 /** Print one line about a rate that was tried. */
 void report_trial(const struct search_trial *trial);
 /** Print the summary, and write the JSON if the plan requests it. Returns false if that fails. */

@@ -19,9 +19,11 @@ struct run_verdict {
     uint64_t acknowledged;
     uint64_t read;    /* The distinct rows that came back. */
     uint64_t lost;    /* Acknowledged, but missing. */
-    uint64_t doubled; /* Returned twice, or applied twice. */
+    uint64_t doubled; /* Returned twice, or known to be applied twice. */
     /* Applied again, which is allowed for a message that was sent again. */
     uint64_t replaced;
+    /* Applied beyond those, on a site whose other tables may have got them from other clients. */
+    uint64_t surplus;
     uint64_t invented;        /* Returned, but never written in this form. */
     uint64_t unknown;         /* Returned, although the acknowledgment never arrived. */
     char first[RUN_TEXT_MAX]; /* A description of the first fault, or "". */
@@ -50,6 +52,27 @@ static inline double result_attempts_per_device(const struct result_devices *dev
                                      : 0;
 }
 
+/* The newest value of a series, its means over the run, and the mean of all the newest rows. */
+enum result_query_kind {
+    RESULT_QUERY_LATEST,
+    RESULT_QUERY_CHART,
+    RESULT_QUERY_OVERVIEW,
+    RESULT_QUERY_KINDS
+};
+
+static inline const char *result_query_name(uint32_t kind)
+{
+    return (const char *const[RESULT_QUERY_KINDS]){"latest", "chart", "overview"}[kind];
+}
+
+/* The queries beside the writes. Only the errors include the warm-up. */
+struct result_queries {
+    struct histogram latency[RESULT_QUERY_KINDS]; /* Of those that succeeded, in nanoseconds. */
+    uint64_t rows[RESULT_QUERY_KINDS];            /* The rows that they returned. */
+    uint64_t errors;
+    char last_error[RUN_TEXT_MAX]; /* It is "" if there was no error. */
+};
+
 struct result {
     struct plan plan;
     struct tally tally;              /* It excludes the warm-up. */
@@ -58,8 +81,10 @@ struct result {
     double load;                     /* The machine's load average at that time. */
     double whole_s;                  /* The time from the start to the last response. */
     uint64_t sent, acknowledged;     /* Rows. */
+    uint64_t replay_left;            /* The bytes of a replayed file that the run did not reach. */
     struct result_messages messages;
     struct result_devices devices;
+    struct result_queries queries;
     uint64_t errors[RUN_CODES];    /* By enum millrace_code. */
     char last_error[RUN_TEXT_MAX]; /* It is "" if there was no error. */
     double own_cpu_s, nodes_cpu_s;

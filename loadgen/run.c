@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "loadgen/queries.h"
 #include "loadgen/usage.h"
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
@@ -49,7 +50,7 @@ void run_begin(struct run_writer *writer)
 uint64_t run_due_ns(const struct run_writer *writer, uint64_t row)
 {
     const struct run *run = writer->run;
-    uint64_t slot = row * run->plan.writers + writer->number;
+    uint64_t slot = run->replay != NULL ? row : row * run->plan.writers + writer->number;
 
     if (run->plan.rate == 0)
         return 0;
@@ -75,23 +76,37 @@ bool run_pace(struct run_writer *writer, uint64_t row)
     return false;
 }
 
-size_t run_replay(struct run *run, const char **ret_text)
+/* A full batch at a low rate would turn the load into rare bursts. */
+static uint32_t replay_lines_max(const struct plan *plan)
 {
+    return plan->rate == 0 ? plan->batch : (uint32_t)min_u64(plan->batch, plan->rate / 10 + 1);
+}
+
+size_t run_replay(struct run_writer *writer, const char **ret_text, uint64_t *ret_last_row)
+{
+    struct run *run = writer->run;
+    uint32_t lines_max = replay_lines_max(&run->plan);
+    uint64_t last_row;
     const char *at;
-    uint32_t lines = 0;
     size_t size = 0;
 
     (void)pthread_mutex_lock(&run->replay_lock);
     at = run->replay + run->replay_at;
-    while (lines < run->plan.batch && run->replay_at + size < run->replay_size) {
+    for (uint32_t lines = 0; lines < lines_max && run->replay_at + size < run->replay_size;
+         lines++) {
         const char *end = memchr(at + size, '\n', run->replay_size - run->replay_at - size);
 
+        run->replay_rows += strchr("#\r\n", at[size]) == NULL;
         size = end == NULL ? run->replay_size - run->replay_at : (size_t)(end + 1 - at);
-        lines++;
     }
     run->replay_at += size;
+    last_row = max_u64(run->replay_rows, 1) - 1;
     (void)pthread_mutex_unlock(&run->replay_lock);
+    if (size == 0 || !run_pace(writer, last_row))
+        return 0;
+    atomic_fetch_add(&run->replay_sent, size);
     *ret_text = at;
+    *ret_last_row = last_row;
     return size;
 }
 
@@ -240,7 +255,6 @@ static void start_writers(struct run *run)
     atomic_store(&run->begun, 0);
     atomic_store(&run->ended, 0);
     run->slots = 0;
-    (void)pthread_mutex_lock(&run->gate);
     for (uint32_t w = 0; w < run->plan.writers; w++) {
         struct run_writer *writer = &run->writers[w];
 
@@ -262,11 +276,14 @@ static void start_writers(struct run *run)
 void run_writers(struct run *run, struct result *result)
 {
     struct tally warm = {0};
+    struct queries *queries;
     uint64_t until_ns;
     double cpu_s;
 
     result->plan = run->plan;
     timeline_init(&result->timeline, run->plan.warmup_s + run->plan.duration_s);
+    (void)pthread_mutex_lock(&run->gate);
+    queries = queries_start(run, &result->queries);
     start_writers(run);
     cpu_s = usage_own_cpu_s();
     (void)pthread_mutex_unlock(&run->gate);
@@ -281,6 +298,8 @@ void run_writers(struct run *run, struct result *result)
             until_ns = run->writers[w].ended_ns;
         gather(run, &run->writers[w], result);
     }
+    queries_stop(queries);
+    result->replay_left = run->replay_size - run->replay_sent;
     result->own_cpu_s = usage_own_cpu_s() - cpu_s;
     usage_stop(&result->usage);
     tally_all(run, until_ns, &result->tally);

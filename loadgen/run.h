@@ -70,10 +70,12 @@ struct run {
     atomic_bool stop;            /* The user interrupted: writers stop at once. */
     atomic_uint ended;           /* Writers whose threads have ended. */
     struct run_writer *writers;  /* Owned, plan.writers of them. */
-    pthread_mutex_t replay_lock; /* Guards `replay_at`. */
+    pthread_mutex_t replay_lock; /* Guards `replay_at` and `replay_rows`. */
     const char *replay;          /* The file to be replayed, mapped; NULL: rows are generated. */
     size_t replay_size;          /* Bytes of the file. */
     size_t replay_at;            /* Bytes of it that writers have taken. */
+    uint64_t replay_rows;        /* The lines among them that are neither empty nor comments. */
+    _Atomic size_t replay_sent;  /* The bytes among them that were due before the run ended. */
     uint64_t slots;       /* Of the workload, that the writers have used. Set at their end. */
     uint64_t strays;      /* Rows of earlier runs of a search that failed, and may still arrive. */
     uint64_t rows_before; /* Rows that all shards had applied before the run. */
@@ -103,11 +105,12 @@ static inline bool run_is_lasting(enum millrace_code code)
 }
 /** Sleep until row `row` of this writer is due. False when the run is over. */
 bool run_pace(struct run_writer *writer, uint64_t row);
-/** When row `row` is due, monotonic; 0 without a rate. */
+/** When row `row` is due, monotonic; 0 without a rate. The rows of a replay are numbered in the
+ * order of the file, whichever writer sends them. */
 uint64_t run_due_ns(const struct run_writer *writer, uint64_t row);
-/** The next plan.batch lines of the file to be replayed. Returns their bytes, 0 at its end. Any
- * thread. */
-size_t run_replay(struct run *run, const char **ret_text);
+/** Take the next lines of the file to be replayed, at most plan.batch, and sleep until the last row
+ * among them is due. Returns their bytes, or 0 at the end of the file or of the run. */
+size_t run_replay(struct run_writer *writer, const char **ret_text, uint64_t *ret_last_row);
 
 /** Prepare the census of independent devices, and let their workload begin after the rows of
  * earlier runs, which may be ahead of the clock. Returns false after printing an error. */

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "loadgen/run.h"
+#include "storage/base/audit_key.h"
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
 
@@ -411,6 +412,48 @@ static bool count_applied(struct run *run, struct run_verdict *verdict, uint64_t
     return true;
 }
 
+/* Whether the site lists at most one name for `about`, apart from its audit trail. Each shard may
+ * repeat it. A token that may not see the list gets false. */
+static bool lists_one(struct run *run, const char *about)
+{
+    struct millrace_result *result = NULL;
+    struct slice first = {0};
+    bool is_one = millrace_query(run->client, &(struct millrace_query){.about = about}, &result) ==
+                  MILLRACE_OK;
+
+    for (size_t row = 0; is_one && row < millrace_result_rows(result); row++) {
+        struct millrace_value value;
+        struct slice name;
+
+        if (!millrace_result_get(result, row, 0, &value))
+            continue;
+        name = (struct slice){value.as.s.data, value.as.s.size};
+        if (audit_key_is_storage(name))
+            continue;
+        first = first.size == 0 ? name : first;
+        is_one = slice_equal(first, name);
+    }
+    millrace_result_free(result);
+    return is_one;
+}
+
+/* The shards count the rows of all clients together. So `count` rows that they have applied beyond
+ * those of the run are known to be duplicates only if there is no other table to hold them. */
+static void explain_excess(struct run *run, uint64_t count, uint64_t applied,
+                           struct run_verdict *verdict)
+{
+    if (!lists_one(run, "databases") || !lists_one(run, "tables")) {
+        verdict->surplus = count;
+        return;
+    }
+    verdict->doubled += count;
+    if (verdict->first[0] == '\0')
+        (void)snprintf(verdict->first, sizeof verdict->first,
+                       "duplicate rows: the shards applied %" PRIu64 " rows, but only %" PRIu64
+                       " are distinct",
+                       applied, verdict->read);
+}
+
 /*
  * A query returns equal rows only once, so the shards' own counts tell what was applied twice. But
  * rows of a request that failed may arrive at any time. Only what was applied before a reading
@@ -433,20 +476,15 @@ bool verify_run(struct run *run, struct run_verdict *ret_verdict)
         if (!(scans ? scan_back(run, verdict) : read_back(run, verdict)) ||
             !count_applied(run, verdict, &after))
             return false;
-        /* A fault stands, whatever another reading would find. */
-        if (after <= verdict->read || after == before || verdict->first[0] != '\0')
+        /* A fault stands, whatever another reading would find, and so does an excess. */
+        if (after <= verdict->read || after == before || verdict->first[0] != '\0' ||
+            before > verdict->read + again)
             break;
     }
     excess = before > verdict->read ? before - verdict->read : 0;
     verdict->replaced = excess < again ? excess : again;
-    if (excess > again) {
-        verdict->doubled += excess - again;
-        if (verdict->first[0] == '\0')
-            (void)snprintf(verdict->first, sizeof verdict->first,
-                           "duplicate rows: the shards applied %" PRIu64 " rows, but only %" PRIu64
-                           " are distinct",
-                           before, verdict->read);
-    }
+    if (excess > again)
+        explain_excess(run, excess - again, before, verdict);
     verdict->done = true;
     return true;
 }

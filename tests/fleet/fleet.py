@@ -186,7 +186,7 @@ class Fleet:
                 output = process.communicate(timeout=TIMEOUT)[0]
                 assert process.returncode == 0, output
                 result = json.loads(output[output.index("\n{"):])
-                assert result["errors"] == {}, output
+                assert result["errors"] == {} and result["verify"]["surplus"] == 0, output
                 assert result["verify"]["read"] == result["verify"]["acknowledged"] > 0, output
                 print(f"\n  {site}, {protocol}: {result['verify']['read']} rows, none failed or lost; longest wait "
                       f"{result['latency_us']['max'] / 1000:.0f} ms at load {os.getloadavg()[0]:.1f}", end=" ")

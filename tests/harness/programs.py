@@ -102,6 +102,9 @@ def output_of(*command: Any, **options: Any) -> str:
     return str(must(run(*command, timeout=10 * TIMEOUT, **options)))
 
 
+SURPLUS = "or else rows were applied twice"  # From a note of the load generator.
+
+
 class Load(subprocess.Popen):
     """A running load generator."""
 
@@ -115,13 +118,17 @@ class Load(subprocess.Popen):
         request_stop(self, signal.SIGINT)
         return self
 
-    def output(self, code: int = 0) -> str:
-        """Wait for it to exit with this code, and return what it printed."""
+    def output(self, code: int = 0, alone: bool = True) -> str:
+        """Wait for it to exit with this code, and return what it printed.
+
+        If it was the only writer, a surplus of applied rows means that rows were applied twice.
+        """
         try:
             text = self.communicate(timeout=2 * TIMEOUT)[0]
         finally:
             self.kill()
         assert self.returncode == code, text
+        assert not (alone and code == 0 and SURPLUS in text), text
         return str(text)
 
     def verified(self) -> str:

@@ -29,6 +29,7 @@ def load(plan: Plan, address: Sequence[object], flags: str, seconds: float) -> F
                        file.name, stderr=subprocess.STDOUT, timeout=seconds + 2 * TIMEOUT)))
         summary: Figures = json.load(file)
     assert not summary["errors"], f"{flags}: {summary['errors']}"
+    assert not summary.get("verify", {}).get("surplus"), f"{flags}: rows were applied twice"
     return summary
 
 

@@ -11,6 +11,7 @@ import subprocess
 import time
 
 from harness import BIN, SEED, TIMEOUT, replica_files, spawn, wait_until
+from harness.programs import SURPLUS
 
 # A node dies at a visit up to this one: renames are of segments, catalogs and manifests.
 POINTS = {"seal.segment": 3, "seal.catalog": 2, "seal.manifest": 3, "seal.remove": 3,
@@ -82,7 +83,7 @@ def load_and_drop(deaths, run):
                                "250", "--rate", "10000", "--verify")
     output = deaths.during(load)
     assert load.returncode == 0, output
-    assert "lost 0, doubled 0, invented 0" in output, output
+    assert "lost 0, doubled 0, invented 0" in output and SURPLUS not in output, output
     if run % 2 == 0:
         deaths.command("db", "drop", database)
     else:

@@ -10,6 +10,8 @@ import pytest
 
 from harness import Load, total, wait_until
 from harness.frames import ERROR, HELLO, ROW_OK, USE, frame
+from harness.managed import ManagedSite, wait_serving
+from harness.programs import SURPLUS
 
 NAME = "<script>'&\"</script>"
 
@@ -73,6 +75,64 @@ def test_a_replay_stores_every_line_of_its_file(site, tmp_path, protocol):
     assert result["errors"] == {} and result["acknowledged_points"] == 2 * len(lines)
     stored = site.run("export", "--db", "replay", "--table", f"replay_{protocol}").stdout
     assert sorted(stored.splitlines()) == sorted(lines)
+
+
+@pytest.mark.parametrize("protocol", ["native", "http"])
+def test_a_replay_sends_no_row_before_it_is_due(site, tmp_path, protocol):
+    (tmp_path / "rows").write_text("".join(f"paced_{protocol} a={i} {1_700_000_000 * 10**9 + i}\n" for i in range(100)))
+    flags = "--protocol", protocol, "--db", "replay", "--json", "-", "--workload", "replay", tmp_path / "rows"
+    cut = site.load(*flags, "--rate", "20", "--duration", "0.5").summary()
+    assert 0 < cut["acknowledged_points"] <= 10 and cut["replay_bytes_left"] > 0
+    whole = site.load(*flags, "--rate", "500").summary()
+    assert (whole["acknowledged_points"], whole["replay_bytes_left"]) == (100, 0)
+
+
+def test_a_row_that_is_applied_twice_is_a_fault_where_no_other_table_can_hold_it(make_cluster):
+    site = make_cluster(nodes=1, shards=2, workers=1).start()
+    load = site.load("--rate", "500", "--series", "10", "--duration", "600", "--verify", "--json", "-")
+    try:
+        line = wait_until(lambda: site.run("export", "--table", "load_rows").stdout, "no rows come").splitlines()[0]
+        site.run("write", "-", data=line + "\n")
+    finally:
+        load.stop()
+    assert load.summary(1)["verify"]["doubled"] == 1
+
+
+def test_rows_of_another_client_are_a_note(site, tmp_path):
+    before = max(total(site, "rows"))
+    load = site.load("--rate", "500", "--series", "10", "--duration", "600", "--verify", "--html", tmp_path / "page")
+    try:
+        wait_until(lambda: min(total(site, "rows")) > before, "no rows come")
+        site.run("write", "--db", "other", "-", data="pump a=1 1\npump a=2 2\npump a=3 3\n")
+    finally:
+        load.stop()
+    text = load.output(alone=False)
+    assert "lost 0, doubled 0, invented 0\n  note          the shards applied 3 more rows: other clients" in text
+    assert SURPLUS in text and "Verified." in Page(tmp_path / "page").texts
+
+
+@pytest.mark.parametrize("flags", ["--workload tsbs", "--workload late", "--protocol mqtt --workload devices"])
+def test_queries_beside_the_writes_find_their_rows(site, tmp_path, flags):
+    result = site.load(*flags.split(), "--series", "4", "--rate", "2000", "--queries", "60", "--duration", "1.5",
+                       "--verify", "--json", "-", "--html", tmp_path / "page").summary()
+    queries = result["queries"]
+    assert queries["errors"] == 0 and {"Queries", "overview"} <= set(Page(tmp_path / "page").texts)
+    for kind in "latest", "chart", "overview":
+        assert 0 < queries[kind]["count"] <= 30 and queries[kind]["rows"] > 0 and queries[kind]["latency_us"]["p50"] > 0
+
+
+def test_the_node_the_ca_and_the_token_come_from_client_conf(tmp_path):
+    with ManagedSite(tmp_path / "site", settings="access: {required: true}\n") as site:
+        node = site.prepare()
+        node.start()
+        wait_serving(node)
+        site.save_ca()
+        (tmp_path / "client.conf").write_text(
+            f"node = 127.0.0.1:{node.native}\ntls-ca = {site.ca}\ntoken = {site.new_token('load', 'reader,writer')}\n")
+        for protocol in "native", "messages", "library-messages":
+            result = Load("--protocol", protocol, "--workload", "single", "--duration", "0.3", "--queries", "1",
+                          "--json", "-", environment={"MILLRACE_CONFIG": str(tmp_path / "client.conf")}).summary()
+            assert result["errors"] == {} and result["queries"]["errors"] == 0
 
 
 class Page(html.parser.HTMLParser):

@@ -47,7 +47,8 @@ static int parse(const char *line)
 Test(plan, needs_no_options)
 {
     cr_assert_eq(parse(""), -1);
-    cr_assert_str_eq(plan.nodes, "127.0.0.1:7400");
+    cr_assert_null(plan.nodes);
+    cr_assert(plan.duration_s == 10 && plan.queries == 0);
     cr_assert_str_eq(plan.database, "default");
     cr_assert_eq(plan.workload, WORKLOAD_ROWS);
     cr_assert_eq(plan.series, 100000);
@@ -228,4 +229,21 @@ Test(plan, the_library_has_a_thread_for_each_client_and_finds_the_nodes_itself)
     cr_assert_eq(parse("--protocol library-messages --connections 257"), USAGE);
     cr_assert_eq(parse("--protocol library-messages --on-node 1"), USAGE);
     cr_assert_eq(parse("--protocol library-messages --target localhost:1"), USAGE);
+}
+
+Test(plan, a_paced_replay_lasts_to_the_end_of_its_file_unless_it_has_a_duration)
+{
+    cr_assert_eq(parse("--rate 5 --workload replay rows.lp"), -1);
+    cr_assert(plan.duration_s == PLAN_SECONDS_MAX);
+    cr_assert_eq(parse("--rate 5 --duration 3 --workload replay rows.lp"), -1);
+    cr_assert(plan.duration_s == 3);
+}
+
+Test(plan, queries_need_a_site_and_generated_rows)
+{
+    cr_assert_eq(parse("--queries 30"), -1);
+    cr_assert_eq(plan.queries, 30);
+    cr_assert_eq(parse("--queries 0"), USAGE);
+    cr_assert_eq(parse("--queries 1 --workload replay rows.lp"), USAGE);
+    cr_assert_eq(parse("--queries 1 --protocol http --target localhost:1"), USAGE);
 }

@@ -56,12 +56,35 @@ Test(run, stops_pacing_when_it_is_interrupted)
 Test(run, hands_out_each_line_of_a_replayed_file_once)
 {
     const char *text;
+    uint64_t last_row;
 
+    run.end_ns = UINT64_MAX;
     run.replay = "a\nbb\nccc"; /* The last line lacks its end. */
     run.replay_size = strlen(run.replay);
-    cr_assert_eq(run_replay(&run, &text), 5, "two lines: a batch");
+    cr_assert_eq(run_replay(&writer, &text, &last_row), 5, "two lines: a batch");
     cr_assert_eq(strncmp(text, "a\nbb\n", 5), 0);
-    cr_assert_eq(run_replay(&run, &text), 3);
+    cr_assert_eq(run_replay(&writer, &text, &last_row), 3);
     cr_assert_eq(strncmp(text, "ccc", 3), 0);
-    cr_assert_eq(run_replay(&run, &text), 0);
+    cr_assert_eq(run_replay(&writer, &text, &last_row), 0);
+    cr_assert_eq(run.replay_sent, run.replay_size);
+}
+
+Test(run, hands_out_only_the_replayed_rows_that_are_due_before_the_end)
+{
+    const char *text;
+    uint64_t last_row;
+
+    run.plan.batch = 1000;
+    run.plan.rate = 20; /* Three lines at a time. */
+    run.replay = "# A comment.\n\na\nb\nc\nd\ne\nf\ng\n";
+    run.replay_size = strlen(run.replay);
+    run.end_ns = UINT64_MAX;
+    cr_assert_eq(run_replay(&writer, &text, &last_row), 16);
+    cr_assert_eq(last_row, 0);
+    cr_assert_eq(run_replay(&writer, &text, &last_row), 6);
+    cr_assert_eq(run_due_ns(&writer, last_row), 3 * (SECOND_NS / 20));
+    run.start_ns = UINT64_MAX / 2;
+    run.end_ns = run.start_ns + 6 * (SECOND_NS / 20);
+    cr_assert_eq(run_replay(&writer, &text, &last_row), 0);
+    cr_assert_eq(run.replay_size - run.replay_sent, 6);
 }

@@ -18,11 +18,15 @@ static struct run run = {
     .writers = &writer};
 
 static struct site {
-    unsigned stored;   /* It has the rows below this number. */
-    unsigned twice;    /* So many of them were applied twice. */
-    unsigned arrivals; /* After each of so many queries five more rows arrive. */
-    unsigned silences; /* No node responds to this many requests for the status. */
+    unsigned stored;         /* It has the rows below this number. */
+    unsigned twice;          /* So many were applied twice, or are another client's. */
+    unsigned returned_twice; /* A query returns so many of its rows again. */
+    unsigned arrivals;       /* After each of so many queries five more rows arrive. */
+    unsigned silences;       /* No node responds to this many requests for the status. */
+    const char *other;       /* It lists another one of these: "databases", "tables", or NULL. */
+    bool hides_lists;
 } site;
+static bool is_listing; /* The last query was for a list. */
 static unsigned returned;
 
 /* The rows of one independent device, which a scan returns. */
@@ -58,8 +62,13 @@ enum millrace_code millrace_status(struct millrace *m, int all, char **ret_json)
 enum millrace_code millrace_query(struct millrace *m, const struct millrace_query *query,
                                   struct millrace_result **ret_result)
 {
-    (void)m, (void)query, (void)ret_result;
-    returned = site.stored;
+    (void)m, (void)ret_result;
+    is_listing = query->about != NULL;
+    if (is_listing) {
+        returned = site.other != NULL && strcmp(site.other, query->about) == 0 ? 4 : 3;
+        return site.hides_lists ? MILLRACE_DENIED : MILLRACE_OK;
+    }
+    returned = site.stored + site.returned_twice;
     if (site.arrivals > 0) {
         site.arrivals--;
         site.stored += 5;
@@ -107,8 +116,10 @@ enum millrace_kind millrace_result_kind(const struct millrace_result *result, si
 int millrace_result_get(const struct millrace_result *result, size_t row, size_t column,
                         struct millrace_value *ret_value)
 {
+    static const char *const names[] = {"_millrace_audit", "own", "own", "other"};
     struct device_row own = scanned != NULL ? scanned[row] : (struct device_row){0};
-    uint64_t number = scanned != NULL ? workload_device_row(0, own.after_ms) : row;
+    uint64_t number = scanned != NULL ? workload_device_row(0, own.after_ms)
+                                      : row % (returned - site.returned_twice);
     int64_t value = workload_value(&run.workload, 0, number, 0) + own.value_error;
     const struct millrace_value values[] = {
         millrace_int("time", workload_time(&run.workload, 0, number) + own.moved_ns),
@@ -116,11 +127,11 @@ int millrace_result_get(const struct millrace_result *result, size_t row, size_t
         millrace_double("value", (double)value / 100)};
 
     (void)result;
-    *ret_value = values[column];
+    *ret_value = is_listing ? millrace_string("name", names[row]) : values[column];
     return 1;
 }
 
-static void expect(struct site given, uint64_t lost, uint64_t doubled)
+static void expect(struct site given, uint64_t lost, uint64_t doubled, uint64_t surplus)
 {
     struct run_verdict verdict;
 
@@ -132,29 +143,45 @@ static void expect(struct site given, uint64_t lost, uint64_t doubled)
     cr_assert(verify_run(&run, &verdict));
     cr_assert_eq(verdict.lost, lost, "%s", verdict.first);
     cr_assert_eq(verdict.doubled, doubled, "%s", verdict.first);
+    cr_assert_eq(verdict.surplus, surplus);
+    cr_assert_eq(verdict.first[0] != '\0', lost + doubled > 0, "%s", verdict.first);
     cr_assert_eq(verdict.invented, 0);
     ledger_fini(&writer.ledger);
 }
 
 Test(verify, rows_that_arrive_meanwhile_are_not_doubled)
 {
-    expect((struct site){.stored = ACKNOWLEDGED, .arrivals = 9}, 0, 0);
+    expect((struct site){.stored = ACKNOWLEDGED, .arrivals = 9}, 0, 0, 0);
+}
+
+Test(verify, a_row_that_is_returned_twice_is_a_fault_also_beside_another_client)
+{
+    expect(
+        (struct site){.stored = ACKNOWLEDGED, .twice = 7, .returned_twice = 2, .other = "tables"},
+        0, 2, 0);
+}
+
+Test(verify, rows_that_another_table_may_hold_are_only_noted)
+{
+    expect((struct site){.stored = ACKNOWLEDGED, .twice = 3, .other = "databases"}, 0, 0, 3);
+    expect((struct site){.stored = ACKNOWLEDGED, .twice = 3, .other = "tables"}, 0, 0, 3);
+    expect((struct site){.stored = ACKNOWLEDGED, .twice = 3, .hides_lists = true}, 0, 0, 3);
 }
 
 Test(verify, finds_a_doubled_row_among_those_that_arrive)
 {
-    expect((struct site){.stored = ACKNOWLEDGED, .twice = 1, .arrivals = 1}, 0, 1);
+    expect((struct site){.stored = ACKNOWLEDGED, .twice = 1, .arrivals = 1}, 0, 1, 0);
 }
 
 Test(verify, only_a_message_that_was_sent_again_may_be_applied_again)
 {
     writer.messages.sent_again = 3;
-    expect((struct site){.stored = ACKNOWLEDGED, .twice = 4}, 0, 1);
+    expect((struct site){.stored = ACKNOWLEDGED, .twice = 4}, 0, 1, 0);
 }
 
 Test(verify, an_acknowledged_row_that_arrives_meanwhile_was_lost)
 {
-    expect((struct site){.stored = ACKNOWLEDGED - 2, .arrivals = 1}, 2, 0);
+    expect((struct site){.stored = ACKNOWLEDGED - 2, .arrivals = 1}, 2, 0, 0);
 }
 
 Test(verify, says_that_no_node_responds)

@@ -10,5 +10,4 @@ argument_specs:
         type: str
         default: --duration 10 --rate 10000 --batch 100 --series 1000 --verify
         description: >-
-          Options of C(millrace-loadgen). Leave C(--verify) out where devices write meanwhile: it takes their rows for
-          doubled ones.
+          Options of C(millrace-loadgen). With C(--verify), the rows that devices write meanwhile appear as a note.
