@@ -59,8 +59,10 @@ enum {
     PAGES_AT_ONCE = 4,           /* So many fit the budget of answers, on whichever node asks. */
     EXPRESS_NS = 10 * 1000 * 1000,
     EXPRESS_MEMORY_SHARE = 4, /* An express scan gets this fraction of a scan's memory. */
-    /* A scan of more values takes a millisecond or more, which is worth another round trip. */
-    LARGE_SCAN_VALUES = 1 << 19,
+    /* A scan of more values takes a millisecond or more, which is worth another round trip. An
+     * aggregate of stored fields is the fastest, since it often needs no decoding. */
+    LARGE_SCAN_VALUES = 1 << 16,
+    LARGE_AGGREGATE_VALUES = 1 << 18,
     APPLY_WAIT_MS = 100, /* How long a scan waits for its log index to be applied. */
 };
 
@@ -275,6 +277,7 @@ static bool may_delegate(const struct scan_task *task)
 static void choose_scanner(struct scan_task *task)
 {
     const struct node *node = task->shard->worker->node;
+    const struct query *query = task->request->query;
     struct group_state state;
 
     task->scanner = 0;
@@ -285,7 +288,9 @@ static void choose_scanner(struct scan_task *task)
     }
     task->index =
         task->request->index != 0 ? task->request->index : store_history_now(task->shard->store);
-    task->values_left = LARGE_SCAN_VALUES;
+    task->values_left = query->agg != QUERY_RAW && query->computed.size == 0
+                            ? LARGE_AGGREGATE_VALUES
+                            : LARGE_SCAN_VALUES;
     task->limits.values_left = task->scanner != 0 ? &task->values_left : NULL;
 }
 

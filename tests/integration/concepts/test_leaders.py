@@ -88,13 +88,17 @@ def test_the_shards_meet_on_the_next_node_and_return_together(cluster, fail, res
 
 
 @pytest.mark.long
-def test_leaders_spread_only_while_a_site_has_more_nodes_than_replicas(cluster):
+def test_leaders_spread_only_while_a_site_has_more_nodes_than_replicas(make_cluster):
     def leaders():
         shards = cluster.site_map()["shards"]
         if all(shard["leader"] == shard["preferred_leader"] for shard in shards):
             return {shard["leader"] for shard in shards}
         return set()
 
+    cluster = make_cluster(nodes=1).start()
+    for _ in range(2):
+        cluster.add_node()
+        wait_until(lambda: len(leaders()) == 1, cluster.site_map)
     fourth = cluster.add_node()
     wait_until(lambda: len(leaders()) == 4, cluster.site_map)
     cluster.remove_node(fourth)

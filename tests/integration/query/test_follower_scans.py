@@ -7,8 +7,9 @@ import urllib.parse
 import pytest
 from harness import must, wait_until
 from harness.disks import Disks
+from harness.influxql import results
 
-SERIES, TIMES, FIELDS = 200, 250, 64
+SERIES, TIMES, FIELDS = 200, 150, 64
 VALUES = ",".join(f"f{i}=1i" for i in range(FIELDS))
 LARGE = "SELECT count(*) FROM m"
 times = itertools.count()
@@ -62,6 +63,22 @@ def test_no_node_scans_more_than_half_of_a_large_query(site):
         wait_shares(site, lambda: count(node), [2, 1, 1])
     fields = [word for i in range(FIELDS) for word in ("--field", f"f{i}")]
     wait_shares(site, lambda: must(site.run("query", "--table", "m", "--agg", "count", *fields)), [2, 1, 1])
+
+
+def test_pages_of_rows_from_followers_equal_those_of_one_replica(site):
+    def rows(consistency):
+        return results(site.nodes[0], f"default&consistency={consistency}", "SELECT * FROM m WHERE time < 50")
+
+    def is_delegated():
+        before = leader.metric("millrace_scan_delegated_total")
+        assert rows("leader") == expected
+        return leader.metric("millrace_scan_delegated_total") > before
+
+    site.wait_preferred_leaders()
+    site.wait_equal()
+    leader, expected = site.nodes[1], rows("any")
+    assert len(expected[0]["series"][0]["values"]) == 50 * SERIES
+    wait_until(is_delegated, "no follower has scanned")
 
 
 @pytest.mark.parametrize("q", ["SELECT count(f0) FROM m", LARGE + " WHERE time < 10", LARGE + " WHERE id =~ /^1.$/"])

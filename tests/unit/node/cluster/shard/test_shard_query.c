@@ -446,7 +446,7 @@ Test(shard_query, the_leader_of_all_shards_delegates_only_large_scans)
         node.members.list[i].health.level = LEVEL;
         state.peers[i].online = true;
     }
-    for (int rows = 0; rows < 600000; rows += BLOCK_ROWS_MAX)
+    for (int rows = 0; rows < 300000; rows += BLOCK_ROWS_MAX)
         write_host("b", BLOCK_ROWS_MAX);
     query.agg = QUERY_SUM;
     query.fields[query.field_count++] = "v";
@@ -457,6 +457,11 @@ Test(shard_query, the_leader_of_all_shards_delegates_only_large_scans)
     query.to_ns = 100000;
     cr_assert_eq(result_of_asking(), ERR_OK, "few times");
     query.to_ns = INT64_MAX;
+    query.agg = QUERY_RAW;
+    query.limit = 10;
+    cr_assert_eq(result_of_asking(), ERR_OK, "few rows");
+    query.agg = QUERY_SUM;
+    query.limit = 0;
     query.where[query.where_count++] = (struct query_match){"host", "a", QUERY_EQUAL};
     cr_assert_eq(result_of_asking(), ERR_OK, "few series");
     query.where_count = 0;
