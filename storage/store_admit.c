@@ -31,6 +31,8 @@
 #include "storage/store_internal.h"
 
 enum { IDS_AT_ONCE = 256 };
+/* Searching a block for the series of other tables costs about as much as so many lookups. */
+enum { MAJORITY_RUNS_MIN = 32 };
 
 /* ---- Checking ------------------------------------------------------------------------------ */
 
@@ -258,8 +260,21 @@ static enum err check_tags(const struct store *store, const struct block_view *v
     return err;
 }
 
+/* Whether all series of the block belong to the table, as far as that needs no lookup for each. It
+ * takes at most `steps` lookups to prepare for later blocks. */
+static bool has_only_table(struct store *store, const struct block_view *view, uint32_t table,
+                           uint32_t steps)
+{
+    struct catalog_majority *majority = &store->majority;
+
+    return view->header.fresh == 0 &&
+           catalog_majority_extend(majority, store->catalog, table, steps) &&
+           block_view_id_max(view) < majority->end &&
+           !block_view_may_have(view, majority->others, majority->other_count);
+}
+
 /* Check that the series of every run belongs to the table of its section. */
-static enum err check_section(const struct store *store, const struct block_view *view,
+static enum err check_section(struct store *store, const struct block_view *view,
                               struct block *block, uint32_t at, uint32_t *places, uint32_t *counts)
 {
     const struct block_section *section = block_section(block, at);
@@ -273,6 +288,8 @@ static enum err check_section(const struct store *store, const struct block_view
         return err_wrap(ERR_INVALID, "section %u", at);
     if (table != CATALOG_NONE && catalog_tables(store->catalog) == 1)
         return ERR_OK; /* Every id is in the catalog by now, so it is of this table. */
+    if (section->runs >= MAJORITY_RUNS_MIN && has_only_table(store, view, table, section->runs))
+        return ERR_OK;
     walk = walk_begin(catalog_view_tentative(store->catalog));
     for (uint32_t run = 0; run < section->runs && err == ERR_OK; run++) {
         uint32_t id = places[run] < directory ? block_view_id(view, places[run]) : BLOCK_ID_NONE;

@@ -7,6 +7,7 @@
 #include "storage/base/key_index.h"
 #include "storage/block/block_newest.h"
 #include "storage/catalog/catalog.h"
+#include "storage/catalog/catalog_majority.h"
 #include "storage/catalog/catalog_tally.h"
 #include "storage/catalog/database_map.h"
 #include "storage/compaction/compactions.h"
@@ -122,6 +123,7 @@ struct store {
     bool catalog_damaged;         /* A catalog file was found damaged, and is not mended yet. */
 
     struct catalog *catalog;
+    struct catalog_majority majority; /* Of that catalog, for admission. */
     struct producers *producers;
     struct tentative tentative;
     struct head head;
