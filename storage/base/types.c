@@ -28,8 +28,7 @@ uint64_t key_hash(const void *key, size_t size)
 
 /* ---- Writing ------------------------------------------------------------------------------- */
 
-/* Returns the byte after the slice. NULL: it does not fit, or an earlier one did not. */
-static uint8_t *put_slice(uint8_t *at, const uint8_t *end, struct slice slice)
+static uint8_t *put_any_slice(uint8_t *at, const uint8_t *end, struct slice slice)
 {
     uint8_t size[VARINT_SIZE_MAX];
     size_t size_size = (size_t)(varint_put(size, slice.size) - size);
@@ -40,6 +39,41 @@ static uint8_t *put_slice(uint8_t *at, const uint8_t *end, struct slice slice)
     if (slice.size > 0)
         memcpy(at + size_size, slice.data, slice.size);
     return at + size_size + slice.size;
+}
+
+/* Copy the first and the last `word` bytes of a slice. They may overlap. */
+static inline __attribute__((always_inline)) void copy_ends(uint8_t *to, struct slice from,
+                                                            size_t word)
+{
+    memcpy(to, from.data, word);
+    memcpy(to + from.size - word, from.data + from.size - word, word);
+}
+
+/* Returns the byte after the slice. NULL: it does not fit, or an earlier one did not. Most names
+ * are so short that calling memcpy() would take longer than copying them. */
+static inline __attribute__((always_inline)) uint8_t *put_slice(uint8_t *at, const uint8_t *end,
+                                                                struct slice slice)
+{
+    if (at == NULL || slice.size == 0 || slice.size > 16 || slice.size >= (size_t)(end - at))
+        return put_any_slice(at, end, slice);
+    *at++ = (uint8_t)slice.size;
+    if (slice.size >= 8)
+        copy_ends(at, slice, 8);
+    else if (slice.size >= 4)
+        copy_ends(at, slice, 4);
+    else if (slice.size >= 2)
+        copy_ends(at, slice, 2);
+    else
+        *at = (uint8_t)slice.data[0];
+    return at + slice.size;
+}
+
+/* As slice_compare(). The names of tags usually differ in their first byte. */
+static inline int compare_names(struct slice a, struct slice b)
+{
+    if (a.size > 0 && b.size > 0 && a.data[0] != b.data[0])
+        return (uint8_t)a.data[0] - (uint8_t)b.data[0];
+    return slice_compare(a, b);
 }
 
 size_t key_write_table(struct slice database, struct slice table, void *out, size_t room)
@@ -66,7 +100,7 @@ size_t key_write(struct slice database, struct slice table, const struct tag *ta
         size_t place = i;
         int order = 1;
 
-        while (place > 0 && (order = slice_compare(tags[i].name, sorted[place - 1]->name)) < 0) {
+        while (place > 0 && (order = compare_names(tags[i].name, sorted[place - 1]->name)) < 0) {
             sorted[place] = sorted[place - 1];
             place--;
         }

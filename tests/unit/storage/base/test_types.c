@@ -53,6 +53,25 @@ Test(types, writes_tags_in_one_order_whatever_order_they_come_in)
     cr_assert_arr_eq(again, expected, size);
 }
 
+Test(types, writes_names_of_every_short_size_and_sorts_bytes_without_sign)
+{
+    static const char letters[] = "\344bcdefghijklmnopqrstuvwxyz";
+
+    for (size_t size = 1; size <= 20; size++) {
+        struct slice high = {letters, size}, low = {letters + 1, size};
+        struct tag tags[] = {{high, low}, {low, high}};
+        struct key_parts parts;
+        char key[128];
+        size_t key_size = key_write(low, high, tags, 2, key, 6 * (size + 1));
+
+        cr_assert_eq(key_size, 6 * (size + 1));
+        cr_assert_eq(key_parse(key, key_size, &parts), 0);
+        cr_assert(slice_equal(parts.table, high));
+        cr_assert(slice_equal(parts.tags[0].name, low));
+        cr_assert(slice_equal(parts.tags[1].value, low));
+    }
+}
+
 Test(types, refuses_two_tags_of_one_name)
 {
     struct tag tags[] = {{word("a"), word("1")}, {word("b"), word("2")}, {word("a"), word("3")}};
