@@ -182,6 +182,7 @@ static void free_client(struct millrace *m)
     free(m->earlier);
     free(m->database);
     free(m->fields);
+    free(m->usual.fields);
     bytes_fini(&m->converted);
     free(m);
 }
@@ -235,7 +236,9 @@ static enum millrace_code start_client(const struct millrace_options *options, s
     if (!m)
         return (enum millrace_code)err_set(ERR_NO_MEMORY, "a client");
     m->fields = calloc(FIELD_COUNT_MAX, sizeof *m->fields);
-    err = m->fields ? check_options(options) : err_set(ERR_NO_MEMORY, "a client");
+    m->usual.fields = calloc(FIELD_COUNT_MAX, sizeof *m->usual.fields);
+    err =
+        m->fields && m->usual.fields ? check_options(options) : err_set(ERR_NO_MEMORY, "a client");
     if (err == ERR_OK)
         err = find_encoding(m);
     if (err == ERR_OK)
@@ -503,11 +506,32 @@ static inline enum err set_field(struct line_field *field, struct slice name,
     return ERR_OK;
 }
 
-/* Fill m->fields if the row is like most: numbers in fields that the table has, with
- * their decided types. There is nothing else to check then. */
+/* Take the values of a row that has the fields of the usual one, in the same order. */
+static inline bool take_alike(struct usual_row *usual, const struct table *table,
+                              const struct millrace_value *values, size_t count)
+{
+    struct line_field *field = usual->fields;
+
+    if (usual->table_key != table->key || usual->count != count)
+        return false;
+    for (const struct millrace_value *value = values; value < values + count; value++, field++) {
+        if (field->type != (enum field_type)value->type ||
+            strcmp(field->name.data, value->name) != 0)
+            return false;
+        /* The other numbers all have their 64 bits in the same place. */
+        field->bits = value->type == MILLRACE_BOOL_TYPE ? value->as.b != 0 : value->as.u;
+    }
+    return true;
+}
+
+/* Make the row the usual one if it is like most: numbers in fields that the table has, with their
+ * decided types. There is nothing else to check then. */
 static bool take_usual(struct millrace *m, struct table *table, const struct millrace_value *values,
                        size_t count)
 {
+    struct usual_row *usual = &m->usual;
+
+    usual->table_key = NULL;
     if (count == 0 || count > FIELD_COUNT_MAX || m->encoding == ENCODING_LATIN1)
         return false;
     for (size_t i = 0; i < count; i++) {
@@ -515,10 +539,13 @@ static bool take_usual(struct millrace *m, struct table *table, const struct mil
 
         if (!field || field->type != (enum field_type)values[i].type ||
             field->type == FIELD_STRING ||
-            set_field(&m->fields[i], (struct slice){field->name, field->size}, &values[i]) !=
+            set_field(&usual->fields[i], (struct slice){field->name, field->size}, &values[i]) !=
                 ERR_OK)
             return false;
     }
+    usual->table_key = table->key;
+    usual->count = count;
+    usual->layout++;
     return true;
 }
 
@@ -529,10 +556,12 @@ enum millrace_code millrace_write(struct millrace *m, uint32_t series, int64_t t
     struct table *table = named ? names_table_of(m->names, series) : NULL;
     enum err err = ERR_OK;
 
-    if (table && !client_policy_is_due(m) && take_usual(m, table, values, count)) {
+    if (table && !client_policy_is_due(m) &&
+        (take_alike(&m->usual, table, values, count) || take_usual(m, table, values, count))) {
         err = wait_for_room(m);
         if (err == ERR_OK)
-            err = rows_queue(m->rows, named, table, time_ns, m->fields, count, m->tag);
+            err = rows_queue(m->rows, named, table, time_ns, m->usual.fields, count,
+                             m->usual.layout, m->tag);
         if (err != ERR_OK)
             return client_fail(m, err);
         count_row(m);

@@ -11,6 +11,16 @@
 
 struct known_site;
 
+/** The last row of millrace_write() that had only numbers, in fields with their decided types. The
+ * next row probably has the same fields. */
+struct usual_row {
+    const uint8_t *table_key; /* Only its address is used. NULL: there is no such row. */
+    size_t count;
+    uint64_t layout; /* For rows_queue(). It grows whenever the fields change. */
+    struct line_field
+        *fields; /* Owned: FIELD_COUNT_MAX elements, which borrow the table's names. */
+};
+
 struct millrace {
     struct tls *tls;          /* Owned; NULL: it is not spoken. */
     char *token;              /* Owned; NULL: there is none. */
@@ -28,8 +38,9 @@ struct millrace {
     bool never_waits;
     void *tag;
     struct line_field *fields; /* Owned. Scratch for millrace_write(): FIELD_COUNT_MAX elements. */
-    enum encoding encoding;    /* What becomes of names and lines that are not UTF-8. */
-    struct bytes converted;    /* Owned. Scratch for names that were Latin-1. */
+    struct usual_row usual;
+    enum encoding encoding; /* What becomes of names and lines that are not UTF-8. */
+    struct bytes converted; /* Owned. Scratch for names that were Latin-1. */
     /* Borrowed: the first member of the text query in flight, which points back here. Setting that
      * to NULL ends the query (client/lib/arrow/cursor.h). NULL: there is none. */
     struct millrace **cursor;

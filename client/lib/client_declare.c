@@ -48,6 +48,7 @@ static enum err ask(struct millrace *m, struct table *table, struct declaration 
     struct field *field;
     enum err err;
 
+    m->usual.table_key = NULL; /* Its types may change. */
     asked->table_key = (struct slice){(const char *)table->key, table->key_size};
     message_put_declare(asked, &bytes);
     err = io_call_with(m->io, &call, &bytes, "a declaration");

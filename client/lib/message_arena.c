@@ -3,10 +3,13 @@
 #include <stdint.h>
 #include <stdlib.h>
 
+#include "storage/base/attrs.h"
 #include "storage/base/check.h"
 
 /* Larger pieces would leave too much of a page unused. */
 enum { SHARED_SIZE_MAX = MESSAGE_ARENA_PAGE_SIZE / 16 };
+
+enum { AHEAD = 512 }; /* How many bytes ahead a page is prefetched. */
 
 struct message_page {
     size_t references; /* Its pieces in use, plus 1 while it is the current page of an arena. */
@@ -55,6 +58,9 @@ void *message_arena_take(struct message_arena *arena, size_t size, struct messag
         arena->page = page;
     }
     page = arena->page;
+    /* The memory of a page was last used by an earlier one, and has left the cache since. */
+    for (size_t at = arena->used + AHEAD; at < arena->used + AHEAD + size; at += CACHE_LINE)
+        __builtin_prefetch((const void *)((uintptr_t)page->bytes + at), 1);
     page->references++;
     arena->used += size;
     *ret_page = page;

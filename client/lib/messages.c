@@ -175,6 +175,8 @@ static size_t take_results(struct millrace_messages *messages, struct message **
     for (; *list && count < RESULTS_AT_ONCE; count++) {
         struct message *message = *list;
 
+        /* The next messages are usually those that follow in its page. */
+        __builtin_prefetch((const void *)((uintptr_t)message + AHEAD * sizeof *message));
         *list = message->next;
         ret_results[count] = (struct result){message->number, message->code, message->text};
         DCHECK(messages->bytes >= message->size);
@@ -458,58 +460,58 @@ static void keep_row(struct message *message, const struct millrace_message *row
     };
 }
 
-/* Make a message with a copy of the row, under client_mutex. NULL: there is no memory. */
-static struct message *copy_row(struct millrace_messages *messages,
-                                const struct millrace_message *row, size_t series_size,
-                                size_t values_size)
+/* Make a message with a copy of the row, under client_mutex. The errors are those of
+ * millrace_messages_send(). */
+static enum err copy_row(struct millrace_messages *messages, const struct millrace_message *row,
+                         struct message **ret_message)
 {
     struct millrace *m = messages->client;
-    size_t size = sizeof(struct message) + values_size;
-    struct message_arena *arena = NULL;
+    size_t size = sizeof(struct message) + size_of_values(row), counted;
+    const struct series *known = NULL;
+    uint32_t series = SERIES_NONE;
     struct message_page *page;
     struct message *message;
-    uint32_t series = SERIES_NONE;
 
     if (!messages->is_borrowed && find_series(m, row, &series) == MILLRACE_OK)
-        arena = &messages->arenas[names_series_at(m->names, series)->shard];
-    message = message_arena_take(arena, arena ? size : size + series_size, &page);
+        known = names_series_at(m->names, series);
+    else
+        size += size_of_series(row);
+    /* The names of a known series are not copied, but they are a part of the row all the same. */
+    counted = size + (known ? known->key_size : 0) + ERR_DETAIL_MAX;
+    if (counted > messages->bytes_max)
+        return err_set(ERR_TOO_LARGE, "a row takes %zu bytes: raise bytes_max to twice that",
+                       counted);
+    if (messages->bytes > messages->bytes_max - counted)
+        return err_set(ERR_BUSY,
+                       "%zu bytes of rows are held until their acknowledgments are collected",
+                       messages->bytes);
+    message = message_arena_take(known ? &messages->arenas[known->shard] : NULL, size, &page);
     if (!message)
-        return NULL;
+        return err_set(ERR_NO_MEMORY, "a row of %zu bytes", size);
+    messages->bytes += counted;
     message->waiter = NULL;
     message->page = page;
+    message->size = counted;
     message->code = MILLRACE_OK;
     message->series = series;
     keep_row(message, row);
-    return message;
+    *ret_message = message;
+    return ERR_OK;
 }
 
 enum millrace_code millrace_messages_send(struct millrace_messages *messages,
                                           const struct millrace_message *row, uint64_t number)
 {
-    size_t series_size = size_of_series(row), values_size = size_of_values(row);
-    size_t size = sizeof(struct message) + series_size + values_size;
-    size_t counted = size + ERR_DETAIL_MAX, before;
-    struct message *message;
+    struct message *message = NULL;
+    enum err err;
 
-    if (counted > messages->bytes_max)
-        return (enum millrace_code)err_set(
-            ERR_TOO_LARGE, "a row takes %zu bytes: raise bytes_max to twice that", counted);
     pthread_mutex_lock(&messages->client_mutex);
-    before = messages->bytes;
-    if (before > messages->bytes_max - counted) {
-        pthread_mutex_unlock(&messages->client_mutex);
-        return (enum millrace_code)err_set(
-            ERR_BUSY, "%zu bytes of rows are held until their acknowledgments are collected",
-            before);
-    }
-    message = copy_row(messages, row, series_size, values_size);
+    err = copy_row(messages, row, &message);
     if (!message) {
         pthread_mutex_unlock(&messages->client_mutex);
-        return (enum millrace_code)err_set(ERR_NO_MEMORY, "a row of %zu bytes", size);
+        return (enum millrace_code)err;
     }
     message->number = number;
-    message->size = counted;
-    messages->bytes += counted;
     accept_and_unlock(messages, message);
     return MILLRACE_OK;
 }

@@ -35,6 +35,8 @@ struct names {
     uint32_t tables_of_capacity;
     struct hash_index series_by_key;
     struct key_room *keys; /* Owned. */
+    uint32_t found;        /* The series that names_find_series() has found last. */
+    bool is_in_order;      /* That was the series after the one that it had found before. */
 };
 
 /* ---- Life ---------------------------------------------------------------------------------- */
@@ -323,16 +325,18 @@ static enum err add_series(struct names *names, const uint8_t *key, size_t size,
     return ERR_OK;
 }
 
-static inline bool find_series(struct names *names, const uint8_t *key, size_t size, uint64_t hash,
-                               uint32_t *ret_series)
+static inline bool series_is(const struct series *series, struct slice key)
+{
+    return slice_equal_short((struct slice){(const char *)series->key, series->key_size}, key);
+}
+
+static bool find_series(struct names *names, struct slice key, uint64_t hash, uint32_t *ret_series)
 {
     struct hash_cursor cursor = hash_index_find(&names->series_by_key, hash);
     uint32_t at;
 
     while (hash_index_next(&names->series_by_key, &cursor, &at)) {
-        const struct series *series = names_series_at(names, at);
-
-        if (series->key_size == size && memcmp(series->key, key, size) == 0) {
+        if (series_is(names_series_at(names, at), key)) {
             *ret_series = at;
             return true;
         }
@@ -340,13 +344,23 @@ static inline bool find_series(struct names *names, const uint8_t *key, size_t s
     return false;
 }
 
+/* A program that polls its sources names them in the same order each time. Trying the next series
+ * first then saves the hash, and the cache miss in the index. */
 bool names_find_series(struct names *names, struct slice table, const struct tag *tags,
                        size_t tag_count, uint32_t *ret_series)
 {
-    uint8_t key[KEY_SIZE_MAX];
-    size_t size = key_write(names->database, table, tags, tag_count, key, sizeof key);
+    char bytes[KEY_SIZE_MAX];
+    struct slice key = {bytes,
+                        key_write(names->database, table, tags, tag_count, bytes, sizeof bytes)};
+    uint32_t next = names->found + 1, at = next;
+    const struct series *guess = names->is_in_order ? names_series_at(names, next) : NULL;
 
-    return size > 0 && find_series(names, key, size, key_hash(key, size), ret_series);
+    if (!(guess && series_is(guess, key)) &&
+        !find_series(names, key, key_hash(key.data, key.size), &at))
+        return false;
+    names->is_in_order = at == next;
+    *ret_series = names->found = at;
+    return true;
 }
 
 enum err names_series(struct names *names, struct slice table, const struct tag *tags,
@@ -365,7 +379,7 @@ enum err names_series(struct names *names, struct slice table, const struct tag 
     if (size == 0)
         return line_text_refuse_key(table, tags, tag_count);
     hash = key_hash(key, size);
-    if (find_series(names, key, size, hash, ret_series))
+    if (find_series(names, (struct slice){(const char *)key, size}, hash, ret_series))
         return ERR_OK;
 
     err = line_text_check_head(table, tags, tag_count);

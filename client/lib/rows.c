@@ -18,24 +18,28 @@ enum { BATCH_BYTES_MAX = 4 * 1024 * 1024 };
 enum { QUEUE_ROWS = 64, QUEUE_FIELDS = 256 };
 
 enum { TAGS_MIN = 64, MEMBERS_MIN = 16 };
-enum { AHEAD = 16 }; /* How many rows ahead the places of tags are prefetched. */
+enum { AHEAD = 16 }; /* How many rows ahead the places of tags and members are prefetched. */
 
 struct row {
     struct series *series;
     struct slice table_key; /* Borrowed from the names. */
     int64_t time_ns;
     const struct line_field *fields; /* NULL: it is in the queue, and has `numbers`. */
-    const struct block_number *numbers;
+    struct block_number *numbers;    /* Shared by the rows of a layout: drain() sets their bits. */
     size_t count;
     void *tag;
+    const uint64_t *bits; /* In the queue: the row's own values. */
+    uint64_t layout;
 };
 
 /* Rows `first` to `end` - 1 are taken, and in no builder yet. */
 struct queue {
-    uint32_t first, end; /* Both 0 if it is empty. */
-    uint32_t field_count;
-    uint64_t first_ns; /* When row 0 was taken. */
+    uint32_t first, end;   /* Both 0 if it is empty. */
+    uint32_t field_count;  /* Elements of `bits` in use. */
+    uint32_t number_count; /* Elements of `numbers` in use. */
+    uint64_t first_ns;     /* When row 0 was taken. */
     struct row rows[QUEUE_ROWS];
+    uint64_t bits[QUEUE_FIELDS];
     struct block_number numbers[QUEUE_FIELDS];
 };
 
@@ -48,7 +52,8 @@ struct shard_rows {
     struct batch_member *members;
     uint32_t member_capacity;
     uint32_t member_count;
-    uint32_t key_bytes; /* The size of their keys. */
+    uint32_t key_bytes;   /* The size of their keys. */
+    uint32_t fresh_count; /* How many of them have no id. */
     /* Owned, as is `tagged`: the caller's tag, time and series of each row. Both move into the
      * batch. */
     void **tags;
@@ -124,12 +129,12 @@ static uint32_t count_rows(const struct shard_rows *shard)
  * reason: the rows are lost, and reported like those of any other failed batch. */
 static void encode(struct shard_rows *shard, struct batch *batch)
 {
-    uint32_t *places = calloc(shard->member_count, sizeof *places);
+    uint32_t *places = calloc(shard->fresh_count + 1, sizeof *places);
     struct block_header header;
     struct buf *entry = NULL;
     enum err err;
 
-    batch->fresh = calloc(shard->member_count, sizeof(struct series *));
+    batch->fresh = calloc(shard->fresh_count + 1, sizeof(struct series *));
     if (!places || !batch->fresh)
         err = err_set(ERR_NO_MEMORY, "%u series of a batch", (unsigned)shard->member_count);
     else
@@ -139,6 +144,7 @@ static void encode(struct shard_rows *shard, struct batch *batch)
                       (unsigned)batch->rows, (unsigned)entry->size, ENTRY_SIZE_MAX);
     if (err == ERR_OK) {
         memcpy(&header, entry->bytes + sizeof(struct entry_header), sizeof header);
+        CHECK(header.fresh == shard->fresh_count);
         batch->fresh_count = header.fresh;
         for (uint32_t i = 0; i < header.fresh; i++)
             batch->fresh[i] = shard->members[places[i]].series;
@@ -154,7 +160,7 @@ static void encode(struct shard_rows *shard, struct batch *batch)
 /* The builder was emptied: no series has a place in it. */
 static void begin_batch(struct rows *rows, struct shard_rows *shard)
 {
-    shard->member_count = shard->key_bytes = 0;
+    shard->member_count = shard->key_bytes = shard->fresh_count = 0;
     shard->batch++;
     rows->bytes -= shard->bytes;
     shard->bytes = 0;
@@ -284,6 +290,8 @@ bool rows_linger(struct rows *rows, uint64_t now_ns)
 /* The builder has added the series, at the next place. */
 static inline void add_member(struct shard_rows *shard, struct series *series, uint32_t id)
 {
+    if (shard->member_count + AHEAD < shard->member_capacity)
+        __builtin_prefetch(&shard->members[shard->member_count + AHEAD], 1);
     series->place = shard->member_count;
     series->batch = shard->batch;
     shard->members[shard->member_count++] = (struct batch_member){series, id};
@@ -323,6 +331,7 @@ static enum err place_series(struct shard_rows *shard, struct series *series,
     if (err != ERR_OK)
         return err;
     DCHECK(place == shard->member_count);
+    shard->fresh_count += id == BLOCK_ID_NONE;
     add_member(shard, series, id);
     return ERR_OK;
 }
@@ -465,7 +474,7 @@ enum err rows_add(struct rows *rows, struct series *series, const struct table *
     err = drain(rows);
     if (err == ERR_OK)
         err = add_row(rows, series->shard,
-                      &(struct row){series, key, time_ns, fields, NULL, count, tag});
+                      &(struct row){series, key, time_ns, fields, NULL, count, tag, NULL, 0});
     pthread_mutex_unlock(&rows->mutex);
     return err;
 }
@@ -508,18 +517,37 @@ static enum err drain(struct rows *rows)
     for (; queue->first < queue->end; queue->first++) {
         const struct row *row = &queue->rows[queue->first];
         uint32_t at = shards[queue->first];
-        enum err err =
-            add_similar_row(rows, &rows->shards[at], row) ? ERR_OK : add_row(rows, at, row);
+        enum err err;
 
+        for (size_t i = 0, count = row->count; i < count; i++)
+            row->numbers[i].bits = row->bits[i];
+        err = add_similar_row(rows, &rows->shards[at], row) ? ERR_OK : add_row(rows, at, row);
         if (err != ERR_OK)
             return err;
     }
-    queue->first = queue->end = queue->field_count = 0;
+    queue->first = queue->end = queue->field_count = queue->number_count = 0;
     return ERR_OK;
 }
 
+/* The names and types of the next row of the queue. */
+static inline struct block_number *
+queue_layout(struct queue *queue, const struct line_field *fields, size_t count, uint64_t layout)
+{
+    struct block_number *numbers = queue->numbers + queue->number_count;
+
+    if (layout != 0 && queue->end > 0 && queue->rows[queue->end - 1].layout == layout)
+        return numbers - count;
+    for (size_t i = 0; i < count; i++) {
+        numbers[i].name = fields[i].name;
+        numbers[i].type = fields[i].type;
+    }
+    queue->number_count += (uint32_t)count;
+    return numbers;
+}
+
 enum err rows_queue(struct rows *rows, struct series *series, const struct table *table,
-                    int64_t time_ns, const struct line_field *fields, size_t count, void *tag)
+                    int64_t time_ns, const struct line_field *fields, size_t count, uint64_t layout,
+                    void *tag)
 {
     struct slice key = {(const char *)table->key, table->key_size};
     struct queue *queue = &rows->queue;
@@ -531,17 +559,16 @@ enum err rows_queue(struct rows *rows, struct series *series, const struct table
     if (queue->end == QUEUE_ROWS || queue->field_count + count > QUEUE_FIELDS)
         err = drain(rows);
     if (err == ERR_OK) {
-        struct block_number *copies = queue->numbers + queue->field_count;
+        struct block_number *numbers = queue_layout(queue, fields, count, layout);
+        uint64_t *bits = queue->bits + queue->field_count;
 
-        for (size_t i = 0; i < count; i++) {
-            copies[i].name = fields[i].name;
-            copies[i].type = fields[i].type;
-            copies[i].bits = fields[i].bits;
-        }
+        for (size_t i = 0; i < count; i++)
+            bits[i] = fields[i].bits;
         if (queue->end == 0)
             queue->first_ns = uv_hrtime();
         queue->field_count += (uint32_t)count;
-        queue->rows[queue->end++] = (struct row){series, key, time_ns, NULL, copies, count, tag};
+        queue->rows[queue->end++] =
+            (struct row){series, key, time_ns, NULL, numbers, count, tag, bits, layout};
         /* A batch may be due now; or the builders are empty, and nobody calls rows_linger(). */
         if ((rows->fullest + queue->end >= rows->options.batch_rows || rows->filled == 0 ||
              is_idle(rows, series)) &&

@@ -48,10 +48,15 @@ MUST_CHECK enum err rows_add(struct rows *rows, struct series *series, const str
                              int64_t time_ns, const struct line_field *fields, size_t count,
                              void *tag);
 
-/** The same, faster, for a row without strings whose fields borrow their names from `table`. */
+/**
+ * The same, faster, for a row without strings whose fields borrow their names from `table`.
+ *
+ * layout   0, or a number that only rows share whose table, names and types are the same. Those are
+ *          then copied and checked once
+ */
 MUST_CHECK enum err rows_queue(struct rows *rows, struct series *series, const struct table *table,
                                int64_t time_ns, const struct line_field *fields, size_t count,
-                               void *tag);
+                               uint64_t layout, void *tag);
 
 /** Make batches of all rows. ERR_NO_MEMORY: some rows stay until the next time. Caller's thread. */
 MUST_CHECK enum err rows_cut_all(struct rows *rows);

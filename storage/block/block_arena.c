@@ -11,6 +11,8 @@ enum {
     ALIGN = 16,
     CHUNK_MIN = 16 * 1024,
     CHUNK_MAX = 1024 * 1024, /* Chunks double up to this size. */
+    GAP = 3 * 64,            /* Bytes after a large array: an odd number of cache lines. */
+    GAP_SIZE_MIN = 2048,
 };
 
 struct block_arena_chunk {
@@ -91,7 +93,10 @@ void *block_arena_take(struct block_arena *arena, size_t size)
 
 void *block_arena_grow(struct block_arena *arena, const void *old, size_t old_size, size_t size)
 {
-    void *grown = block_arena_take(arena, size);
+    /* The columns of a table are filled side by side, and their sizes are powers of two. Without a
+     * gap they would all compete for one set of the first cache, which has only 8 or 12 lines. */
+    size_t gap = size >= GAP_SIZE_MIN && size <= SIZE_MAX - GAP ? GAP : 0;
+    void *grown = block_arena_take(arena, size + gap);
 
     if (grown != NULL && old_size > 0)
         memcpy(grown, old, old_size);

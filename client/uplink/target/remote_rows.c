@@ -359,8 +359,11 @@ static enum err add_row(struct writer *writer, struct series *series, uint32_t r
         err = send_down_to(remote, REMOTE_FLIGHT_BYTES);
     if (err != ERR_OK)
         return err;
-    err = (has_text ? rows_add : rows_queue)(remote->rows, series, writer->table, time_ns,
-                                             writer->fields, count, NULL);
+    if (has_text)
+        err = rows_add(remote->rows, series, writer->table, time_ns, writer->fields, count, NULL);
+    else
+        err = rows_queue(remote->rows, series, writer->table, time_ns, writer->fields, count, 0,
+                         NULL);
     if (has_text && (err == ERR_TOO_LARGE || err == ERR_LIMIT)) {
         target_page_skip(&writer->reader, TARGET_TOO_LARGE, row, count, err_detail());
         return ERR_OK;

@@ -178,6 +178,33 @@ Test(client, takes_another_type_after_the_site_has_freed_the_first)
     fake_site_stop(site);
 }
 
+Test(client, checks_a_row_that_resembles_the_previous_one)
+{
+    struct fake_site *site = fake_site_start(1, 1, NULL);
+    struct millrace *m = open_with(site, (struct millrace_options){0});
+    char name[] = "x";
+    struct millrace_value row[] = {millrace_int("n", 1), millrace_double(name, 1)};
+    struct millrace_value other[] = {millrace_int("n", 2), millrace_bool("x", 1)};
+    uint32_t series = series_of(m, "a"), of_disk;
+
+    for (int i = 0; i < 3; i++)
+        cr_assert_eq(millrace_write(m, series, i, row, 2), MILLRACE_OK);
+    name[0] = 'y'; /* Another name at the same address. */
+    fake_site_decide(site, "y", FIELD_INT);
+    cr_assert_eq(millrace_write(m, series, 3, row, 2), MILLRACE_TYPE_CONFLICT);
+    name[0] = 'x';
+    cr_assert_eq(millrace_write(m, series, 4, row, 2), MILLRACE_OK);
+
+    fake_site_decide(site, "x", FIELD_BOOL); /* For tables that do not have it yet. */
+    cr_assert_eq(millrace_series(m, "disk", NULL, 0, &of_disk), MILLRACE_OK);
+    cr_assert_eq(millrace_write(m, of_disk, 5, row, 2), MILLRACE_TYPE_CONFLICT);
+    cr_assert_eq(millrace_write(m, series, 6, row, 2), MILLRACE_OK);
+    cr_assert_eq(millrace_write(m, series, 7, other, 2), MILLRACE_OK, "the type was freed");
+    cr_assert_eq(millrace_write(m, series, 8, row, 2), MILLRACE_TYPE_CONFLICT);
+    cr_assert_eq(millrace_close(m), MILLRACE_OK);
+    fake_site_stop(site);
+}
+
 Test(client, declares_a_field_once)
 {
     struct fake_site *site = fake_site_start(1, 1, NULL);

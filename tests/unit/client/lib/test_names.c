@@ -41,6 +41,28 @@ Test(names, makes_canonical_keys)
     names_free(names);
 }
 
+Test(names, finds_known_series_in_any_order_and_adds_none)
+{
+    static const uint32_t order[] = {0, 1, 2, 3, 4, 0, 1, 2, 2, 3, 1, 2, 4, 3, 4, 5, 0};
+    static const char *const hosts[] = {"a", "b", "bb", "c", "d", "unknown"};
+    struct names *names = new_names(2);
+    uint32_t number;
+
+    for (uint32_t i = 0; i < 5; i++)
+        cr_assert_eq(names_series(names, text("cpu"), &(struct tag){text("host"), text(hosts[i])},
+                                  1, &number),
+                     ERR_OK);
+    for (size_t i = 0; i < sizeof order / sizeof *order; i++) {
+        struct tag tag = {text("host"), text(hosts[order[i]])};
+
+        number = 5;
+        cr_assert_eq(names_find_series(names, text("cpu"), &tag, 1, &number), order[i] < 5);
+        cr_assert_eq(number, order[i]);
+    }
+    cr_assert_eq(names_series_count(names), 5);
+    names_free(names);
+}
+
 Test(names, leaves_series_where_they_are_when_more_come)
 {
     struct names *names = new_names(1);

@@ -63,9 +63,19 @@ static void writer_fini(struct writer *writer)
 static enum err put(struct writer *writer, bool queued, uint32_t series,
                     const struct line_field *fields, size_t count)
 {
-    return (queued ? rows_queue : rows_add)(
-        writer->rows, names_series_at(writer->names, series), names_table_of(writer->names, series),
-        (int64_t)fields[0].bits, fields, count, (void *)(uintptr_t)fields[0].bits);
+    struct series *named = names_series_at(writer->names, series);
+    struct table *table = names_table_of(writer->names, series);
+    int64_t time_ns = (int64_t)fields[0].bits;
+    void *tag = (void *)(uintptr_t)fields[0].bits;
+    /* The tests vary only the count of fields and the last type. One table has no layouts. */
+    uint64_t layout =
+        named->table == 1
+            ? 0
+            : (named->table * (uint64_t)FIELDS + count) * FIELD_TYPE_END + fields[count - 1].type;
+
+    if (!queued)
+        return rows_add(writer->rows, named, table, time_ns, fields, count, tag);
+    return rows_queue(writer->rows, named, table, time_ns, fields, count, layout, tag);
 }
 
 /* Returns the rows of the batches. */
@@ -218,7 +228,7 @@ Test(rows, ends_a_batch_early_enough_for_all_its_ids_to_be_replaced_by_keys)
             continue;
         series->id = ids[rows] = rows;
         cr_assert_eq(rows_queue(writer.rows, series, names_table_of(writer.names, number), rows++,
-                                &field, 1, NULL),
+                                &field, 1, 0, NULL),
                      ERR_OK);
     }
     cr_assert_eq(rows_cut_all(writer.rows), ERR_OK);
