@@ -53,6 +53,17 @@ uint32_t key_index_find(const struct key_index *index, const void *owner, key_in
     }
 }
 
+uint32_t key_index_guess(const struct key_index *index, uint64_t hash)
+{
+    uint32_t hash_bits = bits_of(hash), at = home_of(index, hash_bits);
+
+    if (index->capacity == 0)
+        return KEY_INDEX_NONE;
+    while (index->slots[at].hash_bits != hash_bits && index->slots[at].number != KEY_INDEX_NONE)
+        at = (at + 1) & (index->capacity - 1);
+    return index->slots[at].number;
+}
+
 void key_index_prefetch(const struct key_index *index, uint64_t hash)
 {
     uint32_t home = home_of(index, bits_of(hash));

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 #include "storage/block/block_builder_rows.h"
 #include "storage/block/entry.h"
 #include "storage/codec/column_string.h"
@@ -604,8 +605,9 @@ enum err block_builder_numbers(struct block_builder *builder, const struct block
     return err;
 }
 
-INLINE bool add_similar_row(struct block_builder *builder, uint32_t series, uint32_t id,
-                            int64_t time_ns, const struct block_number *numbers, uint32_t count)
+/* Make the table of a similar row the current one. False: the row is not similar, or does not fit. */
+INLINE bool takes_similar_row(struct block_builder *builder, uint32_t series, uint32_t id,
+                              const struct block_number *numbers, uint32_t count)
 {
     struct builder_table *table = builder->table;
     bool is_new = series == builder->series_count;
@@ -620,14 +622,35 @@ INLINE bool add_similar_row(struct block_builder *builder, uint32_t series, uint
     for (uint32_t at = 0; at < count; at++)
         if (!takes_number(&table->fields[at], &numbers[at]))
             return false;
-    DCHECK(!is_new || builder->slots == NULL);
     builder->table = table;
-    if (is_new)
+    return true;
+}
+
+INLINE void put_similar_row(struct block_builder *builder, uint32_t series, uint32_t id,
+                            int64_t time_ns, const struct block_number *numbers, uint32_t count)
+{
+    struct builder_table *table = builder->table;
+
+    if (series == builder->series_count) {
+        DCHECK(builder->slots == NULL);
+        DCHECK(series < builder->series_capacity);
         put_series(builder, id, table->number);
-    for (uint32_t at = 0, row = table->rows; at < count; at++)
+    }
+    DCHECK(builder->series[series].table == table->number);
+    for (uint32_t at = 0, row = table->rows; at < count; at++) {
+        DCHECK(takes_number(&table->fields[at], &numbers[at]));
         put_number(&table->fields[at], row, numbers[at].bits);
+    }
     put_row(builder, table, series, time_ns);
     count_numbers(builder, count);
+}
+
+INLINE bool add_similar_row(struct block_builder *builder, uint32_t series, uint32_t id,
+                            int64_t time_ns, const struct block_number *numbers, uint32_t count)
+{
+    if (!takes_similar_row(builder, series, id, numbers, count))
+        return false;
+    put_similar_row(builder, series, id, time_ns, numbers, count);
     return true;
 }
 
@@ -637,6 +660,34 @@ bool block_builder_similar_row(struct block_builder *builder, uint32_t series, u
 {
     return count == 1 ? add_similar_row(builder, series, id, time_ns, numbers, 1)
                       : add_similar_row(builder, series, id, time_ns, numbers, count);
+}
+
+struct block_run block_builder_begin_run(struct block_builder *builder, uint32_t series,
+                                         uint32_t id, const struct block_number *numbers,
+                                         uint32_t count)
+{
+    uint64_t row_cost = SERIES_COST + ROW_COST + (uint64_t)count * VALUE_COST;
+    const struct builder_table *table;
+    uint32_t rows;
+
+    if (!takes_similar_row(builder, series, id, numbers, count))
+        return (struct block_run){0};
+    table = builder->table;
+    rows = min_u32(table->row_capacity - table->rows, BLOCK_ROWS_MAX - builder->rows);
+    for (uint32_t at = 0; at < count; at++)
+        rows = min_u32(rows, table->fields[at].capacity - table->fields[at].count);
+    if (builder->encoded_max + rows * row_cost > ENCODED_ROW_MAX)
+        rows = 1;
+    return (struct block_run){.rows = rows, .series_end = builder->series_capacity};
+}
+
+void block_builder_run_row(struct block_builder *builder, uint32_t series, uint32_t id,
+                           int64_t time_ns, const struct block_number *numbers, uint32_t count)
+{
+    if (count == 1)
+        put_similar_row(builder, series, id, time_ns, numbers, 1);
+    else
+        put_similar_row(builder, series, id, time_ns, numbers, count);
 }
 
 /* Append the bytes of a string to its field, and return their range. */

@@ -107,6 +107,22 @@ MUST_CHECK bool block_builder_similar_row(struct block_builder *builder, uint32_
                                           uint32_t id, int64_t time_ns,
                                           const struct block_number *numbers, uint32_t count);
 
+/** How far a run of similar rows can go without more memory. */
+struct block_run {
+    uint32_t rows;       /* So many may be added. */
+    uint32_t series_end; /* The numbers of their series must be below this. */
+};
+
+/** Check a row as block_builder_similar_row() does, once for itself and for later rows of its table
+ * with the same names. This adds nothing. The run has no rows if the check fails, and ends with any
+ * other change of the builder. */
+struct block_run block_builder_begin_run(struct block_builder *builder, uint32_t series,
+                                         uint32_t id, const struct block_number *numbers,
+                                         uint32_t count);
+/** Add a row of that run. A new series needs an id. */
+void block_builder_run_row(struct block_builder *builder, uint32_t series, uint32_t id,
+                           int64_t time_ns, const struct block_number *numbers, uint32_t count);
+
 /**
  * Copy the rows of `other`, whose series all have ids, after those of the builder. Its series get
  * the next numbers, as from block_builder_add_series(). An id may be in both: the block lists it

@@ -7,7 +7,6 @@
  *   agent      3 tags, 10 floats of 15 to 17 digits, as agents print what they computed
  *   strings    1 tag, 2 strings, one of them with escapes
  *
- * Each case runs in full, and with its table and tags known, as after a hit in a node's cache.
  * Best of several runs over the same text, one thread; text and lines fit the cache of level 2.
  */
 #include <inttypes.h>
@@ -115,7 +114,7 @@ static uint64_t now_ns(void)
     return (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
 }
 
-static void measure(const char *name, void (*make)(struct bytes *, int), bool known, bool json)
+static void measure(const char *name, void (*make)(struct bytes *, int), bool json)
 {
     static struct line line;
     struct bytes text = {0};
@@ -134,8 +133,6 @@ static void measure(const char *name, void (*make)(struct bytes *, int), bool kn
         fields = 0;
         line_parser_feed(&parser, (const char *)text.data, text.size, 0);
         for (;;) {
-            if (known)
-                parser.known = line_parser_head(&parser);
             if (line_parser_next(&parser, &line) != ERR_OK)
                 break;
             lines++;
@@ -146,11 +143,11 @@ static void measure(const char *name, void (*make)(struct bytes *, int), bool kn
         CHECK(lines == LINES);
     }
     per_line = (double)best / LINES;
-    printf(json ? "{\"bench\":\"line_protocol\",\"case\":\"%s%s\",\"bytes_per_line\":%.0f,"
+    printf(json ? "{\"bench\":\"line_protocol\",\"case\":\"%s\",\"bytes_per_line\":%.0f,"
                   "\"ns_per_line\":%.1f,\"ns_per_field\":%.1f,\"mb_per_s\":%.0f}\n"
-                : "%-8s%-7s %4.0f bytes/line  %6.1f ns/line  %6.1f ns/field  %5.0f MB/s\n",
-           name, known ? ", known" : "", (double)text.size / LINES, per_line,
-           (double)best / (double)fields, (double)text.size * 1000 / (double)best);
+                : "%-8s %4.0f bytes/line  %6.1f ns/line  %6.1f ns/field  %5.0f MB/s\n",
+           name, (double)text.size / LINES, per_line, (double)best / (double)fields,
+           (double)text.size * 1000 / (double)best);
     line_parser_fini(&parser);
     bytes_fini(&text);
 }
@@ -163,12 +160,10 @@ int main(int argc, char **argv)
         (void)fprintf(stderr, "usage: bench.line_protocol [--json]\n");
         return 2;
     }
-    for (int known = 0; known <= 1; known++) {
-        measure("tsbs", make_tsbs, known, json);
-        measure("sensor", make_sensor, known, json);
-        measure("machine", make_machine, known, json);
-        measure("agent", make_agent, known, json);
-        measure("strings", make_strings, known, json);
-    }
+    measure("tsbs", make_tsbs, json);
+    measure("sensor", make_sensor, json);
+    measure("machine", make_machine, json);
+    measure("agent", make_agent, json);
+    measure("strings", make_strings, json);
     return 0;
 }

@@ -69,6 +69,17 @@ static void decode(struct slice text, size_t cut)
         bytes_fini(&rooms[i]);
 }
 
+/* The text before the first space, unless it has a backslash or a newline. */
+static struct slice head_of(const struct line_parser *parser)
+{
+    const char *at = parser->at;
+
+    while (at < parser->end && *at != ' ' && *at != '\n' && *at != '\\')
+        at++;
+    return (struct slice){parser->at,
+                          at < parser->end && *at == ' ' ? (size_t)(at - parser->at) : 0};
+}
+
 /* A good line says the same when its head is known. */
 static void parse_known(const struct line_parser *first, const struct line *whole)
 {
@@ -80,7 +91,7 @@ static void parse_known(const struct line_parser *first, const struct line *whol
     parser.v3 = first->v3;
     parser.extended = first->extended;
     line_parser_feed(&parser, first->raw.data, first->raw.size, 0);
-    parser.known = line_parser_head(&parser);
+    parser.known = head_of(&parser);
     if (parser.known.size > 0 && whole->head.data == first->raw.data) {
         CHECK(line_parser_next(&parser, &line) == ERR_OK);
         CHECK(slice_equal(line.head, whole->head));

@@ -559,17 +559,6 @@ static inline const char *take_fields(struct text *text, const char *at, struct 
 
 /* ---- Time ---------------------------------------------------------------------------------- */
 
-/* Guess the unit of a time from its size, as InfluxDB 3 does: the unit that puts it into the
- * present decades. */
-static int64_t guess_unit(int64_t time)
-{
-    if (-5000000000 < time && time < 5000000000)
-        return 1000000000;
-    if (-5000000000000 < time && time < 5000000000000)
-        return 1000000;
-    return -5000000000000000 < time && time < 5000000000000000 ? 1000 : 1;
-}
-
 static inline const char *take_time(struct text *text, const char *at, struct line *line)
 {
     int64_t unit_ns = text->parser->time_unit_ns;
@@ -580,11 +569,7 @@ static inline const char *take_time(struct text *text, const char *at, struct li
     if (after == NULL || !value_ends_at(after, text->end) || decimal.fraction)
         return bad(text, err_set(ERR_INVALID, "timestamp \"%s\" is not an integer",
                                  quote_value(text, at).text));
-    /* InfluxDB refuses the outermost values too. Here they mean "none" and "no limit". */
-    if (!decimal_to_int(&decimal, &time_ns) ||
-        __builtin_mul_overflow(
-            time_ns, unit_ns == LINE_TIME_GUESSED ? guess_unit(time_ns) : unit_ns, &time_ns) ||
-        time_ns < INT64_MIN + 2 || time_ns > INT64_MAX - 1)
+    if (!decimal_to_int(&decimal, &time_ns) || !line_parse_scale_time(time_ns, unit_ns, &time_ns))
         return bad(text,
                    err_set(ERR_INVALID,
                            "timestamp %s (in units of %" PRId64
@@ -646,129 +631,12 @@ enum err line_parse(struct line_parser *parser, const char *at, const char *end,
     return at != NULL ? ERR_OK : text.err;
 }
 
-/* ---- The fast path ------------------------------------------------------------------------- */
-
-/*
- * The stops of a line are taken from their mask one by one, so the bounds of each name and value
- * are known before any of its bytes is read. A number is then loaded in words that end where it
- * ends. Such a word begins up to seven bytes before the number, which is still inside the line if
- * its head has HEAD_SIZE_MIN bytes: a space, a name and = follow the head.
- */
-enum { HEAD_SIZE_MIN = 4 };
-
-struct stops {
-    const char *block; /* Bit i of `left` stands for block[i]. */
-    uint64_t left;     /* The stops in that block that have not been taken. */
-};
-
-/* Take the next stop. Returns `end` if there is none. */
-static inline const char *take_stop(struct stops *stops, const char *end)
+bool line_parse_value(struct slice text, struct line_field *ret_field)
 {
-    const char *stop;
-
-    while (__builtin_expect(stops->left == 0, 0)) {
-        if (end - stops->block <= BLOCK)
-            return end;
-        stops->block += BLOCK;
-        stops->left = find_stops_before(stops->block, end);
-    }
-    stop = stops->block + (unsigned)__builtin_ctzll(stops->left);
-    stops->left &= stops->left - 1;
-    return stop;
-}
-
-/* A number that is long, unsigned or has an exponent, or a boolean. */
-static bool other_value(const char *at, const char *stop, const char *end, struct line_field *field)
-{
+    const char *end = text.data + text.size;
     bool fits = false;
 
-    if (starts_boolean(*at))
-        return read_boolean((struct slice){at, (size_t)(stop - at)}, field);
-    return read_number(at, end, field, &fits) == stop && fits;
-}
-
-/* Parse the value in [at, stop). False: it is invalid, or a string. */
-static inline bool short_value(const char *at, const char *stop, const char *end,
-                               struct line_field *field)
-{
-    bool negative = *at == '-';
-    uint64_t amount;
-    double number;
-
-    field->text = (struct slice){NULL, 0};
-    if (stop[-1] == 'i') {
-        if (!decimal_short_integer(at + negative, stop - 1, &amount))
-            return other_value(at, stop, end, field);
-        field->type = FIELD_INT;
-        field->bits = negative ? 0 - amount : amount;
-        return true;
-    }
-    if (!decimal_short_float(at + negative, stop, &number))
-        return other_value(at, stop, end, field);
-    memcpy(&amount, &number, sizeof amount);
-    field->type = FIELD_FLOAT;
-    field->bits = amount | (uint64_t)negative << 63;
-    return true;
-}
-
-/* Parse the fields from `at` on. Returns the stop after the last one, or NULL. */
-static inline const char *short_fields(struct stops *stops, const char *at, const char *end,
-                                       struct line *line)
-{
-    for (struct line_field *field = line->fields; field < line->fields + LINE_FIELDS_MAX; field++) {
-        const char *equals = take_stop(stops, end), *stop = take_stop(stops, end);
-        size_t name_size = (size_t)(equals - at);
-
-        field->name = (struct slice){at, name_size};
-        if (name_size - 1 >= NAME_SIZE_MAX || stop - equals < 2 || *equals != '=' ||
-            !short_value(equals + 1, stop, end, field))
-            return NULL;
-        if (stop == end || *stop != ',') {
-            line->field_count = (uint32_t)(field + 1 - line->fields);
-            return stop;
-        }
-        at = stop + 1;
-    }
-    return NULL;
-}
-
-static inline bool short_time(const char *at, const char *stop, int64_t unit_ns, struct line *line)
-{
-    uint64_t time;
-
-    if (!decimal_short_integer(at, stop, &time))
-        return false;
-    if (unit_ns == LINE_TIME_GUESSED)
-        unit_ns = guess_unit((int64_t)time);
-    return !__builtin_mul_overflow((int64_t)time, unit_ns, &line->time_ns) &&
-           line->time_ns != INT64_MAX;
-}
-
-const char *line_short_parse(const struct line_parser *parser, struct line *line)
-{
-    const char *at = parser->known.data + parser->known.size + 1, *end = parser->end;
-    struct stops stops;
-
-    if (parser->known.size < HEAD_SIZE_MIN || at == end || *at == '\t')
-        return NULL;
-    stops = (struct stops){at, find_stops_before(at, end)};
-    at = short_fields(&stops, at, end, line);
-    if (at == NULL)
-        return NULL;
-    line->has_time = at < end && *at == ' ';
-    line->time_ns = 0;
-    if (line->has_time) {
-        const char *time = at + 1;
-
-        at = take_stop(&stops, end);
-        if (!short_time(time, at, parser->time_unit_ns, line))
-            return NULL;
-    }
-    if ((at < end ? *at != '\n' : parser->more) ||
-        (size_t)(at - parser->known.data) > parser->size_max)
-        return NULL;
-    line->head = parser->known;
-    line->table = (struct slice){parser->known.data, 0};
-    line->tag_count = 0;
-    return at;
+    if (text.size > 0 && starts_boolean(*text.data))
+        return read_boolean(text, ret_field);
+    return read_number(text.data, end, ret_field, &fits) == end && fits;
 }

@@ -31,14 +31,33 @@ static inline bool line_ends_at(const char *at, const char *end)
 /** Find the first byte from `at` on that is neither a space nor a tab. */
 const char *line_skip_blanks(const char *at, const char *end);
 
-/**
- * The fast path for what most sensors and agents send: parser->known, then numbers and booleans
- * whose names have no escapes, then an optional timestamp, with single spaces in between. It
- * accepts only valid lines, and finds in them exactly what line_parse() would.
- *
- * Returns  The line's newline, or the end of the last text. NULL: the line has another form and is
- *          left to line_parse(); *line is then undefined.
- */
-const char *line_short_parse(const struct line_parser *parser, struct line *line);
+/** Parse a number or a boolean that fills `text`, and set the type and the bits of a field. False:
+ * a line with this value is invalid, or it is a string or an infinity. */
+bool line_parse_value(struct slice text, struct line_field *ret_field);
+
+/* Guess the unit of a time from its size, as InfluxDB 3 does: the unit that puts it into the
+ * present decades. */
+static inline int64_t line_parse_guess_unit(int64_t time)
+{
+    if (-5000000000 < time && time < 5000000000)
+        return 1000000000;
+    if (-5000000000000 < time && time < 5000000000000)
+        return 1000000;
+    return -5000000000000000 < time && time < 5000000000000000 ? 1000 : 1;
+}
+
+/** Convert a timestamp from the unit of a parser to nanoseconds. False: it is out of range. */
+static inline bool line_parse_scale_time(int64_t time, int64_t unit_ns, int64_t *ret_time_ns)
+{
+    int64_t time_ns;
+
+    /* InfluxDB refuses the outermost values too. Here they mean "none" and "no limit". */
+    if (__builtin_mul_overflow(
+            time, unit_ns == LINE_TIME_GUESSED ? line_parse_guess_unit(time) : unit_ns, &time_ns) ||
+        time_ns < INT64_MIN + 2 || time_ns > INT64_MAX - 1)
+        return false;
+    *ret_time_ns = time_ns;
+    return true;
+}
 
 #endif

@@ -3,9 +3,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#ifdef __SSE2__
-#include <emmintrin.h>
-#endif
 
 #include "client/common/formats/line_parse.h"
 #include "client/common/formats/line_text.h"
@@ -165,33 +162,7 @@ static enum err check_text(struct line_parser *parser, struct line *line)
     return parser->plain >= parser->at ? ERR_OK : line_text_check(parser, line);
 }
 
-struct slice line_parser_head(const struct line_parser *parser)
-{
-    const char *at = parser->at, *end = parser->end;
-
-    /* An unfinished line would be searched again for each piece. */
-    if (parser->unfinished.at > 0 || parser->skipping)
-        return (struct slice){at, 0};
-#ifdef __SSE2__
-    for (; end - at >= 16; at += 16) {
-        __m128i bytes = _mm_loadu_si128((const __m128i *)(const void *)at);
-        __m128i ends = _mm_or_si128(_mm_cmpeq_epi8(bytes, _mm_set1_epi8(' ')),
-                                    _mm_cmpeq_epi8(bytes, _mm_set1_epi8('\n')));
-        int found =
-            _mm_movemask_epi8(_mm_or_si128(ends, _mm_cmpeq_epi8(bytes, _mm_set1_epi8('\\'))));
-
-        if (found != 0) {
-            at += __builtin_ctz((unsigned)found);
-            break;
-        }
-    }
-#endif
-    while (at < end && *at != ' ' && *at != '\n' && *at != '\\')
-        at++;
-    return (struct slice){parser->at, at < end && *at == ' ' ? (size_t)(at - parser->at) : 0};
-}
-
-static enum err next_of_any_kind(struct line_parser *parser, struct line *ret_line)
+static enum err parse_next(struct line_parser *parser, struct line *ret_line)
 {
     struct line_parse parse;
     /* Parsing stops here: at the end of the text, or of the longest line that is allowed. */
@@ -228,14 +199,8 @@ static enum err next_of_any_kind(struct line_parser *parser, struct line *ret_li
 
 enum err line_parser_next(struct line_parser *parser, struct line *ret_line)
 {
-    bool known = parser->known.size > 0 && parser->known.data == parser->at;
-    const char *end = known ? line_short_parse(parser, ret_line) : NULL;
-    enum err err = ERR_OK;
+    enum err err = parse_next(parser, ret_line);
 
-    if (end != NULL)
-        leave_line(parser, end, false);
-    else
-        err = next_of_any_kind(parser, ret_line);
     return err == ERR_OK && parser->at > parser->plain ? check_text(parser, ret_line) : err;
 }
 

@@ -86,9 +86,12 @@ struct line_parser {
     uint32_t size_max;
     enum encoding encoding; /* May be set by the caller, as may `v3` and `extended`. */
     bool v3;
-    bool extended;                 /* It requires `v3`. */
-    const char *plain;             /* The text before this is ASCII without NUL, or was checked. */
-    struct slice known;            /* May be set by the caller: see line_parser_head(). */
+    bool extended;     /* It requires `v3`. */
+    const char *plain; /* The text before this is ASCII without NUL, or was checked. */
+    /* The caller may set this to the text before the next line's first space, if that has no
+     * backslash and equals the head of an earlier good line. It is then not parsed again: the line
+     * comes with an empty `table` and without tags, unless it has to be converted. */
+    struct slice known;
     struct line_search unfinished; /* Of the line that the last piece ended in. */
     struct bytes converted;        /* Owned: the line as UTF-8, if it was Latin-1. */
     /* Set by the caller after line_parser_feed(): another piece of the text follows. */
@@ -113,16 +116,6 @@ void line_parser_rest(struct line_parser *parser);
  * text has to start with (at most size_max bytes; empty if the piece ended with a whole line).
  */
 void line_parser_feed(struct line_parser *parser, const char *text, size_t size, uint32_t number);
-
-/**
- * What is likely to be the head of the next line: the text before its first space. Empty: there is
- * no space, or a backslash before it.
- *
- * If it equals the head of an earlier good line, the caller may put it into `known`. It is then not
- * parsed again: the line comes with an empty `table` and without tags. A line that has to be
- * converted comes whole all the same.
- */
-struct slice line_parser_head(const struct line_parser *parser);
 
 /**
  * The next line that is neither blank nor a comment.

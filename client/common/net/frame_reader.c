@@ -4,10 +4,13 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/base/crc32c.h"
 #include "storage/base/integers.h"
 
 /* For less than this, copying is cheaper than a separate read into the payload. */
 enum { ROOM_MIN = 16 * 1024 };
+/* The checksum covers a frame from this offset on. */
+enum { SUMMED_AT = offsetof(struct frame_header, size) };
 
 static struct buf *new_payload(uint32_t capacity)
 {
@@ -147,44 +150,72 @@ static enum err take_payload(struct frame_reader *reader, const uint8_t *bytes, 
     return err;
 }
 
+/* Use up the next `size` bytes, or fewer if there are no more. Returns their number. */
+static size_t take_bytes(struct frame_reader *reader, size_t size)
+{
+    size = min_size(size, (size_t)(reader->end - reader->at));
+    reader->at += size;
+    return size;
+}
+
 enum err frame_reader_feed(struct frame_reader *reader, const uint8_t *bytes, size_t size,
                            frame_reader_cb frame, void *arg)
 {
-    const uint8_t *end = bytes + size;
     enum err err = ERR_OK;
 
     CHECK(reader->payload_max <= FRAME_PAYLOAD_MAX);
-    while (bytes < end && err == ERR_OK) {
-        size_t left = (size_t)(end - bytes);
-        size_t piece;
-
+    reader->at = bytes;
+    reader->end = bytes + size;
+    while (reader->at < reader->end && err == ERR_OK) {
+        bytes = reader->at;
         if (reader->skip > 0) {
-            piece = min_size(left, reader->skip);
-            reader->skip -= (uint32_t)piece;
-            bytes += piece;
+            reader->skip -= (uint32_t)take_bytes(reader, reader->skip);
             continue;
         }
         if (reader->payload != NULL) {
-            piece = min_size(left, reader->payload->capacity - reader->payload->size);
-            err = take_payload(reader, bytes, piece, frame, arg);
-            bytes += piece;
+            size = take_bytes(reader, reader->payload->capacity - reader->payload->size);
+            err = take_payload(reader, bytes, size, frame, arg);
             continue;
         }
-        piece = min_size(left, sizeof reader->head - reader->head_size);
-        err = take_head(reader, bytes, piece, arg);
-        bytes += piece;
+        size = take_bytes(reader, sizeof reader->head - reader->head_size);
+        err = take_head(reader, bytes, size, arg);
         if (err != ERR_OK || reader->head_size < sizeof reader->head)
             continue;
-        if (reader->header.size <= (size_t)(end - bytes)) {
+        if (reader->header.size <= (size_t)(reader->end - reader->at)) {
+            bytes = reader->at;
+            reader->at += reader->header.size;
             reader->head_size = 0;
             err = deliver(reader, bytes, NULL, frame, arg);
-            bytes += reader->header.size;
         } else {
             reader->payload = new_payload(reader->header.size);
             err = reader->payload == NULL ? ERR_NO_MEMORY : ERR_OK;
         }
     }
     return err;
+}
+
+uint32_t frame_reader_take_run(struct frame_reader *reader, struct slice *ret_payloads,
+                               uint32_t count_max)
+{
+    const uint8_t *at = reader->at, *end = reader->end;
+    uint64_t request = reader->header.request;
+    struct frame_header header;
+    uint32_t count = 0;
+
+    if (reader->pieces != NULL) /* One of the frames might be its last fragment. */
+        return 0;
+    for (; count < count_max && (size_t)(end - at) >= sizeof header; count++) {
+        memcpy(&header, at, sizeof header);
+        if (header.magic != FRAME_MAGIC || header.type != reader->header.type ||
+            header.flags != 0 || header.request != ++request || request == 0 ||
+            header.size > reader->payload_max || header.size > (size_t)(end - at) - sizeof header ||
+            crc32c(0, at + SUMMED_AT, sizeof header - SUMMED_AT + header.size) != header.crc)
+            break;
+        ret_payloads[count] = (struct slice){(const char *)at + sizeof header, header.size};
+        at += sizeof header + header.size;
+    }
+    reader->at = at;
+    return count;
 }
 
 bool frame_reader_room(const struct frame_reader *reader, uint8_t **ret_room, size_t *ret_size)

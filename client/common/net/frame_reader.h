@@ -21,6 +21,7 @@
 
 #include "client/common/protocol/frame.h"
 #include "storage/base/buf.h"
+#include "storage/base/slice.h"
 
 struct frame_reader {     /* Valid when zeroed, with payload_max set. */
     uint32_t payload_max; /* Limit for a frame's payload in bytes. It may change between frames. */
@@ -38,6 +39,7 @@ struct frame_reader {     /* Valid when zeroed, with payload_max set. */
     struct buf *pieces;  /* Owned: the pieces so far of a frame that comes in several. */
     uint16_t pieces_type;
     uint64_t pieces_request;
+    const uint8_t *at, *end; /* During frame_reader_feed(): the bytes that it has not used yet. */
 };
 
 /**
@@ -58,6 +60,17 @@ typedef enum err (*frame_reader_cb)(void *arg, const struct frame_header *header
  */
 MUST_CHECK enum err frame_reader_feed(struct frame_reader *reader, const uint8_t *bytes,
                                       size_t size, frame_reader_cb frame, void *arg);
+
+/**
+ * Once from inside the callback, take the frames that continue the one that it was given: they are
+ * complete and intact, and have its type and the following request IDs. Neither `wants` nor the
+ * callback sees them.
+ *
+ * ret_payloads  borrowed until the callback returns
+ * Returns       their number, which is at most `count_max`
+ */
+uint32_t frame_reader_take_run(struct frame_reader *reader, struct slice *ret_payloads,
+                               uint32_t count_max);
 
 /** Get the memory where the next bytes of a large payload belong. False: read them into any other
  * memory. */

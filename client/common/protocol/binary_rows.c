@@ -104,6 +104,16 @@ enum err binary_rows_get(const uint8_t *bytes, size_t size, struct binary_rows *
     return err != ERR_OK ? err : get_rows(reader.at, reader.end, rows);
 }
 
+size_t binary_rows_size(const struct binary_rows *rows, uint32_t first, uint32_t count)
+{
+    const char *start, *end;
+
+    CHECK(count > 0 && first + count <= rows->count);
+    start = first == 0 ? rows->prefix.data : rows->rows[first].suffix.data;
+    end = (const char *)rows->rows[first + count - 1].values + rows->field_count * sizeof(uint64_t);
+    return (size_t)(end - start);
+}
+
 /* ---- Lines --------------------------------------------------------------------------------- */
 
 /* A parser would find the end of this series too early or too late, and read another row. */

@@ -89,6 +89,9 @@ static inline uint64_t binary_row_value(const struct binary_row *row, uint32_t f
     return bits;
 }
 
+/** About how many bytes of the payload `count` rows take, from `first` on. */
+size_t binary_rows_size(const struct binary_rows *rows, uint32_t first, uint32_t count);
+
 /** Append a row as line protocol, with its newline. ERR_INVALID: no line can express it, and `out`
  * may have a part of it. ERR_NO_MEMORY. */
 MUST_CHECK enum err binary_rows_line(const struct binary_rows *rows, uint32_t at,

@@ -79,20 +79,33 @@ static enum err take_frame(void *arg, const struct frame_header *header, const u
     return ERR_OK;
 }
 
-/* Tell the sender why its frame is passed over. The connection goes on after the payload. */
-static void refuse(struct frame_conn *frames, uint64_t request, enum err code, uint32_t retry_ms)
+void frame_conn_skipped(struct frame_conn *frames, const struct frame_header *header)
+{
+    char why[ERR_DETAIL_MAX];
+
+    if (header->type != FRAME_ROWS)
+        return;
+    (void)snprintf(why, sizeof why, "%s", err_detail());
+    frame_conn_flush(frames);
+    frame_conn_close(frames, why);
+}
+
+/* Tell the sender why its frame is passed over. */
+static void refuse(struct frame_conn *frames, const struct frame_header *header, enum err code,
+                   uint32_t retry_ms)
 {
     struct message_error message = {
         .code = code, .retry_ms = retry_ms, .text = {err_detail(), strlen(err_detail())}};
     struct bytes bytes = {0};
 
     message_put_error(&message, &bytes);
-    frame_conn_send_bytes(frames, FRAME_ERROR, request, &bytes);
+    frame_conn_send_bytes(frames, FRAME_ERROR, header->request, &bytes);
+    frame_conn_skipped(frames, header);
 }
 
 static void refuse_payload(void *arg, const struct frame_header *header)
 {
-    refuse(arg, header->request, ERR_TOO_LARGE, 0);
+    refuse(arg, header, ERR_TOO_LARGE, 0);
 }
 
 static void drop_frame(struct frame_conn *frames)
@@ -100,7 +113,7 @@ static void drop_frame(struct frame_conn *frames)
     enum err err = memory_refuse(BUDGET_FRAMES);
 
     if (frame_reader_drop(&frames->reader))
-        refuse(frames, frames->reader.header.request, err, RETRY_MS);
+        refuse(frames, &frames->reader.header, err, RETRY_MS);
     else
         frame_conn_close(frames, err_detail());
     memory_hold(BUDGET_FRAMES, &frames->in_bytes, 0);

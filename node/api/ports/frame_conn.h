@@ -76,6 +76,9 @@ void frame_conn_send(struct frame_conn *frames, uint16_t type, uint64_t request,
 void frame_conn_send_bytes(struct frame_conn *frames, uint16_t type, uint64_t request,
                            struct bytes *bytes);
 void frame_conn_flush(struct frame_conn *frames);
+/** A frame got the error in err_detail(), and was not read. A ROWS frame holds an unknown number of
+ * requests that would never get a response, so it ends the connection. Others do not. */
+void frame_conn_skipped(struct frame_conn *frames, const struct frame_header *header);
 /** Every 100 ms: see MEMORY. */
 void frame_conn_tick(struct frame_conn *frames, uint64_t now_ms);
 /** Stop reading, or go on: this is how the user holds back a client that asks for too much. */

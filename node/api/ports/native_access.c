@@ -50,6 +50,7 @@ static const struct {
     {FRAME_USE, 0}, /* Judged with its database. */
     {FRAME_RESOLVE, ACCESS_ANY},
     {FRAME_ROW, ACCESS_WRITER},
+    {FRAME_ROWS, ACCESS_WRITER},
     {FRAME_LEASE, ACCESS_WRITER}, /* native_lease_check() checks each lease. */
     {FRAME_MARK, ACCESS_READER},  /* judge_mark() checks the operation. */
     {FRAME_QUERY, ACCESS_READER | ACCESS_BOUND},
@@ -154,8 +155,9 @@ static void note_writer(struct native_conn *conn, uint16_t type)
 {
     const struct worker *worker = conn->server->worker;
 
-    if ((type == FRAME_WRITE || type == FRAME_WRITE_VIA || type == FRAME_ROW) && !conn->admin &&
-        open_writers_is_due(worker, &conn->note_ms))
+    if ((type == FRAME_WRITE || type == FRAME_WRITE_VIA || type == FRAME_ROW ||
+         type == FRAME_ROWS) &&
+        !conn->admin && open_writers_is_due(worker, &conn->note_ms))
         open_writers_note(worker, "native", &conn->frames.conn, &conn->credential);
 }
 

@@ -1,8 +1,8 @@
 /*
  * native_rows.c - single-row messages on the native port (client/common/protocol/message.h).
  *
- * An ingest request for each row would be too slow. So ROW frames that arrive in one read and have
- * consecutive request IDs form a *run*, which is one ingest request. Its rows share blocks with
+ * An ingest request for each row would be too slow. So the rows of ROW and ROWS frames that arrive
+ * in one read and have consecutive request IDs form a *run*, which is one ingest request. Its rows share blocks with
  * those of all other clients. Permissions, limits and memory are checked once for each run. A
  * rejected row gets its error at once, and the stored rows are acknowledged in ranges when the run
  * ends.
@@ -21,6 +21,7 @@
 
 #include "client/common/formats/line_protocol.h"
 #include "client/common/payload/payload.h"
+#include "client/common/protocol/binary_rows.h"
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "client/common/protocol/sender.h"
@@ -29,6 +30,7 @@
 #include "node/query/executor/database_list.h"
 #include "node/write/decode/decode_messages.h"
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 #include "storage/base/probe.h"
 
 enum { WARN_EVERY_MS = 1000 };
@@ -228,7 +230,7 @@ static enum err prepare_outbox(struct native_conn *conn, uint64_t number, struct
                                                           : err_set(ERR_NO_MEMORY, "a message");
 }
 
-/* Begin a run at the row with this request ID. Returns NULL after rejecting the row. */
+/* Begin a run at the row with this request ID. Returns NULL after rejecting that row. */
 static struct native_run *begin_run(struct native_conn *conn, uint64_t number)
 {
     struct native_server *server = conn->server;
@@ -293,8 +295,9 @@ bool native_rows_wants(void *frames, const struct frame_header *header)
     const struct native_run *run = conn->run;
 
     /* The request IDs of a run must not wrap around to 0. */
-    if (run != NULL && header->type == FRAME_ROW && run->rows.count < DECODE_MESSAGES_MAX &&
-        header->request == run->first + run->rows.count && header->request != 0)
+    if (run != NULL && (header->type == FRAME_ROW || header->type == FRAME_ROWS) &&
+        run->rows.count < DECODE_MESSAGES_MAX && header->request == run->first + run->rows.count &&
+        header->request != 0)
         return true;
     native_rows_end(frames);
     /* Even if USE fails, no later row may go to the previous database. */
@@ -302,27 +305,98 @@ bool native_rows_wants(void *frames, const struct frame_header *header)
         free(conn->database);
         conn->database = NULL;
     }
-    return native_access_wants(frames, header);
+    if (native_access_wants(frames, header))
+        return true;
+    frame_conn_skipped(frames, header);
+    return false;
+}
+
+/* ---- Frames -------------------------------------------------------------------------------- */
+
+static void refuse_for_memory(struct native_conn *conn, uint64_t first, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        refuse(conn, first + i, err_set(ERR_NO_MEMORY, "a row that waits for its types"));
+}
+
+/* Take a ROW frame together with those that follow it in the read. */
+static void take_lines(struct native_conn *conn, uint64_t number, struct slice line)
+{
+    struct slice lines[DECODE_MESSAGES_MAX];
+    struct native_run *run = conn->run != NULL ? conn->run : begin_run(conn, number);
+    uint32_t count, added = 0;
+
+    conn->run = run;
+    if (run == NULL)
+        return;
+    lines[0] = line;
+    count = 1 + frame_reader_take_run(&conn->frames.reader, lines + 1,
+                                      DECODE_MESSAGES_MAX - 1 - run->rows.count);
+    for (; added < count; added++) {
+        run->size += (uint32_t)lines[added].size;
+        if (run->keep == NULL)
+            continue;
+        run->size += (uint32_t)lines[added].size + NATIVE_KEEP_ROW_BYTES;
+        if (!native_keep_add(run->keep, run->rows.count + added, lines[added]))
+            break;
+    }
+    added = decode_messages_add(run->request, lines, added);
+    if (added < count) {
+        refuse_for_memory(conn, number + added, count - added);
+        native_rows_end(&conn->frames);
+    }
+}
+
+/* Add as many rows from `first` on as the run takes. Returns how many have been handled. */
+static uint32_t add_binary(struct native_conn *conn, uint64_t number,
+                           const struct binary_rows *rows, uint32_t first)
+{
+    struct native_run *run = conn->run != NULL ? conn->run : begin_run(conn, number);
+    uint32_t count, added;
+
+    conn->run = run;
+    if (run == NULL)
+        return 1;
+    count = min_u32(rows->count - first, DECODE_MESSAGES_MAX - run->rows.count);
+    run->size += (uint32_t)binary_rows_size(rows, first, count);
+    added = decode_messages_add_binary(run->request, rows, first, count);
+    refuse_for_memory(conn, number + added, count - added);
+    if (added < count || run->rows.count == DECODE_MESSAGES_MAX)
+        native_rows_end(&conn->frames);
+    return count;
+}
+
+static void take_binary(struct native_conn *conn, const struct frame_header *header,
+                        const uint8_t *payload)
+{
+    struct binary_rows rows;
+    struct err_note fault;
+    enum err err = binary_rows_get(payload, header->size, &rows);
+
+    if (err == ERR_OK && header->request > UINT64_MAX - (rows.count - 1))
+        err = err_set(ERR_INVALID, "ROWS: the request IDs of its rows must not wrap around");
+    if (err == ERR_OK && conn->is_outbox)
+        err = err_set(ERR_INVALID, "an outbox must send its rows in ROW frames");
+    if (err == ERR_OK) {
+        for (uint32_t at = 0; at < rows.count;)
+            at += add_binary(conn, header->request + at, &rows, at);
+        return;
+    }
+    err_save(&fault, err);
+    for (uint32_t at = 0; at < max_u32(rows.count, 1); at++)
+        refuse_early(conn, header->request + at, err_restore(&fault));
+    if (rows.count == 0)
+        frame_conn_skipped(&conn->frames, header);
 }
 
 bool native_rows_take(struct frame_conn *frames, const struct frame_header *header,
                       const uint8_t *payload)
 {
     struct native_conn *conn = (struct native_conn *)frames;
-    struct slice text = {(const char *)payload, header->size};
 
-    if (header->type != FRAME_ROW)
-        return false;
-    if (conn->run == NULL)
-        conn->run = begin_run(conn, header->request);
-    if (conn->run == NULL)
-        return true;
-    conn->run->size += header->size;
-    if (conn->run->keep != NULL)
-        conn->run->size += header->size + NATIVE_KEEP_ROW_BYTES;
-    if ((conn->run->keep != NULL &&
-         !native_keep_add(conn->run->keep, conn->run->rows.count, text)) ||
-        !decode_messages_add(conn->run->request, text.data, header->size))
-        refuse(conn, header->request, err_set(ERR_NO_MEMORY, "a row that waits for its types"));
-    return true;
+    if (header->type == FRAME_ROW)
+        take_lines(conn, header->request, (struct slice){(const char *)payload, header->size});
+    else if (header->type == FRAME_ROWS)
+        take_binary(conn, header, payload);
+    return header->type == FRAME_ROW || header->type == FRAME_ROWS;
 }

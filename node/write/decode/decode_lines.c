@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/write/ingest/ingest_decoder.h"
+#include "node/write/decode/line_run.h"
 #include "storage/base/check.h"
 
 enum { AHEAD_BYTES = 256 * 1024 }; /* How much text is searched for new tables at a time. */
@@ -31,20 +31,6 @@ void decode_lines_parser(const struct ingest_request *request, const struct inge
     parser->v3 = options->v3;
     parser->extended = options->extended;
     parser->encoding = request->encoding;
-}
-
-enum err decode_lines_next(struct ingest_request *request, struct line_parser *parser,
-                           struct cached_series **ret_series)
-{
-    struct slice head = line_parser_head(parser);
-    struct cached_series *series = head.size > 0 ? ingest_series(request, head) : NULL;
-    enum err err;
-
-    parser->known = series != NULL ? head : (struct slice){NULL, 0};
-    err = line_parser_next(parser, request->row);
-    /* If the parser has set a table, the line's head was not the cached one after all. */
-    *ret_series = request->row->table.size > 0 ? NULL : series;
-    return err;
 }
 
 /* While a line waits for its types, declare the new tables of the lines after it too. Otherwise
@@ -76,37 +62,101 @@ static void declare_ahead(struct lines *lines)
     line_parser_fini(&parser);
 }
 
+/* Split the text at its next newlines. One inside a string ends no line, but the run leaves lines
+ * with strings to the parser. */
+static uint32_t split_lines(const struct line_parser *parser, struct slice *ret_lines)
+{
+    const char *at = parser->at, *end = parser->end;
+    uint32_t count = 0;
+
+    /* An unfinished line would be searched again for each piece. */
+    if (parser->unfinished.at > 0 || parser->skipping)
+        return 0;
+    for (; count < LINE_RUN_MAX && at < end; count++) {
+        const char *newline = memchr(at, '\n', (size_t)(end - at));
+
+        if (newline == NULL && parser->more)
+            break;
+        ret_lines[count] = (struct slice){at, (size_t)((newline != NULL ? newline + 1 : end) - at)};
+        at += ret_lines[count].size;
+    }
+    return count;
+}
+
+/* Store the lines that the run can read itself, and move the parser past them. */
+static void put_run(struct line_run *run, struct line_parser *parser)
+{
+    uint32_t first = run->at, number = parser->lines + 1;
+    struct slice last;
+
+    line_run_put(run, parser, false, (struct line_run_numbers){&number, NULL});
+    if (run->at == first)
+        return;
+    last = run->lines[run->at - 1];
+    parser->at = last.data + last.size;
+    parser->lines += run->at - first - (parser->at[-1] != '\n');
+}
+
+/* Parse the next line, and store or reject it. False: there is no complete line. */
+static bool put_parsed(struct lines *lines, struct line_run *run)
+{
+    struct ingest_request *request = &lines->request;
+    struct line_parser *parser = &lines->parser;
+    struct cached_series *series;
+    enum err err = line_run_parse(run, parser, &series);
+
+    if (err == ERR_END)
+        return false;
+    if (err == ERR_OK)
+        err = ingest_put(request, request->row, series, parser->number);
+    if (err == ERR_END) {
+        const char *again = parser->raw.data;
+
+        declare_ahead(lines);
+        line_parser_feed(parser, again, (size_t)(parser->end - again), parser->number - 1);
+    } else if (ingest_is_fatal(err)) {
+        ingest_fail(request, err, err_detail());
+    } else if (err != ERR_OK && (!request->checking || request->all_or_nothing)) {
+        /* If this is only a check and not all or nothing, the second pass rejects the line. */
+        ingest_reject(request, parser->number, err, err_detail(), parser->raw, 1);
+    }
+    return true;
+}
+
+/* Handle the next lines. False: no complete line is left. */
+static bool put_some(struct lines *lines)
+{
+    struct line_parser *parser = &lines->parser;
+    struct slice texts[LINE_RUN_MAX];
+    struct line_run run;
+
+    line_run_begin(&run, &lines->request, texts, split_lines(parser, texts));
+    if (run.count == 0)
+        return put_parsed(lines, &run);
+    while (lines->request.state.now == INGEST_OPEN && run.at < run.count &&
+           texts[run.at].data == parser->at) {
+        put_run(&run, parser);
+        if (run.at < run.count && !put_parsed(lines, &run))
+            return false;
+        /* The parser also skips comments, and reads strings with newlines. */
+        while (run.at < run.count && texts[run.at].data < parser->at)
+            run.at++;
+    }
+    return true;
+}
+
 /* Put the complete lines of the text into blocks. Returns the number of bytes consumed. */
 static size_t parse(struct lines *lines, const char *text, size_t size)
 {
     struct ingest_request *request = &lines->request;
     struct line_parser *parser = &lines->parser;
-    const char *end = text + size;
 
     CHECK(request->state.now == INGEST_OPEN);
     ingest_begin_rows(request);
     line_parser_feed(parser, text, size, lines->newlines);
     parser->more = !request->input_ended;
-    while (request->state.now == INGEST_OPEN) {
-        struct cached_series *series;
-        enum err err = decode_lines_next(request, parser, &series);
-
-        if (err == ERR_END)
-            break;
-        if (err == ERR_OK)
-            err = ingest_put(request, request->row, series, parser->number);
-        if (err == ERR_END) {
-            const char *again = parser->raw.data;
-
-            declare_ahead(lines);
-            line_parser_feed(parser, again, (size_t)(end - again), parser->number - 1);
-        } else if (ingest_is_fatal(err)) {
-            ingest_fail(request, err, err_detail());
-        } else if (err != ERR_OK && (!request->checking || request->all_or_nothing)) {
-            /* If this is only a check and not all or nothing, the second pass rejects the line. */
-            ingest_reject(request, parser->number, err, err_detail(), parser->raw, 1);
-        }
-    }
+    while (request->state.now == INGEST_OPEN && put_some(lines))
+        continue;
     line_parser_rest(parser); /* Free its buffers, which no budget accounts for. */
     lines->newlines = parser->lines;
     if (!request->checking)

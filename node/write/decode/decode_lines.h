@@ -13,7 +13,6 @@
 
 #include "node/write/ingest/ingest.h"
 
-struct cached_series;
 struct line_parser;
 
 /** An `ingest_begin_fn`. The text follows with ingest_input(). */
@@ -26,9 +25,5 @@ MUST_CHECK enum err decode_lines_begin(struct ingest *ingest, const struct inges
 /** Initialize a parser with the options and limits of a request. */
 void decode_lines_parser(const struct ingest_request *request, const struct ingest_options *options,
                          struct line_parser *parser);
-/** Like line_parser_next(), but into the request's `row`. If the line's series is cached, its table
- * and tags are not parsed again, and *ret_series is the cache entry. Otherwise that is NULL. */
-MUST_CHECK enum err decode_lines_next(struct ingest_request *request, struct line_parser *parser,
-                                      struct cached_series **ret_series);
 
 #endif

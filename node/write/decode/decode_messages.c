@@ -2,8 +2,9 @@
 
 #include "node/write/decode/decode_lines.h"
 #include "node/write/decode/decode_payload.h"
-#include "node/write/ingest/ingest_decoder.h"
+#include "node/write/decode/line_run.h"
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 #include "storage/base/metric.h"
 
 enum { RETRY_MS = 1000 };
@@ -92,7 +93,7 @@ static enum err put_row(struct messages *messages, struct cached_series *series)
     return err;
 }
 
-static enum err put(struct messages *messages, const char *text, uint32_t size)
+static enum err put(struct messages *messages, struct line_run *run)
 {
     struct ingest_request *request = &messages->request;
     struct line_parser *parser = &messages->parser;
@@ -100,10 +101,10 @@ static enum err put(struct messages *messages, const char *text, uint32_t size)
     struct cached_series *series = NULL;
     enum err err;
 
-    line_parser_feed(parser, text, size, 0);
+    line_parser_feed(parser, run->lines[run->at].data, run->lines[run->at].size, 0);
     /* Fitting a row takes its table, which is not parsed for a cached series. */
     err = payload != NULL ? line_parser_next(parser, request->row)
-                          : decode_lines_next(request, parser, &series);
+                          : line_run_parse(run, parser, &series);
     if (err == ERR_END)
         return err_set(ERR_INVALID,
                        "the message contains no row: expected one line of line protocol");
@@ -126,13 +127,17 @@ static enum err put(struct messages *messages, const char *text, uint32_t size)
     return err;
 }
 
-/* Put the next row into a block, or reject it. Returns false if the row has to wait. */
-static bool place(struct messages *messages, const char *text, uint32_t size)
+/* Parse the run's next line, and put it into a block or reject it. False: it has to wait. */
+static bool place_parsed(struct messages *messages, struct line_run *run)
 {
     struct ingest_request *request = &messages->request;
     struct decode_messages *rows = messages->rows;
     enum err err;
 
+    if (rows->shards[rows->placed] == DECODE_MESSAGES_REJECTED) { /* See add_as_line(). */
+        rows->placed++;
+        return true;
+    }
     if (request->state.now == INGEST_FAILED) {
         pass_failure_on(messages);
         if (!is_transient(request->result.code)) /* Only this row's types were rejected. */
@@ -141,13 +146,11 @@ static bool place(struct messages *messages, const char *text, uint32_t size)
     }
     if (request->state.now != INGEST_OPEN)
         return false;
-    ingest_begin_rows(request);
-    err = put(messages, text, size);
+    err = put(messages, run);
     if (messages->parser.scratch != NULL || messages->parser.converted.data != NULL)
         line_parser_rest(&messages->parser); /* Free its buffers, which no budget accounts for. */
     if (err == ERR_END)
         return false;
-    messages->uncharged_bytes += size;
     if (request->state.now == INGEST_FAILED) { /* The row's series exceeds the client's limit. */
         pass_failure_on(messages);
         ingest_reopen(request);
@@ -159,27 +162,137 @@ static bool place(struct messages *messages, const char *text, uint32_t size)
     return true;
 }
 
+/* ---- Runs ---------------------------------------------------------------------------------- */
+
+static struct line_run_numbers numbers_of(const struct messages *messages)
+{
+    return (struct line_run_numbers){&messages->rows->placed, messages->rows->shards};
+}
+
+/* Place the next rows. Returns the number of lines before the first that has to wait. */
+static uint32_t place(struct messages *messages, const struct slice *lines, uint32_t count)
+{
+    uint32_t done = 0;
+    bool waits = false;
+
+    ingest_begin_rows(&messages->request);
+    while (done < count && !waits) {
+        struct line_run run;
+
+        line_run_begin(&run, &messages->request, lines + done, min_u32(count - done, LINE_RUN_MAX));
+        while (run.at < run.count && !waits) {
+            line_run_put(&run, &messages->parser, true, numbers_of(messages));
+            if (run.at < run.count) {
+                waits = !place_parsed(messages, &run);
+                run.at += !waits;
+            }
+        }
+        done += run.at;
+    }
+    return done;
+}
+
+/* Place lines, and keep those that have to wait. Returns how many were added. */
+static uint32_t add_lines(struct messages *messages, const struct slice *lines, uint32_t count)
+{
+    struct decode_messages *rows = messages->rows;
+    uint32_t added = rows->placed == rows->count ? place(messages, lines, count) : 0;
+
+    while (added < count && ingest_keep_string(&messages->request, lines[added]))
+        added++;
+    rows->count += added;
+    return added;
+}
+
+/* A client at its rate limit would never get below it if its refused rows counted. */
+static bool is_charged(const struct ingest_request *request)
+{
+    return request->state.now != INGEST_FAILED;
+}
+
+uint32_t decode_messages_add(struct ingest_request *request, const struct slice *lines,
+                             uint32_t count)
+{
+    struct messages *messages = messages_of(request);
+
+    CHECK(count <= DECODE_MESSAGES_MAX - messages->rows->count);
+    for (uint32_t i = 0; i < count && is_charged(request); i++)
+        messages->uncharged_bytes += lines[i].size;
+    return add_lines(messages, lines, count);
+}
+
+/* ---- Binary rows --------------------------------------------------------------------------- */
+
+/* Add a binary row as the line that it stands for. One that has no line is rejected at once, and an
+ * empty line holds its place among the rows that wait. False: there is no memory. */
+static bool add_as_line(struct messages *messages, const struct binary_rows *binary, uint32_t at)
+{
+    struct decode_messages *rows = messages->rows;
+    uint32_t number = rows->count;
+    struct bytes line = {0};
+    struct err_note fault;
+    bool is_added;
+
+    err_save(&fault, binary_rows_line(binary, at, &line));
+    if (fault.code != ERR_OK) {
+        bytes_clear(&line);
+        rows->shards[number] = DECODE_MESSAGES_REJECTED;
+    }
+    is_added = add_lines(messages, (struct slice[]){bytes_text(&line)}, 1) == 1;
+    bytes_fini(&line);
+    if (!is_added)
+        rows->shards[number] = 0;
+    else if (fault.code != ERR_OK)
+        reject(messages, number, err_restore(&fault), is_transient(fault.code) ? RETRY_MS : 0);
+    return is_added;
+}
+
+uint32_t decode_messages_add_binary(struct ingest_request *request, const struct binary_rows *rows,
+                                    uint32_t first, uint32_t count)
+{
+    struct messages *messages = messages_of(request);
+    struct decode_messages *own = messages->rows;
+    struct line_run_binary binary;
+    struct line_run *run = &binary.run;
+
+    CHECK(count <= DECODE_MESSAGES_MAX - own->count);
+    if (is_charged(request))
+        messages->uncharged_bytes += binary_rows_size(rows, first, count);
+    ingest_begin_rows(request);
+    for (uint32_t done = 0; done < count; done += run->count) {
+        line_run_begin_binary(&binary, request, rows, first + done, count - done);
+        for (; run->at < run->count; run->at++) {
+            if (own->placed == own->count) {
+                line_run_put_binary(&binary, &messages->parser, numbers_of(messages));
+                own->count = own->placed;
+            }
+            if (run->at < run->count && !add_as_line(messages, rows, first + done + run->at))
+                return done + run->at;
+        }
+    }
+    return count;
+}
+
 /* ---- The decoder --------------------------------------------------------------------------- */
 
 static void resume(struct ingest_request *request)
 {
     struct messages *messages = messages_of(request);
     struct reader reader = reader_on(request->input.data, request->input.size);
-    size_t used = 0;
+    struct slice lines[DECODE_MESSAGES_MAX];
+    uint32_t count = 0;
 
     if (request->done == NULL) {
         ingest_consume(request, request->input.size);
         return;
     }
-    while (messages->rows->placed < messages->rows->count) {
-        size_t size;
-        const char *text = reader_string(&reader, UINT32_MAX, &size);
-
-        if (!place(messages, text, (uint32_t)size))
-            break;
-        used = (size_t)(text + size - (const char *)request->input.data);
-    }
-    ingest_consume(request, used);
+    while (reader_left(&reader) > 0)
+        lines[count++] = reader_slice(&reader, UINT32_MAX);
+    CHECK(count == messages->rows->count - messages->rows->placed);
+    count = place(messages, lines, count);
+    if (count > 0)
+        ingest_consume(request, (size_t)(lines[count - 1].data + lines[count - 1].size -
+                                         (const char *)request->input.data));
     ingest_charge(request, messages->uncharged_bytes);
     messages->uncharged_bytes = 0;
 }
@@ -212,17 +325,6 @@ enum err decode_messages_begin(struct ingest *ingest, const struct ingest_option
     messages_of(*ret_request)->rows = rows;
     decode_lines_parser(*ret_request, options, &messages_of(*ret_request)->parser);
     return ERR_OK;
-}
-
-bool decode_messages_add(struct ingest_request *request, const char *text, uint32_t size)
-{
-    struct messages *messages = messages_of(request);
-
-    CHECK(messages->rows->count < DECODE_MESSAGES_MAX);
-    if (!place(messages, text, size) && !ingest_keep_string(request, (struct slice){text, size}))
-        return false;
-    messages->rows->count++;
-    return true;
 }
 
 void decode_messages_end(struct ingest_request *request)

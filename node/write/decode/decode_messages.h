@@ -3,8 +3,9 @@
  *
  *    decode_messages_begin() -> decode_messages_add() ... -> decode_messages_end() -> done
  *
- * When `done` is called, every row that was not rejected is stored; its result is meaningless. A
- * row is parsed in place, and copied only while it waits for its types.
+ * When `done` is called, every row that was not rejected is stored; its result is meaningless. Rows
+ * are read in place and in runs (line_run.h), and copied only while they wait for their types. The
+ * outcome of a row does not depend on how many others are added with it.
  *
  * Errors   A row that is rejected with retry_ms 0 is at fault itself, and is not stored. After any
  *          other rejection it may or may not be stored. A block that fails affects only its rows.
@@ -19,6 +20,7 @@
 
 enum { DECODE_MESSAGES_MAX = 256, DECODE_MESSAGES_REJECTED = UINT16_MAX };
 
+struct binary_rows;
 struct payload;
 
 /** The outcome for each row. The owner sets the first two members, and zeroes the rest. */
@@ -38,10 +40,15 @@ MUST_CHECK enum err decode_messages_begin(struct ingest *ingest,
                                           const struct ingest_options *options,
                                           struct decode_messages *rows, ingest_done_cb done,
                                           void *ctx, struct ingest_request **ret_request);
-/** Add one line, with or without its newline. Call this at most DECODE_MESSAGES_MAX times. Returns
- * false, and does not count the row, if there is no memory to keep it. */
-MUST_CHECK bool decode_messages_add(struct ingest_request *request, const char *text,
-                                    uint32_t size);
+/** Add messages that are one line each, with or without its newline. A request takes at most
+ * DECODE_MESSAGES_MAX rows. Returns how many were added, which is less than `count` if there is no
+ * memory to keep the next one. */
+MUST_CHECK uint32_t decode_messages_add(struct ingest_request *request, const struct slice *lines,
+                                        uint32_t count);
+/** The same for `count` binary rows from `first` on. */
+MUST_CHECK uint32_t decode_messages_add_binary(struct ingest_request *request,
+                                               const struct binary_rows *rows, uint32_t first,
+                                               uint32_t count);
 /** No more rows follow. */
 void decode_messages_end(struct ingest_request *request);
 

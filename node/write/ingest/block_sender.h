@@ -39,6 +39,7 @@
 #ifndef NODE_WRITE_INGEST_BLOCK_SENDER_H
 #define NODE_WRITE_INGEST_BLOCK_SENDER_H
 
+#include "client/common/protocol/forgotten_ids.h"
 #include "client/common/protocol/sender.h"
 #include "node/cluster/routing/router.h"
 #include "node/write/ingest/evicted_keys.h"
@@ -138,6 +139,10 @@ struct block_sender {
     uint32_t series_count, series_capacity;
     uint32_t key_bytes;      /* The size of their keys. */
     struct bytes fresh_rows; /* Where each row of a fresh series came from. */
+    /* The run that block_sender_begin_run() began last. It has no rows left once the builder has
+     * changed in any other way. */
+    struct block_run run;
+    uint64_t run_serial; /* As that function was given it. */
 
     struct evicted_keys evicted; /* Those of the builder, the batch and all blocks. */
 
@@ -174,15 +179,50 @@ void block_sender_set_fence(struct block_sender *sender, uint64_t producer, uint
 MUST_CHECK enum err block_sender_series(struct block_sender *sender, const void *key,
                                         size_t key_size, size_t table_key_size, uint32_t id,
                                         uint64_t cache_tag, uint32_t *ret_handle);
-/** As block_builder_similar_row(). The handle `series_count` adds `series`. */
-MUST_CHECK bool block_sender_similar_row(struct block_sender *sender, uint32_t handle,
-                                         struct block_series series, int64_t time_ns,
-                                         const struct block_number *numbers, uint32_t count);
+/**
+ * Begin a run of similar rows of one request (block_builder_begin_run()), after
+ * block_sender_make_space(). Its first row, which is line `line`, must follow at once.
+ *
+ * serial   identifies the request and the names in `numbers`
+ * handle   that of the first row's series; `series_count`: the builder does not have it yet
+ * Returns  false: nothing has changed, and the row has to be added with the other functions
+ */
+MUST_CHECK bool block_sender_begin_run(struct block_sender *sender, struct ingest_request *request,
+                                       uint64_t serial, uint32_t handle, uint32_t id,
+                                       const struct block_number *numbers, uint32_t count,
+                                       uint32_t line);
+/** A shard may reject a series whose key is in the block, so each of its rows has to be noted. */
+static inline bool block_sender_has_key(const struct block_sender *sender, uint32_t handle)
+{
+    return handle < sender->series_count && sender->series[handle].id == BLOCK_ID_NONE;
+}
+/** Whether that run can take another row, of the series `handle`. */
+static inline bool block_sender_run_takes(const struct block_sender *sender, uint64_t serial,
+                                          uint32_t handle)
+{
+    return sender->run_serial == serial && sender->run.rows > 0 &&
+           handle < sender->run.series_end && !block_sender_has_key(sender, handle);
+}
+/** Add such a row. Its series has an id, and the handle `series_count` adds it. */
+static inline void block_sender_run_row(struct block_sender *sender, uint32_t handle,
+                                        struct block_series series, int64_t time_ns,
+                                        const struct block_number *numbers, uint32_t count)
+{
+    sender->run.rows--;
+    sender->shares[sender->share_count - 1].rows++;
+    if (handle == sender->series_count) {
+        sender->series[sender->series_count++] = series;
+        sender->key_bytes += series.key_size;
+        if (sender->key_bytes >= FORGOTTEN_IDS_KEY_BYTES) /* The block has to be cut. */
+            sender->run.rows = 0;
+    }
+    block_builder_run_row(sender->builder, handle, series.id, time_ns, numbers, count);
+}
 /** A series leaves the cache. Keep its key if the block of `round`, its last, is not done yet. */
 void block_sender_keep_key(struct block_sender *sender, uint64_t cache_tag, struct slice key,
                            uint64_t round);
-/** To be called before each row: cuts the block if it is full, which makes earlier handles void.
- * ERR_DISK_FULL: no rows are taken now; ERR_NO_MEMORY. */
+/** To be called before each row that continues no run: cuts the block if it is full, which makes
+ * earlier handles void. ERR_DISK_FULL: no rows are taken now; ERR_NO_MEMORY. */
 MUST_CHECK enum err block_sender_make_space(struct block_sender *sender);
 /** Cut the block now, since the builder has reached one of its limits. Errors as
  * block_sender_make_space(). */

@@ -153,7 +153,12 @@ void ingest_begin_rows(struct ingest_request *request);
 /** Look up a series by its head, or return NULL if it is not cached. The result is valid within
  * this run of rows, until a row of another series is put. */
 struct cached_series *ingest_series(struct ingest_request *request, struct slice head);
-/** The same by the `tag` of an earlier result. NULL also if it is of another database. */
+/** The same for up to CACHE_RUN_MAX heads at once, of which an empty one has no series. The results
+ * are valid within this run of rows, while ingest_series_version() has the value that this returns. */
+uint32_t ingest_series_run(struct ingest_request *request, const struct slice *heads,
+                           uint32_t count, struct cached_series **ret_series);
+uint32_t ingest_series_version(const struct ingest_request *request);
+/** Look up a series by the `tag` of an earlier result. NULL also if it is of another database. */
 struct cached_series *ingest_series_by_tag(struct ingest_request *request, uint64_t tag);
 
 /**
@@ -188,6 +193,10 @@ static inline bool ingest_is_fatal(enum err err)
 /** Stamp a row with the site's time. One worker never assigns the same time twice. While the site's
  * time is unknown, the row stays without a timestamp, and ingest_put() waits for it. */
 void ingest_stamp(struct ingest_request *request, struct line *row);
+
+/** The timestamp that ingest_put() gives to row `number` if it has none: that of its request,
+ * truncated to the request's precision. */
+int64_t ingest_default_time(const struct ingest_request *request, uint32_t number);
 
 /** Count `rows` as rejected, and list the error if it is among the first by its `number`.
  * `original` is the input to show with it. */

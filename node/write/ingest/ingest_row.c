@@ -62,6 +62,18 @@ struct cached_series *ingest_series(struct ingest_request *request, struct slice
     return series_cache_find(&request->ingest->cache, request->database, head);
 }
 
+uint32_t ingest_series_run(struct ingest_request *request, const struct slice *heads,
+                           uint32_t count, struct cached_series **ret_series)
+{
+    series_cache_find_run(&request->ingest->cache, request->database, heads, count, ret_series);
+    return ingest_series_version(request);
+}
+
+uint32_t ingest_series_version(const struct ingest_request *request)
+{
+    return series_cache_version(&request->ingest->cache);
+}
+
 struct cached_series *ingest_series_by_tag(struct ingest_request *request, uint64_t tag)
 {
     struct cached_series *series = series_cache_by_tag(&request->ingest->cache, tag);
@@ -135,12 +147,8 @@ bool ingest_reserve_times(struct ingest *ingest, uint64_t count, int64_t *ret_fi
     return true;
 }
 
-/* The row's own timestamp, or else that of its request, truncated to the request's precision. */
-static int64_t time_of(const struct ingest_request *request, const struct line *row,
-                       uint32_t number)
+int64_t ingest_default_time(const struct ingest_request *request, uint32_t number)
 {
-    if (row->has_time)
-        return row->time_ns;
     if (request->time_unit_ns > 1)
         return request->now_ns - request->now_ns % request->time_unit_ns;
     return request->now_ns + (request->is_stream ? number : 0);
@@ -195,108 +203,6 @@ static inline enum err check_age(const struct ingest_request *request, uint32_t 
     return ERR_OK;
 }
 
-/* ---- Blocks -------------------------------------------------------------------------------- */
-
-/* The builders recognize a field by the address of its name in the cache. Once the cache has been
- * emptied, a new name may get the address of an old one, and the cache no longer knows which series
- * the builders have. All builders must therefore start a new block. */
-static void follow_cache(struct ingest *ingest)
-{
-    if (ingest->names_generation == ingest->cache.generation)
-        return;
-    ingest->names_generation = ingest->cache.generation;
-    for (uint32_t i = 0; i < ingest->sender_count; i++) {
-        if (block_sender_cut(&ingest->senders[i]) != ERR_OK)
-            continue; /* The requests with rows in that block have been told. */
-    }
-}
-
-/* Add the row that ingest_types_check() has just accepted, in one step. Returns false, without any
- * effect, unless the builder already knows its fields and has the capacity. */
-static inline bool add_similar_row(const struct ingest *ingest, struct block_sender *sender,
-                                   struct cached_series *series, const struct line *row,
-                                   int64_t time_ns)
-{
-    uint32_t handle = series->round == sender->round ? series->handle : sender->series_count;
-
-    /* Each table has its own names in the cache, so equal addresses also mean the same table. */
-    if (ingest->number_count == 0 || ingest->number_count != row->field_count ||
-        !block_sender_similar_row(sender, handle,
-                                  (struct block_series){series->tag, series->id, series->key_size},
-                                  time_ns, ingest->numbers, ingest->number_count))
-        return false;
-    series->handle = handle;
-    series->round = sender->round;
-    return true;
-}
-
-/* Add any row that ingest_types_check() has just accepted. */
-static enum err add_row(const struct ingest *ingest, struct block_sender *sender,
-                        struct cached_series *series, const struct line *row, int64_t time_ns)
-{
-    enum err err = ERR_OK;
-
-    if (series->round != sender->round) {
-        err =
-            block_sender_series(sender, cached_series_key(series), series->key_size,
-                                series->table->key_size, series->id, series->tag, &series->handle);
-        if (err == ERR_OK)
-            series->round = sender->round;
-    }
-    if (err == ERR_OK)
-        err = block_builder_row(sender->builder, series->handle, time_ns);
-    if (err != ERR_OK)
-        return err;
-    err = block_builder_numbers(sender->builder, ingest->numbers, ingest->number_count);
-    for (uint32_t i = ingest->number_count; i < row->field_count && err == ERR_OK; i++) {
-        const struct line_field *field = &row->fields[i];
-
-        err = field->type == FIELD_STRING
-                  ? block_builder_string(sender->builder, field->name.data, field->name.size,
-                                         field->text.data, field->text.size)
-                  : block_builder_value(sender->builder, field->name.data, field->name.size,
-                                        field->type, field->bits);
-    }
-    if (err != ERR_OK)
-        block_builder_undo_row(sender->builder);
-    return err;
-}
-
-static enum err put_in_block(struct ingest_request *request, struct cached_series *series,
-                             const struct line *row, int64_t time_ns, uint32_t number)
-{
-    struct ingest *ingest = request->ingest;
-    struct block_sender *sender = &ingest->senders[series->shard];
-    uint32_t shares;
-    enum err err;
-
-    follow_cache(ingest);
-    err = block_sender_make_space(sender);
-    if (err != ERR_OK)
-        return err;
-    if (!add_similar_row(ingest, sender, series, row, time_ns))
-        err = add_row(ingest, sender, series, row, time_ns);
-    if (err == ERR_LIMIT) { /* Only a new block can take another table, series or field. */
-        err = block_sender_cut(sender);
-        if (err == ERR_OK)
-            err = add_row(ingest, sender, series, row, time_ns);
-    }
-    if (err != ERR_OK)
-        return err;
-    shares = sender->share_count;
-    err = block_sender_row(sender, request, series->handle, number);
-    if (err != ERR_OK) {
-        block_builder_undo_row(sender->builder);
-        return err;
-    }
-    /* A row either extends the request's last share, or begins one new share. */
-    DCHECK(sender->share_count - shares <= 1);
-    request->pending += sender->share_count - shares;
-    request->shard = series->shard;
-    request->uncharged_rows++;
-    return ERR_OK;
-}
-
 /* ---- Rows ---------------------------------------------------------------------------------- */
 
 /* Check everything but the fields, and find the row's series unless `*series` has it. */
@@ -324,7 +230,7 @@ static enum err put(struct ingest_request *request, const struct line *row,
 
     if (err != ERR_OK)
         return err;
-    time_ns = time_of(request, row, number);
+    time_ns = row->has_time ? row->time_ns : ingest_default_time(request, number);
     err = check_row(request, row, time_ns, &series);
     if (err != ERR_OK)
         return err;
@@ -336,7 +242,7 @@ static enum err put(struct ingest_request *request, const struct line *row,
     err = ingest_types_check(request, series->table, row);
     if (err != ERR_OK || request->checking)
         return err;
-    return put_in_block(request, series, row, time_ns, number);
+    return ingest_run_add(request, series, row, time_ns, number);
 }
 
 enum err ingest_put(struct ingest_request *request, const struct line *row,

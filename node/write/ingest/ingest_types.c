@@ -184,10 +184,9 @@ enum err ingest_types_check(struct ingest_request *request, struct cached_table 
 
         if (cached == NULL || cached->type != field->type)
             break;
-        ingest->numbers[at] =
-            (struct block_number){{cached->name, cached->name_size}, field->type, field->bits};
+        ingest_run_set_number(&ingest->run, at, cached, field->bits);
     }
-    ingest->number_count = at;
+    ingest_run_set_count(&ingest->run, at);
     for (; at < row->field_count && err == ERR_OK; at++)
         err = check_field(request, table, row, at);
     return err;

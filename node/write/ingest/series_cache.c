@@ -9,6 +9,7 @@
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
 #include "storage/block/block.h"
+#include "storage/text/encoding.h"
 
 enum {
     FETCH_AHEAD = 4, /* Series. */
@@ -28,9 +29,14 @@ static struct slice head_of(const struct cached_series *entry)
     return (struct slice){entry->head, entry->head_size};
 }
 
+static uint64_t database_hash(struct slice database)
+{
+    return key_hash(database.data, database.size) << 1;
+}
+
 static uint64_t head_hash(struct slice database, struct slice head)
 {
-    return key_hash(head.data, head.size) ^ (key_hash(database.data, database.size) << 1);
+    return key_hash(head.data, head.size) ^ database_hash(database);
 }
 
 /* ---- Tables -------------------------------------------------------------------------------- */
@@ -359,6 +365,77 @@ struct cached_series *series_cache_find(struct series_cache *cache, struct slice
     return series;
 }
 
+/* With many series, a lookup waits for memory three times: for the slot, the entry and its head.
+ * So each of these is requested for all heads before the first one is used. Returns the likely
+ * place of each head, or KEY_INDEX_NONE. */
+static void guess_places(const struct series_cache *cache, struct slice database,
+                         const struct slice *heads, uint32_t count, uint32_t *ret_places)
+{
+    uint64_t hashes[CACHE_RUN_MAX], of_database = database_hash(database);
+
+    for (uint32_t i = 0; i < count; i++) {
+        hashes[i] = key_hash(heads[i].data, heads[i].size) ^ of_database;
+        key_index_prefetch(&cache->by_head[hashes[i] % CACHE_INDEX_PARTS], hashes[i]);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        ret_places[i] = key_index_guess(&cache->by_head[hashes[i] % CACHE_INDEX_PARTS], hashes[i]);
+        if (ret_places[i] != KEY_INDEX_NONE)
+            __builtin_prefetch(entry_at(cache, ret_places[i]), 1);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        if (ret_places[i] != KEY_INDEX_NONE) {
+            const struct cached_series *entry = entry_at(cache, ret_places[i]);
+
+            __builtin_prefetch(entry->head);
+            __builtin_prefetch(entry->head + entry->head_size - 1);
+        }
+    }
+}
+
+static void find_run_by_hash(struct series_cache *cache, struct slice database,
+                             const struct slice *heads, uint32_t count,
+                             struct cached_series **ret_series)
+{
+    const struct cached_table *table = NULL; /* It is known to be of this database. */
+    uint32_t places[CACHE_RUN_MAX], before = cache->next_at, next_at = cache->next_at;
+
+    guess_places(cache, database, heads, count, places);
+    for (uint32_t i = 0; i < count; i++) {
+        struct cached_series *entry;
+
+        ret_series[i] = NULL;
+        if (places[i] == KEY_INDEX_NONE)
+            continue;
+        entry = entry_at(cache, places[i]);
+        if (slice_equal_short(head_of(entry), heads[i]))
+            ret_series[i] = entry->table == table && entry->tag % CACHE_PLACES == places[i]
+                                ? entry
+                                : series_at(cache, places[i], database);
+        if (ret_series[i] == NULL) { /* Another entry has the same bits of the hash. */
+            ret_series[i] = find_by_hash(cache, database, heads[i]);
+            continue;
+        }
+        table = entry->table;
+        before = next_at;
+        next_at = places[i] + 1;
+    }
+    cache->in_turn = table != NULL && (next_at - 1 == before || next_at % CACHE_CHUNK == 1);
+    cache->next_at = next_at;
+}
+
+void series_cache_find_run(struct series_cache *cache, struct slice database,
+                           const struct slice *heads, uint32_t count,
+                           struct cached_series **ret_series)
+{
+    uint32_t at = 0;
+
+    CHECK(count <= CACHE_RUN_MAX);
+    for (; at < count && cache->in_turn; at++)
+        ret_series[at] = heads[at].size > 0 ? series_cache_find(cache, database, heads[at]) : NULL;
+    if (at < count)
+        find_run_by_hash(cache, database, heads + at, count - at, ret_series + at);
+}
+
 /* ---- Adding series ------------------------------------------------------------------------- */
 
 static enum err check_names(struct slice table, const struct tag *tags, size_t tag_count)
@@ -511,6 +588,17 @@ const struct cached_field *series_cache_search_field(const struct cached_table *
     return NULL;
 }
 
+static struct cached_field describe_field(char *name, size_t size, enum field_type type)
+{
+    bool is_text = encoding_valid((struct slice){name, size}) == size, is_plain = true;
+
+    for (size_t i = 0; i < size; i++) {
+        is_text &= (unsigned char)name[i] >= ' ' && name[i] != '\\';
+        is_plain &= name[i] != ' ' && name[i] != ',' && name[i] != '=';
+    }
+    return (struct cached_field){name, (uint32_t)size, (uint8_t)type, is_text, is_text && is_plain};
+}
+
 enum err series_cache_add_field(struct series_cache *cache, struct cached_table *table,
                                 uint32_t guess, struct slice field, enum field_type type)
 {
@@ -538,7 +626,7 @@ enum err series_cache_add_field(struct series_cache *cache, struct cached_table 
     if (guess > table->field_count)
         guess = table->field_count;
     memmove(fields + guess + 1, fields + guess, (table->field_count - guess) * sizeof *fields);
-    fields[guess] = (struct cached_field){name, (uint32_t)field.size, (uint8_t)type};
+    fields[guess] = describe_field(name, field.size, type);
     table->field_count++;
     cache->bytes += field.size;
     return ERR_OK;

@@ -37,7 +37,9 @@
 struct cached_field {
     char *name; /* Owned. It keeps its address as long as its table is cached. */
     uint32_t name_size;
-    uint8_t type; /* enum field_type */
+    uint8_t type;  /* enum field_type */
+    bool is_text;  /* The name is UTF-8 without control characters and backslashes. */
+    bool is_plain; /* It is such text, and line protocol has it without escapes. */
 };
 
 struct cached_table {
@@ -89,6 +91,7 @@ enum {
     CACHE_TABLE_LISTS = 4096,
     /* Limit for the fields of a table. Others are looked up in the schema each time. */
     CACHE_FIELDS_MAX = 256,
+    CACHE_RUN_MAX = 64,
 };
 
 /** Whether the owner needs a series to stay in the cache. It must not change the cache. */
@@ -138,6 +141,19 @@ static inline const char *cached_series_key(const struct cached_series *series)
 /** Find a series by its database and the head of a line. NULL: it is not in the cache. */
 struct cached_series *series_cache_find(struct series_cache *cache, struct slice database,
                                         struct slice head);
+
+/** Find the series of up to CACHE_RUN_MAX heads as series_cache_find() does, but together, so that
+ * their cache misses overlap. An empty head has no series. */
+void series_cache_find_run(struct series_cache *cache, struct slice database,
+                           const struct slice *heads, uint32_t count,
+                           struct cached_series **ret_series);
+
+/** While this number stays the same, series_cache_add() and series_cache_follow() have left all
+ * pointers valid. */
+static inline uint32_t series_cache_version(const struct series_cache *cache)
+{
+    return cache->generation + cache->overflows;
+}
 
 /** Find a series by its tag. NULL: it is no longer in the cache. */
 static inline struct cached_series *series_cache_by_tag(const struct series_cache *cache,

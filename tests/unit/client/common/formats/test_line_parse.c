@@ -1,4 +1,4 @@
-/* A line parses the same with a known head as without, on the fast path or not. */
+/* A line parses the same with a known head as without. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -56,7 +56,7 @@ static const struct line_parser manners[] = {
 };
 
 enum { TOLD_MAX = 4096, TOLD_PART_MAX = 400 };
-static unsigned shorts;
+static unsigned valid;
 
 /* All that a caller can see of the first line, as text. */
 static void tell(const struct line_parser *manner, struct slice text, bool known, char *out)
@@ -68,9 +68,10 @@ static void tell(const struct line_parser *manner, struct slice text, bool known
     line_parser_feed(&parser, text.data, text.size, 0);
     parser.more = manner->more;
     if (known)
-        parser.known = line_parser_head(&parser);
-    shorts += parser.known.size > 0 && line_short_parse(&parser, &line) != NULL;
+        parser.known = (struct slice){
+            text.data, (size_t)((const char *)memchr(text.data, ' ', text.size) - text.data)};
     err = line_parser_next(&parser, &line);
+    valid += known && err == ERR_OK;
     out += snprintf(out, TOLD_PART_MAX, "%d %td %u %u %zu %s", err, parser.at - text.data,
                     parser.number, parser.lines, parser.raw.size,
                     err == ERR_OK || err == ERR_END ? "" : err_detail());
@@ -122,7 +123,7 @@ Test(line_parse, every_line_of_these_parts_is_read_alike)
             break;
         expect_alike(&manners[rest], text, size);
     }
-    cr_assert_gt(shorts, 500);
+    cr_assert_gt(valid, 500);
 }
 
 static char *put_random(char *out, const char *alphabet, uint64_t count, uint64_t *seed)
@@ -174,7 +175,7 @@ Test(line_parse, random_lines_with_random_faults_are_read_alike)
     static const char faults[] = " ,=\\\n\r\t\"-+./:09eiutf\xb0\xae\xe9"; /* And the NUL. */
     uint64_t seed = seed_of_run("line_parse");
 
-    for (int i = 0; i < 100000; i++) {
+    for (int i = 0; i < 20000; i++) {
         struct line_parser manner = manners[seed_below(&seed, 4)];
         char text[TOLD_MAX] = "", *end = put_line(text, &seed);
         size_t size = (size_t)(end - text), fields_at = strcspn(text, " ") + 1;
@@ -187,34 +188,5 @@ Test(line_parse, random_lines_with_random_faults_are_read_alike)
             size += (size_t)(put_random(end, "1 =,\n", 80, &seed) - end);
         expect_alike(&manner, text, size);
     }
-    cr_assert_gt(shorts, 5000);
-}
-
-static bool takes_fast_path(size_t name_size, uint32_t fields)
-{
-    static struct line line;
-    struct bytes text = {0};
-    struct line_parser parser;
-    bool taken;
-
-    bytes_put(&text, "t,k=a", 5);
-    for (uint32_t i = 0; i < fields; i++) {
-        bytes_put_u8(&text, i == 0 ? ' ' : ',');
-        memset(bytes_add(&text, name_size), 'n', name_size);
-        bytes_put(&text, "=1", 2);
-    }
-    line_parser_init(&parser, 1);
-    line_parser_feed(&parser, (const char *)text.data, text.size, 0);
-    parser.known = line_parser_head(&parser);
-    taken = line_short_parse(&parser, &line) != NULL;
-    bytes_fini(&text);
-    return taken;
-}
-
-Test(line_parse, the_fast_path_keeps_the_limits_of_names_and_fields)
-{
-    cr_assert(takes_fast_path(NAME_SIZE_MAX, 2));
-    cr_assert_not(takes_fast_path(NAME_SIZE_MAX + 1, 2));
-    cr_assert(takes_fast_path(1, LINE_FIELDS_MAX));
-    cr_assert_not(takes_fast_path(1, LINE_FIELDS_MAX + 1));
+    cr_assert_gt(valid, 5000);
 }

@@ -30,7 +30,7 @@ static void add(const char *text)
 {
     char *copy = strdup(text);
 
-    cr_assert(decode_messages_add(run, copy, (uint32_t)strlen(copy)));
+    cr_assert_eq(decode_messages_add(run, (struct slice[]){slice_from_text(copy)}, 1), 1);
     free(copy);
 }
 
