@@ -46,9 +46,22 @@ enum cpu_level cpu_level_max(void)
     return CPU_AVX512;
 }
 
+/* VBMI2 came with Ice Lake and Zen 4, the first CPUs that keep their clock under AVX-512. */
+static enum cpu_level fastest_level(void)
+{
+    enum cpu_level level = cpu_level_max();
+
+    return level == CPU_AVX512 && !__builtin_cpu_supports("avx512vbmi2") ? CPU_AVX2 : level;
+}
+
 #else
 
 enum cpu_level cpu_level_max(void)
+{
+    return CPU_SCALAR;
+}
+
+static enum cpu_level fastest_level(void)
 {
     return CPU_SCALAR;
 }
@@ -74,7 +87,7 @@ __attribute__((constructor)) static void choose_level(void)
 {
     const char *name = getenv("MILLRACE_SIMD");
 
-    used = cpu_level_max();
+    used = fastest_level();
     if (name == NULL || cpu_use(name) == ERR_OK)
         return;
     (void)fprintf(stderr, "MILLRACE_SIMD: %s\n", err_detail());

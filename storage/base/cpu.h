@@ -1,14 +1,17 @@
 /*
  * cpu.h - which instructions may be used, of those that not every CPU has.
  *
- *     MILLRACE_SIMD=scalar|avx2|avx512 millraced ...     the highest level to use; default: the
- *                                                        best one of the CPU
+ *     MILLRACE_SIMD=scalar|avx2|avx512 millraced ...     the level to use; default: the fastest
+ *                                                        one of the CPU
  *
  * The hottest loops are compiled once for each level (storage/codec/simd.h) and give the same bytes
  * on all of them. The variable is for comparing levels, and for a CPU that turns out to be broken.
  *
- * It is read before main(). If it names an unknown level, or one that the CPU does not have, the
- * program does not start (exit 64).
+ * The fastest level is not always the highest. Before Ice Lake, AVX-512 lowers the clock of the
+ * whole core, so the default there is AVX2 (docs/adr/segments.md).
+ *
+ * The variable is read before main(). If it names an unknown level, or one that the CPU does not
+ * have, the program does not start (exit 64).
  */
 #ifndef STORAGE_BASE_CPU_H
 #define STORAGE_BASE_CPU_H
@@ -26,7 +29,7 @@ enum cpu_level {
 /** The level to use. */
 enum cpu_level cpu_level(void);
 
-/** The best level of this CPU. */
+/** The highest level of this CPU. */
 enum cpu_level cpu_level_max(void);
 
 const char *cpu_level_name(enum cpu_level level);

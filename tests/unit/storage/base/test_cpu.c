@@ -6,10 +6,23 @@
 
 #include "storage/base/cpu.h"
 
-Test(cpu, uses_the_best_level_unless_told_otherwise)
+/* The processors that have AVX-512 and lower their clock for it, by their model names. */
+static bool is_before_ice_lake(void)
 {
+#if defined(__x86_64__)
+    return __builtin_cpu_is("skylake-avx512") || __builtin_cpu_is("cascadelake") ||
+           __builtin_cpu_is("cooperlake") || __builtin_cpu_is("cannonlake");
+#else
+    return false;
+#endif
+}
+
+Test(cpu, uses_the_fastest_level_unless_told_otherwise)
+{
+    bool avoids_avx512 = cpu_level_max() == CPU_AVX512 && is_before_ice_lake();
+
     if (getenv("MILLRACE_SIMD") == NULL)
-        cr_assert_eq(cpu_level(), cpu_level_max());
+        cr_assert_eq(cpu_level(), avoids_avx512 ? CPU_AVX2 : cpu_level_max());
     cr_assert_eq(cpu_use("scalar"), ERR_OK);
     cr_assert_eq(cpu_level(), CPU_SCALAR);
     cr_assert_eq(cpu_use(cpu_level_name(cpu_level_max())), ERR_OK);
