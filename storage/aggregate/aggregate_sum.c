@@ -27,8 +27,7 @@ static const int64_t units[AGGREGATE_SUM_FORM_MAX + 1] = {
  * <= 2^-53, the product is off by less than n 2^-52 < 1/2.
  */
 
-/* The e for values of at most this size. -1: the size is too large, or not finite. */
-static int form_of(double size)
+int aggregate_sum_form(double size)
 {
     for (int form = AGGREGATE_SUM_FORM_MAX; form >= 0; form--)
         if (size * powers[form] < NUMBER_MAX)
@@ -66,7 +65,7 @@ static bool number_of(double value, double power, int64_t *ret_number)
 bool aggregate_sum_decimals(const uint64_t *bits, uint32_t count, unsigned *ret_form,
                             int64_t *ret_sum)
 {
-    int form = form_of(largest(bits, count));
+    int form = aggregate_sum_form(largest(bits, count));
     double power = form < 0 ? 0 : powers[form];
     uint64_t sums[LANES] = {0}, wrong[LANES] = {0}, sum = 0, any = 0;
     uint32_t i = 0;
@@ -100,7 +99,7 @@ bool aggregate_sum_decimals(const uint64_t *bits, uint32_t count, unsigned *ret_
 bool aggregate_sum_numbers(const uint64_t *bits, uint32_t count, unsigned *ret_form,
                            int64_t *ret_numbers)
 {
-    int form = form_of(largest(bits, count));
+    int form = aggregate_sum_form(largest(bits, count));
     double power = form < 0 ? 0 : powers[form];
     uint64_t wrong = 0;
 
@@ -200,7 +199,7 @@ static enum err add_mixed(struct aggregate_sum *into, const uint64_t *bits, uint
 {
     for (uint32_t i = 0; i < count; i++) {
         double value = float_from_bits(bits[i]);
-        int form = form_of(fabs(value));
+        int form = aggregate_sum_form(fabs(value));
         int64_t number;
         enum err err;
 

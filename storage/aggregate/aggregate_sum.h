@@ -58,6 +58,10 @@ struct aggregate_sum {
 bool aggregate_sum_decimals(const uint64_t *bits, uint32_t count, unsigned *ret_form,
                             int64_t *ret_sum);
 
+/** The *ret_form of aggregate_sum_decimals() for values whose largest magnitude is `size`. -1: that
+ * is too large, or not finite. */
+int aggregate_sum_form(double size);
+
 /** The n of at most AGGREGATE_SUM_AT_ONCE floats, if all are decimals with the same e, which is
  * *ret_form. */
 bool aggregate_sum_numbers(const uint64_t *bits, uint32_t count, unsigned *ret_form,

@@ -22,4 +22,9 @@ enum { BLOCK_TABLE_BUFFER_SIZE = 256 };
 bool block_table_key(const struct block_view *view, char buffer[BLOCK_TABLE_BUFFER_SIZE],
                      struct slice *ret_key);
 
+/** As block_table_key(), but also false if the block has a series without rows, which may be of
+ * another table. */
+bool block_table_key_of_all(const struct block_view *view, char buffer[BLOCK_TABLE_BUFFER_SIZE],
+                            struct slice *ret_key);
+
 #endif

@@ -232,6 +232,18 @@ void column_put_dense_values(enum column_codec codec, enum field_type type, cons
         out->data[start] = (uint8_t)needed;
 }
 
+void column_put_dense_floats(enum column_codec codec, const uint64_t *values, uint32_t count,
+                             struct bytes *out, struct column_decimals *ret_decimals)
+{
+    size_t start = out->size;
+    enum column_codec needed;
+
+    bytes_put_u8(out, COLUMN_CODEC_PLAIN);
+    needed = column_float_put_chunk(values, count, codec, out, ret_decimals);
+    if (!out->failed)
+        out->data[start] = (uint8_t)needed;
+}
+
 void column_open_values(struct reader *reader)
 {
     uint8_t codec = reader_u8(reader);

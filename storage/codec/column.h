@@ -71,6 +71,17 @@ void column_put_values(enum field_type type, const uint64_t *values, uint32_t co
 void column_put_dense_values(enum column_codec codec, enum field_type type, const uint64_t *values,
                              uint32_t count, const char *text, struct bytes *out);
 
+/** What packing has found out about floats, so that an index need not look at them again. */
+struct column_decimals {
+    bool are_all;          /* Each is an integer / 10^exponent. If not, the rest is 0. */
+    unsigned exponent;     /* 0 to 12. */
+    int64_t sum, min, max; /* Of those integers. */
+};
+
+/** As column_put_dense_values(), for 1 to COLUMN_CHUNK values of FIELD_FLOAT. */
+void column_put_dense_floats(enum column_codec codec, const uint64_t *values, uint32_t count,
+                             struct bytes *out, struct column_decimals *ret_decimals);
+
 /** Read `count` values. *ret_text is borrowed from the reader's bytes for FIELD_STRING, else NULL.
  * Sets reader->bad. */
 void column_get_values(struct reader *reader, enum field_type type, uint32_t count,

@@ -170,11 +170,21 @@ static bool put_patterns(const uint64_t *bits, uint32_t count, bool dense, uint6
     return put_integers(integers, count, dense, out);
 }
 
-/* Write a chunk as decimals or as bit patterns. Returns whether all are short decimals. */
-static bool put_plain(const uint64_t *bits, uint32_t count, bool dense, bool *ret_is_dense,
-                      struct bytes *out)
+static struct column_decimals total_decimals(const uint64_t *integers, uint32_t count,
+                                             unsigned exponent)
 {
-    uint64_t integers[COLUMN_CHUNK];
+    struct simd_totals totals;
+
+    simd_kernels()->reduce_integers(integers, count, &totals);
+    return (struct column_decimals){true, exponent, (int64_t)totals.sum, totals.min, totals.max};
+}
+
+/* Write a chunk as decimals or as bit patterns. Returns whether all are short decimals. Unless
+ * `decimals` is NULL, it is set if all are decimals. */
+static bool put_plain(const uint64_t *bits, uint32_t count, bool dense, bool *ret_is_dense,
+                      struct column_decimals *decimals, struct bytes *out)
+{
+    _Alignas(64) uint64_t integers[COLUMN_CHUNK];
     struct exceptions exceptions;
     unsigned exponent;
 
@@ -182,6 +192,8 @@ static bool put_plain(const uint64_t *bits, uint32_t count, bool dense, bool *re
         *ret_is_dense = put_patterns(bits, count, dense, integers, out);
         return false;
     }
+    if (decimals != NULL && exceptions.count == 0)
+        *decimals = total_decimals(integers, count, exponent);
     *ret_is_dense = put_decimals(bits, count, exponent, dense, integers, &exceptions, out);
     return exceptions.count == 0 && exponent < LONG_EXPONENT;
 }
@@ -228,20 +240,24 @@ static bool try_dictionary(const uint64_t *bits, uint32_t count, size_t start, s
     bytes_put_u8(out, DICTIONARY);
     bytes_put_varint(out, dictionary.count);
     entries_at = out->size;
-    if (!put_plain(dictionary.entries, dictionary.count, true, &is_dense, out))
+    if (!put_plain(dictionary.entries, dictionary.count, true, &is_dense, NULL, out))
         (void)try_grid(dictionary.entries, dictionary.count, entries_at, out);
     (void)column_int_put_dense_chunk(dictionary.indexes, count, out);
     return keep_shorter(start, end, out);
 }
 
-/* Returns the lowest codec that has the chunk's form. */
-static enum column_codec put_chunk(const uint64_t *bits, uint32_t count, enum column_codec codec,
-                                   struct bytes *out)
+enum column_codec column_float_put_chunk(const uint64_t *bits, uint32_t count,
+                                         enum column_codec codec, struct bytes *out,
+                                         struct column_decimals *ret_decimals)
 {
     size_t start = out->size;
-    bool is_dense, is_short = put_plain(bits, count, codec >= COLUMN_CODEC_DENSE, &is_dense, out);
-    enum column_codec needed = is_dense ? COLUMN_CODEC_DENSE : COLUMN_CODEC_PLAIN;
+    enum column_codec needed;
+    bool is_dense, is_short;
 
+    if (ret_decimals != NULL)
+        *ret_decimals = (struct column_decimals){.are_all = false};
+    is_short = put_plain(bits, count, codec >= COLUMN_CODEC_DENSE, &is_dense, ret_decimals, out);
+    needed = is_dense ? COLUMN_CODEC_DENSE : COLUMN_CODEC_PLAIN;
     if (!is_short && codec >= COLUMN_CODEC_GRIDS && try_grid(bits, count, start, out))
         needed = COLUMN_CODEC_GRIDS;
     if (!is_short && codec >= COLUMN_CODEC_DICTIONARIES && try_dictionary(bits, count, start, out))
@@ -255,8 +271,8 @@ enum column_codec column_float_put(const uint64_t *bits, uint32_t count, enum co
     enum column_codec needed = COLUMN_CODEC_PLAIN;
 
     for (uint32_t at = 0; at < count; at += COLUMN_CHUNK) {
-        enum column_codec own =
-            put_chunk(bits + at, count - at < COLUMN_CHUNK ? count - at : COLUMN_CHUNK, codec, out);
+        enum column_codec own = column_float_put_chunk(
+            bits + at, count - at < COLUMN_CHUNK ? count - at : COLUMN_CHUNK, codec, out, NULL);
 
         needed = own > needed ? own : needed;
     }

@@ -32,6 +32,10 @@ enum { COLUMN_FLOAT_SHIFTED = 64 }; /* Added to the shift of bit patterns. */
  * forms that were chosen. */
 enum column_codec column_float_put(const uint64_t *bits, uint32_t count, enum column_codec codec,
                                    struct bytes *out);
+/** The same for one chunk: 1 to COLUMN_CHUNK values. `ret_decimals` may be NULL. */
+enum column_codec column_float_put_chunk(const uint64_t *bits, uint32_t count,
+                                         enum column_codec codec, struct bytes *out,
+                                         struct column_decimals *ret_decimals);
 
 /** Like column_int_get_some(), for bit patterns. Sets reader->bad if the bytes are damaged, as all
  * functions below do. */

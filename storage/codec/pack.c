@@ -8,14 +8,53 @@ static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "words are stored as th
 /* The eight bytes from the one with its first bit on have all of a value of at most 57 bits. */
 enum { ONE_LOAD_MAX = 57 };
 
+enum {
+    ONE_STORE_MAX = 56, /* So many bits fit into a word after those of an unfinished byte. */
+    MANY_MIN = 32,      /* For fewer values, put_many() does not pay. */
+};
+
+/* Pack values `each` at a time, for as long as a store of eight bytes stays within the output. No
+ * branch depends on the width, and a multiplication is a shift that x86-64 does in one step.
+ * Returns how many are packed: a multiple of eight, so they end with a whole byte. Inlined by
+ * force, so that the inner loop is unrolled. */
+static inline __attribute__((always_inline)) uint32_t
+put_many(const uint64_t *values, uint32_t count, unsigned width, unsigned each, uint8_t *out)
+{
+    uint32_t spare = (64 + width - 1) / width, end = count > spare ? (count - spare) / 8 * 8 : 0;
+    uint64_t factor = UINT64_C(1) << width, word = 0;
+    unsigned fill = 0; /* Bits of `word` that are in use: 0 to 7. */
+
+    for (const uint64_t *at = values; at < values + end; at += each) {
+        uint64_t some = at[each - 1];
+
+#pragma GCC unroll 8
+        for (unsigned i = each - 1; i > 0; i--)
+            some = some * factor + at[i - 1];
+        word |= some << fill;
+        memcpy(out, &word, sizeof word);
+        fill += each * width;
+        out += fill / 8;
+        word >>= fill / 8 * 8;
+        fill %= 8;
+    }
+    return end;
+}
+
 void pack_put(const uint64_t *values, uint32_t count, unsigned width, uint8_t *out)
 {
     uint64_t word = 0;
     unsigned fill = 0; /* Bits of `word` that are in use: 0 to 63. */
+    uint32_t i = 0;
 
     if (width == 0)
         return;
-    for (uint32_t i = 0; i < count; i++) {
+    if (count >= MANY_MIN && width <= ONE_STORE_MAX) {
+        i = 4 * width <= ONE_STORE_MAX   ? put_many(values, count, width, 4, out)
+            : 2 * width <= ONE_STORE_MAX ? put_many(values, count, width, 2, out)
+                                         : put_many(values, count, width, 1, out);
+        out += (size_t)i / 8 * width;
+    }
+    for (; i < count; i++) {
         uint64_t value = values[i];
 
         word |= value << fill;

@@ -185,6 +185,10 @@ struct simd_kernels {
     /** The reverse, in place. Returns not 0 if some integer is out of the range of decimals. */
     uint64_t (*to_floats)(uint64_t *values, uint32_t count, unsigned exponent);
 
+    /** Sum, minimum and maximum of at least one integer that `to_integers` has made. */
+    void (*reduce_integers)(const uint64_t *integers, uint32_t count,
+                            struct simd_totals *ret_totals);
+
     /** Sum, minimum and maximum. The order of additions is the same on every level: eight sums, of
      * which sum k adds values k, k + 8, ...; then 0 + 4, 1 + 5, 2 + 6 and 3 + 7; of these four
      * 0 + 2 and 1 + 3; and last these two. */

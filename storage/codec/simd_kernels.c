@@ -18,6 +18,46 @@ extern const struct simd_kernels SIMD_TABLE;
 
 /* ---- Looking at numbers -------------------------------------------------------------------- */
 
+/* AVX2 has no minimum of 64-bit numbers, but one of eight 32-bit numbers. Distances from the first
+ * number usually fit into 29 bits, and then their differences of both orders fit into 32. Returns
+ * false if they do not fit, or if this target gains nothing. */
+static bool find_narrow_spans(const uint64_t *numbers, uint32_t count,
+                              struct simd_span ret_spans[3])
+{
+    enum { BITS = 29, COUNT_MIN = 64 };
+    const uint64_t origin = numbers[0] - (UINT64_C(1) << (BITS - 1));
+    int32_t narrow[SIMD_NUMBERS_MAX], min0, max0, min1, max1, min2 = INT32_MAX, max2 = INT32_MIN;
+    uint64_t any = 0;
+
+    if (WIDE != 4 || count < COUNT_MIN || count > SIMD_NUMBERS_MAX ||
+        ((numbers[count - 1] - origin) | (numbers[count / 2] - origin)) >> BITS != 0 ||
+        (int64_t)origin > INT64_MAX - (INT64_C(1) << BITS)) /* The range would wrap around. */
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        any |= numbers[i] - origin;
+        narrow[i] = (int32_t)(uint32_t)(numbers[i] - origin);
+    }
+    if (any >> BITS != 0)
+        return false;
+    min0 = narrow[0] < narrow[1] ? narrow[0] : narrow[1];
+    max0 = narrow[0] > narrow[1] ? narrow[0] : narrow[1];
+    min1 = max1 = narrow[1] - narrow[0];
+    for (size_t i = 2; i < count; i++) {
+        int32_t delta = narrow[i] - narrow[i - 1], second = delta - (narrow[i - 1] - narrow[i - 2]);
+
+        min0 = narrow[i] < min0 ? narrow[i] : min0;
+        max0 = narrow[i] > max0 ? narrow[i] : max0;
+        min1 = delta < min1 ? delta : min1;
+        max1 = delta > max1 ? delta : max1;
+        min2 = second < min2 ? second : min2;
+        max2 = second > max2 ? second : max2;
+    }
+    ret_spans[0] = (struct simd_span){(int64_t)origin + min0, (int64_t)origin + max0};
+    ret_spans[1] = (struct simd_span){min1, max1};
+    ret_spans[2] = (struct simd_span){min2, max2};
+    return true;
+}
+
 static void find_spans(const uint64_t *numbers, uint32_t count, struct simd_span ret_spans[3])
 {
     const struct simd_span nothing = {INT64_MAX, INT64_MIN};
@@ -25,6 +65,8 @@ static void find_spans(const uint64_t *numbers, uint32_t count, struct simd_span
     int64_t min1 = INT64_MAX, max1 = INT64_MIN;
     int64_t min2 = INT64_MAX, max2 = INT64_MIN;
 
+    if (count > 0 && find_narrow_spans(numbers, count, ret_spans))
+        return;
     for (uint32_t i = 2; i < count; i++) {
         uint64_t delta = numbers[i] - numbers[i - 1];
         int64_t second = (int64_t)(delta - (numbers[i - 1] - numbers[i - 2]));
@@ -102,32 +144,33 @@ static void find_packed(const uint64_t *numbers, uint32_t count, const struct si
     }
 }
 
-/* The bits that a number needs. Without a branch, so that a CPU whose registers can count zeros
- * does eight at a time. */
-INLINE uint64_t width_of(uint64_t number)
+/* The leading zeros of a number, 0 to 64, without a branch. */
+INLINE size_t zeros_of(uint64_t number)
 {
-    return 64 - (uint64_t)__builtin_clzll(number | 1) - (number == 0);
+#if defined(__LZCNT__)
+    return _lzcnt_u64(number);
+#else
+    return (size_t)__builtin_clzll(number | 1) + (number == 0);
+#endif
 }
 
 static void count_widths(const uint64_t *numbers, uint32_t count, uint32_t *ret_counts)
 {
     enum { WIDTHS = 65, TABLES = 4 }; /* Four tables: adding to one counter twice in a row waits. */
-    uint32_t tables[TABLES][WIDTHS] = {{0}};
-    uint64_t widths[SIMD_NUMBERS_MAX];
-    uint32_t i = 0;
+    uint16_t tables[TABLES][WIDTHS] = {{0}}; /* By leading zeros. */
+    uint64_t zigzags[SIMD_NUMBERS_MAX];
+    size_t i = 0;
 
-    for (uint32_t k = 0; k < count; k++)
-        widths[k] = width_of(zigzag(numbers[k]));
+    for (size_t k = 0; k < count; k++)
+        zigzags[k] = zigzag(numbers[k]);
     for (; i + TABLES <= count; i += TABLES)
-        for (uint32_t k = 0; k < TABLES; k++)
-            tables[k][widths[i + k]]++;
+        for (size_t k = 0; k < TABLES; k++)
+            tables[k][zeros_of(zigzags[i + k])]++;
     for (; i < count; i++)
-        tables[0][widths[i]]++;
-    for (unsigned width = 0; width < WIDTHS; width++) {
-        ret_counts[width] = 0;
-        for (uint32_t k = 0; k < TABLES; k++)
-            ret_counts[width] += tables[k][width];
-    }
+        tables[0][zeros_of(zigzags[i])]++;
+    for (size_t zeros = 0; zeros < WIDTHS; zeros++)
+        ret_counts[64 - zeros] =
+            (uint32_t)(tables[0][zeros] + tables[1][zeros] + tables[2][zeros] + tables[3][zeros]);
 }
 
 static uint32_t find_wide(const uint64_t *numbers, uint32_t count, unsigned width,
@@ -544,6 +587,43 @@ static uint64_t to_floats(uint64_t *values, uint32_t count, unsigned exponent)
     return outside;
 }
 
+/* Before AVX-512, registers find the lesser of two floats much faster than that of two integers.
+ * With COLUMN_DECIMAL_MAGIC_BITS added, the integers are floats in the same order. */
+static void reduce_integers(const uint64_t *integers, uint32_t count,
+                            struct simd_totals *ret_totals)
+{
+    enum { PARTS = 4 }; /* Registers that do not wait for each other. */
+    const vec magic = all(COLUMN_DECIMAL_MAGIC_BITS), first = all(integers[0]) + magic;
+    vec sum = {0}, min[PARTS] = {first, first, first, first}, max[PARTS];
+    struct simd_totals totals = {0, INT64_MAX, INT64_MIN};
+    size_t i = 0;
+
+    memcpy(max, min, sizeof max);
+    for (; i + PARTS * WIDE <= count; i += PARTS * WIDE)
+        for (size_t part = 0; part < PARTS; part++) {
+            vec some = load(integers + i + part * WIDE);
+
+            sum += some;
+            min[part] = lesser_floats(min[part], some + magic);
+            max[part] = greater_floats(max[part], some + magic);
+        }
+    for (size_t part = 1; part < PARTS; part++) {
+        min[0] = lesser_floats(min[0], min[part]);
+        max[0] = greater_floats(max[0], max[part]);
+    }
+    for (unsigned k = 0; k < WIDE; k++) {
+        totals.sum += sum[k];
+        totals.min = lesser_one(totals.min, (int64_t)(min[0][k] - COLUMN_DECIMAL_MAGIC_BITS));
+        totals.max = greater_one(totals.max, (int64_t)(max[0][k] - COLUMN_DECIMAL_MAGIC_BITS));
+    }
+    for (; i < count; i++) {
+        totals.sum += integers[i];
+        totals.min = lesser_one(totals.min, (int64_t)integers[i]);
+        totals.max = greater_one(totals.max, (int64_t)integers[i]);
+    }
+    *ret_totals = totals;
+}
+
 static void reduce_floats(const uint64_t *bits, uint32_t count,
                           struct simd_float_totals *ret_totals)
 {
@@ -628,6 +708,7 @@ const struct simd_kernels SIMD_TABLE = {
     .find_extremes = find_extremes,
     .to_integers = to_integers,
     .to_floats = to_floats,
+    .reduce_integers = reduce_integers,
     .reduce_floats = reduce_floats,
     .divide_times = divide_times,
     .multiply_times = multiply_times,

@@ -124,6 +124,35 @@ INLINE void transpose(vec r[WIDE])
 
 #endif
 
+/* The lesser and the greater numbers, which are the bits of positive, finite floats. These have the
+ * same order as floats and as integers, so each target uses what it compares faster. */
+#if defined(__AVX512F__)
+#define lesser_floats  lesser
+#define greater_floats greater
+#elif defined(__AVX2__)
+INLINE vec lesser_floats(vec a, vec b)
+{
+    return (vec)_mm256_min_pd((__m256d)a, (__m256d)b);
+}
+
+INLINE vec greater_floats(vec a, vec b)
+{
+    return (vec)_mm256_max_pd((__m256d)a, (__m256d)b);
+}
+#else
+typedef double float_vec __attribute__((vector_size(sizeof(vec))));
+
+INLINE vec lesser_floats(vec a, vec b)
+{
+    return choose((vec)((float_vec)a < (float_vec)b), a, b);
+}
+
+INLINE vec greater_floats(vec a, vec b)
+{
+    return choose((vec)((float_vec)a > (float_vec)b), a, b);
+}
+#endif
+
 /* Bit k is set if number k of eight has one of these bits. */
 #if defined(__AVX512F__)
 INLINE unsigned which_of_eight(const uint64_t *numbers, uint64_t bits)

@@ -1,5 +1,6 @@
 #include "storage/compaction/merge.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,6 +11,7 @@
 enum {
     GATHER_ROWS = 1024,  /* Rows that are put in order and joined at once. */
     SORT_STEPS_MAX = 16, /* An insertion sort gives up after this many steps for each row. */
+    FETCH_AHEAD = 128,   /* Prefetch distance of that sort, in rows. */
 };
 
 /* Where rows go, with memory for rows that have to be put in order first. */
@@ -38,11 +40,12 @@ static enum err begin_table(struct output *output, const struct merge_table *tab
     output->table = table;
     output->gather_rows = fields > 64 ? 64 : GATHER_ROWS;
     output->texts = calloc(fields, sizeof(char *));
-    output->gathered = malloc((size_t)output->gather_rows * segment_row_words(table->field_count) *
-                              sizeof *output->gathered);
+    output->gathered =
+        malloc((size_t)output->gather_rows * table->words * sizeof *output->gathered);
     if (output->texts == NULL || output->gathered == NULL)
         return err_set(ERR_NO_MEMORY, "merging %u fields", table->field_count);
-    return segment_writer_table(output->writer, &next);
+    return table->is_complete ? segment_writer_complete_table(output->writer, &next)
+                              : segment_writer_table(output->writer, &next);
 }
 
 static enum err put_rows(struct output *output, const struct merge_stage *stage,
@@ -71,42 +74,51 @@ static bool times_ascend(const struct merge_series *series)
 
 /* ---- Rows that are not in order ------------------------------------------------------------ */
 
-/* A row of a series, for sorting by time. At equal times the row numbers decide, which are in log
- * order. */
-struct ranked {
+/* What is sorted by time: a row's number, or its value if it has only one. */
+struct timed {
     int64_t time_ns;
-    uint32_t row;
+    uint64_t payload;
 };
+static_assert(sizeof(struct timed) == 2 * sizeof(uint64_t), "a complete row of one field");
 
+/* At equal times the row numbers decide, which are in log order. */
 static int compare_ranked(const void *a, const void *b)
 {
-    const struct ranked *left = a;
-    const struct ranked *right = b;
+    const struct timed *left = a;
+    const struct timed *right = b;
 
     if (left->time_ns != right->time_ns)
         return left->time_ns < right->time_ns ? -1 : 1;
-    return (left->row > right->row) - (left->row < right->row);
+    return (left->payload > right->payload) - (left->payload < right->payload);
 }
+
+enum sorted { SORTED_STRICTLY, SORTED_WITH_TIES, SORTED_PARTLY };
 
 /* A series that is written through several connections is only slightly out of order, because a row
  * can overtake only those in flight. An insertion sort is then several times faster than qsort().
- * Returns false if it takes too many steps; `ranked` still has every row. */
-static bool sort_by_insertion(struct ranked *ranked, uint32_t count)
+ * It stops if it takes too many steps. Items of equal time keep their order in any case. */
+static enum sorted sort_by_insertion(struct timed *items, uint32_t count)
 {
-    uint64_t steps = (uint64_t)count * SORT_STEPS_MAX;
+    int64_t steps = (int64_t)count * SORT_STEPS_MAX, latest_ns = items[0].time_ns;
+    bool has_ties = false;
 
-    for (uint32_t i = 1; i < count; i++) {
-        struct ranked moved = ranked[i];
-        uint32_t at = i;
+    for (struct timed *next = items + 1; next < items + count; next++) {
+        struct timed moved, *at = next;
 
-        for (; at > 0 && ranked[at - 1].time_ns > moved.time_ns; at--)
-            ranked[at] = ranked[at - 1];
-        ranked[at] = moved;
-        if (steps < i - at)
-            return false;
-        steps -= i - at;
+        __builtin_prefetch(next + FETCH_AHEAD);
+        if (next->time_ns > latest_ns) {
+            latest_ns = next->time_ns;
+            continue;
+        }
+        for (moved = *next; at > items && at[-1].time_ns > moved.time_ns; at--)
+            at[0] = at[-1];
+        *at = moved;
+        has_ties |= at > items && at[-1].time_ns == moved.time_ns;
+        steps -= next - at;
+        if (steps < 0)
+            return SORTED_PARTLY;
     }
-    return true;
+    return has_ties ? SORTED_WITH_TIES : SORTED_STRICTLY;
 }
 
 /* Copy the fields that a row lacks from an earlier row of the same time. */
@@ -125,29 +137,40 @@ static void fill_in(uint64_t *row, const uint64_t *before, uint32_t fields)
 }
 
 /* Join rows of the same time into one, with the last value of each field. */
-static void join(const struct merge_series *series, const struct ranked *ranked, uint32_t count,
+static void join(const struct merge_series *series, const struct timed *ranked, uint32_t count,
                  uint64_t *ret_row)
 {
     const struct merge_stage *stage = series->stage;
 
-    memcpy(ret_row, row_at(series, ranked[count - 1].row), stage->words * sizeof *ret_row);
-    for (uint32_t left = count - 1; left > 0; left--)
-        fill_in(ret_row, row_at(series, ranked[left - 1].row), stage->table->field_count);
+    memcpy(ret_row, row_at(series, (uint32_t)ranked[count - 1].payload),
+           stage->words * sizeof *ret_row);
+    for (uint32_t left = count - 1; left > 0 && !stage->table->is_complete; left--)
+        fill_in(ret_row, row_at(series, (uint32_t)ranked[left - 1].payload),
+                stage->table->field_count);
+}
+
+/* Whether the times ascend strictly. Rows of a time and one value are first sorted where they are,
+ * since they are no larger than the items that put_unsorted() would sort in their place. */
+static bool order_in_place(const struct merge_series *series)
+{
+    if (series->stage->words != 2 || series->count == 0)
+        return times_ascend(series);
+    return sort_by_insertion((struct timed *)series->rows, series->count) == SORTED_STRICTLY;
 }
 
 static enum err put_unsorted(struct output *output, const struct merge_series *series)
 {
     const struct merge_stage *stage = series->stage;
     uint32_t count = series->count;
-    struct ranked *ranked = malloc(count * sizeof *ranked);
+    struct timed *ranked = malloc(count * sizeof *ranked);
     uint32_t gathered = 0, end;
     enum err err = ERR_OK;
 
     if (ranked == NULL)
         return err_set(ERR_NO_MEMORY, "sorting %u rows", count);
     for (uint32_t i = 0; i < count; i++)
-        ranked[i] = (struct ranked){(int64_t)row_at(series, i)[0], i};
-    if (!sort_by_insertion(ranked, count))
+        ranked[i] = (struct timed){(int64_t)row_at(series, i)[0], i};
+    if (sort_by_insertion(ranked, count) == SORTED_PARTLY)
         qsort(ranked, count, sizeof *ranked, compare_ranked);
     for (uint32_t i = 0; i < count && err == ERR_OK; i = end) {
         for (end = i; end < count && ranked[end].time_ns == ranked[i].time_ns; end++)
@@ -174,7 +197,7 @@ static enum err put_series(struct output *output, const struct merge_plan *plan,
                                     plan->rows[position]);
     if (err != ERR_OK)
         return err;
-    if (times_ascend(&series))
+    if (order_in_place(&series))
         return put_rows(output, series.stage, series.rows, series.count);
     return put_unsorted(output, &series);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "storage/base/bytes.h"
+#include "storage/base/integers.h"
 #include "storage/compaction/merge_hidden.h"
 #include "storage/segment/segment_writer.h"
 
@@ -107,6 +108,7 @@ static enum err find_table(struct merge_plan *plan, uint32_t position,
         return err_set(ERR_NO_MEMORY, "%u tables", plan->table_count + 1);
     }
     table->number = catalog_view_table_number(plan->series, position);
+    table->shared_min = UINT32_MAX;
     table->mark = plan->table_count < UINT16_MAX ? (uint16_t)(plan->table_count + 1) : 0;
     plan->table_at[position] = plan->table_count;
     plan->tables[plan->table_count++] = table;
@@ -134,16 +136,17 @@ static bool has_times(const struct merge_plan *plan, const struct section *secti
 static enum err check_table(struct merge_plan *plan, const struct merge_source *source,
                             const struct merge_table *table)
 {
-    for (uint32_t run = 0; run < source->reader.section.runs; run++) {
-        uint32_t id = source->ids[run], position = source->positions[run];
+    const uint32_t *positions = source->positions;
+    uint16_t *marks = plan->marks;
+    uint32_t confirmed = table->mark != 0 ? table->mark : NONE;
 
-        if ((table->mark != 0 && plan->marks[position] == table->mark) ||
-            position == merge_plan_forgotten(plan))
+    for (size_t run = 0, runs = source->reader.section.runs; run < runs; run++) {
+        if (marks[positions[run]] == confirmed || positions[run] == merge_plan_forgotten(plan))
             continue;
-        if (catalog_view_table(plan->series, id) != table->number)
+        if (catalog_view_table(plan->series, source->ids[run]) != table->number)
             return err_set(ERR_CORRUPT, "section %u: series %u is of another table",
-                           source->reader.at, id);
-        plan->marks[position] = table->mark;
+                           source->reader.at, source->ids[run]);
+        marks[positions[run]] = table->mark;
     }
     /* Slices select sections by their keys. */
     if (!slice_equal_short(source->reader.section.table_key,
@@ -236,7 +239,7 @@ static enum err count_fields(const struct merge_plan *plan, struct merge_table *
     struct section_reader *reader = &source->reader;
     uint64_t packed = 0;
     bool text = false;
-    uint32_t hint = 0;
+    uint32_t hint = 0, shared = 0;
     enum err err = ERR_OK;
 
     for (uint32_t i = 0; i < reader->section.fields && err == ERR_OK; i++) {
@@ -259,13 +262,16 @@ static enum err count_fields(const struct merge_plan *plan, struct merge_table *
             err = add_field(table, &field);
         }
         hint = at + 1;
-        if (field.type != FIELD_STRING)
+        if (field.type != FIELD_STRING) {
+            shared += count == reader->section.rows;
             continue;
+        }
         text = true;
         if (err == ERR_OK)
             err = section_packed(reader, i, &values);
         packed += reader_left(&values);
     }
+    table->shared_min = min_u32(table->shared_min, shared);
     if (err == ERR_OK && text)
         table->text_bytes += text_bytes(source, rows, packed);
     return err;
@@ -451,10 +457,18 @@ static enum err order_series(struct merge_plan *plan)
     return ERR_OK;
 }
 
+static void choose_row_form(struct merge_table *table)
+{
+    uint32_t fields = table->field_count;
+
+    table->is_complete =
+        table->shared_min == fields && fields >= 1 && fields <= SEGMENT_COMPLETE_FIELDS_MAX;
+    table->words = table->is_complete ? 1 + fields : segment_row_words(fields);
+}
+
 static uint64_t row_bytes(const struct merge_table *table)
 {
-    return ROW_BYTES + segment_row_words(table->field_count) * sizeof(uint64_t) +
-           table->text_bytes / (table->rows + 1);
+    return ROW_BYTES + table->words * sizeof(uint64_t) + table->text_bytes / (table->rows + 1);
 }
 
 /* Slices of equal size are as few as full ones, and take less memory. */
@@ -500,6 +514,8 @@ enum err merge_plan_init(struct merge_plan *plan, const struct snapshot_source *
         err = order_fields(plan);
     if (err == ERR_OK)
         err = order_series(plan);
+    for (uint32_t t = 0; t < plan->table_count; t++)
+        choose_row_form(plan->tables[t]);
     if (err == ERR_OK)
         plan->slice_bytes = slice_bytes(plan);
     else

@@ -24,7 +24,11 @@ struct merge_table {
     struct segment_field *fields; /* Owned, as their names are. */
     uint32_t field_count, field_capacity;
     struct key_index by_name; /* Owned: the places of all fields. It is empty if they are few. */
-    bool omits_fields;        /* Its rows are written without values: WIDE in merge.h. */
+    /* The fewest fields, without strings, that all rows of one section have. */
+    uint32_t shared_min;
+    bool is_complete;  /* Its rows are copied without bits: segment_writer.h. */
+    uint32_t words;    /* How many words a copied row takes. */
+    bool omits_fields; /* Its rows are written without values: WIDE in merge.h. */
 };
 
 /** The source that is being read, and the runs of its current section. */

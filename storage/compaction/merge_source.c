@@ -68,11 +68,30 @@ static void find_positions(const struct merge_plan *plan, struct merge_source *s
     }
 }
 
+/* The first of runs `run` to `end` - 1 with an id of at least `limit`, or `end`. */
+static uint32_t find_beyond(const uint32_t *ids, uint32_t run, uint32_t end, uint32_t limit)
+{
+    enum { AT_ONCE = 32 }; /* A loop of a fixed length, without a branch, uses vectors. */
+
+    for (; end - run >= AT_ONCE; run += AT_ONCE) {
+        const uint32_t *some = ids + run;
+        uint32_t found = 0;
+
+        for (size_t i = 0; i < AT_ONCE; i++)
+            found += some[i] >= limit;
+        if (found > 0)
+            break;
+    }
+    while (run < end && ids[run] < limit)
+        run++;
+    return run;
+}
+
 enum err merge_plan_runs(const struct merge_plan *plan, struct merge_source *source,
                          uint32_t id_min, uint32_t id_max)
 {
     struct block_part *part = &source->part;
-    uint32_t known = plan->series->count;
+    uint32_t known = plan->series->count, run;
     enum err err = grow_runs(source, source->reader.section.runs);
 
     if (err == ERR_OK)
@@ -80,10 +99,10 @@ enum err merge_plan_runs(const struct merge_plan *plan, struct merge_source *sou
                                      part);
     if (err != ERR_OK)
         return err;
-    for (uint32_t run = part->first_run, end = part->end_run; run < end; run++)
-        if (source->ids[run] >= known)
-            return err_set(ERR_CORRUPT, "section %u, run %u: series %u of %u", source->reader.at,
-                           run, source->ids[run], known);
+    run = find_beyond(source->ids, part->first_run, part->end_run, known);
+    if (run < part->end_run)
+        return err_set(ERR_CORRUPT, "section %u, run %u: series %u of %u", source->reader.at, run,
+                       source->ids[run], known);
     find_positions(plan, source);
     return ERR_OK;
 }

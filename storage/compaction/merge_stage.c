@@ -121,9 +121,21 @@ static void free_stages(struct merge_stages *stages)
 void merge_stage_fini(struct merge_stages *stages)
 {
     free_stages(stages);
-    huge_scratch_fini(&stages->scratch);
+    free(stages->memory);
     free(stages->buckets);
     free(stages->sorted);
+}
+
+/* The kernel would have to zero new pages for each seal. The allocator keeps freed ones for a few
+ * seconds, unless memory is short (node/worker/memory_watch.h), so the next seal can use them. */
+static bool reserve_memory(struct merge_stages *stages, size_t size)
+{
+    if (size <= stages->memory_size)
+        return true;
+    free(stages->memory);
+    stages->memory = huge_alloc(size);
+    stages->memory_size = stages->memory != NULL ? size : 0;
+    return stages->memory != NULL;
 }
 
 /* Reserve memory for all stages, and give each its part. */
@@ -140,9 +152,9 @@ static enum err make_room(struct merge_stages *stages)
     size = (words + 1) * sizeof *next_row + tags * sizeof *next_tag;
     if (tags > 0 && stages->sorted == NULL)
         stages->sorted = malloc(BUCKET_WORDS * sizeof *stages->sorted);
-    if ((tags > 0 && stages->sorted == NULL) || !huge_scratch_reserve(&stages->scratch, size))
+    if ((tags > 0 && stages->sorted == NULL) || !reserve_memory(stages, size))
         return err_set(ERR_NO_MEMORY, "a slice of %zu bytes", size);
-    next_row = stages->scratch.bytes;
+    next_row = stages->memory;
     next_tag = (uint16_t *)(next_row + words);
     for (uint32_t i = 0; i < stages->count; i++) {
         struct merge_stage *stage = &stages->stages[i];
@@ -198,7 +210,7 @@ static enum err make_stages(const struct merge_plan *plan, const struct merge_sl
         stage->table = plan->tables[stages->first + i];
         key = key_of_table(plan->series, stage->table->number);
         key_index_add(&stages->by_key, key_hash(key.data, key.size), stage->table->number);
-        stage->words = segment_row_words(stage->table->field_count);
+        stage->words = stage->table->words;
         stage->has_buckets = wants_buckets(stage, slice->end - slice->first);
         stage->texts = calloc((size_t)stage->table->field_count + 1, sizeof *stage->texts);
         if (stage->texts == NULL)
@@ -579,9 +591,74 @@ static void put_present(const struct merge_stage *stage, const struct loaded *lo
     }
 }
 
+/* put_values() for complete rows with one field. Each series gets a row or two from each block, so
+ * the cache line that it fills next is fetched a few blocks ahead. */
+static void put_pairs(const struct merge_stage *stage, const struct loaded *loaded)
+{
+    const uint64_t *times = (const uint64_t *)loaded->source.times_ns;
+    const uint64_t *values = loaded->columns[0].values;
+    const struct piece *piece = loaded->pieces, *end = piece + loaded->piece_count;
+    uint64_t *rows = stage->words_of_rows;
+
+    for (; piece < end; piece++) {
+        uint64_t *row = rows + 2 * (size_t)piece->to;
+        size_t from = piece->from, last = from + piece->count - 1;
+
+        for (; from < last; from += 2, row += 4)
+            segment_row_turn(times + from, values + from, row, row + 2);
+        __builtin_prefetch(row + CACHE_LINE / sizeof *row, 1);
+        if (from == last) {
+            row[0] = times[from];
+            row[1] = values[from];
+        }
+    }
+}
+
+/* put_values() for complete rows. */
+static void put_complete(const struct merge_stage *stage, const struct loaded *loaded, bool first)
+{
+    const uint64_t *from[1 + COLUMNS_MAX];
+    uint32_t at[1 + COLUMNS_MAX], count = 0;
+    size_t words = stage->words;
+
+    if (first) {
+        from[count] = (const uint64_t *)loaded->source.times_ns;
+        at[count++] = 0;
+    }
+    for (uint32_t c = 0; c < loaded->column_count; c++) {
+        from[count] = loaded->columns[c].values;
+        at[count++] = 1 + loaded->columns[c].field;
+    }
+    for (uint32_t i = 0; i < loaded->piece_count; i++) {
+        struct piece piece = loaded->pieces[i];
+        uint64_t *row = row_at(stage, piece.to);
+        size_t r = piece.from, end = r + piece.count;
+
+        fetch_after(stage, loaded, i);
+        for (; r + 4 <= end; r += 4, row += 4 * words)
+            for (uint32_t c = 0; c < count; c++) {
+                const uint64_t *values = from[c] + r;
+                uint64_t *to = row + at[c];
+
+                to[0] = values[0];
+                to[words] = values[1];
+                to[2 * words] = values[2];
+                to[3 * words] = values[3];
+            }
+        for (; r < end; r++, row += words)
+            for (uint32_t c = 0; c < count; c++)
+                row[at[c]] = from[c][r];
+    }
+}
+
 static void put_columns(struct merge_stage *stage, struct loaded *loaded, bool first)
 {
-    put_values(stage, loaded, first);
+    if (!stage->table->is_complete)
+        put_values(stage, loaded, first);
+    else if (stage->words == 2 && loaded->column_count == 1)
+        put_pairs(stage, loaded);
+    else
+        put_complete(stage, loaded, first);
     for (uint32_t c = 0; c < loaded->column_count; c++)
         if (loaded->columns[c].present != NULL)
             put_present(stage, loaded, &loaded->columns[c]);
@@ -738,8 +815,10 @@ static void sort_bucket(struct merge_stages *stages, const struct merge_plan *pl
         rows += plan->rows[plan->order[at]];
     }
     CHECK(rows == bucket->next - bucket->start); /* The plan was made from the same bytes. */
-    if (stage->words == segment_row_words(1))
-        move_rows(from, tags, rows, segment_row_words(1), next, stages->sorted);
+    if (stage->words == 2)
+        move_rows(from, tags, rows, 2, next, stages->sorted);
+    else if (stage->words == 3)
+        move_rows(from, tags, rows, 3, next, stages->sorted);
     else
         move_rows(from, tags, rows, stage->words, next, stages->sorted);
 }
@@ -749,7 +828,7 @@ struct merge_series merge_stage_take(struct merge_stages *stages, const struct m
 {
     uint32_t position = plan->order[at], count = rows_of(plan, slice, position);
     const struct merge_stage *stage = stage_of(stages, plan, position);
-    const uint64_t *rows = stage->has_buckets ? stages->sorted : stage->words_of_rows;
+    uint64_t *rows = stage->has_buckets ? stages->sorted : stage->words_of_rows;
 
     if (stage->has_buckets && at >= stages->sorted_end) {
         const struct merge_bucket *bucket = &stages->buckets[stages->cursor[position]];

@@ -39,8 +39,9 @@ struct merge_stage {
 
 /** A zeroed struct is valid. */
 struct merge_stages {
-    struct huge_scratch scratch; /* Rows and tags of all stages; kept from one slice to the next. */
-    struct merge_stage *stages;  /* Owned: for the plan's tables from place `first` on. */
+    void *memory; /* Owned: rows and tags of all stages; kept from one slice to the next. */
+    size_t memory_size;
+    struct merge_stage *stages; /* Owned: for the plan's tables from place `first` on. */
     uint32_t first, count;
     struct key_index by_key; /* The table numbers of the stages, by their table keys. */
     /* Owned. By position: where the series' next row goes, or its bucket's number until that is
@@ -61,7 +62,7 @@ void merge_stage_fini(struct merge_stages *stages);
 /** The rows of one series, in log order. Borrowed until the next series is taken. */
 struct merge_series {
     const struct merge_stage *stage;
-    const uint64_t *rows;
+    uint64_t *rows; /* The taker may reorder them. */
     uint32_t count;
 };
 

@@ -7,6 +7,7 @@
 #include "storage/base/huge.h"
 #include "storage/base/integers.h"
 #include "storage/block/block_reader.h"
+#include "storage/block/block_table.h"
 #include "storage/block/entry.h"
 
 /* The newest windows of one database. */
@@ -147,14 +148,29 @@ static enum err see(struct finder *finder, uint32_t database, uint32_t stamp)
     return windows->numbers == NULL ? err_set(ERR_NO_MEMORY, "windows of a database") : ERR_OK;
 }
 
+/* The database of all series of a block, if that is known without looking at each of them.
+ * Otherwise DATABASE_NONE. */
+static uint32_t only_database(const struct finder *finder, const struct block_view *view)
+{
+    char buffer[BLOCK_TABLE_BUFFER_SIZE];
+    struct slice key;
+
+    if (finder->databases->count == 1)
+        return 0;
+    if (!block_table_key_of_all(view, buffer, &key))
+        return DATABASE_NONE;
+    return database_map_find(finder->databases, database_map_name(key));
+}
+
 static enum err see_databases(struct finder *finder, const struct block_view *view, uint32_t stamp)
 {
     uint32_t places = view->header.known + view->header.fresh;
+    uint32_t only = only_database(finder, view);
     enum err err = ERR_OK;
 
     finder->present_count = 0;
-    if (finder->databases->count == 1) /* The common case. */
-        return see(finder, 0, stamp);
+    if (only != DATABASE_NONE)
+        return see(finder, only, stamp);
     for (uint32_t place = 0; place < places && err == ERR_OK; place++) {
         uint32_t id = block_view_id(view, place);
 

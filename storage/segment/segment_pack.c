@@ -8,7 +8,9 @@
 #include "storage/aggregate/aggregate_sum.h"
 #include "storage/base/bytes.h"
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 #include "storage/codec/column.h"
+#include "storage/codec/column_decimal.h"
 #include "storage/codec/column_int.h"
 #include "storage/codec/column_string.h"
 #include "storage/codec/column_time.h"
@@ -79,13 +81,15 @@ void segment_pack_clear(struct segment_pack *pack)
     clear_chunk(pack);
 }
 
-enum err segment_pack_table(struct segment_pack *pack, const struct segment_table *table)
+enum err segment_pack_table(struct segment_pack *pack, const struct segment_table *table,
+                            bool is_complete)
 {
     uint32_t rows = table->field_count == 0 ? CELLS_MAX : CELLS_MAX / table->field_count;
     enum err err;
 
     pack->table = *table;
-    pack->words = segment_row_words(table->field_count);
+    pack->has_bits = !is_complete;
+    pack->words = is_complete ? 1 + table->field_count : segment_row_words(table->field_count);
     pack->has_strings = false;
     for (uint32_t i = 0; i < table->field_count; i++)
         pack->has_strings |= table->fields[i].type == FIELD_STRING;
@@ -104,6 +108,7 @@ enum err segment_pack_table(struct segment_pack *pack, const struct segment_tabl
             err = no_memory(pack);
     }
     segment_pack_clear(pack);
+    CHECK(pack->is_complete || !is_complete);
     return err;
 }
 
@@ -225,30 +230,48 @@ static void add_fields(struct segment_pack *pack, uint32_t word, const uint64_t 
     }
 }
 
-/* Add times and values to a complete chunk. A series often has only a few rows, so the number of
- * loops matters. False: some row lacks a field, and what was copied does not count. */
-static bool add_complete(struct segment_pack *pack, const uint64_t *rows, uint32_t count)
+static bool have_all_fields(const struct segment_pack *pack, const uint64_t *rows, uint32_t count)
+{
+    uint64_t all = UINT64_MAX;
+
+    if (!pack->has_bits)
+        return true;
+    for (size_t i = 0; i < count; i++)
+        all &= rows[i * pack->words + 1];
+    return all == UINT64_MAX >> (64 - pack->table.field_count);
+}
+
+/* Copy two words of each row into two columns. Two rows at a time make a square, which is turned in
+ * registers and so takes half the loads and stores. */
+static void split_pairs(const uint64_t *rows, size_t words, uint32_t count, uint64_t *ret_left,
+                        uint64_t *ret_right)
+{
+    size_t i = 0;
+
+    for (; i + 2 <= count; i += 2, rows += 2 * words)
+        segment_row_turn(rows, rows + words, ret_left + i, ret_right + i);
+    if (i < count) {
+        ret_left[i] = rows[0];
+        ret_right[i] = rows[1];
+    }
+}
+
+/* Add times and values to a complete chunk. */
+static void add_complete(struct segment_pack *pack, const uint64_t *rows, uint32_t count)
 {
     const struct segment_pack_column *columns = pack->columns + SEGMENT_COLUMNS;
-    uint32_t fields = pack->table.field_count, first = pack->rows;
-    const uint64_t *row = rows, *value = rows + segment_row_at(fields, 0);
-    uint64_t *values = columns[0].values + first, all = UINT64_MAX;
-    int64_t *times_ns = pack->times_ns + first;
+    uint32_t fields = pack->table.field_count, first = pack->rows, field = fields % 2;
+    uint64_t *times = (uint64_t *)pack->times_ns + first;
     size_t words = pack->words;
 
-    for (size_t i = 0; i < count; i++, row += words) {
-        times_ns[i] = (int64_t)row[0];
-        all &= row[1];
-        values[i] = value[i * words];
-    }
-    if (all != UINT64_MAX >> (64 - fields))
-        return false;
-    for (uint32_t field = 1; field < fields; field++) {
-        values = columns[field].values + first;
+    /* If a row has bits, the first field's column gets them here, and its values below. */
+    split_pairs(rows, words, count, times, columns[0].values + first);
+    if (pack->has_bits && field == 1)
         for (size_t i = 0; i < count; i++)
-            values[i] = value[i * words + field];
-    }
-    return true;
+            columns[0].values[first + i] = rows[i * words + 2];
+    for (rows += words - fields; field < fields; field += 2)
+        split_pairs(rows + field, words, count, columns[field].values + first,
+                    columns[field + 1].values + first);
 }
 
 /* Give the columns of a complete chunk their counts and bitmaps. */
@@ -278,7 +301,8 @@ enum err segment_pack_rows(struct segment_pack *pack, uint32_t id, const uint64_
         pack->counts[pack->runs++] = 0;
     }
     pack->counts[pack->runs - 1] += taken;
-    if (pack->is_complete && add_complete(pack, rows, taken)) {
+    if (pack->is_complete && have_all_fields(pack, rows, taken)) {
+        add_complete(pack, rows, taken);
         pack->rows += taken;
         return ERR_OK;
     }
@@ -339,16 +363,48 @@ struct segment_stats segment_pack_stats(enum field_type type, const uint64_t *va
     return stats;
 }
 
+/* The result of segment_pack_stats() for floats, from what the codec has found out about them. */
+static struct segment_stats stats_of_floats(const uint64_t *values, uint32_t count,
+                                            const struct column_decimals *decimals)
+{
+    struct segment_stats stats = {
+        .count = (uint16_t)count, .first = values[0], .last = values[count - 1]};
+    int form = -1;
+
+    if (decimals->are_all) {
+        stats.min =
+            column_decimal_bits((uint64_t)decimals->min, column_decimal(decimals->exponent));
+        stats.max =
+            column_decimal_bits((uint64_t)decimals->max, column_decimal(decimals->exponent));
+        form = aggregate_sum_form(fmax(-float_from_bits(stats.min), float_from_bits(stats.max)));
+    }
+    if (form < (int)decimals->exponent)
+        return segment_pack_stats(FIELD_FLOAT, values, count);
+    /* The index has the sum with as many digits as fit. */
+    stats.sum_form = (uint8_t)form;
+    stats.sum = decimals->sum *
+                (aggregate_sum_unit(decimals->exponent) / aggregate_sum_unit((unsigned)form));
+    return stats;
+}
+
 static void pack_field(struct segment_pack *pack, uint32_t field)
 {
     enum field_type type = pack->table.fields[field].type;
     struct segment_pack_column *column = &pack->columns[SEGMENT_COLUMNS + field];
-    struct segment_stats stats = segment_pack_stats(type, column->values, column->count);
+    struct column_decimals decimals;
+    struct segment_stats stats;
 
-    if (column->count > 0) {
+    if (column->count > 0)
         column_put_presence(column->bitmap, pack->rows, column->count, &column->frame);
-        column_put_dense_values(pack->codec, type, column->values, column->count,
-                                (const char *)column->text.data, &column->frame);
+    if (column->count > 0 && type == FIELD_FLOAT) {
+        column_put_dense_floats(pack->codec, column->values, column->count, &column->frame,
+                                &decimals);
+        stats = stats_of_floats(column->values, column->count, &decimals);
+    } else {
+        if (column->count > 0)
+            column_put_dense_values(pack->codec, type, column->values, column->count,
+                                    (const char *)column->text.data, &column->frame);
+        stats = segment_pack_stats(type, column->values, column->count);
     }
     stats.end = (uint32_t)column->frame.size;
     bytes_put(&column->entries, &stats, sizeof stats);
@@ -363,11 +419,10 @@ static struct segment_chunk chunk_of(const struct segment_pack *pack)
                                   .time_min_ns = INT64_MAX,
                                   .time_max_ns = INT64_MIN};
 
-    for (uint32_t i = 0; i < pack->rows; i++) {
-        int64_t time_ns = pack->times_ns[i];
-
-        chunk.time_min_ns = time_ns < chunk.time_min_ns ? time_ns : chunk.time_min_ns;
-        chunk.time_max_ns = time_ns > chunk.time_max_ns ? time_ns : chunk.time_max_ns;
+    for (uint32_t run = 0, row = 0; run < pack->runs; run++) { /* The times of a run ascend. */
+        chunk.time_min_ns = min_i64(chunk.time_min_ns, pack->times_ns[row]);
+        row += (uint32_t)pack->counts[run];
+        chunk.time_max_ns = max_i64(chunk.time_max_ns, pack->times_ns[row - 1]);
     }
     for (uint32_t i = 0; i < pack->table.field_count; i++)
         chunk.points += pack->columns[SEGMENT_COLUMNS + i].count;

@@ -29,6 +29,7 @@ struct segment_pack {
     struct segment_pack_column *columns; /* Owned. */
     uint32_t column_capacity;            /* Columns that `columns` can take. */
     uint32_t words;                      /* Words of a row: segment_writer.h. */
+    bool has_bits;                       /* The rows say which fields they have. */
     bool has_strings;                    /* Some field is a FIELD_STRING. */
     uint32_t rows_max; /* Rows of a chunk: SEGMENT_CHUNK_ROWS, or fewer if there are many fields. */
 
@@ -51,9 +52,10 @@ struct segment_pack {
 /** A zeroed struct is valid. */
 void segment_pack_fini(struct segment_pack *pack);
 
-/** Begin a table. The last group must have been written and cleared. ERR_NO_MEMORY. */
-MUST_CHECK enum err segment_pack_table(struct segment_pack *pack,
-                                       const struct segment_table *table);
+/** Begin a table. The last group must have been written and cleared. `is_complete`: its rows
+ * come without bits (segment_writer.h). ERR_NO_MEMORY. */
+MUST_CHECK enum err segment_pack_table(struct segment_pack *pack, const struct segment_table *table,
+                                       bool is_complete);
 
 /** Add rows of a series, as segment_writer_rows() gets them, to the current chunk. *ret_taken is
  * how many fit: at least one if the chunk is empty. ERR_NO_MEMORY. */

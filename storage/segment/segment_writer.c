@@ -14,6 +14,9 @@ enum {
     GROUP_PACKED = 4 << 20, /* A group ends early when its columns have this many bytes. */
     SYNC_EVERY = 16 << 20,  /* Bytes that are written between two syncs. */
     SAVED_PERCENT_MIN = 3,  /* If LZ4 saves less, decompressing is not worth the reader's time. */
+    SAMPLE_BYTES = 4096,    /* A sample in which LZ4 looks for short repetitions. */
+    SKIM_STEP = 32, /* The acceleration with which LZ4 looks for long ones in the whole frame. */
+    SAMPLED_MIN = 32 << 10, /* Smaller frames are compressed without those two trials. */
 };
 
 struct segment_writer {
@@ -145,6 +148,25 @@ static void put_crc(const struct segment_writer *writer, struct bytes *bytes)
     memcpy(bytes->data, &crc, sizeof crc);
 }
 
+/* The largest compressed size that is worth storing. */
+static int worthwhile_size(size_t size)
+{
+    return (int)(size - size * SAVED_PERCENT_MIN / 100 - 1);
+}
+
+/* Packed noise does not shrink, and two short trials show that much sooner than compressing it.
+ * `scratch` is as large as the columns. */
+static bool may_shrink(const struct bytes *columns, char *scratch)
+{
+    const char *data = (const char *)columns->data;
+
+    return columns->size < SAMPLED_MIN ||
+           LZ4_compress_default(data + columns->size / 2, scratch, SAMPLE_BYTES,
+                                worthwhile_size(SAMPLE_BYTES)) > 0 ||
+           LZ4_compress_fast(data, scratch, (int)columns->size, worthwhile_size(columns->size),
+                             SKIM_STEP) > 0;
+}
+
 /* Write a frame: its header, then the columns, compressed if that saves enough. Without columns
  * there is no frame, and its size is 0. */
 static enum err write_frame(struct segment_writer *writer, const struct bytes *columns,
@@ -152,7 +174,8 @@ static enum err write_frame(struct segment_writer *writer, const struct bytes *c
 {
     struct bytes *frame = &writer->frame;
     int bound = LZ4_compressBound((int)columns->size);
-    int size;
+    int size = 0;
+    char *stored;
 
     *ret_size = 0;
     if (columns->size == 0)
@@ -164,14 +187,14 @@ static enum err write_frame(struct segment_writer *writer, const struct bytes *c
     bytes_put_u32(frame, (uint32_t)columns->size);
     if (bytes_add(frame, (size_t)bound) == NULL || frame->failed)
         return no_memory(writer);
-    size =
-        LZ4_compress_default((const char *)columns->data,
-                             (char *)frame->data + SEGMENT_FRAME_HEADER, (int)columns->size, bound);
+    stored = (char *)frame->data + SEGMENT_FRAME_HEADER;
+    if (may_shrink(columns, stored))
+        size = LZ4_compress_default((const char *)columns->data, stored, (int)columns->size, bound);
     if (FAULT("segment.lz4")) /* Stands for a build that compresses in another way. */
         size = 0;
-    if (size <= 0 || (size_t)size > columns->size - columns->size * SAVED_PERCENT_MIN / 100 - 1) {
+    if (size <= 0 || size > worthwhile_size(columns->size)) {
         size = (int)columns->size;
-        memcpy(frame->data + SEGMENT_FRAME_HEADER, columns->data, columns->size);
+        memcpy(stored, columns->data, columns->size);
     }
     frame->size = SEGMENT_FRAME_HEADER + (size_t)size;
     put_crc(writer, frame);
@@ -282,7 +305,8 @@ enum err segment_writer_end_table(struct segment_writer *writer)
     return err == ERR_OK ? end_group(writer) : err;
 }
 
-enum err segment_writer_table(struct segment_writer *writer, const struct segment_table *table)
+static enum err begin_table(struct segment_writer *writer, const struct segment_table *table,
+                            bool is_complete)
 {
     enum err err = segment_writer_end_table(writer);
 
@@ -304,7 +328,18 @@ enum err segment_writer_table(struct segment_writer *writer, const struct segmen
     writer->in_table = true;
     writer->id = UINT32_MAX;
     writer->is_large = false;
-    return segment_pack_table(&writer->pack, table);
+    return segment_pack_table(&writer->pack, table, is_complete);
+}
+
+enum err segment_writer_table(struct segment_writer *writer, const struct segment_table *table)
+{
+    return begin_table(writer, table, false);
+}
+
+enum err segment_writer_complete_table(struct segment_writer *writer,
+                                       const struct segment_table *table)
+{
+    return begin_table(writer, table, true);
 }
 
 enum err segment_writer_series(struct segment_writer *writer, uint32_t id, uint64_t rows)
@@ -351,7 +386,7 @@ enum err segment_writer_rows(struct segment_writer *writer, const uint64_t *rows
             err = end_chunk(writer);
         if (err != ERR_OK)
             return err;
-        rows += (size_t)taken * segment_row_words(pack->table.field_count);
+        rows += (size_t)taken * pack->words;
         count -= taken;
     }
     return ERR_OK;

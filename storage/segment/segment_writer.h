@@ -16,6 +16,8 @@
 #ifndef STORAGE_SEGMENT_SEGMENT_WRITER_H
 #define STORAGE_SEGMENT_SEGMENT_WRITER_H
 
+#include <string.h>
+
 #include "storage/codec/column.h"
 #include "storage/segment/segment.h"
 
@@ -33,6 +35,10 @@ void segment_writer_free(struct segment_writer *writer); /* NULL is allowed. */
  * ERR_LIMIT: it has more than SEGMENT_FIELDS_MAX fields; ERR_IO, ERR_DISK_FULL, ERR_NO_MEMORY. */
 MUST_CHECK enum err segment_writer_table(struct segment_writer *writer,
                                          const struct segment_table *table);
+/** As segment_writer_table(), for a table whose rows are all *complete* (see below). It has 1 to
+ * SEGMENT_COMPLETE_FIELDS_MAX fields, and none is a FIELD_STRING. The file is the same. */
+MUST_CHECK enum err segment_writer_complete_table(struct segment_writer *writer,
+                                                  const struct segment_table *table);
 /** End the current table, if there is one. ERR_IO, ERR_DISK_FULL, ERR_NO_MEMORY. */
 MUST_CHECK enum err segment_writer_end_table(struct segment_writer *writer);
 
@@ -74,7 +80,13 @@ MUST_CHECK enum err segment_writer_finish(struct segment_writer *writer,
  * If the row does not have the field, the word is undefined. A row is in one piece because rows are
  * moved one by one into the order of series: that touches one or two cache lines for each row, not
  * one for each field.
+ *
+ * A *complete* row has every field, and so needs no bits. With one field, that saves a third.
+ *
+ *     time | values
  */
+
+enum { SEGMENT_COMPLETE_FIELDS_MAX = 64 };
 
 /** Words that have the bits. */
 static inline uint32_t segment_row_bits(uint32_t fields)
@@ -92,6 +104,21 @@ static inline uint32_t segment_row_words(uint32_t fields)
 static inline uint32_t segment_row_at(uint32_t fields, uint32_t field)
 {
     return 1 + segment_row_bits(fields) + field;
+}
+
+/** Copy two words of each of two rows into two columns, or the reverse: a[0] and b[0] go to
+ * `ret_first`, a[1] and b[1] to `ret_second`. */
+static inline void segment_row_turn(const uint64_t *a, const uint64_t *b, uint64_t *ret_first,
+                                    uint64_t *ret_second)
+{
+    uint64_t __attribute__((vector_size(2 * sizeof(uint64_t)))) x, y, first, second;
+
+    memcpy(&x, a, sizeof x);
+    memcpy(&y, b, sizeof y);
+    first = (__typeof__(x)){x[0], y[0]};
+    second = (__typeof__(x)){x[1], y[1]};
+    memcpy(ret_first, &first, sizeof first);
+    memcpy(ret_second, &second, sizeof second);
 }
 
 static inline bool segment_row_has(const uint64_t *row, uint32_t field)

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "storage/block/block_builder.h"
 #include "storage/block/block_table.h"
 #include "tests/support/entries.h"
 
@@ -66,5 +67,36 @@ Test(block_table, finds_no_key_in_a_corrupt_body)
         memset(entry->bytes + (view.body - entry->bytes), 0xff, view.header.body_size);
         cr_assert_not(block_table_key(&view, buffer, &key));
         buf_unref(entry);
+    }
+}
+
+Test(block_table, knows_whether_every_series_has_rows)
+{
+    for (uint32_t with_rows = 1; with_rows <= 2; with_rows++) {
+        char buffer[BLOCK_TABLE_BUFFER_SIZE], series[256];
+        struct block_builder *builder;
+        struct block_view view;
+        struct buf *block;
+        struct slice key;
+
+        cr_assert_eq(block_builder_new(&builder), ERR_OK);
+        for (uint32_t id = 0; id < 2; id++) {
+            size_t size = entries_key(id < with_rows ? "cpu" : "other/cpu", id ? "b" : "a", series);
+            uint32_t handle;
+
+            cr_assert_eq(block_builder_series(builder, series, size, key_table_size(series, size),
+                                              key_hash(series, size), BLOCK_ID_NONE, &handle),
+                         ERR_OK);
+            if (id >= with_rows)
+                continue;
+            cr_assert_eq(block_builder_row(builder, handle, 1), ERR_OK);
+            cr_assert_eq(block_builder_value(builder, "x", 1, FIELD_INT, 1), ERR_OK);
+        }
+        cr_assert_eq(block_builder_finish(builder, 0, &block, NULL), ERR_OK);
+        cr_assert_eq(block_view(block->bytes, block->size, true, &view), ERR_OK);
+        cr_assert(block_table_key(&view, buffer, &key));
+        cr_assert_eq(block_table_key_of_all(&view, buffer, &key), with_rows == 2);
+        buf_unref(block);
+        block_builder_free(builder);
     }
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/base/integers.h"
 #include "storage/codec/column_decimal.h"
 #include "storage/codec/pack.h"
 #include "storage/codec/simd_dense.h"
@@ -490,4 +491,68 @@ Test(simd, changes_and_compensated_sums_are_exact_on_every_level)
         for (uint32_t i = 0; i < COUNT; i++)
             cr_assert(scaled[i] == i * shift + 1.5 && sums[i] == 0x1p70 && errors[i] == scaled[i]);
     }
+}
+
+/* Short cuts for numbers that are close together must hold at their limits, also where the range
+ * of signed numbers ends. */
+Test(simd, spans_and_totals_are_exact_for_any_distance)
+{
+    static const int64_t middles[] = {0, -5, INT64_C(1) << 40, INT64_MAX - 9, INT64_MIN + 9};
+    const struct simd_kernels *kernels;
+    uint64_t state = seed_of_run("simd"), numbers[NUMBERS], integers[NUMBERS];
+
+    for (unsigned round = 0; round < 1000; round++) {
+        uint32_t count = 3 + (uint32_t)seed_below(&state, NUMBERS - 2);
+        uint64_t reach = UINT64_C(1) << (round % 2 == 0 ? 27 + round % 3 : seed_below(&state, 52));
+        struct simd_span expected[3] = {{INT64_MAX, INT64_MIN},
+                                        {INT64_MAX, INT64_MIN},
+                                        {INT64_MAX, INT64_MIN}},
+                         spans[3];
+        struct simd_totals totals, sums = {0, INT64_MAX, INT64_MIN};
+
+        for (uint32_t i = 0; i < count; i++) {
+            bool is_middle = i == 0 || i == count / 2 || i == count - 1;
+
+            integers[i] = is_middle ? 0 : seed_below(&state, 2 * reach) - reach;
+            numbers[i] = (uint64_t)middles[round % 5] + integers[i];
+            sums = (struct simd_totals){sums.sum + integers[i],
+                                        min_i64(sums.min, (int64_t)integers[i]),
+                                        max_i64(sums.max, (int64_t)integers[i])};
+            for (uint32_t order = 0; order < 3 && order <= i; order++) {
+                uint64_t rest = order == 0   ? numbers[i]
+                                : order == 1 ? numbers[i] - numbers[i - 1]
+                                             : numbers[i] - 2 * numbers[i - 1] + numbers[i - 2];
+
+                expected[order].min = min_i64(expected[order].min, (int64_t)rest);
+                expected[order].max = max_i64(expected[order].max, (int64_t)rest);
+            }
+        }
+        EACH_LEVEL(kernels)
+        {
+            kernels->find_spans(numbers, count, spans);
+            cr_assert_arr_eq(spans, expected, sizeof spans, "round %u", round);
+            kernels->reduce_integers(integers, count, &totals);
+            cr_assert_arr_eq(&totals, &sums, sizeof sums, "round %u", round);
+        }
+    }
+}
+
+Test(simd, pack_put_writes_every_width_and_no_further_byte)
+{
+    uint64_t state = seed_of_run("simd"), numbers[200], read[200];
+
+    for (unsigned width = 1; width <= 64; width++)
+        for (uint32_t count = 1; count <= 200; count += 1 + count / 40) {
+            uint8_t bytes[sizeof numbers + 8];
+            size_t size = pack_size(count, width);
+
+            for (uint32_t i = 0; i < count; i++)
+                numbers[i] = seed_next(&state) >> (64 - width);
+            memset(bytes, '#', sizeof bytes);
+            pack_put(numbers, count, width, bytes);
+            pack_get(bytes, count, width, read);
+            cr_assert(memcmp(read, numbers, count * sizeof *read) == 0 &&
+                          memcmp(bytes + size, "########", 8) == 0,
+                      "%u numbers of %u bits", count, width);
+        }
 }

@@ -432,6 +432,29 @@ Test(merge, gives_a_long_series_chunks_of_its_own)
     free(values);
 }
 
+/* Each series has the same noise, which is too long for a sample of the frame to see it twice. */
+Test(merge, compresses_values_that_repeat_only_from_series_to_series)
+{
+    enum { HOSTS = 40, ROWS = 1000 };
+    static struct entries_value values[ROWS];
+    uint64_t seed = seed_of_run("merge repeats");
+    struct segment *segment;
+
+    for (unsigned h = 0; h < HOSTS; h++) {
+        uint64_t chance = seed;
+        char host[16];
+
+        (void)snprintf(host, sizeof host, "h%u", h);
+        for (int64_t i = 0; i < ROWS; i++)
+            values[i] =
+                (struct entries_value){"cpu", host, i, "x", FIELD_INT, seed_next(&chance), NULL, 0};
+        add_block(values, ROWS);
+    }
+    segment = merge(1, 64 << 20);
+    cr_assert_lt(segment_info(segment)->size, HOSTS * ROWS * sizeof(uint64_t) / 2);
+    segment_unref(segment);
+}
+
 /* Blocks `first` to end - 1 of the head as a segment. */
 static struct segment *merge_part(uint64_t number, uint32_t first, uint32_t end)
 {
