@@ -44,6 +44,7 @@ struct device {
     uint32_t failures; /* The addresses that failed since it was last ready or backed off. */
     bool settled;      /* It has been ready once, or has tried all addresses. */
     bool leaving;      /* It moves to the next node once all its messages have a response. */
+    bool sends_binary; /* Native messages on this connection go in ROWS frames. */
     bool queued[QUEUES];
     struct device *next[QUEUES];
 };

@@ -1,6 +1,9 @@
 /*
  * Devices that send rows as messages of the native protocol (client/common/protocol/message.h).
+ * During a rolling upgrade, only some nodes take binary rows, so each connection chooses its frames
+ * by the level that its node reports.
  */
+#include "client/common/protocol/binary_rows.h"
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "loadgen/devices.h"
@@ -84,11 +87,74 @@ static void put_text(struct devices *devices, uint64_t number)
     devices->out.size = (size_t)(frames[count] - (char *)devices->out.data);
 }
 
+static void put_binary_header(struct devices *devices)
+{
+    const struct scribe *scribe = &devices->scribe;
+    struct binary_field fields[BINARY_ROWS_FIELDS_MAX];
+
+    static_assert((int)WORKLOAD_BATCH_MAX <= (int)BINARY_ROWS_MAX, "a batch fits in one frame");
+    for (uint32_t f = 0; f < scribe->field_count; f++)
+        fields[f] = (struct binary_field){scribe_field_name(scribe, f),
+                                          scribe->is_integer ? FIELD_INT : FIELD_FLOAT};
+    binary_rows_put_header(&devices->out, devices->batch->count,
+                           (struct slice){scribe->before.text, scribe->before.size}, fields,
+                           scribe->field_count);
+}
+
+/* Append one ROWS frame. */
+static void put_binary(struct devices *devices, uint64_t number)
+{
+    const struct workload_batch *batch = devices->batch;
+    struct scribe *scribe = &devices->scribe;
+    uint32_t count = batch->count, field_count = scribe->field_count;
+    size_t start = begin_frame(&devices->out);
+    const int16_t *value = batch->values;
+    bool is_integer = scribe->is_integer;
+    char suffix[SCRIBE_SERIES_MAX];
+    int64_t previous_ns = 0;
+    uint8_t *at;
+
+    put_binary_header(devices);
+    at = bytes_add(&devices->out,
+                   count * (BINARY_ROW_EXTRA_MAX + sizeof suffix + field_count * sizeof(uint64_t)));
+    if (at == NULL)
+        return;
+    for (uint32_t i = 0; i < count; i++) {
+        size_t size = (size_t)(scribe_put_series_rest(scribe, batch->series[i], suffix) - suffix);
+
+        at = binary_rows_put_row(at, (struct slice){suffix, size}, batch->times_ns[i], previous_ns);
+        previous_ns = batch->times_ns[i];
+        for (uint32_t f = 0; f < field_count; f++, value++)
+            at = binary_rows_put_value(at, is_integer ? (uint64_t)*value
+                                                      : float_to_bits(*value / 100.0));
+    }
+    devices->out.size = (size_t)(at - devices->out.data);
+    end_frame(&devices->out, start, FRAME_ROWS, number);
+}
+
 static void put(struct devices *devices, const struct device *device, uint64_t number,
                 bool is_resent)
 {
-    (void)device, (void)is_resent;
-    put_text(devices, number);
+    struct result_messages *counts = &devices->writer->messages;
+
+    (void)is_resent;
+    if (device->sends_binary) {
+        put_binary(devices, number);
+        counts->binary += devices->batch->count;
+    } else {
+        put_text(devices, number);
+        counts->text += devices->batch->count;
+    }
+}
+
+/* Another server (--target) need not report a level, and then gets text. */
+static bool takes_binary(const struct plan *plan, const uint8_t *payload, size_t size)
+{
+    struct message_hello_ok hello;
+
+    return !plan->text_rows && plan->fields <= BINARY_ROWS_FIELDS_MAX &&
+           message_get_hello_ok(payload, size, &hello) == ERR_OK &&
+           level_of(hello.agent) >= LEVEL_BINARY_ROWS;
 }
 
 static enum err take_error(struct devices *devices, struct device *device, uint64_t number,
@@ -141,10 +207,12 @@ static enum err take_frame(struct devices *devices, struct device *device,
         err = message_get_error(payload, header->size, &error);
         return err == ERR_OK ? take_error(devices, device, header->request, &error) : err;
     }
-    if (device->state == HANDSHAKE &&
-        (header->type == FRAME_HELLO_OK || header->type == FRAME_AUTH_OK))
-        return send_request(devices, device,
-                            header->type == FRAME_HELLO_OK ? FRAME_AUTH : FRAME_USE);
+    if (device->state == HANDSHAKE && header->type == FRAME_HELLO_OK) {
+        device->sends_binary = takes_binary(&devices->run->plan, payload, header->size);
+        return send_request(devices, device, FRAME_AUTH);
+    }
+    if (device->state == HANDSHAKE && header->type == FRAME_AUTH_OK)
+        return send_request(devices, device, FRAME_USE);
     if (device->state != HANDSHAKE || header->type != FRAME_USE_OK)
         return err_set(ERR_INVALID, "unexpected response of type %u", header->type);
     devices_ready(devices, device);

@@ -50,6 +50,7 @@ static const char usage[] =
     "  --connections N             up to 256 (messages: 100000)    [2]\n"
     "  --in-flight N               messages in flight per connection    [same as --batch]\n"
     "  --threads N                 threads that send messages      [1]\n"
+    "  --text-rows                 messages: send text, even to nodes that take binary rows\n"
     "  --on-node ID                messages: connect only to this node until the run begins\n"
     "  --rate N                    total rows/s; 0: as fast as they are acknowledged    [0]\n"
     "  --queries N                 run N queries a second beside the writes, and time them\n"
@@ -294,6 +295,7 @@ static const struct option options[] = {
     {"html", required_argument, NULL, 'H'},
     {"seed", required_argument, NULL, 'S'},
     {"benchmark", no_argument, NULL, 'B'},
+    {"text-rows", no_argument, NULL, 'x'},
     {"verify", no_argument, NULL, 'V'},
     {"json", required_argument, NULL, 'j'},
     {"quiet", no_argument, NULL, 'q'},
@@ -389,6 +391,8 @@ static int finish(struct plan *plan, int argc, char **argv)
         return wrong(plan->logins != NULL ? "logins" : "on-node",
                      plan->logins != NULL ? "FILE" : "ID",
                      "requires --protocol messages or mqtt, and cannot be combined with --target");
+    if (plan->text_rows && plan->protocol != PLAN_MESSAGES)
+        return wrong("text-rows", "", "requires --protocol messages");
     if (plan->queries > 0 && (plan->workload == WORKLOAD_REPLAY || plan->target_port != 0))
         return wrong("queries", "N", "cannot be combined with --workload replay or --target");
     if (plan->duration_s == 0)
@@ -417,6 +421,9 @@ static int take_all(struct plan *plan, int argc, char **argv)
         switch (option) {
         case 'B':
             plan->benchmark = true;
+            break;
+        case 'x':
+            plan->text_rows = true;
             break;
         case 'V':
             plan->verify = true;

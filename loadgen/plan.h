@@ -64,6 +64,7 @@ struct plan {
     double p99_ms;   /* Look for the highest rate that keeps this P99; 0: run once. */
     uint64_t seed;
     bool benchmark;   /* Options that are not given are those of the published benchmark. */
+    bool text_rows;   /* Native messages go in ROW frames, even to a node that takes ROWS frames. */
     bool verify;      /* Read everything back at the end, and compare. */
     bool quiet;       /* Print no line each second. */
     const char *json; /* File for the summary; NULL: none; "-": standard output. */

@@ -51,6 +51,9 @@ static void print_messages(const struct result *result)
     if (result->verdict.done)
         printf(", replaced themselves %" PRIu64, result->verdict.replaced);
     puts("");
+    if (result->plan.protocol == PLAN_MESSAGES)
+        printf("  frames        %" PRIu64 " messages as binary rows, %" PRIu64 " as text\n",
+               messages->binary, messages->text);
 }
 
 static void print_devices(const struct result *result)
@@ -231,6 +234,11 @@ static void add_optional(json_t *root, const struct result *result, const struct
         (void)json_object_set_new(root, "target_rows_per_s", json_integer(PLAN_TARGET_RATE));
     if (plan_has_messages(plan))
         (void)json_object_set_new(root, "messages", messages_json(result));
+    if (plan->protocol == PLAN_MESSAGES)
+        (void)json_object_set_new(root, "frames",
+                                  json_pack("{s:I, s:I}", "binary_rows",
+                                            (json_int_t)result->messages.binary, "text_rows",
+                                            (json_int_t)result->messages.text));
     if (plan_is_independent(plan->workload))
         (void)json_object_set_new(root, "devices", devices_json(&result->devices));
     if (verdict->done)

@@ -34,6 +34,8 @@ struct result_messages {
     uint64_t dropped;     /* How often a connection broke, or left its node. */
     uint64_t sent_again;  /* How often a message was sent again. */
     uint64_t misnumbered; /* Responses to messages that were not in flight. */
+    /* Native messages that were sent in ROWS frames and in ROW frames, including resent ones. */
+    uint64_t binary, text;
 };
 
 /* What independent devices have experienced. */

@@ -222,6 +222,8 @@ static void gather(struct run *run, const struct run_writer *writer, struct resu
     result->messages.dropped += writer->messages.dropped;
     result->messages.sent_again += writer->messages.sent_again;
     result->messages.misnumbered += writer->messages.misnumbered;
+    result->messages.binary += writer->messages.binary;
+    result->messages.text += writer->messages.text;
     gather_devices(&result->devices, &writer->devices);
     result->sent += writer->sent;
     result->acknowledged += atomic_load(&writer->rows);

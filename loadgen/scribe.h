@@ -68,6 +68,12 @@ void scribe_fini(struct scribe *scribe);
 /** Append the rows of a batch as line protocol. Sets out->failed if memory is short. */
 void scribe_put_lines(struct scribe *scribe, const struct workload_batch *batch, struct bytes *out);
 
+/** The name of a field of line protocol. It is borrowed from the scribe. */
+static inline struct slice scribe_field_name(const struct scribe *scribe, uint32_t field)
+{
+    return (struct slice){scribe->fields[field].text + 1, scribe->fields[field].size - 2u};
+}
+
 /* The rare cases of the inline functions. */
 char *scribe_put_tags(struct scribe *scribe, uint32_t series, char *out);
 void scribe_set_time(struct scribe *scribe, uint64_t time_ns);

@@ -4,7 +4,7 @@ import struct
 from typing import Optional
 
 HELLO, HELLO_OK, ERROR, PING, PONG, WRITE, STATUS, AUTH = 1, 2, 3, 4, 5, 10, 15, 30
-FORGET, USE, ROW, ROW_OK, LEASE, LEASE_OK = 56, 58, 60, 61, 98, 99
+FORGET, USE, ROW, ROW_OK, ROWS, LEASE, LEASE_OK = 56, 58, 60, 61, 62, 98, 99
 
 
 def crc32c(data: bytes) -> int:

@@ -9,7 +9,7 @@ import struct
 import pytest
 
 from harness import Load, total, wait_until
-from harness.frames import ERROR, HELLO, ROW_OK, USE, frame
+from harness.frames import ERROR, HELLO, ROW, ROW_OK, ROWS, USE, frame
 from harness.managed import ManagedSite, wait_serving
 from harness.programs import SURPLUS
 
@@ -57,6 +57,16 @@ def test_a_write_may_have_more_messages_than_are_made_together(site, protocol):
     result = site.load("--protocol", protocol, "--workload", "new-series", "--series", "1500", "--connections", "1",
                        "--batch", "700", "--duration", "60", "--verify", "--json", "-").summary()
     assert result["errors"] == {} and result["verify"]["acknowledged"] == result["verify"]["read"] == 1500
+
+
+@pytest.mark.parametrize("flags, used", [
+    ("--workload tsbs", "binary_rows"), ("--workload late --fields 255", "binary_rows"), ("--fields 256", "text_rows"),
+    ("--text-rows", "text_rows")])
+def test_messages_are_binary_rows_where_a_frame_can_hold_them(site, flags, used):
+    result = site.load("--protocol", "messages", *flags.split(), "--series", "50", "--batch", "20", "--duration", "0.3",
+                       "--verify", "--json", "-").summary()
+    assert result["errors"] == {} and result["verify"]["read"] == result["messages"]["sent"] > 0
+    assert result["frames"] == {"binary_rows": 0, "text_rows": 0, used: result["messages"]["sent"]}
 
 
 def test_the_library_stops_at_rows_that_the_site_rejects(site):
@@ -179,9 +189,17 @@ def refused(number, retry_ms):
     return frame(ERROR, number, struct.pack("<IQIqB", 8, 0, retry_ms, 0, len(NAME)) + NAME.encode() + bytes(4))
 
 
-def against(first_response, *flags, code=0):
-    """Three rows are written, and all but the first are stored. The summary, and the lines that came."""
-    lines = []
+def hello_ok(level):
+    agent = f"millrace level {level}".encode()
+    return struct.pack("<IQQIIB", 1, 1, 1, 1, 1 << 20, len(agent)) + agent
+
+
+def against(first_response, *flags, code=0, levels=()):
+    """Three rows are written, and all but the first are stored. The summary, and the frames that came.
+
+    The server reports one of the feature levels on each connection, and nothing once they are used up.
+    """
+    lines, hellos = [], map(hello_ok, levels)
 
     def serve():
         while True:  # Until the listener is shut down.
@@ -190,9 +208,9 @@ def against(first_response, *flags, code=0):
                     size, kind, _, number = struct.unpack("<IHHQ", head[8:])
                     payload = stream.read(size)
                     if kind in (HELLO, USE):
-                        client.sendall(frame(kind + 1, number, b""))
+                        client.sendall(frame(kind + 1, number, next(hellos, b"") if kind == HELLO else b""))
                         continue
-                    lines.append(payload)
+                    lines.append((kind, payload))
                     if (response := (first_response if len(lines) == 1 else stored)(number)) is None:
                         break
                     client.sendall(response)
@@ -217,6 +235,14 @@ def test_a_message_is_sent_again(response):
     result, lines = against(response)
     assert (result["messages"]["acknowledged"], result["messages"]["sent_again"]) == (3, 1)
     assert len(lines) == 4 and lines[0] == lines[1]
+
+
+@pytest.mark.parametrize("levels, kinds", [((11, 12), [ROW, ROWS, ROWS, ROWS]), ((12, 11), [ROWS, ROW, ROW, ROW])],
+                         ids=["upgrade", "rollback"])
+def test_each_connection_sends_the_frames_that_its_node_supports(levels, kinds):
+    result, frames = against(lambda n: None, levels=levels)
+    assert [kind for kind, _ in frames] == kinds and result["messages"]["acknowledged"] == 3
+    assert result["frames"] == {"binary_rows": kinds.count(ROWS), "text_rows": kinds.count(ROW)}
 
 
 def test_text_stays_text_and_the_token_stays_here(tmp_path):

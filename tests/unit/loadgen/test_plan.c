@@ -221,6 +221,13 @@ Test(plan, options_override_the_benchmark_in_any_order)
     cr_assert_eq(parse("--benchmark --protocol native"), USAGE, "its rows are no transactions");
 }
 
+Test(plan, only_native_messages_have_a_choice_of_frames)
+{
+    cr_assert_eq(parse("--benchmark --text-rows"), -1);
+    cr_assert(plan.text_rows);
+    cr_assert_eq(parse("--protocol mqtt --text-rows"), USAGE);
+}
+
 Test(plan, the_library_has_a_thread_for_each_client_and_finds_the_nodes_itself)
 {
     cr_assert_eq(parse("--protocol library-messages --connections 3 --in-flight 9"), -1);
