@@ -12,6 +12,7 @@ enum {
     SLOTS_MIN = 16,
     SLOTS_MAX = 1 << 23, /* Moving more to a larger index would stall the thread. */
     LEARN_EVICTIONS_MAX = 64,
+    TOPIC_BYTES = 256,    /* The size of a usual entry. */
     ALLOCATOR_BYTES = 16, /* What the allocator adds to a block, on average. */
 };
 
@@ -284,6 +285,37 @@ void payload_cache_fini(struct payload_cache *cache)
 }
 
 /* ---- Messages ------------------------------------------------------------------------------ */
+
+uint32_t payload_cache_fetch(const struct payload *payload, const struct slice *topics,
+                             uint32_t count, struct payload_memo *ret_memos)
+{
+    const struct payload_cache_index *index = &payload->cache.topics;
+    const struct payload_topic *found[PAYLOAD_RUN_MAX];
+    uint64_t hashes[PAYLOAD_RUN_MAX];
+    uint32_t found_count = 0, memo_count = 0;
+
+    CHECK(count <= PAYLOAD_RUN_MAX);
+    if (index->count == 0)
+        return 0;
+    for (uint32_t i = 0; i < count; i++) {
+        hashes[i] = key_hash(topics[i].data, topics[i].size);
+        __builtin_prefetch(&index->slots[hashes[i] & (index->capacity - 1)]);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        const struct payload_topic *topic = probe(index, hashes[i])->item;
+
+        if (topic == NULL)
+            continue;
+        found[found_count++] = topic;
+        for (uintptr_t at = 0; at < TOPIC_BYTES; at += CACHE_LINE)
+            __builtin_prefetch((const void *)((uintptr_t)topic + at));
+    }
+    for (uint32_t i = 0; i < found_count; i++) {
+        ret_memos[memo_count] = found[i]->memo;
+        memo_count += found[i]->memo.is_set;
+    }
+    return memo_count;
+}
 
 bool payload_cache_apply(struct payload *payload, const struct payload_rules *rules)
 {

@@ -18,7 +18,7 @@
 
 #include "client/common/payload/payload.h"
 
-enum { PAYLOAD_CACHE_EVICTIONS_MAX = 16384 };
+enum { PAYLOAD_CACHE_EVICTIONS_MAX = 16384, PAYLOAD_RUN_MAX = 32 };
 
 /** What the caller has derived from the series of a topic. It is zeroed with each new series. */
 struct payload_memo {
@@ -48,6 +48,11 @@ struct payload_cache {
  * most PAYLOAD_CACHE_EVICTIONS_MAX topics, so a much lower limit takes several. */
 void payload_cache_limit(struct payload *payload, size_t bytes_max);
 size_t payload_cache_bytes(const struct payload *payload);
+
+/** Load the entries of up to PAYLOAD_RUN_MAX topics into the processor's cache together, before
+ * their messages are decoded. Returns how many of them probably have the memos that it lists. */
+uint32_t payload_cache_fetch(const struct payload *payload, const struct slice *topics,
+                             uint32_t count, struct payload_memo *ret_memos);
 
 /* ---- For payload_decode() ------------------------------------------------------------------ */
 

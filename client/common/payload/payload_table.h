@@ -10,7 +10,7 @@
  *
  * Memory  None until the first entry. Then about PAYLOAD_TABLE_ENTRY_COST for each of the most
  *         entries that it has had at once.
- * Thread  Any for payload_table_try() and payload_table_unlock(). The caller serializes all other
+ * Thread  Any for the inline functions. The caller serializes all other
  *         calls, and must not wait for its turn while it has an entry locked.
  */
 #ifndef CLIENT_COMMON_PAYLOAD_PAYLOAD_TABLE_H
@@ -73,6 +73,35 @@ static inline void payload_table_unlock(struct payload_table_entry *entry)
 {
     /* This pairs with each exchange that takes the lock. */
     atomic_store_explicit(&entry->is_locked, false, memory_order_release);
+}
+
+/** Start to load the slot at which a search for this hash begins. */
+static inline void payload_table_fetch_slot(struct payload_table *table, uint64_t hash)
+{
+    /* The load pairs with the store in grow_index(). */
+    struct payload_table_index *index = atomic_load_explicit(&table->index, memory_order_acquire);
+
+    if (index != NULL)
+        __builtin_prefetch(&index->slots[hash & index->mask]);
+}
+
+/** The first entry that may have this hash, or NULL. It is not locked, and so must not be read. */
+static inline const struct payload_table_entry *payload_table_guess(struct payload_table *table,
+                                                                    uint64_t hash)
+{
+    /* The loads pair with the stores in grow_index() and set_slot(). */
+    struct payload_table_index *index = atomic_load_explicit(&table->index, memory_order_acquire);
+    size_t tag = payload_table_tag(hash);
+
+    for (size_t at = (size_t)hash; index != NULL; at++) {
+        char *slot = atomic_load_explicit(&index->slots[at & index->mask], memory_order_acquire);
+
+        if (slot == NULL)
+            break;
+        if ((uintptr_t)slot % PAYLOAD_TABLE_ENTRY_SIZE == tag)
+            return (const void *)(slot - tag);
+    }
+    return NULL;
 }
 
 /** Lock an entry without waiting. NULL: it is absent or locked, or the table is changing. */

@@ -92,6 +92,9 @@ enum payload_ties_verdict {
 enum payload_ties_verdict payload_ties_place(const struct payload_ties_source *source,
                                              uint64_t series, int64_t arrival_ns, struct line *row);
 
+/** Load these series into the processor's cache together, before their rows are placed. */
+void payload_ties_fetch(struct payload_ties *ties, const uint64_t *series, uint32_t count);
+
 /** What payload_ties_place() would return for a row at this time. */
 enum payload_ties_verdict payload_ties_check(const struct payload_ties_source *source,
                                              uint64_t series, int64_t arrival_ns, int64_t time_ns);

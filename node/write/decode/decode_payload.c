@@ -168,6 +168,21 @@ static enum err put_fitted(struct ingest_request *request, struct decode_payload
 
 /* ---- The decoder --------------------------------------------------------------------------- */
 
+void decode_payload_fetch(struct ingest *ingest, struct payload *payload, struct payload_ties *ties,
+                          const struct slice *topics, uint32_t count)
+{
+    struct payload_memo memos[PAYLOAD_RUN_MAX];
+    uint64_t tied[PAYLOAD_RUN_MAX];
+
+    count = payload_cache_fetch(payload, topics, count, memos);
+    for (uint32_t i = 0; i < count; i++) {
+        ingest_series_fetch(ingest, memos[i].series_tag);
+        tied[i] = memos[i].ties_series;
+    }
+    if (ties != NULL)
+        payload_ties_fetch(ties, tied, count);
+}
+
 enum err decode_payload_put(struct ingest_request *request, struct decode_payload_rows *rows)
 {
     ingest_begin_rows(request);

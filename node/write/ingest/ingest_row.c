@@ -82,6 +82,11 @@ struct cached_series *ingest_series_by_tag(struct ingest_request *request, uint6
                                                                                            : NULL;
 }
 
+void ingest_series_fetch(struct ingest *ingest, uint64_t tag)
+{
+    __builtin_prefetch(series_cache_by_tag(&ingest->cache, tag), 1);
+}
+
 static enum err find_series(struct ingest_request *request, const struct line *row,
                             struct cached_series **ret_series)
 {
