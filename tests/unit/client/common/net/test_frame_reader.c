@@ -232,3 +232,44 @@ Test(frame_reader, keeps_a_payload_by_reference_or_by_copy)
     buf_unref(same);
     buf_unref(copy);
 }
+
+static struct frame_reader run_reader;
+
+/* Notes the size of each run, where frame() notes that of each payload. */
+static enum err take_run(void *arg, const struct frame_header *header, const uint8_t *bytes,
+                         struct buf *payload)
+{
+    struct seen *seen = arg;
+    struct slice payloads[3];
+    uint32_t count = frame_reader_take_run(&run_reader, payloads, 3);
+
+    (void)bytes, (void)payload;
+    for (uint32_t i = 0; i < count; i++) {
+        cr_assert_eq(payloads[i].size, 5);
+        cr_assert_eq((uint8_t)payloads[i].data[4], byte_of(header->type, 4));
+    }
+    seen->sizes[seen->count++] = 1 + count;
+    return ERR_OK;
+}
+
+Test(frame_reader, a_run_has_only_intact_frames_of_one_type_with_consecutive_requests)
+{
+    static const struct {
+        uint16_t type;
+        uint64_t request;
+    } frames[] = {{60, 1}, {60, 2}, {60, 3},          {60, 4}, {60, 5}, {60, 7},
+                  {60, 8}, {4, 9},  {60, UINT64_MAX}, {60, 0}, {60, 1}, {60, 2}};
+    struct bytes bytes = {0};
+    struct seen seen = {0};
+
+    for (size_t i = 0; i < sizeof frames / sizeof *frames; i++)
+        put(&bytes, frames[i].type, 0, frames[i].request, 0, 5);
+    bytes.data[bytes.size - 1] ^= 1;
+    run_reader.payload_max = 100;
+    cr_assert_eq(frame_reader_feed(&run_reader, bytes.data, bytes.size, take_run, &seen),
+                 ERR_CORRUPT);
+    cr_assert_eq(seen.count, 6);
+    cr_assert_arr_eq(seen.sizes, ((uint32_t[]){4, 1, 2, 1, 1, 2}), 6 * sizeof(uint32_t));
+    frame_reader_fini(&run_reader);
+    bytes_fini(&bytes);
+}
