@@ -62,6 +62,8 @@ struct shard_rows {
     uint32_t rows_before;    /* Rows of the previous batch. */
     uint32_t members_before; /* Its series. */
     const char *table_key;   /* Of the last row in the builder; only its address is used. */
+    struct block_run run;    /* What is left of the builder's run, for rows of `layout`. */
+    uint64_t layout;
     uint64_t first_ns;
     size_t bytes;
     uint64_t in_flight; /* Rows of its batches that were not reported to rows_completed(). */
@@ -162,6 +164,7 @@ static void begin_batch(struct rows *rows, struct shard_rows *shard)
 {
     shard->member_count = shard->key_bytes = shard->fresh_count = 0;
     shard->batch++;
+    shard->run.rows = 0;
     rows->bytes -= shard->bytes;
     shard->bytes = 0;
 }
@@ -402,6 +405,7 @@ static enum err put_row(struct rows *rows, struct shard_rows *shard, const struc
     uint32_t at;
     enum err err = ERR_OK;
 
+    shard->run.rows = 0;
     if (!shard->builder)
         err = block_builder_new(&shard->builder);
     if (err == ERR_OK)
@@ -491,13 +495,22 @@ static inline bool add_similar_row(struct rows *rows, struct shard_rows *shard,
     uint32_t place = is_new ? shard->member_count : series->place, at = count_rows(shard);
     uint32_t id = atomic_load_explicit(&series->id, memory_order_relaxed);
 
-    if (is_new && (place == shard->member_capacity || shard->key_bytes >= FORGOTTEN_IDS_KEY_BYTES))
+    if (is_new && (id == BLOCK_ID_NONE || place == shard->member_capacity ||
+                   shard->key_bytes >= FORGOTTEN_IDS_KEY_BYTES))
         return false;
     if (row->table_key.data != shard->table_key || at + 1 >= rows->options.batch_rows ||
-        (rows->options.keep_tags && at == shard->tag_capacity) ||
-        !block_builder_similar_row(shard->builder, place, id, row->time_ns, row->numbers,
-                                   (uint32_t)row->count))
+        (rows->options.keep_tags && at == shard->tag_capacity))
         return false;
+    if (shard->run.rows == 0 || row->layout == 0 || row->layout != shard->layout) {
+        shard->run =
+            block_builder_begin_run(shard->builder, place, id, row->numbers, (uint32_t)row->count);
+        shard->layout = row->layout;
+    }
+    if (shard->run.rows == 0 || place >= shard->run.series_end)
+        return false;
+    shard->run.rows--;
+    block_builder_run_row(shard->builder, place, id, row->time_ns, row->numbers,
+                          (uint32_t)row->count);
     if (is_new)
         add_member(shard, series, id);
     note_row(rows, shard, at, row);
@@ -510,8 +523,8 @@ static enum err drain(struct rows *rows)
     struct queue *queue = &rows->queue;
     uint32_t shards[QUEUE_ROWS];
 
-    /* These loads miss the cache, and a tight loop lets them overlap. Prefetches in their place
-     * measured slower: the rows still waited for their series. */
+    /* The prefetch of rows_queue() is not enough: rows still wait for their series. A tight loop
+     * lets those cache misses overlap. */
     for (uint32_t i = queue->first; i < queue->end; i++)
         shards[i] = queue->rows[i].series->shard;
     for (; queue->first < queue->end; queue->first++) {
@@ -553,6 +566,7 @@ enum err rows_queue(struct rows *rows, struct series *series, const struct table
     struct queue *queue = &rows->queue;
     enum err err = ERR_OK;
 
+    __builtin_prefetch(series, 1);
     if (count > QUEUE_FIELDS)
         return rows_add(rows, series, table, time_ns, fields, count, tag);
     pthread_mutex_lock(&rows->mutex);

@@ -101,7 +101,7 @@ static void sort_by_digit(const uint64_t *from, uint32_t count, unsigned shift, 
 
 uint64_t *radix_sort_pairs(uint64_t *pairs, uint32_t count, uint64_t *spare)
 {
-    unsigned bits = count >> DIGIT_BITS_MAX > 0 ? DIGIT_BITS_MAX : DIGIT_BITS_MIN;
+    unsigned bits = DIGIT_BITS_MIN;
     unsigned width, passes;
     uint32_t varying = 0;
     bool descends = false;
@@ -116,6 +116,8 @@ uint64_t *radix_sort_pairs(uint64_t *pairs, uint32_t count, uint64_t *spare)
     }
     if (!descends)
         return pairs;
+    while (bits < DIGIT_BITS_MAX && count >> bits > 1) /* No more counters than pairs. */
+        bits++;
     width = 32 - (unsigned)__builtin_clz(varying);
     passes = (width + bits - 1) / bits;
     bits = (width + passes - 1) / passes;
