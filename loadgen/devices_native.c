@@ -110,19 +110,25 @@ static void put_binary(struct devices *devices, uint64_t number)
     size_t start = begin_frame(&devices->out);
     const int16_t *value = batch->values;
     bool is_integer = scribe->is_integer;
-    char suffix[SCRIBE_SERIES_MAX];
+    char copy[SCRIBE_SERIES_MAX];
     int64_t previous_ns = 0;
     uint8_t *at;
 
     put_binary_header(devices);
     at = bytes_add(&devices->out,
-                   count * (BINARY_ROW_EXTRA_MAX + sizeof suffix + field_count * sizeof(uint64_t)));
+                   count * (BINARY_ROW_EXTRA_MAX + sizeof copy + field_count * sizeof(uint64_t)));
     if (at == NULL)
         return;
     for (uint32_t i = 0; i < count; i++) {
+        char *suffix = (char *)at + 1;
         size_t size = (size_t)(scribe_put_series_rest(scribe, batch->series[i], suffix) - suffix);
 
-        at = binary_rows_put_row(at, (struct slice){suffix, size}, batch->times_ns[i], previous_ns);
+        /* The size of a short suffix takes one byte, so that suffix is in its place already. */
+        if (size < 0x80)
+            at = binary_rows_put_around(at, size, batch->times_ns[i], previous_ns);
+        else
+            at = binary_rows_put_row(at, (struct slice){memcpy(copy, suffix, size), size},
+                                     batch->times_ns[i], previous_ns);
         previous_ns = batch->times_ns[i];
         for (uint32_t f = 0; f < field_count; f++, value++)
             at = binary_rows_put_value(at, is_integer ? (uint64_t)*value

@@ -55,6 +55,14 @@ static inline uint8_t *binary_rows_put_row(uint8_t *out, struct slice suffix, in
     return varint_put(out + suffix.size, zigzag((uint64_t)time - (uint64_t)previous_time));
 }
 
+/** The same for a suffix of under 128 bytes, which the caller has written from out[1] on. */
+static inline uint8_t *binary_rows_put_around(uint8_t *out, size_t suffix_size, int64_t time,
+                                              int64_t previous_time)
+{
+    *out = (uint8_t)suffix_size;
+    return varint_put(out + 1 + suffix_size, zigzag((uint64_t)time - (uint64_t)previous_time));
+}
+
 static inline uint8_t *binary_rows_put_value(uint8_t *out, uint64_t bits)
 {
     memcpy(out, &bits, sizeof bits);
