@@ -4,10 +4,11 @@
     report.py                   build the release, measure every section, and write the three files
     report.py --resume          the same, but only the sections that lack a result for this commit
     report.py --only NAME...    measure these sections again, and keep the results of the others
+    report.py --transactions    measure only those, and replace only their passages; needs no peer or saved result
     report.py --render          write the files from the saved results, without measuring
     report.py --trial BIN DIR   try any of the above with short runs and the programs in BIN; write only into DIR
 
-The sections take about 20 minutes, and need an idle machine. They write below $TMPDIR, so put that on the disk to be
+The sections take about 25 minutes, and need an idle machine. They write below $TMPDIR, so put that on the disk to be
 measured. The results and the output of each section stay in build/bench. tests/bench/README.md has the details.
 """
 import argparse
@@ -98,11 +99,13 @@ def saved(results: pathlib.Path, section: str) -> dict[str, Any]:
 def measure(options: argparse.Namespace, programs: pathlib.Path, results: pathlib.Path) -> None:
     """Write results/NAME.json for each section that succeeds."""
     size = TRIAL_SIZE if options.trial else SIZE
-    setup: Setup = {"commit": "trial" if options.trial else clean_commit(), "peers": peer_versions(),
+    setup: Setup = {"commit": "trial" if options.trial else clean_commit(),
+                    "peers": {} if options.transactions else peer_versions(),
                     "recordings": bool(options.recordings), **machine(), **size}
+    targets = ["millraced", "millrace_cli", "millrace-loadgen"] if options.transactions else ["programs"]
     if not options.trial and not (
             run_logged(["cmake", "--preset", "release"], results / "configure.out")
-            and run_logged(["cmake", "--build", "--preset", "release", "--target", "programs"], results / "build.out")):
+            and run_logged(["cmake", "--build", "--preset", "release", "--target", *targets], results / "build.out")):
         sys.exit(1)
     setup["release"] = output_of(programs / "millraced", "--version").split()[1]
     sections = [name for name in options.only or SECTIONS
@@ -121,6 +124,21 @@ def measure(options: argparse.Namespace, programs: pathlib.Path, results: pathli
                 {"setup": setup, "date": time.strftime("%F", time.gmtime()), "figures": json.load(figures)}, indent=2))
 
 
+def write(texts: dict[str, str], results: pathlib.Path, trial: bool) -> None:
+    for path, text in texts.items():
+        file = results / pathlib.Path(path).name if trial else ROOT / path
+        file.write_text(text)
+        print(f"wrote {file}")
+
+
+def render_transactions(results: pathlib.Path, trial: bool) -> None:
+    if not (found := saved(results, report_page.TRANSACTIONS)):
+        sys.exit("Nothing was written, since the measurement failed.")
+    passages = report_page.Transactions(dict(found["setup"], date=found["date"]), found["figures"])
+    write({PAGE: passages.page((ROOT / PAGE).read_text()), README: passages.readme((ROOT / README).read_text())},
+          results, trial)
+
+
 def render(results: pathlib.Path, trial: bool) -> None:
     found = {name: saved(results, name) for name in SECTIONS}
     if missing := [name for name in SECTIONS if not found[name]]:
@@ -135,11 +153,8 @@ def render(results: pathlib.Path, trial: bool) -> None:
         sys.exit(f"The results in {results} are those of a trial: measure again.")
     report = report_page.Report(dict(first["setup"], date=first["date"]),
                                 {name: result["figures"] for name, result in found.items()})
-    texts = {PAGE: report.page(), QUERIES: report.queries_csv(), README: report.readme((ROOT / README).read_text())}
-    for path, text in texts.items():
-        file = results / pathlib.Path(path).name if trial else ROOT / path
-        file.write_text(text)
-        print(f"wrote {file}")
+    write({PAGE: report.page(), QUERIES: report.queries_csv(), README: report.readme((ROOT / README).read_text())},
+          results, trial)
 
 
 def main() -> None:
@@ -151,6 +166,7 @@ def main() -> None:
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--resume", action="store_true")
     mode.add_argument("--only", nargs="+", choices=SECTIONS, metavar="NAME", help=", ".join(SECTIONS))
+    mode.add_argument("--transactions", action="store_true")
     mode.add_argument("--render", action="store_true")
     parser.add_argument("--trial", nargs=2, type=path, metavar=("BIN", "DIR"))
     parser.add_argument("--peers", type=path, metavar="DIR", help="look for the peers' programs here, before PATH")
@@ -163,9 +179,11 @@ def main() -> None:
     os.environ["PATH"] = os.pathsep.join(str(part) for part in (options.peers, os.environ["PATH"], "/usr/sbin") if part)
     programs, results = options.trial or (ROOT / "build/release/bin", ROOT / "build/bench")
     results.mkdir(parents=True, exist_ok=True)
+    if options.transactions:
+        options.only = [report_page.TRANSACTIONS]
     if not options.render:
         measure(options, programs, results)
-    render(results, bool(options.trial))
+    (render_transactions if options.transactions else render)(results, bool(options.trial))
 
 
 if __name__ == "__main__":

@@ -49,15 +49,18 @@ PEERS = {
 TITLES = {OWN: "Millrace", **{name: peer.title for name, peer in PEERS.items()}}
 QUERY_PEERS = ("victoria", "prometheus", "influxdb", "duckdb")
 
-MESSAGES = "--protocol messages --workload sensors --series 10000 --connections 64"
 POSTS = "--protocol http --connections 4 --batch 1000"
 DEVICES = "--protocol mqtt --workload devices --connections 64"
-PIPELINED = Workload("Transactions, 500 in flight", f"{MESSAGES} --in-flight 500 --batch 100")
+HEADLINE = Workload("Native messages, 500 in flight", "--benchmark")
+TRANSACTIONS = "transactions"  # This section needs no peer, and can be measured and replaced by itself.
 
 # By section: its peers and its workloads.
 WRITES: dict[str, tuple[Sequence[str], list[Workload]]] = {
-    "native": ((), [PIPELINED, Workload("Transactions, one in flight", MESSAGES),
-                    Workload("C library, ten fields", "--workload rows")]),
+    TRANSACTIONS: ((), [HEADLINE, Workload("The same as text", "--benchmark --text-rows"),
+                        Workload("`millrace_messages_send()`", "--benchmark --protocol library-messages"),
+                        Workload("MQTT, 1,000 in flight", "--benchmark --protocol mqtt"),
+                        Workload("Native messages, one in flight", "--benchmark --in-flight 1"),
+                        Workload("C library, batches of ten fields", "--workload rows")]),
     "http": (("victoria", "influxdb"), [
         Workload("HTTP, ten-field batches", f"{POSTS} --workload rows --series 1000"),
         Workload("HTTP, one-field batches", f"{POSTS} --workload sensors --series 10000"),
@@ -154,9 +157,69 @@ def extremes(contests: Sequence[Contest]) -> Table:
     return [contest.row() for contest in found[:1] + found[1:][-1:]]
 
 
+def past_first_seal(seconds: int, warmup: int) -> tuple[int, int]:
+    """The duration and the warm-up of the transactions. At the page's size, they are those of --benchmark."""
+    return 2 * seconds, seconds + warmup
+
+
+def replaced(text: str, pattern: str, passage: str, path: str) -> str:
+    text, count = re.subn(pattern, lambda _: passage, text, flags=re.DOTALL)
+    if count != 1:
+        raise SystemExit(f"{path} has {count} passages on transactions instead of one: restore it, or measure it all.")
+    return text
+
+
+class Transactions:
+    """The passages on the section TRANSACTIONS. They name their own commit and machine."""
+
+    def __init__(self, setup: dict[str, Any], figures: dict[str, Any]) -> None:
+        self.setup, self.summaries = setup, {title: servers[OWN] for title, servers in figures.items()}
+        self.target = f"{self.summaries[HEADLINE.title]['target_rows_per_s'] / 1e6:g} million"
+
+    def table(self) -> Table:
+        rows = [["Workload", "Rows", "Slowest second", "P99", "Longest wait", "Options of `millrace-loadgen`"]]
+        for title, flags in WRITES[TRANSACTIONS][1]:
+            found = self.summaries[title]
+            rows.append([title, rate(found["acknowledged_rows_per_s"]), rate(found["slowest_second_rows_per_s"]),
+                         *(ms(found["latency_us"][key] / 1e3) for key in ("p99", "max")), f"`{flags}`"])
+        return rows
+
+    def section(self) -> list[Block]:
+        setup = self.setup
+        seconds, warmup = past_first_seal(setup["seconds"], setup["warmup"])
+        return [
+            "## Transactions",
+            f"""A transaction is a [message](../write/c-library.md#single-row-messages) of one row with one value, which
+            is acknowledged on its own after an fsync on two of three nodes. The target is {self.target} a second. These
+            figures are of commit {setup['commit']} (release {setup['release']}), on {setup['date']}, with
+            {setup['cores']} ({setup['processor']}). Each workload runs on a new site for {seconds} s, after a warm-up
+            of {warmup} s that outlasts the wait for the first seal. Every row is then read back.""",
+            self.table(),
+            """The load generator's own 64 connections send the messages to 10,000 series. With 500 in flight on each,
+            one system call sends up to 100, as binary rows or as the text that earlier releases take. With one in
+            flight, each message waits for a whole commit. `millrace_messages_send()` is called by one thread, with
+            32,000 in flight. The last workload is not made of transactions: two clients send batches of 10,000 rows to
+            100,000 series, and each row has ten values."""]
+
+    def headline(self) -> str:
+        setup, found = self.setup, self.summaries[HEADLINE.title]
+        return f"""The target is {self.target} transactions a second. A transaction is one row, acknowledged by itself
+            after an fsync on a quorum. At commit {setup['commit']}, three nodes that share {setup['cores']}
+            ({setup['processor']}) with their clients reach **{rate(found['acknowledged_rows_per_s'])}**, with TLS and
+            while they seal. `millrace-loadgen {HEADLINE.flags}` runs the same load on your site."""
+
+    def page(self, text: str) -> str:
+        return replaced(text, r"(?<=\n)## Transactions\n.*?(?=\n## )", markdown(self.section()), "The benchmark page")
+
+    def readme(self, text: str) -> str:
+        return replaced(text, rf"(?<={re.escape(BEGIN)}\n\n)The target is .*?\n(?=\n)", markdown([self.headline()]),
+                        "README.md")
+
+
 class Report:
     def __init__(self, setup: dict[str, Any], figures: dict[str, Any]) -> None:
         self.setup, self.figures = setup, figures
+        self.transactions = Transactions(setup, figures[TRANSACTIONS])
         self.queries = {(load, name): servers for load in LOADS for name, servers in figures[load].items()}
 
     # ---- Figures -----------------------------------------------------------------------------------------------------
@@ -205,10 +268,10 @@ class Report:
         return [
             "# Benchmarks",
             f"""`tests/bench/report.py` generated this page from the release build of commit {setup['commit']} (release
-            {setup['release']}) on {setup['date']}. The machine has {setup['cores']} ({setup['processor']}),
-            {setup['memory']} of memory, {setup['file_system']} and {setup['system']}. All nodes and the load generator
-            share it, so no figure includes a network. To measure your own hardware, see
-            [Load testing](../operate/load-testing.md).""",
+            {setup['release']}) on {setup['date']}, except where a section names another. The machine has
+            {setup['cores']} ({setup['processor']}), {setup['memory']} of memory, {setup['file_system']} and
+            {setup['system']}. All nodes and the load generator share it, so no figure includes a network. To measure
+            your own hardware, see [Load testing](../operate/load-testing.md).""",
             f"""Millrace runs as a site from `millrace init`, with default settings. Its clients use TLS, verify the
             certificate and send a token. The peers are {self.versions()}. Each is a single node without TLS or
             authentication. In the source tree, `tests/bench/README.md` lists their settings.""",
@@ -227,7 +290,7 @@ class Report:
 
     def writes(self) -> list[Block]:
         return [
-            "## Writes",
+            "## Writes beside other servers",
             f"""Each workload runs on a new server for {self.setup['seconds']} s, after a warm-up of
             {self.setup['warmup']} s. Rates count acknowledged values, and P99 is the latency of a request or message.
             Afterward, every row is read back from Millrace, and the values in the other databases are counted. An
@@ -236,12 +299,6 @@ class Report:
              ["Millrace, three nodes", "after an fsync on two nodes"],
              *([PEERS[name].title, PEERS[name].acknowledges] for name in self.present(list(PEERS))
                if PEERS[name].acknowledges)],
-            "### Native protocol",
-            """A transaction is a [message](../write/c-library.md#single-row-messages) of one row with one value, which
-            is acknowledged on its own. 64 connections send them to 10,000 series. With 500 in flight on each, one
-            system call sends up to 100. With one in flight, each message waits for a whole commit. The last workload
-            sends batches of 10,000 rows to 100,000 series, from two connections.""",
-            self.write_table("native"),
             "### HTTP",
             """All servers receive the same line protocol. Batches have 1,000 lines and come from four connections.
             Single lines have one field and come from 64. The one-field batches have 10,000 series, and the others
@@ -344,8 +401,8 @@ class Report:
             day then takes more than the table shows."""]
 
     def page(self) -> str:
-        return markdown([*self.environment(), *self.writes(), *self.failover(), *self.quiet_site(),
-                         *self.query_times(), *self.disk_space()])
+        return markdown([*self.environment(), *self.transactions.section(), *self.writes(), *self.failover(),
+                         *self.quiet_site(), *self.query_times(), *self.disk_space()])
 
     def queries_csv(self) -> str:
         text = io.StringIO()
@@ -362,8 +419,6 @@ class Report:
         queries = ranked(self.query_contests())
         won, _, lost = self.score([contest.ratio() for contest in queries])
         rows = [["Workload", "Millrace", "Best peer"],
-                *([contest.title, contest.texts[OWN], ""] for contest in self.write_contests("native")
-                  if contest.title == PIPELINED.title),
                 *extremes(self.write_contests("http")), *extremes(self.write_contests("mqtt"))]
         if queries:
             rows += [[f"{len(self.queries)} queries, one node", f"faster in {won}", f"faster in {lost}"],
@@ -377,9 +432,11 @@ class Report:
         if text.count(BEGIN) != 1 or text.count(END) != 1:
             raise SystemExit(f"README.md needs each of these lines once:\n{BEGIN}\n{END}")
         table = markdown([
+            self.transactions.headline(),
             f"""In the [benchmarks](docs/reference/benchmarks.md) of commit {self.setup['commit']}, three nodes and
             their clients share {self.setup['cores']}, with TLS and an fsync on a quorum. The peers are
             {self.versions()}, each on one node without TLS. VictoriaMetrics and mosquitto acknowledge without an fsync.
-            Rates count values. For HTTP and MQTT, the table shows Millrace's best and worst comparison.""",
+            Rates count values, so ten-field batches have a tenth as many rows. For HTTP and MQTT, the table shows
+            Millrace's best and worst comparison.""",
             self.summary()])
         return f"{text[:text.index(BEGIN)]}{BEGIN}\n\n{table}\n{text[text.index(END):]}"

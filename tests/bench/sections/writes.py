@@ -15,7 +15,7 @@ from bench_mqtt import mosquitto
 from harness import TIMEOUT, must, run, wait_until
 from peers.usage import memory_mib, usage_of
 from queries.servers import Request, Server
-from report_page import FAULTS, OWN, WRITES
+from report_page import FAULTS, OWN, TRANSACTIONS, WRITES, past_first_seal
 
 from .servers import Plan, installed, managed_site, new_server
 
@@ -67,6 +67,9 @@ def rate_of(plan: Plan, name: str, flags: str) -> Figures:
 def rates(section: str, plan: Plan) -> Figures:
     """The generator's summary by workload and server."""
     peers, workloads = WRITES[section]
+    if section == TRANSACTIONS:
+        seconds, warmup = past_first_seal(plan.seconds, plan.warmup)
+        plan = plan._replace(seconds=seconds, warmup=warmup)
     return {workload.title: {name: rate_of(plan, name, workload.flags) for name in (OWN, *installed(*peers))}
             for workload in workloads}
 

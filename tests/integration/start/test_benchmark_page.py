@@ -1,0 +1,41 @@
+"""New figures of transactions replace their passages in the benchmark page and the README, and nothing else."""
+import importlib
+
+import pytest
+
+import check_figures
+from harness import ROOT
+
+SETUP = {"commit": "0123abcd", "release": "9.9.9", "date": "2030-01-01", "cores": "7 cores", "processor": "Chip 3000",
+         "seconds": 10, "warmup": 2}
+SUMMARY = {"acknowledged_rows_per_s": 1_234_567, "slowest_second_rows_per_s": 777_000, "target_rows_per_s": 1_200_000,
+           "latency_us": {"p99": 55_000, "max": 99_000}}
+
+
+@pytest.fixture
+def passages(monkeypatch):
+    monkeypatch.syspath_prepend(ROOT / "tests/bench")
+    page = importlib.import_module("report_page")
+    return page.Transactions(SETUP, {title: {page.OWN: SUMMARY} for title, _ in page.WRITES[page.TRANSACTIONS][1]})
+
+
+def test_only_the_passages_on_transactions_change(passages, tmp_path):
+    old_page, old_readme = (ROOT / check_figures.PAGE).read_text(), (ROOT / "README.md").read_text()
+    page, readme = passages.page(old_page), passages.readme(old_readme)
+    assert (passages.page(page), passages.readme(readme)) == (page, readme)
+    for old, new, start, end in ((old_page, page, "## Transactions", "## Writes"),
+                                 (old_readme, readme, "The target is", "In the [benchmarks]")):
+        assert (old.split(start)[0], old.split(end)[1]) == (new.split(start)[0], new.split(end)[1])
+    assert "| `millrace_messages_send()` | 1.23 M/s | 777 k/s | 55 ms | 99 ms | `--benchmark --protocol library" in page
+    assert "for 20 s, after a warm-up of 12 s" in " ".join(page.split())
+    for words in "1.2 million", "**1.23 M/s**", "7 cores (Chip 3000)", "`millrace-loadgen --benchmark`":
+        assert words in " ".join(readme.split())
+    (tmp_path / check_figures.PAGE).parent.mkdir(parents=True)
+    (tmp_path / check_figures.PAGE).write_text(page)
+    (tmp_path / "README.md").write_text(readme)
+    assert check_figures.check(tmp_path, tmp_path) == (2, [])
+
+
+def test_a_page_without_the_passage_is_an_error(passages):
+    with pytest.raises(SystemExit, match="has 0 passages"):
+        passages.page("# Benchmarks\n")
