@@ -24,6 +24,7 @@
 #include "node/site/settings/site_settings_check.h"
 #include "node/worker/memory.h"
 #include "node/worker/memory_watch.h"
+#include "node/worker/worker.h"
 #include "node/write/mqtt/mqtt_login.h"
 #include "storage/base/cpu.h"
 #include "storage/base/log_line.h"
@@ -244,20 +245,18 @@ static int run_once(struct service *service, struct options *options,
 
 static int run(struct service *service, struct options *options, const struct arguments *arguments)
 {
-    char threads[16];
     bool rejoin = arguments->rejoin;
     bool again;
     int code;
 
-    /* One thread more than the turnstile lets in, for when a long job steps aside. */
-    (void)snprintf(threads, sizeof threads, "%u", options->pool_threads + 1);
     turnstile_open(options->pool_threads);
-    (void)setenv("UV_THREADPOOL_SIZE", threads, 1);
     memory_open(budget_divided(options));
     admission_set_memory(memory_budget(BUDGET_CONNECTIONS) + options->memory.connections);
     segment_cache_limit(SEGMENT_CACHE_DIRECTORIES, memory_budget(BUDGET_SEGMENTS));
     log_info("memory.limit is %llu MiB", (unsigned long long)(options->memory.limit >> 20));
-    if (memory_watch_start(budget_resident(options)) != ERR_OK) {
+    /* One thread more than the turnstile lets in, for when a long job steps aside. */
+    if (worker_pool_start(options->pool_threads + 1) != ERR_OK ||
+        memory_watch_start(budget_resident(options)) != ERR_OK) {
         log_error("%s", err_detail());
         return EXIT_FAILURE;
     }

@@ -1,5 +1,6 @@
 #include "node/worker/worker.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -122,6 +123,48 @@ void worker_empty_mail(struct worker *worker)
 }
 
 /* ---- The pool ------------------------------------------------------------------------------ */
+
+struct pool_naming {
+    uv_work_t work;
+    uv_barrier_t *all_named; /* Borrowed. Waiting for it makes each thread take only one name. */
+    char name[THREAD_NAME_MAX];
+};
+
+static void name_pool_thread(uv_work_t *work)
+{
+    struct pool_naming *naming = CONTAINER_OF(work, struct pool_naming, work);
+
+    (void)pthread_setname_np(pthread_self(), naming->name);
+    (void)uv_barrier_wait(naming->all_named);
+}
+
+/* libuv's threads inherit the name of the thread that first uses them, so a profile would count
+ * seals as the time of a worker. */
+enum err worker_pool_start(uint32_t count)
+{
+    struct pool_naming *namings = calloc(count, sizeof *namings);
+    uv_barrier_t all_named;
+    uv_loop_t loop;
+    char size[16];
+
+    (void)snprintf(size, sizeof size, "%u", count);
+    if (namings == NULL || setenv("UV_THREADPOOL_SIZE", size, 1) != 0 || uv_loop_init(&loop) != 0) {
+        free(namings);
+        return err_set(ERR_NO_MEMORY, "no memory or no file descriptors to start %u pool threads",
+                       count);
+    }
+    CHECK(uv_barrier_init(&all_named, count) == 0);
+    for (uint32_t i = 0; i < count; i++) {
+        namings[i].all_named = &all_named;
+        (void)snprintf(namings[i].name, sizeof namings[i].name, "pool-%u", i);
+        CHECK(uv_queue_work(&loop, &namings[i].work, name_pool_thread, NULL) == 0);
+    }
+    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    CHECK(uv_loop_close(&loop) == 0);
+    uv_barrier_destroy(&all_named);
+    free(namings);
+    return ERR_OK;
+}
 
 static void pool_run(uv_work_t *work)
 {

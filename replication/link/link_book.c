@@ -146,8 +146,10 @@ static void *look_up(void *arg)
     struct link_book *book = page->book; /* The page may be reused once the lookup has ended. */
     struct addresses found = {0};
     struct addrinfo *results = NULL;
-    int status = getaddrinfo(page->name.host, NULL, &hints, &results);
+    int status;
 
+    (void)pthread_setname_np(pthread_self(), "lookup");
+    status = getaddrinfo(page->name.host, NULL, &hints, &results);
     for (const struct addrinfo *at = results; status == 0 && at != NULL; at = at->ai_next) {
         struct sockaddr_storage address = {0};
 

@@ -70,6 +70,7 @@ static void *reader_main(void *arg)
     const struct disk *disk = log->options.disk;
     struct window *window;
 
+    (void)pthread_setname_np(pthread_self(), "log-reader");
     for (uint32_t i = 0; i < log->file_count; i++) {
         const struct log_part *part = &log->files[i]->part;
 
