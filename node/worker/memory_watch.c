@@ -11,6 +11,7 @@
 #include "node/worker/memory.h"
 #include "node/worker/spill.h"
 #include "storage/base/clk.h"
+#include "storage/base/huge_kept.h"
 #include "storage/base/log_line.h"
 
 enum {
@@ -70,6 +71,7 @@ static uint64_t check_memory(void)
     struct resident resident = measure();
 
     spill_tidy(resident.all > limit / 8 * 5);
+    (void)huge_kept_tidy(resident.all > 0 && resident.all <= limit / 8 * 5, clk_coarse_ms());
     if (resident.all > limit / 8 * 5) {
         (void)mallctl("arena.4096.purge", NULL, NULL, NULL, 0); /* MALLCTL_ARENAS_ALL. */
         resident = measure();
@@ -141,4 +143,5 @@ void memory_watch_stop(void)
     if (watch.statm >= 0)
         (void)close(watch.statm);
     spill_tidy(false);
+    (void)huge_kept_tidy(false, clk_coarse_ms());
 }

@@ -1,7 +1,7 @@
 /*
  * memory_watch.h - a thread that keeps the resident memory of the process below memory.limit.
  *
- *     above 10/16 of the limit   the allocator returns its free pages to the kernel
+ *     above 10/16 of the limit   free pages and kept scratch memory go back to the kernel
  *     above 11/16                memory is tight: caches stay within their budgets
  *     above 13/16                memory is short: writes and large queries wait
  *

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/base/huge_kept.h"
 #include "storage/base/integers.h"
 #include "storage/codec/column_string.h"
 #include "storage/compaction/merge_hidden.h"
@@ -121,21 +122,9 @@ static void free_stages(struct merge_stages *stages)
 void merge_stage_fini(struct merge_stages *stages)
 {
     free_stages(stages);
-    free(stages->memory);
+    huge_kept_release(&stages->scratch);
     free(stages->buckets);
     free(stages->sorted);
-}
-
-/* The kernel would have to zero new pages for each seal. The allocator keeps freed ones for a few
- * seconds, unless memory is short (node/worker/memory_watch.h), so the next seal can use them. */
-static bool reserve_memory(struct merge_stages *stages, size_t size)
-{
-    if (size <= stages->memory_size)
-        return true;
-    free(stages->memory);
-    stages->memory = huge_alloc(size);
-    stages->memory_size = stages->memory != NULL ? size : 0;
-    return stages->memory != NULL;
 }
 
 /* Reserve memory for all stages, and give each its part. */
@@ -152,9 +141,9 @@ static enum err make_room(struct merge_stages *stages)
     size = (words + 1) * sizeof *next_row + tags * sizeof *next_tag;
     if (tags > 0 && stages->sorted == NULL)
         stages->sorted = malloc(BUCKET_WORDS * sizeof *stages->sorted);
-    if ((tags > 0 && stages->sorted == NULL) || !reserve_memory(stages, size))
+    if ((tags > 0 && stages->sorted == NULL) || !huge_kept_reserve(&stages->scratch, size))
         return err_set(ERR_NO_MEMORY, "a slice of %zu bytes", size);
-    next_row = stages->memory;
+    next_row = stages->scratch.bytes;
     next_tag = (uint16_t *)(next_row + words);
     for (uint32_t i = 0; i < stages->count; i++) {
         struct merge_stage *stage = &stages->stages[i];

@@ -39,9 +39,8 @@ struct merge_stage {
 
 /** A zeroed struct is valid. */
 struct merge_stages {
-    void *memory; /* Owned: rows and tags of all stages; kept from one slice to the next. */
-    size_t memory_size;
-    struct merge_stage *stages; /* Owned: for the plan's tables from place `first` on. */
+    struct huge_scratch scratch; /* Rows and tags of all stages; kept from one slice to the next. */
+    struct merge_stage *stages;  /* Owned: for the plan's tables from place `first` on. */
     uint32_t first, count;
     struct key_index by_key; /* The table numbers of the stages, by their table keys. */
     /* Owned. By position: where the series' next row goes, or its bucket's number until that is
