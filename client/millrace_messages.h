@@ -18,7 +18,8 @@
  * ORDER          Rows that are in flight at the same time may be stored in any order.
  * THREADS        Any number of threads may call these functions at once, except during
  *                millrace_messages_close(). After a failed call, millrace_last_error(NULL) on the
- *                same thread returns the reason.
+ *                same thread returns the reason. A row is encoded on the caller's thread, which
+ *                needs up to 64 KiB of stack for that.
  * MEMORY         bytes_max limits the rows and the results that have not been collected. The names
  *                of series are kept until millrace_messages_close().
  */

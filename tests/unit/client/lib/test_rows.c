@@ -266,7 +266,7 @@ Test(rows, can_wait_only_while_earlier_rows_of_their_shard_are_in_flight)
         cr_assert_eq(writer.batches.count, 3);
         cr_assert_eq(writer.batches.last->rows, 10);
 
-        /* A batch may be answered in parts. */
+        /* A batch may complete in parts. */
         cr_assert_eq(put(&writer, queued, 0, &field, 1), ERR_OK);
         rows_completed(writer.rows, shard, 4);
         cr_assert_eq(writer.batches.count, 3);
