@@ -99,6 +99,13 @@ tests:
       - {series: 'millrace_ingest_refused_requests_total{job="millrace", site="steady"}', values: '0x10 7x1590'}
       - {series: 'millrace_ingest_rejected_rows_total{job="millrace", site="steady"}', values: '0x10 7x1590'}
       - {series: 'millrace_raft_elections_total{job="millrace", site="steady"}', values: '0x10 5x1590'}
+      - {series: 'millrace_raft_elections_total{job="millrace", site="sharded"}', values: '0x85 11x1515'}
+      - {series: 'millrace_raft_leader{job="millrace", site="sharded", shard="0"}', values: '1x1600'}
+      - {series: 'millrace_raft_leader{job="millrace", site="sharded", shard="1"}', values: '1x1600'}
+      - {series: 'millrace_raft_leader{job="millrace", site="sharded", shard="2"}', values: '1x1600'}
+      - {series: 'millrace_raft_leader{job="millrace", site="sharded", shard="3"}', values: '1x1600'}
+      - {series: 'millrace_raft_leader{job="millrace", site="sharded", shard="4"}', values: '1x1600'}
+      - {series: 'millrace_raft_leader{job="millrace", site="sharded", shard="5"}', values: '1x1600'}
       - {series: 'millrace_shard_series{job="millrace", site="steady", shard="0"}', values: '1000000x1600'}
       - {series: 'millrace_shard_series{job="millrace", site="churn", shard="0"}', values: '9000000x1600'}
       - {series: 'millrace_shard_retired_series{job="millrace", site="churn", shard="0"}', values: '8000000x1600'}

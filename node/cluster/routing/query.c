@@ -562,7 +562,7 @@ static void shard_answered(struct route *route)
     (void)end_if_done(run);
 }
 
-/* The log index has met the query's consistency level. With QUERY_ANY, the receiver scans itself. */
+/* The log index meets the consistency level. With QUERY_ANY, the receiver runs the scan itself. */
 static void address_delegated(struct run_request *asked, const struct delegation *delegation)
 {
     uint64_t server = delegation->follower != 0 ? delegation->follower : delegation->leader;

@@ -210,8 +210,12 @@ groups:
           summary: "{{ $labels.node }} of site {{ $labels.site }} rejects {{ $value | humanize }} rows/s"
           action: "The rows are invalid, and are lost until the client is fixed. The response to each write names the cause."
 
+      # A node that leads all shards wins an election for each of them after a restart.
       - alert: MillraceLeadersChange
-        expr: increase(millrace_raft_elections_total{job="millrace"}[10m]) > 10
+        expr: >-
+          increase(millrace_raft_elections_total{job="millrace"}[10m]) > 10
+          unless increase(millrace_raft_elections_total{job="millrace"}[10m])
+          <= 2.5 * count without (shard) (millrace_raft_leader{job="millrace"})
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.node }} of site {{ $labels.site }}: {{ $value | humanize }} elections in ten minutes"
