@@ -299,7 +299,6 @@ static void delegate(struct scan_task *task)
 {
     struct shard *shard = task->shard;
 
-    metric_add(METRIC_SCAN_DELEGATED, 1);
     group_announce_commit(shard->replica->group, task->scanner);
     store_history_touch(shard->store, task->index, worker_now_ms());
     task->request->state.applied_index = task->index;
@@ -336,16 +335,18 @@ static bool is_canceled(const struct scan_task *task)
 
 static void end_scan(struct scan_task *task)
 {
+    bool is_delegated = task->err == ERR_TOO_LARGE && task->values_left < 0;
+
     task->shard->tasks--;
     metric_sub(METRIC_SCAN_OPEN, 1);
-    metric_add(METRIC_SCAN_ENDED, 1);
+    metric_add(is_delegated ? METRIC_SCAN_DELEGATED : METRIC_SCAN_ENDED, 1);
     if (task->err == ERR_CANCELED && is_canceled(task))
         metric_add(METRIC_SCAN_CANCELED, 1);
     if (task->err != ERR_OK)
         (void)err_restore(&task->note);
     last_found_fini(&task->found);
     bytes_fini(&task->ids);
-    if (task->err == ERR_TOO_LARGE && task->values_left < 0)
+    if (is_delegated)
         delegate(task);
     else
         answer(task->shard, task->request, task->err);

@@ -42,9 +42,7 @@ def count(node, q=LARGE, consistency="leader"):
 
 
 def scans(site):
-    """How many scans each node has run itself."""
-    return [node.metric("millrace_scan_ended_total") - node.metric("millrace_scan_delegated_total")
-            for node in site.nodes]
+    return [node.metric("millrace_scan_ended_total") for node in site.nodes]
 
 
 def wait_shares(site, query, expected):
