@@ -580,8 +580,8 @@ static void put_present(const struct merge_stage *stage, const struct loaded *lo
     }
 }
 
-/* put_values() for complete rows with one field. Each series gets a row or two from each block, so
- * the cache line that it fills next is fetched a few blocks ahead. */
+/* put_values() for complete rows with one field. Most pieces have a single row, so the steps for
+ * each piece decide the speed. */
 static void put_pairs(const struct merge_stage *stage, const struct loaded *loaded)
 {
     const uint64_t *times = (const uint64_t *)loaded->source.times_ns;
@@ -593,9 +593,10 @@ static void put_pairs(const struct merge_stage *stage, const struct loaded *load
         uint64_t *row = rows + 2 * (size_t)piece->to;
         size_t from = piece->from, last = from + piece->count - 1;
 
+        if (end - piece > AHEAD_SHORT)
+            __builtin_prefetch(rows + 2 * (size_t)piece[AHEAD_SHORT].to, 1);
         for (; from < last; from += 2, row += 4)
             segment_row_turn(times + from, values + from, row, row + 2);
-        __builtin_prefetch(row + CACHE_LINE / sizeof *row, 1);
         if (from == last) {
             row[0] = times[from];
             row[1] = values[from];
