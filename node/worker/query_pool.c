@@ -7,6 +7,7 @@
 #include "node/worker/memory.h"
 #include "node/worker/query_pace.h"
 #include "storage/base/clk.h"
+#include "storage/base/cpu.h"
 #include "storage/base/metric.h"
 #include "storage/base/turnstile.h"
 
@@ -142,6 +143,7 @@ static void serve(void *arg)
     struct query_pool *pool = queue->pool;
     struct pool_job *job;
 
+    cpu_prefer_highest();
     for (int64_t before_ns = 0, after_ns; (job = wait_for_job(server)) != NULL;
          before_ns = after_ns) {
         struct worker *worker = job->worker;

@@ -12,10 +12,17 @@
 static const char *const names[CPU_LEVELS] = {"scalar", "avx2", "avx512"};
 
 static enum cpu_level used;
+static enum cpu_level used_highest; /* In place of `used`, after cpu_prefer_highest(). */
+static _Thread_local bool prefers_highest;
 
 enum cpu_level cpu_level(void)
 {
-    return used;
+    return prefers_highest ? used_highest : used;
+}
+
+void cpu_prefer_highest(void)
+{
+    prefers_highest = true;
 }
 
 const char *cpu_level_name(enum cpu_level level)
@@ -79,7 +86,7 @@ enum err cpu_use(const char *name)
     if (level > cpu_level_max())
         return err_set(ERR_INVALID, "%s: this CPU supports at most %s", name,
                        names[cpu_level_max()]);
-    used = level;
+    used = used_highest = level;
     return ERR_OK;
 }
 
@@ -88,6 +95,7 @@ __attribute__((constructor)) static void choose_level(void)
     const char *name = getenv("MILLRACE_SIMD");
 
     used = fastest_level();
+    used_highest = cpu_level_max();
     if (name == NULL || cpu_use(name) == ERR_OK)
         return;
     (void)fprintf(stderr, "MILLRACE_SIMD: %s\n", err_detail());

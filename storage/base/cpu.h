@@ -8,7 +8,8 @@
  * on all of them. The variable is for comparing levels, and for a CPU that turns out to be broken.
  *
  * The fastest level is not always the highest. Before Ice Lake, AVX-512 lowers the clock of the
- * whole core, so the default there is AVX2 (docs/adr/segments.md).
+ * whole core, so the default there is AVX2, except for threads that only run queries
+ * (docs/adr/segments.md).
  *
  * The variable is read before main(). If it names an unknown level, or one that the CPU does not
  * have, the program does not start (exit 64).
@@ -26,8 +27,12 @@ enum cpu_level {
     CPU_LEVELS
 };
 
-/** The level to use. */
+/** The level to use on this thread. */
 enum cpu_level cpu_level(void);
+
+/** Let this thread use the highest level by default. That is for a thread which spends so much of
+ * its time in those loops that they make up for a lower clock. */
+void cpu_prefer_highest(void);
 
 /** The highest level of this CPU. */
 enum cpu_level cpu_level_max(void);
@@ -35,7 +40,7 @@ enum cpu_level cpu_level_max(void);
 const char *cpu_level_name(enum cpu_level level);
 
 /**
- * Use this level from now on.
+ * Use this level from now on, on all threads.
  *
  * Errors   ERR_INVALID: there is no such level, or this CPU does not have it
  * Thread   before other threads start, or in tests
