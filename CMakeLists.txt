@@ -20,6 +20,8 @@ set(CMAKE_ARCHIVE_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib)
 
 set(SANITIZE "" CACHE STRING "Sanitizers to build with, such as address,undefined or thread")
 set(UNOPTIMIZED "" CACHE STRING "A pattern of folders that are compiled faster, without optimization")
+set(LESS_OPTIMIZED "" CACHE STRING "A pattern of further folders that are compiled with -O1")
+option(UNITY "Compile the sources in groups, which is faster, but leaves out the tests" OFF)
 option(FUZZ "Build the fuzzers (clang only)" OFF)
 option(COVERAGE "Count the branches that run, for tests/gate/coverage.py (gcc only)" OFF)
 # A newer compiler has new warnings, which must not stop a user's build. Developers' presets set this.
@@ -134,6 +136,7 @@ endif()
 # being there.
 function(add_folders target)
     add_library(${target} STATIC)
+    set_property(GLOBAL APPEND PROPERTY "targets of folders" ${target}) # For unity.cmake.
     target_sources(${target} PUBLIC FILE_SET HEADERS BASE_DIRS ${PROJECT_SOURCE_DIR})
     foreach(name ${ARGN})
         file(GLOB sources CONFIGURE_DEPENDS ${name}/*.c)
@@ -141,11 +144,14 @@ function(add_folders target)
         # Neither programs, nor what is compiled once for each level of CPU.
         list(FILTER sources EXCLUDE REGEX "(/|_)(main|kernels)\\.c$")
         target_sources(${target} PRIVATE ${sources} PUBLIC FILE_SET HEADERS FILES ${headers})
+        set_property(GLOBAL APPEND PROPERTY "files of folders" ${sources} ${headers}) # Likewise.
         file(REAL_PATH ${name} folder)
         file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR} ${folder})
         set_property(GLOBAL PROPERTY "target of ${folder}" ${target}) # For tests/.
         if(UNOPTIMIZED AND folder MATCHES "${UNOPTIMIZED}")
             set_property(SOURCE ${sources} APPEND PROPERTY COMPILE_OPTIONS -O0 -U_FORTIFY_SOURCE)
+        elseif(LESS_OPTIMIZED AND folder MATCHES "${LESS_OPTIMIZED}")
+            set_property(SOURCE ${sources} APPEND PROPERTY COMPILE_OPTIONS -O1)
         endif()
     endforeach()
     target_link_libraries(${target} PRIVATE warnings)
@@ -169,7 +175,12 @@ foreach(optional millrace-gateway millrace_python millrace_postgresql)
 endforeach()
 add_subdirectory(node/package) # Installs what the folders above have built.
 
-if(NOT GATEWAY) # The tests need all programs.
+if(UNITY)
+    include(tests/support/unity.cmake)
+    unity_build()
+endif()
+
+if(UNITY OR NOT GATEWAY) # The tests need an object for each source, and all programs.
     return()
 endif()
 

@@ -19,17 +19,25 @@ esac
 
 step() { printf '\n== %s\n' "$*"; }
 
+logged() { "$@" >build/quickstart-build.log 2>&1; }
+
+build_failed() {
+    tail -n 30 build/quickstart-build.log >&2
+    echo "The build failed. The full output is in build/quickstart-build.log" >&2
+    exit 1
+}
+
 build() {
     step "1/4 Installing missing packages and building (this can take a few minutes)"
     tests/support/install_deps.sh --log build/install.log quickstart
     mkdir -p build
-    for task in "cmake --preset quickstart" "cmake --build --preset quickstart"; do
-        $task >build/quickstart-build.log 2>&1 || {
-            tail -n 30 build/quickstart-build.log >&2
-            echo "The build failed. The full output is in build/quickstart-build.log" >&2
-            exit 1
-        }
-    done
+    logged cmake --preset quickstart || build_failed
+    logged cmake --build --preset quickstart && return
+    # tests/support/unity.py may have missed that two files of a group use the same name.
+    mv build/quickstart-build.log build/quickstart-unity.log
+    echo "Compiling the files in groups failed (see build/quickstart-unity.log). Compiling them one by one."
+    logged cmake --preset quickstart -D UNITY=OFF || build_failed
+    logged cmake --build --preset quickstart || build_failed
 }
 
 bin=${MILLRACE_BIN:-build/release/bin}
@@ -86,8 +94,9 @@ WHERE cpu = 'cpu-total' AND time > now() - 1m GROUP BY time(1s) fill(none)"
 echo "$query"
 "$bin/millrace" query "$query"
 
-step "4/4 Writing at full speed for 4 seconds, and killing a leader"
-"$bin/millrace-loadgen" --duration 4 --verify --json "$dir/load.json" >"$dir/load.txt" 2>&1 &
+step "4/4 Writing transactions at full speed for 4 seconds, and killing a leader"
+"$bin/millrace-loadgen" --benchmark --warmup 0 --duration 4 --verify --json "$dir/load.json" \
+    >"$dir/load.txt" 2>&1 &
 load=$!
 sleep 1
 leader=$("$bin/millrace" status --json | python3 -c '
@@ -110,10 +119,18 @@ python3 - "$dir/load.json" <<'SUMMARY'
 import json, sys
 load = json.load(open(sys.argv[1]))
 verify = load["verify"]
-print(f"{load['acknowledged_points_per_s'] / 1e6:.1f} million points/s "
-      f"({load['acknowledged_rows_per_s']:,.0f} rows/s), each synced to disk on a quorum of replicas.")
+# Nobody else wrote meanwhile, so any surplus of applied rows consists of duplicates.
+duplicated = verify["doubled"] + verify["surplus"]
 print(f"Rows: {verify['acknowledged']:,} acknowledged, {verify['read']:,} read back, "
-      f"{verify['lost']:,} lost, {verify['doubled']:,} duplicated.")
+      f"{verify['lost']:,} lost, {duplicated:,} duplicated.")
+if duplicated:
+    sys.exit("Verification failed: rows were applied twice.")
+print(f"""{int(load['acknowledged_rows_per_s']):,} transactions a second. The target is {load['target_rows_per_s']:,}.
+
+A transaction is one row, acknowledged by itself after a quorum has synced it to disk.
+Here, three nodes and their clients shared {load['cores']} cores, and the leader was killed meanwhile.
+An installed site has a fully optimized build, but also uses TLS and tokens, and seals and
+compacts its rows, which begins after 10 seconds. To measure one: millrace-loadgen --benchmark""")
 SUMMARY
 
 step "What to try next"
