@@ -465,7 +465,7 @@ static int take_benchmark(struct plan *plan, int argc, char **argv)
     plan->connections = 64;
     plan->in_flight = 500;
     plan->batch = 0;
-    plan->warmup_s = 12; /* The first seal comes after 10 s, and seals slow down the writes. */
+    plan->warmup_s = 12; /* Seals begin within that time, and slow down the writes. */
     plan->duration_s = 20;
     if (plan->protocol == PLAN_MQTT) {
         plan->workload = WORKLOAD_DEVICES;

@@ -20,7 +20,7 @@ extern const struct simd_kernels SIMD_TABLE;
 
 /* AVX2 has no minimum of 64-bit numbers, but one of eight 32-bit numbers. Distances from the first
  * number usually fit into 29 bits, and then their differences of both orders fit into 32. Returns
- * false if they do not fit, or if this target gains nothing. */
+ * false if they do not fit, or are too few to gain from it. */
 static bool find_narrow_spans(const uint64_t *numbers, uint32_t count,
                               struct simd_span ret_spans[3])
 {
@@ -29,7 +29,7 @@ static bool find_narrow_spans(const uint64_t *numbers, uint32_t count,
     int32_t narrow[SIMD_NUMBERS_MAX], min0, max0, min1, max1, min2 = INT32_MAX, max2 = INT32_MIN;
     uint64_t any = 0;
 
-    if (WIDE != 4 || count < COUNT_MIN || count > SIMD_NUMBERS_MAX ||
+    if (count < COUNT_MIN || count > SIMD_NUMBERS_MAX ||
         ((numbers[count - 1] - origin) | (numbers[count / 2] - origin)) >> BITS != 0 ||
         (int64_t)origin > INT64_MAX - (INT64_C(1) << BITS)) /* The range would wrap around. */
         return false;
@@ -65,7 +65,7 @@ static void find_spans(const uint64_t *numbers, uint32_t count, struct simd_span
     int64_t min1 = INT64_MAX, max1 = INT64_MIN;
     int64_t min2 = INT64_MAX, max2 = INT64_MIN;
 
-    if (count > 0 && find_narrow_spans(numbers, count, ret_spans))
+    if (WIDE == 4 && count > 0 && find_narrow_spans(numbers, count, ret_spans))
         return;
     for (uint32_t i = 2; i < count; i++) {
         uint64_t delta = numbers[i] - numbers[i - 1];

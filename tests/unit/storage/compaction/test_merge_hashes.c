@@ -1,7 +1,7 @@
 /*
- * During a rolling upgrade, replicas of two releases seal and compact the same rows, and compare the
- * hashes of their segments. The hashes in this file are those that release 0.12.8 computes. They
- * must never change, and so the rows do not depend on $SEED.
+ * During a rolling upgrade, replicas of two releases seal and compact the same rows, and compare
+ * the hashes of their segments. The hashes in this file are those that release 0.12.8 computes.
+ * They must never change, and so the rows do not depend on $SEED.
  */
 #include <criterion/criterion.h>
 #include <inttypes.h>
