@@ -605,7 +605,7 @@ enum err block_builder_numbers(struct block_builder *builder, const struct block
     return err;
 }
 
-/* Make the table of a similar row the current one. False: the row is not similar, or does not fit. */
+/* Make a similar row's table the current one. False: the row is not similar, or does not fit. */
 INLINE bool takes_similar_row(struct block_builder *builder, uint32_t series, uint32_t id,
                               const struct block_number *numbers, uint32_t count)
 {

@@ -2,10 +2,10 @@
  * native_rows.c - single-row messages on the native port (client/common/protocol/message.h).
  *
  * An ingest request for each row would be too slow. So the rows of ROW and ROWS frames that arrive
- * in one read and have consecutive request IDs form a *run*, which is one ingest request. Its rows share blocks with
- * those of all other clients. Permissions, limits and memory are checked once for each run. A
- * rejected row gets its error at once, and the stored rows are acknowledged in ranges when the run
- * ends.
+ * in one read and have consecutive request IDs form a *run*, which is one ingest request. Its rows
+ * share blocks with those of all other clients. Permissions, limits and memory are checked once for
+ * each run. A rejected row gets its error at once, and the stored rows are acknowledged in ranges
+ * when the run ends.
  *
  * OUTBOXES  A microcontroller's rows are treated as MQTT treats them: a value of another type goes
  *           to another field, and a rejected row is kept (native_keep.h). USE_OK promises that.

@@ -54,8 +54,8 @@ MUST_CHECK enum err decode_payload_begin(struct ingest *ingest,
                                          const struct decode_payload_events *events, void *ctx,
                                          struct ingest_request **ret_request);
 
-/** A message waits for memory six times: for its topic, its series and its ties, most of them behind
- * an index. Fetch these for up to PAYLOAD_RUN_MAX messages together. `ties` may be NULL. */
+/** A message waits for memory several times: for its topic, its series and its ties. Fetch these
+ * for up to PAYLOAD_RUN_MAX messages together. `ties` may be NULL. */
 void decode_payload_fetch(struct ingest *ingest, struct payload *payload, struct payload_ties *ties,
                           const struct slice *topics, uint32_t count);
 

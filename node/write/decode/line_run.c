@@ -16,7 +16,7 @@
 
 enum {
     VECTOR = 16,
-    /* Short numbers are loaded in words that end where they end, and begin so many bytes earlier. */
+    /* A short number is loaded in a word that ends with it, and begins up to so much earlier. */
     NUMBER_MARGIN = 7,
     /* The most that a line takes for a binary value or timestamp, with its separators. */
     VALUE_TEXT_MAX = 32,

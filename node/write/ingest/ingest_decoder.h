@@ -154,7 +154,7 @@ void ingest_begin_rows(struct ingest_request *request);
  * this run of rows, until a row of another series is put. */
 struct cached_series *ingest_series(struct ingest_request *request, struct slice head);
 /** The same for up to CACHE_RUN_MAX heads at once, of which an empty one has no series. The results
- * are valid within this run of rows, while ingest_series_version() has the value that this returns. */
+ * are valid within this run of rows, while ingest_series_version() is what this returns. */
 uint32_t ingest_series_run(struct ingest_request *request, const struct slice *heads,
                            uint32_t count, struct cached_series **ret_series);
 uint32_t ingest_series_version(const struct ingest_request *request);

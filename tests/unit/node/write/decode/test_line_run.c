@@ -1,4 +1,4 @@
-/* A run finds the same rows and errors in a text as the parser, and it does read the usual lines. */
+/* A run finds the same rows and errors in a text as the parser, and reads usual lines itself. */
 #include <criterion/criterion.h>
 
 #include "node/write/decode/line_run.h"
