@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/common/payload/payload_build.h"
+#include "client/common/payload/payload_layout.h"
 #include "client/common/payload/payload_ties.h"
 #include "storage/base/check.h"
 
@@ -20,7 +20,8 @@ struct payload_pair {
     struct payload *general, *cached;
     struct payload_rules *sets[PAYLOAD_PAIR_RULE_SETS]; /* The first is NULL. */
     unsigned set;                                       /* The one in force. */
-    uint64_t schema; /* It decides the types that the fields have in their tables. */
+    uint64_t schema;      /* It decides the types that the fields have in their tables. */
+    uint64_t plain_count; /* The messages that a run would have read. */
 };
 
 static inline struct payload_pair payload_pair_open(size_t bytes_max)
@@ -117,6 +118,40 @@ static inline bool payload_pair_same_at(struct payload_pair *pair, uint32_t at, 
            payload_pair_same_row(&a, &b);
 }
 
+/* Whether the row that a run would read from a plain layout, if any, is all that the general
+ * decoder has just found. It must be called before the cache sees the message. */
+static inline bool payload_pair_same_plain(struct payload_pair *pair,
+                                           const struct payload_message *message,
+                                           const struct payload_result *result)
+{
+    static struct line a, b;
+    struct payload_known known;
+    struct payload_plain plain;
+
+    payload_cache_find_run(pair->cached, pair->sets[pair->set], &message->topic, 1, &known);
+    if (message->is_will || message->content != PAYLOAD_CONTENT_UNKNOWN || known.layout == NULL ||
+        !payload_layout_is_plain(known.layout, &plain) ||
+        !payload_layout_read_plain(known.layout, message->bytes, message->arrival_ns, &b))
+        return true;
+    pair->plain_count++;
+    if (!payload_pair_same_result(result, &(struct payload_result){.verdict = PAYLOAD_ROWS,
+                                                                   .rule = plain.rule,
+                                                                   .row_count = 1,
+                                                                   .stamps = !plain.has_time,
+                                                                   .keeps_ties = plain.keeps_ties,
+                                                                   .reason = "",
+                                                                   .left_out_reason = "",
+                                                                   .doubt_reason = ""}))
+        return false;
+    payload_row(pair->general, 0, message->arrival_ns, &a);
+    b.table = a.table;
+    b.head = a.head;
+    a.tag_count = 0;
+    return known.memo->series_tag == key_hash(a.head.data, a.head.size) &&
+           payload_pair_same_row(&a, &b) &&
+           payload_row_has_time(pair->general, 0) == plain.has_time;
+}
+
 /* The copy lets a sanitizer see a read beyond the payload, or a pointer that is kept. */
 static inline struct payload_result payload_pair_decode(struct payload_pair *pair,
                                                         struct payload_message message)
@@ -128,8 +163,9 @@ static inline struct payload_result payload_pair_decode(struct payload_pair *pai
     CHECK(copy != NULL);
     message.bytes.data = memcpy(copy, message.bytes.data, message.bytes.size);
     CHECK(payload_decode(pair->general, pair->sets[pair->set], &message, &a) == ERR_OK);
+    same = payload_pair_same_plain(pair, &message, &a);
     CHECK(payload_decode(pair->cached, pair->sets[pair->set], &message, &b) == ERR_OK);
-    same = !a.has_known_layout && payload_pair_same_result(&a, &b);
+    same &= !a.has_known_layout && payload_pair_same_result(&a, &b);
     for (uint32_t at = 0; same && at < a.row_count; at++)
         same = payload_pair_same_at(pair, at, message.arrival_ns, b.memo);
     if (!same)

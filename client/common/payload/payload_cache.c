@@ -286,35 +286,35 @@ void payload_cache_fini(struct payload_cache *cache)
 
 /* ---- Messages ------------------------------------------------------------------------------ */
 
-uint32_t payload_cache_fetch(const struct payload *payload, const struct slice *topics,
-                             uint32_t count, struct payload_memo *ret_memos)
+void payload_cache_find_run(const struct payload *payload, const struct payload_rules *rules,
+                            const struct slice *topics, uint32_t count,
+                            struct payload_known *ret_known)
 {
     const struct payload_cache_index *index = &payload->cache.topics;
     const struct payload_topic *found[PAYLOAD_RUN_MAX];
     uint64_t hashes[PAYLOAD_RUN_MAX];
-    uint32_t found_count = 0, memo_count = 0;
 
     CHECK(count <= PAYLOAD_RUN_MAX);
-    if (index->count == 0)
-        return 0;
+    memset(ret_known, 0, count * sizeof *ret_known);
+    if (index->count == 0 || payload->cache.bytes_max == 0)
+        return;
     for (uint32_t i = 0; i < count; i++) {
         hashes[i] = key_hash(topics[i].data, topics[i].size);
         __builtin_prefetch(&index->slots[hashes[i] & (index->capacity - 1)]);
     }
     for (uint32_t i = 0; i < count; i++) {
-        const struct payload_topic *topic = probe(index, hashes[i])->item;
+        found[i] = probe(index, hashes[i])->item;
+        for (uintptr_t at = 0; found[i] != NULL && at < TOPIC_BYTES; at += CACHE_LINE)
+            __builtin_prefetch((const void *)((uintptr_t)found[i] + at));
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        const struct payload_topic *topic = found[i];
 
-        if (topic == NULL)
-            continue;
-        found[found_count++] = topic;
-        for (uintptr_t at = 0; at < TOPIC_BYTES; at += CACHE_LINE)
-            __builtin_prefetch((const void *)((uintptr_t)topic + at));
+        /* After a miss, the next hit has to reset the count. */
+        if (is_entry_of(topic, rules, topics[i]) && topic->misses == 0 && topic->memo.is_set)
+            ret_known[i] =
+                (struct payload_known){(const void *)topic->layouts[0]->bytes, &topic->memo};
     }
-    for (uint32_t i = 0; i < found_count; i++) {
-        ret_memos[memo_count] = found[i]->memo;
-        memo_count += found[i]->memo.is_set;
-    }
-    return memo_count;
 }
 
 bool payload_cache_apply(struct payload *payload, const struct payload_rules *rules)

@@ -49,10 +49,17 @@ struct payload_cache {
 void payload_cache_limit(struct payload *payload, size_t bytes_max);
 size_t payload_cache_bytes(const struct payload *payload);
 
-/** Load the entries of up to PAYLOAD_RUN_MAX topics into the processor's cache together, before
- * their messages are decoded. Returns how many of them probably have the memos that it lists. */
-uint32_t payload_cache_fetch(const struct payload *payload, const struct slice *topics,
-                             uint32_t count, struct payload_memo *ret_memos);
+/** What the cache knows of a topic. It is borrowed until the next payload_decode(). */
+struct payload_known {
+    /* The one that payload_decode() would try first. NULL: there is none, or no memo. */
+    const struct payload_layout *layout;
+    const struct payload_memo *memo;
+};
+
+/** Look up to PAYLOAD_RUN_MAX topics up together, so that their cache misses overlap. */
+void payload_cache_find_run(const struct payload *payload, const struct payload_rules *rules,
+                            const struct slice *topics, uint32_t count,
+                            struct payload_known *ret_known);
 
 /* ---- For payload_decode() ------------------------------------------------------------------ */
 

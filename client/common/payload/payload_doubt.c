@@ -633,7 +633,8 @@ void payload_doubt_rows(struct payload *payload)
         check_collisions(payload);
     for (uint32_t row = 0; row < payload->result.row_count; row++) {
         EACH_FIELD (field, payload, &payload->rows[row]) {
-            if (field->text.size >= (field->type == FIELD_STRING ? 2 : 10) && field->is_inferred)
+            if (field->text.size >= (field->type == FIELD_STRING ? 2 : PAYLOAD_DOUBT_NUMBER_SIZE) &&
+                field->is_inferred)
                 check_field(payload, row, field);
         }
     }

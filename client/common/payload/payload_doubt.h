@@ -29,6 +29,9 @@
 
 #include "client/common/payload/payload_build.h"
 
+/* A number of fewer bytes raises no doubt. */
+enum { PAYLOAD_DOUBT_NUMBER_SIZE = 10 };
+
 /** Doubt a list whose records have their own times. False: they have none. */
 bool payload_doubt_list(struct payload *payload, struct json_node *list);
 

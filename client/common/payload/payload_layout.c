@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "client/common/payload/payload_doubt.h"
 #include "client/common/payload/payload_time.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
@@ -45,6 +46,8 @@ struct payload_layout {
 };
 
 static_assert(sizeof(struct slot) == 8, "it has no padding, which would differ in equal layouts");
+static_assert((int)PAYLOAD_LAYOUT_NODES_MAX <= (int)LINE_FIELDS_MAX,
+              "a row has room for each slot");
 static_assert((int)PAYLOAD_LAYOUT_NODES_MAX < NONE && (int)TAG_COUNT_MAX <= NONE,
               "an index fits a byte, and differs from NONE");
 
@@ -360,36 +363,60 @@ static inline const char *read_scalar(const struct slot *slot, const char *at, c
 
 /* ---- Applying ------------------------------------------------------------------------------ */
 
+/* Where a message and the text of its layout are being read. */
+struct cursor {
+    const char *at, *end, *text;
+};
+
+static inline struct cursor cursor_on(const struct payload_layout *layout, struct slice bytes)
+{
+    return (struct cursor){bytes.data, bytes.data + bytes.size,
+                           (const char *)(layout->slots + layout->slot_count)};
+}
+
+/* Read the literal before a scalar, and the scalar. False: the message has another layout. */
+static inline bool read_slot(struct cursor *cursor, const struct slot *slot,
+                             struct line_field *field)
+{
+    size_t size = slot->literal_size;
+    const char *start;
+
+    if ((size_t)(cursor->end - cursor->at) <= size ||
+        !slice_equal_short((struct slice){cursor->at, size}, (struct slice){cursor->text, size}))
+        return false;
+    start = cursor->at + size;
+    if ((cursor->at = read_scalar(slot, start, cursor->end, field)) == NULL)
+        return false;
+    field->name = (struct slice){cursor->text + size, slot->name_size};
+    field->text = (struct slice){start, (size_t)(cursor->at - start)};
+    field->is_inferred = true;
+    cursor->text += size + slot->name_size;
+    return true;
+}
+
+static inline bool read_last_literal(struct cursor cursor, const struct payload_layout *layout)
+{
+    if (cursor.end - cursor.at != layout->last_size)
+        return false;
+    for (; cursor.at < cursor.end; cursor.at++) { /* This is rarely more than a brace. */
+        if (*cursor.at != *cursor.text++)
+            return false;
+    }
+    return true;
+}
+
 static bool read_slots(const struct payload_layout *layout, struct slice bytes,
                        struct payload_value *values)
 {
     const struct slot *slot = layout->slots, *slots_end = slot + layout->slot_count;
-    const char *text = (const char *)slots_end, *at = bytes.data, *end = at + bytes.size;
+    struct cursor cursor = cursor_on(layout, bytes);
 
     for (; slot < slots_end; slot++) {
-        struct payload_value *value = &values[slot->value];
-        size_t size = slot->literal_size;
-        const char *start;
-
-        if ((size_t)(end - at) <= size ||
-            !slice_equal_short((struct slice){at, size}, (struct slice){text, size}))
+        if (!read_slot(&cursor, slot, &values[slot->value].field))
             return false;
-        start = at + size;
-        if ((at = read_scalar(slot, start, end, &value->field)) == NULL)
-            return false;
-        value->field.name = (struct slice){text + size, slot->name_size};
-        value->field.text = (struct slice){start, (size_t)(at - start)};
-        value->field.is_inferred = true;
-        value->next = slot->value + 1u;
-        text += size + slot->name_size;
+        values[slot->value].next = slot->value + 1u;
     }
-    if (end - at != layout->last_size)
-        return false;
-    for (; at < end; at++) { /* This is rarely more than a brace. */
-        if (*at != *text++)
-            return false;
-    }
-    return true;
+    return read_last_literal(cursor, layout);
 }
 
 static bool replace_tag(struct tag *tag, struct slice value)
@@ -514,4 +541,42 @@ bool payload_layout_apply(struct payload *payload, const struct payload_layout *
                                 .left_out_reason = "",
                                 .doubt_reason = ""};
     return true;
+}
+
+/* ---- Plain messages ------------------------------------------------------------------------ */
+
+bool payload_layout_is_plain(const struct payload_layout *layout, struct payload_plain *ret_plain)
+{
+    if (layout->has_tags || layout->rematches_rule || layout->time_use > TIME_EPOCH ||
+        layout->rule->types.count > 0)
+        return false;
+    for (uint32_t i = 0; i < layout->slot_count; i++) {
+        if (layout->slots[i].kind > SLOT_BOOL)
+            return false;
+    }
+    *ret_plain = (struct payload_plain){.rule = &layout->rule->rule,
+                                        .has_time = layout->time_use == TIME_EPOCH,
+                                        .keeps_ties = layout->keeps_ties};
+    return true;
+}
+
+__attribute__((flatten)) bool payload_layout_read_plain(const struct payload_layout *layout,
+                                                        struct slice bytes, int64_t arrival_ns,
+                                                        struct line *row)
+{
+    const struct slot *slot = layout->slots, *slots_end = slot + layout->slot_count;
+    struct cursor cursor = cursor_on(layout, bytes);
+
+    for (; slot < slots_end; slot++) {
+        struct line_field *field = &row->fields[slot->value];
+
+        if (!read_slot(&cursor, slot, field) ||
+            (slot->kind != SLOT_EPOCH && field->text.size >= PAYLOAD_DOUBT_NUMBER_SIZE))
+            return false;
+    }
+    row->field_count = layout->field_count;
+    row->has_time = true;
+    row->time_ns =
+        layout->time_use == TIME_EPOCH ? (int64_t)row->fields[layout->time_value].bits : arrival_ns;
+    return read_last_literal(cursor, layout) && payload_time_is_current(row->time_ns, arrival_ns);
 }

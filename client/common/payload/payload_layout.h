@@ -51,4 +51,23 @@ size_t payload_layout_write(const struct payload *payload, struct payload_layout
 bool payload_layout_apply(struct payload *payload, const struct payload_layout *layout,
                           const struct payload_rules *rules, const struct payload_series *series);
 
+/* ---- Plain messages ------------------------------------------------------------------------ */
+
+/** What holds for all rows of a plain layout. */
+struct payload_plain {
+    const struct payload_rule *rule;
+    bool has_time;   /* As payload_row_has_time() says. */
+    bool keeps_ties; /* As in struct payload_result. */
+};
+
+/** Whether a layout is *plain*: it has only numbers, booleans and perhaps a timestamp in digits,
+ * and the topic alone gives its rule and its series. */
+bool payload_layout_is_plain(const struct payload_layout *layout, struct payload_plain *ret_plain);
+
+/** Set the fields and the time of the row that payload_decode() would find in a message with a
+ * plain layout. False: the layout does not apply, or the decoder may have more to say, such as a
+ * doubt about a long number or about a time that is not current. */
+bool payload_layout_read_plain(const struct payload_layout *layout, struct slice bytes,
+                               int64_t arrival_ns, struct line *row);
+
 #endif

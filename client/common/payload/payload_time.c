@@ -76,6 +76,11 @@ bool payload_time_is_in_range(int64_t time_ns, int64_t arrival_ns)
     return time_ns - arrival_ns >= -PAST_MAX && time_ns - arrival_ns <= DAY;
 }
 
+bool payload_time_is_current(int64_t time_ns, int64_t arrival_ns)
+{
+    return time_ns > 0 && arrival_ns > 0 && llabs(time_ns - arrival_ns) <= MINUTE;
+}
+
 bool payload_time_is_plausible(struct payload *payload, struct payload_time time)
 {
     int64_t arrival_ns = payload->message->arrival_ns;
@@ -91,7 +96,7 @@ bool payload_time_is_plausible(struct payload *payload, struct payload_time time
         return time.ns >= YEAR_2023_NS;
     if (time.ns <= 0)
         return false;
-    if (llabs(time.ns - arrival_ns) <= MINUTE) /* Even an uptime would be nearly right. */
+    if (payload_time_is_current(time.ns, arrival_ns)) /* Even an uptime would be nearly right. */
         return true;
     is_in_range = payload_time_is_in_range(time.ns, arrival_ns);
     return !follow_uptime(payload, time.ns, is_in_range) && is_in_range;

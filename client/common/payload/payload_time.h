@@ -52,4 +52,7 @@ const char *payload_time_read(const struct payload_mapping *rule, const struct j
 struct json_node *payload_time_find(struct payload *payload, struct json_node *record,
                                     struct payload_time *time);
 
+/** Whether a timestamp is so close to its message's arrival that it is plausible in any case. */
+bool payload_time_is_current(int64_t time_ns, int64_t arrival_ns);
+
 #endif

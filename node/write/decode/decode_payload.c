@@ -1,8 +1,8 @@
 #include "node/write/decode/decode_payload.h"
 
-#include "client/common/payload/payload_cache.h"
+#include "client/common/payload/payload_layout.h"
 #include "client/common/payload/payload_type.h"
-#include "node/write/ingest/ingest_decoder.h"
+#include "node/write/ingest/ingest_run.h"
 #include "storage/base/metric.h"
 
 struct payload_request {
@@ -166,22 +166,110 @@ static enum err put_fitted(struct ingest_request *request, struct decode_payload
     return err;
 }
 
-/* ---- The decoder --------------------------------------------------------------------------- */
+/* ---- Runs of plain messages ---------------------------------------------------------------- */
 
-void decode_payload_fetch(struct ingest *ingest, struct payload *payload, struct payload_ties *ties,
-                          const struct slice *topics, uint32_t count)
+/* What holds for the previous message of a run, and usually for the next. */
+struct shape {
+    const struct payload_layout *layout;
+    struct payload_plain plain;
+    const struct cached_table *table; /* The run has its fields; NULL: it has none yet. */
+};
+
+/* The messages that the run does not take gain from this too. */
+static void find_all(struct ingest_request *request, const struct decode_payload_run *run,
+                     struct payload_known *ret_known, struct cached_series **ret_series)
 {
-    struct payload_memo memos[PAYLOAD_RUN_MAX];
     uint64_t tied[PAYLOAD_RUN_MAX];
+    uint32_t count = 0;
 
-    count = payload_cache_fetch(payload, topics, count, memos);
-    for (uint32_t i = 0; i < count; i++) {
-        ingest_series_fetch(ingest, memos[i].series_tag);
-        tied[i] = memos[i].ties_series;
+    payload_cache_find_run(run->payload, run->rules, run->topics, run->count, ret_known);
+    for (uint32_t i = 0; i < run->count; i++) {
+        ret_series[i] = NULL;
+        if (ret_known[i].layout == NULL)
+            continue;
+        ret_series[i] = ingest_series_fetch(request, ret_known[i].memo->series_tag);
+        tied[count++] = ret_known[i].memo->ties_series;
     }
-    if (ties != NULL)
-        payload_ties_fetch(ties, tied, count);
+    payload_ties_fetch(run->ties->ties, tied, count);
 }
+
+/* Make the fields of the request's `row` those of the run. False: the table has other types. */
+static bool set_fields(struct ingest_run *rows, struct shape *shape,
+                       const struct cached_table *table)
+{
+    const struct line *row = rows->request->row;
+    bool fits = true;
+
+    if (table != shape->table) {
+        if (!slice_equal_short(table->database, rows->request->database))
+            return false;
+        for (uint32_t at = 0; at < row->field_count; at++) {
+            const struct cached_field *field =
+                series_cache_find_field(table, at, row->fields[at].name);
+
+            if (field == NULL)
+                return false;
+            ingest_run_set_number(rows, at, field, 0);
+        }
+        ingest_run_set_count(rows, row->field_count);
+        shape->table = table;
+    }
+    for (uint32_t at = 0; at < row->field_count; at++) {
+        rows->numbers[at].bits = row->fields[at].bits;
+        fits &= rows->numbers[at].type == row->fields[at].type;
+    }
+    return fits && row->field_count > 0;
+}
+
+/* As needs_place() and place(). False: the series has to be read first. */
+static bool place_plain(struct payload_ties_source *ties, const struct payload_plain *plain,
+                        uint64_t series, struct decode_payload_message *message, struct line *row)
+{
+    if (!plain->has_time || payload_ties_is_chance(ties, row->time_ns) || !plain->keeps_ties ||
+        row->time_ns % PAYLOAD_TIE_UNIT_NS != 0)
+        return true;
+    ties->is_new = message->is_new;
+    if (payload_ties_place(ties, series, message->arrival_ns, row) != PAYLOAD_TIES_PLACED)
+        return false;
+    message->placed_ns = message->is_new ? row->time_ns : 0;
+    return true;
+}
+
+uint32_t decode_payload_put_run(struct ingest_request *request, struct decode_payload_run *run)
+{
+    struct cached_series *series[PAYLOAD_RUN_MAX];
+    struct payload_known known[PAYLOAD_RUN_MAX];
+    struct line *row = request->row;
+    struct shape shape = {0};
+    struct ingest_run *rows;
+    uint32_t at = 0;
+
+    ingest_begin_rows(request);
+    rows = ingest_run_begin(request);
+    find_all(request, run, known, series);
+    for (; rows != NULL && at < run->count && series[at] != NULL; at++) {
+        struct decode_payload_message *message = &run->messages[at];
+
+        if (known[at].layout != shape.layout) {
+            shape = (struct shape){.layout = known[at].layout};
+            if (!payload_layout_is_plain(shape.layout, &shape.plain) ||
+                !slice_equal(shape.plain.rule->database, run->database))
+                break;
+        }
+        if (series[at]->id == BLOCK_ID_NONE ||
+            !payload_layout_read_plain(shape.layout, message->bytes, message->arrival_ns, row) ||
+            !set_fields(rows, &shape, series[at]->table) ||
+            !place_plain(run->ties, &shape.plain, known[at].memo->ties_series, message, row) ||
+            !ingest_run_put(rows, series[at], row->time_ns, run->number + at))
+            break;
+        message->rule = shape.plain.rule;
+    }
+    if (at > 0)
+        ingest_run_end(rows, run->number + at - 1);
+    return at;
+}
+
+/* ---- The decoder --------------------------------------------------------------------------- */
 
 enum err decode_payload_put(struct ingest_request *request, struct decode_payload_rows *rows)
 {

@@ -14,6 +14,7 @@
 #ifndef NODE_WRITE_DECODE_DECODE_PAYLOAD_H
 #define NODE_WRITE_DECODE_DECODE_PAYLOAD_H
 
+#include "client/common/payload/payload_cache.h"
 #include "client/common/payload/payload_history.h"
 #include "client/common/protocol/dead_letter.h"
 #include "node/write/ingest/ingest.h"
@@ -54,11 +55,6 @@ MUST_CHECK enum err decode_payload_begin(struct ingest *ingest,
                                          const struct decode_payload_events *events, void *ctx,
                                          struct ingest_request **ret_request);
 
-/** A message waits for memory several times: for its topic, its series and its ties. Fetch these
- * for up to PAYLOAD_RUN_MAX messages together. `ties` may be NULL. */
-void decode_payload_fetch(struct ingest *ingest, struct payload *payload, struct payload_ties *ties,
-                          const struct slice *topics, uint32_t count);
-
 /**
  * Put each remaining row of a message into a block, or reject it.
  *
@@ -69,6 +65,35 @@ void decode_payload_fetch(struct ingest *ingest, struct payload *payload, struct
  */
 MUST_CHECK enum err decode_payload_put(struct ingest_request *request,
                                        struct decode_payload_rows *rows);
+/** Consecutive messages that have not been decoded yet, and have the same rules. None of them is a
+ * will, is Sparkplug, or needs a timestamp of its own. */
+struct decode_payload_run {
+    struct payload *payload;
+    const struct payload_rules *rules;
+    struct slice database; /* As the rule of the request's other messages names it. */
+    struct payload_ties_source *ties;
+    uint32_t number; /* That of the first message. */
+    uint32_t count;
+    struct slice topics[PAYLOAD_RUN_MAX];
+    struct decode_payload_message {
+        struct slice bytes;
+        int64_t arrival_ns;
+        bool is_new; /* As in struct payload_ties_source. */
+        /* The outcome: */
+        const struct payload_rule *rule; /* Set if the message is stored. */
+        int64_t placed_ns;               /* As above. The caller sets it to 0. */
+    } messages[PAYLOAD_RUN_MAX];
+};
+
+/**
+ * Look up the topics, series and ties of all messages together, and put their rows into blocks as a
+ * run (ingest_run.h). It ends before the first message that has no plain layout (payload_layout.h),
+ * or whose row is new or unusual. That one needs payload_decode(), and may have its `placed_ns`.
+ *
+ * Returns  The number of messages that are stored, each as one row and without any remark.
+ */
+uint32_t decode_payload_put_run(struct ingest_request *request, struct decode_payload_run *run);
+
 /** Put the row of a dead letter into a block. `rejected` is called only if its shard rejects it
  * later. Errors: ERR_END as above. After any other, the request can only be ended. */
 MUST_CHECK enum err decode_payload_put_letter(struct ingest_request *request,

@@ -160,8 +160,9 @@ uint32_t ingest_series_run(struct ingest_request *request, const struct slice *h
 uint32_t ingest_series_version(const struct ingest_request *request);
 /** Look up a series by the `tag` of an earlier result. NULL also if it is of another database. */
 struct cached_series *ingest_series_by_tag(struct ingest_request *request, uint64_t tag);
-/** Start to load that series into the processor's cache. */
-void ingest_series_fetch(struct ingest *ingest, uint64_t tag);
+/** The same for any database, which the caller checks later. Meanwhile the series is loaded into
+ * the processor's cache. */
+struct cached_series *ingest_series_fetch(struct ingest_request *request, uint64_t tag);
 
 /**
  * Validate a row and add it to the block of its shard. If `series` is given, the row needs no table

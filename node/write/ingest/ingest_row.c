@@ -82,9 +82,12 @@ struct cached_series *ingest_series_by_tag(struct ingest_request *request, uint6
                                                                                            : NULL;
 }
 
-void ingest_series_fetch(struct ingest *ingest, uint64_t tag)
+struct cached_series *ingest_series_fetch(struct ingest_request *request, uint64_t tag)
 {
-    __builtin_prefetch(series_cache_by_tag(&ingest->cache, tag), 1);
+    struct cached_series *series = series_cache_by_tag(&request->ingest->cache, tag);
+
+    __builtin_prefetch(series, 1);
+    return series;
 }
 
 static enum err find_series(struct ingest_request *request, const struct line *row,

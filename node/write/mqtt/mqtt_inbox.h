@@ -85,7 +85,7 @@ struct mqtt_inbox {
     /* The rest is private. Messages are numbered from 0, and `finished` is `first` above. */
     uint64_t placed, stamped, end;
     uint64_t routed;          /* The first message that has no rules yet. */
-    uint64_t fetched;         /* The first message whose topic has not been looked up ahead. */
+    uint64_t offered;         /* The first message that place_together() has not seen. */
     uint64_t base, text_base; /* The number and the text position at which the arrays start. */
     struct bytes messages;    /* Owned: an array of struct mqtt_message. */
     struct bytes text;        /* Owned: the topic and the payload of each. */

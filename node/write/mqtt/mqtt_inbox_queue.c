@@ -1,11 +1,8 @@
 #include "node/write/mqtt/mqtt_inbox_queue.h"
 
-#include "client/common/payload/payload_cache.h"
-#include "node/write/decode/decode_payload.h"
-#include "storage/base/integers.h"
-
 /* No format has more rows than one for so many bytes. Each may need a timestamp. */
 enum { ROW_BYTES_MIN = 4 };
+enum { FETCH_AHEAD_BYTES = 512 };
 
 static void drop_front(struct bytes *bytes, size_t size)
 {
@@ -55,6 +52,9 @@ bool mqtt_inbox_add(struct mqtt_inbox *inbox, const struct mqtt_publish *publish
     message = text == NULL ? NULL : (void *)bytes_add(&inbox->messages, sizeof *message);
     if (message == NULL)
         return false;
+    /* Both buffers are usually new, so each line of them would be a cache miss. */
+    __builtin_prefetch((const void *)((uintptr_t)message + FETCH_AHEAD_BYTES), 1);
+    __builtin_prefetch((const void *)((uintptr_t)text + FETCH_AHEAD_BYTES), 1);
     memcpy(text, publish->topic.data, publish->topic.size);
     memcpy(text + publish->topic.size, publish->payload.data, publish->payload.size);
     *message = (struct mqtt_message){.text_at = text_at,
@@ -89,18 +89,4 @@ void mqtt_inbox_queue_stamp(struct mqtt_inbox *inbox)
         inbox->row_at = 0;
     inbox->stamped = inbox->end;
     inbox->next_ns = time_ns;
-}
-
-void mqtt_inbox_queue_fetch(struct mqtt_inbox *inbox)
-{
-    uint32_t count = (uint32_t)min_u64(inbox->end - inbox->placed, PAYLOAD_RUN_MAX);
-    struct slice topics[PAYLOAD_RUN_MAX];
-
-    inbox->fetched = inbox->placed + count;
-    if (count == 1) /* There is nothing to overlap with its own lookups. */
-        return;
-    for (uint32_t i = 0; i < count; i++)
-        topics[i] = text_of(inbox, message_at(inbox, inbox->placed + i)).topic;
-    decode_payload_fetch(inbox->context->ingest, inbox->context->payload, inbox->ties.ties, topics,
-                         count);
 }

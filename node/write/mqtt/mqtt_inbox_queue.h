@@ -39,7 +39,5 @@ static inline uint64_t text_finished(const struct mqtt_inbox *inbox)
 
 /** Reserve timestamps on arrival, so that a message that has to wait does not get a later one. */
 void mqtt_inbox_queue_stamp(struct mqtt_inbox *inbox);
-/** Look up the topics of the messages from `placed` on together, and advance `fetched`. */
-void mqtt_inbox_queue_fetch(struct mqtt_inbox *inbox);
 
 #endif

@@ -223,6 +223,7 @@ Test(payload_layout, it_equals_the_general_decoder_while_rules_and_types_change)
         }
     }
     cr_expect(hits > DEVICES * MESSAGES / 8 && doubts > 100, "%u hits, %u doubts", hits, doubts);
+    cr_expect_gt(pair.plain_count, 100);
     bytes_fini(&device.text);
     payload_pair_close(&pair);
 }
