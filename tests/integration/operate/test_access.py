@@ -13,7 +13,7 @@ import pytest
 
 from harness import BIN, ROOT, TIMEOUT, millrace, must, past_elections, spawn, wait_success, wait_until
 from harness import mqtt, prometheus_wire as wire
-from harness.frames import AUTH, ERROR, LEASE, STATUS, WRITE, exchange, frame, hello
+from harness.frames import AUTH, ERROR, LEASE, ROWS, STATUS, WRITE, exchange, frame, hello
 from harness.marks import GET, LIST, PASSING, POSITION, REMOVE, REPORT, ROLLUP, SET, UPLINK, mark_frame
 from harness.messages import STORED, Device
 from harness.target import Target
@@ -270,7 +270,8 @@ def test_a_client_with_a_tag_may_only_run_an_uplink(site):
         exchange(secure, hello(b"test level 6"))
         exchange(secure, frame(AUTH, 0, site.tokens["ship"].encode()))
         # Whatever is added later is denied too, until it checks the tag.
-        responses = {kind: exchange(secure, frame(kind)) for kind in range(128) if kind not in (1, 17, AUTH)}
+        kinds = [kind for kind in range(128) if kind not in (1, 17, AUTH, ROWS)] + [ROWS]  # It ends the connection.
+        responses = {kind: exchange(secure, frame(kind)) for kind in kinds}
     allowed = {kind for kind, (response, payload) in responses.items() if (response, payload[:1]) != (ERROR, b"\x13")}
     assert allowed == {4, 8, WRITE, 12, 20, 58, 74, 106, 108}  # USE (58) is judged by its database, as above.
 
