@@ -116,8 +116,8 @@ const char *plan_workload_name(enum plan_workload workload)
 
 static int wrong(const char *option, const char *value, const char *allowed)
 {
-    fprintf(stderr, "millrace-loadgen: --%s %s: %s; --help lists the options\n", option, value,
-            allowed);
+    fprintf(stderr, "millrace-loadgen: --%s%s%s: %s; --help lists the options\n", option,
+            value[0] != '\0' ? " " : "", value, allowed);
     return EXIT_USAGE;
 }
 
