@@ -183,10 +183,22 @@ static void offer_map(struct link_in *in)
         links_put_map(in->links, &in->answer);
 }
 
+/* What a peer sends is judged by what its node.id has sent before: an address, for example, by the
+ * last restart history. So the frames of two processes must never mix. One that still runs greets
+ * again, and begins anew. */
+static void close_other_processes(struct links *links, uint64_t server, uint64_t start)
+{
+    for (struct link_in *in = links->incoming; in != NULL; in = in->next) {
+        if (in->server == server && in->start != start)
+            refuse(in, "another process now has its node.id");
+    }
+}
+
 static void let_in(struct link_in *in, struct link_out *out)
 {
     struct sockaddr_storage from = conn_remote(&in->conn);
 
+    close_other_processes(in->links, out->peer.server, in->start);
     in->claim = 0;
     in->server = out->peer.server;
     in->reader.payload_max = FRAME_PAYLOAD_MAX;
@@ -240,9 +252,9 @@ void link_in_judge(struct link_out *out)
     for (struct link_in *in = out->links->incoming; in != NULL; in = in->next) {
         if (in->claim == out->peer.server)
             judge_claim(in, out);
-        else if (in->server == out->peer.server && is_another(in, out))
-            refuse(in, "another process now has its node.id"); /* If it lives, it greets again. */
     }
+    if (link_out_is_up(out) && out->start != 0)
+        close_other_processes(out->links, out->peer.server, out->start);
 }
 
 /* A retired node gets the map whatever its own version, since its history may have diverged. */

@@ -446,6 +446,30 @@ Test(link, a_second_process_with_an_id_is_refused_and_the_first_notices_nothing)
     site_close(&site);
 }
 
+Test(link, only_one_process_with_an_id_is_heard_while_neither_can_be_reached)
+{
+    struct site site;
+    struct node first = {.site = &site, .server = 2, .cluster = CLUSTER, .port = port_hold()};
+    struct node second = {.site = &site, .server = 2, .cluster = CLUSTER, .port = port_hold()};
+
+    site_open(&site, 2);
+    start_node(&site.nodes[0], 1 << 24);
+    start_node(&first, 1 << 24);
+    while (first.up == 0)
+        turn(&site);
+    start_node(&second, 1 << 24);
+    while (second.up == 0)
+        turn(&site);
+    cr_assert_gt(site.nodes[0].down, 0, "the connection of the first process is still open");
+    while (first.up < 2)
+        turn(&site);
+    cr_assert_gt(site.nodes[0].down, 1, "the connection of the second process is still open");
+    cr_assert_eq(first.duplicates + second.duplicates, 0);
+    stop_node(&first);
+    stop_node(&second);
+    site_close(&site);
+}
+
 Test(link, a_node_gets_in_while_its_old_connections_look_open)
 {
     struct site site, cut_off; /* The second loop stands still, as a machine without power does. */
