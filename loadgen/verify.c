@@ -10,7 +10,7 @@
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
 
-enum { SLICE_ROWS = 100000, SHARDS_MAX = 4096, SETTLE_MS = 250, SETTLE_TRIES = 80 };
+enum { SHARDS_MAX = 4096, SETTLE_MS = 250, SETTLE_TRIES = 80 };
 enum { READINGS_MAX = 5 };
 
 #define AHEAD_MAX_NS (600 * NS_PER_S)
@@ -257,8 +257,10 @@ static void check_rows(struct run *run, const struct millrace_result *result,
     }
 }
 
-static enum millrace_code read_slice(struct run *run, int64_t from_ns, int64_t to_ns,
-                                     struct run_verdict *verdict)
+/* Scan the run's rows in a range of time. A scan goes series by series, as the segments do, and so
+ * reads each of them once. */
+static bool scan(struct run *run, int64_t from_ns, int64_t to_ns, millrace_part_cb on_part,
+                 void *arg)
 {
     struct millrace_condition own = {.tag = WORKLOAD_RUN_TAG, .value = run->workload.run};
     struct millrace_query query = {.table = workload_table(&run->workload),
@@ -267,45 +269,42 @@ static enum millrace_code read_slice(struct run *run, int64_t from_ns, int64_t t
                                    .from_ns = from_ns,
                                    .to_ns = to_ns,
                                    .timeout_ms = 60000};
-    struct millrace_result *result = NULL;
-    enum millrace_code code = millrace_query(run->client, &query, &result);
+    enum millrace_code code = millrace_scan(run->client, &query, on_part, arg);
 
-    if (code != MILLRACE_OK)
-        return code;
-    check_rows(run, result, verdict);
-    millrace_result_free(result);
-    return MILLRACE_OK;
+    return code == MILLRACE_OK || code == MILLRACE_NOT_FOUND;
 }
 
-/* Slices get smaller until their answers fit the memory of the nodes. */
-static bool read_band(struct run *run, uint32_t band, struct run_verdict *verdict)
+struct scan_check {
+    struct run *run;
+    struct run_verdict *verdict;
+};
+
+static int check_part_cb(void *arg, const struct millrace_result *part)
 {
-    /* Few slots of the late bands have a row. One more for each writer shows invented ones. */
-    uint64_t rows = band == 0 ? SLICE_ROWS : 32 * SLICE_ROWS;
-    uint64_t end = run->slots + run->plan.writers;
+    const struct scan_check *check = arg;
 
-    for (uint64_t from = 0; from < end;) {
-        uint64_t to = end - from > rows ? from + rows : end;
-        enum millrace_code code = read_slice(run, workload_slot_ns(&run->workload, band, from),
-                                             workload_slot_ns(&run->workload, band, to), verdict);
+    check_rows(check->run, part, check->verdict);
+    return 0;
+}
 
-        if (code == MILLRACE_OK) {
-            from = to;
-        } else if (code == MILLRACE_LIMIT && rows > 1) {
-            rows /= 2;
-        } else {
-            (void)snprintf(verdict->first, sizeof verdict->first, "reading back failed: %s",
-                           millrace_last_error(run->client));
-            return false;
-        }
-    }
-    return true;
+static bool check_range(struct run *run, int64_t from_ns, int64_t to_ns,
+                        struct run_verdict *verdict)
+{
+    if (scan(run, from_ns, to_ns, check_part_cb, &(struct scan_check){run, verdict}))
+        return true;
+    (void)snprintf(verdict->first, sizeof verdict->first, "reading back failed: %s",
+                   millrace_last_error(run->client));
+    return false;
 }
 
 static bool read_back(struct run *run, struct run_verdict *verdict)
 {
+    /* One more slot for each writer shows invented rows. */
+    uint64_t end = run->slots + run->plan.writers;
+
     for (uint32_t band = 0; band < run->workload.bands; band++) {
-        if (!read_band(run, band, verdict))
+        if (!check_range(run, workload_slot_ns(&run->workload, band, 0),
+                         workload_slot_ns(&run->workload, band, end), verdict))
             return false;
     }
     for (uint32_t w = 0; w < run->plan.writers; w++) {
@@ -327,18 +326,6 @@ static bool read_back(struct run *run, struct run_verdict *verdict)
 
 /* ---- Independent devices ------------------------------------------------------------------- */
 
-/* Scan all rows of the workload's table from its start on. */
-static bool scan_table(struct run *run, millrace_part_cb on_part, void *arg)
-{
-    struct millrace_query query = {.table = workload_table(&run->workload),
-                                   .from_ns = run->workload.start_ns,
-                                   .to_ns = INT64_MAX,
-                                   .timeout_ms = 60000};
-    enum millrace_code code = millrace_scan(run->client, &query, on_part, arg);
-
-    return code == MILLRACE_OK || code == MILLRACE_NOT_FOUND;
-}
-
 static int find_latest_cb(void *arg, const struct millrace_result *part)
 {
     int64_t *latest_ns = arg;
@@ -355,7 +342,7 @@ bool verify_prepare(struct run *run)
 {
     int64_t latest_ns = run->workload.start_ns - 1;
 
-    if (!scan_table(run, find_latest_cb, &latest_ns)) {
+    if (!scan(run, run->workload.start_ns, INT64_MAX, find_latest_cb, &latest_ns)) {
         fprintf(stderr, "millrace-loadgen: --verify: %s\n", millrace_last_error(run->client));
         return false;
     }
@@ -374,26 +361,10 @@ bool verify_prepare(struct run *run)
     return false;
 }
 
-struct scan_check {
-    struct run *run;
-    struct run_verdict *verdict;
-};
-
-static int check_part_cb(void *arg, const struct millrace_result *part)
+static bool read_devices_back(struct run *run, struct run_verdict *verdict)
 {
-    const struct scan_check *check = arg;
-
-    check_rows(check->run, part, check->verdict);
-    return 0;
-}
-
-static bool scan_back(struct run *run, struct run_verdict *verdict)
-{
-    if (!scan_table(run, check_part_cb, &(struct scan_check){run, verdict})) {
-        (void)snprintf(verdict->first, sizeof verdict->first, "reading back failed: %s",
-                       millrace_last_error(run->client));
+    if (!check_range(run, run->workload.start_ns, INT64_MAX, verdict))
         return false;
-    }
     census_conclude(&run->census, verdict);
     return true;
 }
@@ -463,7 +434,7 @@ bool verify_run(struct run *run, struct run_verdict *ret_verdict)
 {
     struct run_verdict *verdict = ret_verdict;
     uint64_t before = 0, after = 0, again = 0, excess;
-    bool scans = plan_is_independent(run->plan.workload);
+    bool has_devices = plan_is_independent(run->plan.workload);
 
     for (uint32_t w = 0; w < run->plan.writers; w++)
         again += run->writers[w].messages.sent_again;
@@ -473,7 +444,7 @@ bool verify_run(struct run *run, struct run_verdict *ret_verdict)
     for (int reading = 0; reading < READINGS_MAX; reading++) {
         before = after;
         *verdict = (struct run_verdict){0};
-        if (!(scans ? scan_back(run, verdict) : read_back(run, verdict)) ||
+        if (!(has_devices ? read_devices_back(run, verdict) : read_back(run, verdict)) ||
             !count_applied(run, verdict, &after))
             return false;
         /* A fault stands, whatever another reading would find, and so does an excess. */

@@ -20,8 +20,8 @@ static struct run run = {
 static struct site {
     unsigned stored;         /* It has the rows below this number. */
     unsigned twice;          /* So many were applied twice, or are another client's. */
-    unsigned returned_twice; /* A query returns so many of its rows again. */
-    unsigned arrivals;       /* After each of so many queries five more rows arrive. */
+    unsigned returned_twice; /* A scan returns so many of its rows again. */
+    unsigned arrivals;       /* After each of so many scans five more rows arrive. */
     unsigned silences;       /* No node responds to this many requests for the status. */
     const char *other;       /* It lists another one of these: "databases", "tables", or NULL. */
     bool hides_lists;
@@ -39,7 +39,12 @@ enum millrace_code millrace_scan(struct millrace *m, const struct millrace_query
                                  millrace_part_cb on_part, void *ctx)
 {
     (void)m, (void)query;
-    returned = site.stored;
+    is_listing = false;
+    returned = site.stored + site.returned_twice;
+    if (site.arrivals > 0) {
+        site.arrivals--;
+        site.stored += 5;
+    }
     cr_assert_eq(on_part(ctx, NULL), 0);
     return MILLRACE_OK;
 }
@@ -63,17 +68,10 @@ enum millrace_code millrace_query(struct millrace *m, const struct millrace_quer
                                   struct millrace_result **ret_result)
 {
     (void)m, (void)ret_result;
-    is_listing = query->about != NULL;
-    if (is_listing) {
-        returned = site.other != NULL && strcmp(site.other, query->about) == 0 ? 4 : 3;
-        return site.hides_lists ? MILLRACE_DENIED : MILLRACE_OK;
-    }
-    returned = site.stored + site.returned_twice;
-    if (site.arrivals > 0) {
-        site.arrivals--;
-        site.stored += 5;
-    }
-    return MILLRACE_OK;
+    cr_assert_not_null(query->about);
+    is_listing = true;
+    returned = site.other != NULL && strcmp(site.other, query->about) == 0 ? 4 : 3;
+    return site.hides_lists ? MILLRACE_DENIED : MILLRACE_OK;
 }
 
 const char *millrace_last_error(const struct millrace *m)
