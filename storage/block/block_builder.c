@@ -645,23 +645,6 @@ INLINE void put_similar_row(struct block_builder *builder, uint32_t series, uint
     count_numbers(builder, count);
 }
 
-INLINE bool add_similar_row(struct block_builder *builder, uint32_t series, uint32_t id,
-                            int64_t time_ns, const struct block_number *numbers, uint32_t count)
-{
-    if (!takes_similar_row(builder, series, id, numbers, count))
-        return false;
-    put_similar_row(builder, series, id, time_ns, numbers, count);
-    return true;
-}
-
-/* Rows of one field are the most common, and get a copy without the loops. */
-bool block_builder_similar_row(struct block_builder *builder, uint32_t series, uint32_t id,
-                               int64_t time_ns, const struct block_number *numbers, uint32_t count)
-{
-    return count == 1 ? add_similar_row(builder, series, id, time_ns, numbers, 1)
-                      : add_similar_row(builder, series, id, time_ns, numbers, count);
-}
-
 struct block_run block_builder_begin_run(struct block_builder *builder, uint32_t series,
                                          uint32_t id, const struct block_number *numbers,
                                          uint32_t count)
@@ -681,6 +664,7 @@ struct block_run block_builder_begin_run(struct block_builder *builder, uint32_t
     return (struct block_run){.rows = rows, .series_end = builder->series_capacity};
 }
 
+/* Rows of one field are the most common, and get a copy without the loops. */
 void block_builder_run_row(struct block_builder *builder, uint32_t series, uint32_t id,
                            int64_t time_ns, const struct block_number *numbers, uint32_t count)
 {

@@ -95,27 +95,22 @@ struct block_number {
 MUST_CHECK enum err block_builder_numbers(struct block_builder *builder,
                                           const struct block_number *numbers, uint32_t count);
 
-/**
- * Add a whole row in one step, if it has all fields of its table, which block_builder_numbers()
- * knows by their addresses. It never allocates memory.
- *
- * series   the number of a series. The next unused number adds the series `id` to the table of the
- *          previous row, as block_builder_add_series() does
- * Returns  false: nothing was added, and the row has to be added with the functions above
- */
-MUST_CHECK bool block_builder_similar_row(struct block_builder *builder, uint32_t series,
-                                          uint32_t id, int64_t time_ns,
-                                          const struct block_number *numbers, uint32_t count);
-
 /** How far a run of similar rows can go without more memory. */
 struct block_run {
     uint32_t rows;       /* So many may be added. */
     uint32_t series_end; /* The numbers of their series must be below this. */
 };
 
-/** Check a row as block_builder_similar_row() does, once for itself and for later rows of its table
- * with the same names. This adds nothing. The run has no rows if the check fails, and ends with any
- * other change of the builder. */
+/**
+ * Check whether a row, and later rows of its table with the same names, can each be added in one
+ * step. They must have all fields of the table, which block_builder_numbers() knows by their
+ * addresses. This adds nothing, and never allocates memory.
+ *
+ * series   the number of a series. The next unused number stands for a new series `id` in the table
+ *          of the previous row, as block_builder_add_series() would add it
+ * Returns  the run, which ends with any other change of the builder. If it has no rows, the row has
+ *          to be added with the functions above
+ */
 struct block_run block_builder_begin_run(struct block_builder *builder, uint32_t series,
                                          uint32_t id, const struct block_number *numbers,
                                          uint32_t count);

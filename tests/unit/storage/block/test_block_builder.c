@@ -358,8 +358,10 @@ static bool add_numbers(struct block_builder *builder, bool similar, uint32_t se
     char key[KEY_SIZE_MAX];
     size_t table_key_size, size;
 
-    if (similar && block_builder_similar_row(builder, series, id, time_ns, numbers, count))
+    if (similar && block_builder_begin_run(builder, series, id, numbers, count).rows > 0) {
+        block_builder_run_row(builder, series, id, time_ns, numbers, count);
         return true;
+    }
     size = write_key(series, key, &table_key_size);
     if (is_new)
         cr_assert_eq(block_builder_add_series(builder, key, size, table_key_size, id, &series),
@@ -420,7 +422,7 @@ Test(block_builder, similar_rows_end_with_the_block)
     cr_assert_eq(block_builder_new(&builder), ERR_OK);
     for (uint32_t row = 0; row < BLOCK_ROWS_MAX; row++)
         (void)add_numbers(builder, true, 0, row == 0, 5, &number, 1);
-    cr_assert_not(block_builder_similar_row(builder, 0, 5, 0, &number, 1));
+    cr_assert_eq(block_builder_begin_run(builder, 0, 5, &number, 1).rows, 0);
     cr_assert_eq(block_builder_rows(builder), BLOCK_ROWS_MAX);
     block_builder_free(builder);
 }
