@@ -104,7 +104,8 @@ const uint8_t *reader_take(struct reader *reader, size_t size)
         reader->bad = true;
         return NULL;
     }
-    if (at == NULL) /* An empty input may have no memory, but zero bytes can be read from it. */
+    /* An empty input may have no memory, but zero bytes can be read from it. */
+    if (size == 0 && at == NULL)
         return (const uint8_t *)"";
     reader->at += size;
     return at;
