@@ -90,7 +90,7 @@ void frame_conn_skipped(struct frame_conn *frames, const struct frame_header *he
     frame_conn_close(frames, why);
 }
 
-/* Tell the sender why its frame is passed over. */
+/* Tell the sender why its frame is skipped. */
 static void refuse(struct frame_conn *frames, const struct frame_header *header, enum err code,
                    uint32_t retry_ms)
 {

@@ -41,7 +41,15 @@ void mqtt_inbox_expect(struct mqtt_inbox *inbox, size_t count, size_t size)
 bool mqtt_inbox_add(struct mqtt_inbox *inbox, const struct mqtt_publish *publish,
                     enum mqtt_inbox_kind kind)
 {
-    uint64_t text_at = inbox->text_base + inbox->text.size;
+    /* To initialize it in its place, gcc would first clear it with a slow string instruction. */
+    const struct mqtt_message added = {.text_at = inbox->text_base + inbox->text.size,
+                                       .payload_size = (uint32_t)publish->payload.size,
+                                       .topic_size = (uint16_t)publish->topic.size,
+                                       .id = publish->id,
+                                       .qos = publish->qos,
+                                       .kind = (uint8_t)kind,
+                                       .is_resent = publish->duplicate,
+                                       .needs_time = inbox->from_broker && publish->retain};
     uint8_t *text;
     struct mqtt_message *message;
 
@@ -57,14 +65,7 @@ bool mqtt_inbox_add(struct mqtt_inbox *inbox, const struct mqtt_publish *publish
     __builtin_prefetch((const void *)((uintptr_t)text + FETCH_AHEAD_BYTES), 1);
     memcpy(text, publish->topic.data, publish->topic.size);
     memcpy(text + publish->topic.size, publish->payload.data, publish->payload.size);
-    *message = (struct mqtt_message){.text_at = text_at,
-                                     .payload_size = (uint32_t)publish->payload.size,
-                                     .topic_size = (uint16_t)publish->topic.size,
-                                     .id = publish->id,
-                                     .qos = publish->qos,
-                                     .kind = (uint8_t)kind,
-                                     .is_resent = publish->duplicate,
-                                     .needs_time = inbox->from_broker && publish->retain};
+    *message = added;
     inbox->end++;
     return true;
 }
