@@ -164,7 +164,7 @@ static enum err new_job(struct store *store, const struct compaction *first, uin
     job->dir = store->dir;
     job->shard = store->options.shard;
     job->memory = store->options.compact_memory;
-    job->cancel = store->options.cancel;
+    job->control.cancel = store->options.cancel;
     job->series = catalog_view(store->catalog);
     err = add_outputs(store, first, most, job);
     if (err == ERR_OK)

@@ -158,7 +158,8 @@ enum err store_repack_run(struct repack_job *job)
     if (err == ERR_OK)
         err = merge_sources((const void *)sources.data,
                             (uint32_t)(sources.size / sizeof(struct snapshot_source)), &job->series,
-                            NULL, job->memory, &job->canceled, writer);
+                            NULL, job->memory, &(struct merge_control){.cancel = &job->canceled},
+                            writer);
     if (err == ERR_OK)
         err = segment_writer_finish(writer, &info);
     segment_writer_free(writer);

@@ -5,7 +5,9 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "node/worker/cpu_pace.h"
 #include "storage/base/check.h"
+#include "storage/base/clk.h"
 #include "storage/base/thread.h"
 
 enum {
@@ -21,6 +23,14 @@ struct list {
 
 struct compactor {
     struct thread thread;
+    const struct node *node;
+
+    /* Only the thread uses these. */
+    struct cpu_pace pace;
+    struct cpu_pace_clocks seen; /* At the last tick of the pace. */
+    uint64_t charged_ms;         /* When its CPU time was last taken from the credit. */
+    int64_t charged_ns;          /* Its CPU time at that moment. */
+
     pthread_mutex_t lock;
     pthread_cond_t wake;
     bool stopping;
@@ -50,6 +60,41 @@ static struct compact_task *list_take(struct list *list)
     if (list->first == NULL)
         list->end = &list->first;
     return task;
+}
+
+/* ---- Pace ---------------------------------------------------------------------------------- */
+
+/* Take the CPU time since the last call from the credit, and add to that once in each tick. */
+static void settle_credit(struct compactor *compactor)
+{
+    int64_t own_ns = cpu_pace_time_ns(CLOCK_THREAD_CPUTIME_ID);
+    struct cpu_pace_clocks then = compactor->seen;
+    struct cpu_pace_span span;
+
+    compactor->pace.credit_ns -= own_ns - compactor->charged_ns;
+    compactor->charged_ns = own_ns;
+    if ((int64_t)clk_now_ns() - then.wall_ns < CPU_PACE_TICK_MS * (int64_t)NS_PER_MS)
+        return;
+    compactor->seen = cpu_pace_read(own_ns);
+    span = cpu_pace_between(&then, &compactor->seen, compactor->node->points_per_s);
+    cpu_pace_pass(&compactor->pace, &span, CPU_PACE_COMPACTIONS, 1);
+}
+
+void compactor_pause(void *arg)
+{
+    static const struct timespec tick = {.tv_nsec = CPU_PACE_TICK_MS * (long)NS_PER_MS};
+    struct compactor *compactor = arg;
+    uint64_t now_ms = clk_coarse_ms();
+
+    /* A merge calls this for each series, but the thread's clock takes a system call. */
+    if (now_ms == compactor->charged_ms)
+        return;
+    compactor->charged_ms = now_ms;
+    settle_credit(compactor);
+    while (cpu_pace_pauses(&compactor->pace) && !atomic_load(&compactor->node->closing)) {
+        (void)nanosleep(&tick, NULL);
+        settle_credit(compactor);
+    }
 }
 
 /* ---- The thread ---------------------------------------------------------------------------- */
@@ -95,6 +140,7 @@ enum err compactor_start(struct node *node, struct compactor **ret_compactor)
 
     if (compactor == NULL)
         return err_set(ERR_NO_MEMORY, "the compactor");
+    compactor->node = node;
     (void)pthread_mutex_init(&compactor->lock, NULL);
     (void)pthread_cond_init(&compactor->wake, NULL);
     list_init(&compactor->queue);

@@ -10,6 +10,9 @@
  * That thread has a low priority, both for the processor (nice 10) and for the disk (the lowest of
  * the best-effort class). A thread cannot raise its priority again, so the pool's keep theirs.
  *
+ * Writers sleep briefly and often, and so a low priority alone leaves the thread almost half of a
+ * busy machine. A merge therefore also pauses for them (cpu_pace.h).
+ *
  * Thread    Each function says which.
  */
 #ifndef NODE_WORKER_COMPACTOR_H
@@ -35,6 +38,9 @@ void compactor_stop(struct compactor *compactor);
 
 /** Queue a task. Called by the task's worker, which must not end before done(). */
 void compactor_queue(struct compactor *compactor, struct compact_task *task);
+/** Sleep while writers need the CPU time, for at most half a second. `arg` is the compactor. A
+ * task's run() calls this every few milliseconds or more often, while it holds no lock. */
+void compactor_pause(void *arg);
 /** Skip run() of the tasks that still wait and for which is_meant() is true. It is called under the
  * lock, for the tasks of all workers. done() follows as usual. Any worker. */
 void compactor_skip(struct compactor *compactor,

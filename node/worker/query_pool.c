@@ -1,11 +1,10 @@
 #include "node/worker/query_pool.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
+#include "node/worker/cpu_pace.h"
 #include "node/worker/memory.h"
-#include "node/worker/query_pace.h"
 #include "storage/base/clk.h"
 #include "storage/base/cpu.h"
 #include "storage/base/metric.h"
@@ -31,19 +30,14 @@ struct server {
     const struct pool_job *job; /* Under the lock: the job that the thread runs, or NULL. */
 };
 
-struct clocks {
-    int64_t wall_ns, others_ns; /* As in struct query_pace_span. */
-    double idle_s;              /* 0: the kernel does not report it. */
-};
-
 /* The pool's state for one worker. */
 struct worker_state {
     struct list finished; /* Under the lock. */
     int64_t spent_ns;     /* Under the lock: the CPU time of the finished jobs. */
     /* Only the worker uses these: */
     uint32_t jobs; /* The number of jobs that are not collected yet. */
-    struct query_pace pace;
-    struct clocks seen; /* The clocks at the last tick; zeroed if they were not read. */
+    struct cpu_pace pace;
+    struct cpu_pace_clocks seen; /* The clocks at the last tick; zeroed if they were not read. */
 };
 
 struct query_pool {
@@ -73,14 +67,6 @@ static struct pool_job *list_take(struct list *list)
     if (job != NULL)
         list->first = job->work.data;
     return job;
-}
-
-static int64_t time_of(clockid_t clock)
-{
-    struct timespec time = {0};
-
-    (void)clock_gettime(clock, &time);
-    return time.tv_sec * (int64_t)NS_PER_S + time.tv_nsec;
 }
 
 static struct worker_state *state_of(const struct worker *worker)
@@ -152,7 +138,7 @@ static void serve(void *arg)
             turnstile_enter();
         job->run(job);
         turnstile_leave();
-        after_ns = time_of(CLOCK_THREAD_CPUTIME_ID);
+        after_ns = cpu_pace_time_ns(CLOCK_THREAD_CPUTIME_ID);
         (void)pthread_mutex_lock(&pool->lock);
         server->job = NULL;
         list_put(&state_of(worker)->finished, job);
@@ -258,12 +244,12 @@ void query_pool_run_here(struct worker *worker, struct pool_job *job)
 {
     /* Reading the clock is a system call, and only a node that takes writes needs the result. */
     bool is_paced = worker->node->points_per_s > 0;
-    int64_t before_ns = is_paced ? time_of(CLOCK_THREAD_CPUTIME_ID) : 0;
+    int64_t before_ns = is_paced ? cpu_pace_time_ns(CLOCK_THREAD_CPUTIME_ID) : 0;
 
     THREAD_OWNED(&worker->owner);
     job->run(job);
     if (is_paced)
-        state_of(worker)->pace.credit_ns -= time_of(CLOCK_THREAD_CPUTIME_ID) - before_ns;
+        state_of(worker)->pace.credit_ns -= cpu_pace_time_ns(CLOCK_THREAD_CPUTIME_ID) - before_ns;
     job->done(job);
 }
 
@@ -293,54 +279,40 @@ void query_pool_collect(struct worker *worker)
 
 bool query_pool_pauses(const struct worker *worker)
 {
-    return query_pace_pauses(&state_of(worker)->pace) && worker->phase == WORKER_RUNNING;
+    return cpu_pace_pauses(&state_of(worker)->pace) && worker->phase == WORKER_RUNNING;
 }
 
-static double idle_s(void)
+static struct cpu_pace_clocks read_clocks(const struct query_pool *pool)
 {
-    FILE *file = fopen("/proc/uptime", "re");
-    char line[64] = "", *second;
-
-    if (file == NULL)
-        return 0;
-    second = fgets(line, sizeof line, file) != NULL ? strchr(line, ' ') : NULL;
-    (void)fclose(file);
-    return second == NULL ? 0 : strtod(second, NULL);
-}
-
-static struct clocks read_clocks(const struct query_pool *pool)
-{
-    struct clocks now = {.wall_ns = (int64_t)clk_now_ns(), .idle_s = idle_s()};
+    int64_t queries_ns = 0;
     clockid_t clock;
 
     for (uint32_t i = 0; i < pool->server_count; i++) {
         if (pthread_getcpuclockid(pool->servers[i].thread.id, &clock) == 0)
-            now.others_ns -= time_of(clock);
+            queries_ns += cpu_pace_time_ns(clock);
     }
-    now.others_ns += time_of(CLOCK_PROCESS_CPUTIME_ID);
-    return now;
+    return cpu_pace_read(queries_ns);
 }
 
 void query_pool_tick(struct worker *worker)
 {
     const struct node *node = worker->node;
     struct worker_state *worker_state = state_of(worker);
-    struct clocks then = worker_state->seen;
-    struct query_pace_span span = {.points_per_s = node->points_per_s};
+    struct cpu_pace_clocks then = worker_state->seen;
+    uint64_t points_per_s = node->points_per_s;
+    struct cpu_pace_span span;
 
-    if (span.points_per_s == 0 || worker_state->pace.credit_ns == QUERY_PACE_FULL_NS) {
-        worker_state->pace = (struct query_pace){.credit_ns = QUERY_PACE_FULL_NS};
-        worker_state->seen = (struct clocks){0};
+    if (points_per_s == 0 || worker_state->pace.credit_ns == CPU_PACE_FULL_NS) {
+        worker_state->pace = (struct cpu_pace){.credit_ns = CPU_PACE_FULL_NS};
+        worker_state->seen = (struct cpu_pace_clocks){0};
         return;
     }
     worker_state->seen = read_clocks(node->query_pool);
     if (then.wall_ns == 0)
         return;
-    span.wall_ns = worker_state->seen.wall_ns - then.wall_ns;
-    span.others_ns = worker_state->seen.others_ns - then.others_ns;
-    if (then.idle_s > 0 && worker_state->seen.idle_s > then.idle_s)
-        span.idle_ns = (int64_t)((worker_state->seen.idle_s - then.idle_s) * 1e9);
+    span = cpu_pace_between(&then, &worker_state->seen, points_per_s);
     if (query_pool_pauses(worker))
         metric_add(METRIC_QUERY_PAUSED, (uint64_t)span.wall_ns / 1000000);
-    query_pace_pass(&worker_state->pace, &span, node_owners(node)); /* Only they start scans. */
+    /* Only the owners of shards start scans. */
+    cpu_pace_pass(&worker_state->pace, &span, CPU_PACE_QUERIES, node_owners(node));
 }

@@ -127,7 +127,7 @@ static enum err merge_inputs(const struct compact_job *job, const struct compact
     filter.later_count = count - filter.tombstone_count;
     filter.tombstones = tombstones;
     err = merge_sources(sources->sources, sources->count, &job->series, &filter, job->memory,
-                        job->cancel, writer);
+                        &job->control, writer);
     free(tombstones);
     if (err == ERR_OK && FAULT("compact.merge"))
         err = err_set(ERR_IO, "injected after a merge");

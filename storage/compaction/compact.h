@@ -34,6 +34,7 @@
 #ifndef STORAGE_COMPACTION_COMPACT_H
 #define STORAGE_COMPACTION_COMPACT_H
 
+#include "storage/compaction/merge.h"
 #include "storage/compaction/seal.h"
 
 /** Seconds until a failed compaction is tried again: a full disk rarely has room sooner. */
@@ -57,7 +58,7 @@ struct compact_job {
     const char *dir;
     uint32_t shard;
     size_t memory;                  /* Bytes that the merge may use: merge.h. */
-    const atomic_bool *cancel;      /* store_options.cancel */
+    struct merge_control control;   /* It has store_options.cancel. The caller may add a pause. */
     struct compact_output *outputs; /* Owned, by number. None is an input of another. */
     uint32_t output_count;          /* At least 1. */
     bool

@@ -218,7 +218,8 @@ static enum err put_slice(struct output *output, const struct merge_plan *plan,
 
 enum err merge_sources(const struct snapshot_source *sources, uint32_t count,
                        const struct catalog_view *series, const struct merge_filter *filter,
-                       size_t memory, const atomic_bool *cancel, struct segment_writer *writer)
+                       size_t memory, const struct merge_control *control,
+                       struct segment_writer *writer)
 {
     static const struct merge_filter all = {.from_ns = INT64_MIN, .last_ns = INT64_MAX};
     struct output output = {.writer = writer};
@@ -226,7 +227,7 @@ enum err merge_sources(const struct snapshot_source *sources, uint32_t count,
     struct merge_slice slice;
     struct merge_plan plan;
     enum err err = merge_plan_init(&plan, sources, count, series, filter == NULL ? &all : filter,
-                                   memory, cancel);
+                                   memory, control);
 
     if (err != ERR_OK)
         return err;
@@ -242,7 +243,8 @@ enum err merge_sources(const struct snapshot_source *sources, uint32_t count,
 
 enum err merge_blocks(const struct head_block *blocks, uint32_t count,
                       const struct catalog_view *series, const struct merge_filter *filter,
-                      size_t memory, const atomic_bool *cancel, struct segment_writer *writer)
+                      size_t memory, const struct merge_control *control,
+                      struct segment_writer *writer)
 {
     struct snapshot_source *sources = calloc((size_t)count + 1, sizeof *sources);
     enum err err;
@@ -261,7 +263,7 @@ enum err merge_blocks(const struct head_block *blocks, uint32_t count,
                                               .series_min = blocks[i].series_min,
                                               .series_max = blocks[i].series_max,
                                               .table_max = CATALOG_NONE};
-    err = merge_sources(sources, count, series, filter, memory, cancel, writer);
+    err = merge_sources(sources, count, series, filter, memory, control, writer);
     free(sources);
     return err;
 }

@@ -48,20 +48,28 @@ struct merge_filter {
     bool exact_fields;    /* FIELDS, above. */
 };
 
+/** How the caller stops or slows a merge. Any member may be NULL. */
+struct merge_control {
+    const atomic_bool *cancel; /* Any thread may set it to end the merge soon, with ERR_CANCELED. */
+    void (*pause)(void *arg);  /* It is called before each source and series, and may sleep. */
+    void *pause_arg;
+};
+
 /**
  * Merge `count` blocks of the head and append the result.
  *
  * series   knows every id in the blocks
  * memory   bytes for copied rows: MEMORY, above
  * filter   NULL takes every row. A filter may leave no row at all for the writer
- * cancel   any thread may set it to end the merge soon, with ERR_CANCELED. May be NULL
+ * control  may be NULL
  * Errors   ERR_CORRUPT: a block is damaged, names its log index; ERR_TOO_LARGE: WIDE, above, which
  *          depends on the rows alone; ERR_NO_MEMORY; those of writing
  */
 MUST_CHECK enum err merge_blocks(const struct head_block *blocks, uint32_t count,
                                  const struct catalog_view *series,
                                  const struct merge_filter *filter, size_t memory,
-                                 const atomic_bool *cancel, struct segment_writer *writer);
+                                 const struct merge_control *control,
+                                 struct segment_writer *writer);
 
 /**
  * Merge sources of any kind, given in log order: if two have a row of the same series and time, the
@@ -72,6 +80,7 @@ MUST_CHECK enum err merge_blocks(const struct head_block *blocks, uint32_t count
 MUST_CHECK enum err merge_sources(const struct snapshot_source *sources, uint32_t count,
                                   const struct catalog_view *series,
                                   const struct merge_filter *filter, size_t memory,
-                                  const atomic_bool *cancel, struct segment_writer *writer);
+                                  const struct merge_control *control,
+                                  struct segment_writer *writer);
 
 #endif

@@ -484,7 +484,7 @@ static uint64_t slice_bytes(const struct merge_plan *plan)
 enum err merge_plan_init(struct merge_plan *plan, const struct snapshot_source *sources,
                          uint32_t count, const struct catalog_view *series,
                          const struct merge_filter *filter, size_t memory,
-                         const atomic_bool *cancel)
+                         const struct merge_control *control)
 {
     enum err err;
 
@@ -493,7 +493,7 @@ enum err merge_plan_init(struct merge_plan *plan, const struct snapshot_source *
                                 .series = series,
                                 .filter = *filter,
                                 .memory = memory,
-                                .cancel = cancel};
+                                .control = control != NULL ? *control : (struct merge_control){0}};
     plan->rows = calloc((size_t)series->series + 1, sizeof *plan->rows);
     plan->table_at = malloc(((size_t)series->tables + 1) * sizeof *plan->table_at);
     plan->marks = calloc((size_t)series->series + 1, sizeof *plan->marks);

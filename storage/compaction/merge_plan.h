@@ -55,10 +55,10 @@ struct merge_plan {
     struct merge_filter filter;
     struct catalog_deleted *deleted; /* Owned: of the filter's tombstones. */
     size_t memory;                   /* Bytes for copied rows: merge.h. */
-    uint64_t slice_bytes;      /* A slice ends with this many, so that all are of about one size. */
-    const atomic_bool *cancel; /* Borrowed: `cancel` in merge.h. */
-    uint32_t *rows;            /* Owned: by position, how many rows it has. */
-    uint32_t *order;           /* Owned: positions with rows, in the order of (table, ID). */
+    uint64_t slice_bytes; /* A slice ends with this many, so that all are of about one size. */
+    struct merge_control control;
+    uint32_t *rows;  /* Owned: by position, how many rows it has. */
+    uint32_t *order; /* Owned: positions with rows, in the order of (table, ID). */
     uint32_t order_count;
     /* Owned, only while rows are counted: by position, the `mark` of the table that the catalog
      * has confirmed; 0: none. In random order it would else be asked for every row. */
@@ -82,10 +82,10 @@ struct merge_slice {
 MUST_CHECK enum err merge_plan_init(struct merge_plan *plan, const struct snapshot_source *sources,
                                     uint32_t count, const struct catalog_view *series,
                                     const struct merge_filter *filter, size_t memory,
-                                    const atomic_bool *cancel);
+                                    const struct merge_control *control);
 void merge_plan_fini(struct merge_plan *plan);
 
-/** Ask whether to go on. ERR_CANCELED: the merge was canceled. */
+/** Let the caller pause, and ask whether to go on. ERR_CANCELED: the merge was canceled. */
 MUST_CHECK enum err merge_plan_go_on(const struct merge_plan *plan);
 
 /** The next slice. ERR_END after the last. */

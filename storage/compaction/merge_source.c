@@ -27,7 +27,11 @@ enum err merge_plan_wrap(enum err err, const struct merge_source *source)
 
 enum err merge_plan_go_on(const struct merge_plan *plan)
 {
-    if (plan->cancel != NULL && atomic_load_explicit(plan->cancel, memory_order_relaxed))
+    const struct merge_control *control = &plan->control;
+
+    if (control->pause != NULL)
+        control->pause(control->pause_arg);
+    if (control->cancel != NULL && atomic_load_explicit(control->cancel, memory_order_relaxed))
         return err_set(ERR_CANCELED, "the node is shutting down");
     return ERR_OK;
 }

@@ -222,7 +222,7 @@ static enum err write_stretch(struct seal_job *job, const struct rules *rules,
 
     if (err == ERR_OK)
         err = merge_blocks(stretch->blocks, stretch->count, &job->series, &filter, sealer->memory,
-                           sealer->cancel, writer);
+                           &(struct merge_control){.cancel = sealer->cancel}, writer);
     if (err == ERR_OK)
         empty = segment_writer_count(writer) == 0;
     if (err == ERR_OK && !empty)

@@ -61,6 +61,13 @@ struct shard_idle {
     bool evicts, reclaims;
 };
 
+/** The first change to the manifest is a seal that waits for those of other replicas. */
+struct shard_seal_delay {
+    bool is_set;
+    uint64_t until_ms;    /* It waits until this time, */
+    uint64_t until_bytes; /* or until store_memory() has grown to this. */
+};
+
 struct shard {
     struct replica *replica; /* Borrowed. */
     struct worker *worker;   /* Borrowed: that of the replica. */
@@ -95,7 +102,8 @@ struct shard {
     /* ---- Seals (shard_seal.c, shard_manifest.c) ---- */
 
     uint64_t seal_index; /* Index of the seal that this leader has proposed; 0: it is applied. */
-    struct seal_task *seals, **seals_end; /* Changes to the manifest; the first is in the pool. */
+    struct seal_task *seals, **seals_end; /* Changes to the manifest. Only the first one runs. */
+    struct shard_seal_delay seal_delay;
     uint64_t pressed_ms; /* When the shard was last sealed to free files of the log. */
     bool seals_next;     /* It is this shard's turn to seal, even if its head is not full. */
     uint64_t period_ms;  /* When the leader last checked whether the shard is quiet. */

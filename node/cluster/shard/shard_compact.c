@@ -229,6 +229,8 @@ static void begin(struct shard *shard)
         free(task);
         return;
     }
+    task->merge->control.pause = compactor_pause;
+    task->merge->control.pause_arg = shard->worker->node->compactor;
     if (task->merge->is_optional)
         shard->converted_ms = worker_now_ms();
     shard->tasks++;

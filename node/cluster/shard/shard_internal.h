@@ -226,6 +226,9 @@ uint64_t shard_idle_digest(const struct shard *shard);
 
 /** Queue a seal. */
 void shard_seal(struct shard *shard, struct seal_job *job);
+/** At the end of each turn, and when the worker closes: begin a seal that has waited long enough
+ * for those of other replicas. */
+void shard_seal_resume(struct shard *shard);
 /** Every tick, on every replica: retry a seal that has failed, if it is time. */
 void shard_seal_again(struct shard *shard);
 /** Queue a merged segment to be installed. shard_compact_end() follows. */

@@ -1,15 +1,31 @@
 /*
  * Changes to a shard's manifest: seals, and merged segments that replace their inputs. Every
  * replica runs them in the pool, one at a time and in the order in which they were queued.
+ *
+ * A seal takes CPU time and the disk from the log. If all replicas ran it at once, every quorum
+ * would be slow meanwhile. So they take turns with a large one: the leader begins at once, and each
+ * follower a little later.
  */
 #include <stdlib.h>
 
 #include "node/cluster/shard/shard_internal.h"
+#include "node/cluster/shard/shard_memory.h"
 #include "replication/log/log_pace.h"
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 #include "storage/base/log_line.h"
 
-enum { FAILS_LINE_MS = 60 * 1000 }; /* The interval between log lines about failing seals. */
+enum {
+    FAILS_LINE_MS = 60 * 1000, /* The interval between log lines about failing seals. */
+    TURNS = 3,                 /* Further replicas share them. */
+    /* A turn ends when the next head has this fraction of the frozen one. The seals of four shards
+     * on three replicas are then evenly spread. */
+    TURN_PARTS = 4 * TURNS,
+    /* If writes have slowed down, it ends after about the time that the seal takes. */
+    TURN_BYTES_PER_MS = 16 * 1024,
+    TURN_MS_MAX = 1000,
+    TURN_MS_MIN = 100, /* A seal that is even shorter does not wait. */
+};
 
 struct seal_task {
     struct pool_job job;
@@ -123,6 +139,54 @@ static void seal_finished(struct pool_job *job)
     group_poke(shard->replica->group);
 }
 
+/* ---- Turns of the replicas ------------------------------------------------------------------ */
+
+/* How many turns come before that of this replica. */
+static uint32_t turns_before(const struct shard *shard)
+{
+    uint32_t own = 0, leader = UINT32_MAX;
+    struct group_state state;
+
+    group_state(shard->replica->group, &state);
+    for (uint32_t at = 0; at < state.servers; at++) {
+        own = state.peers[at].server == state.server ? at : own;
+        leader = state.peers[at].server == state.leader ? at : leader;
+    }
+    return leader == UINT32_MAX ? 0 : (own + state.servers - leader) % state.servers % TURNS;
+}
+
+static struct shard_seal_delay delay_of_seal(const struct shard *shard)
+{
+    uint64_t frozen = store_memory(shard->store).bytes;
+    uint64_t turn_ms = min_u64(frozen / TURN_BYTES_PER_MS, TURN_MS_MAX);
+    uint32_t turns = turn_ms < TURN_MS_MIN ? 0 : turns_before(shard);
+
+    return (struct shard_seal_delay){.is_set = turns > 0,
+                                     .until_ms = worker_now_ms() + turns * turn_ms,
+                                     .until_bytes = frozen + turns * frozen / TURN_PARTS};
+}
+
+static bool may_go_on_waiting(const struct shard *shard)
+{
+    return shard->seals->next == NULL && worker_now_ms() < shard->seal_delay.until_ms &&
+           shard->worker->phase == WORKER_RUNNING && !atomic_load(&shard->cancel) &&
+           store_memory(shard->store).bytes < shard->seal_delay.until_bytes &&
+           !shard_memory_is_over(shard);
+}
+
+void shard_seal_resume(struct shard *shard)
+{
+    if (!shard->seal_delay.is_set)
+        return;
+    CHECK(shard->seals != NULL);
+    if (may_go_on_waiting(shard))
+        return;
+    shard->seal_delay.is_set = false;
+    worker_pool(shard->worker, &shard->seals->job);
+}
+
+/* ---- The queue ------------------------------------------------------------------------------ */
+
 static void queue_task(struct shard *shard, struct seal_job *seal, struct compact_job *compaction)
 {
     struct seal_task *task = calloc(1, sizeof *task);
@@ -138,8 +202,11 @@ static void queue_task(struct shard *shard, struct seal_job *seal, struct compac
                                .compaction = compaction};
     *shard->seals_end = task;
     shard->seals_end = &task->next;
-    if (shard->seals == task)
+    if (shard->seals == task && seal != NULL)
+        shard->seal_delay = delay_of_seal(shard);
+    if (shard->seals == task && !shard->seal_delay.is_set)
         worker_pool(shard->worker, &task->job);
+    shard_seal_resume(shard);
 }
 
 void shard_seal(struct shard *shard, struct seal_job *job)

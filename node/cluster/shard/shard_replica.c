@@ -270,12 +270,19 @@ static void op_tick(void *machine, const struct board_group *status, uint64_t no
     shard_seal_again(shard);
 }
 
+static void op_cancel(void *machine)
+{
+    shard_seal_resume(machine);
+    shard_cancel(machine);
+}
+
 static void op_end_turn(void *machine)
 {
     struct shard *shard = machine;
 
     if (atomic_load_explicit(&shard->worker->node->stopping, memory_order_relaxed))
         atomic_store(&shard->cancel, true);
+    shard_seal_resume(shard);
     shard_end_turn(shard);
     shard_query_end_turn(shard);
 }
@@ -290,7 +297,7 @@ const struct replica_ops shard_replica_ops = {
     .encode = op_encode,
     .apply = shard_apply,
     .step_down = shard_step_down,
-    .cancel = shard_cancel,
+    .cancel = op_cancel,
     .tick = op_tick,
     .before_start = op_before_start,
     .skip_first_entry = op_skip_first_entry,

@@ -762,6 +762,54 @@ static void expect_corrupt(const char *text)
     catalog_view_fini(&view);
 }
 
+struct pauses {
+    unsigned count, cancel_at;
+    atomic_bool cancel;
+};
+
+static void count_pause(void *arg)
+{
+    struct pauses *pauses = arg;
+
+    if (++pauses->count == pauses->cancel_at)
+        atomic_store(&pauses->cancel, true);
+}
+
+static enum err merge_with_pauses(struct pauses *pauses)
+{
+    const struct merge_control control = {&pauses->cancel, count_pause, pauses};
+    struct segment_info info = {.number = 1};
+    struct catalog_view view = catalog_view(fixture.catalog);
+    struct segment_writer *writer;
+    enum err err;
+
+    cr_assert_eq(segment_writer_new(mem_disk_table(fixture.disk), "data", 0, &info,
+                                    COLUMN_CODEC_DICTIONARIES, &writer),
+                 ERR_OK);
+    err = merge_blocks(fixture.head.blocks, fixture.head.count, &view, NULL, 1 << 20, &control,
+                       writer);
+    segment_writer_free(writer);
+    catalog_view_fini(&view);
+    return err;
+}
+
+Test(merge, pauses_before_each_source_and_series_and_can_be_canceled_there)
+{
+    static const char *const hosts[] = {"a", "b", "c"};
+    struct pauses all = {0};
+
+    for (size_t i = 0; i < 3; i++)
+        add_block(&(struct entries_value){"cpu", hosts[i], 1, "x", FIELD_INT, 1, NULL, 0}, 1);
+    cr_assert_eq(merge_with_pauses(&all), ERR_OK);
+    cr_assert_geq(all.count, 3 + 3);
+    for (unsigned at = 1; at <= all.count; at++) {
+        struct pauses some = {.cancel_at = at};
+
+        cr_assert_eq(merge_with_pauses(&some), ERR_CANCELED);
+        cr_assert_eq(some.count, at);
+    }
+}
+
 Test(merge, says_which_block_is_damaged)
 {
     struct entries_value value = {"cpu", "a", 1, "x", FIELD_INT, 1, NULL, 0};

@@ -46,6 +46,23 @@ void compactor_skip(struct compactor *compactor,
     task->done(task);
 }
 
+void compactor_pause(void *arg)
+{
+    (void)arg;
+}
+
+void group_state(const struct group *group, struct group_state *ret_state)
+{
+    (void)group;
+    *ret_state = (struct group_state){0};
+}
+
+bool shard_memory_is_over(const struct shard *of)
+{
+    (void)of;
+    return false;
+}
+
 void group_poke(struct group *group)
 {
     (void)group;
