@@ -46,7 +46,7 @@ void query_pool_collect(struct worker *worker);
  * signature. It may then be much shorter than they are. */
 bool query_pool_waits_for_others(const struct worker *worker, uint32_t signature);
 
-/** Whether new scans and shard queries have to wait for a later tick (query_pace.h). */
+/** Whether new scans and shard queries have to wait for a later tick (cpu_pace.h). */
 bool query_pool_pauses(const struct worker *worker);
 /** Call this every 100 ms. */
 void query_pool_tick(struct worker *worker);
