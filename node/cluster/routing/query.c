@@ -471,10 +471,11 @@ static uint64_t next_node_at_index(const struct query_run *run, uint32_t shard)
 
 static void ask_shard(struct query_run *run, uint32_t number, uint64_t now_ms);
 
-/* Whether the error is the query's own, so that the leader would fail in the same way. */
-static bool is_final(enum err code)
+/* A follower may have less memory or lower limits than the leader, so none of its errors is final,
+ * unless the query's own time is up. */
+static bool has_follower_failed(const struct query_run *run, enum err code, uint64_t now_ms)
 {
-    return code == ERR_OK || code == ERR_LIMIT || code == ERR_TIMEOUT;
+    return code != ERR_OK && (code != ERR_TIMEOUT || now_ms + ASK_AGAIN_MS < run->deadline_ms);
 }
 
 /* Follow a response that delegates a scan, or that of a follower that has failed. True: the shard
@@ -487,7 +488,7 @@ static bool follow_delegation(struct query_run *run, const struct query_request 
 
     if (run->code != ERR_OK || now_ms >= run->deadline_ms)
         return false;
-    if (delegation->follower != 0 && !is_final(answer->code)) {
+    if (delegation->follower != 0 && has_follower_failed(run, answer->code, now_ms)) {
         metric_add(METRIC_SCAN_FALLBACKS, 1);
         delegation->follower = 0;
         return true;

@@ -788,8 +788,9 @@ Test(query, a_delegated_scan_goes_to_the_follower_and_the_client_sees_no_differe
 
 Test(query, a_follower_that_fails_is_replaced_by_the_leader_at_once)
 {
-    static const enum err codes[] = {ERR_UNAVAILABLE, ERR_TOO_OLD, ERR_CORRUPT,  ERR_NOT_LEADER,
-                                     ERR_CANCELED,    ERR_BUSY,    ERR_NO_MEMORY};
+    static const enum err codes[] = {ERR_UNAVAILABLE, ERR_TOO_OLD,  ERR_CORRUPT,
+                                     ERR_NOT_LEADER,  ERR_CANCELED, ERR_BUSY,
+                                     ERR_NO_MEMORY,   ERR_LIMIT,    ERR_TIMEOUT};
 
     for (size_t i = 0; i < sizeof codes / sizeof *codes; i++) {
         start_delegated();
@@ -800,7 +801,8 @@ Test(query, a_follower_that_fails_is_replaced_by_the_leader_at_once)
     }
     start_delegated();
     answer(0, ERR_LIMIT);
-    cr_assert_eq(end.code, ERR_LIMIT, "the leader has the same limits");
+    answer(0, ERR_LIMIT);
+    cr_assert_eq(end.code, ERR_LIMIT, "the leader's limit is final");
 }
 
 Test(query, a_follower_may_scan_for_long_but_not_fall_silent)
