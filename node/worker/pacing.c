@@ -50,7 +50,6 @@ void pacing_update(struct worker *worker)
 
     if (!has_budget(worker))
         return;
-    pacing->holds_rows = false;
     pacing->schedule = worker->phase == WORKER_RUNNING
                            ? log_pace_state(worker->node->writer).schedule
                            : (struct write_schedule){0};
@@ -86,10 +85,7 @@ void pacing_flush_log(struct worker *worker)
         pacing->records_since_ms = 0;
         log_port_flush(worker->log);
     }
-    if (pacing->has_bulk)
-        pacing->bulk_at_ms = now_ms;
-    pacing->has_bulk = false;
-    if (!pacing_is_active(pacing) || (!pacing->holds_rows && log_port_pending(worker->log) == 0))
+    if (!pacing_is_active(pacing) || log_port_pending(worker->log) == 0)
         return;
     worker_wake_at(worker, pacing->released_at_ms + pacing->schedule.interval_ms);
     /* A group that loses its leader needs its records before the next release. */

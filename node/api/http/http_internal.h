@@ -291,7 +291,7 @@ struct http_conn {
     uint64_t known_ms;      /* When it was accepted, or last had a seat. */
     struct allowance *seat; /* Of the client that it is counted for; NULL: none. */
     uint64_t note_ms;       /* From when on the handler `writes` is called again. */
-    struct prompt_writer writer;
+    struct writer_timing writer;
     struct http_request request;
     struct http_write write;
 };

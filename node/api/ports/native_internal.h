@@ -29,7 +29,7 @@
 #include "node/api/ports/native_fleet.h"
 #include "node/site/authority/authority_directory.h"
 #include "node/worker/worker.h"
-#include "node/write/ingest/prompt_writers.h"
+#include "node/write/ingest/writers.h"
 
 /* When to come back with a request for which there was no room. */
 enum { NATIVE_RETRY_MS = 100, NATIVE_RETRY_MS_MAX = 2000 };
@@ -80,7 +80,7 @@ struct native_conn {
     int64_t time_unit_ns;   /* Of the times in its messages. */
     struct native_run *run; /* That the next message may join; NULL between reads. */
     uint64_t warn_ms;       /* From when on a row that begins no run is reported again. */
-    struct prompt_writer writer;
+    struct writer_timing writer;
     struct native_source *source;     /* Owned: the uplink that it has claimed; NULL: none. */
     char release[FLEET_WORD_MAX + 1]; /* That of the client's library; "": unknown. */
     uint64_t push_ms;                 /* From when on it is sent topologies unasked; 0: never. */

@@ -4,20 +4,12 @@
  *
  *    rows -> builder --cut--> block --exactly-once sender--> router_write() -> leader of the shard
  *               ^                       (client/common/protocol/sender.h)
- *               '-- natural batching: what is there when nothing is in flight; a large block
- *                   when something is; at most 64 Ki rows or BLOCK_SENDER_CUT_BYTES
+ *               '-- when block_due.h says so; at most 64 Ki rows or BLOCK_SENDER_CUT_BYTES
  *
- * WAVES          While a worker has prompt writers (prompt_writers.h), the small blocks of all its
- *                shards leave together, and the next ones wait until all of these are answered, or
- *                for BLOCK_SENDER_WAVE_MS at most. A wave shares its writes to each link and its
- *                syncs on each node.
  * GATHERING      Small blocks of each worker would multiply the commits. So a worker passes such
  *                rows as a *batch* to the worker that owns the shard, which copies them into its
  *                builder. Large blocks, and rows of series without an id, are sent directly. A
  *                sender never has both in flight, so its rows stay in order.
- * QUIET WRITERS  A small block waits while all its requests allow that (quiet_writers.h).
- * BODIES         Rows wait for the rest of their request's body, for BLOCK_SENDER_BODY_MS at most,
- *                unless a complete request has rows in the same builder.
  * SHARES         Rows of several requests share a block. Each request is told once what became of
  *                its share: when the block is answered, refused for good, or given up.
  * GIVEN UP       Requests that have waited for BLOCK_SENDER_GIVE_UP_MS are told that their rows may
@@ -28,8 +20,6 @@
  * FORGOTTEN      If the shard has forgotten series of a block, the block is sent again with their
  *                keys (client/common/protocol/forgotten_ids.h). Each worker with rows in it is
  *                asked for them in turn. The block counts as in flight meanwhile.
- * WRITE BUDGET   While commits are paced, the rows of small requests stay in the builder until just
- *                before the next write of the logs (node/worker/pacing.h).
  * FULL DISK      ERR_DISK_FULL is passed on at once, and rows are refused with it until a block has
  *                got through.
  * FENCE          A fenced sender never opens an epoch. Where it would have to, because the shard
@@ -42,6 +32,7 @@
 #include "client/common/protocol/forgotten_ids.h"
 #include "client/common/protocol/sender.h"
 #include "node/cluster/routing/router.h"
+#include "node/write/ingest/block_due.h"
 #include "node/write/ingest/evicted_keys.h"
 #include "storage/block/block_builder.h"
 
@@ -49,14 +40,6 @@ struct ingest_request;
 struct block_sender;
 
 enum {
-    /* A block below both is small, and is not cut while other blocks are in flight. */
-    BLOCK_SENDER_POINTS_SMALL = 2048,
-    BLOCK_SENDER_BYTES_SMALL = 512 * 1024,
-    /* The rows of quiet writers go to the gathering worker so long before their release. */
-    BLOCK_SENDER_LEAD_MS = 4,
-    /* How long a slow shard can delay the small blocks of the others. */
-    BLOCK_SENDER_WAVE_MS = 20,
-    BLOCK_SENDER_BODY_MS = 100,
     BLOCK_SENDER_WINDOW = 4, /* Limit for the blocks in flight. */
     BLOCK_SENDER_CUT_BYTES = 4 * 1024 * 1024,
     BLOCK_SENDER_GIVE_UP_MS = 10000,
@@ -96,9 +79,10 @@ struct block_series {
 struct block_batch {
     struct block_sender *origin;
     struct block_builder *builder;
-    uint64_t since_ms, release_ms, wave_end_ms; /* As in the origin, when the batch left. */
-    bool is_prompt;                             /* The origin had prompt writers. */
-    uint32_t key_bytes;                         /* The size of the keys of its series. */
+    struct block_pending pending; /* As in the origin, when the batch left. */
+    uint64_t wave_end_ms;
+    bool is_prompt;     /* The origin had prompt writers. */
+    uint32_t key_bytes; /* The size of the keys of its series. */
 
     /* Written by the gathering worker: */
     struct block_batch *next;
@@ -131,10 +115,8 @@ struct block_sender {
     uint64_t round;
     struct block_share *shares; /* Owned. */
     uint32_t share_count, share_capacity;
-    uint64_t since_ms;           /* When the builder's first row came. */
-    uint64_t release_ms;         /* Until when its rows may wait; UINT64_MAX: nobody has said. */
-    uint32_t shares_timed;       /* The shares that have had block_sender_release_by(). */
-    bool awaits_bodies;          /* Set before each flush: no request of these rows is complete. */
+    struct block_pending pending;
+    uint32_t shares_timed;       /* The shares whose deadlines are in `pending`. */
     struct block_series *series; /* Owned: by handle. */
     uint32_t series_count, series_capacity;
     uint32_t key_bytes;      /* The size of their keys. */
@@ -149,7 +131,6 @@ struct block_sender {
     /* Gathering. */
     /* Runs on the shard's worker, and calls block_sender_gather(). NULL: this is that worker. */
     void (*gather)(struct worker *worker, void *batch);
-    bool has_prompt_writers;      /* Set before each flush. */
     struct block_batch batch;     /* This sender's own. */
     struct block_batch *gathered; /* Those of other workers whose rows are in the builder. */
     struct block_batch *finished; /* Those that wait for block_sender_return(). */
@@ -224,28 +205,21 @@ void block_sender_keep_key(struct block_sender *sender, uint64_t cache_tag, stru
 /** To be called before each row that continues no run: cuts the block if it is full, which makes
  * earlier handles void. ERR_DISK_FULL: no rows are taken now; ERR_NO_MEMORY. */
 MUST_CHECK enum err block_sender_make_space(struct block_sender *sender);
-/** Cut the block now, since the builder has reached one of its limits. Errors as
- * block_sender_make_space(). */
-MUST_CHECK enum err block_sender_cut(struct block_sender *sender);
+/** Cut the block now. ERR_NO_MEMORY: the requests in it have been told. */
+enum err block_sender_cut(struct block_sender *sender);
 /** Note that the newest row in the builder, of the series `handle`, is line `line` of `request`.
  * ERR_NO_MEMORY. */
 MUST_CHECK enum err block_sender_row(struct block_sender *sender, struct ingest_request *request,
                                      uint32_t handle, uint32_t line);
-/** Some rows in the builder must leave by this time. */
-static inline void block_sender_release_by(struct block_sender *sender, uint64_t release_ms)
-{
-    if (release_ms < sender->release_ms)
-        sender->release_ms = release_ms;
-}
 /** Until when the next wave waits for this sender; 0 or a past time: it does not. */
 static inline uint64_t block_sender_wave_end(const struct block_sender *sender)
 {
     return sender->sender.sent > 0 || sender->batch.is_in_flight ? sender->wave_end_ms : 0;
 }
-/** To be called at the end of a turn: cut and send the blocks that are due. `wave_end_ms` is the
- * latest block_sender_wave_end() of the worker's senders, before any of them was flushed. Returns
- * when to call again even if nothing happens; UINT64_MAX: there is no need. */
-uint64_t block_sender_flush(struct block_sender *sender, uint64_t now_ms, uint64_t wave_end_ms);
+/** To be called at the end of a turn: cut and send the blocks that are due. Returns when to call
+ * again even if nothing happens; UINT64_MAX: there is no need. */
+uint64_t block_sender_flush(struct block_sender *sender, const struct block_expected *expected,
+                            const struct block_limits *limits, uint64_t now_ms);
 /** Bytes in the builder and in all blocks. */
 uint64_t block_sender_bytes(const struct block_sender *sender);
 

@@ -21,7 +21,7 @@
 
 #include <stdbool.h>
 
-#include "node/write/ingest/prompt_writers.h"
+#include "node/write/ingest/writers.h"
 #include "storage/base/err.h"
 #include "storage/base/types.h"
 #include "storage/text/encoding.h"
@@ -83,7 +83,7 @@ struct ingest_options {
     struct allowance *allowance; /* The client's; NULL: there are no limits. */
     bool skips_series_rate;      /* The client's limit for new series does not apply. */
     /* The connection's, borrowed until `done` or ingest_abandon(); NULL: there is none. */
-    struct prompt_writer *writer;
+    struct writer_timing *writer;
     /* For line protocol: */
     bool v3;             /* Backslashes are read as InfluxDB 3 reads them. */
     bool extended;       /* With `v3`: as in struct line_parser. */

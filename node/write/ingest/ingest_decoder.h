@@ -91,8 +91,9 @@ struct ingest_request {
     struct allowance *allowance; /* The client's rate limits; NULL: there are none. */
     uint32_t uncharged_rows;
     uint64_t began_ns;            /* By clk_now_ns(). */
-    struct prompt_writer *writer; /* As in struct ingest_options. */
-    uint64_t release_ms;          /* Until when its rows may wait for others; 0: they may not. */
+    struct writer_timing *writer; /* As in struct ingest_options. */
+    uint64_t deadline_ms;         /* Until when its rows may wait for others; 0: they may not. */
+    uint32_t patience_ms;         /* That of its writer. */
     int64_t time_unit_ns;
     bool is_stream;
     int64_t now_ns;    /* The timestamp for rows without one: site_time_now(). */

@@ -1,10 +1,8 @@
 /*
- * When rows leave their builders, and their way to the worker that gathers them. block_sender.h
- * has the rules.
+ * The end of a turn: what the ingest knows for block_due.h, and the batches of other workers.
  */
 #include "node/worker/memory.h"
 #include "node/write/ingest/ingest_internal.h"
-#include "storage/base/integers.h"
 
 /* ---- Batches of other workers ---------------------------------------------------------------- */
 
@@ -14,7 +12,7 @@ void ingest_gather(struct worker *worker, void *arg)
     struct ingest *ingest = ingest_of(worker);
     struct block_sender *sender = &ingest->senders[batch->origin->shard];
 
-    prompt_writers_arrive(&ingest->writers, &ingest->workers[batch->origin->worker->number]);
+    writers_arrive(&ingest->writers, &ingest->workers[batch->origin->worker->number]);
     block_sender_gather(sender, batch);
     if (worker->phase == WORKER_CLOSING) /* No flush follows. */
         block_sender_close(sender);
@@ -35,38 +33,14 @@ static void return_batches(struct ingest *ingest, uint64_t now_ms, uint64_t flig
             }
             *link = batch->next;
             if (batch->is_prompt)
-                prompt_writers_expect(&ingest->writers,
-                                      &ingest->workers[batch->origin->worker->number],
-                                      now_ms - min_u64(batch->since_ms, now_ms), now_ms);
+                writers_expect(&ingest->writers, &ingest->workers[batch->origin->worker->number],
+                               now_ms - min_u64(batch->pending.since_ms, now_ms), now_ms);
             block_sender_return(&ingest->senders[i], batch);
         }
     }
 }
 
-/* ---- Waves ----------------------------------------------------------------------------------- */
-
-/* Until when to wait for the responses to the last wave; 0: all have arrived. */
-static uint64_t find_flight_end(const struct ingest *ingest)
-{
-    uint64_t end_ms = 0;
-
-    for (uint32_t i = 0; i < ingest->sender_count; i++)
-        end_ms = max_u64(end_ms, block_sender_wave_end(&ingest->senders[i]));
-    return end_ms;
-}
-
-/* After those responses, the next wave waits for the prompt writers that got them. Both together
- * take no longer than the last wave's limit. */
-static uint64_t find_writers_end(const struct ingest *ingest)
-{
-    uint64_t end_ms = 0;
-
-    for (uint32_t i = 0; i < ingest->sender_count; i++)
-        end_ms = max_u64(end_ms, ingest->senders[i].wave_end_ms);
-    return min_u64(end_ms, prompt_writers_until(&ingest->writers));
-}
-
-/* ---- Rows that nobody waits for -------------------------------------------------------------- */
+/* ---- When blocks are due --------------------------------------------------------------------- */
 
 /* Nobody waits yet for rows whose requests are all still receiving their bodies. */
 static bool awaits_bodies(const struct block_sender *sender)
@@ -82,28 +56,41 @@ static bool awaits_bodies(const struct block_sender *sender)
 
 static void follow_requests(struct block_sender *sender)
 {
-    sender->awaits_bodies = awaits_bodies(sender);
-    for (; sender->shares_timed < sender->share_count; sender->shares_timed++)
-        block_sender_release_by(sender, sender->shares[sender->shares_timed].request->release_ms);
+    sender->pending.awaits_bodies = awaits_bodies(sender);
+    for (; sender->shares_timed < sender->share_count; sender->shares_timed++) {
+        const struct ingest_request *request = sender->shares[sender->shares_timed].request;
+
+        block_due_add(&sender->pending, UINT64_MAX, request->deadline_ms, request->patience_ms);
+    }
 }
 
 void ingest_flush_senders(struct ingest *ingest, uint64_t now_ms)
 {
-    uint64_t flight_end_ms = find_flight_end(ingest), wave_end_ms = 0;
-    bool has_prompt_writers;
+    const struct worker *worker = ingest->worker;
+    const struct writers *writers = &ingest->writers;
+    struct block_expected expected = {.patient_per_s = writers->patient_per_s};
+    struct block_limits limits = {.paced_ms = worker->pacing.schedule.interval_ms,
+                                  .released_ms = worker->pacing.released_at_ms,
+                                  .bulk_ms = min_u64(ingest->bulk_ms, now_ms),
+                                  .wall_offset_ms = ingest->wall_offset_ms,
+                                  .is_stopping = worker->phase != WORKER_RUNNING};
+    uint64_t wave_end_ms = 0;
 
-    return_batches(ingest, now_ms, flight_end_ms);
-    /* Without prompt writers, waves would save few syncs and only add latency. */
-    has_prompt_writers = now_ms <= ingest->writers.until_ms + BLOCK_SENDER_WAVE_MS;
-    if (has_prompt_writers)
-        wave_end_ms = max_u64(flight_end_ms, find_writers_end(ingest));
+    ingest->bulk_ms = limits.bulk_ms;
+    for (uint32_t i = 0; i < ingest->sender_count; i++) {
+        expected.flight_end_ms =
+            max_u64(expected.flight_end_ms, block_sender_wave_end(&ingest->senders[i]));
+        wave_end_ms = max_u64(wave_end_ms, ingest->senders[i].wave_end_ms);
+    }
+    return_batches(ingest, now_ms, expected.flight_end_ms);
+    expected.has_prompt = now_ms <= writers->until_ms + BLOCK_DUE_WAVE_MS;
+    expected.prompt_end_ms = writers->expected > 0 ? min_u64(writers->until_ms, wave_end_ms) : 0;
     for (uint32_t i = 0; i < ingest->sender_count; i++) {
         struct block_sender *sender = &ingest->senders[i];
         const struct block_batch *finished = sender->finished;
 
-        sender->has_prompt_writers = has_prompt_writers;
         follow_requests(sender);
-        worker_wake_at(ingest->worker, block_sender_flush(sender, now_ms, wave_end_ms));
+        worker_wake_at(ingest->worker, block_sender_flush(sender, &expected, &limits, now_ms));
         if (sender->finished != finished)
             worker_wake_at(ingest->worker, now_ms);
     }

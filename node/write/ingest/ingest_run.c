@@ -139,7 +139,8 @@ struct ingest_run *ingest_run_begin(struct ingest_request *request)
 
 void ingest_run_end(struct ingest_run *run, uint32_t number)
 {
-    pacing_note_row(&run->request->ingest->worker->pacing, number);
+    if (number >= WRITE_BUDGET_BULK_ROWS)
+        run->request->ingest->bulk_ms = UINT64_MAX;
 }
 
 bool ingest_run_put_first(struct ingest_run *run, struct cached_series *series, int64_t time_ns,

@@ -107,7 +107,7 @@ struct mqtt_inbox {
     char *fault_text;    /* Owned; may be NULL. */
     bool has_failed;
     struct sparkplug *sparkplug; /* Owned; NULL until the first Sparkplug message. */
-    struct prompt_writer writer;
+    struct writer_timing writer;
 };
 
 /** Copy the client identifier that rules may use. False: there is no memory. */

@@ -152,24 +152,7 @@ Test(pacing, nothing_is_held_while_the_worker_stops)
     append(1, ENTRY_BLOCK, 1);
     worker.phase = WORKER_HANDING_OVER;
     cr_assert(flushes_at(1050) && port.urgent);
-    cr_assert_not(pacing_gathers(&worker.pacing, 1050));
-}
-
-Test(pacing, rows_are_gathered_until_the_release_or_a_bulk_request)
-{
-    pacing_update(&worker);
-    pacing_note_row(&worker.pacing, 1);
-    cr_assert(pacing_gathers(&worker.pacing, 1050) && pacing_hold_rows(&worker.pacing, 1050));
-    cr_assert_not(pacing_hold_rows(&worker.pacing, 990));
-    pacing_flush_log(&worker);
-    cr_assert_eq(worker.wake_ms, 1095);
-
-    pacing_note_row(&worker.pacing, WRITE_BUDGET_BULK_ROWS);
-    cr_assert_not(pacing_gathers(&worker.pacing, 1050));
-    cr_assert(flushes_at(1060));
-    cr_assert_not(pacing_gathers(&worker.pacing, 1050));
-    cr_assert(pacing_gathers(&worker.pacing, 1061));
-    cr_assert_eq(worker.wake_ms, UINT64_MAX);
+    cr_assert_not(pacing_is_active(&worker.pacing));
 }
 
 Test(pacing, a_long_interval_is_interrupted_to_look_for_a_lost_leader)

@@ -15,7 +15,7 @@
 #include "storage/producers.h"
 #include "tests/support/seed.h"
 
-enum { REQUESTS_MAX = 8 * BLOCK_SENDER_POINTS_SMALL, SENT_MAX = 64, PRODUCER = 77 };
+enum { REQUESTS_MAX = 8 * BLOCK_DUE_POINTS_SMALL, SENT_MAX = 64, PRODUCER = 77 };
 
 /* ---- What the sender calls ------------------------------------------------------------------ */
 
@@ -76,6 +76,8 @@ static struct ingest_request
     requests[REQUESTS_MAX]; /* Each has one row, at the time of its place. */
 static unsigned request_count;
 static struct block_sender sender;
+static struct block_expected expected;
+static struct block_limits limits;
 static uint32_t learnt[16];
 static unsigned learnt_count;
 
@@ -213,10 +215,15 @@ static void expect_sent(unsigned at, uint32_t epoch, uint64_t sequence)
                  (unsigned)sequence);
 }
 
+static uint64_t flush_now(void)
+{
+    return block_sender_flush(&sender, &expected, &limits, now_ms);
+}
+
 static void flush_later(uint64_t ms)
 {
     now_ms += ms;
-    (void)block_sender_flush(&sender, now_ms, 0);
+    (void)flush_now();
 }
 
 static void expect_told(unsigned request, enum err code)
@@ -243,13 +250,13 @@ Test(block_sender, batches_what_comes_while_a_block_is_under_way)
     flush_later(0);
     expect_sent(0, 1, 2);
     cr_assert_eq(view_of(sent[0]->entry).header.rows, 3);
-    add_rows(BLOCK_SENDER_POINTS_SMALL);
+    add_rows(BLOCK_DUE_POINTS_SMALL);
     flush_later(0);
     expect_sent(1, 1, 3);
     answer(1, ERR_OK);
     answer(0, ERR_OK);
     expect_told(3, ERR_OK);
-    expect_told(3 + BLOCK_SENDER_POINTS_SMALL, ERR_OK);
+    expect_told(3 + BLOCK_DUE_POINTS_SMALL, ERR_OK);
     block_sender_fini(&sender);
 }
 
@@ -296,11 +303,8 @@ Test(block_sender, the_rows_of_a_deposed_leader_are_refused_and_it_opens_no_epoc
 
 Test(block_sender, paced_rows_leave_at_their_release_even_beside_a_block_in_flight)
 {
-    struct pacing *pacing;
-
     open_sender();
-    pacing = &sender.worker->pacing;
-    pacing->schedule.interval_ms = 100;
+    limits = (struct block_limits){.paced_ms = 100, .released_ms = now_ms};
     for (unsigned released = 0; released < 2; released++) {
         for (int i = 0; i < 3; i++) {
             flush_later(10);
@@ -308,7 +312,7 @@ Test(block_sender, paced_rows_leave_at_their_release_even_beside_a_block_in_flig
         }
         flush_later(10);
         cr_assert_eq(sent_count, released);
-        pacing->released_at_ms = now_ms;
+        limits.released_ms = now_ms;
         flush_later(0);
         expect_sent(released, 1, released + 1);
         cr_assert_eq(view_of(sent[released]->entry).header.rows, 3);
@@ -321,11 +325,12 @@ Test(block_sender, paced_rows_leave_at_their_release_even_beside_a_block_in_flig
 Test(block_sender, a_large_block_neither_waits_for_a_wave_nor_begins_one)
 {
     open_sender();
-    add_rows(BLOCK_SENDER_POINTS_SMALL - 1);
-    cr_assert_eq(block_sender_flush(&sender, now_ms, now_ms + 5), now_ms + 5);
+    expected = (struct block_expected){.has_prompt = true, .flight_end_ms = now_ms + 5};
+    add_rows(BLOCK_DUE_POINTS_SMALL - 1);
+    cr_assert_eq(flush_now(), now_ms + 5);
     cr_assert_eq(sent_count, 0);
     add_rows(1);
-    cr_assert_eq(block_sender_flush(&sender, now_ms, now_ms + 5), UINT64_MAX);
+    cr_assert_eq(flush_now(), UINT64_MAX);
     expect_sent(0, 1, 1);
     cr_assert_eq(block_sender_wave_end(&sender), 0);
     answer(0, ERR_OK);
@@ -340,21 +345,21 @@ Test(block_sender, asks_for_a_turn_when_a_retry_is_due)
     add_rows(1);
     flush_later(0);
     answer(0, ERR_BUSY);
-    due_ms = block_sender_flush(&sender, now_ms, 0);
+    due_ms = flush_now();
     cr_assert(due_ms > now_ms && due_ms != UINT64_MAX);
     flush_later(due_ms - now_ms - 1);
     cr_assert_eq(sent_count, 0);
     flush_later(1);
     expect_sent(0, 1, 1);
     answer(0, ERR_OK);
-    cr_assert_eq(block_sender_flush(&sender, now_ms, 0), UINT64_MAX);
+    cr_assert_eq(flush_now(), UINT64_MAX);
     block_sender_fini(&sender);
 }
 
 static void fill_window(void)
 {
     for (unsigned i = 0; i < BLOCK_SENDER_WINDOW; i++) {
-        add_rows(BLOCK_SENDER_POINTS_SMALL);
+        add_rows(BLOCK_DUE_POINTS_SMALL);
         flush_later(0);
     }
     cr_assert_eq(sent_count, BLOCK_SENDER_WINDOW);
@@ -364,7 +369,7 @@ Test(block_sender, sends_no_more_than_its_window)
 {
     open_sender();
     fill_window();
-    add_rows(BLOCK_SENDER_POINTS_SMALL);
+    add_rows(BLOCK_DUE_POINTS_SMALL);
     flush_later(0);
     cr_assert_eq(sent_count, BLOCK_SENDER_WINDOW);
     while (sent_count > 0)
@@ -486,20 +491,20 @@ Test(block_sender, an_empty_block_takes_the_number_of_one_refused_for_good)
     open_sender();
     fill_window();
     answer(1, ERR_INVALID);
-    expect_told(BLOCK_SENDER_POINTS_SMALL, ERR_INVALID);
+    expect_told(BLOCK_DUE_POINTS_SMALL, ERR_INVALID);
     answer(0, ERR_TIMEOUT);
     while (sent_count > 0)
         answer(0, ERR_SEQUENCE);
     flush_after_refusal();
     for (unsigned i = 0; i < BLOCK_SENDER_WINDOW - 1; i++) {
         expect_sent(i, 1, i + 2);
-        cr_assert_eq(view_of(sent[i]->entry).header.rows, i == 0 ? 0 : BLOCK_SENDER_POINTS_SMALL);
+        cr_assert_eq(view_of(sent[i]->entry).header.rows, i == 0 ? 0 : BLOCK_DUE_POINTS_SMALL);
     }
     while (sent_count > 0)
         answer(0, ERR_OK);
     expect_told(0, ERR_OK);
-    expect_told(BLOCK_SENDER_POINTS_SMALL, ERR_INVALID);
-    expect_told(2 * BLOCK_SENDER_POINTS_SMALL, ERR_OK);
+    expect_told(BLOCK_DUE_POINTS_SMALL, ERR_INVALID);
+    expect_told(2 * BLOCK_DUE_POINTS_SMALL, ERR_OK);
     block_sender_fini(&sender);
 }
 
@@ -513,7 +518,7 @@ Test(block_sender, what_comes_before_a_block_that_is_done_is_done)
     answer(0, ERR_CANCELED);
     flush_later(100);
     expect_told(0, ERR_OK);
-    expect_told(BLOCK_SENDER_POINTS_SMALL, ERR_OK);
+    expect_told(BLOCK_DUE_POINTS_SMALL, ERR_OK);
     cr_assert_eq(sent_count, 1);
     expect_sent(0, 1, 4);
     answer(0, ERR_OK);
@@ -524,7 +529,7 @@ Test(block_sender, tells_requests_after_a_time_and_goes_on_with_what_it_sent)
 {
     open_sender();
     fill_window();
-    add_rows(2 * BLOCK_SENDER_POINTS_SMALL); /* Never sent. */
+    add_rows(2 * BLOCK_DUE_POINTS_SMALL); /* Never sent. */
     answer(0, ERR_UNAVAILABLE);
     while (sent_count > 0)
         answer(0, ERR_TIMEOUT);

@@ -41,7 +41,7 @@ static struct ingest_request *begin_a_body(void)
     settle();
     request = begin(false);
     give(request, "t v=1i 2\n", false);
-    cr_assert_eq(turn_now(), now_ms + BLOCK_SENDER_BODY_MS);
+    cr_assert_eq(turn_now(), now_ms + BLOCK_DUE_BODY_MS);
     cr_assert_eq(sent_count, 0);
     return request;
 }
@@ -74,7 +74,7 @@ Test(ingest, rows_of_a_slow_body_wait_for_a_limited_time)
 {
     struct ingest_request *request = begin_a_body();
 
-    now_ms += BLOCK_SENDER_BODY_MS;
+    now_ms += BLOCK_DUE_BODY_MS;
     (void)turn_now();
     cr_assert_eq(sent_count, 1);
     end_the_body(request);
@@ -88,6 +88,28 @@ Test(ingest, a_slow_body_does_not_delay_other_requests)
     (void)turn_now();
     cr_assert_eq(sent_count, 1);
     end_the_body(request);
+}
+
+Test(ingest, paced_rows_wait_for_the_release_or_for_a_bulk_request)
+{
+    char text[1024] = "";
+
+    for (int i = 0; i < WRITE_BUDGET_BULK_ROWS; i++)
+        (void)snprintf(text + strlen(text), sizeof text - strlen(text), "t v=%di %d\n", i, i);
+    answer_at_once = true;
+    open_ingest();
+    worker.pacing = (struct pacing){.schedule.interval_ms = 1000000, .released_at_ms = now_ms};
+    for (int round = 0; round < 2; round++) {
+        now_ms++;
+        give(begin(false), "t v=0i 1", true);
+        cr_assert_eq(turn_now(), worker.pacing.released_at_ms + 1000000);
+        cr_assert_eq(sent_count, 0);
+        give(begin(false), text, true);
+        (void)turn_now();
+        cr_assert_eq(sent_count, 1);
+        settle();
+    }
+    close_ingest();
 }
 
 /* Leaves one block of each shard in flight, and rows for each in the builders. */
@@ -141,9 +163,9 @@ Test(ingest, a_shard_that_does_not_respond_delays_the_others_only_once)
     stuck = sent[--sent_count];
     while (sent_count > 0)
         answer_block();
-    cr_assert_eq(turn_now(), now_ms + BLOCK_SENDER_WAVE_MS);
+    cr_assert_eq(turn_now(), now_ms + BLOCK_DUE_WAVE_MS);
     cr_assert_eq(sent_count, 0);
-    now_ms += BLOCK_SENDER_WAVE_MS;
+    now_ms += BLOCK_DUE_WAVE_MS;
     (void)turn_now();
     cr_assert_eq(sent_count, SHARDS - 1);
     while (sent_count > 0)
@@ -160,25 +182,26 @@ Test(ingest, a_shard_that_does_not_respond_delays_the_others_only_once)
 Test(ingest, a_wave_waits_for_a_prompt_writer_but_not_for_long)
 {
     for (int returns = 0; returns < 2; returns++) {
-        struct prompt_writer writer = {.due_ns = UINT64_MAX, .streak = PROMPT_WRITERS_STREAK};
+        struct writer_timing writer = {0};
         struct ingest_options options = {.database = "db", .time_unit_ns = 1, .writer = &writer};
         struct ingest_request *request = NULL;
 
         answer_at_once = true;
         open_ingest();
         cr_assert_eq(decode_lines_begin(ingest, &options, done_cb, NULL, &request), ERR_OK);
+        writer.streak = WRITERS_STREAK;
         give(request, "t v=0i 1", true);
         (void)turn_now();
         give(begin(false), "t v=1i 2", true);
         answer_block();
-        cr_assert_leq(turn_now(), now_ms + PROMPT_WRITERS_WAIT_MS_MAX);
+        cr_assert_leq(turn_now(), now_ms + WRITERS_EXPECT_MS_MAX);
         cr_assert_eq(sent_count, 0);
 
         if (returns) {
             cr_assert_eq(decode_lines_begin(ingest, &options, done_cb, NULL, &request), ERR_OK);
             give(request, "t v=2i 3", true);
         } else {
-            now_ms += PROMPT_WRITERS_WAIT_MS_MAX;
+            now_ms += WRITERS_EXPECT_MS_MAX;
         }
         (void)turn_now();
         cr_assert_eq(sent_count, 1);

@@ -21,7 +21,7 @@ static void note_outcome(void *ctx, const struct ingest_result *of)
     *outcome = (int)of->code;
 }
 
-static unsigned write_as(unsigned at, unsigned series, struct prompt_writer *writer)
+static unsigned write_as(unsigned at, unsigned series, struct writer_timing *writer)
 {
     struct ingest_options options = {.database = "db", .time_unit_ns = 1, .writer = writer};
     struct ingest_request *request = NULL;
@@ -201,7 +201,7 @@ Test(ingest_flush, a_wave_waits_for_a_worker_with_prompt_writers)
     respond(ERR_OK);
     take_turns();
     cr_assert_eq(sent_count, 0);
-    cr_assert_eq(workers[0].wake_ms, now_ms + PROMPT_WRITERS_WAIT_MS);
+    cr_assert_eq(workers[0].wake_ms, now_ms + WRITERS_EXPECT_MS);
     (void)write_on(1);
     take_turns();
     cr_assert_eq(first_header().rows, 2);
@@ -211,10 +211,11 @@ Test(ingest_flush, a_wave_waits_for_a_worker_with_prompt_writers)
 Test(ingest_flush, a_quiet_write_waits_for_its_release_or_for_an_urgent_one)
 {
     for (unsigned round = 0; round < 3; round++) {
-        struct prompt_writer writer = {.quiet.patience_ms = 1000};
+        struct writer_timing writer = {.patience_ms = 100};
         unsigned at = round == 0;
 
-        ingest_of(&workers[at])->quiet.are_many = true;
+        ingest_of(&workers[at])->writers.patient_per_s = 200;
+        ingest_of(&workers[0])->writers.patient_per_s = 200;
         (void)write_as(at, 0, &writer);
         take_turns();
         cr_assert_eq(sent_count, 0);

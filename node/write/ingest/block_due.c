@@ -1,0 +1,40 @@
+#include "node/write/ingest/block_due.h"
+
+#include "replication/log/write_budget.h"
+
+enum { LEAD_MS = 4 };
+
+/* Waits end at multiples of an interval on the wall clock, so that all workers and nodes commit
+ * together. Rows leave earlier if they have to reach the shard's owner first. */
+static uint64_t shared_commit_ms(const struct block_pending *pending, uint64_t wall_offset_ms)
+{
+    uint64_t early_ms = (pending->deadline_ms + wall_offset_ms) % pending->patience_ms +
+                        (pending->goes_to_owner ? LEAD_MS : 0);
+
+    return pending->deadline_ms - min_u64(early_ms, pending->deadline_ms);
+}
+
+uint64_t block_due_ms(const struct block_pending *pending, const struct block_expected *expected,
+                      const struct block_limits *limits)
+{
+    bool is_paced = limits->paced_ms != 0;
+    uint64_t due_ms = pending->awaits_bodies ? pending->since_ms + BLOCK_DUE_BODY_MS : 0;
+
+    /* Paced rows that waited for the block in flight would miss the next write of the logs. A bulk
+     * request is not paced, and may have rows in any builder. */
+    if (is_paced && pending->since_ms > limits->bulk_ms)
+        return pending->since_ms > limits->released_ms
+                   ? max_u64(due_ms, limits->released_ms + limits->paced_ms)
+                   : due_ms;
+    if (!block_due_is_small(pending) || (is_paced && pending->rows >= WRITE_BUDGET_BULK_ROWS))
+        return due_ms;
+    if (pending->follows_block)
+        return UINT64_MAX;
+    if (!pending->awaits_bodies && !is_paced && !limits->is_stopping &&
+        block_due_may_wait(pending->patience_ms, expected->patient_per_s))
+        due_ms = shared_commit_ms(pending, limits->wall_offset_ms);
+    /* Without prompt writers, waves would save few syncs and only add latency. */
+    if (expected->has_prompt)
+        due_ms = max_u64(due_ms, max_u64(expected->flight_end_ms, expected->prompt_end_ms));
+    return due_ms;
+}

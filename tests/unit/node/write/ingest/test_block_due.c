@@ -1,0 +1,66 @@
+/*
+ * When a block leaves, as a table. The first row of each case came at 1,003 ms.
+ */
+#include <criterion/criterion.h>
+
+#include "node/write/ingest/block_due.h"
+#include "replication/log/write_budget.h"
+
+#define NEVER       UINT64_MAX
+#define ROWS(count) .since_ms = 1003, .rows = (count), .points = (count)
+#define PATIENT(ms) .patience_ms = (ms), .deadline_ms = 1003 + (ms)
+#define MANY        .patient_per_s = 1000
+#define WAVE        .has_prompt = true, .flight_end_ms = 1020
+#define PACED       .paced_ms = 96, .released_ms = 1000
+
+enum { LARGE = BLOCK_DUE_POINTS_SMALL, BULK = WRITE_BUDGET_BULK_ROWS };
+
+static const struct {
+    const char *name;
+    struct block_pending pending;
+    struct block_expected expected;
+    struct block_limits limits;
+    uint64_t due_ms;
+} cases[] = {
+    {"a lone write", {ROWS(1)}, {0}, {0}, 0},
+    {"behind a block", {ROWS(LARGE - 1), .follows_block = true}, {0}, {0}, NEVER},
+    {"many points", {ROWS(LARGE), PATIENT(100), .follows_block = true}, {WAVE, MANY}, {0}, 0},
+    {"many bytes", {ROWS(1), .bytes = BLOCK_DUE_BYTES_SMALL}, {WAVE}, {0}, 0},
+
+    {"a body", {ROWS(1), .awaits_bodies = true}, {0}, {0}, 1103},
+    {"a large body", {ROWS(LARGE), .awaits_bodies = true, .follows_block = true}, {0}, {0}, 1103},
+    {"a patient body", {ROWS(1), PATIENT(25), .awaits_bodies = true}, {MANY}, {0}, 1103},
+
+    {"a wave in flight", {ROWS(1)}, {WAVE}, {0}, 1020},
+    {"its writers", {ROWS(1)}, {.has_prompt = true, .prompt_end_ms = 1005}, {0}, 1005},
+    {"no prompt writers", {ROWS(1)}, {.flight_end_ms = 1020}, {0}, 0},
+
+    {"patient", {ROWS(1), PATIENT(100)}, {MANY}, {0}, 1100},
+    {"the time of day", {ROWS(1), PATIENT(100)}, {MANY}, {.wall_offset_ms = 30}, 1070},
+    {"another owner", {ROWS(1), PATIENT(100), .goes_to_owner = true}, {MANY}, {0}, 1096},
+    {"few patient writes", {ROWS(1), PATIENT(100)}, {.patient_per_s = 10}, {0}, 0},
+    {"patient, in a wave", {ROWS(1), PATIENT(12)}, {MANY, WAVE}, {0}, 1020},
+    {"a shutdown", {ROWS(1), PATIENT(100)}, {MANY}, {.is_stopping = true}, 0},
+
+    {"paced", {ROWS(LARGE), PATIENT(12)}, {MANY}, {PACED}, 1096},
+    {"released",
+     {ROWS(1), .follows_block = true},
+     {WAVE},
+     {.paced_ms = 96, .released_ms = 1003},
+     0},
+    {"a paced body", {ROWS(1), .awaits_bodies = true}, {0}, {PACED}, 1103},
+    {"after a bulk request", {ROWS(1)}, {0}, {PACED, .bulk_ms = 1002}, 1096},
+    {"with a bulk request", {ROWS(1), PATIENT(100)}, {MANY}, {PACED, .bulk_ms = 1003}, 0},
+    {"its end", {ROWS(BULK - 1), .follows_block = true}, {0}, {PACED, .bulk_ms = 1003}, NEVER},
+    {"its bulk", {ROWS(BULK), .follows_block = true}, {WAVE}, {PACED, .bulk_ms = 1003}, 0},
+};
+
+Test(block_due, follows_the_table)
+{
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        uint64_t due_ms = block_due_ms(&cases[i].pending, &cases[i].expected, &cases[i].limits);
+
+        cr_expect_eq(due_ms, cases[i].due_ms, "%s: %llu", cases[i].name,
+                     (unsigned long long)due_ms);
+    }
+}
