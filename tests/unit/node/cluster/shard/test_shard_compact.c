@@ -46,9 +46,12 @@ void compactor_skip(struct compactor *compactor,
     task->done(task);
 }
 
+static unsigned pauses;
+
 void compactor_pause(void *arg)
 {
     (void)arg;
+    pauses++;
 }
 
 void group_state(const struct group *group, struct group_state *ret_state)
@@ -211,6 +214,7 @@ Test(shard_compact, what_was_ordered_is_made_and_taken_in)
     shard_compact_tick(&shard, now_ms);
     shard_compact_tick(&shard, now_ms); /* One at a time. */
     run_queued();
+    cr_assert_gt(pauses, 0, "the merge did not yield to writers");
     cr_assert_not_null(to_adopt);
     cr_assert_eq(stats().segments, 2);
     to_adopt->run(to_adopt);
