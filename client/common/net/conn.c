@@ -167,6 +167,10 @@ static void alloc_cb(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_room)
     size_t size = 0;
 
     (void)suggested;
+    if (!conn->polling) {
+        *ret_room = uv_buf_init(NULL, 0);
+        return;
+    }
     if (conn_is_encrypted(conn)) {
         *ret_room = conn_tls_room(conn->tls);
         return;
@@ -180,6 +184,11 @@ static void read_cb(uv_stream_t *handle, ssize_t size, const uv_buf_t *room)
 {
     struct conn *conn = conn_of(handle);
 
+    /* Nothing was read. libuv reports an end again when reading continues. */
+    if (!conn->polling && (size == UV_ENOBUFS || size == UV_EOF)) {
+        CHECK(uv_read_stop(handle) == 0);
+        return;
+    }
     if (conn_is_encrypted(conn)) {
         conn_tls_take(conn->tls, room->base, size);
         return;
@@ -197,21 +206,20 @@ static void read_cb(uv_stream_t *handle, ssize_t size, const uv_buf_t *room)
         conn->events->end(conn, failed("read", (int)size));
 }
 
+/* Most pauses end before more input arrives, and to stop and restart polling costs two system
+ * calls. So a pause leaves the socket in the loop, and read_cb() takes it out if input comes. */
 void conn_read_again(struct conn *conn)
 {
-    bool on;
+    bool was_polling = conn->polling;
+    int status;
 
     if (conn->closing)
         return;
-    on = conn->tls == NULL ? conn->reading : conn_tls_wants_bytes(conn->tls);
-    if (conn->polling == on)
+    conn->polling = conn->tls == NULL ? conn->reading : conn_tls_wants_bytes(conn->tls);
+    if (was_polling || !conn->polling)
         return;
-    conn->polling = on;
-    /* This fails only if the handle is not an open stream. */
-    if (on)
-        CHECK(uv_read_start(&conn->stream, alloc_cb, read_cb) == 0);
-    else
-        CHECK(uv_read_stop(&conn->stream) == 0);
+    status = uv_read_start(&conn->stream, alloc_cb, read_cb);
+    CHECK(status == 0 || status == UV_EALREADY); /* Otherwise it is not an open stream. */
 }
 
 struct sockaddr_storage conn_remote(const struct conn *conn)
@@ -281,8 +289,12 @@ void conn_try_write(struct conn *conn, const char *text, size_t size)
 {
     uv_buf_t part = uv_buf_init((char *)(uintptr_t)text, (unsigned)size);
 
-    if (!conn->closing && (conn->tls == NULL || conn_tls_takes_plain(conn->tls)))
+    if (conn->closing)
+        return;
+    if (conn->tls == NULL || conn_tls_takes_plain(conn->tls))
         (void)uv_try_write(&conn->stream, &part, 1);
+    else
+        conn_tls_try_write(conn->tls, &part);
 }
 
 static void shutdown_cb(uv_shutdown_t *request, int status)

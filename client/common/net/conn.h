@@ -145,8 +145,8 @@ MUST_CHECK enum err conn_write(struct conn *conn, struct conn_write *write, cons
                                unsigned count,
                                void (*done)(struct conn_write *write, enum err err));
 
-/** Write a few bytes if the socket takes them at once. Otherwise they are dropped, and so they are
- * if the other side expects TLS. */
+/** Write a few bytes if the socket takes them at once. Otherwise they may be dropped, and so they
+ * are if the other side expects TLS and the handshake is not complete. */
 void conn_try_write(struct conn *conn, const char *text, size_t size);
 
 /** After all writes, tell the other side that no more will come. Reading goes on. ERR_IO: close the

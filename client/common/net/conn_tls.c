@@ -179,6 +179,14 @@ size_t conn_tls_write_now(struct conn_tls *of, const uv_buf_t *parts, unsigned c
     return of->is_sealed ? 0 : size;
 }
 
+void conn_tls_try_write(struct conn_tls *of, const uv_buf_t *part)
+{
+    CHECK(!of->is_sealed);
+    /* A record cannot be dropped once it is encrypted. The next read or write finds any error. */
+    if (of->sm.now == OPEN && of->unasked == 0 && tls_stream_write(&of->stream, part, 1) == ERR_OK)
+        (void)send_unasked(of);
+}
+
 void conn_tls_finish(struct conn_tls *of)
 {
     if (of->sm.now != OPEN)

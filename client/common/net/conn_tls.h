@@ -63,6 +63,9 @@ MUST_CHECK enum err conn_tls_seal(struct conn_tls *of, const uv_buf_t *parts, un
  * then the same parts must go to conn_tls_seal() next, which returns what is left. */
 size_t conn_tls_write_now(struct conn_tls *of, const uv_buf_t *parts, unsigned count);
 
+/** For conn_try_write(). */
+void conn_tls_try_write(struct conn_tls *of, const uv_buf_t *part);
+
 /** Announce that nothing more will be written. */
 void conn_tls_finish(struct conn_tls *of);
 

@@ -1,6 +1,7 @@
 #include "client/common/net/token.h"
 
 #include <openssl/evp.h>
+#include <pthread.h>
 #include <string.h>
 #include <sys/random.h>
 
@@ -35,9 +36,20 @@ enum err token_make(char ret_token[TOKEN_SIZE + 1])
                          : err;
 }
 
+static EVP_MD *sha256;
+
+/* With EVP_sha256(), OpenSSL would look the algorithm up for each request. */
+static void fetch_sha256(void)
+{
+    sha256 = EVP_MD_fetch(NULL, "SHA256", NULL);
+}
+
 enum err token_hash(const char *token, size_t size, uint8_t ret_hash[TOKEN_HASH_SIZE])
 {
-    if (EVP_Digest(token, size, ret_hash, NULL, EVP_sha256(), NULL) != 1)
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+    (void)pthread_once(&once, fetch_sha256);
+    if (EVP_Digest(token, size, ret_hash, NULL, sha256 != NULL ? sha256 : EVP_sha256(), NULL) != 1)
         return err_set(ERR_NO_MEMORY, "the hash of a token");
     return ERR_OK;
 }

@@ -40,6 +40,8 @@ static void decide(struct http_conn *conn);
 static void move(struct http_conn *conn, enum http_state next)
 {
     sm_move(&conn->sm, next);
+    if (next != HTTP_READING && next != HTTP_LINGERING)
+        conn_read(&conn->conn, false);
     conn->since_ms = uv_now(conn->server->loop);
 }
 
@@ -100,24 +102,17 @@ static void decide(struct http_conn *conn)
     if (conn->input.failed || conn->packed.failed) {
         http_conn_close(conn);
     } else if (request->refuse_status != 0) {
-        conn_read(&conn->conn, false);
         http_write_reset(conn);
         http_query_reset(conn);
         request->keep_alive = false;
         http_route_error(conn, request->refuse_status, refusal_headers(request),
                          request->refuse_text);
     } else if (request->held) {
-        conn_read(&conn->conn, false);
         move(conn, HTTP_HOLDING);
     } else if (request->inflate_more) {
-        conn_read(&conn->conn, false);
         move(conn, HTTP_INFLATING);
         http_server_inflate(conn->server);
     } else if (request->complete) {
-        /* Most senders are silent until the answer, and to stop and start reading costs system
-         * calls. So it stops only when something has come. */
-        if (conn->input.size > 0 || conn->conn.tls != NULL)
-            conn_read(&conn->conn, false);
         move(conn, HTTP_WAITING);
         request->route->end(conn);
     } else {
@@ -176,13 +171,8 @@ static void read_bytes(struct conn *of, const uint8_t *bytes, size_t size)
 {
     struct http_conn *conn = CONTAINER_OF(of, struct http_conn, conn);
 
-    if (conn->sm.now == HTTP_READING) {
+    if (conn->sm.now == HTTP_READING)
         take(conn, (const char *)bytes, size);
-    } else if (owes_answer(conn)) {
-        conn_read(of, false);
-        bytes_put(&conn->input, bytes, size);
-        conn->ended = conn->input.failed;
-    }
     /* In state LINGERING the bytes are dropped. */
 }
 
@@ -199,10 +189,6 @@ static void end(struct conn *of, enum err err)
 
         http_otlp_note_plaintext(of->refused);
         conn_try_write(of, size > 0 ? redirect : demand, size > 0 ? size : sizeof demand - 1);
-    }
-    if (of->tls == NULL && (err == ERR_END ? owes_answer(conn) : conn->sm.now == HTTP_WAITING)) {
-        conn->ended = true; /* The request counts, and the sender may still read. */
-        return;
     }
     if (err == ERR_INVALID && owes_answer(conn)) {
         conn->request.keep_alive = false; /* First the answer. */
@@ -330,7 +316,7 @@ static void written(struct conn_write *write, enum err err)
         return;
     if (conn->out.capacity > HTTP_URL_MAX) /* No budget counts it from now on. */
         bytes_fini(&conn->out);
-    if (err != ERR_OK || conn->ended) {
+    if (err != ERR_OK) {
         http_conn_close(conn);
     } else if (!conn->request.keep_alive) {
         linger(conn);

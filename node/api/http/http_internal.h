@@ -280,7 +280,6 @@ struct http_conn {
     llhttp_t parser;
     struct bytes input; /* Owned: bytes that were read, but not parsed yet. */
     size_t input_at;
-    bool ended;          /* No more can be read: it is closed after the answer. */
     bool is_reused;      /* It was kept alive after a response. */
     struct bytes packed; /* Owned: bytes that were parsed, but not inflated yet. */
     size_t packed_at;

@@ -111,3 +111,16 @@ def test_certificates_and_cas_change_under_load(make_cluster, pki):
     time.sleep(CLIENT_RELOAD_S)
     expect_cut(cluster, pki.context("old"), pki.path("ca.crt"), after)
     check(cluster, load)
+
+
+def test_a_client_that_waits_for_100_continue_gets_it_over_tls(make_cluster, pki):
+    cluster = make_cluster(nodes=1, shards=1)
+    node = cluster.nodes[0]
+    configure(node, settings(pki, node, "demand"))
+    node.context = pki.context(None)
+    cluster.start()
+    with connect(node.http, node.context) as stream, stream.makefile("rb") as responses:
+        stream.sendall(b"POST /write?db=plant HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 5\r\n\r\n")
+        assert responses.read(25) == b"HTTP/1.1 100 Continue\r\n\r\n"
+        stream.sendall(b"t v=1")
+        assert responses.readline().startswith(b"HTTP/1.1 204 ")

@@ -204,6 +204,51 @@ Test(conn, hands_out_what_comes_and_nothing_while_it_does_not_read)
     close_both();
 }
 
+static void read_and_pause(struct conn *conn, const uint8_t *bytes, size_t size)
+{
+    read_bytes(conn, bytes, size);
+    conn_read(conn, false);
+}
+
+Test(conn, a_pause_stops_polling_only_when_input_arrives)
+{
+    connect_both();
+    conn_read(&server.conn, true);
+    conn_read(&server.conn, false);
+    (void)uv_run(&loop, UV_RUN_NOWAIT);
+    cr_assert(uv_is_active(&server.conn.handle));
+    conn_try_write(&client.conn, "abc", 3);
+    while (uv_is_active(&server.conn.handle))
+        (void)uv_run(&loop, UV_RUN_ONCE);
+    cr_assert(server.got.size == 0 && server.ended == ERR_OK);
+    conn_read(&server.conn, true);
+    while (server.got.size < 3)
+        (void)uv_run(&loop, UV_RUN_ONCE);
+    close_both();
+}
+
+/* If both sides have shut down, libuv reports the end right after the last bytes. */
+Test(conn, an_end_that_comes_with_the_last_bytes_waits_for_the_pause)
+{
+    static struct conn_events pausing;
+
+    connect_both();
+    pausing = events;
+    pausing.read = read_and_pause;
+    server.conn.events = &pausing;
+    conn_try_write(&client.conn, "abc", 3);
+    cr_assert(conn_finish(&server.conn) == ERR_OK && conn_finish(&client.conn) == ERR_OK);
+    while (conn_now_side(&server.conn) != CONN_NOW_GONE)
+        (void)uv_run(&loop, UV_RUN_NOWAIT);
+    conn_read(&server.conn, true);
+    cr_assert_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
+    cr_assert(server.got.size == 3 && server.ended == ERR_OK);
+    conn_read(&server.conn, true);
+    turn_until(&server.closed);
+    cr_assert_eq(server.ended, ERR_END);
+    close_both();
+}
+
 Test(conn, cancels_what_is_not_written_when_it_closes)
 {
     static struct conn_write writes[2];

@@ -235,11 +235,11 @@ Test(http_conn, what_comes_before_the_answer_waits_for_it_even_the_end)
         site.ingest.hold = true;
         say(client, held_write);
         turn_until(HTTP_WAITING);
-        cr_assert(conn()->conn.reading);
+        cr_assert(uv_is_active(&conn()->conn.handle));
         for (unsigned i = 0; i < further; i++)
             say(client, held_write);
         cr_assert_eq(shutdown(client->fd, SHUT_WR), 0);
-        TURN_UNTIL(!conn()->conn.reading);
+        TURN_UNTIL(!uv_is_active(&conn()->conn.handle));
         site.ingest.hold = false;
         wait_end(client);
         cr_assert_eq(client->answers, 1 + further);

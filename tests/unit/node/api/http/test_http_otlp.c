@@ -44,7 +44,7 @@ Test(http_otlp, a_slow_request_gets_503_only_if_the_node_is_not_ready, .init = s
 Test(http_otlp, a_slow_request_ends_when_its_client_has_left, .init = start, .fini = stop)
 {
     hang_up(begin_waiting("POST /v1/metrics" REST));
-    while (!site.server->conns->ended)
+    while (conn_now_side(&site.server->conns->conn) == CONN_NOW_THERE)
         turn();
     pretend_waited(4000);
     cr_assert_eq(site.ingest.abandoned, 0);
