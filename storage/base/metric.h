@@ -78,7 +78,7 @@
     X(METRIC_INGEST_REFUSED, counter, "millrace_ingest_refused_requests_total",                    \
       "Write requests that were told to retry later")                                              \
     X(METRIC_INGEST_DELAYED, counter, "millrace_ingest_delayed_requests_total",                    \
-      "Write requests of quiet connections to which log.commit_delay applied")                     \
+      "Write requests that were allowed to wait for others (log.commit_delay)")                    \
     X(METRIC_INGEST_GATHERED, counter, "millrace_ingest_gathered_rows_total",                      \
       "Rows that one worker passed to another, to share its block")                                \
     X(METRIC_MEMORY_REFUSED, counter, "millrace_memory_refused_total",                             \

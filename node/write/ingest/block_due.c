@@ -1,16 +1,25 @@
 #include "node/write/ingest/block_due.h"
 
 #include "replication/log/write_budget.h"
+#include "storage/base/check.h"
 
-enum { LEAD_MS = 4 };
+enum { GRID_MS = 8 };
 
 /* Waits end at multiples of an interval on the wall clock, so that all workers and nodes commit
- * together. Rows leave earlier if they have to reach the shard's owner first. */
+ * together. Longer intervals mostly end together with shorter ones. The interval is a little
+ * shorter than the patience, which leaves time to pass rows to the shard's owner. */
 static uint64_t shared_commit_ms(const struct block_pending *pending, uint64_t wall_offset_ms)
 {
-    uint64_t early_ms = (pending->deadline_ms + wall_offset_ms) % pending->patience_ms +
-                        (pending->goes_to_owner ? LEAD_MS : 0);
+    uint32_t interval_ms = GRID_MS;
+    uint64_t early_ms;
 
+    CHECK(pending->patience_ms >= BLOCK_DUE_PATIENCE_MS_MIN);
+    while (interval_ms >= pending->patience_ms)
+        interval_ms /= 2;
+    interval_ms *= (pending->patience_ms - 1) / interval_ms;
+    early_ms = (pending->deadline_ms + wall_offset_ms) % interval_ms;
+    if (pending->goes_to_owner)
+        early_ms += pending->patience_ms - interval_ms;
     return pending->deadline_ms - min_u64(early_ms, pending->deadline_ms);
 }
 

@@ -18,7 +18,8 @@ enum {
     BLOCK_DUE_POINTS_SMALL = 2048, /* A block below both is small. */
     BLOCK_DUE_BYTES_SMALL = 512 * 1024,
     BLOCK_DUE_BODY_MS = 100,
-    BLOCK_DUE_WAVE_MS = 20, /* How long a slow shard or writer can delay small blocks. */
+    BLOCK_DUE_PATIENCE_MS_MIN = 2, /* A write has this much patience, or none. */
+    BLOCK_DUE_WAVE_MS = 20,        /* How long a slow shard or writer can delay small blocks. */
 };
 
 /** The rows that one worker has for one shard. */
@@ -56,10 +57,10 @@ struct block_limits {
 uint64_t block_due_ms(const struct block_pending *pending, const struct block_expected *expected,
                       const struct block_limits *limits);
 
-/** Whether a write with this patience would share its commit with another one. */
+/** Whether another write is expected while one with this patience waits. */
 static inline bool block_due_may_wait(uint32_t patience_ms, uint32_t patient_per_s)
 {
-    return patience_ms > 0 && patient_per_s > 10;
+    return (uint64_t)patience_ms * patient_per_s > 1000;
 }
 
 static inline bool block_due_is_small(const struct block_pending *pending)

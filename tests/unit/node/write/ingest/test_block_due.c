@@ -5,6 +5,7 @@
 
 #include "node/write/ingest/block_due.h"
 #include "replication/log/write_budget.h"
+#include "storage/base/clk.h"
 
 #define NEVER       UINT64_MAX
 #define ROWS(count) .since_ms = 1003, .rows = (count), .points = (count)
@@ -35,10 +36,16 @@ static const struct {
     {"its writers", {ROWS(1)}, {.has_prompt = true, .prompt_end_ms = 1005}, {0}, 1005},
     {"no prompt writers", {ROWS(1)}, {.flight_end_ms = 1020}, {0}, 0},
 
-    {"patient", {ROWS(1), PATIENT(100)}, {MANY}, {0}, 1100},
-    {"the time of day", {ROWS(1), PATIENT(100)}, {MANY}, {.wall_offset_ms = 30}, 1070},
-    {"another owner", {ROWS(1), PATIENT(100), .goes_to_owner = true}, {MANY}, {0}, 1096},
+    {"patient", {ROWS(1), PATIENT(100)}, {MANY}, {0}, 1056},
+    {"the time of day", {ROWS(1), PATIENT(100)}, {MANY}, {.wall_offset_ms = 30}, 1026},
+    {"another owner", {ROWS(1), PATIENT(100), .goes_to_owner = true}, {MANY}, {0}, 1052},
     {"few patient writes", {ROWS(1), PATIENT(100)}, {.patient_per_s = 10}, {0}, 0},
+    {"just enough", {ROWS(1), PATIENT(100)}, {.patient_per_s = 11}, {0}, 1056},
+    {"a fast schedule", {ROWS(1), PATIENT(10)}, {MANY}, {0}, 1008},
+    {"the same elsewhere", {ROWS(1), PATIENT(10), .goes_to_owner = true}, {MANY}, {0}, 1006},
+    {"too few for it", {ROWS(1), PATIENT(10)}, {.patient_per_s = 100}, {0}, 0},
+    {"a faster schedule", {ROWS(1), PATIENT(5)}, {MANY}, {0}, 1008},
+    {"an older deadline", {ROWS(2), .patience_ms = 10, .deadline_ms = 1103}, {MANY}, {0}, 1096},
     {"patient, in a wave", {ROWS(1), PATIENT(12)}, {MANY, WAVE}, {0}, 1020},
     {"a shutdown", {ROWS(1), PATIENT(100)}, {MANY}, {.is_stopping = true}, 0},
 
@@ -62,5 +69,32 @@ Test(block_due, follows_the_table)
 
         cr_expect_eq(due_ms, cases[i].due_ms, "%s: %llu", cases[i].name,
                      (unsigned long long)due_ms);
+    }
+}
+
+/* A row that missed the commit of the others would need one of its own. */
+Test(block_due, patient_rows_of_any_worker_join_the_same_commits_within_their_patience)
+{
+    const struct block_expected expected = {MANY};
+    const struct block_limits limits = {.wall_offset_ms = UINT64_MAX / NS_PER_MS};
+
+    for (uint32_t patience_ms = BLOCK_DUE_PATIENCE_MS_MIN; patience_ms <= 100; patience_ms++) {
+        uint64_t last_ms = 0;
+        unsigned commits = 0;
+
+        for (uint64_t since_ms = 1000; since_ms < 2000; since_ms++) {
+            struct block_pending pending = BLOCK_PENDING_NONE;
+            uint64_t commit_ms, pass_ms;
+
+            block_due_add(&pending, since_ms, since_ms + patience_ms, patience_ms);
+            commit_ms = block_due_ms(&pending, &expected, &limits);
+            pending.goes_to_owner = true;
+            pass_ms = block_due_ms(&pending, &expected, &limits);
+            cr_assert(since_ms < pass_ms && pass_ms < commit_ms &&
+                      commit_ms <= since_ms + patience_ms);
+            commits += commit_ms != last_ms;
+            last_ms = commit_ms;
+        }
+        cr_assert_leq(commits, 2000 / patience_ms + 1, "a patience of %u ms", patience_ms);
     }
 }
