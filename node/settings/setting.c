@@ -157,7 +157,8 @@ const struct setting settings[] = {
      "the cores that the affinity mask and the cgroup's CPU quota allow, with 256MiB and 256 open "
      "files for each if they exceed cluster.shards plus one",
      "Number of worker threads, which serve connections. One for every four shards also runs "
-     "Raft groups."},
+     "Raft groups, or from sixteen workers on, up to a quarter of them. From eight on, those leave "
+     "the clients to the others."},
     {"pool_threads", SETTING_COUNT, AT(pool_threads), 1, 64, "",
      "half of workers as far as memory.limit allows, at least 1",
      "Number of threads for seals and other long jobs. The same number run scans, and the same "
@@ -264,9 +265,9 @@ const struct setting settings[] = {
      "Amount of unused write budget that a node saves up for bursts of commits, which are not "
      "delayed until it is spent."},
     {"log.commit_delay", SETTING_TIME, AT(log.commit_delay_ms), 0, 100, "100ms", NULL,
-     "Longest time for which the write of a quiet connection waits for others to share its "
-     "commit, which saves flash. It applies only while the node gets over ten such writes a "
-     "second. 0 turns it off."},
+     "Longest time for which a write waits for others to share its commit, which saves flash. It "
+     "applies to connections that pause between writes, and only if another such write is expected "
+     "meanwhile. A device on a fast schedule waits for 10ms at most. 0 turns it off."},
 
     {"storage.seal_bytes", SETTING_SIZE, AT(storage.seal_bytes), 64 * KIB, GIB, "",
      "64MiB, divided among up to four shards unless storage.head_bytes_max is set",

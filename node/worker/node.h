@@ -23,6 +23,7 @@
 #include "replication/raft/disk_health.h"
 #include "replication/raft/group.h"
 #include "storage/base/bytes.h"
+#include "storage/base/integers.h"
 #include "storage/disk/file.h"
 #include "storage/store.h"
 
@@ -231,15 +232,33 @@ static inline bool node_is_arbiter_of(const struct node *node, uint32_t group)
     return group != META_GROUP && atomic_load(&node->members.arbiter);
 }
 
-enum { NODE_SHARDS_PER_OWNER = 4 };
+enum {
+    NODE_SHARDS_PER_OWNER = 4,
+    NODE_WORKERS_DEDICATED = 8, /* From this many workers on, owners take no clients. */
+    NODE_WORKERS_SPREAD = 16, /* From this many on, one in NODE_WORKERS_PER_OWNER may own groups. */
+    NODE_WORKERS_PER_OWNER = 4,
+};
 
 /** The number of workers that own groups, which are the first ones. The groups of one worker share
- * their writes to the log and to each peer, so they are not spread over all workers. */
+ * their writes to the log and to each peer, so they are spread only where one thread would limit
+ * many others. */
 static inline uint32_t node_owners(const struct node *node)
 {
     uint32_t wanted = node->shards > 0 ? (node->shards - 1) / NODE_SHARDS_PER_OWNER + 1 : 1;
 
-    return wanted < node->worker_count ? wanted : node->worker_count;
+    if (node->worker_count >= NODE_WORKERS_SPREAD)
+        wanted =
+            max_u32(wanted, min_u32(node->shards, node->worker_count / NODE_WORKERS_PER_OWNER));
+    return min_u32(wanted, node->worker_count);
+}
+
+/** Whether a worker listens on the ports for clients. Owners are the busiest threads, so they leave
+ * that to the others if those are at least as many. */
+static inline bool node_takes_clients(const struct node *node, uint32_t worker)
+{
+    uint32_t owners = node_owners(node);
+
+    return worker >= owners || node->worker_count < max_u32(NODE_WORKERS_DEDICATED, 2 * owners);
 }
 
 /** The worker that owns a group. */

@@ -4,7 +4,7 @@
  *     listener_open(), listener_open_path()
  *         --> ready(), once for each connection: conn_accept() --> listener_close()
  *
- * SHARED   Every worker has a listener of its own for the same port (SO_REUSEPORT), and the kernel
+ * SHARED   Each worker can have a listener of its own for one port (SO_REUSEPORT), and the kernel
  *          spreads the connections over them. Only one process shares it: another one fails. A port
  *          that is not shared can be had once. Shared sockets can outlive the process:
  *          listener_kept.h.

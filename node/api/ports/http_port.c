@@ -249,7 +249,7 @@ static enum err open_port(struct worker *worker, bool admin)
 
 enum err http_port_open(struct worker *worker)
 {
-    return open_port(worker, false);
+    return node_takes_clients(worker->node, worker->number) ? open_port(worker, false) : ERR_OK;
 }
 
 enum err http_port_open_admin(struct worker *worker)

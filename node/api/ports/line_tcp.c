@@ -436,7 +436,7 @@ enum err line_tcp_open(struct worker *worker)
     struct line_tcp *tcp;
     enum err err;
 
-    if (node->options.tcp.port == 0)
+    if (node->options.tcp.port == 0 || !node_takes_clients(node, worker->number))
         return ERR_OK;
     tcp = calloc(1, sizeof *tcp + buffer_size);
     if (tcp == NULL)

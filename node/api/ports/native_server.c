@@ -892,7 +892,7 @@ enum err native_open(struct worker *worker)
                                         .free = free_server};
     const struct options *options = worker_options(worker);
     struct native_server *server = calloc(1, sizeof *server);
-    enum err err;
+    enum err err = ERR_OK;
 
     if (server == NULL)
         return err_set(ERR_NO_MEMORY, "the native port");
@@ -900,8 +900,9 @@ enum err native_open(struct worker *worker)
     server->ingest = ingest_of(worker);
     server->clients.server = server;
     server->admin.server = server;
-    err = listener_open(&server->clients.listener, &worker->loop, options->listen.host,
-                        options->listen.native_port, true, connection_waits);
+    if (node_takes_clients(worker->node, worker->number))
+        err = listener_open(&server->clients.listener, &worker->loop, options->listen.host,
+                            options->listen.native_port, true, connection_waits);
     if (err != ERR_OK) {
         free(server);
         return err_wrap(err, "native port");
@@ -909,7 +910,7 @@ enum err native_open(struct worker *worker)
     server->clients.listener.tls = worker->node->tls;
     server->clients.listener.side = TLS_FROM_CLIENT;
     server->clients.listener.tls_demand = options->tls.demand;
-    server->handles = 1;
+    server->handles = server->clients.listener.open;
     open_admin(server);
     part_add(&worker->parts, &server->part, &ops);
     return ERR_OK;

@@ -4,7 +4,8 @@
  * Each row names a function that every worker calls once at startup, in the order of the table. If
  * the port is enabled on that worker, the function creates the port's state, starts listening, and
  * registers the state as a part (node/worker/part.h). Otherwise it does nothing. From then on, the
- * worker calls the port only through its hooks.
+ * worker calls the port only through its hooks. On a large node, the workers that own shards listen
+ * only for administrators (node_takes_clients()).
  *
  * Errors   ERR_IO, which names the address and reason, and ERR_NO_MEMORY. The node then fails to
  *          start.

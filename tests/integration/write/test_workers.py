@@ -1,6 +1,7 @@
-"""Many workers: their rows share blocks, and the writes of quiet connections share commits."""
+"""Many workers: their rows share blocks, and the writes of devices share commits."""
 import concurrent.futures
 import contextlib
+import pathlib
 import socket
 import threading
 import time
@@ -9,6 +10,7 @@ import pytest
 
 from harness import TIMEOUT, wait_until
 from harness.messages import Device, aggregate
+from harness.mqtt import Client
 
 GATHERED = "millrace_ingest_gathered_rows_total"
 DELAYED = "millrace_ingest_delayed_requests_total"
@@ -24,7 +26,7 @@ def store(device, *lines):
     wait_until(lambda: all(response.code == 0 for response in device.write(*lines)), "the rows are not stored")
 
 
-@pytest.mark.parametrize("shards", [2, 6])  # One worker has the groups, or two have.
+@pytest.mark.parametrize("shards", [1, 6])  # One worker has the groups, or four have.
 def test_sixteen_workers_keep_every_row_and_its_order_while_a_leader_is_killed(make_cluster, shards):
     cluster = make_cluster(shards=shards, workers=16).start()
     leader = cluster.wait_leader()
@@ -60,6 +62,26 @@ def test_sixteen_workers_keep_every_row_and_its_order_while_a_leader_is_killed(m
     assert aggregate(cluster, "plant", "count") == aggregate(cluster, "plant", "sum") == 5 * sum(rounds)
 
 
+@pytest.mark.parametrize("workers, listening", [(7, 7), (8, 7), (16, 12)])
+def test_a_large_node_keeps_clients_away_from_the_owners_of_its_shards(make_cluster, workers, listening):
+    site = make_cluster(nodes=1, workers=workers)
+    node = site.nodes[0]
+    mqtt, tcp = node.native + 4, node.native + 5
+    node.config.write_text(node.config.read_text() + f"mqtt: {{port: {mqtt}, database: plant}}\n"
+                                                     f"tcp: {{port: {tcp}, database: plant, allow: [127.0.0.1/32]}}\n")
+    site.start()
+    sockets = [line.split() for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()]
+    ports = [int(fields[1].split(":")[1], 16) for fields in sockets if fields[3] == "0A"]
+    assert [ports.count(port) for port in (node.native, node.http, mqtt, tcp)] == [listening] * 4
+
+    node.write("/write?db=plant", "load_rows f0=1i 1")
+    with Client(mqtt) as client, socket.create_connection(("127.0.0.1", tcp)) as stream:
+        assert client.publish_all([("load_rows", '{"f0": 1}')], 1) == [0]
+        stream.sendall(b"load_rows f0=1i 2\n")
+        wait_until(lambda: aggregate(site, "plant", "count") == 3, "a row is missing")
+    node.stop()
+
+
 def test_the_workers_do_not_all_begin_a_handshake_with_a_slow_peer(make_cluster):
     def is_open(link):
         link.setblocking(False)
@@ -69,7 +91,7 @@ def test_the_workers_do_not_all_begin_a_handshake_with_a_slow_peer(make_cluster)
             return False
         return True
 
-    node, peer, _ = make_cluster(workers=16).nodes
+    node, peer, _ = make_cluster(shards=1, workers=16).nodes  # Only the owners of shards do not take turns.
     with socket.create_server(("127.0.0.1", peer.peer)) as server, contextlib.ExitStack() as stack:
         server.settimeout(TIMEOUT)
         node.start()
@@ -83,7 +105,7 @@ def test_quiet_devices_are_delayed_by_default_and_not_with_the_setting_off(make_
     rows = []
 
     def report():
-        time.sleep(0.2)
+        time.sleep(0.3)
         for device in devices:
             rows.append(f"load_rows f0=1i {len(rows)}")
             device.send({0: rows[-1]})
