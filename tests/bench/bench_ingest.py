@@ -6,15 +6,18 @@
     mqtt-1               200 such devices with one message in flight
     posts-4, posts-48    that many connections, which post 1,000 lines of one field
     daily                the bytes that the busiest node writes for 200 devices at 1 Hz, in its median second
-    workers              mqtt-1000 with 1, 5 and 16 workers
+    daily-rates          the same for 64 devices at 1, 30 and 100 Hz
+    workers              mqtt-1000 with 1, 5, 8 and 16 workers
+    workers-posts        the same for posts-48
     series, series-mqtt  posts-4 and mqtt-1000, with 20,000 and with a million series
     minute, kill         mqtt-1000 for a minute, all read back; the same with a leader killed after a third
     idle-plain, idle     the memory of each idle device on one node, without and with TLS
     storm                the return of those TLS devices after their node is killed; it includes idle
 
-The rows up to `daily` also run on the program of --beside, and the posts on VictoriaMetrics, which has no TLS. Servers
-take turns, and figures are medians. CPU times are per acknowledged row, summed over the nodes. Ratios compare a line
-with the first of its row. The exit code is 1 if a row could not be measured, or its verification failed.
+The rows up to `daily-rates` also run on the program of --beside, and the posts on VictoriaMetrics, which has no TLS.
+Servers take turns, and figures are medians. CPU times are per acknowledged row, summed over the nodes, and for the
+busiest worker or log thread. Ratios compare a line with the first of its row. The exit code is 1 if a row could not be
+measured, or its verification failed.
 """
 import argparse
 import concurrent.futures
@@ -61,7 +64,9 @@ SHAPES = {
     "posts-4": Shape(f"{POSTS} --connections 4", 4000),
     "posts-48": Shape(f"{POSTS} --connections 48", 9600),
 }
-ROWS = [*SHAPES, "daily", "workers", "series", "series-mqtt", "minute", "kill", "idle-plain", "idle", "storm"]
+ROWS = [*SHAPES, "daily", "daily-rates", "workers", "workers-posts", "series", "series-mqtt", "minute", "kill",
+        "idle-plain", "idle", "storm"]
+OPTIONAL_ROWS = "daily-rates", "workers-posts", "series-mqtt"
 
 
 # ---- Servers ---------------------------------------------------------------------------------------------------------
@@ -85,6 +90,16 @@ class Server:
 
     def cpu_seconds(self) -> float:
         return sum(usage_of(process.pid).cpu_seconds for process in self.processes)
+
+    def thread_ns(self) -> dict[pathlib.Path, int]:
+        """The CPU time of each worker and log thread, all of which last as long as their process."""
+        times = {}
+        for process in self.processes:
+            for task in pathlib.Path(f"/proc/{process.pid}/task").iterdir():
+                with contextlib.suppress(OSError):  # Another thread has ended.
+                    if re.fullmatch(r"worker-\d+|log", (task / "comm").read_text().strip()):
+                        times[task] = int((task / "schedstat").read_text().split()[0])
+        return times
 
     def settle(self) -> None:
         """Wait until it uses less than a fifth of a core."""
@@ -267,15 +282,18 @@ class Benchmark:
             load.wait_rows(2 * shape.series)
             assert load.rows >= 2 * shape.series, f"the warm-up of {server.name} got only {load.rows} rows"
             rows, cpu_s, began = load.rows, server.cpu_seconds(), time.monotonic()
+            threads = server.thread_ns()
             load.wait_seconds(self.options.seconds)
             load.wait_rows(rows + 1)
             rows, cpu_s, seconds = load.rows - rows, server.cpu_seconds() - cpu_s, time.monotonic() - began
+            used_ns = [ns - threads.get(task, 0) for task, ns in server.thread_ns().items()]
             assert rows > 0, f"{server.name} has stopped acknowledging"
             summary = load.stop()
         server.settle()
         if "devices" in summary:  # Otherwise the next turn would repeat timestamps.
             time.sleep(summary["devices"]["ahead_ms"] / 1e3)
-        return {"rows/s": rows / seconds, "CPU ns": cpu_s * 1e9 / rows, **generator_figures(summary)}
+        return {"rows/s": rows / seconds, "CPU ns": cpu_s * 1e9 / rows,
+                **({"busiest thread ns": max(used_ns) / rows} if used_ns else {}), **generator_figures(summary)}
 
     def in_turns(self, row: str, lines: dict[str, tuple[Server, Shape]]) -> None:
         rounds: dict[str, list[dict[str, float]]] = {name: [] for name in lines}
@@ -294,24 +312,32 @@ class Benchmark:
             servers.insert(0, VictoriaMetrics(self.resources, self.options.victoria_metrics))
         self.in_turns(row, {server.name: (server, SHAPES[row]) for server in servers})
 
+    def wear(self, site: Site, devices: int, hertz: int) -> dict[str, float]:
+        samples = []
+        with self.load(site, Shape(f"{DEVICES} --connections {devices}", devices), "--rate", devices * hertz) as load:
+            load.wait_seconds(3)  # Each device has paused, and the nodes know the rate.
+            for _ in range(self.options.rounds * self.options.seconds + 1):
+                load.wait_seconds(1)
+                samples.append([usage_of(process.pid) for process in site.processes])
+            summary = load.stop()
+        daily = max(statistics.median(after.since(before).gb_per_day() for before, after in zip(node, node[1:]))
+                    for node in zip(*samples))
+        return {"GB a day": daily, "rows/s": summary["acknowledged_rows_per_s"],
+                "P50 ms": summary["latency_us"]["p50"] / 1e3}
+
     def daily(self, row: str) -> None:
         for site in self.compared_sites():
-            samples = []
-            with self.load(site, SHAPES["mqtt-1"], "--rate", 200) as load:
-                load.wait_seconds(2)  # Each device has been silent once.
-                for _ in range(self.options.rounds * self.options.seconds + 1):
-                    load.wait_seconds(1)
-                    samples.append([usage_of(process.pid) for process in site.processes])
-                summary = load.stop()
-            daily = max(statistics.median(after.since(before).gb_per_day() for before, after in zip(node, node[1:]))
-                        for node in zip(*samples))
-            self.report(row, site.name, [{"GB a day": daily, "rows/s": summary["acknowledged_rows_per_s"],
-                                          "P50 ms": summary["latency_us"]["p50"] / 1e3}])
+            if row == "daily":
+                self.report(row, site.name, [self.wear(site, 200, 1)])
+            else:
+                for hertz in 1, 30, 100:
+                    self.report(row, f"{site.name}, {hertz} Hz", [self.wear(site, 64, hertz)])
 
     def workers(self, row: str) -> None:
-        settings = [f"workers={count}" for count in (1, 5, 16)]
+        shape = SHAPES["mqtt-1000" if row == "workers" else "posts-48"]
+        settings = [f"workers={count}" for count in (1, 5, 8, 16)]
         sites = self.sites(*((self.options.millraced, [setting]) for setting in settings))
-        self.in_turns(row, {setting: (site, SHAPES["mqtt-1000"]) for setting, site in zip(settings, sites)})
+        self.in_turns(row, {setting: (site, shape) for setting, site in zip(settings, sites)})
 
     def series(self, row: str) -> None:
         flags = SHAPES["posts-4" if row == "series" else "mqtt-1000"].flags
@@ -382,8 +408,8 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("programs", type=path, help="folder of millraced, millrace and millrace-loadgen")
     parser.add_argument("--only", nargs="+", choices=ROWS, metavar="ROW",
-                        default=[row for row in ROWS if row not in ("idle", "series-mqtt")],
-                        help="default: all but series-mqtt")
+                        default=[row for row in ROWS if row not in ("idle", *OPTIONAL_ROWS)],
+                        help=f"default: all but {', '.join(OPTIONAL_ROWS)}")
     parser.add_argument("--millraced", type=path, help="measure this program instead of the folder's")
     parser.add_argument("--beside", type=path, metavar="MILLRACED", help="another program to compare with")
     parser.add_argument("--victoria-metrics", type=path, metavar="PROGRAM")
