@@ -157,6 +157,22 @@ Test(ingest_flush, a_block_does_not_overtake_a_batch_that_has_timed_out)
     cr_assert_eq(outcomes[late], ERR_OK);
 }
 
+Test(ingest_flush, a_batch_does_not_overtake_a_block_that_waits_for_its_retry)
+{
+    unsigned late;
+
+    (void)write_as(1, 1, NULL); /* A new series needs a block of its own. */
+    take_turns();
+    respond(ERR_BUSY);
+    late = write_on(1);
+    now_ms += 5000;
+    take_turns();
+    cr_assert_eq(sent_count, 1);
+    cr_assert_eq(first_header().fresh, 1);
+    store_all();
+    cr_assert_eq(outcomes[late], ERR_OK);
+}
+
 Test(ingest_flush, all_workers_learn_of_a_full_disk_at_once)
 {
     unsigned first = write_on(1), last;
