@@ -1,4 +1,5 @@
-/* Rows as line protocol over HTTP/1.1: one request at a time on each connection, kept alive. */
+/* Rows as line protocol or remote write over HTTP/1.1: one request at a time on each connection,
+ * kept alive. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -6,6 +7,7 @@
 
 #include "client/common/formats/line_protocol.h"
 #include "loadgen/channel.h"
+#include "loadgen/remote_write.h"
 #include "loadgen/run.h"
 #include "loadgen/scribe.h"
 #include "storage/base/bytes.h"
@@ -112,6 +114,7 @@ static bool post(struct http *http)
     const char *token = login_token(&writer->run->login);
     char head[HEAD_MAX], text[RUN_TEXT_MAX];
     size_t body_size = http->request.size - HEAD_MAX;
+    bool is_remote = writer->run->plan.protocol == PLAN_REMOTE_WRITE;
     int size, status;
 
     /* Right after an answer, that has said whether the connection goes on. */
@@ -134,11 +137,12 @@ static bool post(struct http *http)
         return false;
     }
     size = snprintf(head, sizeof head,
-                    "POST /write?db=%s&precision=ns HTTP/1.1\r\nHost: %s%s%s\r\n"
-                    "User-Agent: millrace-loadgen\r\nContent-Length: %zu\r\n\r\n",
-                    writer->run->plan.database, writer->run->roster.nodes[http->node].host,
+                    "POST %s?db=%s%s HTTP/1.1\r\nHost: %s%s%s\r\n"
+                    "User-Agent: millrace-loadgen\r\n%sContent-Length: %zu\r\n\r\n",
+                    is_remote ? "/api/v1/write" : "/write", writer->run->plan.database,
+                    is_remote ? "" : "&precision=ns", writer->run->roster.nodes[http->node].host,
                     token != NULL ? "\r\nAuthorization: Token " : "", token != NULL ? token : "",
-                    body_size);
+                    is_remote ? REMOTE_WRITE_HEADERS : "", body_size);
     if (size < 0 || (size_t)size >= sizeof head ||
         send_request(http, head, (size_t)size) != ERR_OK ||
         (status = read_answer(http, &body)) < 0) {
@@ -190,6 +194,35 @@ static uint32_t await_rows(struct run_writer *writer, uint64_t row)
     return rows;
 }
 
+static void put_rows(struct http *http, uint64_t row, uint32_t rows)
+{
+    const struct run *run = http->writer->run;
+    bool is_remote = run->plan.protocol == PLAN_REMOTE_WRITE;
+
+    clear_request(http);
+    if (is_remote)
+        remote_write_begin(rows, &http->request);
+    for (uint32_t i = 0; i < rows; i += WORKLOAD_BATCH_MAX) {
+        http->batch.count = 0;
+        workload_batch_add(&run->workload, http->writer->number, row + i,
+                           min_u32(rows - i, WORKLOAD_BATCH_MAX), &http->batch);
+        if (is_remote)
+            remote_write_put(&run->workload, &http->batch, &http->request);
+        else
+            scribe_put_lines(&http->scribe, &http->batch, &http->request);
+    }
+}
+
+/* Each round of `metrics` takes a millisecond of their time. If that ran ahead of the clock, the
+ * next run would overwrite these rows. A request begins at most one round, so the wait is short. */
+static void await_clock(const struct run_writer *writer, uint64_t row)
+{
+    int64_t ahead_ns = workload_time(&writer->run->workload, writer->number, row) - clk_wall_ns();
+
+    if (ahead_ns > 0)
+        (void)usleep((useconds_t)(min_i64(ahead_ns, NS_PER_MS) / 1000));
+}
+
 static void generate(struct http *http)
 {
     struct run_writer *writer = http->writer;
@@ -201,13 +234,9 @@ static void generate(struct http *http)
         uint64_t due_ns = run_due_ns(writer, row);
         uint64_t since_ns;
 
-        clear_request(http);
-        for (uint32_t i = 0; i < rows; i += WORKLOAD_BATCH_MAX) {
-            http->batch.count = 0;
-            workload_batch_add(&writer->run->workload, writer->number, row + i,
-                               min_u32(rows - i, WORKLOAD_BATCH_MAX), &http->batch);
-            scribe_put_lines(&http->scribe, &http->batch, &http->request);
-        }
+        put_rows(http, row, rows);
+        if (plan->workload == WORKLOAD_METRICS)
+            await_clock(writer, row + rows - 1);
         if (plan->verify && ledger_reserve(&writer->ledger, row + rows) != ERR_OK)
             http->request.failed = true;
         if (http->request.failed) {

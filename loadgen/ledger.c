@@ -44,6 +44,15 @@ void ledger_acknowledge_many(struct ledger *ledger, uint64_t row, uint32_t count
     }
 }
 
+bool ledger_is_acknowledged(const struct ledger *ledger, uint64_t row)
+{
+    uint64_t at = row / LEDGER_CHUNK_ROWS;
+    const struct ledger_chunk *chunk = at < LEDGER_CHUNKS_MAX ? ledger->chunks[at] : NULL;
+
+    return chunk != NULL &&
+           (chunk->acknowledged[row % LEDGER_CHUNK_ROWS / 64] >> row % 64 & 1) != 0;
+}
+
 bool ledger_read(struct ledger *ledger, uint64_t row)
 {
     uint64_t at = row / LEDGER_CHUNK_ROWS;

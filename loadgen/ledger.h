@@ -39,6 +39,7 @@ void ledger_fini(struct ledger *ledger);
 void ledger_acknowledge(struct ledger *ledger, uint64_t row);
 /** The same for `count` rows from `row` on. */
 void ledger_acknowledge_many(struct ledger *ledger, uint64_t row, uint32_t count);
+bool ledger_is_acknowledged(const struct ledger *ledger, uint64_t row);
 /** Note that a row was read back. False: it was before, or it was never reserved. */
 bool ledger_read(struct ledger *ledger, uint64_t row);
 /** Forget what was read back, to read it again. */

@@ -275,6 +275,8 @@ static void write_load(FILE *out, const struct result *result)
         write_amount(out, plan->series, "series", "series");
         write_amount(out, plan->fields, "field", "fields");
     }
+    if (plan->metrics > 0)
+        write_amount(out, plan->metrics, "metric", "metrics");
     write_amount(out, plan->connections, "connection", "connections");
     if (plan_has_messages(plan))
         write_amount(out, plan->in_flight, "in flight", "in flight");

@@ -10,7 +10,7 @@
 #include "storage/base/integers.h"
 #include "storage/text/amount.h"
 
-enum { EXIT_USAGE = 2, DEVICE_SERIES_DEFAULT_MAX = 100 };
+enum { EXIT_USAGE = 2, SERIES_DEFAULT = 100000, DEVICE_SERIES_DEFAULT_MAX = 100 };
 
 static const char usage[] =
     "millrace-loadgen " MILLRACE_VERSION_TEXT
@@ -31,6 +31,7 @@ static const char usage[] =
     "        messages    one row per message, each acknowledged separately\n"
     "        mqtt        the same as JSON, published with QoS 1 to mqtt.port\n"
     "        library-messages    one row per call of millrace_messages_send()\n"
+    "        remote-write        Prometheus's remote write, for --workload metrics\n"
     "  --workload NAME                                             [rows]\n"
     "        rows        every series in turn, like devices that report at an interval\n"
     "        random      series in random order\n"
@@ -42,9 +43,17 @@ static const char usage[] =
     "        new-series  each row creates a series; stops after --series rows\n"
     "        devices     mqtt: independent devices that send JSON with the time in milliseconds\n"
     "        idle        mqtt: such devices, which send one message each time they connect\n"
-    "        replay FILE    send the lines of FILE once (not with --verify or messages)\n"
+    "        metrics     http, remote-write: a table for each metric, with one field\n"
+    "        sparse      http: each series has field names of its own, and a row has a few\n"
+    "        sparse-shared  the same, but all series have the same field names\n"
+    "        replay FILE    send the lines of FILE once (not with --verify or messages)\n";
+
+/* C limits the length of one string. */
+static const char usage_sizes[] =
     "  --series N                  series across all connections   [100000]\n"
     "  --fields N                  fields per row                  [10]\n"
+    "  --metrics N                 metrics: number of tables       [50]\n"
+    "                              sparse: fields per series       [500]\n"
     "  --batch N                   rows per request                [10000]\n"
     "                              messages: maximum per write     [1]\n"
     "  --connections N             up to 256 (messages: 100000)    [2]\n"
@@ -78,6 +87,9 @@ static const char usage_notes[] =
     "With devices and idle, the defaults are one field, a --batch of --in-flight, and for each\n"
     "connection as many series as it has messages in flight, up to 100.\n"
     "\n"
+    "With metrics, a request has each series at most once, and 2000 rows by default. A series\n"
+    "gets at most one row a millisecond. With sparse, the defaults are 10 series and 3 fields.\n"
+    "\n"
     "Latency is measured from the first row of a request to its response; with --rate, from the\n"
     "time at which the row was due. With --verify, other clients may write to other tables.\n"
     "\n"
@@ -93,6 +105,7 @@ static const char usage_notes[] =
     "  millrace-loadgen --rate 50000 --batch 100 --json result.json\n"
     "  millrace-loadgen --protocol messages --workload sensors --connections 64 --batch 100\n"
     "  millrace-loadgen --protocol mqtt --workload devices --connections 64 --in-flight 1000\n"
+    "  millrace-loadgen --protocol remote-write --workload metrics --metrics 500\n"
     "  millrace-loadgen --workload sensors --find-max 50 --duration 5 --html result.html\n"
     "\n"
     "Exit codes: 0 success; 1 lost, duplicate or unexpected rows, nothing acknowledged, or no\n"
@@ -100,16 +113,17 @@ static const char usage_notes[] =
 
 const char *plan_protocol_name(enum plan_protocol protocol)
 {
-    static const char *const names[] = {"native", "http", "messages", "mqtt", "library-messages"};
+    static const char *const names[] = {"native",           "http",        "messages", "mqtt",
+                                        "library-messages", "remote-write"};
 
     return names[protocol];
 }
 
 const char *plan_workload_name(enum plan_workload workload)
 {
-    static const char *const names[] = {"random", "rows",    "tsbs",   "sensors",
-                                        "single", "late",    "bursts", "new-series",
-                                        "replay", "devices", "idle"};
+    static const char *const names[] = {
+        "random",     "rows",   "tsbs",    "sensors", "single",  "late",   "bursts",
+        "new-series", "replay", "devices", "idle",    "metrics", "sparse", "sparse-shared"};
 
     return names[workload];
 }
@@ -168,24 +182,25 @@ static int take_time(const char *option, const char *text, int64_t unit_ns, bool
 
 static int take_protocol(struct plan *plan, const char *text)
 {
-    for (int i = PLAN_NATIVE; i <= PLAN_LIBRARY_MESSAGES; i++) {
+    for (int i = PLAN_NATIVE; i <= PLAN_REMOTE_WRITE; i++) {
         plan->protocol = (enum plan_protocol)i;
         if (strcmp(text, plan_protocol_name(plan->protocol)) == 0)
             return -1;
     }
-    return wrong("protocol", text, "native, http, messages, mqtt or library-messages");
+    return wrong("protocol", text,
+                 "native, http, messages, mqtt, library-messages or remote-write");
 }
 
 static int take_workload(struct plan *plan, const char *text)
 {
-    for (int i = WORKLOAD_RANDOM; i <= WORKLOAD_IDLE; i++) {
+    for (int i = WORKLOAD_RANDOM; i <= WORKLOAD_SPARSE_SHARED; i++) {
         plan->workload = (enum plan_workload)i;
         if (strcmp(text, plan_workload_name(plan->workload)) == 0)
             return -1;
     }
     return wrong("workload", text,
-                 "rows, random, tsbs, sensors, single, late, bursts, new-series, devices, idle "
-                 "or replay FILE");
+                 "rows, random, tsbs, sensors, single, late, bursts, new-series, devices, idle, "
+                 "metrics, sparse, sparse-shared or replay FILE");
 }
 
 static int take_target(struct plan *plan, const char *text)
@@ -238,6 +253,8 @@ static int take(struct plan *plan, int option, const char *value)
         return take_count("series", value, PLAN_SERIES_MAX, &plan->series);
     case 'f':
         return take_count("fields", value, PLAN_FIELDS_MAX, &plan->fields);
+    case 'm':
+        return take_count("metrics", value, PLAN_METRICS_MAX, &plan->metrics);
     case 'b':
         return take_count("batch", value, 1000000, &plan->batch);
     case 'c':
@@ -269,39 +286,23 @@ static int take(struct plan *plan, int option, const char *value)
 /* ---- The command line ---------------------------------------------------------------------- */
 
 static const struct option options[] = {
-    {"nodes", required_argument, NULL, 'n'},
-    {"node", required_argument, NULL, 'n'},
-    {"tls-ca", required_argument, NULL, 'A'},
-    {"tls-cert", required_argument, NULL, 'C'},
-    {"tls-key", required_argument, NULL, 'K'},
-    {"token", required_argument, NULL, 'T'},
-    {"logins", required_argument, NULL, 'l'},
-    {"on-node", required_argument, NULL, 'O'},
-    {"db", required_argument, NULL, 'D'},
-    {"protocol", required_argument, NULL, 'p'},
-    {"workload", required_argument, NULL, 'w'},
-    {"series", required_argument, NULL, 's'},
-    {"fields", required_argument, NULL, 'f'},
-    {"batch", required_argument, NULL, 'b'},
-    {"connections", required_argument, NULL, 'c'},
-    {"rate", required_argument, NULL, 'r'},
-    {"queries", required_argument, NULL, 'Q'},
-    {"duration", required_argument, NULL, 'd'},
-    {"warmup", required_argument, NULL, 'W'},
-    {"find-max", required_argument, NULL, 'F'},
-    {"in-flight", required_argument, NULL, 'i'},
-    {"threads", required_argument, NULL, 't'},
-    {"target", required_argument, NULL, 'o'},
-    {"html", required_argument, NULL, 'H'},
-    {"seed", required_argument, NULL, 'S'},
-    {"benchmark", no_argument, NULL, 'B'},
-    {"text-rows", no_argument, NULL, 'x'},
-    {"verify", no_argument, NULL, 'V'},
-    {"json", required_argument, NULL, 'j'},
-    {"quiet", no_argument, NULL, 'q'},
-    {"help", no_argument, NULL, 'h'},
-    {"version", no_argument, NULL, 'v'},
-    {NULL, 0, NULL, 0},
+    {"nodes", required_argument, NULL, 'n'},    {"node", required_argument, NULL, 'n'},
+    {"tls-ca", required_argument, NULL, 'A'},   {"tls-cert", required_argument, NULL, 'C'},
+    {"tls-key", required_argument, NULL, 'K'},  {"token", required_argument, NULL, 'T'},
+    {"logins", required_argument, NULL, 'l'},   {"on-node", required_argument, NULL, 'O'},
+    {"db", required_argument, NULL, 'D'},       {"protocol", required_argument, NULL, 'p'},
+    {"workload", required_argument, NULL, 'w'}, {"series", required_argument, NULL, 's'},
+    {"fields", required_argument, NULL, 'f'},   {"metrics", required_argument, NULL, 'm'},
+    {"batch", required_argument, NULL, 'b'},    {"connections", required_argument, NULL, 'c'},
+    {"rate", required_argument, NULL, 'r'},     {"queries", required_argument, NULL, 'Q'},
+    {"duration", required_argument, NULL, 'd'}, {"warmup", required_argument, NULL, 'W'},
+    {"find-max", required_argument, NULL, 'F'}, {"in-flight", required_argument, NULL, 'i'},
+    {"threads", required_argument, NULL, 't'},  {"target", required_argument, NULL, 'o'},
+    {"html", required_argument, NULL, 'H'},     {"seed", required_argument, NULL, 'S'},
+    {"benchmark", no_argument, NULL, 'B'},      {"text-rows", no_argument, NULL, 'x'},
+    {"verify", no_argument, NULL, 'V'},         {"json", required_argument, NULL, 'j'},
+    {"quiet", no_argument, NULL, 'q'},          {"help", no_argument, NULL, 'h'},
+    {"version", no_argument, NULL, 'v'},        {NULL, 0, NULL, 0},
 };
 
 /* Each connection has a thread of its own. */
@@ -363,9 +364,56 @@ static int finish_independent(struct plan *plan)
     return -1;
 }
 
+static int finish_metrics(struct plan *plan)
+{
+    if (plan->protocol != PLAN_HTTP && plan->protocol != PLAN_REMOTE_WRITE)
+        return wrong("workload", "metrics", "requires --protocol http or remote-write");
+    if (plan->fields > 1)
+        return wrong("fields", "N", "a row of --workload metrics has one field");
+    plan->fields = 1;
+    plan->metrics = plan->metrics != 0 ? plan->metrics : 50;
+    plan->series = max_u32(plan->series != 0 ? plan->series : SERIES_DEFAULT, plan->connections);
+    if (plan->metrics > plan->series)
+        return wrong("metrics", "N", "at most as many as --series");
+    plan->batch = min_u32(plan->batch != 0 ? plan->batch : 2000, plan->series / plan->connections);
+    return -1;
+}
+
+static int finish_sparse(struct plan *plan)
+{
+    if (plan->protocol != PLAN_HTTP)
+        return wrong("workload", plan_workload_name(plan->workload), "requires --protocol http");
+    plan->metrics = plan->metrics != 0 ? plan->metrics : 500;
+    plan->fields = plan->fields != 0 ? plan->fields : min_u32(3, plan->metrics);
+    plan->series = max_u32(plan->series != 0 ? plan->series : 10, plan->connections);
+    if (plan->fields > plan->metrics)
+        return wrong("fields", "N", "at most as many as --metrics");
+    if (plan->workload == WORKLOAD_SPARSE &&
+        (uint64_t)plan->series * plan->metrics > PLAN_METRICS_MAX)
+        return wrong("metrics", "N", "at most 65535 for all --series together");
+    return -1;
+}
+
+/* Some workloads have defaults and rules of their own. */
+static int finish_workload(struct plan *plan)
+{
+    bool has_metrics = plan->workload == WORKLOAD_METRICS || plan_is_sparse(plan->workload);
+
+    if (plan->protocol == PLAN_REMOTE_WRITE && plan->workload != WORKLOAD_METRICS)
+        return wrong("protocol", "remote-write", "requires --workload metrics");
+    if (plan->metrics != 0 && !has_metrics)
+        return wrong("metrics", "N", "requires --workload metrics, sparse or sparse-shared");
+    if (plan->queries > 0 && has_metrics)
+        return wrong("queries", "N",
+                     "cannot be combined with --workload metrics, sparse or sparse-shared");
+    if (has_metrics)
+        return plan_is_sparse(plan->workload) ? finish_sparse(plan) : finish_metrics(plan);
+    return plan_is_independent(plan->workload) ? finish_independent(plan) : -1;
+}
+
 static int finish(struct plan *plan, int argc, char **argv)
 {
-    int code = plan_is_independent(plan->workload) ? finish_independent(plan) : -1;
+    int code = finish_workload(plan);
 
     if (code >= 0)
         return code;
@@ -398,7 +446,7 @@ static int finish(struct plan *plan, int argc, char **argv)
     if (plan->duration_s == 0)
         plan->duration_s = plan->replay != NULL && plan->rate > 0 ? PLAN_SECONDS_MAX : 10;
     if (plan->series == 0)
-        plan->series = 100000;
+        plan->series = SERIES_DEFAULT;
     if (plan->fields == 0)
         plan->fields =
             plan->workload == WORKLOAD_SENSORS || plan->workload == WORKLOAD_SINGLE ? 1 : 10;
@@ -439,6 +487,7 @@ static int take_all(struct plan *plan, int argc, char **argv)
             break;
         case 'h':
             fputs(usage, stdout);
+            fputs(usage_sizes, stdout);
             fputs(usage_notes, stdout);
             return 0;
         case 'v':

@@ -10,7 +10,14 @@
 
 #define PLAN_LOCAL_NODE "127.0.0.1:7400"
 
-enum plan_protocol { PLAN_NATIVE, PLAN_HTTP, PLAN_MESSAGES, PLAN_MQTT, PLAN_LIBRARY_MESSAGES };
+enum plan_protocol {
+    PLAN_NATIVE,
+    PLAN_HTTP,
+    PLAN_MESSAGES,
+    PLAN_MQTT,
+    PLAN_LIBRARY_MESSAGES,
+    PLAN_REMOTE_WRITE
+};
 
 enum plan_workload {
     WORKLOAD_RANDOM,
@@ -23,7 +30,10 @@ enum plan_workload {
     WORKLOAD_NEW_SERIES,
     WORKLOAD_REPLAY,
     WORKLOAD_DEVICES,
-    WORKLOAD_IDLE
+    WORKLOAD_IDLE,
+    WORKLOAD_METRICS,
+    WORKLOAD_SPARSE,
+    WORKLOAD_SPARSE_SHARED
 };
 
 enum {
@@ -35,6 +45,7 @@ enum {
     PLAN_RATE_MAX = 1000000000,
     PLAN_SERIES_MAX = 100000000,
     PLAN_FIELDS_MAX = 256,
+    PLAN_METRICS_MAX = 65535, /* A table can have so many fields. */
     PLAN_HOST_MAX = 256,
     PLAN_QUERIES_MAX = 100000,
     PLAN_SECONDS_MAX = 86400,
@@ -52,6 +63,7 @@ struct plan {
     const char *replay; /* A file of line protocol, for WORKLOAD_REPLAY. */
     uint32_t series;    /* Number of series that all connections together write. */
     uint32_t fields;    /* Number of fields in each row. */
+    uint32_t metrics;   /* Number of tables, or of the fields of a sparse series; else 0. */
     uint32_t batch;     /* Number of rows in each request; of messages in each write. */
     uint32_t connections;
     uint32_t
@@ -96,6 +108,12 @@ static inline bool plan_uses_library(const struct plan *plan)
 static inline bool plan_is_independent(enum plan_workload workload)
 {
     return workload == WORKLOAD_DEVICES || workload == WORKLOAD_IDLE;
+}
+
+/** Whether each row has only some of the fields of its series. */
+static inline bool plan_is_sparse(enum plan_workload workload)
+{
+    return workload == WORKLOAD_SPARSE || workload == WORKLOAD_SPARSE_SHARED;
 }
 
 /** Read the command line. Returns -1, or the exit code after it printed help or an error. */

@@ -14,13 +14,19 @@ enum { AHEAD_NOTICE_MS = 1000 };
 
 static void print_title(const struct result *result)
 {
-    static const char *const protocols[] = {"native protocol", "line protocol over HTTP",
-                                            "messages", "MQTT", "messages through libmillrace"};
+    static const char *const protocols[] = {"native protocol",
+                                            "line protocol over HTTP",
+                                            "messages",
+                                            "MQTT",
+                                            "messages through libmillrace",
+                                            "remote write"};
     const struct plan *plan = &result->plan;
 
     printf("%s, %s, ", protocols[plan->protocol], plan_workload_name(plan->workload));
     if (plan->workload != WORKLOAD_REPLAY)
         printf("%u series, %u fields, ", plan->series, plan->fields);
+    if (plan->metrics > 0)
+        printf("%u metrics, ", plan->metrics);
     if (plan_has_messages(plan))
         printf("%u under way, %u a write, ", plan->in_flight, plan->batch);
     else
@@ -251,6 +257,8 @@ static void add_optional(json_t *root, const struct result *result, const struct
                       (json_int_t)verdict->surplus));
     if (search->count > 0)
         (void)json_object_set_new(root, "find_max", search_json(result, search));
+    if (plan->metrics > 0)
+        (void)json_object_set_new(root, "metrics", json_integer(plan->metrics));
     if (plan->queries > 0)
         (void)json_object_set_new(root, "queries", queries_json(&result->queries));
     if (plan->workload == WORKLOAD_REPLAY)

@@ -243,7 +243,8 @@ static void end_writer(struct run_writer *writer)
 static void *writer_main(void *arg)
 {
     static void (*const by_protocol[])(struct run_writer *) = {
-        native_writer, http_writer, devices_writer, devices_writer, library_messages_writer};
+        native_writer,           http_writer, devices_writer, devices_writer,
+        library_messages_writer, http_writer};
     struct run_writer *writer = arg;
 
     by_protocol[writer->run->plan.protocol](writer);

@@ -97,13 +97,48 @@ void scribe_set_time(struct scribe *scribe, uint64_t time_ns)
     scribe->time_ns = shared * scribe->time_span_ns;
 }
 
+static char *put_metric_line(struct scribe *scribe, const struct workload_batch *batch, uint32_t at,
+                             char *out)
+{
+    uint32_t series = batch->series[at], metrics = scribe->workload->metrics;
+
+    out = scribe_put_digits(stpcpy(out, WORKLOAD_METRIC_PREFIX), series % metrics,
+                            WORKLOAD_METRIC_DIGITS);
+    out = scribe_put_digits(stpcpy(out, ",device=d"), series / metrics, WORKLOAD_DEVICE_DIGITS);
+    return scribe_put_values(scribe, batch, at, stpcpy(out, ",job=" WORKLOAD_JOB));
+}
+
+static char *put_sparse_line(struct scribe *scribe, const struct workload_batch *batch, uint32_t at,
+                             char *out)
+{
+    uint32_t first = at * scribe->field_count;
+
+    out = scribe_put_series(scribe, batch->series[at], out);
+    for (uint32_t i = first; i < first + scribe->field_count; i++) {
+        *out++ = i == first ? ' ' : ',';
+        out = scribe_put_digits(stpcpy(out, WORKLOAD_SPARSE_PREFIX), batch->fields[i], 1);
+        *out++ = '=';
+        out = scribe_put_value(scribe, batch->values[i], out);
+    }
+    return scribe_put_time(scribe, (uint64_t)batch->times_ns[at], out);
+}
+
 void scribe_put_lines(struct scribe *scribe, const struct workload_batch *batch, struct bytes *out)
 {
     char *at = (char *)bytes_add(out, batch->count * scribe->row_size_max);
 
     if (at == NULL)
         return;
-    for (uint32_t i = 0; i < batch->count; i++)
-        at = scribe_put_values(scribe, batch, i, scribe_put_series(scribe, batch->series[i], at));
+    if (scribe->workload->kind == WORKLOAD_METRICS) {
+        for (uint32_t i = 0; i < batch->count; i++)
+            at = put_metric_line(scribe, batch, i, at);
+    } else if (plan_is_sparse(scribe->workload->kind)) {
+        for (uint32_t i = 0; i < batch->count; i++)
+            at = put_sparse_line(scribe, batch, i, at);
+    } else {
+        for (uint32_t i = 0; i < batch->count; i++)
+            at = scribe_put_values(scribe, batch, i,
+                                   scribe_put_series(scribe, batch->series[i], at));
+    }
     out->size = (size_t)(at - (char *)out->data);
 }

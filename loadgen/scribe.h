@@ -150,6 +150,19 @@ static inline char *scribe_put_value(const struct scribe *scribe, int32_t value,
     return out + size + 2;
 }
 
+/** Write the time of a row, and return the end of the row. */
+static inline __attribute__((always_inline)) char *scribe_put_time(struct scribe *scribe,
+                                                                   uint64_t time_ns, char *out)
+{
+    if (time_ns - scribe->time_ns >= scribe->time_span_ns)
+        scribe_set_time(scribe, time_ns);
+    out = scribe_put_piece(out, &scribe->time);
+    if (!scribe->is_independent)
+        out = scribe_put_digits(out, (uint32_t)(time_ns - scribe->time_ns), 8);
+    *out = scribe->row_end;
+    return out + 1;
+}
+
 /** Write the fields and the time of row `at` of a batch, and return the end of the row. */
 static inline __attribute__((always_inline)) char *
 scribe_put_values(struct scribe *scribe, const struct workload_batch *batch, uint32_t at, char *out)
@@ -160,13 +173,7 @@ scribe_put_values(struct scribe *scribe, const struct workload_batch *batch, uin
 
     for (uint32_t f = 0; f < count; f++)
         out = scribe_put_value(scribe, values[f], scribe_put_piece(out, &scribe->fields[f]));
-    if (time_ns - scribe->time_ns >= scribe->time_span_ns)
-        scribe_set_time(scribe, time_ns);
-    out = scribe_put_piece(out, &scribe->time);
-    if (!scribe->is_independent)
-        out = scribe_put_digits(out, (uint32_t)(time_ns - scribe->time_ns), 8);
-    *out = scribe->row_end;
-    return out + 1;
+    return scribe_put_time(scribe, time_ns, out);
 }
 
 #endif

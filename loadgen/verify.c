@@ -88,15 +88,27 @@ enum err verify_status(struct run *run, uint64_t *ret_rows, uint64_t *ret_cpu_ms
 
 /* ---- Reading back -------------------------------------------------------------------------- */
 
-struct places {
-    size_t time, tag;
-    size_t fields[PLAN_FIELDS_MAX];
+/* What one scan reads. A result cannot have all fields of a sparse table, so such a table takes
+ * several passes, and a row counts as read in the pass that has its first field. */
+struct pass {
+    struct run *run;
+    struct run_verdict *verdict;
+    char table[WORKLOAD_TEXT_MAX];
+    uint32_t metric; /* That of the table, with the workload `metrics`. */
+    uint32_t first_field, field_count;
+    uint64_t values; /* Those of acknowledged rows that this and the earlier passes have found. */
 };
 
-static bool find_columns(const struct run *run, const struct millrace_result *result,
+struct places {
+    size_t time, tag;
+    size_t fields[PLAN_FIELDS_MAX]; /* From first_field on; 0, the time's, if there is none. */
+};
+
+static bool find_columns(const struct pass *pass, const struct millrace_result *result,
                          struct places *ret_places)
 {
-    const struct workload *workload = &run->workload;
+    const struct workload *workload = &pass->run->workload;
+    bool is_sparse = plan_is_sparse(workload->kind);
     size_t columns = millrace_result_columns(result);
     uint32_t found = 0;
 
@@ -112,14 +124,15 @@ static bool find_columns(const struct run *run, const struct millrace_result *re
             ret_places->tag = c;
             found++;
         }
-        for (uint32_t f = 0; kind == MILLRACE_FIELD && f < workload->fields; f++) {
-            if (strcmp(name, workload_field(workload, f, room)) == 0) {
+        for (uint32_t f = 0; kind == MILLRACE_FIELD && f < pass->field_count; f++) {
+            if (strcmp(name, workload_field(workload, pass->first_field + f, room)) == 0) {
                 ret_places->fields[f] = c;
-                found++;
+                found += !is_sparse;
+                break;
             }
         }
     }
-    return found == workload->fields + 2;
+    return found == (is_sparse ? 0 : workload->fields) + 2;
 }
 
 /* Rows arrive by series, so most have the tag of the row before. */
@@ -156,17 +169,31 @@ static bool is_expected(const struct workload *workload, const struct millrace_v
     return value->type == MILLRACE_FLOAT_TYPE && memcmp(&value->as.f, &number, sizeof number) == 0;
 }
 
-static bool has_values(const struct workload *workload, const struct millrace_result *result,
-                       const struct places *places, size_t row, uint32_t series, uint64_t number)
+/* How many values a row has in this pass, or 0 unless they are exactly those that were written. */
+static uint32_t count_values(const struct pass *pass, const struct millrace_result *result,
+                             const struct places *places, size_t row, uint32_t series,
+                             uint64_t number)
 {
+    const struct workload *workload = &pass->run->workload;
+    uint32_t expected = 0, present = 0;
     struct millrace_value value;
 
-    for (uint32_t f = 0; f < workload->fields; f++) {
-        if (!millrace_result_get(result, row, places->fields[f], &value) ||
-            !is_expected(workload, &value, workload_value(workload, series, number, f)))
-            return false;
+    for (uint32_t nth = 0; nth < workload->fields; nth++) {
+        uint32_t field = workload_row_field(workload, series, number, nth);
+        uint32_t at = field - pass->first_field;
+
+        if (field < pass->first_field || at >= pass->field_count)
+            continue;
+        if (places->fields[at] == 0 ||
+            !millrace_result_get(result, row, places->fields[at], &value) ||
+            !is_expected(workload, &value, workload_value(workload, series, number, field)))
+            return 0;
+        expected++;
     }
-    return true;
+    for (uint32_t at = 0; plan_is_sparse(workload->kind) && at < pass->field_count; at++)
+        present +=
+            places->fields[at] != 0 && millrace_result_get(result, row, places->fields[at], &value);
+    return present > expected ? 0 : expected;
 }
 
 static void count_unexpected(struct run_verdict *verdict, int64_t series, int64_t time_ns,
@@ -186,32 +213,46 @@ static void count_duplicate(struct run_verdict *verdict, int64_t series, int64_t
                        series, time_ns);
 }
 
-static void check_row(struct run *run, const struct millrace_result *result,
-                      const struct places *places, size_t row, int64_t series,
-                      struct run_verdict *verdict)
+static bool locate(const struct workload *workload, int64_t series, int64_t time_ns,
+                   uint32_t *ret_writer, uint64_t *ret_number)
 {
+    if (workload->kind != WORKLOAD_METRICS)
+        return workload_locate(workload, time_ns, ret_writer, ret_number);
+    return series >= 0 && series < workload->series &&
+           workload_locate_sample(workload, (uint32_t)series, time_ns, ret_writer, ret_number);
+}
+
+static void check_row(struct pass *pass, const struct millrace_result *result,
+                      const struct places *places, size_t row, int64_t series)
+{
+    struct run *run = pass->run;
+    struct run_verdict *verdict = pass->verdict;
     const struct workload *workload = &run->workload;
     struct millrace_value time = {0};
     uint32_t writer = 0;
     uint64_t number = 0;
     bool good = millrace_result_get(result, row, places->time, &time) &&
-                workload_locate(workload, time.as.i, &writer, &number) &&
+                locate(workload, series, time.as.i, &writer, &number) &&
                 number < run->writers[writer].sent &&
-                series == (int64_t)workload_row_series(workload, writer, number) &&
-                has_values(workload, result, places, row, (uint32_t)series, number);
+                series == (int64_t)workload_row_series(workload, writer, number);
+    uint32_t values = good ? count_values(pass, result, places, row, (uint32_t)series, number) : 0;
 
-    if (!good)
+    if (ledger_is_acknowledged(&run->writers[writer].ledger, number))
+        pass->values += values;
+    if (values == 0)
         count_unexpected(verdict, series, time.as.i, "does not match what was written");
-    else if (!ledger_read(&run->writers[writer].ledger, number))
+    else if (workload_row_field(workload, (uint32_t)series, number, 0) >= pass->first_field &&
+             !ledger_read(&run->writers[writer].ledger, number))
         count_duplicate(verdict, series, time.as.i);
 }
 
 /* A node that mistakes a resent message for a new one stores it later in the same millisecond
  * (payload_ties.h). A row therefore counts for the start of its millisecond. */
-static void check_device_row(struct run *run, const struct millrace_result *result,
-                             const struct places *places, size_t row, int64_t series,
-                             struct run_verdict *verdict)
+static void check_device_row(struct pass *pass, const struct millrace_result *result,
+                             const struct places *places, size_t row, int64_t series)
 {
+    struct run *run = pass->run;
+    struct run_verdict *verdict = pass->verdict;
     const struct workload *workload = &run->workload;
     enum census_finding finding = CENSUS_NEVER_SENT;
     struct millrace_value time = {0};
@@ -221,7 +262,7 @@ static void check_device_row(struct run *run, const struct millrace_result *resu
         uint64_t after_ms = (uint64_t)(time.as.i - workload->start_ns) / NS_PER_MS;
         uint64_t number = workload_device_row((uint32_t)series, after_ms);
 
-        if (has_values(workload, result, places, row, (uint32_t)series, number))
+        if (count_values(pass, result, places, row, (uint32_t)series, number) > 0)
             finding = census_read(&run->census, (uint32_t)series, time.as.i - time.as.i % NS_PER_MS,
                                   verdict);
     }
@@ -233,80 +274,135 @@ static void check_device_row(struct run *run, const struct millrace_result *resu
         count_unexpected(verdict, series, time.as.i, "was moved from its timestamp");
 }
 
-static void check_rows(struct run *run, const struct millrace_result *result,
-                       struct run_verdict *verdict)
+static int check_part_cb(void *arg, const struct millrace_result *result)
 {
+    struct pass *pass = arg;
+    const struct run *run = pass->run;
+    struct run_verdict *verdict = pass->verdict;
     size_t count = millrace_result_rows(result);
     struct last_series last = {.series = -1};
     struct places places = {0};
 
-    if (count > 0 && !find_columns(run, result, &places)) {
+    if (count > 0 && !find_columns(pass, result, &places)) {
         verdict->invented += count;
         (void)snprintf(verdict->first, sizeof verdict->first,
                        "the columns of table \"%s\" differ from those that were written",
-                       workload_table(&run->workload));
-        return;
+                       pass->table);
+        return 0;
     }
     for (size_t row = 0; row < count; row++) {
         int64_t series = series_at(run, result, row, places.tag, &last);
 
+        if (run->plan.workload == WORKLOAD_METRICS && series >= 0)
+            series = series * run->plan.metrics + pass->metric;
         if (plan_is_independent(run->plan.workload))
-            check_device_row(run, result, &places, row, series, verdict);
+            check_device_row(pass, result, &places, row, series);
         else
-            check_row(run, result, &places, row, series, verdict);
+            check_row(pass, result, &places, row, series);
     }
+    return 0;
 }
 
 /* Scan the run's rows in a range of time. A scan goes series by series, as the segments do, and so
  * reads each of them once. */
-static bool scan(struct run *run, int64_t from_ns, int64_t to_ns, millrace_part_cb on_part,
+static bool scan(const struct pass *pass, int64_t from_ns, int64_t to_ns, millrace_part_cb on_part,
                  void *arg)
 {
+    const struct run *run = pass->run;
+    char buffers[PLAN_FIELDS_MAX][16];
+    const char *fields[PLAN_FIELDS_MAX];
     struct millrace_condition own = {.tag = WORKLOAD_RUN_TAG, .value = run->workload.run};
-    struct millrace_query query = {.table = workload_table(&run->workload),
+    struct millrace_query query = {.table = pass->table,
+                                   .fields = fields,
+                                   .field_count =
+                                       plan_is_sparse(run->plan.workload) ? pass->field_count : 0,
                                    .where = &own,
                                    .where_count = own.value[0] != '\0',
                                    .from_ns = from_ns,
                                    .to_ns = to_ns,
                                    .timeout_ms = 60000};
-    enum millrace_code code = millrace_scan(run->client, &query, on_part, arg);
+    enum millrace_code code;
 
+    for (uint32_t i = 0; i < query.field_count; i++)
+        fields[i] = workload_field(&run->workload, pass->first_field + i, buffers[i]);
+    code = millrace_scan(run->client, &query, on_part, arg);
     return code == MILLRACE_OK || code == MILLRACE_NOT_FOUND;
 }
 
-struct scan_check {
-    struct run *run;
-    struct run_verdict *verdict;
-};
-
-static int check_part_cb(void *arg, const struct millrace_result *part)
+static struct pass first_pass(struct run *run, struct run_verdict *verdict)
 {
-    const struct scan_check *check = arg;
+    struct pass pass = {.run = run, .verdict = verdict};
 
-    check_rows(check->run, part, check->verdict);
-    return 0;
+    (void)snprintf(pass.table, sizeof pass.table, "%s", workload_table(&run->workload));
+    return pass;
 }
 
-static bool check_range(struct run *run, int64_t from_ns, int64_t to_ns,
-                        struct run_verdict *verdict)
+static bool check_range(struct pass *pass, int64_t from_ns, int64_t to_ns)
 {
-    if (scan(run, from_ns, to_ns, check_part_cb, &(struct scan_check){run, verdict}))
-        return true;
-    (void)snprintf(verdict->first, sizeof verdict->first, "reading back failed: %s",
-                   millrace_last_error(run->client));
-    return false;
+    uint32_t count = workload_table_fields(&pass->run->workload);
+
+    for (pass->first_field = 0; pass->first_field < count; pass->first_field += PLAN_FIELDS_MAX) {
+        pass->field_count = min_u32(count - pass->first_field, PLAN_FIELDS_MAX);
+        if (!scan(pass, from_ns, to_ns, check_part_cb, pass)) {
+            (void)snprintf(pass->verdict->first, sizeof pass->verdict->first,
+                           "reading back failed: %s", millrace_last_error(pass->run->client));
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool check_bands(struct pass *pass)
+{
+    const struct workload *workload = &pass->run->workload;
+    /* One more slot for each writer shows invented rows. */
+    uint64_t end = pass->run->slots + workload->writers;
+
+    for (uint32_t band = 0; band < workload->bands; band++) {
+        if (!check_range(pass, workload_slot_ns(workload, band, 0),
+                         workload_slot_ns(workload, band, end)))
+            return false;
+    }
+    return true;
+}
+
+static bool check_metrics(struct pass *pass)
+{
+    const struct workload *workload = &pass->run->workload;
+
+    for (; pass->metric < workload->metrics; pass->metric++) {
+        (void)snprintf(pass->table, sizeof pass->table, "%s%0*u", workload_table(workload),
+                       WORKLOAD_METRIC_DIGITS, pass->metric);
+        if (!check_range(pass, workload->start_ns, INT64_MAX))
+            return false;
+    }
+    return true;
+}
+
+/* The ledger knows only that the first field of a sparse row was read. Each missing value counts as
+ * a lost row, and each one too many as a duplicate. */
+static void check_value_count(const struct pass *pass)
+{
+    struct run_verdict *verdict = pass->verdict;
+    uint64_t expected = verdict->acknowledged * pass->run->plan.fields;
+
+    if (pass->values == expected || verdict->first[0] != '\0')
+        return;
+    if (pass->values < expected)
+        verdict->lost += expected - pass->values;
+    else
+        verdict->doubled += pass->values - expected;
+    (void)snprintf(verdict->first, sizeof verdict->first,
+                   "%s: the acknowledged rows have %" PRIu64 " values instead of %" PRIu64,
+                   pass->values < expected ? "lost" : "duplicate values", pass->values, expected);
 }
 
 static bool read_back(struct run *run, struct run_verdict *verdict)
 {
-    /* One more slot for each writer shows invented rows. */
-    uint64_t end = run->slots + run->plan.writers;
+    struct pass pass = first_pass(run, verdict);
 
-    for (uint32_t band = 0; band < run->workload.bands; band++) {
-        if (!check_range(run, workload_slot_ns(&run->workload, band, 0),
-                         workload_slot_ns(&run->workload, band, end), verdict))
-            return false;
-    }
+    if (!(run->plan.workload == WORKLOAD_METRICS ? check_metrics(&pass) : check_bands(&pass)))
+        return false;
     for (uint32_t w = 0; w < run->plan.writers; w++) {
         struct ledger_count count = ledger_count(&run->writers[w].ledger);
 
@@ -321,6 +417,7 @@ static bool read_back(struct run *run, struct run_verdict *verdict)
                            workload_time(&run->workload, w, count.first_lost));
         verdict->lost += count.lost;
     }
+    check_value_count(&pass);
     return true;
 }
 
@@ -341,8 +438,9 @@ static int find_latest_cb(void *arg, const struct millrace_result *part)
 bool verify_prepare(struct run *run)
 {
     int64_t latest_ns = run->workload.start_ns - 1;
+    struct pass pass = first_pass(run, NULL);
 
-    if (!scan(run, run->workload.start_ns, INT64_MAX, find_latest_cb, &latest_ns)) {
+    if (!scan(&pass, run->workload.start_ns, INT64_MAX, find_latest_cb, &latest_ns)) {
         fprintf(stderr, "millrace-loadgen: --verify: %s\n", millrace_last_error(run->client));
         return false;
     }
@@ -363,7 +461,9 @@ bool verify_prepare(struct run *run)
 
 static bool read_devices_back(struct run *run, struct run_verdict *verdict)
 {
-    if (!check_range(run, run->workload.start_ns, INT64_MAX, verdict))
+    struct pass pass = first_pass(run, verdict);
+
+    if (!check_range(&pass, run->workload.start_ns, INT64_MAX))
         return false;
     census_conclude(&run->census, verdict);
     return true;

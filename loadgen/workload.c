@@ -26,12 +26,14 @@ void workload_init(struct workload *workload, const struct plan *plan, int64_t s
     *workload = (struct workload){.kind = plan->workload,
                                   .series = plan->series,
                                   .fields = plan->fields,
+                                  .metrics = plan->metrics,
                                   .writers = plan->writers,
                                   .seed = plan->seed,
                                   .start_ns = start_ns,
                                   .step_ns = 1,
                                   .bands = plan->workload == WORKLOAD_LATE ? LATE_BANDS + 1 : 1};
-    if (plan_is_independent(plan->workload)) /* Begin with the next whole millisecond. */
+    /* Begin with the next whole millisecond. */
+    if (plan_is_independent(plan->workload) || plan->workload == WORKLOAD_METRICS)
         workload->start_ns += NS_PER_MS - start_ns % NS_PER_MS;
     if (plan->workload == WORKLOAD_SENSORS) {
         uint64_t step_ns = plan->rate == 0 ? STEP_MIN_NS : 1000000000 / plan->rate;
@@ -63,9 +65,17 @@ const char *workload_table(const struct workload *workload)
         [WORKLOAD_SINGLE] = "load_single", [WORKLOAD_LATE] = "load_late",
         [WORKLOAD_BURSTS] = "load_bursts", [WORKLOAD_NEW_SERIES] = "load_new",
         [WORKLOAD_REPLAY] = "load_rows",   [WORKLOAD_DEVICES] = "load_devices",
-        [WORKLOAD_IDLE] = "load_idle"};
+        [WORKLOAD_IDLE] = "load_idle",     [WORKLOAD_METRICS] = WORKLOAD_METRIC_PREFIX,
+        [WORKLOAD_SPARSE] = "load_sparse", [WORKLOAD_SPARSE_SHARED] = "load_sparse_shared"};
 
     return tables[workload->kind];
+}
+
+uint32_t workload_table_fields(const struct workload *workload)
+{
+    if (workload->kind == WORKLOAD_SPARSE)
+        return workload->series * workload->metrics;
+    return workload->kind == WORKLOAD_SPARSE_SHARED ? workload->metrics : workload->fields;
 }
 
 const char *workload_field(const struct workload *workload, uint32_t field, char *room)
@@ -80,9 +90,10 @@ const char *workload_field(const struct workload *workload, uint32_t field, char
         return measured[field];
     if (workload->kind == WORKLOAD_TSBS)
         return tsbs[field];
-    if (workload->fields == 1)
+    if (workload->fields == 1 && !plan_is_sparse(workload->kind))
         return "value";
-    (void)snprintf(room, 16, "f%u", field);
+    (void)snprintf(room, 16, "%s%u", plan_is_sparse(workload->kind) ? WORKLOAD_SPARSE_PREFIX : "f",
+                   field);
     return room;
 }
 
@@ -169,12 +180,21 @@ int64_t workload_series_of(const struct workload *workload, const char *tag_valu
     if (series >= workload->series)
         return -1;
     /* The text has to be exactly what was written: "d05" is not one of ours. */
-    (void)snprintf(written, sizeof written, "%s%lu", prefix, series);
+    (void)snprintf(written, sizeof written, "%s%0*lu", prefix,
+                   workload->kind == WORKLOAD_METRICS ? WORKLOAD_DEVICE_DIGITS : 1, series);
     return strcmp(written, tag_value) == 0 ? (int64_t)series : -1;
+}
+
+/* Where the range of a writer of `metrics` begins. */
+static uint32_t first_series(const struct workload *workload, uint32_t writer)
+{
+    return (uint32_t)((uint64_t)workload->series * writer / workload->writers);
 }
 
 static uint32_t own_series(const struct workload *workload, uint32_t writer)
 {
+    if (workload->kind == WORKLOAD_METRICS)
+        return first_series(workload, writer + 1) - first_series(workload, writer);
     return (workload->series - writer + workload->writers - 1) / workload->writers;
 }
 
@@ -215,6 +235,8 @@ static uint32_t device_series(uint64_t row)
 
 uint32_t workload_row_series(const struct workload *workload, uint32_t writer, uint64_t row)
 {
+    if (workload->kind == WORKLOAD_METRICS)
+        return first_series(workload, writer) + (uint32_t)(row % own_series(workload, writer));
     return plan_is_independent(workload->kind) ? device_series(row)
                                                : scheduled_series(workload, writer, row);
 }
@@ -237,8 +259,24 @@ static int64_t device_time(const struct workload *workload, uint64_t row)
 
 int64_t workload_time(const struct workload *workload, uint32_t writer, uint64_t row)
 {
+    if (workload->kind == WORKLOAD_METRICS)
+        return workload->start_ns + (int64_t)(row / own_series(workload, writer)) * NS_PER_MS;
     return plan_is_independent(workload->kind) ? device_time(workload, row)
                                                : scheduled_time(workload, writer, row);
+}
+
+/* A row must not have a field twice, so each one is drawn from its own share of the names. */
+uint32_t workload_row_field(const struct workload *workload, uint32_t series, uint64_t row,
+                            uint32_t nth)
+{
+    uint32_t first = nth * workload->metrics / workload->fields;
+    uint32_t end = (nth + 1) * workload->metrics / workload->fields;
+    uint64_t chance = rand_mix(rand_mix(workload->seed + row) ^ ((uint64_t)series << 8) ^ nth);
+
+    if (!plan_is_sparse(workload->kind))
+        return nth;
+    return (workload->kind == WORKLOAD_SPARSE ? series * workload->metrics : 0) + first +
+           (uint32_t)(chance % (end - first));
 }
 
 static inline int64_t value_of(const struct workload *workload, uint32_t series, uint64_t row,
@@ -257,6 +295,21 @@ int64_t workload_value(const struct workload *workload, uint32_t series, uint64_
                        uint32_t field)
 {
     return value_of(workload, series, row, field);
+}
+
+bool workload_locate_sample(const struct workload *workload, uint32_t series, int64_t time_ns,
+                            uint32_t *ret_writer, uint64_t *ret_row)
+{
+    uint32_t writer =
+        (uint32_t)(((series + UINT64_C(1)) * workload->writers - 1) / workload->series);
+    uint64_t after_ns = (uint64_t)time_ns - (uint64_t)workload->start_ns;
+
+    if (series >= workload->series || time_ns < workload->start_ns || after_ns % NS_PER_MS != 0)
+        return false;
+    *ret_writer = writer;
+    *ret_row = after_ns / NS_PER_MS * own_series(workload, writer) + series -
+               first_series(workload, writer);
+    return true;
 }
 
 bool workload_locate(const struct workload *workload, int64_t time_ns, uint32_t *ret_writer,
@@ -305,6 +358,35 @@ static void fill_scheduled_series(const struct workload *workload, uint32_t writ
     }
 }
 
+static void fill_samples(const struct workload *workload, uint32_t writer, uint64_t row,
+                         uint32_t count, uint32_t *ret_series, int64_t *ret_times_ns)
+{
+    uint32_t end = first_series(workload, writer + 1);
+
+    for (uint32_t i = 0; i < count;) {
+        uint32_t series = workload_row_series(workload, writer, row + i);
+        int64_t time_ns = workload_time(workload, writer, row + i);
+
+        for (; i < count && series < end; i++) {
+            ret_series[i] = series++;
+            ret_times_ns[i] = time_ns;
+        }
+    }
+}
+
+static void fill_sparse(const struct workload *workload, const uint32_t *series, uint64_t row,
+                        uint32_t count, uint16_t *ret_fields, int16_t *ret_values)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        for (uint32_t nth = 0; nth < workload->fields; nth++) {
+            uint32_t field = workload_row_field(workload, series[i], row + i, nth);
+
+            *ret_fields++ = (uint16_t)field;
+            *ret_values++ = (int16_t)value_of(workload, series[i], row + i, field);
+        }
+    }
+}
+
 void workload_batch_add(const struct workload *workload, uint32_t writer, uint64_t row,
                         uint32_t count, struct workload_batch *batch)
 {
@@ -313,6 +395,7 @@ void workload_batch_add(const struct workload *workload, uint32_t writer, uint64
     uint32_t *series = &batch->series[batch->count];
     int64_t *times_ns = &batch->times_ns[batch->count];
     int16_t *values = &batch->values[batch->count * copy.fields];
+    uint16_t *fields = &batch->fields[batch->count * copy.fields];
 
     CHECK(count <= WORKLOAD_BATCH_MAX - batch->count);
     batch->count += count;
@@ -321,6 +404,8 @@ void workload_batch_add(const struct workload *workload, uint32_t writer, uint64
             series[i] = device_series(row + i);
             times_ns[i] = device_time(&copy, row + i);
         }
+    } else if (copy.kind == WORKLOAD_METRICS) {
+        fill_samples(&copy, writer, row, count, series, times_ns);
     } else {
         if (copy.kind != WORKLOAD_RANDOM)
             fill_scheduled_series(&copy, writer, row, count, series);
@@ -328,6 +413,10 @@ void workload_batch_add(const struct workload *workload, uint32_t writer, uint64
             series[i] = scheduled_series(&copy, writer, row + i);
         for (uint32_t i = 0; i < count; i++)
             times_ns[i] = scheduled_time(&copy, writer, row + i);
+    }
+    if (plan_is_sparse(copy.kind)) {
+        fill_sparse(&copy, series, row, count, fields, values);
+        return;
     }
     for (uint32_t f = 0; f < copy.fields; f++) {
         for (uint32_t i = 0; i < count; i++)

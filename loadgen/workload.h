@@ -16,6 +16,12 @@
  *
  * Independent devices (plan_is_independent()) choose the series and read the clock themselves. The
  * number of such a row consists of the two, and its values follow from that number as usual.
+ *
+ * Remote write has only milliseconds, so the rows of `metrics` share their times. A writer owns a
+ * range of series there, and its nth round over them has the time start_ns + n ms. Series s is the
+ * table of metric `s % metrics` for the device `s / metrics`.
+ *
+ * The fields of a sparse table are numbered, and workload_row_field() tells those of a row.
  */
 #ifndef LOADGEN_WORKLOAD_H
 #define LOADGEN_WORKLOAD_H
@@ -25,13 +31,17 @@
 
 #include "loadgen/plan.h"
 
-#define WORKLOAD_BAND_NS INT64_C(600000000000)
-#define WORKLOAD_RUN_TAG "run"
+#define WORKLOAD_BAND_NS       INT64_C(600000000000)
+#define WORKLOAD_RUN_TAG       "run"
+#define WORKLOAD_METRIC_PREFIX "load_metric_"
+#define WORKLOAD_JOB           "load" /* The tag "job" of the series of `metrics`. */
+#define WORKLOAD_SPARSE_PREFIX "m"
 
 struct workload {
     enum plan_workload kind;
     uint32_t series;
     uint32_t fields;
+    uint32_t metrics;
     uint32_t writers;
     uint64_t seed;
     int64_t start_ns;
@@ -47,6 +57,8 @@ enum {
     WORKLOAD_TEXT_MAX = 40,
     WORKLOAD_WHOLE_MAX = 100, /* No value of a field has a larger whole part. */
     WORKLOAD_SERIES_BITS = 27,
+    WORKLOAD_METRIC_DIGITS = 5, /* The names of `metrics` have leading zeros. */
+    WORKLOAD_DEVICE_DIGITS = 8,
 };
 
 struct workload_tag {
@@ -59,7 +71,10 @@ void workload_init(struct workload *workload, const struct plan *plan, int64_t s
 void workload_renew(struct workload *workload, const struct plan *plan, int64_t start_ns,
                     uint64_t slots);
 
+/** The name of the table, or the prefix of the tables of `metrics`. */
 const char *workload_table(const struct workload *workload);
+/** The number of fields that a table has. Only a sparse one has more than each of its rows. */
+uint32_t workload_table_fields(const struct workload *workload);
 /** Name of a field. Static, or written to `room`, which has 16 bytes. */
 const char *workload_field(const struct workload *workload, uint32_t field, char *room);
 /** Whether fields are integers. If not, they are floats with two decimals. */
@@ -67,7 +82,8 @@ bool workload_is_integer(const struct workload *workload);
 /** The tags of a series, by name. Returns their number, at most WORKLOAD_TAGS_MAX. */
 uint32_t workload_tags(const struct workload *workload, uint32_t series,
                        struct workload_tag *ret_tags);
-/** Find the series for which workload_series_tag() has this value. -1: there is none. */
+/** Find the series for which workload_series_tag() has this value, or the device of `metrics`. -1:
+ * there is none. */
 int64_t workload_series_of(const struct workload *workload, const char *tag_value);
 /** The name of the tag whose value has the number of the series. */
 const char *workload_series_tag(const struct workload *workload);
@@ -88,11 +104,17 @@ static inline int64_t workload_slot_ns(const struct workload *workload, uint32_t
 {
     return workload->start_ns + (int64_t)(slot * workload->step_ns) - band * WORKLOAD_BAND_NS;
 }
+/** The number of the nth field of a row. It grows with `nth`, which is below `fields`. */
+uint32_t workload_row_field(const struct workload *workload, uint32_t series, uint64_t row,
+                            uint32_t nth);
 /** The value of a field in a row: in hundredths for floats, else the integer itself. */
 int64_t workload_value(const struct workload *workload, uint32_t series, uint64_t row,
                        uint32_t field);
 
-/** Find the row that has this time. False: none has. Not for independent devices. */
+/** Find the row of a series of `metrics` that has this time. False: none has. */
+bool workload_locate_sample(const struct workload *workload, uint32_t series, int64_t time_ns,
+                            uint32_t *ret_writer, uint64_t *ret_row);
+/** Find the row that has this time. False: none has. Not for independent devices or `metrics`. */
 bool workload_locate(const struct workload *workload, int64_t time_ns, uint32_t *ret_writer,
                      uint64_t *ret_row);
 
@@ -108,6 +130,7 @@ struct workload_batch {
     int64_t times_ns[WORKLOAD_BATCH_MAX];
     /* What workload_value() returns, for all fields of one row after those of another. */
     int16_t values[WORKLOAD_BATCH_MAX * PLAN_FIELDS_MAX];
+    uint16_t fields[WORKLOAD_BATCH_MAX * PLAN_FIELDS_MAX]; /* Their fields, in sparse rows. */
 };
 
 /** Append `count` rows of a writer, from number `row` on. The batch must have space for them. */

@@ -2,13 +2,14 @@
 import concurrent.futures
 import html.parser
 import json
+import re
 import shlex
 import socket
 import struct
 
 import pytest
 
-from harness import Load, total, wait_until
+from harness import Load, must, total, wait_until
 from harness.frames import ERROR, HELLO, ROW, ROW_OK, ROWS, USE, frame
 from harness.managed import ManagedSite, wait_serving
 from harness.programs import SURPLUS
@@ -39,6 +40,52 @@ def test_workloads_are_verified(site, workload, protocol):
         assert result["requests_per_s"] == result["acknowledged_rows_per_s"] == result["acknowledged_points_per_s"]
     if workload == "new-series":
         assert sum(shard["series"] for shard in site.wait_equal()) - before == result["verify"]["read"] == 301
+
+
+@pytest.mark.parametrize("protocol", ["remote-write", "http"])
+def test_each_metric_is_a_table_and_is_verified(site, protocol):
+    result = site.load("--workload", "metrics", "--protocol", protocol, "--metrics", "7", "--series", "1003",
+                       "--connections", "3", "--batch", "300", "--rate", "9000", "--duration", "0.5", "--db", protocol,
+                       "--verify", "--json", "-").summary()
+    assert result["errors"] == {} and result["verify"]["read"] == result["acknowledged_points"] > 0
+    lines = site.run("export", "--db", protocol).stdout.splitlines()
+    assert len(lines) == result["verify"]["read"] and all(line.endswith("000000") for line in lines)
+    assert {line.split()[0] for line in lines} <= {
+        f"load_metric_{series % 7:05},device=d{series // 7:08},job=load" for series in range(1003)}
+    assert len({line.split(",")[0] for line in lines}) == result["metrics"] == 7
+
+
+@pytest.mark.parametrize("workload, shared", [("sparse", False), ("sparse-shared", True)])
+def test_sparse_rows_are_verified(site, workload, shared):
+    result = site.load("--workload", workload, "--protocol", "http", "--batch", "100", "--rate", "2000",
+                       "--duration", "0.5", "--db", workload, "--verify", "--json", "-").summary()
+    assert result["errors"] == {} and 3 * result["verify"]["read"] == result["acknowledged_points"] > 0
+    values = [(int(device), int(field)) for line in site.run("export", "--db", workload).stdout.splitlines()
+              for device in re.findall(r"device=d(\d+)", line) for field in re.findall(r"\bm(\d+)=", line)]
+    assert len(values) == result["acknowledged_points"]
+    assert all(field // 500 == (0 if shared else device) for device, field in values)
+
+
+@pytest.mark.parametrize("flags, database", [
+    ("--protocol remote-write --workload metrics --series 100", "lost_table"),
+    ("--protocol http --workload sparse-shared --metrics 512 --fields 2", "lost_field")])
+def test_a_lost_table_or_field_is_a_fault(site, flags, database):
+    def exported():
+        return site.run("export", "--db", database).stdout
+
+    load = site.load(*flags.split(), "--db", database, "--batch", "50", "--rate", "500", "--duration", "600",
+                     "--verify", "--json", "-")
+    try:
+        wait_until(lambda: exported().count("\n") > 200, "no rows come")
+        if database == "lost_table":
+            must(site.run("delete", "--db", database, "--table", "load_metric_00049", "--all", "--yes"))
+        else:  # Such a field is never the first of its row, and is alone in the second pass.
+            field = re.search(r"\bm[34]\d\d\b", exported())[0]
+            must(site.run("delete", "--db", database, "--table", "load_sparse_shared", "--field", field, "--all",
+                          "--yes"))
+    finally:
+        load.stop()
+    assert load.summary(1)["verify"]["lost"] > 0
 
 
 @pytest.mark.parametrize("protocol", ["messages", "mqtt", "library-messages"])

@@ -254,3 +254,23 @@ Test(plan, queries_need_a_site_and_generated_rows)
     cr_assert_eq(parse("--queries 1 --workload replay rows.lp"), USAGE);
     cr_assert_eq(parse("--queries 1 --protocol http --target localhost:1"), USAGE);
 }
+
+Test(plan, metrics_and_sparse_rows_have_defaults_and_limits_of_their_own)
+{
+    cr_assert_eq(parse("--protocol remote-write --workload metrics"), -1);
+    cr_assert(plan.metrics == 50 && plan.fields == 1 && plan.batch == 2000);
+    cr_assert_eq(parse("--protocol http --workload metrics --series 101"), -1);
+    cr_assert_eq(plan.batch, 50, "a request has each series at most once");
+    cr_assert_eq(parse("--protocol http --workload sparse"), -1);
+    cr_assert(plan.metrics == 500 && plan.fields == 3 && plan.series == 10);
+    cr_assert_eq(parse("--protocol http --workload sparse-shared --series 132"), -1);
+    cr_assert_eq(parse("--protocol http --workload sparse --series 132"), USAGE);
+    cr_assert_eq(parse("--protocol http --workload sparse --metrics 2 --fields 3"), USAGE);
+    cr_assert_eq(parse("--protocol http --workload sparse --queries 1"), USAGE);
+    cr_assert_eq(parse("--protocol http --workload metrics --series 49"), USAGE);
+    cr_assert_eq(parse("--protocol http --workload metrics --fields 2"), USAGE);
+    cr_assert_eq(parse("--protocol remote-write"), USAGE);
+    cr_assert_eq(parse("--workload metrics"), USAGE);
+    cr_assert_eq(parse("--workload sparse"), USAGE);
+    cr_assert_eq(parse("--metrics 5"), USAGE);
+}
