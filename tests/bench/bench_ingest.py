@@ -5,8 +5,13 @@
     mqtt-1000, mqtt-20   64 devices with that many messages in flight: QoS 1, JSON with milliseconds, TLS and a token
     mqtt-1               200 such devices with one message in flight
     posts-4, posts-48    that many connections, which post 1,000 lines of one field
+    remote-4, remote-48  that many connections, which send 1,000 samples of 50 metrics by remote write
+    remote-4-500, remote-48-500    the same with 500 metrics
     daily                the bytes that the busiest node writes for 200 devices at 1 Hz, in its median second
     daily-rates          the same for 64 devices at 1, 30 and 100 Hz
+    sparse-plcs          ten PLCs with 500 fields of their own, three in each row; then with shared names, and with
+                         the name in a tag: the bytes of a value on one node, and its CPU time up to the end of a seal
+    sparse-wide          the same for rows with one of 5,000 fields
     workers              mqtt-1000 with 1, 5, 8 and 16 workers
     workers-posts        the same for posts-48
     series, series-mqtt  posts-4 and mqtt-1000, with 20,000 and with a million series
@@ -14,10 +19,10 @@
     idle-plain, idle     the memory of each idle device on one node, without and with TLS
     storm                the return of those TLS devices after their node is killed; it includes idle
 
-The rows up to `daily-rates` also run on the program of --beside, and the posts on VictoriaMetrics, which has no TLS.
-Servers take turns, and figures are medians. CPU times are per acknowledged row, summed over the nodes, and for the
-busiest worker or log thread. Ratios compare a line with the first of its row. The exit code is 1 if a row could not be
-measured, or its verification failed.
+The rows up to `sparse-wide` also run on the program of --beside, and the posts and remote writes on VictoriaMetrics,
+which has no TLS. Servers take turns, and figures are medians. CPU times are per acknowledged row, summed over the
+nodes, and for the busiest worker or log thread. Ratios compare a line with the first of its row, or a sparse load with
+the name in a tag. The exit code is 1 if a row could not be measured, or its verification failed.
 """
 import argparse
 import concurrent.futures
@@ -43,6 +48,9 @@ from peers.usage import number_in, usage_of
 
 DEVICES = "--protocol mqtt --workload devices"
 POSTS = "--protocol http --workload sensors --batch 1000"
+REMOTE = "--protocol remote-write --workload metrics --batch 1000"
+LINES = "--protocol http --connections 1 --batch 1000"
+AUDIT_BYTES = 4096  # After a delete, the heads still have its entry of the audit trail.
 SETTLE_S = 10  # The longest wait for a server's seals and merges, before the next one has its turn.
 
 
@@ -63,8 +71,21 @@ SHAPES = {
     "mqtt-1": Shape(f"{DEVICES} --connections 200", 200),
     "posts-4": Shape(f"{POSTS} --connections 4", 4000),
     "posts-48": Shape(f"{POSTS} --connections 48", 9600),
+    # A series gets at most 1,000 samples a second, so these loads could reach 8 and 48 million.
+    "remote-4": Shape(f"{REMOTE} --connections 4 --metrics 50", 8000),
+    "remote-48": Shape(f"{REMOTE} --connections 48 --metrics 50", 48000),
+    "remote-4-500": Shape(f"{REMOTE} --connections 4 --metrics 500", 8000),
+    "remote-48-500": Shape(f"{REMOTE} --connections 48 --metrics 500", 48000),
 }
-ROWS = [*SHAPES, "daily", "daily-rates", "workers", "workers-posts", "series", "series-mqtt", "minute", "kill",
+NAME_IN_TAG = Shape(f"{LINES} --workload random --fields 1", 5000)
+SPARSE = {  # The loads of a row, each with the number of values in one of its lines.
+    "sparse-plcs": {"name in a tag": (NAME_IN_TAG, 1),
+                    "shared names": (Shape(f"{LINES} --workload sparse-shared --metrics 500 --fields 3", 10), 3),
+                    "own names": (Shape(f"{LINES} --workload sparse --metrics 500 --fields 3", 10), 3)},
+    "sparse-wide": {"name in a tag": (NAME_IN_TAG, 1),
+                    "5,000 fields": (Shape(f"{LINES} --workload sparse --metrics 5000 --fields 1", 1), 1)},
+}
+ROWS = [*SHAPES, "daily", "daily-rates", *SPARSE, "workers", "workers-posts", "series", "series-mqtt", "minute", "kill",
         "idle-plain", "idle", "storm"]
 OPTIONAL_ROWS = "daily-rates", "workers-posts", "series-mqtt"
 
@@ -178,6 +199,21 @@ class Site(Server):
         return [(status["meta_leader"], status["meta_term"]),
                 *((shard["leader"], shard["term"]) for shard in status["shards"])]
 
+    def totals(self, key: str) -> list[int]:
+        """For each node, the sum of a figure over its shards."""
+        statuses = json.loads(must(self.cluster.nodes[0].run("status", "--json")))["nodes"]
+        return [sum(shard[key] for shard in status["shards"]) for status in statuses]
+
+    def seal(self) -> None:
+        """A delete seals all shards, even if it removes nothing. The table is that of prepare_seals()."""
+        must(self.cluster.nodes[0].run("delete", "--table", "seals", "--where", "id=none", "--yes"))
+        self.settle()  # Requests for the status would add to the CPU time.
+        wait_until(lambda: max(self.totals("head_bytes")) < AUDIT_BYTES, "the shards do not seal", pause_max=0.5)
+
+    def prepare_seals(self) -> None:
+        must(self.cluster.nodes[0].run("write", "-", data="seals,id=a v=1\n"))
+        self.seal()
+
     def shard_leader(self) -> Any:
         return self.cluster.node(wait_until(lambda: self.groups()[1][0], "the first shard has no leader"))
 
@@ -257,9 +293,9 @@ class Benchmark:
     @contextlib.contextmanager
     def load(self, server: Server, shape: Shape, *flags: object) -> Iterator[Progress]:
         file = server.dir / "summary.json"
-        with spawn(self.options.programs / "millrace-loadgen", *server.address, *shape.flags.split(), "--series",
-                   shape.series, "--duration", 3 * TIMEOUT, "--json", file, *flags, stdout=subprocess.PIPE,
-                   stderr=subprocess.STDOUT, text=True) as process:
+        with spawn(self.options.loadgen, *server.address, *shape.flags.split(), "--series", shape.series, "--duration",
+                   3 * TIMEOUT, "--json", file, *flags, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                   text=True) as process:
             try:
                 yield Progress(process, file)
             finally:
@@ -273,7 +309,7 @@ class Benchmark:
             self.figures.add(f"{row}: {name}", key, *values)
             value = sum(values) if key == "errors" else statistics.median(values)
             cells.append(f"{key} {short(value) if value >= 1e5 else format(value, '.0f' if value >= 100 else '.3g')}")
-            if baseline and key in ("rows/s", "CPU ns"):
+            if baseline and key in ("rows/s", "CPU ns", "bytes a value", "CPU ns a value"):
                 cells[-1] += f" ({value / statistics.median(figures[key] for figures in baseline):.2f} times)"
         print(f"| {row} | {name} | {', '.join(cells)} |", flush=True)
 
@@ -308,7 +344,7 @@ class Benchmark:
 
     def rates(self, row: str) -> None:
         servers: list[Server] = [*self.compared_sites()]
-        if self.options.victoria_metrics and row.startswith("posts"):
+        if self.options.victoria_metrics and row.startswith(("posts", "remote")):
             servers.insert(0, VictoriaMetrics(self.resources, self.options.victoria_metrics))
         self.in_turns(row, {server.name: (server, SHAPES[row]) for server in servers})
 
@@ -332,6 +368,29 @@ class Benchmark:
             else:
                 for hertz in 1, 30, 100:
                     self.report(row, f"{site.name}, {hertz} Hz", [self.wear(site, 64, hertz)])
+
+    def stored(self, site: Site, shape: Shape, row_values: int) -> dict[str, float]:
+        """Write at least --values, at a rate that would take --seconds, and seal them."""
+        rows = self.options.values // row_values
+        size, cpu_s = max(site.totals("segment_bytes")), site.cpu_seconds()
+        with self.load(site, shape, "--rate", rows // self.options.seconds) as load:
+            load.wait_rows(rows)
+            summary = load.stop()
+        site.seal()
+        values, cpu_s = summary["acknowledged_points"], site.cpu_seconds() - cpu_s
+        return {"bytes a value": (max(site.totals("segment_bytes")) - size) / values,
+                "CPU ns a value": cpu_s * 1e9 / values, "values": values, "errors": sum(summary["errors"].values())}
+
+    def sparse(self, row: str) -> None:
+        """Each load gets new sites, since a merge with the segments of another would blur its size."""
+        baselines: dict[str, list[dict[str, float]]] = {}
+        for name, (shape, row_values) in SPARSE[row].items():
+            with self.resources:
+                for site in self.compared_sites():
+                    site.prepare_seals()
+                    figures = [self.stored(site, shape, row_values)]
+                    self.report(row, f"{site.name}, {name}", figures, baselines.get(site.name))
+                    baselines.setdefault(site.name, figures)
 
     def workers(self, row: str) -> None:
         shape = SHAPES["mqtt-1000" if row == "workers" else "posts-48"]
@@ -390,7 +449,7 @@ class Benchmark:
     def measure(self, row: str) -> bool:
         methods = {"mqtt": self.rates, "posts": self.rates, "daily": self.daily, "workers": self.workers,
                    "series": self.series, "minute": self.minute, "kill": self.minute, "idle": self.crowd,
-                   "storm": self.crowd}
+                   "storm": self.crowd, "remote": self.rates, "sparse": self.sparse}
         try:
             with self.resources:
                 methods[row.split("-")[0]](row)
@@ -411,6 +470,7 @@ def main() -> int:
                         default=[row for row in ROWS if row not in ("idle", *OPTIONAL_ROWS)],
                         help=f"default: all but {', '.join(OPTIONAL_ROWS)}")
     parser.add_argument("--millraced", type=path, help="measure this program instead of the folder's")
+    parser.add_argument("--loadgen", type=path, help="use this generator, if the folder's lacks a workload")
     parser.add_argument("--beside", type=path, metavar="MILLRACED", help="another program to compare with")
     parser.add_argument("--victoria-metrics", type=path, metavar="PROGRAM")
     parser.add_argument("--plain", action="store_true", help="use sites without TLS and tokens")
@@ -419,10 +479,12 @@ def main() -> int:
     parser.add_argument("--seconds", type=int, default=2, help="length of a turn, after its warm-up")
     parser.add_argument("--minute", type=int, default=60, metavar="SECONDS", help="length of minute and kill")
     parser.add_argument("--series", type=int, default=1_000_000, help="compared with a fiftieth of it")
+    parser.add_argument("--values", type=int, default=100_000, help="the least that a sparse load writes")
     parser.add_argument("--devices", type=int, default=10_000, help="for idle and storm")
     add_json_option(parser)
     options = parser.parse_args()
     options.millraced = options.millraced or options.programs / "millraced"
+    options.loadgen = options.loadgen or options.programs / "millrace-loadgen"
     descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (descriptors, descriptors))
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # The servers end with this process.
