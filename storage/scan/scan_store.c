@@ -158,6 +158,18 @@ bool scan_store_has(const struct scan_store *store, uint32_t column)
     return field != NULL && field->bits != NULL && memchr(field->present, 1, field->rows) != NULL;
 }
 
+uint32_t scan_store_first(const struct scan_store *store, uint32_t column, const uint32_t *order,
+                          uint32_t count)
+{
+    for (uint32_t i = scan_store_has(store, column) ? 0 : count; i < count; i++) {
+        const struct scan_store_field *field = &store->fields[column];
+
+        if (order[i] < field->rows && field->present[order[i]])
+            return i;
+    }
+    return count;
+}
+
 enum err scan_store_gather(struct scan_store *store, uint32_t column, const uint32_t *order,
                            uint32_t count, struct column *into)
 {

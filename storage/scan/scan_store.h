@@ -41,6 +41,9 @@ MUST_CHECK enum err scan_store_compact(struct scan_store *store, const uint32_t 
                                        uint32_t count);
 /** Whether any row has a value in a column of the scan. */
 bool scan_store_has(const struct scan_store *store, uint32_t column);
+/** The position of the first of the listed rows that has a value in a column, or `count`. */
+uint32_t scan_store_first(const struct scan_store *store, uint32_t column, const uint32_t *order,
+                          uint32_t count);
 /** Copy the values of one column of the scan, in the listed rows, into the first rows of `into`,
  * which are null or have values of another field. ERR_NO_MEMORY. */
 MUST_CHECK enum err scan_store_gather(struct scan_store *store, uint32_t column,

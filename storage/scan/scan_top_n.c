@@ -675,9 +675,30 @@ static enum err put_sort_columns(struct scan_top_n *top, struct columns *columns
     return err;
 }
 
+/* A scan of all fields may meet more than a result can have. End the slice before the row that
+ * would exceed that limit, unless it is the first. */
+static enum err fit_columns(struct scan_top_n *top, struct columns *columns)
+{
+    uint32_t *begun = calloc(columns->rows + 1, sizeof *begun); /* The fields that each row adds. */
+    uint32_t rows = 1, count;
+
+    if (begun == NULL)
+        return no_memory();
+    for (uint32_t i = 0; i < top->decode->column_count; i++)
+        begun[scan_store_first(&top->store, i, top->order, columns->rows)]++;
+    for (count = ORDER_FIELDS + begun[0];
+         rows < columns->rows && count + begun[rows] <= COLUMNS_MAX; rows++)
+        count += begun[rows];
+    free(begun);
+    top->full |= rows < columns->rows;
+    columns->rows = rows;
+    return ERR_OK;
+}
+
 enum err scan_top_n_columns(struct scan_top_n *top, struct columns *columns)
 {
     const struct scan_column *fields = top->decode->columns;
+    bool is_wide = ORDER_FIELDS + top->decode->column_count > COLUMNS_MAX;
     struct columns_names names = {0};
     uint32_t at = 0;
     enum err err;
@@ -691,8 +712,12 @@ enum err scan_top_n_columns(struct scan_top_n *top, struct columns *columns)
         err = columns_column(columns, (struct slice){"key", 3}, COLUMN_TAG, FIELD_STRING, &at);
     if (err == ERR_OK)
         err = put_sort_columns(top, columns);
+    if (err == ERR_OK && is_wide)
+        err = fit_columns(top, columns);
     for (uint32_t i = 0; i < top->decode->column_count && err == ERR_OK; i++) {
-        if (fields[i].type == 0 || (fields[i].is_marker && !scan_store_has(&top->store, i)))
+        if (fields[i].type == 0 || (fields[i].is_marker && !scan_store_has(&top->store, i)) ||
+            (is_wide &&
+             scan_store_first(&top->store, i, top->order, columns->rows) == columns->rows))
             continue;
         err = columns_column_among(columns, &names, fields[i].name, COLUMN_FIELD, fields[i].type,
                                    &at);
