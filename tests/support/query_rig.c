@@ -170,17 +170,27 @@ static void end_blocks(struct query_rig *rig, struct block_builder **builders)
     }
 }
 
+enum { FEW_FIELDS = 16 };
+
 static void serve_write(struct query_rig *rig, struct job_env *env)
 {
     struct job_write *write = &env->write;
     struct reader rows = reader_on(write->rows.bytes.data, write->rows.bytes.size);
     struct block_builder *builders[SHARDS_MAX] = {0};
     struct slice head = {0};
+    uint32_t values = 0;
     enum err err;
 
     begin_blocks(rig, builders);
     write->stored = write->rejected = 0;
     while ((err = job_rows_next(&rows, &head, &row)) != ERR_END) {
+        /* A block limits the fields of a table, which only rows of many fields can exceed. */
+        values += err == ERR_OK && row.field_count > FEW_FIELDS ? row.field_count : 0;
+        if (values > FIELD_COUNT_MAX / 2) {
+            end_blocks(rig, builders);
+            begin_blocks(rig, builders);
+            values = row.field_count;
+        }
         if (err == ERR_OK)
             add_row(rig, builders, slice_from_text(write->database), &row);
         else

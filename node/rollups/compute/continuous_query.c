@@ -121,11 +121,9 @@ struct stem {
 
 static struct stem stem_of(const struct influxql_expr *field)
 {
-    const struct influxql_expr *leaf = field;
+    const struct influxql_expr *leaf = influxql_columns_leaf(field);
     struct stem stem;
 
-    while (leaf->kind == INFLUXQL_CALL && leaf->first != NULL)
-        leaf = leaf->first;
     stem.is_prefix = influxql_check_is_wild(leaf);
     influxql_columns_name(field, stem.text);
     if (stem.is_prefix && leaf != field)
@@ -277,6 +275,12 @@ static enum err check_table(const struct influxql_clauses *select, const struct 
          at = at->next)
         err = at->subquery != NULL ? check_table(at->subquery, table) : ERR_OK;
     return err;
+}
+
+enum err continuous_query_check_table(const struct continuous_query *query,
+                                      const struct job_table *table)
+{
+    return check_table(&query->statement.clauses, table);
 }
 
 enum err continuous_query_check_tables(const struct continuous_query *query,

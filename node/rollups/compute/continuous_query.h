@@ -52,8 +52,10 @@ void continuous_query_fini(struct continuous_query *query);
 /** Check that the query qualifies, and set its windows. The text of ERR_INVALID tells the user what
  * to do instead. */
 MUST_CHECK enum err continuous_query_load(struct continuous_query *query, struct job_env *env);
-/** Check that no name in a condition is a field in one of the source's tables. Errors:
- * ERR_INVALID. */
+/** Check that no name in a condition is a field of the table. Errors: ERR_INVALID. */
+MUST_CHECK enum err continuous_query_check_table(const struct continuous_query *query,
+                                                 const struct job_table *table);
+/** The same for all tables that the query reads. */
 MUST_CHECK enum err continuous_query_check_tables(const struct continuous_query *query,
                                                   const struct job_schema *schema);
 /** Check that a loaded query can read its rows before this retention of its source removes them.

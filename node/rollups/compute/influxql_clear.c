@@ -11,9 +11,15 @@
 enum {
     /* A delete takes no further table once its names have this many bytes. */
     NAMES_SIZE = 8 * 1024,
+    /* The most bytes that the fields of one delete take. */
+    FIELDS_SIZE_MAX = 16 * 1024,
     /* The most windows that one delete lists singly, as it must if their widths vary. */
     WINDOWS_MAX = 1 << 16,
 };
+
+static_assert(ROW_SET_SIZE_MAX + NAMES_SIZE + FIELDS_SIZE_MAX + 4 * NAME_SIZE_MAX <
+                  TOMBSTONE_SIZE_MAX,
+              "a shard can log any batch");
 
 struct item {
     const char *key; /* Set only when the items are sorted, because `keys` may move until then. */
@@ -109,6 +115,8 @@ struct batch {
     struct slice table, key; /* The table and the series that were added last. */
     struct bytes rows, keys;
     uint32_t series, windows;
+    size_t end;               /* The first item that the batch has not taken whole. */
+    struct rollup_range rest; /* What is left of it, or an empty range if it was not begun. */
 };
 
 static void add_name(struct batch *batch, struct bytes *list, const char *name)
@@ -161,16 +169,18 @@ static void add_windows(struct batch *batch, struct rollup_range *range)
     range->from_ns = (int64_t)((uint64_t)range->from_ns + count * width_ns);
 }
 
-/* Take items until the batch is full or the next item belongs to another shard. An item that is
- * only partly taken keeps the rest of its range for the next batch. */
-static void fill(struct batch *batch, struct influxql_clear *clear, const struct job_schema *schema)
+/* Take items until the batch is full or the next item belongs to another shard. The list is not
+ * changed, so the same batch can be filled again for further fields. */
+static void fill(struct batch *batch, const struct influxql_clear *clear,
+                 const struct job_schema *schema)
 {
     size_t count;
     struct item *items = items_of(clear, &count);
 
-    while (clear->done < count && batch->rows.size < ROW_SET_SIZE_MAX &&
+    batch->end = clear->done;
+    while (batch->end < count && batch->rows.size < ROW_SET_SIZE_MAX &&
            batch->windows < WINDOWS_MAX && !batch->rows.failed) {
-        struct item *item = &items[clear->done];
+        const struct item *item = &items[batch->end];
         struct reader key = reader_on(item->key, item->key_size);
         struct slice table;
 
@@ -182,7 +192,7 @@ static void fill(struct batch *batch, struct influxql_clear *clear, const struct
              (batch->names_size >= NAMES_SIZE && !slice_equal(table, batch->table))))
             return;
         if (!slice_equal(table, batch->table) && !add_table(batch, schema, table)) {
-            clear->done++;
+            batch->end++;
             continue;
         }
         if (!slice_equal(key_of(item), batch->key)) {
@@ -191,9 +201,34 @@ static void fill(struct batch *batch, struct influxql_clear *clear, const struct
             batch->shard = item->shard;
             batch->series++;
         }
-        add_windows(batch, &item->range);
-        clear->done += rollup_windows_is_empty(item->range);
+        if (rollup_windows_is_empty(batch->rest))
+            batch->rest = item->range;
+        add_windows(batch, &batch->rest);
+        batch->end += rollup_windows_is_empty(batch->rest);
     }
+}
+
+/* Reduce the batch to the next fields that fit into a delete. After the last of them, remove its
+ * rows from the list. */
+static void take_fields(struct batch *batch, struct influxql_clear *clear)
+{
+    struct slice *names = (struct slice *)(void *)batch->fields.data;
+    uint32_t count =
+        series_selector_set_sort(names, (uint32_t)(batch->fields.size / sizeof *names));
+    uint32_t first = clear->fields_done, end = first;
+    size_t item_count;
+
+    CHECK(first < count);
+    for (size_t size = 0; end < count && size + NAME_SIZE_MAX < FIELDS_SIZE_MAX; end++)
+        size += names[end].size + sizeof(uint32_t);
+    batch->fields.size = (end - first) * sizeof *names;
+    memmove(names, names + first, batch->fields.size);
+    clear->fields_done = end < count ? end : 0;
+    if (end < count)
+        return;
+    clear->done = batch->end;
+    if (!rollup_windows_is_empty(batch->rest))
+        items_of(clear, &item_count)[batch->end].range = batch->rest;
 }
 
 static void put_set(struct bytes *list, struct bytes *out)
@@ -236,11 +271,7 @@ static enum err encode(struct batch *batch, struct bytes *out)
     bytes_fini(&fields);
     if (out->failed)
         return err_set(ERR_NO_MEMORY, "no memory for a delete");
-    if (size > TOMBSTONE_SIZE_MAX)
-        return err_set(ERR_LIMIT,
-                       "the fields to clear after a delete exceed %d bytes of names: "
-                       "split the continuous query",
-                       (int)(TOMBSTONE_SIZE_MAX - ROW_SET_SIZE_MAX));
+    CHECK(size <= TOMBSTONE_SIZE_MAX);
     return ERR_OK;
 }
 
@@ -255,6 +286,8 @@ enum err influxql_clear_next(struct influxql_clear *clear, const struct continuo
     if (!clear->is_sorted)
         sort(clear);
     fill(&batch, clear, schema);
+    if (batch.series > 0 && !batch.fields.failed)
+        take_fields(&batch, clear);
     err = batch.series == 0 ? ERR_END : encode(&batch, out);
     bytes_fini(&batch.tables);
     bytes_fini(&batch.fields);

@@ -21,6 +21,8 @@ struct influxql_clear {
     struct bytes keys, items;
     bool is_sorted;
     size_t done; /* The number of items that earlier deletes have covered. */
+    /* The same rows take several deletes if their fields are many. So many have been covered. */
+    uint32_t fields_done;
 };
 
 void influxql_clear_fini(struct influxql_clear *clear);
@@ -31,9 +33,10 @@ void influxql_clear_add(struct influxql_clear *clear, struct slice key, uint32_t
                         struct rollup_range range);
 
 /**
- * Replace the contents of `out` with the next delete. `schema` must have the tables of the target.
+ * Replace the contents of `out` with the next delete. `schema` must have the tables of the target,
+ * and be the same in all calls.
  *
- * Errors   ERR_END if no rows are left; ERR_LIMIT, ERR_NO_MEMORY.
+ * Errors   ERR_END if no rows are left; ERR_NO_MEMORY.
  */
 MUST_CHECK enum err influxql_clear_next(struct influxql_clear *clear,
                                         const struct continuous_query *query,

@@ -11,7 +11,8 @@
  * fewer windows. What it has written by then is correct, and is simply written again.
  *
  * If a limit of the target rejects rows, their step stays pending, because the limit may be raised.
- * The turn continues with the other windows, and the query reports the error at its end.
+ * The turn continues with the other windows, and the query reports the error at its end. The same
+ * holds for a table that cannot be computed even for one window (rollup_tables.h).
  */
 #include "node/rollups/compute/influxql_round_internal.h"
 
@@ -46,6 +47,12 @@ static void end_step(struct round_compute *compute, struct job_env *env)
     influxql_statement_fini(&compute->statement);
 }
 
+static bool has_table(const struct influxql_pin *pin, const char *table)
+{
+    return rollup_tables_has(&CONTAINER_OF(pin, const struct round_compute, pin)->chosen, table);
+}
+
+/* Begin a step, or the next attempt of one that has covered only some of its tables. */
 static enum err begin_step(struct round *round, struct job_env *env)
 {
     struct round_compute *compute = &round->compute;
@@ -62,7 +69,8 @@ static enum err begin_step(struct round *round, struct job_env *env)
     DCHECK(query->report.ran);
     DCHECK(compute->range.from_ns >= query->progress.horizon_ns);
     compute->pin = (struct influxql_pin){stored->source, stored->target, compute->range.from_ns,
-                                         compute->range.to_ns};
+                                         compute->range.to_ns, has_table};
+    rollup_tables_choose(&compute->chosen, &query->parsed, env->schema);
     compute->site = (struct influxql_site){.databases = env->schema->databases,
                                            .count = env->schema->database_count};
     compute->response.out = &env->out;
@@ -73,7 +81,6 @@ static enum err begin_step(struct round *round, struct job_env *env)
                                           .env = env,
                                           .pin = &compute->pin};
     compute->step_ns = clk_now_ns();
-    compute->met_limit = false;
     compute->state = COMPUTE_SELECTING;
     return influxql_into_new(&compute->with, &compute->into);
 }
@@ -88,6 +95,8 @@ static uint64_t step_windows(struct round *round)
 static void start_over(struct round *round, struct job_env *env, uint64_t width)
 {
     end_step(&round->compute, env);
+    rollup_tables_rewind(&round->compute.chosen);
+    round->compute.met_limit = false;
     round->compute.width = width > 0 ? width : 1;
     round->compute.state = COMPUTE_NEXT;
 }
@@ -98,6 +107,7 @@ static void next_query(struct round *round, struct job_env *env)
 
     while (limited->count > 0)
         rollup_windows_add(&current(round)->progress.pending, limited->ranges[--limited->count]);
+    rollup_tables_end(&round->compute.chosen, &current(round)->report.error);
     start_over(round, env, 0);
     round->compute.width = 0;
     round->compute.query_at++;
@@ -112,9 +122,14 @@ static enum err finish_step(struct round *round, struct job_env *env)
     uint64_t windows = step_windows(round);
 
     end_step(compute, env);
+    if (rollup_tables_advance(&compute->chosen)) {
+        compute->state = COMPUTE_NEXT;
+        return ERR_OK;
+    }
     rollup_windows_done(&query->progress.pending, compute->range);
-    if (compute->met_limit)
+    if (compute->met_limit || compute->chosen.left_out_count > 0)
         rollup_windows_add(&compute->limited, compute->range);
+    compute->met_limit = false;
     query->report.windows += windows;
     metric_add(METRIC_ROLLUP_WINDOWS, windows);
     if (windows >= compute->width / 2 && ms_since(compute->step_ns) < QUICK_MS &&
@@ -295,7 +310,7 @@ enum err influxql_round_compute(struct round *round, struct job_env *env, enum j
             err = lookup_tables(round, env, ret_next);
             break;
         case COMPUTE_LOOKUP:
-            err = continuous_query_check_tables(&current(round)->parsed, env->schema);
+            err = rollup_tables_check(&compute->chosen, &current(round)->parsed, env->schema);
             if (err == ERR_OK)
                 err = begin_step(round, env);
             break;
@@ -316,6 +331,7 @@ enum err influxql_round_compute(struct round *round, struct job_env *env, enum j
 enum err influxql_round_compute_fail(struct round *round, struct job_env *env, enum err err)
 {
     struct round_compute *compute = &round->compute;
+    struct err_note failure;
 
     if (err == ERR_UNAVAILABLE || err == ERR_CANCELED || compute->state == COMPUTE_CONFIRMING ||
         compute->query_at == round->query_count)
@@ -325,8 +341,19 @@ enum err influxql_round_compute_fail(struct round *round, struct job_env *env, e
         start_over(round, env, step_windows(round) / NARROWS);
         return ERR_OK;
     }
-    err_save(&current(round)->report.error, err);
+    /* The width and the pending windows stay, so the next attempt has the same windows. */
+    if ((err == ERR_LIMIT || err == ERR_INVALID) && compute->state == COMPUTE_SELECTING &&
+        rollup_tables_fail(&compute->chosen, err)) {
+        end_step(compute, env);
+        /* The failed attempts must not use up the time of the other tables. */
+        compute->turn_ns = clk_now_ns();
+        compute->state = COMPUTE_NEXT;
+        return ERR_OK;
+    }
+    /* This error has stopped all tables, so it must not be hidden by that of a single one. */
+    err_save(&failure, err);
     next_query(round, env);
+    round->queries[compute->query_at - 1].report.error = failure;
     return ERR_OK;
 }
 

@@ -17,6 +17,7 @@
 #include "node/rollups/compute/continuous_query.h"
 #include "node/rollups/compute/influxql_clear.h"
 #include "node/rollups/compute/influxql_round.h"
+#include "node/rollups/compute/rollup_tables.h"
 #include "node/rollups/state/rollup_state.h"
 #include "storage/block/mark_request.h"
 
@@ -79,9 +80,10 @@ struct round_compute {
     /* The number of shards whose cutoff has been requested for the next write. */
     uint32_t confirmed;
     struct bytes tables; /* The names of the tables whose schema is looked up. */
-    /* The steps of this turn in which a limit of the target has rejected rows. They become pending
-     * again when the turn ends. */
+    /* The steps of this turn in which a limit of the target has rejected rows, or which have
+     * left out a table. They become pending again when the turn ends. */
     struct rollup_windows limited;
+    struct rollup_tables chosen;
 
     /* The remaining members describe the SELECT INTO of the current step. */
     struct rollup_range range;

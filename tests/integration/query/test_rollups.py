@@ -165,3 +165,30 @@ def test_a_leader_that_was_frozen_in_a_round_overwrites_nothing(cluster):
             victim.thaw()
         cluster.wait_equal()
         assert_equal_after_a_round(cluster, node)
+
+
+def test_a_wide_table_is_rolled_up_and_a_table_that_fails_stops_no_other(make_cluster):
+    def row_of(statement):
+        (series,) = do(node, "plant", statement)["series"]
+        (row,) = series["values"]
+        return dict(zip(series["columns"][1:], row[1:]))
+
+    cluster = make_cluster(nodes=1, shards=2).start()
+    node, fields = cluster.nodes[0], {plc: range(plc * 1500, plc * 1500 + 1500) for plc in range(3)}
+    do(node, "plant", SETUP.split("CREATE CONTINUOUS")[0] + """CREATE CONTINUOUS QUERY means ON plant
+        RESAMPLE EVERY 300ms BEGIN SELECT mean(*) INTO long.:MEASUREMENT FROM /.*/ WHERE line != 'test'
+        GROUP BY time(5m), * END""")
+    write(node, [f"plc,id={plc} {','.join(f'm{n}={n}' for n in fields[plc][part::2])} {START * S}"
+                 for plc in fields for part in (0, 1)])
+    wait_complete(cluster, time.time_ns(), "means")
+    for plc in fields:
+        assert row_of(f"SELECT last(*) FROM plc WHERE id = '{plc}'") == {f"last_m{n}": n for n in fields[plc]}
+        assert row_of(f"SELECT *::field FROM long.plc WHERE id = '{plc}'") == {f"mean_m{n}": n for n in fields[plc]}
+    do(node, "plant", "SELECT * INTO one FROM plc WHERE id = '2'")
+    assert len(row_of("SELECT * FROM one")) == 1501
+
+    write(node, [f'belt line="a" {START * S}', f"pump bar=4 {START * S}"])
+    wait_until(lambda: 'left out table "belt": ' in node.status()["continuous_queries"][0]["error"], "no error")
+    wait_until(lambda: values(do(node, "plant", "SELECT * FROM long.pump")), "the pump is not rolled up")
+    assert row_of("SELECT * FROM long.pump") == {"mean_bar": 4}
+    assert node.status()["continuous_queries"][0]["error"].endswith("or run SELECT INTO")

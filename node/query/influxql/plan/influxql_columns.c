@@ -1,6 +1,7 @@
 #include "node/query/influxql/plan/influxql_columns.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "client/common/protocol/level.h"
 #include "node/query/core/series_set.h"
@@ -9,7 +10,9 @@
 #include "storage/catalog/pattern.h"
 #include "storage/query/marker.h"
 
-enum { KEYS_MAX = 32768, GROUPS_MAX = 1024, MATCHING_MS_MAX = 250 };
+enum { KEYS_MAX = 131072, GROUPS_MAX = 1024, MATCHING_MS_MAX = 250, KEYS_PER_CHECK = 16 };
+
+#define FEWER_COLUMNS ": name the fields, or select fewer series or less time in WHERE"
 
 void influxql_keys_fini(struct influxql_keys *keys)
 {
@@ -42,36 +45,97 @@ static bool find(const struct influxql_keys *keys, struct slice name, bool is_ta
     return false;
 }
 
-static enum err insert(struct influxql_keys *keys, uint32_t at, struct influxql_key key)
+/* Make space for the key at position `count`. */
+static enum err reserve(struct influxql_keys *keys, uint32_t count)
 {
     struct job_memory *memory = keys->plan->arena.memory;
+    uint32_t capacity = 2 * keys->capacity + 32;
+    void *larger;
 
-    if (keys->count == KEYS_MAX)
-        return err_set(ERR_LIMIT,
-                       "the tables exceed the limit of %d fields and tags: name fewer tables",
-                       KEYS_MAX);
-    if (keys->count == keys->capacity) {
-        uint32_t capacity = 2 * keys->capacity + 32;
-        void *larger = job_memory_resize(memory, keys->keys, capacity, sizeof key,
-                                         "the names of fields and tags");
+    if (count < keys->capacity)
+        return ERR_OK;
+    larger = job_memory_resize(memory, keys->keys, capacity, sizeof *keys->keys,
+                               "the names of fields and tags");
+    if (larger == NULL)
+        return memory->refused;
+    keys->keys = larger;
+    keys->capacity = capacity;
+    return ERR_OK;
+}
 
-        if (larger == NULL)
-            return memory->refused;
-        keys->keys = larger;
-        keys->capacity = capacity;
-    }
+static enum err check_count(uint32_t count)
+{
+    if (count <= KEYS_MAX)
+        return ERR_OK;
+    return err_set(ERR_LIMIT,
+                   "the tables exceed the limit of %d fields and tags: name fewer tables",
+                   KEYS_MAX);
+}
+
+static enum err insert(struct influxql_keys *keys, uint32_t at, struct influxql_key key)
+{
+    enum err err = check_count(keys->count + 1);
+
+    if (err == ERR_OK)
+        err = reserve(keys, keys->count);
+    if (err != ERR_OK)
+        return err;
     memmove(keys->keys + at + 1, keys->keys + at, (keys->count++ - at) * sizeof key);
     keys->keys[at] = key;
     return ERR_OK;
 }
 
+/* Of the types of one name, the one with the lowest rank wins. */
+static int rank_of(unsigned type)
+{
+    static const int ranks[] = {[FIELD_FLOAT] = 0,  [FIELD_INT] = 1,  [FIELD_UINT] = 2,
+                                [FIELD_STRING] = 3, [FIELD_BOOL] = 4, [INFLUXQL_CAST_TAG] = 5};
+
+    return ranks[type];
+}
+
+static void add_type(struct influxql_key *key, unsigned type)
+{
+    if (rank_of(type) < rank_of(key->type))
+        key->type = type;
+}
+
+static int compare_keys(const void *left, const void *right)
+{
+    const struct influxql_key *a = left, *b = right;
+    int order = strcmp(a->name, b->name);
+
+    return order != 0 ? order : rank_of(a->type) - rank_of(b->type);
+}
+
+/* Sort in the fields that were appended up to `end`, and keep one of each name. */
+static enum err sort_in(struct influxql_keys *keys, uint32_t end)
+{
+    bool is_sorted = true;
+
+    if (end == keys->count)
+        return ERR_OK;
+    for (uint32_t i = keys->count > 0 ? keys->count : 1; i < end && is_sorted; i++)
+        is_sorted = compare_keys(&keys->keys[i - 1], &keys->keys[i]) <= 0;
+    if (!is_sorted)
+        qsort(keys->keys, end, sizeof *keys->keys, compare_keys);
+    keys->count = 1;
+    for (uint32_t i = 1; i < end; i++) {
+        if (keys->keys[i].type == INFLUXQL_CAST_TAG ||
+            strcmp(keys->keys[keys->count - 1].name, keys->keys[i].name) != 0)
+            keys->keys[keys->count++] = keys->keys[i];
+    }
+    return check_count(keys->count);
+}
+
+/* Inserting each new name in its place would take quadratic time. They are appended instead, and
+ * sorted in whenever they have doubled the list. */
 enum err influxql_keys_add_fields(struct influxql_keys *keys)
 {
-    static const int ranks[] = {
-        [FIELD_FLOAT] = 0, [FIELD_INT] = 1, [FIELD_UINT] = 2, [FIELD_STRING] = 3, [FIELD_BOOL] = 4};
+    uint32_t end = keys->count;
     enum err err = ERR_OK;
 
-    for (uint32_t t = 0; t < keys->plan->table_count; t++) {
+    for (uint32_t t = 0; t < keys->plan->table_count && err == ERR_OK; t++) {
         const struct job_table *table = keys->plan->tables[t];
 
         for (uint32_t i = 0, at = 0; i < table->field_count && err == ERR_OK; i++, at++) {
@@ -80,13 +144,25 @@ enum err influxql_keys_add_fields(struct influxql_keys *keys)
             bool is_next = at < keys->count && keys->keys[at].type != INFLUXQL_CAST_TAG &&
                            strcmp(keys->keys[at].name, field->name) == 0;
 
-            if (!is_next && !find(keys, slice_from_text(field->name), false, &at))
-                err = insert(keys, at, (struct influxql_key){field->name, field->type});
-            else if (ranks[field->type] < ranks[keys->keys[at].type])
-                keys->keys[at].type = field->type;
+            if (is_next || find(keys, slice_from_text(field->name), false, &at))
+                add_type(&keys->keys[at], field->type);
+            else if ((err = reserve(keys, end)) == ERR_OK)
+                keys->keys[end++] = (struct influxql_key){field->name, field->type};
+        }
+        if (err == ERR_OK && end > 2 * keys->count) {
+            err = sort_in(keys, end);
+            end = keys->count;
         }
     }
-    return err;
+    return err == ERR_OK ? sort_in(keys, end) : err;
+}
+
+void influxql_keys_add_types(struct influxql_keys *keys, const struct job_table *table)
+{
+    for (uint32_t i = 0, at = 0; i < table->field_count; i++) {
+        if (find(keys, slice_from_text(table->fields[i].name), false, &at))
+            add_type(&keys->keys[at], table->fields[i].type);
+    }
 }
 
 /* The type of the field with this name, or else INFLUXQL_CAST_TAG if there is such a tag, or else
@@ -175,8 +251,22 @@ enum err influxql_keys_keep_tags(const struct influxql_keys *keys)
 
 typedef enum err (*key_cb)(void *ctx, const struct influxql_key *key);
 
+/* Keys to match against, and the deadline for that, which all happens in one step. */
+struct matcher {
+    const struct influxql_key *keys;
+    uint32_t count;
+    int64_t until_ms;
+};
+
+/* The thread's clock costs a system call, and few keys never consult it. */
+static struct matcher matcher_of(const struct influxql_key *keys, uint32_t count)
+{
+    return (struct matcher){keys, count,
+                            count < KEYS_PER_CHECK ? 0 : clk_thread_ms() + MATCHING_MS_MAX};
+}
+
 /* Call back for each key that a wildcard or a pattern stands for, until the first error. */
-static enum err each_key(const struct influxql_keys *keys, const struct influxql_expr *wild,
+static enum err each_key(const struct matcher *matcher, const struct influxql_expr *wild,
                          key_cb tell, void *ctx)
 {
     struct pattern *pattern = NULL;
@@ -185,12 +275,12 @@ static enum err each_key(const struct influxql_keys *keys, const struct influxql
     if (wild->kind == INFLUXQL_PATTERN)
         err =
             pattern_new(slice_from_text(wild->text), PATTERN_ANYWHERE, "fields and tags", &pattern);
-    for (uint32_t i = 0; i < keys->count && err == ERR_OK; i++) {
-        const struct influxql_key *key = &keys->keys[i];
+    for (uint32_t i = 0; i < matcher->count && err == ERR_OK; i++) {
+        const struct influxql_key *key = &matcher->keys[i];
         bool fits = wild->cast !=
                     (key->type == INFLUXQL_CAST_TAG ? INFLUXQL_CAST_FIELD : INFLUXQL_CAST_TAG);
 
-        if (i % 16 == 15 && clk_thread_ms() > keys->until_ms)
+        if (i % KEYS_PER_CHECK == KEYS_PER_CHECK - 1 && clk_thread_ms() > matcher->until_ms)
             err = err_set(ERR_LIMIT,
                           "matching fields and tags exceeded the limit of %d ms: use fewer or "
                           "simpler regular expressions",
@@ -230,22 +320,22 @@ enum err influxql_keys_group(struct influxql_keys *keys)
 {
     static const struct influxql_expr all = {.kind = INFLUXQL_WILDCARD};
     struct influxql_plan *plan = keys->plan;
+    struct matcher matcher = matcher_of(keys->keys, keys->count);
     const struct influxql_expr *at;
     enum err err;
 
-    keys->until_ms = clk_thread_ms() + MATCHING_MS_MAX;
     for (at = plan->clauses->groups; at != NULL; at = at->next)
         plan->groups_all |= at->kind == INFLUXQL_WILDCARD;
     plan->groups = arena_take(&plan->arena, (plan->groups_all ? GROUPS_MAX : QUERY_TAGS_MAX) + 1,
                               sizeof *plan->groups);
     if (plan->groups == NULL)
         return plan->arena.memory->refused;
-    err = plan->groups_all ? each_key(keys, &all, add_group, plan) : ERR_OK;
+    err = plan->groups_all ? each_key(&matcher, &all, add_group, plan) : ERR_OK;
     for (at = plan->clauses->groups; at != NULL && err == ERR_OK; at = at->next) {
         if (at->kind == INFLUXQL_NAME)
             err = add_group(plan, &(struct influxql_key){at->text, INFLUXQL_CAST_TAG});
         else if (at->kind == INFLUXQL_PATTERN && !plan->groups_all)
-            err = each_key(keys, at, add_group, plan);
+            err = each_key(&matcher, at, add_group, plan);
     }
     return err;
 }
@@ -263,6 +353,7 @@ struct heading {
 struct planner {
     const struct influxql_keys *keys;
     struct influxql_plan *plan;
+    struct matcher matcher; /* The keys that wildcards stand for. */
     struct heading *headings;
     const struct influxql_expr *field; /* The one that is being planned. */
     const char *name;                  /* Its name. */
@@ -463,7 +554,8 @@ static enum err plan_input(struct planner *planner, const struct influxql_expr *
             return ERR_OK;
     }
     if (plan->input_count == INFLUXQL_COLUMNS_MAX)
-        return err_set(ERR_LIMIT, "the SELECT exceeds the limit of %d fields and functions",
+        return err_set(ERR_LIMIT,
+                       "the SELECT exceeds the limit of %d fields and functions" FEWER_COLUMNS,
                        INFLUXQL_COLUMNS_MAX);
     err = plan_marker(planner, &input);
     if (err != ERR_OK)
@@ -631,7 +723,7 @@ static enum err add_column(struct planner *planner, const struct influxql_expr *
     if (err != ERR_OK)
         return err;
     if (plan->term_count == INFLUXQL_COLUMNS_MAX)
-        return err_set(ERR_LIMIT, "the SELECT exceeds the limit of %d columns",
+        return err_set(ERR_LIMIT, "the SELECT exceeds the limit of %d columns" FEWER_COLUMNS,
                        INFLUXQL_COLUMNS_MAX);
     planner->headings =
         grown(planner, planner->headings, plan->term_count, sizeof *planner->headings);
@@ -653,32 +745,49 @@ static bool is_grouped(const struct influxql_plan *plan, const char *tag)
     return false;
 }
 
+/* Whether a key that a wildcard matches becomes a column. `inner` is its call, or NULL. */
+static bool is_column(const struct influxql_plan *plan, const struct influxql_expr *inner,
+                      const struct influxql_key *key)
+{
+    if (inner != NULL)
+        return influxql_call_takes(inner->text, key->type);
+    return key->type != INFLUXQL_CAST_TAG || !is_grouped(plan, key->name);
+}
+
+/* The innermost call of a field of SELECT, or NULL if it is not a call. */
+static const struct influxql_expr *inner_call(const struct influxql_expr *field)
+{
+    const struct influxql_expr *inner = NULL;
+
+    for (; field->kind == INFLUXQL_CALL; field = field->first)
+        inner = field;
+    return inner;
+}
+
 static enum err add_key(void *ctx, const struct influxql_key *key)
 {
     struct planner *planner = ctx;
 
     planner->key = key;
-    if (planner->inner != NULL && influxql_call_takes(planner->inner->text, key->type))
-        return add_column(planner, planner->field, joined(planner, planner->name, key->name), true);
-    if (planner->inner != NULL ||
-        (key->type == INFLUXQL_CAST_TAG && is_grouped(planner->plan, key->name)))
+    if (!is_column(planner->plan, planner->inner, key))
         return ERR_OK;
+    if (planner->inner != NULL)
+        return add_column(planner, planner->field, joined(planner, planner->name, key->name), true);
     return add_column(planner, planner->field, key->name, false);
 }
 
 static enum err add_field(struct planner *planner, const struct influxql_expr *field)
 {
-    const struct influxql_expr *leaf = field;
+    const struct influxql_expr *leaf = influxql_columns_leaf(field);
     enum err err;
 
     planner->field = field;
     planner->name = field->alias ? field->alias : name_of(planner, field);
     if (planner->name == NULL)
         return refused(planner);
-    for (planner->inner = NULL; leaf->kind == INFLUXQL_CALL; leaf = leaf->first)
-        planner->inner = leaf;
+    planner->inner = inner_call(field);
     if (influxql_check_is_wild(leaf))
-        return each_key(planner->keys, leaf, add_key, planner);
+        return each_key(&planner->matcher, leaf, add_key, planner);
     err = add_column(planner, field, planner->name, field->alias != NULL);
     if (field->count <= 2 || strcmp(field->text, "time_in_state") == 0)
         return err;
@@ -688,18 +797,64 @@ static enum err add_field(struct planner *planner, const struct influxql_expr *f
     return err;
 }
 
-enum err influxql_columns_plan(const struct influxql_keys *keys)
+enum err influxql_columns_plan_some(const struct influxql_keys *keys,
+                                    const struct influxql_key *some, uint32_t count,
+                                    bool with_named)
 {
-    struct planner planner = {.keys = keys, .plan = keys->plan};
+    struct planner planner = {.keys = keys, .plan = keys->plan, .matcher = matcher_of(some, count)};
     const char *time = "time";
     enum err err = ERR_OK;
 
     for (const struct influxql_expr *at = keys->plan->clauses->fields; at != NULL && err == ERR_OK;
          at = at->next) {
-        if (!influxql_check_is_time(at))
+        if (influxql_check_is_time(at))
+            time = at->alias != NULL ? at->alias : time;
+        else if (with_named || influxql_check_is_wild(influxql_columns_leaf(at)))
             err = add_field(&planner, at);
-        else if (at->alias != NULL)
-            time = at->alias;
     }
     return err == ERR_OK ? settle_names(&planner, time) : err;
+}
+
+enum err influxql_columns_plan(const struct influxql_keys *keys)
+{
+    return influxql_columns_plan_some(keys, keys->keys, keys->count, true);
+}
+
+/* ---- Counting ---- */
+
+struct tally {
+    const struct influxql_keys *keys;
+    const struct influxql_expr *inner;
+    bool *is_matched;
+    uint64_t count;
+};
+
+static enum err count_key(void *ctx, const struct influxql_key *key)
+{
+    struct tally *tally = ctx;
+
+    if (is_column(tally->keys->plan, tally->inner, key)) {
+        tally->is_matched[key - tally->keys->keys] = true;
+        tally->count++;
+    }
+    return ERR_OK;
+}
+
+enum err influxql_columns_match(const struct influxql_keys *keys, bool *is_matched,
+                                uint64_t *ret_count)
+{
+    struct matcher matcher = matcher_of(keys->keys, keys->count);
+    struct tally tally = {.keys = keys};
+    enum err err = ERR_OK;
+
+    tally.is_matched = is_matched;
+    for (const struct influxql_expr *at = keys->plan->clauses->fields; at != NULL && err == ERR_OK;
+         at = at->next) {
+        tally.inner = inner_call(at);
+        if (influxql_check_is_wild(influxql_columns_leaf(at)))
+            err = each_key(&matcher, influxql_columns_leaf(at), count_key, &tally);
+    }
+    if (err == ERR_OK)
+        *ret_count = tally.count;
+    return err;
 }

@@ -25,7 +25,6 @@ struct influxql_keys {
     struct influxql_plan *plan; /* Borrowed. */
     struct influxql_key *keys;  /* Owned. Sorted by name, with a field before a tag of that name. */
     uint32_t count, capacity;
-    int64_t until_ms; /* The deadline for matching patterns, which all happens in one step. */
 };
 
 void influxql_keys_fini(struct influxql_keys *keys);
@@ -34,6 +33,8 @@ void influxql_keys_fini(struct influxql_keys *keys);
 
 /** Add the fields of the plan's tables. */
 MUST_CHECK enum err influxql_keys_add_fields(struct influxql_keys *keys);
+/** Let the fields of a table that the plan skips count for the types of the keys. */
+void influxql_keys_add_types(struct influxql_keys *keys, const struct job_table *table);
 /** Whether the statement may refer to tags that must first be listed. Only the shards know them. */
 bool influxql_keys_want_tags(const struct influxql_keys *keys);
 /** Add a copy of a tag, unless it is there. */
@@ -45,7 +46,7 @@ MUST_CHECK enum err influxql_keys_add_tags(struct influxql_keys *keys,
 /** Copy the tags to the plan's `known_tags`. */
 MUST_CHECK enum err influxql_keys_keep_tags(const struct influxql_keys *keys);
 
-/** Set the plan's groups. Call this before any other matching, because it sets `until_ms`. */
+/** Set the plan's groups, which its columns depend on. */
 MUST_CHECK enum err influxql_keys_group(struct influxql_keys *keys);
 
 enum { INFLUXQL_TERMS_MAX = 8192 };
@@ -53,6 +54,25 @@ enum { INFLUXQL_TERMS_MAX = 8192 };
 /** Complete the plan of `keys`. Wildcards may leave it without any column. ERR_INVALID if types are
  * incompatible; ERR_LIMIT, ERR_BUSY, ERR_NO_MEMORY. */
 MUST_CHECK enum err influxql_columns_plan(const struct influxql_keys *keys);
+
+/** The same, but wildcards stand only for `some` of the keys, which are sorted. Fields of SELECT
+ * without a wildcard are skipped unless `with_named` is set. */
+MUST_CHECK enum err influxql_columns_plan_some(const struct influxql_keys *keys,
+                                               const struct influxql_key *some, uint32_t count,
+                                               bool with_named);
+
+/** Count the columns that the wildcards would yield, and set the flag of each key that has one.
+ * ERR_LIMIT, ERR_NO_MEMORY. */
+MUST_CHECK enum err influxql_columns_match(const struct influxql_keys *keys, bool *is_matched,
+                                           uint64_t *ret_count);
+
+/** The innermost first argument of a field of SELECT, which is where it may have a wildcard. */
+static inline const struct influxql_expr *influxql_columns_leaf(const struct influxql_expr *field)
+{
+    while (field->kind == INFLUXQL_CALL && field->first != NULL)
+        field = field->first;
+    return field;
+}
 
 /** The name of a field of SELECT, before wildcards are expanded and equal names are numbered. It is
  * empty for a wildcard alone, and for a name that no field can have. */

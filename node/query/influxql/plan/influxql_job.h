@@ -24,6 +24,8 @@
 struct influxql_pin {
     struct slice source, target; /* Storage names. */
     int64_t from_ns, to_ns;      /* As in struct query. */
+    /* Whether to compute a table of the source. The others only count for the types of fields. */
+    bool (*has_table)(const struct influxql_pin *pin, const char *table);
 };
 
 struct influxql_job {

@@ -69,7 +69,7 @@ static void take_row(struct influxql_response *response, const struct influxql_c
             job_rows_tag(rows, (struct tag){slice_from_text(into->columns[i]), cells[i].text});
     }
     job_rows_row(rows, (int64_t)cells[0].bits);
-    for (uint32_t i = 1; i < response->column_count; i++) {
+    for (uint32_t i = 1, count = 0; i < response->column_count; i++) {
         const struct influxql_cell *cell = &cells[i];
         struct line_field value = {.name = slice_from_text(into->columns[i]),
                                    .type = (enum field_type)cell->type};
@@ -83,6 +83,9 @@ static void take_row(struct influxql_response *response, const struct influxql_c
         else
             value.bits = cell->bits;
         job_rows_value(rows, &value);
+        /* A write limits the fields of a row, but merges rows of the same series and time. */
+        if (++count % LINE_FIELDS_MAX == 0)
+            job_rows_row(rows, (int64_t)cells[0].bits);
     }
 }
 

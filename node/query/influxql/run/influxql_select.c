@@ -5,6 +5,9 @@
  *     check --> tables --> their tags, if needed --> groups, columns --> influxql_rows.c
  *                                                                   '--> influxql_groups.c
  *
+ * If wildcards match too many fields, further requests precede the columns, or several plans run
+ * one after another (influxql_wide.h).
+ *
  * Thread   The job's.
  */
 #include "node/query/influxql/run/influxql_run.h"
@@ -13,6 +16,7 @@
 #include "node/query/influxql/plan/influxql_from.h"
 #include "node/query/influxql/plan/influxql_tables.h"
 #include "node/query/influxql/plan/influxql_unknown.h"
+#include "node/query/influxql/plan/influxql_wide.h"
 #include "node/query/influxql/run/influxql_subquery.h"
 #include "storage/base/check.h"
 
@@ -27,7 +31,9 @@ struct select {
     bool has_searched;    /* `request` is for the tables that have matching series. */
     struct job_request request;
     struct influxql_subquery *subquery; /* Owned. NULL if the sources are tables. */
-    struct job *work; /* Owned: the job that executes the plan. NULL during planning. */
+    struct influxql_wide wide;
+    struct influxql_plan part; /* The plan of the current part, if a wide SELECT has parts. */
+    struct job *work;          /* Owned: the job that executes the plan. NULL during planning. */
 };
 
 static enum err load_zone(struct influxql_plan *plan, const char *name)
@@ -69,6 +75,32 @@ static void set_times(struct influxql_plan *plan)
         plan->to_ns = plan->with->env->now_ns + 1;
 }
 
+/* Set the plan's tables, and gather their fields. A continuous query may compute only some of them,
+ * which must not change the types of its results. */
+static enum err set_tables(struct select *select)
+{
+    struct influxql_plan *plan = &select->plan;
+    const struct influxql_pin *pin = plan->with->pin;
+    const struct job_table **tables = select->from.tables;
+    uint32_t count = plan->from_ns < plan->to_ns ? select->from.count : 0;
+    enum err err;
+
+    plan->tables = tables;
+    plan->table_count = pin == NULL ? count : 0;
+    for (uint32_t i = plan->table_count; i < count; i++) {
+        const struct job_table *table = tables[i];
+
+        if (pin->has_table(pin, table->name)) {
+            tables[i] = tables[plan->table_count];
+            tables[plan->table_count++] = table;
+        }
+    }
+    err = influxql_keys_add_fields(&select->keys);
+    for (uint32_t i = plan->table_count; i < count && err == ERR_OK; i++)
+        influxql_keys_add_types(&select->keys, tables[i]);
+    return err;
+}
+
 static enum err begin_plan(struct select *select)
 {
     struct influxql_plan *plan = &select->plan;
@@ -86,9 +118,7 @@ static enum err begin_plan(struct select *select)
     set_times(plan);
     if (plan->clauses->sources->subquery != NULL)
         return influxql_subquery_new(&select->keys, &select->subquery);
-    plan->tables = select->from.tables;
-    plan->table_count = plan->from_ns < plan->to_ns ? select->from.count : 0;
-    err = influxql_keys_add_fields(&select->keys);
+    err = set_tables(select);
     select->lists_tags = influxql_keys_want_tags(&select->keys);
     select->tables_left = select->lists_tags ? plan->table_count : 0;
     return err;
@@ -152,32 +182,132 @@ static enum err begin_response(struct select *select)
     return ERR_OK;
 }
 
+/* Drop the tables that the search has ruled out, if there was one. */
+static enum err take_search(struct select *select)
+{
+    enum err err = ERR_OK;
+
+    if (select->has_searched && select->request.outcome.code == ERR_OK)
+        err = influxql_tables_keep(&select->plan, &select->request);
+    select->has_searched = false;
+    job_request_clear(select->plan.with->env, &select->request);
+    return err;
+}
+
+static enum err begin_work(struct select *select, const struct influxql_plan *plan)
+{
+    if (plan->term_count == 0 || plan->table_count == 0)
+        return ERR_OK;
+    return plan->raw ? influxql_rows_new(plan, &select->work)
+                     : influxql_groups_new(plan, &select->work);
+}
+
+/* Complete a plan that has its groups, and create the job that executes it. */
 static enum err end_plan(struct select *select)
 {
     struct influxql_plan *plan = &select->plan;
-    enum err err = influxql_keys_group(&select->keys);
+    bool is_wide = select->wide.keys != NULL;
+    enum err err =
+        is_wide ? influxql_wide_narrow(&select->wide) : influxql_columns_plan(&select->keys);
 
-    if (err == ERR_OK)
-        err = influxql_columns_plan(&select->keys);
-    if (err == ERR_OK && select->subquery == NULL)
+    if (err == ERR_OK && select->subquery == NULL && !is_wide)
         influxql_unknown_warn_of_fields(&select->keys);
     if (err == ERR_OK && select->lists_tags && is_export(select))
         err = influxql_keys_keep_tags(&select->keys);
     influxql_keys_fini(&select->keys);
-    if (err == ERR_OK && select->has_searched && select->request.outcome.code == ERR_OK)
-        err = influxql_tables_keep(plan, &select->request);
-    job_request_clear(plan->with->env, &select->request);
+    if (err == ERR_OK)
+        err = take_search(select);
     if (err == ERR_OK)
         err = influxql_plan_merge_tables(plan);
     if (err == ERR_OK)
         err = begin_response(select);
-    if (err != ERR_OK || plan->term_count == 0 || plan->table_count == 0)
-        return err;
-    if (is_export(select))
+    if (err == ERR_OK && is_export(select))
         job_end_snapshot(plan->with->env);
-    return plan->raw ? influxql_rows_new(plan, &select->work)
-                     : influxql_groups_new(plan, &select->work);
+    return err == ERR_OK ? begin_work(select, plan) : err;
 }
+
+/* ---- Wide SELECTs ---------------------------------------------------------------------------- */
+
+static void end_work(struct select *select, struct job_env *env)
+{
+    if (select->work != NULL)
+        select->work->free(select->work, env);
+    select->work = NULL;
+    if (select->part.arena.memory != NULL)
+        arena_fini(&select->part.arena);
+}
+
+static enum err begin_part(struct select *select, struct job_env *env)
+{
+    struct influxql_plan *part = &select->part;
+    enum err err;
+
+    *part = select->plan;
+    part->arena = (struct arena){.memory = &env->memory, .what = select->plan.arena.what};
+    err = influxql_wide_plan_part(&select->wide, part);
+    if (err == ERR_OK)
+        err = influxql_plan_merge_tables(part);
+    return err == ERR_OK ? begin_work(select, part) : err;
+}
+
+static enum err step_parts(struct select *select, struct job_env *env, enum job_next *ret_next)
+{
+    enum err err;
+
+    if (select->work == NULL) {
+        *ret_next = influxql_wide_has_parts_left(&select->wide) ? JOB_MORE : JOB_DONE;
+        end_work(select, env);
+        return *ret_next == JOB_MORE ? begin_part(select, env) : ERR_OK;
+    }
+    err = select->work->step(select->work, env, ret_next);
+    if (err == ERR_OK && *ret_next == JOB_DONE) {
+        end_work(select, env);
+        *ret_next = JOB_MORE;
+    }
+    return err;
+}
+
+static enum err send_request(struct select *select, struct job_env *env, enum job_next *ret_next)
+{
+    env->requests = &select->request;
+    env->request_count = 1;
+    *ret_next = JOB_REQUEST;
+    return ERR_OK;
+}
+
+static enum err step_narrowing(struct select *select, struct job_env *env, enum job_next *ret_next)
+{
+    enum err err = err_restore(&select->request.outcome);
+
+    if (err != ERR_OK)
+        return err;
+    influxql_wide_take(&select->wide, &select->request.columns);
+    job_request_clear(env, &select->request);
+    err = influxql_wide_query(&select->wide, &select->request.query);
+    if (err == ERR_OK)
+        return send_request(select, env, ret_next);
+    if (err == ERR_END)
+        err = end_plan(select);
+    *ret_next = select->work != NULL ? JOB_MORE : JOB_DONE;
+    return err;
+}
+
+/* Plan a SELECT whose tags are known, unless it turns out to be wide. */
+static enum err plan_tables(struct select *select)
+{
+    enum err err = influxql_keys_group(&select->keys);
+
+    if (err == ERR_OK)
+        err = influxql_wide_init(&select->wide, &select->keys);
+    if (err != ERR_OK || select->wide.keys == NULL)
+        return err == ERR_OK ? end_plan(select) : err;
+    influxql_unknown_warn_of_fields(&select->keys);
+    err = take_search(select);
+    select->request.outcome.code = ERR_OK;
+    return err;
+}
+
+/* ---- The job --------------------------------------------------------------------------------- */
 
 static enum err step_subquery(struct select *select, enum job_next *ret_next)
 {
@@ -186,6 +316,8 @@ static enum err step_subquery(struct select *select, enum job_next *ret_next)
     if (select->work != NULL)
         return influxql_subquery_serve(select->subquery, select->work, ret_next);
     err = influxql_subquery_step(select->subquery, ret_next);
+    if (err == ERR_OK && *ret_next == JOB_DONE)
+        err = influxql_keys_group(&select->keys);
     if (err == ERR_OK && *ret_next == JOB_DONE)
         err = end_plan(select);
     if (select->work != NULL)
@@ -240,18 +372,18 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
 
     if (select->subquery != NULL)
         return step_subquery(select, ret_next);
+    if (select->wide.part_size > 0)
+        return step_parts(select, env, ret_next);
     if (select->work != NULL)
         return select->work->step(select->work, env, ret_next);
+    if (select->wide.keys != NULL)
+        return step_narrowing(select, env, ret_next);
     err = select->request.query.about == QUERY_LABELS ? take_tags(select, env) : ERR_OK;
-    if (err == ERR_OK && !select->has_searched && next_query(select)) {
-        env->requests = &select->request;
-        env->request_count = 1;
-        *ret_next = JOB_REQUEST;
-        return ERR_OK;
-    }
+    if (err == ERR_OK && !select->has_searched && next_query(select))
+        return send_request(select, env, ret_next);
     if (err == ERR_OK)
-        err = end_plan(select);
-    *ret_next = select->work != NULL ? JOB_MORE : JOB_DONE;
+        err = plan_tables(select);
+    *ret_next = select->work != NULL || select->wide.keys != NULL ? JOB_MORE : JOB_DONE;
     return err;
 }
 
@@ -275,8 +407,7 @@ static void free_job(struct job *job, struct job_env *env)
 {
     struct select *select = (struct select *)job;
 
-    if (select->work != NULL)
-        select->work->free(select->work, env);
+    end_work(select, env);
     if (owns_snapshot(&select->plan))
         job_end_snapshot(env);
     influxql_subquery_free(select->subquery);

@@ -207,7 +207,9 @@ static enum err find_field(struct influxql_subquery *sub, const char *name, uint
             return ERR_OK;
     }
     if (sub->field_count == HELD_ROWS_FIELDS_MAX)
-        return err_set(ERR_LIMIT, "the subqueries exceed the limit of %d columns",
+        return err_set(ERR_LIMIT,
+                       "the subqueries exceed the limit of %d columns: name the fields, or "
+                       "select fewer series or less time in WHERE",
                        HELD_ROWS_FIELDS_MAX);
     sub->fields[sub->field_count++].name = arena_copy(arena, (struct slice){name, strlen(name)});
     return sub->fields[*at].name == NULL ? arena->memory->refused : ERR_OK;
