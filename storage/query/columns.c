@@ -108,7 +108,9 @@ static enum err find_or_add(struct columns *columns, uint32_t first, struct slic
         return ERR_OK;
     }
     if (columns->count == COLUMNS_MAX)
-        return err_set(ERR_LIMIT, "more than %d columns in a result", COLUMNS_MAX);
+        return err_set(ERR_LIMIT,
+                       "more than %d columns in a result: name the fields, or select fewer series",
+                       COLUMNS_MAX);
     column = realloc(columns->columns, (columns->count + 1) * sizeof *column);
     if (column == NULL)
         return err_set(ERR_NO_MEMORY, "%u columns", columns->count + 1);
