@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "storage/base/check.h"
 #include "storage/catalog/catalog_match.h"
+#include "storage/catalog/catalog_tags.h"
 #include "storage/query/query_keys.h"
 #include "storage/scan/scan_match.h"
 #include "storage/store_damage.h"
@@ -13,13 +13,9 @@ bool store_match_tags(const struct catalog_view *view, uint32_t id, const struct
 {
     char buffer[CATALOG_KEY_ROOM];
     struct slice key = catalog_view_key(view, id, buffer);
-    struct key_parts parts;
 
-    if (key_parse(key.data, key.size, &parts) != 0)
-        return true;
-    for (uint32_t i = 0; i < query->where_count; i++) {
-        if (!slice_equal(key_tag(&parts, query->where[i].name),
-                         slice_from_text(query->where[i].value)))
+    for (uint32_t i = 0; i < query->where_count && key.size > 0; i++) {
+        if (!slice_is(catalog_tags_find(key, query->where[i].name), query->where[i].value))
             return false;
     }
     return true;
@@ -28,18 +24,11 @@ bool store_match_tags(const struct catalog_view *view, uint32_t id, const struct
 /* An error counts as a match, so that a scan reports it. */
 static bool run_may_match(const struct catalog_run *run, uint32_t table, const struct query *query)
 {
-    uint64_t masks[STORE_MATCH_CHECKS_MAX / CATALOG_GROUP];
-    uint32_t groups = (run->header.count - 1) / CATALOG_GROUP + 1;
     struct label_match *conditions = NULL;
-    bool found;
+    bool found = label_match_new(query->where, query->where_count, &conditions) != ERR_OK ||
+                 !catalog_match_is_empty(run, table, conditions);
 
-    CHECK(run->header.count <= STORE_MATCH_CHECKS_MAX);
-    found = label_match_new(query->where, query->where_count, &conditions) != ERR_OK ||
-            catalog_match(run, table, conditions, 0, query->where_count, &(struct scan_limits){0},
-                          masks) != ERR_OK;
     label_match_free(conditions);
-    for (uint32_t i = 0; i < groups && !found; i++)
-        found = masks[i] != 0;
     return found;
 }
 

@@ -262,34 +262,39 @@ static bool match_each(const struct matcher *matcher, const struct catalog_group
     return true;
 }
 
+static bool match_group(const struct matcher *matcher, uint32_t at, uint64_t *ret_mask)
+{
+    const struct catalog_run *run = matcher->run;
+    uint32_t left = run->header.count - at * CATALOG_GROUP;
+    struct catalog_group group;
+
+    if (!catalog_run_group(run, at, &group) ||
+        !(group.width[0] > 0 ? match_each(matcher, &group, ret_mask)
+                             : group.base[0] < run->header.shapes &&
+                                   match_shape(matcher, &group, group.base[0], ret_mask)))
+        return false;
+    if (left < CATALOG_GROUP)
+        *ret_mask &= (UINT64_C(1) << left) - 1;
+    return true;
+}
+
 static enum err match_groups(const struct matcher *matcher, uint64_t *masks)
 {
     const struct catalog_run *run = matcher->run;
     uint32_t groups = (run->header.count - 1) / CATALOG_GROUP + 1;
-    uint32_t rest = run->header.count % CATALOG_GROUP;
-    struct catalog_group group;
 
     for (uint32_t at = 0; at < groups; at++) {
-        bool good = catalog_run_group(run, at, &group);
-
         if (at % GROUPS_A_CHECK == 0) {
             enum err err = scan_check(matcher->limits);
 
             if (err != ERR_OK)
                 return err;
         }
-        if (good && group.width[0] > 0)
-            good = match_each(matcher, &group, &masks[at]);
-        else if (good)
-            good = group.base[0] < run->header.shapes &&
-                   match_shape(matcher, &group, group.base[0], &masks[at]);
-        if (!good)
+        if (!match_group(matcher, at, &masks[at]))
             return err_set(ERR_CORRUPT,
                            "the catalog is corrupt at series %u, although its checksums match",
                            catalog_run_id(run, at * CATALOG_GROUP));
     }
-    if (rest > 0)
-        masks[groups - 1] &= (UINT64_C(1) << rest) - 1;
     return ERR_OK;
 }
 
@@ -328,6 +333,13 @@ static enum err match_narrow(const struct matcher *matcher, uint32_t table, uint
     return err;
 }
 
+static void matcher_fini(struct matcher *matcher)
+{
+    for (uint32_t i = 0; i < matcher->count; i++)
+        free(matcher->accepted[i].bits);
+    free(matcher->plans);
+}
+
 enum err catalog_match(const struct catalog_run *run, uint32_t table, struct label_match *match,
                        uint32_t first, uint32_t count, const struct scan_limits *limits,
                        uint64_t *ret_masks)
@@ -345,8 +357,24 @@ enum err catalog_match(const struct catalog_run *run, uint32_t table, struct lab
         err = is_narrow(&matcher) ? match_narrow(&matcher, table, ret_masks)
                                   : match_groups(&matcher, ret_masks);
     }
-    for (uint32_t i = 0; i < matcher.count; i++)
-        free(matcher.accepted[i].bits);
-    free(matcher.plans);
+    matcher_fini(&matcher);
     return err;
+}
+
+bool catalog_match_is_empty(const struct catalog_run *run, uint32_t table,
+                            struct label_match *match)
+{
+    struct matcher matcher = {.run = run,
+                              .match = match,
+                              .limits = &(struct scan_limits){0},
+                              .count = label_match_count(match)};
+    uint32_t groups = (run->header.count - 1) / CATALOG_GROUP + 1;
+    enum err err = prepare(&matcher, table);
+    bool is_empty = err == ERR_OK || err == ERR_END;
+    uint64_t mask;
+
+    for (uint32_t at = 0; at < groups && err == ERR_OK && is_empty; at++)
+        is_empty = match_group(&matcher, at, &mask) && mask == 0;
+    matcher_fini(&matcher);
+    return is_empty;
 }

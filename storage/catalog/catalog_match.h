@@ -31,4 +31,9 @@ MUST_CHECK enum err catalog_match(const struct catalog_run *run, uint32_t table,
                                   struct label_match *match, uint32_t first, uint32_t count,
                                   const struct scan_limits *limits, uint64_t *ret_masks);
 
+/** Whether catalog_match() would succeed for all conditions, and find no series. This stops at the
+ * first series that it finds. */
+bool catalog_match_is_empty(const struct catalog_run *run, uint32_t table,
+                            struct label_match *match);
+
 #endif

@@ -1,19 +1,40 @@
 #include "storage/catalog/catalog_tags.h"
 
+#include "storage/base/bytes.h"
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 #include "storage/base/shown_name.h"
 #include "storage/catalog/catalog_run.h"
 
-static bool get_from_key(struct slice key, const char *const *names, uint32_t count,
-                         struct slice *values)
+static inline struct slice take_text(struct slice *rest)
 {
-    struct key_parts parts;
+    struct reader reader;
+    struct slice text;
 
-    if (key_parse(key.data, key.size, &parts) != 0)
-        return false;
-    for (uint32_t i = 0; i < count; i++)
-        values[i] = key_tag(&parts, names[i]);
-    return true;
+    if (rest->size > 0 && (uint8_t)*rest->data < min_u64(rest->size, 0x80)) {
+        text = (struct slice){rest->data + 1, (uint8_t)*rest->data};
+        *rest = (struct slice){text.data + text.size, rest->size - 1 - text.size};
+        return text;
+    }
+    reader = reader_on(rest->data, rest->size);
+    text = reader_slice(&reader, SIZE_MAX);
+    *rest = (struct slice){(const char *)reader.at, reader.bad ? 0 : reader_left(&reader)};
+    return text;
+}
+
+struct slice catalog_tags_find(struct slice key, const char *name)
+{
+    (void)take_text(&key); /* The database. */
+    (void)take_text(&key); /* The table. */
+    while (key.size > 0) {
+        struct slice own = take_text(&key), value = take_text(&key);
+
+        /* Only a NUL is shown as another byte, so the first one rules out most tags. */
+        if ((own.size == 0 || *own.data == *name || *own.data == '\0') &&
+            shown_name_is(own, slice_from_text(name)))
+            return value;
+    }
+    return (struct slice){"", 0};
 }
 
 /* Returns false if the run is corrupt, or if names repeat so that the buffer is too small. */
@@ -50,6 +71,7 @@ enum err catalog_tags_get(const struct catalog_view *view, uint32_t id, const ch
 {
     uint32_t parts = 0, position = catalog_view_position(view, id);
     const struct catalog_part *part = catalog_view_parts(view, &parts);
+    struct slice key;
 
     CHECK(position != CATALOG_NONE);
     while (--parts > 0 && part[1].position <= position)
@@ -57,7 +79,10 @@ enum err catalog_tags_get(const struct catalog_view *view, uint32_t id, const ch
     if (part->run != NULL &&
         get_from_run(part->run, position - part->position, names, count, buffer, values))
         return ERR_OK;
-    if (!get_from_key(catalog_view_key(view, id, buffer), names, count, values))
+    key = catalog_view_key(view, id, buffer);
+    if (key.size == 0)
         return err_set(ERR_CORRUPT, "series %u has no canonical key", id);
+    for (uint32_t i = 0; i < count; i++)
+        values[i] = catalog_tags_find(key, names[i]);
     return ERR_OK;
 }

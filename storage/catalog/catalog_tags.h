@@ -11,6 +11,10 @@
 
 #include "storage/catalog/catalog.h"
 
+/** As key_tag(), but it reads the key only up to that tag, and does not validate it. The catalog
+ * has done that when it added the series. */
+struct slice catalog_tags_find(struct slice key, const char *name);
+
 /**
  * Get the values that key_tag() finds for these names in the key of a series. They borrow from the
  * view, or from `buffer`, which has CATALOG_KEY_ROOM bytes.

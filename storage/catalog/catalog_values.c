@@ -13,8 +13,8 @@ static uint32_t block_start(const struct catalog_values *values, uint32_t block)
 }
 
 /* False if the bytes of the block are not inside the list. */
-static bool find_block(const struct catalog_values *values, uint32_t block, const uint8_t **ret_at,
-                       const uint8_t **ret_end)
+static inline bool find_block(const struct catalog_values *values, uint32_t block,
+                              const uint8_t **ret_at, const uint8_t **ret_end)
 {
     uint64_t start = block_start(values, block);
     uint64_t end = block + 1 < catalog_values_blocks(values->count, values->shift)
@@ -39,7 +39,8 @@ static inline const uint8_t *get_size(const uint8_t *at, const uint8_t *end, uin
 }
 
 /* Read the first value of a block, which is stored in full. NULL: it is damaged. */
-static const uint8_t *first_of_block(const uint8_t *at, const uint8_t *end, struct slice *ret_value)
+static inline const uint8_t *first_of_block(const uint8_t *at, const uint8_t *end,
+                                            struct slice *ret_value)
 {
     uint64_t size = 0;
 

@@ -30,19 +30,21 @@ struct catalog_young {
     atomic_uint references;
     uint32_t count;
     uint64_t end; /* Position after the last key. */
-    uint64_t *slots[SLOTS_CHUNKS];
-    uint8_t *keys[KEYS_CHUNKS];
     /* Chunks that are allocated. They stay when keys are taken back. */
     uint32_t slot_chunks, key_chunks;
     struct key_index parts[PARTS];
+    /* Only the entries of allocated chunks are initialized. */
+    uint64_t *slots[SLOTS_CHUNKS];
+    uint8_t *keys[KEYS_CHUNKS];
 };
 
 enum err catalog_young_new(struct catalog_young **ret_young)
 {
-    struct catalog_young *young = calloc(1, sizeof *young);
+    struct catalog_young *young = malloc(sizeof *young);
 
     if (young == NULL)
         return err_set(ERR_NO_MEMORY, "catalog");
+    memset(young, 0, offsetof(struct catalog_young, slots));
     atomic_init(&young->references, 1);
     *ret_young = young;
     return ERR_OK;

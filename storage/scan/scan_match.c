@@ -8,6 +8,7 @@
 #include "storage/base/shown_name.h"
 #include "storage/catalog/catalog_match.h"
 #include "storage/catalog/catalog_run.h"
+#include "storage/catalog/catalog_tags.h"
 #include "storage/catalog/catalog_young.h"
 #include "storage/catalog/label_index.h"
 #include "storage/scan/scan_filter.h"
@@ -213,7 +214,6 @@ static enum err satisfies(struct finder *finder, uint32_t id, bool *ret_holds)
 {
     uint32_t count = label_match_count(finder->conditions);
     char room[CATALOG_KEY_ROOM];
-    struct key_parts parts;
     struct slice key;
     enum err err = ERR_OK;
 
@@ -221,10 +221,10 @@ static enum err satisfies(struct finder *finder, uint32_t id, bool *ret_holds)
     if (count == 0)
         return ERR_OK;
     key = catalog_view_key(finder->view, id, room);
-    *ret_holds = key_parse(key.data, key.size, &parts) == 0;
+    *ret_holds = key.size > 0;
     for (uint32_t i = 0; i < count && err == ERR_OK && *ret_holds; i++)
         err = label_match_holds(finder->conditions, i,
-                                key_tag(&parts, label_match_at(finder->conditions, i)->name),
+                                catalog_tags_find(key, label_match_at(finder->conditions, i)->name),
                                 ret_holds);
     return err;
 }

@@ -34,6 +34,18 @@ static void add(struct catalog *catalog, uint32_t number)
     catalog_confirm(catalog);
 }
 
+static bool is_empty(const struct catalog_view *view, uint32_t table, const struct query *query)
+{
+    struct label_match *conditions;
+    uint32_t count = 0;
+    bool empty;
+
+    cr_assert_eq(label_match_new(query->where, query->where_count, &conditions), ERR_OK);
+    empty = catalog_match_is_empty(catalog_view_parts(view, &count)->run, table, conditions);
+    label_match_free(conditions);
+    return empty;
+}
+
 /* The same question to keys in memory, and to the run that is made of them. */
 static void expect_same(const struct catalog_view *keys, const struct catalog_view *run,
                         const struct query *query)
@@ -46,6 +58,7 @@ static void expect_same(const struct catalog_view *keys, const struct catalog_vi
                  query->where[0].name, query->where[0].op, query->where[0].value);
     for (uint32_t i = 0; i < found.count; i++)
         cr_assert_eq(found.ids[i], expected.ids[i]);
+    cr_assert_eq(is_empty(run, found.table, query), expected.count == 0);
     scan_match_fini(&expected);
     scan_match_fini(&found);
 }
