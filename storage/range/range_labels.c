@@ -1,5 +1,7 @@
 #include "storage/range/range_labels.h"
 
+#include <stdlib.h>
+
 #include "storage/base/utf8.h"
 #include "storage/base/varint.h"
 
@@ -23,13 +25,25 @@ size_t range_labels_put_classic(char *name, size_t size, struct slice part, bool
     return size;
 }
 
+static bool is_ascii(struct slice text)
+{
+    uint64_t all = 0, word;
+    size_t at = 0;
+
+    for (; at + sizeof word <= text.size; at += sizeof word) {
+        memcpy(&word, text.data + at, sizeof word);
+        all |= word;
+    }
+    for (; at < text.size; at++)
+        all |= (uint8_t)text.data[at];
+    return (all & UINT64_C(0x8080808080808080)) == 0;
+}
+
 static bool is_utf8(struct slice text)
 {
-    uint8_t all = 0;
-
-    for (size_t at = 0; at < text.size; at++)
-        all |= (uint8_t)text.data[at];
-    for (size_t at = 0, size; all >= 0x80 && at < text.size; at += size) {
+    if (is_ascii(text))
+        return true;
+    for (size_t at = 0, size; at < text.size; at += size) {
         size = utf8_size((const uint8_t *)text.data + at, text.size - at);
         if (size == 0)
             return false;
@@ -156,8 +170,13 @@ static inline struct slice get_text(struct reader *reader, size_t size_max)
 {
     size_t left = reader_left(reader), size = left > 0 ? reader->at[0] : 0;
 
-    if (size >= left || size >= 0x80)
-        return reader_slice(reader, size_max);
+    if (size >= left || size >= 0x80) {
+        struct reader copy = *reader; /* This lets the caller keep its reader in registers. */
+        struct slice text = reader_slice(&copy, size_max);
+
+        *reader = copy;
+        return text;
+    }
     reader->at += 1 + size;
     return (struct slice){(const char *)reader->at - size, size};
 }
@@ -175,6 +194,31 @@ void range_labels_encode(const struct range_labels *labels, struct bytes *out)
     for (uint32_t i = 0; i < labels->count; i++)
         at = put_text(put_text(at, labels->labels[i].name), labels->labels[i].value);
     out->size = (size_t)(at - out->data);
+}
+
+bool range_labels_encode_plain(const char *name, struct slice key, struct bytes *out)
+{
+    struct reader reader = reader_on(key.data, key.size);
+    const uint8_t *tags, *place; /* The label __name__ goes to `place`. */
+
+    if (!is_ascii(key))
+        return false;
+    (void)get_text(&reader, SIZE_MAX); /* The database. */
+    (void)get_text(&reader, SIZE_MAX); /* The table. */
+    for (tags = place = reader.at; reader_left(&reader) > 0;) {
+        int order = compare_names(get_text(&reader, SIZE_MAX), name_label);
+
+        if (order == 0 || get_text(&reader, SIZE_MAX).size == 0)
+            return false;
+        place = order < 0 ? reader.at : place;
+    }
+    if (!reader_done(&reader))
+        return false;
+    bytes_put(out, tags, (size_t)(place - tags));
+    bytes_put_string(out, name_label.data, name_label.size);
+    bytes_put_string(out, name, strlen(name));
+    bytes_put(out, place, (size_t)(reader.at - place));
+    return true;
 }
 
 void range_labels_select(struct slice labels, const char *const *names, uint32_t count,
@@ -212,6 +256,8 @@ bool range_labels_are_valid(struct slice labels)
     return reader_done(&reader) && shortest == labels.size;
 }
 
+/* ---- Sorting ------------------------------------------------------------------------------- */
+
 /* Series that are compared mostly share their first labels, so only the first text with a different
  * byte is decoded on both sides. */
 int range_labels_compare(struct slice left, struct slice right)
@@ -233,4 +279,70 @@ int range_labels_compare(struct slice left, struct slice right)
         text = get_text(&one, SIZE_MAX);
     } while (left.size - reader_left(&one) <= same);
     return slice_compare(text, get_text(&other, SIZE_MAX));
+}
+
+/* Neighbors in a sorted list share most of their labels, which qsort() would compare again and
+ * again. This merge sort remembers how much each item shares with the one before it. Of the next
+ * items of two sorted lists, the one that shares more with the last result comes first. Only if
+ * they share as much are their remaining texts compared. */
+struct sorted {
+    const char *data;
+    uint32_t size;
+    uint32_t shared; /* The bytes of the leading texts that it shares with the previous item. */
+};
+
+/* Compare two items that share `*shared` bytes of texts, and advance that to all they share. */
+static inline int compare_from(struct sorted one, struct sorted other, uint32_t *shared)
+{
+    struct reader left = reader_on(one.data + *shared, one.size - *shared);
+    struct reader right = reader_on(other.data + *shared, other.size - *shared);
+
+    while (reader_left(&left) > 0 && reader_left(&right) > 0) {
+        struct slice own = get_text(&left, SIZE_MAX), others = get_text(&right, SIZE_MAX);
+
+        if (!slice_equal_short(own, others))
+            return slice_compare(own, others);
+        *shared = one.size - (uint32_t)reader_left(&left);
+    }
+    return (reader_left(&left) > 0) - (reader_left(&right) > 0);
+}
+
+/* `scratch` has space for count / 2 items. */
+static void merge_sort(struct sorted *items, uint32_t count, struct sorted *scratch)
+{
+    struct sorted *left = scratch, *left_end = scratch + count / 2;
+    struct sorted *right = items + count / 2, *right_end = items + count;
+
+    if (count < 2)
+        return;
+    merge_sort(items, count / 2, scratch);
+    merge_sort(right, count - count / 2, scratch);
+    memcpy(scratch, items, count / 2 * sizeof *items);
+    while (left < left_end && right < right_end) {
+        bool takes_right = right->shared > left->shared;
+
+        if (right->shared == left->shared) {
+            uint32_t shared = left->shared;
+
+            takes_right = compare_from(*left, *right, &shared) > 0;
+            (takes_right ? left : right)->shared = shared;
+        }
+        *items++ = takes_right ? *right++ : *left++;
+    }
+    memcpy(items, left, (size_t)(left_end - left) * sizeof *items);
+}
+
+bool range_labels_sort(struct slice *labels, uint32_t count)
+{
+    struct sorted *items = reallocarray(NULL, (size_t)count + count / 2 + 1, sizeof *items);
+
+    if (items == NULL)
+        return false;
+    for (uint32_t i = 0; i < count; i++)
+        items[i] = (struct sorted){labels[i].data, (uint32_t)labels[i].size, 0};
+    merge_sort(items, count, items + count);
+    for (uint32_t i = 0; i < count; i++)
+        labels[i] = (struct slice){items[i].data, items[i].size};
+    free(items);
+    return true;
 }

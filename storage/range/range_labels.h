@@ -44,6 +44,9 @@ void range_labels_keep(struct range_labels *labels, const char *const *names, ui
 
 /** Append all labels, encoded. */
 void range_labels_encode(const struct range_labels *labels, struct bytes *out);
+/** Most series keys hold their tags exactly as labels are encoded. If this one does, append what
+ * range_labels_of() without `classic` and range_labels_encode() would. Otherwise return false. */
+bool range_labels_encode_plain(const char *name, struct slice key, struct bytes *out);
 /** Append the encoded labels that have one of the names. With `without`, append all other labels
  * instead, but never __name__. */
 void range_labels_select(struct slice labels, const char *const *names, uint32_t count,
@@ -52,5 +55,7 @@ void range_labels_select(struct slice labels, const char *const *names, uint32_t
 bool range_labels_are_valid(struct slice labels);
 /** Compare encoded labels in the order of Prometheus: label by label, names before values. */
 int range_labels_compare(struct slice left, struct slice right);
+/** Sort valid encoded labels in that order. False: there is no memory, and nothing has changed. */
+bool range_labels_sort(struct slice *labels, uint32_t count);
 
 #endif

@@ -45,13 +45,14 @@ struct evaluation {
     struct range_fold *fold; /* Owned. NULL: series are not aggregated. */
     uint32_t id;             /* The series in the streams; CATALOG_NONE before the first. */
     uint64_t steps_done;
-    struct range_labels labels;
-    struct bytes encoded; /* The encoded form of `labels`. */
+    struct bytes encoded; /* The labels of that series. */
 
     struct columns batch;
     uint64_t bytes; /* The size of all batches so far. */
     scan_batch_cb take;
     void *arg;
+
+    struct range_labels labels; /* A large buffer, which is not initialized. */
 };
 
 static enum err allow(struct range_memory *memory, uint64_t bytes, const char *what)
@@ -102,6 +103,12 @@ static enum err put_row(void *arg, struct slice labels, const double *planes)
 
 /* ---- Series -------------------------------------------------------------------------------- */
 
+static enum err take_encoded(const struct evaluation *own, struct slice *ret_labels)
+{
+    *ret_labels = (struct slice){(const char *)own->encoded.data, own->encoded.size};
+    return own->encoded.failed ? err_set(ERR_NO_MEMORY, "scan: no memory for labels") : ERR_OK;
+}
+
 static enum err find_labels(struct evaluation *own, const char *name, struct slice *ret_labels)
 {
     const struct query *query = own->regions.query;
@@ -114,16 +121,17 @@ static enum err find_labels(struct evaluation *own, const char *name, struct sli
     if (only_group && query->group_count == 0 && !query->but)
         return ERR_OK; /* There is one group. */
     key = catalog_view_key(own->regions.decode.snapshot->series, own->id, buffer);
+    bytes_clear(&own->encoded);
+    if (!only_group && !query->range.classic && range_labels_encode_plain(name, key, &own->encoded))
+        return take_encoded(own, ret_labels);
     if (key_parse(key.data, key.size, &parts) != 0)
         return err_set(ERR_CORRUPT, "series %" PRIu32 " has no canonical key", own->id);
     range_labels_of(name, parts.tags, (uint32_t)parts.tag_count, query->range.classic,
                     &own->labels);
     if (only_group)
         range_labels_keep(&own->labels, query->group_by, query->group_count, query->but);
-    bytes_clear(&own->encoded);
     range_labels_encode(&own->labels, &own->encoded);
-    *ret_labels = (struct slice){(const char *)own->encoded.data, own->encoded.size};
-    return own->encoded.failed ? err_set(ERR_NO_MEMORY, "scan: no memory for labels") : ERR_OK;
+    return take_encoded(own, ret_labels);
 }
 
 static enum err end_metric(struct evaluation *own, struct metric *metric)
@@ -537,10 +545,11 @@ enum err scan_range(const struct snapshot *snapshot, const struct query *query,
                     const struct scan_limits *limits, scan_batch_cb take, void *arg)
 {
     enum err err = check(&query->range);
-    struct evaluation *own = err == ERR_OK ? calloc(1, sizeof *own) : NULL;
+    struct evaluation *own = err == ERR_OK ? malloc(sizeof *own) : NULL;
 
     if (own == NULL)
         return err != ERR_OK ? err : err_set(ERR_NO_MEMORY, "scan: no memory for a range query");
+    memset(own, 0, offsetof(struct evaluation, labels));
     own->take = take;
     own->arg = arg;
     err = list_newest(own, snapshot, query, limits);

@@ -4,41 +4,59 @@
 #include "storage/text/number_text.h"
 #include "storage/text/quoted_text.h"
 
-/* Copy a text in quotes, followed by `after`. Sets *escapes if it is not printable ASCII that JSON
- * takes as it is. */
-static inline char *put_plain(char *at, struct slice text, char after, bool *escapes)
+enum { STRIDE = 16 }; /* The bytes that are copied or checked at once. */
+
+/* Move the first text of encoded labels to `at`, in quotes and followed by `after`. */
+static inline char *put_quoted(char *at, struct slice *labels, char after)
 {
-    bool is_plain = true;
+    struct slice text = promql_labels_take(labels);
 
     *at++ = '"';
-    for (size_t i = 0; i < text.size; i++) {
-        char sign = text.data[i];
-
-        is_plain &= ((uint8_t)(sign - ' ') <= '~' - ' ') & (sign != '"') & (sign != '\\');
-        *at++ = sign;
-    }
+    if (text.size <= STRIDE && text.size + labels->size >= STRIDE)
+        memcpy(at, text.data, STRIDE); /* A copy of a constant size needs no call. */
+    else
+        memcpy(at, text.data, text.size);
+    at += text.size;
     *at++ = '"';
     *at++ = after;
-    *escapes |= !is_plain;
     return at;
+}
+
+/* Count the bytes that are not printable ASCII, or that JSON escapes. This pads the text to a
+ * multiple of STRIDE, so that the compiler can use SIMD. */
+static size_t count_special(char *text, char *end)
+{
+    size_t count = 0;
+
+    memset(end, ' ', STRIDE);
+    for (; text < end; text += STRIDE) {
+        uint8_t some = 0;
+
+        for (size_t i = 0; i < STRIDE; i++)
+            some = (uint8_t)(some + (((uint8_t)(text[i] - ' ') > '~' - ' ') | (text[i] == '"') |
+                                     (text[i] == '\\')));
+        count += some;
+    }
+    return count;
 }
 
 /* Write labels that need no escapes, in one piece. Returns false for any others. */
 static bool put_plain_labels(struct bytes *out, struct slice labels)
 {
-    size_t before = out->size;
+    size_t before = out->size, quotes = 0;
     /* A text has at least two bytes with its size, and gains at most two. */
-    char *at = labels.size > 0 ? (char *)bytes_add(out, 2 * labels.size + 1) : NULL;
-    bool escapes = false;
+    char *start = labels.size > 0 ? (char *)bytes_add(out, 2 * labels.size + 1 + STRIDE) : NULL;
+    char *at = start;
+    bool is_plain;
 
     if (at == NULL)
         return false;
-    *at++ = '{';
-    for (struct tag label; promql_labels_next(&labels, &label);)
-        at = put_plain(put_plain(at, label.name, ':', &escapes), label.value, ',', &escapes);
+    for (*at++ = '{'; labels.size > 0; quotes += 4)
+        at = put_quoted(put_quoted(at, &labels, ':'), &labels, ',');
     at[-1] = '}';
-    out->size = escapes ? before : (size_t)(at - (char *)out->data);
-    return !escapes;
+    is_plain = count_special(start, at) == quotes;
+    out->size = before + (is_plain ? (size_t)(at - start) : 0);
+    return is_plain;
 }
 
 void promql_json_labels(struct bytes *out, struct slice labels)

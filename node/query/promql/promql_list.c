@@ -64,7 +64,7 @@ struct list_job {
     struct promql_list list;
     struct work work;
     bool pages; /* The lists of the fields have exceeded a limit, so series come in pages. */
-    struct range_labels labels;
+    struct range_labels labels; /* A large buffer, which is not initialized. */
     char selectors[];
 };
 
@@ -508,7 +508,8 @@ static void begin_response(struct list_job *self, struct bytes *out)
         scratch = malloc((texts->count / 2 + 1) * sizeof *scratch);
     if (scratch != NULL)
         (void)list_text_sort(texts->keys, texts->count, false, scratch);
-    else if (sorted < texts->count)
+    else if (sorted < texts->count && (self->list.kind != PROMQL_LIST_SERIES ||
+                                       !range_labels_sort(texts->keys, texts->count)))
         qsort(texts->keys, texts->count, sizeof *texts->keys, compare);
     free(scratch);
     bytes_put_text(out, self->list.kind == PROMQL_LIST_METADATA ? PROMQL_JSON_START "{"
@@ -607,19 +608,18 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
     return err == ERR_OK ? ERR_OK : fail(job, env, err);
 }
 
-/* Until it queries the shards, the job is brief, unless it lists series or has several selectors, a
- * long one, or a regular expression. */
+/* The job is brief while it holds little, unless it reads samples or has several selectors, a long
+ * one, or a regular expression. */
 static bool is_brief(const struct job *job)
 {
     const struct list_job *self = (const struct list_job *)job;
+    const struct work *work = &self->work;
     struct slice selectors = self->list.selectors;
 
-    return self->list.kind != PROMQL_LIST_SERIES && selectors.size <= BRIEF_BYTES &&
-           count_selectors(selectors) <= 1 &&
+    return selectors.size <= BRIEF_BYTES && count_selectors(selectors) <= 1 &&
            memchr(self->selectors, '~', selectors.size) == NULL &&
-           (self->work.state == PARSING ||
-            (self->work.state == COLLECTING && self->work.strategy != FROM_SERIES &&
-             !self->work.finder.listed));
+           (work->state == PARSING || (work->state != PAUSING && work->strategy != FROM_SERIES &&
+                                       work->spellings.memory->used <= JOB_BRIEF_BYTES));
 }
 
 static void free_job(struct job *job, struct job_env *env)
@@ -638,9 +638,10 @@ enum err promql_list_new(const struct promql_list *list, uint64_t *ret_bytes, st
         return err_set(ERR_INVALID,
                        "more than %d match[] parameters: combine names, as in {__name__=~\"a|b\"}",
                        PROMQL_LIST_SELECTORS_MAX);
-    self = calloc(1, sizeof *self + list->selectors.size);
+    self = malloc(sizeof *self + list->selectors.size);
     if (self == NULL)
         return err_set(ERR_NO_MEMORY, "no memory for a query");
+    memset(self, 0, offsetof(struct list_job, labels));
     self->job = (struct job){.step = step, .free = free_job, .fail = fail, .is_brief = is_brief};
     self->list = *list;
     self->list.scope.both_names = lists_names(list);
