@@ -35,7 +35,8 @@ struct pattern {
     char what[SHOWN_MAX + 1];
     enum pattern_kind kind;
     bool captures;
-    /* With neither `re2` nor `pcre`, the pattern is the set `words`. */
+    bool matches_all;
+    /* With neither `re2` nor `pcre`, the pattern matches all or is the set `words`. */
     struct block_arena arena; /* The memory of `words`. */
     struct key_map words;
     struct pattern_re2 *re2;
@@ -105,11 +106,17 @@ static bool is_list(struct slice text, enum pattern_kind kind, struct slice *ret
     return true;
 }
 
-bool pattern_is_set(struct slice text, enum pattern_kind kind)
+/* This is how dashboards select all tables, or all values of a variable. */
+static bool matches_all(struct slice text)
+{
+    return slice_is(text, ".*");
+}
+
+bool pattern_is_trivial(struct slice text, enum pattern_kind kind)
 {
     struct slice list;
 
-    return is_list(text, kind, &list);
+    return matches_all(text) || is_list(text, kind, &list);
 }
 
 static bool has_word(const struct pattern *pattern, struct slice word)
@@ -271,7 +278,7 @@ static enum err create(struct slice text, enum pattern_kind kind, bool captures,
 {
     struct pattern *pattern;
     struct slice list;
-    enum err err;
+    enum err err = ERR_OK;
 
     if (text.size > pattern_text_max())
         return err_set(
@@ -286,6 +293,8 @@ static enum err create(struct slice text, enum pattern_kind kind, bool captures,
     pattern->captures = captures;
     if (captures)
         err = compile_re2(pattern, text);
+    else if (matches_all(text))
+        pattern->matches_all = true;
     else
         err = is_list(text, kind, &list) ? make_set(pattern, list) : compile(pattern, text);
     if (err != ERR_OK) {
@@ -347,7 +356,7 @@ static enum err test_set(struct pattern *pattern, struct slice value, bool *ret_
 {
     struct slice repaired;
 
-    *ret_fits = has_word(pattern, value);
+    *ret_fits = pattern->matches_all || has_word(pattern, value);
     if (*ret_fits || pattern->kind != PATTERN_ANYWHERE)
         return ERR_OK;
     repaired = repair(pattern, value);

@@ -7,6 +7,7 @@
  *
  * The first engine that takes a pattern matches it:
  *
+ *     none     .*, which matches every value
  *     a set    a list of plain words that must be the whole value, such as ^(a|b\.c)$
  *     RE2      Go's syntax; in time linear in the size of the value
  *     PCRE2    Perl's syntax, such as look-around; it backtracks, up to a limit (pattern_pcre.h)
@@ -50,8 +51,8 @@ MUST_CHECK enum err pattern_new_capturing(struct slice text, const char *what,
                                           struct pattern **ret_pattern);
 void pattern_free(struct pattern *pattern); /* NULL is allowed. */
 
-/** Whether `text` is a set, which compiles in time linear in its size. */
-bool pattern_is_set(struct slice text, enum pattern_kind kind);
+/** Whether `text` is .* or a set, which compile in time linear in their size. */
+bool pattern_is_trivial(struct slice text, enum pattern_kind kind);
 
 /** Whether the pattern matches a value. ERR_LIMIT: it takes too much work; ERR_NO_MEMORY. */
 MUST_CHECK enum err pattern_test(struct pattern *pattern, struct slice value, bool *ret_fits);

@@ -307,21 +307,48 @@ void query_requests_end(struct query_requests *requests)
 
 /* ---- Decoding ------------------------------------------------------------------------------ */
 
+static void read_shape(const struct buf *batch, uint64_t *ret_columns, uint64_t *ret_rows)
+{
+    struct reader head = reader_on(batch->bytes, batch->size);
+
+    (void)reader_u8(&head);
+    *ret_columns = (uint32_t)reader_varint(&head);
+    *ret_rows = (uint32_t)reader_varint(&head);
+}
+
+/* Batches are compressed, so a few bytes can stand for many cells. */
+bool query_requests_are_small(const struct query_requests *requests)
+{
+    enum { BYTES_MAX = 8192, CELLS_MAX = 2048 };
+    uint64_t cells = 0, columns, rows;
+
+    if (requests->encoded > BYTES_MAX)
+        return false;
+    for (uint32_t i = 0; i < requests->count; i++) {
+        const struct request_state *own = &requests->each[i];
+
+        for (size_t at = 0; at < own->batches.size; at += sizeof(struct buf *)) {
+            read_shape(batch_at(own, at), &columns, &rows);
+            cells += columns * rows;
+            if (cells > CELLS_MAX)
+                return false;
+        }
+    }
+    return true;
+}
+
 /* Append a batch to the result. The account must be charged before memory is allocated, so this
  * first charges an estimate from the batch's header: its cells, its strings, and the growth of the
  * result's arrays. It then corrects the charge. */
 static enum err decode_batch(struct request_state *own, const struct buf *batch)
 {
     struct columns *all = &own->request->columns, part = {0};
-    struct reader head = reader_on(batch->bytes, batch->size);
     uint64_t count, rows, bytes, capacity = all->capacity;
     /* A series without tags is a row without columns. */
     bool is_first = all->count == 0 && all->rows == 0;
     enum err err;
 
-    (void)reader_u8(&head);
-    count = reader_varint(&head);
-    rows = (uint32_t)reader_varint(&head);
+    read_shape(batch, &count, &rows);
     while (capacity > 0 && capacity < all->rows + rows)
         capacity *= 2;
     bytes = (count * rows + all->count * (capacity - all->capacity)) * CELL_BYTES + batch->size;

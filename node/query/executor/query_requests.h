@@ -46,6 +46,8 @@ MUST_CHECK enum err query_requests_begin(struct query_requests *requests);
 /** Send the requests that have no result yet, a few at a time. done() may be called before this
  * returns. */
 void query_requests_send(struct query_requests *requests);
+/** Whether the results are so small that decoding them is a brief step. */
+bool query_requests_are_small(const struct query_requests *requests);
 /** Give the job its results, or return the failure. Call it after done(), on any thread. After
  * ERR_BUSY, query_requests_send() may repeat the requests that failed. */
 MUST_CHECK enum err query_requests_decode(struct query_requests *requests);

@@ -244,7 +244,10 @@ static void run_step(struct pool_job *step)
         err = too_long(task);
     if (err != ERR_OK && job->fail != NULL)
         err = job->fail(job, &task->env, err);
-    if (err == ERR_OK)
+    /* The job can tell only now how much work its decoded results are. */
+    if (err == ERR_OK && task->on_worker && !job_is_brief(job))
+        task->needs = JOB_MORE;
+    else if (err == ERR_OK)
         err = step_a_while(task);
     if (err == ERR_TIMEOUT && clk_now_ns() >= task->env.deadline_ns) /* From within the step. */
         err = too_long(task);
@@ -266,11 +269,11 @@ static void run_brief_steps(uv_idle_t *stepper)
     (void)uv_idle_stop(stepper);
 }
 
-/* Errors, rows that need decoding and the later pieces of a long response are left to the pool. */
+/* Errors, large results and the later pieces of a long response are left to the pool. */
 static bool is_brief(const struct query_task *task)
 {
     return task->error.code == ERR_OK && task->requests.failure.code == ERR_OK &&
-           task->requests.encoded == 0 && task->env.taken == 0 &&
+           task->env.taken == 0 && query_requests_are_small(&task->requests) &&
            (task->lookup.tables == NULL || table_list_is_small(task->lookup.tables)) &&
            job_is_brief(task->with.job);
 }

@@ -463,7 +463,7 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
 }
 
 /* The parser compiles patterns, which stand between slashes or come from a parameter. That is quick
- * only for sets such as /^(a|b)$/, which is how Grafana writes the values of a variable. */
+ * only for .* and for sets such as /^(a|b)$/, which is how Grafana writes a variable's values. */
 static bool is_quick_to_parse(const struct influxql_request *request)
 {
     struct slice text = request->text;
@@ -475,7 +475,7 @@ static bool is_quick_to_parse(const struct influxql_request *request)
         if (text.data[at] != '/')
             continue;
         if (start > 0 &&
-            !pattern_is_set((struct slice){text.data + start, at - start}, PATTERN_ANYWHERE))
+            !pattern_is_trivial((struct slice){text.data + start, at - start}, PATTERN_ANYWHERE))
             return false;
         start = start > 0 ? 0 : at + 1;
     }

@@ -1,5 +1,6 @@
 """Small queries stay on the workers, and anything that may take long leaves them. The tests count thread hops."""
 import concurrent.futures
+import json
 
 import pytest
 
@@ -39,6 +40,40 @@ def expect_hops(site, q, *expected):
 @pytest.mark.parametrize("condition", ["= 's7'", "=~ /^s7$/"])
 def test_a_panel_takes_one_scan_and_no_query_thread(site, condition):
     expect_hops(site, PANEL.replace("= 's7'", condition), list(range(7000, 7000 + ROWS)), 0, 1)
+
+
+@pytest.fixture(scope="module")
+def home(site):
+    site.nodes[0].write("/write?db=home", "".join(f"{table},id=s{number} v={number} 0\n"
+                                                  for number, table in enumerate("abcd")))
+    return site.nodes[0]
+
+
+@pytest.mark.parametrize("path, expected", [
+    ("/query?db=home&q=SELECT+sum(v)+FROM+/.*/+WHERE+id='s2'",
+     {"results": [{"statement_id": 0, "series": [
+         {"name": "c", "columns": ["time", "sum"], "values": [["1970-01-01T00:00:00Z", 2]]}]}]}),
+    ("/prometheus/home/api/v1/label/id/values?match[]=b_v&start=0&end=1", {"status": "success", "data": ["s1"]}),
+    ("/prometheus/home/api/v1/series?match[]=b_v&start=0&end=1",
+     {"status": "success", "data": [{"__name__": "b_v", "id": "s1"}]}),
+], ids=["any table", "label values", "series"])
+def test_a_short_list_takes_no_query_thread(home, path, expected):
+    def steps():
+        before = home.metric("millrace_query_thread_steps_total")
+        status, body = home.get(path, home.http)
+        assert (status, json.loads(body)) == (200, expected)
+        return home.metric("millrace_query_thread_steps_total") - before
+
+    wait_until(lambda: steps() == 0, "it takes a query thread")
+
+
+def test_a_long_list_takes_a_query_thread(site):
+    node = site.nodes[0]
+    node.write("/write?db=fleet", "".join(f"t,id=s{number} v=1 0\n" for number in range(3000)))
+    before = node.metric("millrace_query_thread_steps_total")
+    _, body = node.get("/prometheus/fleet/api/v1/label/id/values?match[]=t_v&start=0&end=1", node.http)
+    assert len(json.loads(body)["data"]) == 3000
+    assert node.metric("millrace_query_thread_steps_total") > before
 
 
 def test_a_series_that_appears_in_another_shard_is_found_at_once(site):

@@ -194,6 +194,11 @@ bool influxql_needs_fresh_schema(const struct influxql_job *with)
 
 /* ---- Time to plan -------------------------------------------------------------------------- */
 
+static bool is_trivial(const struct influxql_expr *pattern)
+{
+    return pattern_is_trivial(slice_from_text(pattern->text), PATTERN_ANYWHERE);
+}
+
 /* `parent` is the expression that has these operands, or NULL. */
 static bool is_simple(const struct influxql_expr *expr, const struct influxql_expr *parent)
 {
@@ -203,8 +208,7 @@ static bool is_simple(const struct influxql_expr *expr, const struct influxql_ex
                                          influxql_tree_is_op(parent, INFLUXQL_NOT_MATCHES));
 
     for (; expr != NULL; expr = expr->next) {
-        if (expr->kind == INFLUXQL_PATTERN &&
-            !(is_matched && pattern_is_set(slice_from_text(expr->text), PATTERN_ANYWHERE)))
+        if (expr->kind == INFLUXQL_PATTERN && !(is_matched && is_trivial(expr)))
             return false;
         if (expr->kind == INFLUXQL_WILDCARD ||
             (is_argument && expr->kind == INFLUXQL_INTEGER && expr->integer > COUNT_MAX) ||
@@ -221,7 +225,7 @@ bool influxql_needs_little(const struct influxql_statement *statement)
     if (statement->kind != INFLUXQL_SELECT || select->zone != NULL || select->into != NULL)
         return false;
     for (const struct influxql_source *at = select->sources; at != NULL; at = at->next) {
-        if (at->subquery != NULL || at->table->kind != INFLUXQL_NAME)
+        if (at->subquery != NULL || (at->table->kind != INFLUXQL_NAME && !is_trivial(at->table)))
             return false;
     }
     return is_simple(select->fields, NULL) && is_simple(select->where, NULL) &&

@@ -22,7 +22,7 @@ MUST_CHECK enum err influxql_needs_tables(const struct influxql_statement *state
 bool influxql_needs_fresh_schema(const struct influxql_job *with);
 /** Whether a statement, whose text must be short, is a SELECT that can be planned in brief steps
  * (job.h). It must have no INTO, subquery, time zone or wildcard, no large count as an argument,
- * and no pattern other than a set of words in a condition. */
+ * and no pattern other than .* or a set of words, in FROM or in a condition. */
 bool influxql_needs_little(const struct influxql_statement *statement);
 
 /** Whether FROM has a regular expression, for which only a fresh schema has all tables. */

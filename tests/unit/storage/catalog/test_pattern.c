@@ -89,16 +89,28 @@ Test(pattern, groups_capture_by_number_and_by_name)
     cr_expect_eq(pattern_new_capturing(slice_from_text("(?=a)"), "t", &pattern), ERR_INVALID);
 }
 
-Test(pattern, only_anchored_lists_of_words_are_sets)
+Test(pattern, only_anchored_lists_of_words_and_dot_star_are_trivial)
 {
-    static const char *const sets[] = {"^a$", "^(a|b\\.c)$", "^$"};
-    static const char *const others[] = {"", "a", "^a", "^a+$", "^a|b$", "^(\\d)$", "^a\\$"};
+    static const char *const sets[] = {"^a$", "^(a|b\\.c)$", "^$", ".*"};
+    static const char *const others[] = {"",      "a",       "^a",    "^a+$",
+                                         "^a|b$", "^(\\d)$", "^a\\$", "^.*$"};
 
     for (size_t i = 0; i < sizeof sets / sizeof *sets; i++)
-        cr_expect(pattern_is_set(slice_from_text(sets[i]), PATTERN_ANYWHERE), "%s", sets[i]);
+        cr_expect(pattern_is_trivial(slice_from_text(sets[i]), PATTERN_ANYWHERE), "%s", sets[i]);
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
-        cr_expect_not(pattern_is_set(slice_from_text(others[i]), PATTERN_ANYWHERE), "%s",
+        cr_expect_not(pattern_is_trivial(slice_from_text(others[i]), PATTERN_ANYWHERE), "%s",
                       others[i]);
+}
+
+Test(pattern, dot_star_matches_what_the_engine_matches_for_it)
+{
+    static const char *const values[] = {"", "a", "\n", "a\nb", "\xff", "\xc3\xa4"};
+
+    for (size_t i = 0; i < sizeof values / sizeof *values; i++) {
+        for (enum pattern_kind kind = PATTERN_WHOLE; kind <= PATTERN_ANYWHERE; kind++)
+            cr_expect_eq(matches(".*", kind, values[i]), matches(".*.*", kind, values[i]), "%zu",
+                         i);
+    }
 }
 
 Test(pattern, has_the_syntax_and_the_meaning_of_go)

@@ -80,7 +80,7 @@ Test(payload_batch, any_values_make_a_set_of_plain_words)
         cr_assert(join(topics[i], 0));
     cr_assert_eq(payload_batch_query(batch, &query), ERR_OK);
     text = slice_from_text(query.where->value);
-    cr_assert(query.where->op == QUERY_MATCHES && pattern_is_set(text, PATTERN_WHOLE));
+    cr_assert(query.where->op == QUERY_MATCHES && pattern_is_trivial(text, PATTERN_WHOLE));
     cr_assert_eq(pattern_new(text, PATTERN_WHOLE, "topic", &pattern), ERR_OK);
     for (size_t i = 0; i < sizeof topics / sizeof *topics; i++)
         cr_assert(pattern_test(pattern, slice_from_text(topics[i]), &fits) == ERR_OK && fits);
