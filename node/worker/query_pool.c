@@ -12,6 +12,9 @@
 
 enum { QUERY_QUEUES = QUERY_QUEUE_EXPRESS + 1 }; /* Those that have threads of their own. */
 
+/* Waking the worker costs a tenth of this much CPU time, or more. */
+enum { BRIEF_SCAN_NS = 500 * 1000 };
+
 /* Jobs are linked through `work.data`, which libuv leaves to its user. */
 struct list {
     struct pool_job *first, *last;
@@ -35,7 +38,8 @@ struct worker_state {
     struct list finished; /* Under the lock. */
     int64_t spent_ns;     /* Under the lock: the CPU time of the finished jobs. */
     /* Only the worker uses these: */
-    uint32_t jobs; /* The number of jobs that are not collected yet. */
+    uint32_t jobs;              /* The number of jobs that are not collected yet. */
+    struct pool_job *last_scan; /* The latest of them in the queue for scans, or NULL. */
     struct cpu_pace pace;
     struct cpu_pace_clocks seen; /* The clocks at the last tick; zeroed if they were not read. */
 };
@@ -122,6 +126,15 @@ static struct pool_job *wait_for_job(struct server *server)
     return job;
 }
 
+/* Under the lock: whether the next job scans another shard for the same worker and query. */
+static bool is_followed(const struct queue *queue, const struct pool_job *job)
+{
+    const struct pool_job *next = queue->jobs.first;
+
+    return queue == &queue->pool->queues[QUERY_QUEUE_SCANS] && next != NULL &&
+           next->worker == job->worker && job->signature != 0 && next->signature == job->signature;
+}
+
 static void serve(void *arg)
 {
     struct server *server = arg;
@@ -133,6 +146,7 @@ static void serve(void *arg)
     for (int64_t before_ns = 0, after_ns; (job = wait_for_job(server)) != NULL;
          before_ns = after_ns) {
         struct worker *worker = job->worker;
+        bool leaves_wakeup; /* The query needs the next job too, so one wakeup serves both. */
 
         if (queue == &pool->queues[QUERY_QUEUE_SCANS] && memory_pressure() != MEMORY_AMPLE)
             turnstile_enter();
@@ -143,8 +157,10 @@ static void serve(void *arg)
         server->job = NULL;
         list_put(&state_of(worker)->finished, job);
         state_of(worker)->spent_ns += after_ns - before_ns;
+        leaves_wakeup = after_ns - before_ns < BRIEF_SCAN_NS && is_followed(queue, job);
         (void)pthread_mutex_unlock(&pool->lock);
-        wakeup_send(&worker->bell); /* The handle stays open until the pool has stopped. */
+        if (!leaves_wakeup)
+            wakeup_send(&worker->bell); /* The handle stays open until the pool has stopped. */
     }
 }
 
@@ -204,6 +220,8 @@ void query_pool_run(struct worker *worker, enum query_queue queue, struct pool_j
     job->worker = worker;
     worker->pool_jobs++;
     state_of(worker)->jobs++;
+    if (queue == QUERY_QUEUE_SCANS)
+        state_of(worker)->last_scan = job;
     (void)pthread_mutex_lock(&pool->lock);
     if (queue == QUERY_QUEUE_SHORT_STEPS) {
         list_put(&pool->short_steps, job);
@@ -214,6 +232,14 @@ void query_pool_run(struct worker *worker, enum query_queue queue, struct pool_j
     }
     (void)pthread_mutex_unlock(&pool->lock);
     wake(woken);
+}
+
+const struct pool_job *query_pool_scan_to_follow(const struct worker *worker)
+{
+    const struct worker_state *state = state_of(worker);
+    bool has_credit = state->pace.busy_ticks == 0 || state->pace.credit_ns > CPU_PACE_FULL_NS / 2;
+
+    return has_credit && memory_pressure() == MEMORY_AMPLE ? state->last_scan : NULL;
 }
 
 bool query_pool_waits_for_others(const struct worker *worker, uint32_t signature)
@@ -269,6 +295,8 @@ void query_pool_collect(struct worker *worker)
     worker_state->spent_ns = 0;
     (void)pthread_mutex_unlock(&pool->lock);
     while ((job = list_take(&finished)) != NULL) {
+        if (job == worker_state->last_scan)
+            worker_state->last_scan = NULL;
         worker_state->jobs--;
         worker->pool_jobs--;
         job->done(job);

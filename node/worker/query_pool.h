@@ -10,6 +10,9 @@
  * known to be short therefore have a fourth queue, without threads of its own. They run on a thread
  * for steps if one is idle, and otherwise on the express thread (ADR 129).
  *
+ * The scans of a small query take less time than waking a thread for each. So those of one query
+ * may queue together, and a brief one leaves it to the next to wake the worker.
+ *
  * Memory   Scans and seals share a budget. They run concurrently only while memory is ample;
  *          otherwise a scan has to pass the pool's turnstile.
  * Thread   That of the given worker. The main thread starts and stops the pool.
@@ -42,6 +45,9 @@ void query_pool_run_here(struct worker *worker, struct pool_job *job);
 /** After the worker was woken: call done() of the jobs that have finished. */
 void query_pool_collect(struct worker *worker);
 
+/** The worker's latest scan, if it is not done yet and further scans of its query may queue behind
+ * it. Those cannot be paused and hold snapshots, so this is NULL while credit or memory is low. */
+const struct pool_job *query_pool_scan_to_follow(const struct worker *worker);
 /** Whether a new scan would have to wait for a thread, and none of the jobs before it has this
  * signature. It may then be much shorter than they are. */
 bool query_pool_waits_for_others(const struct worker *worker, uint32_t signature);

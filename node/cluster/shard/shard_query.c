@@ -426,14 +426,21 @@ static bool waits_for_index(const struct scan_task *task)
     return true;
 }
 
+static bool is_same_query(const struct scan_task *task, const struct pool_job *job)
+{
+    return job != NULL && job->run == scan_in_pool &&
+           CONTAINER_OF(job, const struct scan_task, job)->request->query == task->request->query;
+}
+
 /* Take the first scan that can start off the queue, and set its `is_express`. NULL: there is none.
  * A scan that may be express waits for that thread, rather than behind another worker's scan. */
 static struct scan_task *next_scan(struct worker *worker)
 {
     bool has_room = worker->scans_running < worker->node->options.pool_threads;
+    const struct pool_job *ahead = query_pool_scan_to_follow(worker);
     bool pauses = query_pool_pauses(worker);
 
-    if (!has_room && worker->has_express_scan)
+    if (!has_room && ahead == NULL && worker->has_express_scan)
         return NULL;
     for (struct scan_task **at = &worker->scans; *at != NULL; at = &(*at)->next) {
         struct scan_task *task = *at;
@@ -441,7 +448,8 @@ static struct scan_task *next_scan(struct worker *worker)
         if ((pauses && task->ids.size == 0) || waits_for_index(task))
             continue;
         task->is_express = may_be_express(task);
-        if (task->is_express ? worker->has_express_scan : !has_room || waits_for_memory(task))
+        if (task->is_express ? worker->has_express_scan
+                             : !(has_room || is_same_query(task, ahead)) || waits_for_memory(task))
             continue;
         *at = task->next;
         if (*at == NULL)
@@ -485,8 +493,8 @@ static void scan_finished(struct pool_job *job)
     run_scans(worker);
 }
 
-/* Each worker has at most as many scans in the pool as there are threads for them. The others
- * wait here, where they hold no snapshot. */
+/* Each worker has at most as many scans in the pool as there are threads for them, apart from
+ * further shards of the latest query. The others wait here, where they hold no snapshot. */
 static void run_scans(struct worker *worker)
 {
     drop_canceled(worker);

@@ -134,3 +134,44 @@ Test(query_pool, short_steps_do_not_starve_a_long_one)
     finish(&small);
     finish(&scan);
 }
+
+static void submit_scan(struct held_job *held, uint32_t signature)
+{
+    *held = (struct held_job){.job = {.run = run, .done = done, .signature = signature}};
+    cr_assert_eq(sem_init(&held->begun, 0, 0), 0);
+    cr_assert_eq(sem_init(&held->released, 0, 0), 0);
+    query_pool_run(&worker, QUERY_QUEUE_SCANS, &held->job);
+}
+
+Test(query_pool, the_last_scan_of_a_query_wakes_the_worker_for_all)
+{
+    unsigned shared = 0;
+
+    for (unsigned round = 0; round < 50; round++) {
+        struct held_job first, second;
+
+        submit_scan(&first, 7);
+        submit_scan(&second, 7);
+        cr_assert_eq(query_pool_scan_to_follow(&worker), &second.job);
+        cr_assert_eq(sem_post(&first.released), 0);
+        wait_for(&second.begun);
+        (void)uv_run(&worker.loop, UV_RUN_NOWAIT);
+        shared += !first.is_done; /* On a slow machine, some of the scans are not brief. */
+        finish(&second);
+        cr_assert(first.is_done);
+        cr_assert_null(query_pool_scan_to_follow(&worker));
+    }
+    cr_assert_gt(shared, 0);
+}
+
+Test(query_pool, a_scan_does_not_wait_for_the_next_job_of_another_query)
+{
+    for (uint32_t signature = 0; signature < 50; signature++) {
+        struct held_job first, other;
+
+        submit_scan(&first, signature);
+        submit_scan(&other, 2 * signature);
+        finish(&first);
+        finish(&other);
+    }
+}

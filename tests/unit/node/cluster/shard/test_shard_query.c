@@ -25,6 +25,13 @@ enum { THREADS = 2, JOBS_MAX = 16, ROWS = 5 };
 static struct pool_job *jobs[JOBS_MAX]; /* In the pool. */
 static struct pool_job *express;
 static unsigned job_count, suspects;
+static bool has_credit; /* Further scans of a query may queue in the pool. */
+
+const struct pool_job *query_pool_scan_to_follow(const struct worker *of)
+{
+    (void)of;
+    return has_credit && job_count > 0 ? jobs[job_count - 1] : NULL;
+}
 
 bool query_pool_waits_for_others(const struct worker *of, uint32_t signature)
 {
@@ -363,6 +370,21 @@ static void send_other(const struct query *other)
     request->route.done = done;
     request->query = other;
     shard_query(&shard, request);
+}
+
+Test(shard_query, only_scans_of_the_same_query_queue_together_in_the_pool)
+{
+    struct query other = query;
+
+    has_credit = true;
+    for (int i = 0; i < THREADS + 2; i++)
+        (void)ask();
+    cr_assert_eq(job_count, THREADS + 2);
+    send_other(&other);
+    cr_assert_eq(job_count, THREADS + 2);
+    run_all();
+    cr_assert_eq(done_count, THREADS + 3);
+    cr_assert_eq(last_rows, ROWS);
 }
 
 Test(shard_query, a_short_scan_passes_those_of_another_query)
