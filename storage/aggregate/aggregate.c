@@ -240,6 +240,17 @@ enum err aggregate_rows(struct aggregate *aggregate, uint32_t group, uint32_t st
     return ERR_OK;
 }
 
+/* As window_end(), for a stride that goes on after `last_ns`. A division takes longer than all else
+ * that is done for a short window. */
+static uint32_t stride_window_end(const struct column_time_stride *stride, uint32_t at,
+                                  int64_t last_ns, uint32_t guess)
+{
+    if (guess < stride->rows - at && column_time_at(stride, at + guess - 1) <= last_ns &&
+        column_time_at(stride, at + guess) > last_ns)
+        return at + guess;
+    return (uint32_t)((last_ns - stride->first_ns) / stride->step_ns) + 1;
+}
+
 enum err aggregate_stride(struct aggregate *aggregate, uint32_t group,
                           const struct column_time_stride *stride)
 {
@@ -248,12 +259,12 @@ enum err aggregate_stride(struct aggregate *aggregate, uint32_t group,
     int64_t last_ns, first_ns = aggregate_table_window(aggregate, stride->first_ns, &last_ns);
 
     CHECK(group < aggregate->groups.count);
-    for (uint32_t at = 0, next;; at = next) {
+    for (uint32_t at = 0, before = 1, next;; at = next) {
         uint32_t row;
         enum err err = aggregate_table_find(aggregate, first_ns, group, &row);
 
-        next = last_ns >= end_ns ? stride->rows
-                                 : (uint32_t)((last_ns - stride->first_ns) / stride->step_ns) + 1;
+        next = last_ns >= end_ns ? stride->rows : stride_window_end(stride, at, last_ns, before);
+        before = next - at;
         if (err == ERR_OK)
             err = add_run(aggregate, row, stride->start + at, next - at);
         if (err != ERR_OK || next == stride->rows)

@@ -431,15 +431,29 @@ static enum err add_float_runs(enum query_agg agg, struct aggregate_cell *cells,
     return ERR_OK;
 }
 
+/* The outer aggregate of a subquery often gets one row of each series for a window. */
+static inline void add_single_extreme(enum query_agg agg, enum field_type type,
+                                      struct aggregate_cell *into, uint64_t bits)
+{
+    if (into->count++ == 0 || aggregate_order_better(agg, type, bits, into->as.bits))
+        into->as.bits = bits;
+}
+
 enum err aggregate_cell_add(enum query_agg agg, enum field_type type, struct aggregate_cell *cells,
                             const struct aggregate_run *runs, uint32_t run_count,
                             const struct aggregate_column *column, uint64_t *memory)
 {
+    bool is_dense_extreme = (agg == QUERY_MIN || agg == QUERY_MAX) && column->present == NULL;
+
     if (type == FIELD_FLOAT && (agg == QUERY_SUM || agg == QUERY_MEAN) && run_count > 1)
         return add_float_runs(agg, cells, runs, run_count, column, memory);
     for (uint32_t i = 0; i < run_count; i++) {
-        enum err err = add_run(agg, type, &cells[runs[i].cell], &runs[i], column, memory);
+        enum err err = ERR_OK;
 
+        if (is_dense_extreme && runs[i].rows == 1)
+            add_single_extreme(agg, type, &cells[runs[i].cell], column->bits[runs[i].start]);
+        else
+            err = add_run(agg, type, &cells[runs[i].cell], &runs[i], column, memory);
         if (err != ERR_OK)
             return err;
     }
