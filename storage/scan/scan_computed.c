@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "storage/base/check.h"
+#include "storage/base/zeroed.h"
 #include "storage/query/computed.h"
 #include "storage/scan/scan_filter.h"
 #include "storage/scan/scan_regions.h"
@@ -623,7 +624,7 @@ static enum err prepare(struct computation *own, const struct query *query)
 enum err scan_computed(const struct snapshot *snapshot, const struct query *query,
                        const struct scan_limits *limits, struct aggregate *into)
 {
-    struct computation *own = calloc(1, sizeof *own);
+    struct computation *own = zeroed_new(sizeof *own);
     enum err err;
 
     if (own == NULL)

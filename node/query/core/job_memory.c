@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/base/zeroed.h"
 
 /* The header that precedes each array. */
 struct head {
@@ -60,7 +61,7 @@ void *job_memory_resize(struct job_memory *memory, void *array, uint64_t count, 
         memory->refused = err;
         return NULL;
     }
-    head = head == NULL ? calloc(1, bytes) : realloc(head, bytes);
+    head = head == NULL ? zeroed_new(bytes) : realloc(head, bytes);
     if (head == NULL) {
         job_memory_refund(memory, more);
         memory->refused = err_set(ERR_NO_MEMORY, "no memory for %s", what);
