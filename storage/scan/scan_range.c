@@ -6,6 +6,7 @@
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
+#include "storage/catalog/catalog_keys.h"
 #include "storage/range/range_fold.h"
 #include "storage/range/range_labels.h"
 #include "storage/range/range_row.h"
@@ -52,7 +53,9 @@ struct evaluation {
     scan_batch_cb take;
     void *arg;
 
-    struct range_labels labels; /* A large buffer, which is not initialized. */
+    /* These are large, so they are not zeroed. */
+    struct range_labels labels;
+    struct catalog_keys keys;
 };
 
 static enum err allow(struct range_memory *memory, uint64_t bytes, const char *what)
@@ -113,14 +116,13 @@ static enum err find_labels(struct evaluation *own, const char *name, struct sli
 {
     const struct query *query = own->regions.query;
     bool only_group = own->fold != NULL && query->range.aggregation < RANGE_FOLD_TOPK;
-    char buffer[CATALOG_KEY_ROOM];
     struct key_parts parts;
     struct slice key;
 
     *ret_labels = (struct slice){"", 0};
     if (only_group && query->group_count == 0 && !query->but)
         return ERR_OK; /* There is one group. */
-    key = catalog_view_key(own->regions.decode.snapshot->series, own->id, buffer);
+    key = catalog_keys_get(&own->keys, own->regions.decode.snapshot->series, own->id);
     bytes_clear(&own->encoded);
     if (!only_group && !query->range.classic && range_labels_encode_plain(name, key, &own->encoded))
         return take_encoded(own, ret_labels);
@@ -550,6 +552,7 @@ enum err scan_range(const struct snapshot *snapshot, const struct query *query,
     if (own == NULL)
         return err != ERR_OK ? err : err_set(ERR_NO_MEMORY, "scan: no memory for a range query");
     memset(own, 0, offsetof(struct evaluation, labels));
+    catalog_keys_init(&own->keys);
     own->take = take;
     own->arg = arg;
     err = list_newest(own, snapshot, query, limits);
