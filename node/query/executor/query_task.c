@@ -449,12 +449,9 @@ static void destroy(struct query_task *task)
 }
 
 /* A wait has ended. Schedule the next step, which passes `err` to the job if it is an error. */
-static void resume(struct query_task *task, enum err err)
+static void end_wait(struct query_task *task, enum err err)
 {
-    if (task->is_freed) {
-        destroy(task);
-        return;
-    }
+    DCHECK(!task->is_freed);
     err_save(&task->error, err);
     if (err != ERR_OK)
         query_requests_end(&task->requests);
@@ -463,6 +460,15 @@ static void resume(struct query_task *task, enum err err)
     task->env.deadline_ns = deadline_ns(task);
     move(task, STEPPING);
     schedule_step(task);
+}
+
+/* The same in a callback, before which the port may have freed the task. */
+static void resume(struct query_task *task, enum err err)
+{
+    if (task->is_freed)
+        destroy(task);
+    else
+        end_wait(task, err);
 }
 
 static void lookup_done(struct schema_lookup *lookup)
@@ -751,15 +757,15 @@ static void end_pause(struct query_task *task, uint64_t now_ms)
     if (task->needs == JOB_WRITE)
         start_write(task);
     else if (now_ms >= task->requests.deadline_ms && memory_is_short())
-        resume(task, err_set(ERR_UNAVAILABLE,
-                             "the node is too close to its memory.limit to run this query"));
+        end_wait(task, err_set(ERR_UNAVAILABLE,
+                               "the node is too close to its memory.limit to run this query"));
     else if (now_ms >= task->requests.deadline_ms)
-        resume(task, err_set(ERR_UNAVAILABLE, "the query waited for memory (memory.limit) until "
-                                              "limits.query_time expired; retry later"));
+        end_wait(task, err_set(ERR_UNAVAILABLE, "the query waited for memory (memory.limit) until "
+                                                "limits.query_time expired; retry later"));
     else if (task->requests.each != NULL)
         want_turn(task);
     else
-        resume(task, ERR_OK);
+        end_wait(task, ERR_OK);
 }
 
 static void tick(struct query_task *task, bool clogged, uint64_t now_ms)
@@ -778,10 +784,10 @@ static void tick(struct query_task *task, bool clogged, uint64_t now_ms)
         end_pause(task, now_ms);
     } else if (task->sm.now == QUEUED && task->env.taken == 0 &&
                waited_ms > limits->query_time_ms) {
-        resume(task, refuse_turn(task));
+        end_wait(task, refuse_turn(task));
         leave_turn(task);
     } else if (task->sm.now == REQUESTING && now_ms > task->requests.deadline_ms + LATE_MS) {
-        resume(task, ERR_TIMEOUT);
+        end_wait(task, ERR_TIMEOUT);
     }
     use_turn(task);
     task->with.wake(task->with.ctx);
