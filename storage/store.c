@@ -13,6 +13,7 @@
 #include "storage/store_damage.h"
 #include "storage/store_history.h"
 #include "storage/store_internal.h"
+#include "storage/store_mixed.h"
 #include "storage/store_repack.h"
 
 enum {
@@ -256,6 +257,7 @@ void store_close(struct store *store)
     bytes_fini(&store->cutoffs);
     store_retired_fini(store);
     store_quota_fini(store);
+    store_mixed_free(store->mixed);
     free(store->retiring.ids);
     store_sweep_fini(store);
     buf_unref(store->forgetting.absent);

@@ -301,6 +301,33 @@ static enum err check_section(struct store *store, const struct block_view *view
     return err;
 }
 
+/* Check that the series of every run belongs to the database of its mixed section. */
+static enum err check_mixed(struct store *store, const struct block_view *view, struct block *block,
+                            uint32_t at, uint32_t *places, uint32_t *counts)
+{
+    const struct block_section *section = block_section(block, at);
+    struct slice name =
+        database_map_name((struct slice){section->table_key, section->table_key_size});
+    uint32_t database = CATALOG_NONE;
+    enum err err = block_read_runs(block, at, places, counts);
+    struct id_walk walk;
+
+    if (err != ERR_OK)
+        return err_wrap(ERR_INVALID, "section %u", at);
+    walk = walk_begin(catalog_view_tentative(store->catalog));
+    for (uint32_t run = 0; run < section->runs && err == ERR_OK; run++) {
+        uint32_t id = block_view_id(view, places[run]), table = walk_table(&walk, id);
+
+        if (run == 0 &&
+            slice_equal(database_map_name(catalog_view_table_key(&walk.view, table)), name))
+            database = catalog_view_database(&walk.view, table);
+        if (database == CATALOG_NONE || catalog_view_database(&walk.view, table) != database)
+            err = err_set(ERR_INVALID, "section %u: series %u belongs to another database", at, id);
+    }
+    catalog_view_fini(&walk.view);
+    return err;
+}
+
 /* Reject rows that have expired: no query would see them, or the next seal would drop them. The
  * cutoff alone does not tell, because it only moves when there are rows to drop. `*passed` is the
  * last database that retains the block's whole time range, so its other sections need no check. */
@@ -360,7 +387,8 @@ static enum err check_sections(struct store *store, const struct block_view *vie
     if (runs == NULL)
         err = err_set(ERR_NO_MEMORY, "%u runs", runs_max);
     for (uint32_t s = 0; s < block_sections(block) && err == ERR_OK; s++)
-        err = check_section(store, view, block, s, runs, runs + runs_max);
+        err = (s < block_mixed_sections(block) ? check_mixed : check_section)(
+            store, view, block, s, runs, runs + runs_max);
     for (uint32_t s = 0; s < block_sections(block) && err == ERR_OK; s++)
         err = check_times(store, view, block, s, &passed);
     free(runs);

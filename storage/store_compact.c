@@ -14,6 +14,13 @@
 enum {
     /* With more values in a byte, a segment has too few long floats to gain from version 4. */
     CONVERT_POINTS_PER_BYTE = 2,
+    /* Only a segment with more bytes for each value than any number needs can be mostly index, and
+     * so gain from version 5. A small one has that many anyway. */
+    CONVERT_SPARSE_BYTES = 12,
+    CONVERT_SPARSE_SIZE_MIN = 64 * 1024,
+    /* The write budget counts a conversion with at most so many bytes for each value. The old size
+     * would delay those longest that free the most. */
+    CONVERTED_BYTES_MAX = 32,
 };
 
 /* ---- One at a time ------------------------------------------------------------------------- */
@@ -79,13 +86,25 @@ static enum err hold_inputs(const struct store *store, const struct compaction *
     return ERR_OK;
 }
 
+/* Whether a segment may shrink if it is rewritten in a later version. */
+static bool is_outdated(const struct store *store, const struct segment_info *info,
+                        uint16_t version)
+{
+    uint16_t own = compactions_version(&store->compactions, info->number);
+
+    if (own >= version)
+        return false;
+    if (own < SEGMENT_VERSION_GRIDS)
+        return info->size * CONVERT_POINTS_PER_BYTE > info->points;
+    return info->size >= CONVERT_SPARSE_SIZE_MIN &&
+           info->size / CONVERT_SPARSE_BYTES >= info->points;
+}
+
 /* Whether the compaction is a conversion or a span, as far as its inputs show. */
 static bool is_optional(const struct store *store, const struct compact_output *output)
 {
     if (output->input_count == 1)
-        return output->upgraded &&
-               !compactions_is_upgraded(&store->compactions,
-                                        segment_info(output->inputs[0])->number);
+        return is_outdated(store, segment_info(output->inputs[0]), output->version);
     for (uint32_t i = 0; i < output->input_count && output->info.window_first_ns != INT64_MIN; i++)
         if (segment_info(output->inputs[i])->window_last_ns != output->info.window_last_ns ||
             segment_info(output->inputs[i])->window_first_ns != output->info.window_first_ns)
@@ -103,7 +122,7 @@ static enum err add_output(const struct store *store, const struct compaction *c
         .info = compaction->info,
         .cutoff_ns = compaction->cutoff_ns,
         .exact_fields = compaction->exact_fields,
-        .upgraded = compactions_is_upgraded(&store->compactions, compaction->info.number)};
+        .version = compactions_version(&store->compactions, compaction->info.number)};
     err = hold_inputs(store, compaction, output);
     job->is_optional |= is_optional(store, output);
     return err;
@@ -305,18 +324,17 @@ static struct compact_segment describe(const struct store *store, const struct s
         .last_index = info->last_index,
         .bytes = info->size,
         .busy = waits || store_is_gone(store, info),
-        .outdated = !compactions_is_upgraded(&store->compactions, info->number) &&
-                    info->size * CONVERT_POINTS_PER_BYTE > info->points,
     };
 }
 
 /* Segments and compactions in log order, without those that become part of another one. A seal
  * command that drops empty segments does so first, so those cannot be its inputs. */
-static enum err list_segments(const struct store *store, bool drops_empties,
+static enum err list_segments(const struct store *store, const struct compact_rules *rules,
                               struct compact_segment **ret_segments, uint32_t *ret_count)
 {
     struct compact_segment *segments =
         malloc(((size_t)store->segment_count + store->compactions.count + 1) * sizeof *segments);
+    bool drops_empties = rules->extended;
     uint64_t *inputs = NULL;
     uint32_t input_count = 0, count = 0;
     enum err err = compactions_inputs(&store->compactions, &inputs, &input_count);
@@ -330,6 +348,10 @@ static enum err list_segments(const struct store *store, bool drops_empties,
             continue;
         segments[count] =
             describe(store, info, drops_empties && segment_proof(store->segments[i]).emptied);
+        segments[count].outdated =
+            is_outdated(store, info, rules->sparse ? SEGMENT_VERSION : SEGMENT_VERSION_GRIDS);
+        if (rules->sparse && info->size / CONVERTED_BYTES_MAX > info->points)
+            segments[count].converted_bytes = info->points * CONVERTED_BYTES_MAX;
         segments[count].corrupt = segment_is_damaged(store->segments[i]);
         segments[count++].dead = segment_proof(store->segments[i]).hit;
     }
@@ -488,7 +510,7 @@ enum err store_plan_compactions(const struct store *store, const struct compact_
     /* Plan only once everything that was ordered is made. */
     if (store->seals != NULL || store_has_pending_compaction(store))
         return ERR_OK;
-    err = list_segments(store, rules->extended, &segments, &count);
+    err = list_segments(store, rules, &segments, &count);
     if (err == ERR_OK)
         err = describe_databases(store, rules, segments, count);
     if (err == ERR_OK)

@@ -124,6 +124,7 @@ struct store {
 
     struct catalog *catalog;
     struct catalog_majority majority; /* Of that catalog, for admission. */
+    struct store_mixed *mixed;        /* Owned, for admission. NULL until it is needed. */
     struct producers *producers;
     struct tentative tentative;
     struct head head;

@@ -153,8 +153,8 @@ enum err store_repack_run(struct repack_job *job)
     enum err err = list_sources(job, &sources, &info);
 
     if (err == ERR_OK)
-        err = segment_writer_new(&disk->table, FOLDER, job->shard, &info, COLUMN_CODEC_DENSE,
-                                 &writer);
+        err = segment_writer_new(&disk->table, FOLDER, job->shard, &info, SEGMENT_VERSION,
+                                 COLUMN_CODEC_DENSE, &writer);
     if (err == ERR_OK)
         err = merge_sources((const void *)sources.data,
                             (uint32_t)(sources.size / sizeof(struct snapshot_source)), &job->series,

@@ -25,6 +25,8 @@
  *            the order in which they were added, and the last one counts.
  *            A column starts with its codec number, so new codecs need no new block version.
  *
+ * MIXED      In version 3, the first sections may have rows of many tables: block_mixed.h.
+ *
  * CHECKSUMS  header_crc covers header bytes 8 to 63, and so the other two sums. directory_crc
  *            covers the directory, body_crc the stored body. When the leader stamps ids it updates
  *            the first two. body_crc stays as the sender made it, all the way to the disk.
@@ -42,6 +44,7 @@
 
 enum {
     BLOCK_VERSION = 2,
+    BLOCK_VERSION_MIXED = 3, /* Only with mixed sections, from feature level 12 on. */
     BLOCK_ROWS_MAX = 65536,
     BLOCK_SERIES_MAX = 65536, /* Places of one directory. */
     BLOCK_TABLES_MAX = 1024,

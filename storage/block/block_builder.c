@@ -7,6 +7,7 @@
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
 #include "storage/block/block_builder_rows.h"
+#include "storage/block/block_mixed.h"
 #include "storage/block/entry.h"
 #include "storage/codec/column_string.h"
 
@@ -198,6 +199,7 @@ static enum err search_table(struct block_builder *builder, const void *key, siz
         return no_memory(builder);
     *table = (struct builder_table){
         .key = builder->table_keys.keys[at],
+        .mixed_key = block_mixed_stored_key(builder->table_keys.keys[at]),
         .number = at,
         .first = KEY_MAP_NONE,
     };
@@ -294,7 +296,7 @@ INLINE void put_series(struct block_builder *builder, uint32_t id, uint32_t tabl
     builder->encoded_max += SERIES_COST;
 }
 
-INLINE enum err add_series(struct block_builder *builder, struct slice key, size_t table_key_size,
+INLINE enum err add_series(struct block_builder *builder, struct slice table_key, struct slice key,
                            uint32_t id, bool searched, uint32_t *ret_series)
 {
     uint32_t at = builder->series_count, table;
@@ -302,11 +304,10 @@ INLINE enum err add_series(struct block_builder *builder, struct slice key, size
     enum err err;
 
     CHECK(key.size <= KEY_SIZE_MAX);
-    CHECK(table_key_size <= key.size);
     DCHECK(at == 0 || searched == (builder->slots != NULL));
     if (at == BLOCK_SERIES_MAX || builder->encoded_max > ENCODED_ROW_MAX)
         return err_set(ERR_LIMIT, "block: %u series and %u rows fill it", at, builder->rows);
-    err = find_table(builder, key.data, table_key_size, &table);
+    err = find_table(builder, table_key.data, table_key.size, &table);
     if (err != ERR_OK)
         return err;
     if (at == builder->series_capacity && !grow_series(builder, searched))
@@ -325,15 +326,14 @@ INLINE enum err add_series(struct block_builder *builder, struct slice key, size
     return ERR_OK;
 }
 
-enum err block_builder_series(struct block_builder *builder, const void *key, size_t key_size,
-                              size_t table_key_size, uint64_t hash, uint32_t id,
-                              uint32_t *ret_series)
+static enum err find_or_add_series(struct block_builder *builder, struct slice table_key,
+                                   struct slice key, uint64_t hash, uint32_t id,
+                                   uint32_t *ret_series)
 {
-    uint32_t at = find_series(builder, hash, key, key_size, id);
+    uint32_t at = find_series(builder, hash, key.data, key.size, id);
 
     if (at == KEY_MAP_NONE) {
-        enum err err =
-            add_series(builder, (struct slice){key, key_size}, table_key_size, id, true, &at);
+        enum err err = add_series(builder, table_key, key, id, true, &at);
 
         if (err != ERR_OK)
             return err;
@@ -346,11 +346,28 @@ enum err block_builder_series(struct block_builder *builder, const void *key, si
     return ERR_OK;
 }
 
+enum err block_builder_series(struct block_builder *builder, const void *key, size_t key_size,
+                              size_t table_key_size, uint64_t hash, uint32_t id,
+                              uint32_t *ret_series)
+{
+    CHECK(table_key_size <= key_size);
+    return find_or_add_series(builder, (struct slice){key, table_key_size},
+                              (struct slice){key, key_size}, hash, id, ret_series);
+}
+
+enum err block_builder_mixed_series(struct block_builder *builder, struct slice section,
+                                    struct slice key, uint64_t hash, uint32_t id,
+                                    uint32_t *ret_series)
+{
+    return find_or_add_series(builder, section, key, hash, id, ret_series);
+}
+
 enum err block_builder_add_series(struct block_builder *builder, const void *key, size_t key_size,
                                   size_t table_key_size, uint32_t id, uint32_t *ret_series)
 {
-    return add_series(builder, (struct slice){key, key_size}, table_key_size, id, false,
-                      ret_series);
+    CHECK(table_key_size <= key_size || id != BLOCK_ID_NONE);
+    return add_series(builder, (struct slice){key, table_key_size}, (struct slice){key, key_size},
+                      id, false, ret_series);
 }
 
 /* ---- Rows ---------------------------------------------------------------------------------- */

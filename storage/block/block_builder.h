@@ -47,8 +47,13 @@ MUST_CHECK enum err block_builder_series(struct block_builder *builder, const vo
                                          size_t key_size, size_t table_key_size, uint64_t hash,
                                          uint32_t id, uint32_t *ret_series);
 
-/** The same without the search, for a caller that knows which series it has added. Of a series with
- * an id only the table key is read. Not in one block with block_builder_series(). */
+/** The same for a series of a mixed section. `section` is that section's key (block_mixed.h). */
+MUST_CHECK enum err block_builder_mixed_series(struct block_builder *builder, struct slice section,
+                                               struct slice key, uint64_t hash, uint32_t id,
+                                               uint32_t *ret_series);
+
+/** block_builder_series() without the search, for a caller that knows which series it has added. Of a series with
+ * an id only the table key is read, which may also be the key of a mixed section. Not in one block with block_builder_series(). */
 MUST_CHECK enum err block_builder_add_series(struct block_builder *builder, const void *key,
                                              size_t key_size, size_t table_key_size, uint32_t id,
                                              uint32_t *ret_series);

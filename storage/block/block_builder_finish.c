@@ -15,6 +15,7 @@
 #include "storage/base/crc32c.h"
 #include "storage/base/varint.h"
 #include "storage/block/block_builder_rows.h"
+#include "storage/block/block_mixed.h"
 #include "storage/block/entry.h"
 #include "storage/block/radix.h"
 #include "storage/codec/column.h"
@@ -420,6 +421,8 @@ static void put_field(struct work *work, const struct builder_table *table,
     struct block_builder *builder = work->builder;
     const uint64_t *values = work->keys;
 
+    CHECK(table->mixed_key.size == 0 ||
+          (field->count == table->rows && field->type != FIELD_STRING));
     if (field->count == table->rows && !work->moved)
         values = field->values;
     else
@@ -450,7 +453,8 @@ static void put_section(struct work *work, const struct builder_table *table)
             work->fields[fields++] = &table->fields[at];
     qsort(work->fields, fields, sizeof work->fields[0], compare_fields);
 
-    bytes_put_string(&builder->body, table->key.data, table->key.size);
+    CHECK(table->mixed_key.size == 0 || (fields >= 1 && fields <= BLOCK_MIXED_FIELDS_MAX));
+    bytes_put_slice(&builder->body, table->mixed_key.size > 0 ? table->mixed_key : table->key);
     bytes_put_varint(&builder->body, runs);
     bytes_put_varint(&builder->body, table->rows);
     bytes_put_varint(&builder->body, fields);
@@ -465,8 +469,11 @@ static void put_section(struct work *work, const struct builder_table *table)
 
 static int compare_tables(const void *a, const void *b)
 {
-    return slice_compare((*(struct builder_table *const *)a)->key,
-                         (*(struct builder_table *const *)b)->key);
+    const struct builder_table *left = *(struct builder_table *const *)a;
+    const struct builder_table *right = *(struct builder_table *const *)b;
+    int order = (left->mixed_key.size == 0) - (right->mixed_key.size == 0);
+
+    return order != 0 ? order : slice_compare(left->key, right->key);
 }
 
 static void put_sections(struct work *work)
@@ -511,7 +518,9 @@ static void fill_header(const struct work *work, const struct bytes *body, uint8
     const struct block_builder *builder = work->builder;
     struct block_header header = {
         .magic = BLOCK_MAGIC,
-        .version = BLOCK_VERSION,
+        .version = work->table_count > 0 && work->tables[0]->mixed_key.size > 0
+                       ? BLOCK_VERSION_MIXED
+                       : BLOCK_VERSION,
         .tables = (uint16_t)work->table_count,
         .rows = builder->rows,
         .time_min_ns = builder->rows == 0 ? 0 : work->time_min_ns,

@@ -38,7 +38,8 @@ struct builder_field {
 };
 
 struct builder_table {
-    struct slice key; /* Borrowed from the builder's map. */
+    struct slice key;       /* Borrowed from the builder's map. */
+    struct slice mixed_key; /* The part of `key` that a mixed section stores; empty for a table. */
     uint32_t number;
     struct key_map names;         /* Field name -> number. */
     struct builder_field *fields; /* By number. */

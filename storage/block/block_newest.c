@@ -39,41 +39,10 @@ bool block_newest_open(struct block_newest *newest, uint64_t number, const struc
     return true;
 }
 
-/* Find the table's section, and the field in it. */
-static enum column_newest find_field(const struct block_newest *newest, struct slice table_key,
-                                     struct slice name, struct column_rows *ret_rows,
-                                     struct block_column *ret_column)
-{
-    const struct block_header *header = &newest->view.header;
-    struct reader reader = reader_on(newest->body, header->body_raw_size);
-
-    for (uint32_t at = 0; at < header->tables; at++) {
-        struct block_section section;
-        bool wanted;
-
-        if (block_section_next(&reader, header->rows, &section, &ret_rows->runs,
-                               &ret_rows->times) != ERR_OK)
-            return COLUMN_NEWEST_ELSE;
-        ret_rows->run_count = section.runs;
-        ret_rows->rows = section.rows;
-        wanted = table_key.size == 0 ||
-                 slice_equal((struct slice){section.table_key, section.table_key_size}, table_key);
-        for (uint32_t i = 0; i < section.fields; i++) {
-            if (!block_section_next_column(&reader, section.rows, ret_column))
-                return COLUMN_NEWEST_ELSE;
-            if (wanted && slice_equal(ret_column->field.name, name))
-                return COLUMN_NEWEST_FOUND;
-        }
-        if (wanted)
-            return COLUMN_NEWEST_NONE;
-    }
-    return COLUMN_NEWEST_NONE;
-}
-
 /* Take the newest value at one place, unless a newer one is known. */
 static enum column_newest look_at(const struct block_newest *newest, const struct column_rows *rows,
                                   const struct block_column *column, uint32_t place,
-                                  enum column_newest known, struct column_newest_value *value)
+                                  enum column_newest known, struct block_newest_value *value)
 {
     const struct block_header *header = &newest->view.header;
     struct column_newest_value other;
@@ -87,9 +56,28 @@ static enum column_newest look_at(const struct block_newest *newest, const struc
         return found == COLUMN_NEWEST_NONE ? known : found;
     if (other.time_ns < header->time_min_ns || other.time_ns > header->time_max_ns)
         return COLUMN_NEWEST_ELSE;
-    if (known == COLUMN_NEWEST_NONE || other.time_ns >= value->time_ns)
-        *value = other;
+    if (known == COLUMN_NEWEST_NONE || other.time_ns >= value->value.time_ns)
+        *value = (struct block_newest_value){column->field.type, other};
     return COLUMN_NEWEST_FOUND;
+}
+
+/* Move past the fields of a section, or only up to the one with this name if `is_last`. */
+static enum column_newest find_field(struct reader *reader, const struct block_section *section,
+                                     struct slice name, bool is_last,
+                                     struct block_column *ret_column)
+{
+    enum column_newest found = COLUMN_NEWEST_NONE;
+    struct block_column other;
+
+    for (uint32_t i = 0; i < section->fields && !(is_last && found == COLUMN_NEWEST_FOUND); i++) {
+        struct block_column *column = found == COLUMN_NEWEST_FOUND ? &other : ret_column;
+
+        if (!block_section_next_column(reader, section->rows, column))
+            return COLUMN_NEWEST_ELSE;
+        if (slice_equal(column->field.name, name))
+            found = COLUMN_NEWEST_FOUND;
+    }
+    return found;
 }
 
 enum column_newest block_newest(const struct block_newest *newest, struct slice table_key,
@@ -97,24 +85,38 @@ enum column_newest block_newest(const struct block_newest *newest, struct slice 
                                 struct block_newest_value *ret_value)
 {
     const struct block_header *header = &newest->view.header;
+    struct reader reader = reader_on(newest->body, header->body_raw_size);
     uint32_t places = header->known + header->fresh;
-    uint32_t place = block_view_find(&newest->view, id, 0);
+    uint32_t first = block_view_find(&newest->view, id, 0);
     enum column_newest found = COLUMN_NEWEST_NONE;
-    struct column_newest_value value = {0};
-    struct block_column of;
-    struct column_rows rows;
+    struct block_newest_value value = {0};
+    bool is_last = first == places;
 
-    if (place == places)
-        return COLUMN_NEWEST_NONE;
-    found = find_field(newest, table_key, field, &rows, &of);
-    if (found != COLUMN_NEWEST_FOUND)
-        return found;
-    found = COLUMN_NEWEST_NONE;
-    /* Several places may be the same series. A row in a later place was added later. */
-    for (; place < places && found != COLUMN_NEWEST_ELSE;
-         place = block_view_find(&newest->view, id, place + 1))
-        found = look_at(newest, &rows, &of, place, found, &value);
+    for (uint32_t at = 0; at < header->tables && !is_last && found != COLUMN_NEWEST_ELSE; at++) {
+        struct block_section section;
+        struct block_column column;
+        struct column_rows rows;
+        enum column_newest has;
+        bool wanted;
+
+        if (block_section_next(&reader, header->rows, &section, &rows.runs, &rows.times) != ERR_OK)
+            return COLUMN_NEWEST_ELSE;
+        rows.run_count = section.runs;
+        rows.rows = section.rows;
+        wanted = table_key.size == 0 || block_section_may_be_of(&section, table_key);
+        is_last = wanted &&
+                  !block_mixed_is_key((struct slice){section.table_key, section.table_key_size});
+        has =
+            find_field(&reader, &section, wanted ? field : (struct slice){"", 0}, is_last, &column);
+        if (has == COLUMN_NEWEST_ELSE)
+            return has;
+        /* Several places may be the same series. A row in a later place was added later. */
+        for (uint32_t place = first;
+             has == COLUMN_NEWEST_FOUND && place < places && found != COLUMN_NEWEST_ELSE;
+             place = block_view_find(&newest->view, id, place + 1))
+            found = look_at(newest, &rows, &column, place, found, &value);
+    }
     if (found == COLUMN_NEWEST_FOUND)
-        *ret_value = (struct block_newest_value){of.field.type, value};
+        *ret_value = value;
     return found;
 }

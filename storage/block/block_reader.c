@@ -6,6 +6,7 @@
 
 #include "storage/base/bytes.h"
 #include "storage/base/check.h"
+#include "storage/block/block_mixed.h"
 #include "storage/block/block_section.h"
 #include "storage/codec/column.h"
 #include "storage/codec/column_int.h"
@@ -26,7 +27,8 @@ struct block {
     uint8_t *raw;        /* Owned: the memory of `body`; NULL if it was stored uncompressed. */
     struct loaded_section *sections; /* Owned. */
     struct block_column *fields;     /* Owned: of all sections. */
-    uint32_t section_count;
+    struct bytes replaced;           /* Owned: the sections of block_replace_mixed(). */
+    uint32_t section_count, mixed_count;
     uint32_t field_count;
     uint32_t field_capacity;
     uint32_t runs_max; /* The most runs that a section has. */
@@ -71,25 +73,58 @@ static bool is_table_key(const char *key, size_t size)
     return key_parse(key, size, &parts) == 0 && parts.table_key_size == size;
 }
 
-static enum err find_section(struct block *block, struct reader *reader, uint32_t at,
-                             uint64_t *rows, uint64_t *points)
+static struct slice key_of(const struct block_section *section)
 {
-    struct loaded_section *loaded = &block->sections[at];
+    return (struct slice){section->table_key, section->table_key_size};
+}
+
+static bool is_good_mixed(const struct block *block, const struct loaded_section *loaded)
+{
+    const struct block_section *section = &loaded->section;
+
+    if (block->view.header.version < BLOCK_VERSION_MIXED || section->fields < 1 ||
+        section->fields > BLOCK_MIXED_FIELDS_MAX || section->table_key_size > NAME_SIZE_MAX + 2)
+        return false;
+    for (uint32_t at = 0; at < section->fields; at++) {
+        const struct block_field *field = &block->fields[loaded->first_field + at].field;
+
+        if (field->type == FIELD_STRING || field->values != section->rows)
+            return false;
+    }
+    return true;
+}
+
+/* Check the key of the section that was found last, and its place among the others. */
+static enum err check_key(struct block *block)
+{
+    uint32_t at = block->section_count - 1;
+    const struct loaded_section *loaded = &block->sections[at];
+    struct slice key = key_of(&loaded->section);
+
+    if (block_mixed_is_key(key)) {
+        if (at != block->mixed_count || !is_good_mixed(block, loaded))
+            return err_set(ERR_CORRUPT, "block: bad mixed section");
+        block->mixed_count++;
+        return ERR_OK;
+    }
+    if (!is_table_key(key.data, key.size))
+        return err_set(ERR_CORRUPT, "block: bad table key");
+    if (at > block->mixed_count && slice_compare(key_of(&loaded[-1].section), key) >= 0)
+        return err_set(ERR_CORRUPT, "block: order of tables");
+    return ERR_OK;
+}
+
+/* Append a section, whose key is not checked. */
+static enum err find_section(struct block *block, struct reader *reader, uint64_t *rows,
+                             uint64_t *points)
+{
+    struct loaded_section *loaded = &block->sections[block->section_count];
     struct block_section *section = &loaded->section;
     enum err err = block_section_next(reader, block->view.header.rows - (uint32_t)*rows, section,
                                       &loaded->runs, &loaded->times);
 
     if (err != ERR_OK)
         return err;
-    if (!is_table_key(section->table_key, section->table_key_size))
-        return err_set(ERR_CORRUPT, "block: bad table key");
-    if (at > 0) {
-        const struct block_section *before = &loaded[-1].section;
-
-        if (slice_compare((struct slice){before->table_key, before->table_key_size},
-                          (struct slice){section->table_key, section->table_key_size}) >= 0)
-            return err_set(ERR_CORRUPT, "block: order of tables");
-    }
     block->section_count++;
     *rows += section->rows;
     if (section->runs > block->runs_max)
@@ -103,8 +138,10 @@ static enum err find_sections(struct block *block)
     uint64_t rows = 0, points = 0;
 
     for (uint32_t at = 0; at < block->view.header.tables; at++) {
-        enum err err = find_section(block, &reader, at, &rows, &points);
+        enum err err = find_section(block, &reader, &rows, &points);
 
+        if (err == ERR_OK)
+            err = check_key(block);
         if (err != ERR_OK)
             return err_wrap(err, "table %u of %u", at, block->view.header.tables);
     }
@@ -131,8 +168,15 @@ static enum err find_table(struct block *block, struct slice table_key)
 
         if (err != ERR_OK)
             return err;
-        if (slice_equal((struct slice){section.table_key, section.table_key_size}, table_key))
-            return find_section(block, &start, 0, &rows, &points);
+        if (block_section_may_be_of(&section, table_key)) {
+            reader = start;
+            err = find_section(block, &reader, &rows, &points);
+            if (err == ERR_OK)
+                err = check_key(block);
+            if (err != ERR_OK || block->section_count > block->mixed_count)
+                return err;
+            continue;
+        }
         for (uint32_t field = 0; field < section.fields; field++) {
             if (!block_section_next_column(&reader, section.rows, &column))
                 return err_set(ERR_CORRUPT, "block: bad field %u of table %u", field, at);
@@ -171,7 +215,10 @@ static enum err load(const struct block_view *view, const struct slice *only,
     if (block == NULL)
         return err_set(ERR_NO_MEMORY, "block");
     block->view = *view;
-    block->sections = calloc(only != NULL ? 1 : view->header.tables + 1u, sizeof *block->sections);
+    block->sections = malloc((only != NULL && view->header.version < BLOCK_VERSION_MIXED
+                                  ? 1
+                                  : view->header.tables + 1u) *
+                             sizeof *block->sections);
     if (block->sections == NULL)
         err = err_set(ERR_NO_MEMORY, "block: %u tables", view->header.tables);
     else
@@ -197,11 +244,37 @@ enum err block_load_table(const struct block_view *view, struct slice table_key,
     return load(view, &table_key, ret_block);
 }
 
+enum err block_replace_mixed(struct block *block, struct bytes *sections, uint32_t count)
+{
+    struct loaded_section *old = block->sections;
+    uint32_t kept = block->section_count - block->mixed_count;
+    struct reader reader = reader_on(sections->data, sections->size);
+    uint64_t rows = 0, points = 0;
+    enum err err = ERR_OK;
+
+    CHECK(block->replaced.data == NULL);
+    block->replaced = *sections;
+    *sections = (struct bytes){0};
+    block->sections = malloc(((size_t)count + kept + 1) * sizeof *block->sections);
+    if (block->sections == NULL)
+        err = err_set(ERR_NO_MEMORY, "block: %u tables", count + kept);
+    else
+        memcpy(block->sections + count, old + block->mixed_count, kept * sizeof *old);
+    free(old);
+    block->counted = NULL;
+    block->section_count = block->mixed_count = 0;
+    while (block->section_count < count && err == ERR_OK)
+        err = find_section(block, &reader, &rows, &points);
+    block->section_count += kept;
+    return err;
+}
+
 void block_free(struct block *block)
 {
     if (block == NULL)
         return;
     free(block->raw);
+    bytes_fini(&block->replaced);
     free(block->sections);
     free(block->fields);
     free(block->scratch);
@@ -209,6 +282,16 @@ void block_free(struct block *block)
 }
 
 /* ---- Columns ------------------------------------------------------------------------------- */
+
+const struct block_view *block_viewed(const struct block *block)
+{
+    return &block->view;
+}
+
+uint32_t block_mixed_sections(const struct block *block)
+{
+    return block->mixed_count;
+}
 
 uint32_t block_sections(const struct block *block)
 {
@@ -462,6 +545,18 @@ enum err block_read_field(struct block *block, uint32_t section, uint32_t field,
     return block_read_some_values(block, section, field, 0,
                                   section_at(block, section)->section.rows, present, values,
                                   ret_strings);
+}
+
+enum err block_read_present(struct block *block, uint32_t section, uint32_t field,
+                            struct column_present *present)
+{
+    const struct block_column *loaded = field_at(block, section, field);
+
+    if (!column_get_present(&loaded->presence, block->sections[section].section.rows,
+                            loaded->values, loaded->field.type, present))
+        return err_set(ERR_CORRUPT, "block: field %.*s: bad column of %u values",
+                       (int)loaded->field.name.size, loaded->field.name.data, loaded->field.values);
+    return ERR_OK;
 }
 
 struct reader block_packed_times(const struct block *block, uint32_t section)

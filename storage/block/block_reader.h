@@ -16,6 +16,7 @@
 #include "storage/base/bytes.h"
 #include "storage/base/err.h"
 #include "storage/block/block.h"
+#include "storage/codec/column.h"
 
 /** A block whose header, sizes and checksums have been verified. Borrows the bytes. */
 struct block_view {
@@ -99,7 +100,7 @@ struct block_field {
     uint32_t values; /* Rows that have the field. */
 };
 
-/** The rows of one table. */
+/** The rows of one table, or those of a mixed section, whose key has only the database. */
 struct block_section {
     const char *table_key; /* Borrowed from the block. */
     size_t table_key_size;
@@ -112,12 +113,21 @@ struct block_section {
 struct block;
 
 MUST_CHECK enum err block_load(const struct block_view *view, struct block **ret_block);
-/** As block_load(), with the section of this table alone, or none. The others are not checked. */
+/** As block_load(), with only the sections that may have rows of this table: its own, and the mixed
+ * ones of its database. The others are not checked. */
 MUST_CHECK enum err block_load_table(const struct block_view *view, struct slice table_key,
                                      struct block **ret_block);
 void block_free(struct block *block); /* NULL is allowed. */
 
+/** The view that the block was loaded from. Borrowed. */
+const struct block_view *block_viewed(const struct block *block);
 uint32_t block_sections(const struct block *block);
+/** How many of the sections are mixed (block_mixed.h). They are the first. */
+uint32_t block_mixed_sections(const struct block *block);
+/** Replace the mixed sections by `count` others, which are encoded as in a body but in any order.
+ * It takes over their bytes. ERR_CORRUPT, ERR_NO_MEMORY: the block can then only be freed. */
+MUST_CHECK enum err block_replace_mixed(struct block *block, struct bytes *sections,
+                                        uint32_t count);
 const struct block_section *block_section(const struct block *block, uint32_t at);
 const struct block_field *block_field(const struct block *block, uint32_t section, uint32_t field);
 
@@ -161,6 +171,10 @@ MUST_CHECK enum err block_read_field(struct block *block, uint32_t section, uint
 MUST_CHECK enum err block_read_some_values(struct block *block, uint32_t section, uint32_t field,
                                            uint32_t first, uint32_t end, uint8_t *present,
                                            uint64_t *values, const char **ret_strings);
+
+/** Decode only the values that a field has, each with its row. */
+MUST_CHECK enum err block_read_present(struct block *block, uint32_t section, uint32_t field,
+                                       struct column_present *present);
 
 /** The packed times of a section, as column_time_put() wrote them. Borrowed from the block. */
 struct reader block_packed_times(const struct block *block, uint32_t section);

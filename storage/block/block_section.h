@@ -14,6 +14,7 @@
 #ifndef STORAGE_BLOCK_BLOCK_SECTION_H
 #define STORAGE_BLOCK_BLOCK_SECTION_H
 
+#include "storage/block/block_mixed.h"
 #include "storage/block/block_reader.h"
 #include "storage/codec/column.h"
 
@@ -59,6 +60,17 @@ block_section_next(struct reader *reader, uint32_t rows_max, struct block_sectio
     ret_section->rows = (uint32_t)rows;
     ret_section->fields = (uint32_t)fields;
     return ERR_OK;
+}
+
+/** Whether a section is that of a table, or a mixed one of the table's database. */
+static inline bool block_section_may_be_of(const struct block_section *section,
+                                           struct slice table_key)
+{
+    struct slice key = {section->table_key, section->table_key_size};
+
+    if (key.size < table_key.size && block_mixed_is_key(key))
+        table_key.size = key.size;
+    return slice_equal(key, table_key);
 }
 
 /** Find the parts of a field and move past it. The section has `rows` rows. False: it is

@@ -5,6 +5,7 @@
 
 #include "storage/base/bytes.h"
 #include "storage/block/block_builder.h"
+#include "storage/block/block_mixed.h"
 #include "storage/block/block_reader.h"
 
 /* The values of a field that are kept. */
@@ -31,6 +32,7 @@ struct trim {
     uint32_t fresh_room; /* Series that fresh_of can take. */
 
     /* The current section; all owned. */
+    struct bytes mixed_key; /* Its key in the builder; empty unless it is mixed. */
     uint32_t *places, *counts;
     int64_t *times_ns;
     bool *kept; /* For each row. */
@@ -157,14 +159,25 @@ uint32_t block_trim_find_key(const struct block_trim_key *keys, uint32_t count, 
     return low < count && keys[low].id == id ? low : count;
 }
 
-/* The builder distinguishes series by their hash. Here each place is a series of its own, even if
- * another has the same key, because callers track the rows of each place. */
-static enum err add_series(struct trim *trim, const struct block_section *section, uint32_t place,
+static enum err add_key(struct trim *trim, struct slice table_key, struct slice key, uint64_t hash,
+                        uint32_t id, uint32_t *ret_series)
+{
+    if (trim->mixed_key.size > 0)
+        return block_builder_mixed_series(trim->builder, bytes_slice(&trim->mixed_key), key, hash,
+                                          id, ret_series);
+    return block_builder_series(trim->builder, key.data, key.size, table_key.size, hash, id,
+                                ret_series);
+}
+
+/* The builder distinguishes series by their hash. Here each place in each section is a series of
+ * its own, even if another has the same key, because callers track the rows of each place. */
+static enum err add_series(struct trim *trim, uint32_t section, uint32_t place,
                            uint32_t *ret_series)
 {
+    const struct block_section *own = block_section(trim->block, section);
+    struct slice table_key = {own->table_key, own->table_key_size}, key;
     uint32_t known = trim->view.header.known, fresh = place - known;
-    uint64_t hash = key_hash(&place, sizeof place);
-    struct slice key;
+    uint64_t hash = key_hash((uint32_t[]){section, place}, 2 * sizeof place);
     enum err err;
 
     if (place < known) {
@@ -172,8 +185,7 @@ static enum err add_series(struct trim *trim, const struct block_section *sectio
         uint32_t at = block_trim_find_key(trim->replaced, trim->replaced_count, id);
 
         if (at == trim->replaced_count)
-            return block_builder_series(trim->builder, section->table_key, section->table_key_size,
-                                        section->table_key_size, hash, id, ret_series);
+            return add_key(trim, table_key, table_key, hash, id, ret_series);
         key = trim->replaced[at].key;
         fresh = trim->view.header.fresh + at;
     } else if (fresh < trim->view.header.fresh) {
@@ -181,11 +193,24 @@ static enum err add_series(struct trim *trim, const struct block_section *sectio
     } else {
         return err_set(ERR_CORRUPT, "a run of place %u", place);
     }
-    err = block_builder_series(trim->builder, key.data, key.size, section->table_key_size, hash,
-                               BLOCK_ID_NONE, ret_series);
+    err = add_key(trim, table_key, key, hash, BLOCK_ID_NONE, ret_series);
     if (err == ERR_OK && *ret_series < trim->fresh_room)
         trim->fresh_of[*ret_series] = fresh;
     return err;
+}
+
+/* Mixed sections keep their order. */
+static enum err name_section(struct trim *trim, uint32_t at)
+{
+    const struct block_section *section = block_section(trim->block, at);
+    struct reader key = reader_on(section->table_key, section->table_key_size);
+
+    bytes_clear(&trim->mixed_key);
+    if (at >= block_mixed_sections(trim->block))
+        return ERR_OK;
+    block_mixed_begin_key(reader_slice(&key, NAME_SIZE_MAX), &trim->mixed_key);
+    bytes_put(&trim->mixed_key, (uint8_t[]){(uint8_t)(at >> 8), (uint8_t)at}, 2);
+    return trim->mixed_key.failed ? no_memory(section->rows) : ERR_OK;
 }
 
 static enum err add_row(struct trim *trim, uint32_t series, uint32_t row)
@@ -215,8 +240,10 @@ static enum err add_section(struct trim *trim, uint32_t at)
 {
     const struct block_section *section = block_section(trim->block, at);
     uint32_t row = 0;
-    enum err err = read_section(trim, at);
+    enum err err = name_section(trim, at);
 
+    if (err == ERR_OK)
+        err = read_section(trim, at);
     for (uint32_t run = 0; run < section->runs && err == ERR_OK; run++) {
         uint32_t series = BLOCK_ID_NONE;
 
@@ -224,7 +251,7 @@ static enum err add_section(struct trim *trim, uint32_t at)
             if (!trim->kept[row])
                 continue;
             if (series == BLOCK_ID_NONE)
-                err = add_series(trim, section, trim->places[run], &series);
+                err = add_series(trim, at, trim->places[run], &series);
             if (err == ERR_OK)
                 err = add_row(trim, series, row);
         }
@@ -238,7 +265,8 @@ static enum err find_keys(struct trim *trim)
     uint32_t fresh = trim->view.header.fresh, count = 0;
     size_t at = 0;
 
-    trim->fresh_room = fresh + trim->view.header.known;
+    for (uint32_t i = 0; i < block_sections(trim->block); i++)
+        trim->fresh_room += block_section(trim->block, i)->runs;
     trim->keys = malloc((fresh + 1u) * sizeof *trim->keys);
     trim->fresh_of = malloc((trim->fresh_room + 1u) * sizeof *trim->fresh_of);
     if (trim->keys == NULL || trim->fresh_of == NULL)
@@ -292,6 +320,7 @@ static enum err copy(struct trim trim, const void *block, size_t size, size_t he
     if (err == ERR_OK)
         err = finish(&trim, headroom, ret);
     free_section(&trim);
+    bytes_fini(&trim.mixed_key);
     free(trim.keys);
     free(trim.fresh_of);
     block_builder_free(trim.builder);

@@ -13,7 +13,7 @@ enum { IDS_AT_ONCE = 512 };
 /* What is wrong with a header whose checksum is right. NULL: nothing. */
 static const char *header_fault(const struct block_header *header, size_t size)
 {
-    if (header->version != BLOCK_VERSION)
+    if (header->version != BLOCK_VERSION && header->version != BLOCK_VERSION_MIXED)
         return "version (is this program too old?)";
     if (header->known > BLOCK_SERIES_MAX || header->fresh > BLOCK_SERIES_MAX - header->known)
         return "number of series";

@@ -7,7 +7,7 @@
 #include "storage/block/entry.h"
 #include "storage/block/removal.h"
 
-enum { UPGRADE_VERSION = 4 };
+enum { UPGRADE_VERSION = 4, SPARSE_VERSION = 5 };
 
 static void put_compaction(const struct seal_compaction *compaction, struct bytes *out)
 {
@@ -69,7 +69,7 @@ static void put_end(const struct seal_content *content, struct bytes *out)
     if (content->deletion.on)
         put_delete(&content->deletion, out);
     if (content->upgrades)
-        bytes_put_u8(out, UPGRADE_VERSION);
+        bytes_put_u8(out, content->sparse ? SPARSE_VERSION : UPGRADE_VERSION);
     if (content->extended)
         bytes_put_u32(out, content->empty_count);
     for (uint32_t i = 0; i < content->empty_count; i++)
@@ -91,6 +91,7 @@ struct buf *seal_order_entry(uint32_t shard, uint64_t upto, const struct seal_co
     CHECK(content->compaction_count <= compactions_max(content->extended));
     CHECK(content->empty_count <= (content->extended ? SEAL_EMPTIES_MAX : 0));
     CHECK(content->upgrades || !content->extended);
+    CHECK(content->extended || !content->sparse);
     CHECK(content->clean_count <= SEAL_CLEANS_MAX);
     (void)bytes_add(&bytes, sizeof header);
     bytes_put_u64(&bytes, upto);
@@ -180,7 +181,7 @@ static struct reader read_list(struct reader *reader)
 static void check_delete(struct seal_delete *deletion, struct reader *reader)
 {
     /* The version of segments is not a valid set of flags, so the first byte tells them apart. */
-    if (reader_left(reader) == 0 || reader->at[0] == UPGRADE_VERSION)
+    if (reader_left(reader) == 0 || reader->at[0] >= UPGRADE_VERSION)
         return;
     deletion->on = true;
     deletion->flags = reader_u8(reader);
@@ -209,6 +210,7 @@ static void check_lists(struct seal_order *order, struct reader *reader)
     struct seal_order rest;
     struct seal_cuts cuts;
     struct seal_loss loss;
+    uint8_t version;
     bool has_any;
 
     if (reader_left(reader) == 0)
@@ -217,9 +219,10 @@ static void check_lists(struct seal_order *order, struct reader *reader)
     order->losses = read_list(reader);
     check_delete(&order->deletion, reader);
     order->upgrades = reader_left(reader) > 0;
-    if (order->upgrades && reader_u8(reader) != UPGRADE_VERSION)
-        reader->bad = true;
+    version = order->upgrades ? reader_u8(reader) : UPGRADE_VERSION;
+    order->sparse = version == SPARSE_VERSION;
     check_empties(order, reader);
+    reader->bad |= order->sparse ? !order->extended : version != UPGRADE_VERSION;
     has_any = order->deletion.on || order->upgrades;
     rest = *order;
     while (seal_order_cuts(&rest, &cuts) || seal_order_loss(&rest, &loss))

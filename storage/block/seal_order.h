@@ -9,7 +9,7 @@
  *     from level 2 on, unless all are 0: u8 flags of each database; the count before is there then
  *     from level 6 on, unless both are empty: string cuts, string losses; all before is there then
  *     from level 7 on, with a delete: u8 flags, i64 time, u64 source, u64 index, i64 time; likewise
- *     from level 7 on: u8 4, the version of segments; all before is there then, except a delete
+ *     from level 7 on: u8 the version of segments; all before is there then, except a delete
  *     from level 10 on, after the version: u32 empty segments | for each: u64 number
  *
  * A replica may depend only on the log of its shard, so the order has everything else that a seal
@@ -27,7 +27,8 @@
  *              removes rows of these times that the owner of that mark has not handled.
  * DELETE       Marks get a removal (removal.h) with these flags and this time, not the tombstone. A
  *              delete from an uplink has a receipt, and no tombstone if it has matched no row.
- * VERSION      The segments and compactions of this command and of all later ones have version 4.
+ * VERSION      The segments and compactions of this command and of all later ones have at least
+ *              this version: 4, or from level 12 on 5.
  * EXTENDED     The command has the list of empty segments, even if that has no element. Its seal
  *              shares windows among the databases that have rows (seal_parts.h), and it may have
  *              more than SEAL_COMPACTIONS_PLAIN_MAX compactions.
@@ -125,6 +126,7 @@ struct seal_content {
     struct seal_delete deletion;
     bool upgrades; /* The command has the VERSION, above. */
     bool extended; /* It is EXTENDED, above. This requires `upgrades`. */
+    bool sparse;   /* The version is 5. This requires `extended`. */
     const uint64_t *empties;
     uint32_t empty_count; /* At most SEAL_EMPTIES_MAX; 0 unless `extended`. */
 };
@@ -146,6 +148,7 @@ struct seal_order {
     struct seal_delete deletion;
     bool upgrades;         /* The command has the VERSION, above. */
     bool extended;         /* It is EXTENDED, above. */
+    bool sparse;           /* The version is 5. */
     uint32_t empties_left; /* Empty segments that seal_order_empty() has not returned yet. */
     struct reader empties; /* At the next empty segment. */
 };

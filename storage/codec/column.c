@@ -107,7 +107,9 @@ void column_find_presence(struct reader *reader, uint32_t rows,
         reader->bad = true;
 }
 
-static bool get_rows(const struct column_presence *presence, uint32_t rows, uint8_t *present)
+/* Decode a list of rows into `present`, by row, or into `listed`. The other is NULL. */
+static bool get_rows(const struct column_presence *presence, uint32_t rows, uint8_t *present,
+                     uint32_t *listed)
 {
     struct reader reader = presence->rest;
     uint64_t numbers[COLUMN_CHUNK];
@@ -123,7 +125,10 @@ static bool get_rows(const struct column_presence *presence, uint32_t rows, uint
         for (uint32_t i = 0; i < count; i++) {
             if (numbers[i] < next || numbers[i] >= rows)
                 return false;
-            present[numbers[i]] = 1;
+            if (present != NULL)
+                present[numbers[i]] = 1;
+            else
+                listed[at + i] = (uint32_t)numbers[i];
             next = numbers[i] + 1;
         }
     }
@@ -143,7 +148,7 @@ bool column_get_presence(const struct column_presence *presence, uint32_t rows,
         return true;
     }
     memset(ret_present, 0, rows);
-    return get_rows(presence, rows, ret_present);
+    return get_rows(presence, rows, ret_present, NULL);
 }
 
 static bool find_last_bit(const struct column_presence *presence, uint32_t first, uint32_t end,
@@ -291,6 +296,23 @@ uint64_t column_get_one_value(struct reader *reader, enum field_type type, uint3
     if (type == FIELD_BOOL && value > 1)
         reader->bad = true;
     return value;
+}
+
+bool column_get_present(const struct column_presence *presence, uint32_t rows, struct reader values,
+                        enum field_type type, struct column_present *present)
+{
+    if (presence->form == PRESENT_ROWS && !get_rows(presence, rows, NULL, present->rows))
+        return false;
+    for (uint32_t row = 0, at = 0; presence->form != PRESENT_ROWS && at < presence->values; row++) {
+        present->rows[at] = row;
+        at += presence->form == PRESENT_ALL || (presence->rest.at[row / 8] >> row % 8 & 1) != 0;
+    }
+    present->count = presence->values;
+    present->text = NULL;
+    if (present->values == NULL)
+        return true;
+    column_get_values(&values, type, presence->values, present->values, &present->text);
+    return reader_done(&values);
 }
 
 void column_spread(const uint8_t *present, uint32_t rows, uint32_t count, uint64_t *values)

@@ -101,6 +101,19 @@ uint64_t column_get_one_value(struct reader *reader, enum field_type type, uint3
  * codec is unknown. */
 void column_open_values(struct reader *reader);
 
+/** The values of a field, without the rows that lack it. The caller provides both arrays, for as
+ * many elements as there are rows. */
+struct column_present {
+    uint32_t count;
+    uint32_t *rows;   /* The row of each value, ascending. */
+    uint64_t *values; /* NULL: only the rows are wanted. */
+    const char *text; /* As from column_get_values(). */
+};
+
+/** Decode a field of `rows` rows in a time that follows its values. False: the bytes are corrupt. */
+bool column_get_present(const struct column_presence *presence, uint32_t rows, struct reader values,
+                        enum field_type type, struct column_present *present);
+
 /** Move each of the first `count` values to its row. Rows without the field get 0. */
 void column_spread(const uint8_t *present, uint32_t rows, uint32_t count, uint64_t *values);
 

@@ -142,8 +142,8 @@ static enum err make_file(const struct compact_job *job, const struct compact_ou
         .number = info->number, .first_index = info->first_index, .last_index = info->last_index};
     struct segment_writer *writer = NULL;
     bool empty = false;
-    enum column_codec codec = output->upgraded ? COLUMN_CODEC_DICTIONARIES : COLUMN_CODEC_DENSE;
-    enum err err = segment_writer_new(job->disk, job->dir, job->shard, &made, codec, &writer);
+    enum err err = segment_writer_new(job->disk, job->dir, job->shard, &made, output->version,
+                                      COLUMN_CODEC_DICTIONARIES, &writer);
 
     if (err == ERR_OK)
         err = merge_inputs(job, output, sources, writer);

@@ -44,7 +44,7 @@ enum { COMPACT_RETRY_S = 10 };
 struct compact_output {
     struct segment_info info; /* The new segment: what the order says, then what it became. */
     int64_t cutoff_ns;        /* Rows before it are left out. */
-    bool upgraded;            /* The new segment has version 4. */
+    uint16_t version;         /* That of the new segment. */
     bool exact_fields;        /* As in struct compaction. */
     struct segment **inputs;  /* Owned, counted, in log order: all inputs that have files. */
     uint32_t input_count;

@@ -650,7 +650,9 @@ static void convert_outdated(struct planner *planner)
 
     for (uint32_t i = planner->count; i-- > 0 && has_capacity(planner);) {
         const struct compact_segment *segment = &planner->segments[i];
-        uint64_t bytes = segment->bytes + COMPACT_CONVERT_OVERHEAD;
+        uint64_t bytes =
+            (segment->converted_bytes > 0 ? segment->converted_bytes : segment->bytes) +
+            COMPACT_CONVERT_OVERHEAD;
 
         if (!segment->outdated || segment->busy || segment->corrupt || !is_quiet(planner, i) ||
             find_obstacle(planner, &i, 1) != UINT32_MAX || !can_afford(planner, spent + bytes))

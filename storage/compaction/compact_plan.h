@@ -68,10 +68,11 @@ struct compact_segment {
     uint64_t bytes;                   /* 0: it has no rows. */
     uint64_t expired_ns;              /* How far the cutoff is after `time_min_ns`; 0: it is not. */
     struct compact_retention retention; /* Of its database. */
-    bool busy;     /* Not to be chosen: it is not made yet, or waits to be dropped. */
-    bool corrupt;  /* It is left out of all rules that can wait for its repair. */
-    bool dead;     /* It has rows that are due to be erased: DEAD, above. */
-    bool outdated; /* It may shrink in the current version: OUTDATED, above. */
+    bool busy;                /* Not to be chosen: it is not made yet, or waits to be dropped. */
+    bool corrupt;             /* It is left out of all rules that can wait for its repair. */
+    bool dead;                /* It has rows that are due to be erased: DEAD, above. */
+    bool outdated;            /* It may shrink in the current version: OUTDATED, above. */
+    uint64_t converted_bytes; /* Its likely size then, if that is far below `bytes`; otherwise 0. */
 };
 
 struct compact_rules {
@@ -82,6 +83,7 @@ struct compact_rules {
     uint64_t convert_bytes; /* The bytes that may be written for OUTDATED and BUDGET. */
     bool has_budget;        /* BUDGET, above. */
     bool extended;          /* The plan is for an extended seal command (seal_order.h). */
+    bool sparse;            /* That command has version 5. */
     /* Unless it is NULL, compact_plan() stores here the least `convert_bytes` with which more could
      * be planned, or 0 if nothing waits for that. */
     uint64_t *ret_needed_bytes;

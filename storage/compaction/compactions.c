@@ -30,6 +30,7 @@ enum err compactions_copy(const struct compactions *from, struct compactions *to
     enum err err = ERR_OK;
 
     to->upgraded_from = from->upgraded_from;
+    to->sparse_from = from->sparse_from;
     for (uint32_t i = 0; i < from->count && err == ERR_OK; i++) {
         struct compaction copy = from->items[i];
         size_t size = copy.input_count * sizeof *copy.inputs;

@@ -34,15 +34,19 @@ struct compaction {
 struct compactions {
     struct compaction *items; /* Owned; their numbers ascend. */
     uint32_t count, capacity;
-    /* Segments from this number on have version 4, whenever a replica builds them. It is 0 until
-     * the first seal command with that version, and never changes afterwards. */
-    uint64_t upgraded_from;
+    /* Segments from these numbers on have at least version 4, and version 5, whenever a replica
+     * builds them. Each is 0 until the first seal command with such a version, and never changes
+     * afterwards. */
+    uint64_t upgraded_from, sparse_from;
 };
 
-/** Whether the segment with this number, built or not, has version 4. */
-static inline bool compactions_is_upgraded(const struct compactions *list, uint64_t number)
+/** The version of the segment with this number, built or not. Those before version 4 count as 3. */
+static inline uint16_t compactions_version(const struct compactions *list, uint64_t number)
 {
-    return list->upgraded_from != 0 && number >= list->upgraded_from;
+    if (list->sparse_from != 0 && number >= list->sparse_from)
+        return SEGMENT_VERSION;
+    return list->upgraded_from != 0 && number >= list->upgraded_from ? SEGMENT_VERSION_GRIDS
+                                                                     : SEGMENT_VERSION_DENSE;
 }
 
 void compactions_fini(struct compactions *list); /* A zeroed struct is valid. */
@@ -50,7 +54,7 @@ void compactions_fini(struct compactions *list); /* A zeroed struct is valid. */
 /** Append a compaction with a higher number than all before. Takes over its inputs, on an error
  * too. ERR_NO_MEMORY. */
 MUST_CHECK enum err compactions_add(struct compactions *list, const struct compaction *compaction);
-/** Append copies of all of `from`, and copy `upgraded_from`. ERR_NO_MEMORY. */
+/** Append copies of all of `from`, and the versions. ERR_NO_MEMORY. */
 MUST_CHECK enum err compactions_copy(const struct compactions *from, struct compactions *to);
 /** The compaction with that number, or NULL. */
 struct compaction *compactions_find(const struct compactions *list, uint64_t number);

@@ -18,7 +18,7 @@ enum {
     SIZE_AT = 16,
     COMPACTION_SIZE = 10 * 8 + 2 * 4, /* A compaction without its inputs. */
 
-    /* The flags of version 12. */
+    /* The flags, from version 12 on. */
     FLAG_SLOTS = 1,
     FLAG_NOTHING_FORGOTTEN = 2, /* The catalog's files are listed as in earlier versions. */
     FLAG_EXACT_FIELDS = 4,      /* Each compaction ends with its `exact_fields`. */
@@ -334,11 +334,15 @@ static uint16_t flags_for(const struct manifest *manifest)
     for (uint32_t i = 0; i < manifest->compactions.count; i++)
         if (manifest->compactions.items[i].exact_fields)
             flags |= FLAG_EXACT_FIELDS;
-    return flags != 0 && manifest->catalog.forgotten == 0 ? flags | FLAG_NOTHING_FORGOTTEN : flags;
+    if (manifest->catalog.forgotten == 0 && (flags != 0 || manifest->compactions.sparse_from != 0))
+        flags |= FLAG_NOTHING_FORGOTTEN;
+    return flags;
 }
 
 static uint16_t version_for(const struct manifest *manifest)
 {
+    if (manifest->compactions.sparse_from != 0)
+        return MANIFEST_VERSION_SPARSE;
     if (manifest->catalog.forgotten > 0 || flags_for(manifest) != 0)
         return MANIFEST_VERSION_FORGETTING;
     return manifest->next_segment > SEGMENT_NAME_WRAP ? MANIFEST_VERSION_LONG_NAMES
@@ -410,6 +414,8 @@ void manifest_encode(const struct manifest *manifest, struct bytes *out)
     bytes_put(out, manifest->marks.data, manifest->marks.size);
     if (version >= MANIFEST_VERSION_UPGRADED)
         bytes_put_u64(out, manifest->compactions.upgraded_from);
+    if (version >= MANIFEST_VERSION_SPARSE)
+        bytes_put_u64(out, manifest->compactions.sparse_from);
     bytes_put(out, manifest->producers.data, manifest->producers.size);
     if (out->failed)
         return;
@@ -604,6 +610,16 @@ static enum err get_retired(struct manifest *manifest, struct reader *reader, ui
     return ERR_OK;
 }
 
+static bool has_good_versions(const struct manifest *manifest)
+{
+    const struct compactions *list = &manifest->compactions;
+
+    return list->upgraded_from <= manifest->next_segment &&
+           list->sparse_from <= manifest->next_segment &&
+           (list->sparse_from == 0 ||
+            (list->upgraded_from != 0 && list->upgraded_from <= list->sparse_from));
+}
+
 static enum err get_body(struct manifest *manifest, struct reader *reader, uint16_t version,
                          uint16_t flags)
 {
@@ -619,8 +635,6 @@ static enum err get_body(struct manifest *manifest, struct reader *reader, uint1
         err = get_segments(manifest, reader);
     if (err == ERR_OK)
         err = get_compactions(manifest, reader, flags);
-    if (err == ERR_OK && flags != flags_for(manifest))
-        err = err_set(ERR_CORRUPT, "the flags %u do not match the contents", flags);
     if (err == ERR_OK)
         err = check_numbers(manifest);
     if (err == ERR_OK)
@@ -633,10 +647,14 @@ static enum err get_body(struct manifest *manifest, struct reader *reader, uint1
         err = get_list(reader, marks_check, &manifest->marks);
     if (version >= MANIFEST_VERSION_UPGRADED)
         manifest->compactions.upgraded_from = reader_u64(reader);
+    if (version >= MANIFEST_VERSION_SPARSE)
+        manifest->compactions.sparse_from = reader_u64(reader);
+    if (err == ERR_OK && flags != flags_for(manifest))
+        err = err_set(ERR_CORRUPT, "the flags %u do not match the contents", flags);
     /* Releases up to 0.8.1 chose the version by the contents alone. */
     if (err == ERR_OK &&
         ((version != version_for(manifest) && version != version_of_contents(manifest)) ||
-         manifest->compactions.upgraded_from > manifest->next_segment))
+         !has_good_versions(manifest)))
         err = err_set(ERR_CORRUPT, "its contents do not fit format version %u", version);
     if (err != ERR_OK)
         return err;
@@ -667,10 +685,10 @@ enum err manifest_decode(const void *bytes, size_t size, struct manifest *ret_ma
         return err;
     (void)reader_u64(&reader); /* Skip magic and checksum. */
     version = reader_u16(&reader);
-    if (version < MANIFEST_VERSION || version > MANIFEST_VERSION_FORGETTING)
+    if (version < MANIFEST_VERSION || version > MANIFEST_VERSION_SPARSE)
         return err_set(ERR_VERSION,
                        "unsupported format version %u; this release reads versions %d to %d",
-                       version, MANIFEST_VERSION, MANIFEST_VERSION_FORGETTING);
+                       version, MANIFEST_VERSION, MANIFEST_VERSION_SPARSE);
     flags = reader_u16(&reader);
     manifest.shard = reader_u32(&reader);
     if (reader_u64(&reader) != size)

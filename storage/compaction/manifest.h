@@ -16,7 +16,8 @@
  *     u32 bytes of tombstones, tombstones (tombstone.h)
  *     from version 5 on: u32 bytes of retired series, their set (retired.h)
  *     from version 8 on: u32 bytes of marks, marks (marks.h)
- *     from version 10 on: u64 number of the first segment of version 4
+ *     from version 10 on: u64 number of the first segment of version 4 or above
+ *     from version 13 on: u64 number of the first segment of version 5
  *     producers (producers.h)
  *
  * ORDER     Segments are in log order: by last index, then by number. If two have a row of the same
@@ -58,6 +59,7 @@ enum {
      * 0.8.1 would remove the files with such names, so this keeps them from opening the shard. */
     MANIFEST_VERSION_LONG_NAMES = 11,
     MANIFEST_VERSION_FORGETTING = 12, /* Only with forgotten series, SLOTS or exact fields. */
+    MANIFEST_VERSION_SPARSE = 13,     /* Only once new segments have version 5. */
     MANIFEST_SLOTS_MIN = 5,           /* Enough for the longest list of the catalog's files. */
     MANIFEST_SLOTS_FROM = 1024,       /* A manifest with fewer segments has no slots. */
     MANIFEST_SEGMENTS_MAX = 1 << 20,

@@ -6,7 +6,7 @@
 
 #include "storage/base/check.h"
 #include "storage/block/entry.h"
-#include "storage/compaction/merge_stage.h"
+#include "storage/compaction/merge_values.h"
 
 enum {
     GATHER_ROWS = 1024,  /* Rows that are put in order and joined at once. */
@@ -20,6 +20,7 @@ struct output {
     const struct merge_table *table; /* The table that the writer is at. */
     const char **texts;              /* Owned: for each field the text of the stage. */
     uint64_t *gathered;              /* Owned: rows in order. */
+    uint32_t *slots;                 /* Owned: for merge_values_join(). */
     uint32_t gather_rows;            /* How many rows fit into `gathered`. */
 };
 
@@ -27,6 +28,7 @@ static void output_fini(struct output *output)
 {
     free(output->texts);
     free(output->gathered);
+    free(output->slots);
 }
 
 static enum err begin_table(struct output *output, const struct merge_table *table)
@@ -42,10 +44,10 @@ static enum err begin_table(struct output *output, const struct merge_table *tab
     output->texts = calloc(fields, sizeof(char *));
     output->gathered =
         malloc((size_t)output->gather_rows * table->words * sizeof *output->gathered);
-    if (output->texts == NULL || output->gathered == NULL)
+    output->slots = calloc(fields, sizeof *output->slots);
+    if (output->texts == NULL || output->gathered == NULL || output->slots == NULL)
         return err_set(ERR_NO_MEMORY, "merging %u fields", table->field_count);
-    return table->is_complete ? segment_writer_complete_table(output->writer, &next)
-                              : segment_writer_table(output->writer, &next);
+    return segment_writer_table(output->writer, &next, table->form);
 }
 
 static enum err put_rows(struct output *output, const struct merge_stage *stage,
@@ -144,7 +146,7 @@ static void join(const struct merge_series *series, const struct timed *ranked, 
 
     memcpy(ret_row, row_at(series, (uint32_t)ranked[count - 1].payload),
            stage->words * sizeof *ret_row);
-    for (uint32_t left = count - 1; left > 0 && !stage->table->is_complete; left--)
+    for (uint32_t left = count - 1; left > 0 && stage->table->form == SEGMENT_FORM_BITS; left--)
         fill_in(ret_row, row_at(series, (uint32_t)ranked[left - 1].payload),
                 stage->table->field_count);
 }
@@ -158,20 +160,30 @@ static bool order_in_place(const struct merge_series *series)
     return sort_by_insertion((struct timed *)series->rows, series->count) == SORTED_STRICTLY;
 }
 
+/* The rows' times and numbers, sorted. The caller frees them. NULL: there is no memory. */
+static struct timed *rank(const struct merge_series *series)
+{
+    struct timed *ranked = malloc(series->count * sizeof *ranked);
+
+    if (ranked == NULL)
+        return NULL;
+    for (uint32_t i = 0; i < series->count; i++)
+        ranked[i] = (struct timed){(int64_t)row_at(series, i)[0], i};
+    if (sort_by_insertion(ranked, series->count) == SORTED_PARTLY)
+        qsort(ranked, series->count, sizeof *ranked, compare_ranked);
+    return ranked;
+}
+
 static enum err put_unsorted(struct output *output, const struct merge_series *series)
 {
     const struct merge_stage *stage = series->stage;
     uint32_t count = series->count;
-    struct timed *ranked = malloc(count * sizeof *ranked);
+    struct timed *ranked = rank(series);
     uint32_t gathered = 0, end;
     enum err err = ERR_OK;
 
     if (ranked == NULL)
         return err_set(ERR_NO_MEMORY, "sorting %u rows", count);
-    for (uint32_t i = 0; i < count; i++)
-        ranked[i] = (struct timed){(int64_t)row_at(series, i)[0], i};
-    if (sort_by_insertion(ranked, count) == SORTED_PARTLY)
-        qsort(ranked, count, sizeof *ranked, compare_ranked);
     for (uint32_t i = 0; i < count && err == ERR_OK; i = end) {
         for (end = i; end < count && ranked[end].time_ns == ranked[i].time_ns; end++)
             continue;
@@ -183,6 +195,42 @@ static enum err put_unsorted(struct output *output, const struct merge_series *s
     }
     free(ranked);
     return err;
+}
+
+/* ---- Rows that are lists of values ---------------------------------------------------------- */
+
+/* Sort values by time, in place. False: there is no memory. */
+static bool sort_values(const struct merge_series *series, struct segment_value *values)
+{
+    struct timed *ranked = rank(series);
+
+    if (ranked == NULL)
+        return false;
+    for (uint32_t start = 0; start < series->count; start++) {
+        struct segment_value first = values[start];
+
+        /* Follow the cycle of moves that begins here. A finished place refers to itself. */
+        for (uint32_t at = start, from; (from = (uint32_t)ranked[at].payload) != at; at = from) {
+            values[at] = from == start ? first : values[from];
+            ranked[at].payload = at;
+        }
+    }
+    free(ranked);
+    return true;
+}
+
+static enum err put_values(struct output *output, const struct merge_series *series)
+{
+    struct segment_value *values = (struct segment_value *)series->rows;
+    uint32_t sorted = 1;
+
+    while (sorted < series->count && values[sorted - 1].time_ns <= values[sorted].time_ns)
+        sorted++;
+    if (sorted < series->count && !sort_values(series, values))
+        return err_set(ERR_NO_MEMORY, "sorting %u values", series->count);
+    return segment_writer_values(
+        output->writer, values,
+        merge_values_join(series->stage, values, series->count, output->slots));
 }
 
 /* ---- Slices -------------------------------------------------------------------------------- */
@@ -197,6 +245,8 @@ static enum err put_series(struct output *output, const struct merge_plan *plan,
                                     plan->rows[position]);
     if (err != ERR_OK)
         return err;
+    if (series.stage->table->form == SEGMENT_FORM_VALUES)
+        return put_values(output, &series);
     if (order_in_place(&series))
         return put_rows(output, series.stage, series.rows, series.count);
     return put_unsorted(output, &series);

@@ -11,6 +11,7 @@
  * Steps 2 and 3 repeat until no series is left. The result depends on the rows alone, not on the
  * memory: all replicas write the same bytes.
  *
+ * SPARSE    A table whose rows have few of its fields is copied value by value (merge_values.h).
  * FORGOTTEN A lagging replica may still have rows of series that the catalog has forgotten.
  *           They were all hidden, so they are left out, as they were on the leader.
  * FIELDS    A table of the new segment lists the fields of every section that contributes a row, in
@@ -21,7 +22,7 @@
  *           Such a merge fails, unless a later delete has dropped that table. Its hidden rows are
  *           then written without values. They must stay, so that a later compaction erases them on
  *           all replicas: one that has forgotten some of their series may have kept their values.
- * MEMORY    `memory` bounds the copied rows. On top come 4 bytes for each series of the shard, one
+ * MEMORY    `memory` bounds the copied rows. On top come a few words for each series of the shard, one
  *           open source, and one group of the new segment. A series that is too large is cut by
  *           time. Text is planned with its mean size, so a slice of very uneven strings may take
  *           more.

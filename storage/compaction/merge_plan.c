@@ -5,21 +5,19 @@
 
 #include "storage/base/bytes.h"
 #include "storage/base/integers.h"
+#include "storage/codec/column_string.h"
 #include "storage/compaction/merge_hidden.h"
+#include "storage/compaction/merge_values.h"
 #include "storage/segment/segment_writer.h"
+#include "storage/snapshot/section_mixed.h"
 
 #define NONE KEY_INDEX_NONE
 
 enum {
-    BUCKETS = 1024,     /* Buckets for the times of a series that is too large. */
     ROW_BYTES = 8,      /* Memory that sorting takes for a row. */
     UNINDEXED_MAX = 32, /* Up to this many fields of a table are searched one by one. */
-};
-
-/* A range of times of one series, and its rows. */
-struct merge_cut {
-    int64_t from_ns, to_ns;
-    uint64_t rows;
+    /* A table is copied value by value if its rows have less than one of so many fields. */
+    SPARSE_FIELDS = 16,
 };
 
 /* ---- Counting ------------------------------------------------------------------------------ */
@@ -109,7 +107,8 @@ static enum err find_table(struct merge_plan *plan, uint32_t position,
     }
     table->number = catalog_view_table_number(plan->series, position);
     table->shared_min = UINT32_MAX;
-    table->mark = plan->table_count < UINT16_MAX ? (uint16_t)(plan->table_count + 1) : 0;
+    table->mark =
+        plan->table_count + 1 < MERGE_MARK_OMITTED ? (uint16_t)(plan->table_count + 1) : 0;
     plan->table_at[position] = plan->table_count;
     plan->tables[plan->table_count++] = table;
     *ret_table = table;
@@ -162,8 +161,9 @@ static uint32_t table_number(const struct merge_plan *plan, const struct merge_s
 {
     uint16_t mark = plan->marks[source->positions[run]];
 
-    return mark != 0 ? plan->tables[mark - 1]->number
-                     : catalog_view_table(plan->series, source->ids[run]);
+    return mark != 0 && mark != MERGE_MARK_OMITTED
+               ? plan->tables[mark - 1]->number
+               : catalog_view_table(plan->series, source->ids[run]);
 }
 
 /* Count the section's rows that pass the filter, for each series. */
@@ -208,27 +208,46 @@ static uint64_t text_bytes(const struct merge_source *source, uint32_t rows, uin
     return packed * CHUNK_TEXT_GROWS * rows / source->reader.section.rows;
 }
 
+static enum err read_present(struct merge_source *source, uint32_t field)
+{
+    enum err err = merge_plan_reserve_present(source);
+
+    return err != ERR_OK ? err : section_read_present(&source->reader, field, &source->present);
+}
+
 /* Whether a row that count_runs() has counted has a field. It has read the section's times. */
 static enum err check_remains(const struct merge_plan *plan, struct merge_source *source,
                               uint32_t field, bool *ret_remains)
 {
-    const struct section *section = &source->reader.section;
-    uint64_t *values = malloc(section->rows * (sizeof *values + 1));
-    const char *strings = NULL;
-    uint8_t *present;
-    bool remains = false;
-    enum err err;
+    enum err err = read_present(source, field);
+    uint32_t run = 0, end = source->counts[0];
 
-    if (values == NULL)
-        return err_set(ERR_NO_MEMORY, "a field of %u rows", section->rows);
-    present = (uint8_t *)(values + section->rows);
-    err = section_read_field(&source->reader, field, present, values, &strings);
-    for (uint32_t run = 0, row = 0; run < section->runs && err == ERR_OK && !remains; run++)
-        for (uint32_t end = row + source->counts[run]; row < end; row++)
-            remains |= present[row] && source->positions[run] != merge_plan_forgotten(plan) &&
+    *ret_remains = false;
+    for (uint32_t i = 0; err == ERR_OK && i < source->present.count && !*ret_remains; i++) {
+        uint32_t row = source->present.rows[i];
+
+        while (row >= end)
+            end += source->counts[++run];
+        *ret_remains = source->positions[run] != merge_plan_forgotten(plan) &&
                        in_filter(plan, source->times_ns[row]) && !merge_hidden_row(source, row);
-    free(values);
-    *ret_remains = remains;
+    }
+    return err;
+}
+
+/* Add the packed size of a field's strings. Those in a sparse column have none of their own. */
+static enum err add_packed(struct merge_source *source, uint32_t field, uint64_t *packed)
+{
+    struct reader values = {0};
+    uint64_t text = 0;
+    enum err err = section_packed(&source->reader, field, &values);
+
+    *packed += reader_left(&values);
+    if (err != ERR_OK || reader_left(&values) > 0)
+        return err;
+    err = read_present(source, field);
+    for (uint32_t i = 0; err == ERR_OK && i < source->present.count; i++)
+        text += column_string_size(source->present.values[i]);
+    *packed += text / CHUNK_TEXT_GROWS + 1;
     return err;
 }
 
@@ -238,13 +257,11 @@ static enum err count_fields(const struct merge_plan *plan, struct merge_table *
 {
     struct section_reader *reader = &source->reader;
     uint64_t packed = 0;
-    bool text = false;
     uint32_t hint = 0, shared = 0;
     enum err err = ERR_OK;
 
-    for (uint32_t i = 0; i < reader->section.fields && err == ERR_OK; i++) {
+    for (uint32_t i = 0; err == ERR_OK && (err = section_next_field(reader, &i)) == ERR_OK; i++) {
         struct segment_field field = section_field(reader, i);
-        struct reader values = {0};
         uint32_t count = 0, at;
 
         err = section_values(reader, i, &count);
@@ -262,18 +279,104 @@ static enum err count_fields(const struct merge_plan *plan, struct merge_table *
             err = add_field(table, &field);
         }
         hint = at + 1;
-        if (field.type != FIELD_STRING) {
+        table->section_points += count;
+        if (field.type != FIELD_STRING)
             shared += count == reader->section.rows;
-            continue;
-        }
-        text = true;
-        if (err == ERR_OK)
-            err = section_packed(reader, i, &values);
-        packed += reader_left(&values);
+        else if (err == ERR_OK)
+            err = add_packed(source, i, &packed);
     }
+    table->section_rows += reader->section.rows;
     table->shared_min = min_u32(table->shared_min, shared);
-    if (err == ERR_OK && text)
+    if (packed > 0)
         table->text_bytes += text_bytes(source, rows, packed);
+    return err == ERR_END ? ERR_OK : err;
+}
+
+/* The table of a run of a mixed section. NULL: its rows are left out. */
+static enum err find_mixed_table(struct merge_plan *plan, const struct merge_source *source,
+                                 uint32_t run, struct merge_table **ret_table)
+{
+    uint16_t *mark = &plan->marks[source->positions[run]];
+    uint32_t position = CATALOG_NONE;
+    enum err err;
+
+    *ret_table = *mark != 0 && *mark != MERGE_MARK_OMITTED ? plan->tables[*mark - 1] : NULL;
+    if (*mark != 0)
+        return ERR_OK;
+    err = section_mixed_table(plan->series, source->ids[run], &position);
+    *mark = MERGE_MARK_OMITTED;
+    if (position == CATALOG_NONE || (plan->filter.tables != NULL && !plan->filter.tables[position]))
+        return err;
+    err = find_table(plan, position, ret_table);
+    if (err == ERR_OK)
+        *mark = (*ret_table)->mark;
+    return err;
+}
+
+/* Most mixed sections have the fields of the one before, which their tables then have already. */
+static enum err follow_layout(struct merge_plan *plan, const struct section_reader *reader)
+{
+    struct bytes layout = {0};
+
+    for (uint32_t i = 0; i < reader->section.fields; i++) {
+        bytes_put_slice(&layout, section_field(reader, i).name);
+        bytes_put_u8(&layout, (uint8_t)section_field(reader, i).type);
+    }
+    plan->layout_serial += !slice_equal(bytes_slice(&layout), bytes_slice(&plan->layout));
+    bytes_fini(&plan->layout);
+    plan->layout = layout;
+    return layout.failed ? err_set(ERR_NO_MEMORY, "the fields of a mixed section") : ERR_OK;
+}
+
+/* Count `rows` of a series, which have all fields of the section. */
+static enum err count_mixed_run(const struct merge_plan *plan, struct merge_table *table,
+                                const struct section_reader *reader, uint32_t rows)
+{
+    uint32_t count = reader->section.fields;
+    enum err err = ERR_OK;
+
+    table->rows += rows;
+    table->runs++;
+    table->section_rows += rows;
+    table->section_points += (uint64_t)rows * count;
+    if (table->layout == plan->layout_serial)
+        return ERR_OK;
+    table->layout = plan->layout_serial;
+    table->shared_min = min_u32(table->shared_min, count);
+    for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
+        struct segment_field field = section_field(reader, i);
+
+        if (merge_plan_field(table, &field, i) == NONE)
+            err = add_field(table, &field);
+    }
+    return err;
+}
+
+static enum err count_mixed(struct merge_plan *plan, struct merge_source *source)
+{
+    const struct section *section = &source->reader.section;
+    bool has_all = is_whole(plan, section);
+    enum err err = follow_layout(plan, &source->reader);
+
+    plan->has_mixed = true;
+    if (err == ERR_OK)
+        err = merge_plan_runs(plan, source, 0, UINT32_MAX);
+    if (err == ERR_OK && !has_all)
+        err = merge_hidden_times(plan, source);
+    for (uint32_t run = 0, row = 0; run < section->runs && err == ERR_OK;
+         row += source->counts[run++]) {
+        uint32_t rows = source->counts[run];
+        struct merge_table *table = NULL;
+
+        for (uint32_t i = 0; i < source->counts[run] && !has_all; i++)
+            rows -= !in_filter(plan, source->times_ns[row + i]);
+        if (rows > 0)
+            err = find_mixed_table(plan, source, run, &table);
+        if (err != ERR_OK || table == NULL)
+            continue;
+        plan->rows[source->positions[run]] += rows;
+        err = count_mixed_run(plan, table, &source->reader, rows);
+    }
     return err;
 }
 
@@ -309,7 +412,16 @@ static enum err count_section(struct merge_plan *plan, struct merge_source *sour
     return count_fields(plan, table, source, rows);
 }
 
-static enum err count_sources(struct merge_plan *plan)
+static enum err count_rows(struct merge_plan *plan, struct merge_source *source)
+{
+    return source->reader.section.is_mixed ? count_mixed(plan, source)
+                                           : count_section(plan, source);
+}
+
+/* Call `count` for each section in the filter's range of time. */
+static enum err count_sources(struct merge_plan *plan,
+                              enum err (*count)(struct merge_plan *plan,
+                                                struct merge_source *source))
 {
     struct merge_source source = {0};
     enum err err = ERR_OK;
@@ -326,7 +438,7 @@ static enum err count_sources(struct merge_plan *plan)
         for (uint32_t s = 0; err == ERR_OK && s < source.reader.count; s++) {
             section_go(&source.reader, s);
             if (has_times(plan, &source.reader.section))
-                err = merge_plan_wrap(count_section(plan, &source), &source);
+                err = merge_plan_wrap(count(plan, &source), &source);
         }
     }
     merge_plan_close(&source);
@@ -457,18 +569,88 @@ static enum err order_series(struct merge_plan *plan)
     return ERR_OK;
 }
 
-static void choose_row_form(struct merge_table *table)
+/* ---- Items --------------------------------------------------------------------------------- */
+
+static void choose_form(struct merge_table *table)
 {
     uint32_t fields = table->field_count;
 
-    table->is_complete =
-        table->shared_min == fields && fields >= 1 && fields <= SEGMENT_COMPLETE_FIELDS_MAX;
-    table->words = table->is_complete ? 1 + fields : segment_row_words(fields);
+    table->form = SEGMENT_FORM_BITS;
+    table->words = segment_row_words(fields);
+    table->items = table->rows;
+    if (table->shared_min == fields && fields >= 1 && fields <= SEGMENT_COMPLETE_FIELDS_MAX) {
+        table->form = SEGMENT_FORM_COMPLETE;
+        table->words = 1 + fields;
+    } else if (fields > SEGMENT_BITS_FIELDS_MAX ||
+               table->section_points * SPARSE_FIELDS < table->section_rows * fields) {
+        table->form = SEGMENT_FORM_VALUES;
+        table->words = sizeof(struct segment_value) / sizeof(uint64_t);
+        table->items = 0;
+    }
 }
 
-static uint64_t row_bytes(const struct merge_table *table)
+/* The table of a series if it has rows that are copied value by value, and otherwise NULL. */
+static struct merge_table *sparse_table_of(const struct merge_plan *plan, uint32_t position)
 {
-    return ROW_BYTES + table->words * sizeof(uint64_t) + table->text_bytes / (table->rows + 1);
+    struct merge_table *table =
+        plan->rows[position] > 0 ? plan->tables[merge_plan_place_of(plan, position)] : NULL;
+
+    return table != NULL && table->form == SEGMENT_FORM_VALUES ? table : NULL;
+}
+
+static enum err count_values(struct merge_plan *plan, struct merge_source *source)
+{
+    uint32_t runs = source->reader.section.runs, run = 0;
+    enum err err = merge_plan_runs(plan, source, 0, UINT32_MAX);
+    struct merge_table *table;
+
+    while (err == ERR_OK && run < runs && plan->rows[source->positions[run]] == 0)
+        run++;
+    table = err == ERR_OK && run < runs ? sparse_table_of(plan, source->positions[run]) : NULL;
+    if (table == NULL)
+        return err;
+    err = merge_hidden_times(plan, source);
+    if (err == ERR_OK)
+        err = merge_values_count(source);
+    for (uint32_t at = 0, row = 0; at < runs && err == ERR_OK; at++) {
+        uint32_t position = source->positions[at];
+        uint64_t items = 0;
+
+        for (uint32_t end = row + source->counts[at]; row < end; row++)
+            if (in_filter(plan, source->times_ns[row]) && !merge_hidden_row(source, row))
+                items += source->widths[row];
+        if (plan->rows[position] == 0)
+            continue;
+        plan->items[position] = (uint32_t)min_u64(plan->items[position] + items, UINT32_MAX);
+        table->items += items;
+    }
+    return err;
+}
+
+/* The rows of a sparse table differ in size, so they are read once more to count their values. */
+static enum err count_items(struct merge_plan *plan)
+{
+    bool has_sparse = false;
+
+    for (uint32_t t = 0; t < plan->table_count; t++) {
+        choose_form(plan->tables[t]);
+        has_sparse |= plan->tables[t]->form == SEGMENT_FORM_VALUES;
+    }
+    plan->items = plan->rows;
+    if (!has_sparse)
+        return ERR_OK;
+    plan->keeps_mixed = plan->has_mixed = false;
+    plan->items = malloc(((size_t)plan->series->series + 1) * sizeof *plan->items);
+    if (plan->items == NULL)
+        return err_set(ERR_NO_MEMORY, "counting the values of %u series", plan->series->series);
+    for (uint32_t position = 0; position <= plan->series->series; position++)
+        plan->items[position] = sparse_table_of(plan, position) != NULL ? 0 : plan->rows[position];
+    return count_sources(plan, count_values);
+}
+
+uint64_t merge_plan_item_bytes(const struct merge_table *table)
+{
+    return ROW_BYTES + table->words * sizeof(uint64_t) + table->text_bytes / (table->items + 1);
 }
 
 /* Slices of equal size are as few as full ones, and take less memory. */
@@ -477,7 +659,7 @@ static uint64_t slice_bytes(const struct merge_plan *plan)
     uint64_t bytes = 0;
 
     for (uint32_t t = 0; t < plan->table_count; t++)
-        bytes += plan->tables[t]->rows * row_bytes(plan->tables[t]);
+        bytes += plan->tables[t]->items * merge_plan_item_bytes(plan->tables[t]);
     return bytes / (bytes / (plan->memory > 0 ? plan->memory : 1) + 1) + 1;
 }
 
@@ -493,6 +675,7 @@ enum err merge_plan_init(struct merge_plan *plan, const struct snapshot_source *
                                 .series = series,
                                 .filter = *filter,
                                 .memory = memory,
+                                .keeps_mixed = filter->tombstone_count + filter->later_count == 0,
                                 .control = control != NULL ? *control : (struct merge_control){0}};
     plan->rows = calloc((size_t)series->series + 1, sizeof *plan->rows);
     plan->table_at = malloc(((size_t)series->tables + 1) * sizeof *plan->table_at);
@@ -505,7 +688,7 @@ enum err merge_plan_init(struct merge_plan *plan, const struct snapshot_source *
                                   &plan->deleted);
     }
     if (err == ERR_OK)
-        err = count_sources(plan);
+        err = count_sources(plan, count_rows);
     free(plan->marks);
     plan->marks = NULL;
     if (err == ERR_OK)
@@ -514,8 +697,8 @@ enum err merge_plan_init(struct merge_plan *plan, const struct snapshot_source *
         err = order_fields(plan);
     if (err == ERR_OK)
         err = order_series(plan);
-    for (uint32_t t = 0; t < plan->table_count; t++)
-        choose_row_form(plan->tables[t]);
+    if (err == ERR_OK)
+        err = count_items(plan);
     if (err == ERR_OK)
         plan->slice_bytes = slice_bytes(plan);
     else
@@ -533,195 +716,13 @@ void merge_plan_fini(struct merge_plan *plan)
         free(table);
     }
     catalog_deleted_free(plan->deleted);
+    bytes_fini(&plan->layout);
     free(plan->tables);
+    if (plan->items != plan->rows)
+        free(plan->items);
     free(plan->rows);
     free(plan->order);
     free(plan->table_at);
     free(plan->cuts);
     *plan = (struct merge_plan){0};
-}
-
-/* ---- Cutting a series by time -------------------------------------------------------------- */
-
-static enum err add_cut(struct merge_plan *plan, const struct merge_cut *cut)
-{
-    if (cut->rows == 0)
-        return ERR_OK;
-    if (!ARRAY_GROW(plan->cuts, plan->cut_capacity, plan->cut_count, 64))
-        return err_set(ERR_NO_MEMORY, "%u cuts", plan->cut_count + 1);
-    plan->cuts[plan->cut_count++] = *cut;
-    return ERR_OK;
-}
-
-/* Rows of a series by time: buckets of 2^shift ns, from `from_ns` on. */
-struct histogram {
-    int64_t from_ns, to_ns;
-    unsigned shift;
-    uint64_t rows[BUCKETS];
-};
-
-static enum err count_section_times(const struct merge_plan *plan, uint32_t id,
-                                    struct merge_source *source, struct histogram *histogram)
-{
-    uint32_t row = 0;
-    enum err err = merge_plan_runs(plan, source, 0, UINT32_MAX);
-
-    if (err == ERR_OK)
-        err = merge_hidden_times(plan, source);
-    for (uint32_t run = 0; err == ERR_OK && run < source->reader.section.runs; run++) {
-        const int64_t *times_ns = source->times_ns;
-        uint32_t end = row + source->counts[run];
-
-        for (; row < end; row++)
-            if (source->ids[run] == id && times_ns[row] >= histogram->from_ns &&
-                times_ns[row] <= histogram->to_ns && !merge_hidden_row(source, row))
-                histogram->rows[((uint64_t)times_ns[row] - (uint64_t)histogram->from_ns) >>
-                                histogram->shift]++;
-    }
-    return merge_plan_wrap(err, source);
-}
-
-static enum err count_times(const struct merge_plan *plan, uint32_t id, struct histogram *histogram)
-{
-    const struct merge_slice slice = {0, 0, 0, histogram->from_ns, histogram->to_ns, true};
-    struct merge_source source = {0};
-    enum err err = ERR_OK;
-
-    for (uint32_t i = 0; i < plan->source_count && err == ERR_OK; i++) {
-        if (!merge_plan_has(&plan->sources[i], &slice, id, id))
-            continue;
-        err = merge_plan_open(plan, &plan->sources[i], false, &source);
-        for (uint32_t s = 0; err == ERR_OK && s < source.reader.count; s++) {
-            section_go(&source.reader, s);
-            if (id >= source.reader.section.series_min && id <= source.reader.section.series_max)
-                err = count_section_times(plan, id, &source, histogram);
-        }
-    }
-    merge_plan_close(&source);
-    return err;
-}
-
-static enum err cut_range(struct merge_plan *plan, uint32_t id, int64_t from_ns, int64_t to_ns,
-                          uint64_t rows, uint64_t rows_max);
-
-/* Join neighbouring buckets to cuts of at most rows_max. A bucket with more rows is cut again. */
-static enum err cut_buckets(struct merge_plan *plan, uint32_t id, const struct histogram *histogram,
-                            uint64_t rows_max)
-{
-    struct merge_cut cut = {.from_ns = histogram->from_ns};
-    enum err err = ERR_OK;
-
-    for (uint32_t i = 0; i < BUCKETS && err == ERR_OK; i++) {
-        uint64_t rows = histogram->rows[i];
-        uint64_t width = (uint64_t)1 << histogram->shift;
-        int64_t start = (int64_t)((uint64_t)histogram->from_ns + i * width);
-        uint64_t left = (uint64_t)histogram->to_ns - (uint64_t)start;
-        int64_t end = left < width ? histogram->to_ns : (int64_t)((uint64_t)start + width - 1);
-
-        if (rows == 0)
-            continue;
-        if (cut.rows > 0 && cut.rows + rows > rows_max) {
-            err = add_cut(plan, &cut);
-            cut.rows = 0;
-        }
-        if (err == ERR_OK && rows > rows_max) {
-            err = cut_range(plan, id, start, end, rows, rows_max);
-            continue;
-        }
-        if (cut.rows == 0)
-            cut.from_ns = start;
-        cut.to_ns = end;
-        cut.rows += rows;
-    }
-    return err == ERR_OK ? add_cut(plan, &cut) : err;
-}
-
-/* Each level uses 10 bits of the time, so there are at most seven. */
-static enum err cut_range(struct merge_plan *plan, uint32_t id, int64_t from_ns, int64_t to_ns,
-                          uint64_t rows, uint64_t rows_max)
-{
-    struct histogram *histogram;
-    enum err err;
-
-    if (rows <= rows_max || from_ns == to_ns)
-        return add_cut(plan, &(struct merge_cut){from_ns, to_ns, rows});
-    histogram = calloc(1, sizeof *histogram);
-    if (histogram == NULL)
-        return err_set(ERR_NO_MEMORY, "cutting series %u", id);
-    histogram->from_ns = from_ns;
-    histogram->to_ns = to_ns;
-    while (((uint64_t)to_ns - (uint64_t)from_ns) >> histogram->shift >= BUCKETS)
-        histogram->shift++;
-    err = count_times(plan, id, histogram);
-    if (err == ERR_OK)
-        err = cut_buckets(plan, id, histogram, rows_max);
-    free(histogram);
-    return err;
-}
-
-/* ---- Slices -------------------------------------------------------------------------------- */
-
-static uint64_t series_row_bytes(const struct merge_plan *plan, uint32_t position)
-{
-    return row_bytes(plan->tables[merge_plan_place_of(plan, position)]);
-}
-
-static enum err begin_cuts(struct merge_plan *plan, uint32_t position)
-{
-    uint32_t id = catalog_view_id(plan->series, position);
-    uint64_t rows_max = plan->memory / series_row_bytes(plan, position);
-    int64_t from_ns = INT64_MAX;
-    int64_t to_ns = INT64_MIN;
-
-    for (uint32_t i = 0; i < plan->source_count; i++) {
-        const struct snapshot_source *source = &plan->sources[i];
-
-        if (source->rows == 0 || id < source->series_min || id > source->series_max)
-            continue;
-        from_ns = source->time_min_ns < from_ns ? source->time_min_ns : from_ns;
-        to_ns = source->time_max_ns > to_ns ? source->time_max_ns : to_ns;
-    }
-    from_ns = from_ns > plan->filter.from_ns ? from_ns : plan->filter.from_ns;
-    to_ns = to_ns < plan->filter.last_ns ? to_ns : plan->filter.last_ns;
-    plan->cut_count = plan->cut_next = 0;
-    return cut_range(plan, id, from_ns, to_ns, plan->rows[position], rows_max == 0 ? 1 : rows_max);
-}
-
-enum err merge_plan_next(struct merge_plan *plan, struct merge_slice *ret_slice)
-{
-    struct merge_slice slice = {.first = plan->next,
-                                .end = plan->next,
-                                .from_ns = plan->filter.from_ns,
-                                .to_ns = plan->filter.last_ns};
-    uint64_t bytes = 0;
-
-    if (plan->cut_next < plan->cut_count) {
-        const struct merge_cut *cut = &plan->cuts[plan->cut_next++];
-
-        *ret_slice = (struct merge_slice){slice.first,  slice.first + 1, cut->rows,
-                                          cut->from_ns, cut->to_ns,      true};
-        plan->next += plan->cut_next == plan->cut_count;
-        return ERR_OK;
-    }
-    while (slice.end < plan->order_count && bytes < plan->slice_bytes) {
-        uint32_t position = plan->order[slice.end];
-        uint64_t more = plan->rows[position] * series_row_bytes(plan, position);
-
-        if (bytes + more > plan->memory) {
-            enum err err;
-
-            if (slice.end > slice.first)
-                break;
-            err = begin_cuts(plan, position);
-            return err == ERR_OK ? merge_plan_next(plan, ret_slice) : err;
-        }
-        bytes += more;
-        slice.rows += plan->rows[position];
-        slice.end++;
-    }
-    if (slice.end == slice.first)
-        return ERR_END;
-    plan->next = slice.end;
-    *ret_slice = slice;
-    return ERR_OK;
 }

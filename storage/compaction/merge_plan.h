@@ -15,20 +15,25 @@
 #include "storage/compaction/merge.h"
 #include "storage/snapshot/section.h"
 
+enum { MERGE_MARK_OMITTED = UINT16_MAX }; /* The filter leaves the series' table out. */
+
 struct merge_table {
     uint32_t number;
-    uint16_t mark; /* Differs from those of the other tables; 0: they are too many. */
+    uint16_t mark;   /* Differs from those of the other tables; 0: they are too many. */
+    uint32_t layout; /* The plan's `layout_serial` when it last got rows of a mixed section. */
     uint64_t rows;
-    uint64_t runs;                /* Of the sections that have some of these rows. */
+    uint64_t items; /* What its rows are copied as: themselves, or their values (merge_values.h). */
+    /* Of the sections that have some of these rows: */
+    uint64_t runs, section_rows, section_points;
     uint64_t text_bytes;          /* Bytes of all strings, roughly. */
     struct segment_field *fields; /* Owned, as their names are. */
     uint32_t field_count, field_capacity;
     struct key_index by_name; /* Owned: the places of all fields. It is empty if they are few. */
     /* The fewest fields, without strings, that all rows of one section have. */
     uint32_t shared_min;
-    bool is_complete;  /* Its rows are copied without bits: segment_writer.h. */
-    uint32_t words;    /* How many words a copied row takes. */
-    bool omits_fields; /* Its rows are written without values: WIDE in merge.h. */
+    enum segment_form form; /* How its rows are copied. */
+    uint32_t words;         /* How many words an item takes. */
+    bool omits_fields;      /* Its rows are written without values: WIDE in merge.h. */
 };
 
 /** The source that is being read, and the runs of its current section. */
@@ -46,6 +51,10 @@ struct merge_source {
     uint8_t *deleted;  /* Owned: for each row of the section 1 if it is hidden: merge_hidden.h. */
     uint32_t rows_max; /* For how many rows there is room in both. */
     bool has_deleted;  /* Some row of the section may be hidden: `deleted` is filled in. */
+    /* Owned, after merge_plan_reserve_present(): one field, and a number for each row. */
+    struct column_present present;
+    uint32_t *widths;
+    uint32_t present_max; /* The rows that those arrays can take. */
 };
 
 struct merge_plan {
@@ -57,11 +66,19 @@ struct merge_plan {
     size_t memory;                   /* Bytes for copied rows: merge.h. */
     uint64_t slice_bytes; /* A slice ends with this many, so that all are of about one size. */
     struct merge_control control;
-    uint32_t *rows;  /* Owned: by position, how many rows it has. */
+    uint32_t *rows; /* Owned: by position, how many rows it has. */
+    /* By position, how many items it has, or UINT32_MAX if more. Owned, unless it is `rows`. */
+    uint32_t *items;
+    /* Whether sources are read with their mixed sections (merge_mixed.h), and some has one. Deletes
+     * and sparse tables need a section for each table. */
+    bool keeps_mixed, has_mixed;
+    /* The fields of the last mixed section, and a number that changes with them. */
+    struct bytes layout;
+    uint32_t layout_serial;
     uint32_t *order; /* Owned: positions with rows, in the order of (table, ID). */
     uint32_t order_count;
     /* Owned, only while rows are counted: by position, the `mark` of the table that the catalog
-     * has confirmed; 0: none. In random order it would else be asked for every row. */
+     * has confirmed; 0: none; MERGE_MARK_OMITTED. In random order it would else be asked for every row. */
     uint16_t *marks;
     uint32_t *table_at;          /* Owned: by table position, its place in `tables`. */
     struct merge_table **tables; /* Owned: those with rows, in the order of their numbers. */
@@ -74,7 +91,7 @@ struct merge_plan {
 /** Series that are merged together: order[first] to order[end - 1] of the plan. */
 struct merge_slice {
     uint32_t first, end;
-    uint64_t rows;
+    uint64_t items;
     int64_t from_ns, to_ns; /* Only rows from the first to the last time, both included. */
     bool cut;               /* The slice is a part of one series that is too large. */
 };
@@ -87,6 +104,9 @@ void merge_plan_fini(struct merge_plan *plan);
 
 /** Let the caller pause, and ask whether to go on. ERR_CANCELED: the merge was canceled. */
 MUST_CHECK enum err merge_plan_go_on(const struct merge_plan *plan);
+
+/** The memory that an item of a table takes in a slice. */
+uint64_t merge_plan_item_bytes(const struct merge_table *table);
 
 /** The next slice. ERR_END after the last. */
 MUST_CHECK enum err merge_plan_next(struct merge_plan *plan, struct merge_slice *ret_slice);
@@ -116,6 +136,8 @@ MUST_CHECK enum err merge_plan_open(const struct merge_plan *plan,
  * `positions`, `counts` and `part`. ERR_CORRUPT: the catalog has never had an id. */
 MUST_CHECK enum err merge_plan_runs(const struct merge_plan *plan, struct merge_source *source,
                                     uint32_t id_min, uint32_t id_max);
+/** Make source->present and source->widths large enough for the current section. ERR_NO_MEMORY. */
+MUST_CHECK enum err merge_plan_reserve_present(struct merge_source *source);
 /** Whether the source may have rows of the slice, whose ids are from id_min to id_max. */
 bool merge_plan_has(const struct snapshot_source *source, const struct merge_slice *slice,
                     uint32_t id_min, uint32_t id_max);

@@ -14,7 +14,8 @@ enum err merge_plan_open(const struct merge_plan *plan, const struct snapshot_so
         err = block_view_intact(from->entry->bytes + from->offset, from->size, true, &view);
     source->reader.source = from;
     if (err == ERR_OK)
-        err = section_open(&source->reader, from, plan->series);
+        err = (plan->keeps_mixed ? section_open_mixed : section_open)(&source->reader, from,
+                                                                      plan->series);
     return merge_plan_wrap(err, source);
 }
 
@@ -111,6 +112,23 @@ enum err merge_plan_runs(const struct merge_plan *plan, struct merge_source *sou
     return ERR_OK;
 }
 
+enum err merge_plan_reserve_present(struct merge_source *source)
+{
+    uint32_t rows = source->reader.section.rows;
+
+    if (rows <= source->present_max)
+        return ERR_OK;
+    free(source->present.values);
+    source->present_max = 0;
+    source->present.values = malloc(rows * (sizeof(uint64_t) + 2 * sizeof(uint32_t)));
+    if (source->present.values == NULL)
+        return err_set(ERR_NO_MEMORY, "a field of %u rows", rows);
+    source->present.rows = (uint32_t *)(source->present.values + rows);
+    source->widths = source->present.rows + rows;
+    source->present_max = rows;
+    return ERR_OK;
+}
+
 void merge_plan_close(struct merge_source *source)
 {
     section_fini(&source->reader);
@@ -119,6 +137,7 @@ void merge_plan_close(struct merge_source *source)
     free(source->found);
     free(source->times_ns);
     free(source->deleted);
+    free(source->present.values);
     *source = (struct merge_source){0};
 }
 

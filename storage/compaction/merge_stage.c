@@ -7,7 +7,8 @@
 #include "storage/base/huge_kept.h"
 #include "storage/base/integers.h"
 #include "storage/codec/column_string.h"
-#include "storage/compaction/merge_hidden.h"
+#include "storage/compaction/merge_mixed.h"
+#include "storage/compaction/merge_values.h"
 
 #define NONE UINT32_MAX
 
@@ -33,15 +34,6 @@ enum {
     BUCKET_SERIES_MIN = 4096,
     /* Runs that take more words on average fill whole cache lines by themselves. */
     BUCKET_RUN_WORDS_MAX = 16,
-};
-
-/* Series of one stage that follow each other. If they are several, their rows take at most
- * BUCKET_WORDS. */
-struct merge_bucket {
-    uint32_t first, last; /* Their positions in the catalog. */
-    uint32_t series;      /* How many there are. */
-    uint32_t start;       /* The first row in the stage. */
-    uint32_t next;        /* Where the next row goes. */
 };
 
 /* One field of the section, decoded: a value for each row. */
@@ -73,7 +65,7 @@ static uint64_t *row_at(const struct merge_stage *stage, uint32_t row)
 static uint32_t rows_of(const struct merge_plan *plan, const struct merge_slice *slice,
                         uint32_t position)
 {
-    return slice->cut ? (uint32_t)slice->rows : plan->rows[position];
+    return slice->cut ? (uint32_t)slice->items : plan->items[position];
 }
 
 static struct merge_stage *stage_of(const struct merge_stages *stages,
@@ -114,8 +106,9 @@ static void free_stages(struct merge_stages *stages)
     key_index_fini(&stages->by_key);
     free(stages->stages);
     free(stages->cursor);
+    free(stages->stage_at);
     stages->stages = NULL;
-    stages->cursor = NULL;
+    stages->cursor = stages->stage_at = NULL;
     stages->bucket_count = stages->sorted_end = 0;
 }
 
@@ -159,7 +152,7 @@ static enum err make_room(struct merge_stages *stages)
 /* Whether buckets pay, in a slice with this many series. */
 static bool wants_buckets(const struct merge_stage *stage, uint32_t series)
 {
-    return series >= BUCKET_SERIES_MIN &&
+    return series >= BUCKET_SERIES_MIN && stage->table->form != SEGMENT_FORM_VALUES &&
            stage->table->rows * stage->words <= stage->table->runs * BUCKET_RUN_WORDS_MAX;
 }
 
@@ -189,7 +182,10 @@ static enum err make_stages(const struct merge_plan *plan, const struct merge_sl
     stages->count = merge_plan_place_of(plan, plan->order[slice->end - 1]) - stages->first + 1;
     stages->stages = calloc(stages->count, sizeof *stages->stages);
     stages->cursor = malloc(((size_t)plan->series->series + 1) * sizeof *stages->cursor);
+    if (plan->has_mixed)
+        stages->stage_at = malloc(((size_t)plan->series->series + 1) * sizeof *stages->stage_at);
     if (stages->stages == NULL || stages->cursor == NULL ||
+        (plan->has_mixed && stages->stage_at == NULL) ||
         key_index_reserve(&stages->by_key, stages->count) != ERR_OK)
         return err_set(ERR_NO_MEMORY, "a slice of %u tables", stages->count);
     for (uint32_t i = 0; i < stages->count; i++) {
@@ -214,6 +210,8 @@ static enum err make_stages(const struct merge_plan *plan, const struct merge_sl
         if (stage->has_buckets && !add_to_bucket(stages, stage, position, rows))
             return err_set(ERR_NO_MEMORY, "a slice of %u series", slice->end - slice->first);
         stages->cursor[position] = stage->has_buckets ? stages->bucket_count - 1 : stage->rows;
+        if (plan->has_mixed)
+            stages->stage_at[position] = (uint32_t)(stage - stages->stages);
         stage->end_bucket = stages->bucket_count;
         stage->rows += rows;
     }
@@ -248,14 +246,6 @@ static void loaded_fini(struct loaded *loaded)
     huge_scratch_fini(&loaded->room);
 }
 
-static bool in_slice(const struct merge_slice *slice, const struct loaded *loaded, uint32_t row)
-{
-    int64_t time_ns = loaded->source.times_ns[row];
-
-    return time_ns >= slice->from_ns && time_ns <= slice->to_ns &&
-           !merge_hidden_row(&loaded->source, row);
-}
-
 static void add_piece(struct loaded *loaded, uint32_t from, uint32_t end, uint32_t *cursor)
 {
     if (from == end)
@@ -271,10 +261,10 @@ static void cut_run(const struct merge_slice *slice, struct loaded *loaded, uint
     while (row < end) {
         uint32_t from = row;
 
-        while (row < end && in_slice(slice, loaded, row))
+        while (row < end && merge_stage_takes(slice, &loaded->source, row))
             row++;
         add_piece(loaded, from, row, cursor);
-        while (row < end && !in_slice(slice, loaded, row))
+        while (row < end && !merge_stage_takes(slice, &loaded->source, row))
             row++;
     }
 }
@@ -643,7 +633,7 @@ static void put_complete(const struct merge_stage *stage, const struct loaded *l
 
 static void put_columns(struct merge_stage *stage, struct loaded *loaded, bool first)
 {
-    if (!stage->table->is_complete)
+    if (stage->table->form == SEGMENT_FORM_BITS)
         put_values(stage, loaded, first);
     else if (stage->words == 2 && loaded->column_count == 1)
         put_pairs(stage, loaded);
@@ -661,9 +651,10 @@ static enum err copy_fields(const struct merge_plan *plan, struct merge_stage *s
     struct section_reader *reader = &loaded->source.reader;
     uint32_t hint = 0;
     bool first = true;
-    enum err err;
+    enum err err = ERR_END;
 
-    for (uint32_t i = 0; i < reader->section.fields && loaded->piece_count > 0; i++) {
+    for (uint32_t i = 0;
+         loaded->piece_count > 0 && (err = section_next_field(reader, &i)) == ERR_OK; i++) {
         struct segment_field field = section_field(reader, i);
         uint32_t values = 0, at;
 
@@ -685,6 +676,8 @@ static enum err copy_fields(const struct merge_plan *plan, struct merge_stage *s
         }
         hint = at + 1;
     }
+    if (err != ERR_END)
+        return err;
     if (first || loaded->column_count > 0)
         put_columns(stage, loaded, first);
     return ERR_OK;
@@ -717,10 +710,11 @@ static enum err copy_section(const struct merge_plan *plan, const struct merge_s
                              const uint32_t ids[2])
 {
     const struct section *section = &loaded->source.reader.section;
-    struct merge_stage *stage = find_stage(stages, plan, section->table_key);
+    struct merge_stage *stage =
+        section->is_mixed ? NULL : find_stage(stages, plan, section->table_key);
     enum err err;
 
-    if (stage == NULL)
+    if (stage == NULL && !section->is_mixed)
         return ERR_OK;
     err = section->runs < SEARCH_RUNS_MIN ? merge_plan_runs(plan, &loaded->source, 0, UINT32_MAX)
                                           : merge_plan_runs(plan, &loaded->source, ids[0], ids[1]);
@@ -728,8 +722,13 @@ static enum err copy_section(const struct merge_plan *plan, const struct merge_s
         return err;
     err = merge_hidden_times_of(plan, &loaded->source, loaded->source.part.first_run,
                                 loaded->source.part.end_run);
-    if (err == ERR_OK)
-        err = loaded_reserve(loaded);
+    if (err != ERR_OK)
+        return err;
+    if (stage == NULL)
+        return merge_mixed_copy(slice, stages, &loaded->source, &loaded->values);
+    if (stage->table->form == SEGMENT_FORM_VALUES)
+        return merge_values_copy(slice, stages, stage, &loaded->source);
+    err = loaded_reserve(loaded);
     if (err != ERR_OK)
         return err;
     find_pieces(slice, stages, stage, loaded);
@@ -802,7 +801,7 @@ static void sort_bucket(struct merge_stages *stages, const struct merge_plan *pl
     stages->sorted_end = at + bucket->series;
     for (; at < stages->sorted_end; at++) {
         stages->cursor[plan->order[at]] = rows;
-        rows += plan->rows[plan->order[at]];
+        rows += plan->items[plan->order[at]];
     }
     CHECK(rows == bucket->next - bucket->start); /* The plan was made from the same bytes. */
     if (stage->words == 2)

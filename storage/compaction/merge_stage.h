@@ -23,18 +23,27 @@
 
 #include "storage/base/huge.h"
 #include "storage/base/key_index.h"
+#include "storage/compaction/merge_hidden.h"
 #include "storage/compaction/merge_plan.h"
 #include "storage/segment/segment_writer.h"
 
 struct merge_stage {
     const struct merge_table *table;
-    uint32_t rows;
+    uint32_t rows;  /* In SEGMENT_FORM_VALUES, here and below, each value counts as a row. */
     uint32_t words; /* How many words a row takes. */
     uint64_t *words_of_rows;
     struct bytes *texts; /* Owned: for each field of the table, the bytes of its strings. */
     bool has_buckets;
     uint32_t end_bucket; /* With buckets: the number after that of the last one. */
     uint16_t *tags;      /* With buckets: each row's position minus its bucket's first. */
+};
+
+/** Series of one stage that follow each other. If they are several, their rows fit the cache. */
+struct merge_bucket {
+    uint32_t first, last; /* Their positions in the catalog. */
+    uint32_t series;      /* How many there are. */
+    uint32_t start;       /* The first row in the stage. */
+    uint32_t next;        /* Where the next row goes. */
 };
 
 /** A zeroed struct is valid. */
@@ -46,11 +55,21 @@ struct merge_stages {
     /* Owned. By position: where the series' next row goes, or its bucket's number until that is
      * sorted. UINT32_MAX: the series is not in the slice. */
     uint32_t *cursor;
+    uint32_t *stage_at; /* Owned, only with mixed sections: by position, the number of its stage. */
     struct merge_bucket *buckets; /* Owned: those of all stages, in the order of the plan. */
     uint32_t bucket_count, bucket_capacity;
     uint64_t *sorted;    /* Owned: the rows of the bucket that was sorted last. */
     uint32_t sorted_end; /* The place in the plan's order after the series of that bucket. */
 };
+
+/** Whether a row of the current section, whose series is in the slice, is copied. */
+static inline bool merge_stage_takes(const struct merge_slice *slice,
+                                     const struct merge_source *source, uint32_t row)
+{
+    int64_t time_ns = source->times_ns[row];
+
+    return time_ns >= slice->from_ns && time_ns <= slice->to_ns && !merge_hidden_row(source, row);
+}
 
 /** Copy the slice's rows, in place of those of the slice before. merge_stage_fini() in any case.
  * ERR_CORRUPT, ERR_NO_MEMORY. */

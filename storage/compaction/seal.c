@@ -193,10 +193,8 @@ struct stretch {
 
 /* Dictionaries take too long for the seals of a busy shard, so compactions add them. The part with
  * the oldest rows of an import is often the only one of its kind, and is then never compacted. */
-static enum column_codec codec_of(const struct manifest *manifest, const struct seal_part *part)
+static enum column_codec codec_of(const struct seal_part *part)
 {
-    if (!compactions_is_upgraded(&manifest->compactions, manifest->next_segment))
-        return COLUMN_CODEC_DENSE;
     return part->from_ns == INT64_MIN ? COLUMN_CODEC_DICTIONARIES : COLUMN_CODEC_GRIDS;
 }
 
@@ -216,9 +214,9 @@ static enum err write_stretch(struct seal_job *job, const struct rules *rules,
                                 .last_index = stretch->last_index};
     struct segment_writer *writer = NULL;
     bool empty = false; /* EMPTY in seal_parts.h. */
-    enum column_codec codec = codec_of(manifest, part);
-    enum err err =
-        segment_writer_new(sealer->disk, sealer->dir, manifest->shard, &info, codec, &writer);
+    uint16_t version = compactions_version(&manifest->compactions, info.number);
+    enum err err = segment_writer_new(sealer->disk, sealer->dir, manifest->shard, &info, version,
+                                      codec_of(part), &writer);
 
     if (err == ERR_OK)
         err = merge_blocks(stretch->blocks, stretch->count, &job->series, &filter, sealer->memory,
@@ -454,6 +452,8 @@ static enum err change_segments(struct seal_job *job, struct manifest *manifest)
     CHECK(err == ERR_OK); /* The order was read before, when it was applied. */
     if (order.upgrades && manifest->compactions.upgraded_from == 0)
         manifest->compactions.upgraded_from = manifest->next_segment;
+    if (order.sparse && manifest->compactions.sparse_from == 0)
+        manifest->compactions.sparse_from = manifest->next_segment;
     err = rules_init(job, manifest, &rules);
     if (err == ERR_OK)
         err = compact_order_drop(manifest, order, rules.rules, &job->dropped, &job->dropped_count);

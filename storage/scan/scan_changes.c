@@ -9,6 +9,7 @@
 #include "storage/block/entry.h"
 #include "storage/segment/segment.h"
 #include "storage/snapshot/section.h"
+#include "storage/snapshot/section_mixed.h"
 
 enum {
     BLOCKS_A_CHECK = 64,
@@ -74,6 +75,28 @@ static enum err add_segment(struct tables *tables, struct segment *segment)
     return ERR_OK;
 }
 
+static enum err add_mixed(struct tables *tables, struct section_reader *reader)
+{
+    const struct section *section = &reader->section;
+    uint32_t *ids = malloc(2 * (size_t)section->runs * sizeof *ids), *counts;
+    enum err err;
+
+    if (ids == NULL)
+        return err_set(ERR_NO_MEMORY, "scan: no memory for %" PRIu32 " series", section->runs);
+    counts = ids + section->runs;
+    err = section_read_runs(reader, ids, counts);
+    for (uint32_t run = 0; run < section->runs && err == ERR_OK; run++) {
+        uint32_t position = CATALOG_NONE;
+
+        err = section_mixed_table(reader->series, ids[run], &position);
+        if (position != CATALOG_NONE)
+            add_values(tables, reader->source, catalog_view_table_number(reader->series, position),
+                       (double)counts[run] * section->fields);
+    }
+    free(ids);
+    return err;
+}
+
 static enum err add_block(struct tables *tables, const struct head_block *block)
 {
     const struct catalog_view *view = tables->snapshot->series;
@@ -88,11 +111,14 @@ static enum err add_block(struct tables *tables, const struct head_block *block)
         add_values(tables, &source, block->table, block->points);
         return ERR_OK;
     }
-    err = section_open(&reader, &source, view);
+    err = section_open_mixed(&reader, &source, view);
     for (uint32_t i = 0; err == ERR_OK && i < reader.count; i++) {
         section_go(&reader, i);
-        add_values(tables, &source, catalog_view_find_table(view, reader.section.table_key),
-                   (double)block->points * reader.section.rows / block->rows);
+        if (reader.section.is_mixed)
+            err = add_mixed(tables, &reader);
+        else
+            add_values(tables, &source, catalog_view_find_table(view, reader.section.table_key),
+                       (double)block->points * reader.section.rows / block->rows);
     }
     section_fini(&reader);
     return err;

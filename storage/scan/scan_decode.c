@@ -10,7 +10,7 @@
 #include "storage/codec/simd.h"
 #include "storage/query/marker.h"
 #include "storage/scan/scan_filter.h"
-#include "storage/snapshot/section_mask.h"
+#include "storage/scan/scan_hidden.h"
 
 enum { ROWS_MIN = SEGMENT_CHUNK_ROWS };
 enum { SEARCHED_NAMES_MAX = 4 }; /* Comparing so many names is faster than hashing one. */
@@ -352,160 +352,6 @@ static enum err list_asked(struct scan_decode *decode)
     return ERR_OK;
 }
 
-/* ---- Deleted rows -------------------------------------------------------------------------- */
-
-static void add_remainder(struct scan_decode *decode, struct scan_run *runs, uint32_t *count,
-                          uint32_t slot, uint32_t start, uint32_t rows)
-{
-    const int64_t *times_ns = decode->times_ns + start;
-
-    if (rows == 0)
-        return;
-    runs[(*count)++] = (struct scan_run){slot, start, rows, times_ns[0], times_ns[rows - 1]};
-    decode->kept += rows;
-}
-
-/* Cut the deleted times out of each run of a deleted series. Other runs stay whole. */
-static enum err cut_deleted(struct scan_decode *decode, const struct tombstone *tombstone,
-                            struct scan_run *runs)
-{
-    uint32_t count = 0;
-
-    decode->kept = 0;
-    for (uint32_t i = 0; i < decode->run_count; i++) {
-        struct scan_run run = decode->runs[i];
-        const int64_t *times_ns = decode->times_ns + run.start;
-        uint32_t id = decode->match->ids[decode->region.lo + run.slot];
-        uint32_t first = run.rows, after = run.rows;
-        bool has = false;
-        enum err err = catalog_deleted_has(decode->deleted, tombstone, id, &has);
-
-        if (err != ERR_OK)
-            return err;
-        if (has) {
-            first = scan_decode_find_time(times_ns, run.rows, tombstone->first_ns);
-            if (tombstone->last_ns < INT64_MAX)
-                after = scan_decode_find_time(times_ns, run.rows, tombstone->last_ns + 1);
-        }
-        if (first == after) /* None of its rows is deleted. */
-            first = after = run.rows;
-        add_remainder(decode, runs, &count, run.slot, run.start, first);
-        add_remainder(decode, runs, &count, run.slot, run.start + after, run.rows - after);
-    }
-    memcpy(decode->runs, runs, count * sizeof *runs);
-    decode->run_count = count;
-    return ERR_OK;
-}
-
-/* Cut the rows that the section's mask hides out of each run. */
-static enum err cut_masked(struct scan_decode *decode, const uint8_t *hidden)
-{
-    struct scan_run *runs = malloc(((size_t)decode->kept + 1) * sizeof *runs);
-    uint32_t count = 0;
-    enum err err = runs == NULL ? err_set(ERR_NO_MEMORY, "scan: no memory to leave rows out")
-                                : scan_decode_times(decode);
-
-    if (err != ERR_OK) {
-        free(runs);
-        return err;
-    }
-    decode->kept = 0;
-    for (uint32_t i = 0; i < decode->run_count; i++) {
-        struct scan_run run = decode->runs[i];
-
-        for (uint32_t row = run.start, start = row, end = row + run.rows; row <= end; row++) {
-            if (row < end && !hidden[row])
-                continue;
-            add_remainder(decode, runs, &count, run.slot, start, row - start);
-            start = row + 1;
-        }
-    }
-    memcpy(decode->runs, runs, count * sizeof *runs);
-    decode->run_count = count;
-    free(runs);
-    return ERR_OK;
-}
-
-static const struct tombstone *next_tombstone(const struct scan_decode *decode, uint32_t *at)
-{
-    const struct section *section = &decode->reader.section;
-    const struct tombstone *tombstone;
-
-    do {
-        tombstone = snapshot_hides(decode->snapshot, decode->source, section->table_key,
-                                   section->time_min_ns, section->time_max_ns, at);
-    } while (tombstone != NULL && decode->deleted != NULL &&
-             catalog_deleted_spares(decode->deleted, tombstone, section->series_min,
-                                    section->series_max));
-    return tombstone;
-}
-
-bool scan_decode_has_hidden(const struct scan_decode *decode)
-{
-    uint32_t at = 0;
-
-    return next_tombstone(decode, &at) != NULL;
-}
-
-static const struct tombstone *next_of_kind(const struct scan_decode *decode, bool partial,
-                                            uint32_t *at)
-{
-    const struct tombstone *tombstone;
-
-    do {
-        tombstone = next_tombstone(decode, at);
-    } while (tombstone != NULL && tombstone_is_partial(tombstone) != partial);
-    return tombstone;
-}
-
-static enum err prepare_deleted(struct scan_decode *decode)
-{
-    const struct snapshot *snapshot = decode->snapshot;
-    enum err err = scan_check(decode->limits);
-
-    if (err != ERR_OK || decode->deleted != NULL)
-        return err;
-    return catalog_deleted_new(snapshot->series, snapshot->tombstones, snapshot->tombstone_count,
-                               &decode->deleted);
-}
-
-/* Mask the current section (section_mask.h), before any of its fields is read. */
-static enum err mask_hidden(struct scan_decode *decode)
-{
-    uint32_t at = 0;
-    enum err err;
-
-    if (next_of_kind(decode, true, &at) == NULL)
-        return ERR_OK;
-    err = prepare_deleted(decode);
-    return err != ERR_OK ? err
-                         : section_mask_apply(&decode->reader, decode->snapshot->tombstones,
-                                              decode->snapshot->tombstone_count, decode->deleted);
-}
-
-/* Cut the rows that the snapshot's tombstones hide out of the current section's runs. */
-static enum err cut_hidden(struct scan_decode *decode)
-{
-    const uint8_t *hidden = section_mask_rows(&decode->reader);
-    const struct tombstone *tombstone;
-    uint32_t at = 0;
-
-    while ((tombstone = next_of_kind(decode, false, &at)) != NULL) {
-        struct scan_run *runs = malloc((2 * (size_t)decode->run_count + 1) * sizeof *runs);
-        enum err err = runs == NULL ? err_set(ERR_NO_MEMORY, "scan: no memory to leave rows out")
-                                    : scan_decode_times(decode);
-
-        if (err == ERR_OK)
-            err = prepare_deleted(decode);
-        if (err == ERR_OK)
-            err = cut_deleted(decode, tombstone, runs);
-        free(runs);
-        if (err != ERR_OK)
-            return err;
-    }
-    return hidden == NULL ? ERR_OK : cut_masked(decode, hidden);
-}
-
 /* ---- Runs ---------------------------------------------------------------------------------- */
 
 /* The position of an id in the region, or hi - lo. Nearly all ids come in ascending order, so the
@@ -814,7 +660,7 @@ static enum err take_all_runs(struct scan_decode *decode)
     }
     decode->run_count = runs;
     decode->kept = decode->section_rows;
-    return cut_hidden(decode);
+    return scan_hidden_cut(decode);
 }
 
 enum err scan_decode_runs(struct scan_decode *decode)
@@ -854,7 +700,7 @@ enum err scan_decode_runs(struct scan_decode *decode)
             add_runs(decode, decode->ids[i], start, decode->counts[i]);
         start += decode->counts[i];
     }
-    return err == ERR_OK && decode->kept > 0 ? cut_hidden(decode) : err;
+    return err == ERR_OK && decode->kept > 0 ? scan_hidden_cut(decode) : err;
 }
 
 /* ---- Sources ------------------------------------------------------------------------------- */
@@ -902,6 +748,19 @@ static bool is_gone(const struct scan_decode *decode)
     return snapshot_is_gone(decode->snapshot, decode->source, decode->reader.section.table_key);
 }
 
+/* The fields of a mixed section are only those of the query's table if it has a selected series. */
+static enum err check_mixed(struct scan_decode *decode, bool *ret_is_wanted)
+{
+    const uint32_t *ids = decode->match->ids + decode->region.lo;
+    struct block_part part;
+    enum err err = section_read_some_runs(&decode->reader, ids[0],
+                                          ids[decode->region.hi - decode->region.lo - 1],
+                                          decode->ids, decode->counts, &part);
+
+    *ret_is_wanted = err == ERR_OK && find_slots(decode, part) > 0;
+    return err;
+}
+
 static enum err decode_sections(struct scan_decode *decode, scan_decode_cb callback, void *arg)
 {
     struct slice table_key = {"", 0};
@@ -910,16 +769,21 @@ static enum err decode_sections(struct scan_decode *decode, scan_decode_cb callb
     if (decode->match->table != CATALOG_NONE)
         table_key = catalog_view_table_key(decode->snapshot->series, decode->match->table);
     for (uint32_t i = 0; i < decode->reader.count && err == ERR_OK; i += decode->done) {
+        bool wanted;
+
         section_go(&decode->reader, i);
         decode->done = 1;
-        if (!is_wanted(decode, table_key) || is_gone(decode))
+        wanted = is_wanted(decode, table_key) && !is_gone(decode);
+        if (wanted)
+            err = grow_rows(decode, decode->reader.section.rows);
+        if (wanted && err == ERR_OK && decode->reader.section.is_mixed)
+            err = check_mixed(decode, &wanted);
+        if (!wanted || err != ERR_OK)
             continue;
         if (scan_decode_has_hidden(decode)) {
             decode->reader.section.is_sorted = false; /* The index also counts deleted rows. */
-            err = mask_hidden(decode);
+            err = scan_hidden_mask(decode);
         }
-        if (err == ERR_OK)
-            err = grow_rows(decode, decode->reader.section.rows);
         if (err == ERR_OK)
             err = list_asked(decode);
         decode->run_count = 0;

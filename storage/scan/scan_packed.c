@@ -195,7 +195,7 @@ enum err scan_packed_add(struct scan_packed *packed, struct aggregate *into,
     if (!is_sum && (of.type == FIELD_STRING || (agg != QUERY_MIN && agg != QUERY_MAX)))
         return ERR_OK;
     err = section_packed(reader, at, &values);
-    if (err != ERR_OK)
+    if (err != ERR_OK || reader_left(&values) == 0)
         return err;
     *ret_done = true;
     column_open_values(&values);

@@ -11,6 +11,7 @@
  *              each field of each chunk count, min, max, sum, first, last (segment_stats)
  *     directory  the tables with their fields, then the groups (segment_group)
  *
+ * SPARSE    From version 5 on, a chunk has columns only for its frequent fields: segment_list.h.
  * ROWS      They are sorted by (table number, series id, time), and no two have the same series and
  *           time. Groups and chunks are in that order too, so binary search finds the series of a
  *           query.
@@ -42,11 +43,16 @@
 #define SEGMENT_FOOTER_MAGIC 0x3146524du /* "MRF1" */
 
 enum {
-    SEGMENT_VERSION = 4,
+    SEGMENT_VERSION = 5,
+    SEGMENT_VERSION_GRIDS = 4,  /* Written below feature level 12. It has no field lists. */
     SEGMENT_VERSION_DENSE = 3,  /* Written below feature level 7. It has no codecs 4 and 5. */
     SEGMENT_VERSION_OLDEST = 2, /* The oldest version that can be read. It has no codec 3. */
     SEGMENT_CHUNK_ROWS = 1024,
     SEGMENT_GROUP_CHUNKS = 64,
+    /* With fewer values in a chunk, a field's index entry would be a large part of their size. */
+    SEGMENT_COLUMN_VALUES_MIN = 64,
+    SEGMENT_SPARSE_VALUES_MAX = SEGMENT_COLUMN_VALUES_MIN * SEGMENT_GROUP_CHUNKS, /* Of a field. */
+    SEGMENT_SPARSE_GROUP_MAX = 1 << 21,   /* The values of all sparse columns of a group. */
     SEGMENT_FIELDS_MAX = 65535,           /* Fields of one table. */
     SEGMENT_FRAME_MAX = 64 * 1024 * 1024, /* Bytes, decompressed. Limits what a reader allocates. */
     SEGMENT_NAME_SIZE = 32,
@@ -77,7 +83,8 @@ struct segment_group {
     uint32_t series_max;   /* 36 */
     int64_t time_min_ns;   /* 40 */
     int64_t time_max_ns;   /* 48 */
-    uint64_t zero;         /* 56 */
+    uint32_t list_size;    /* 56: bytes of its field list; 0: it has none */
+    uint32_t index_size;   /* 60: bytes of its whole index if it has a field list, otherwise 0 */
 };
 static_assert(sizeof(struct segment_group) == 64, "stored on disk: the size cannot change");
 

@@ -12,6 +12,7 @@
 #include "storage/segment/segment.h"
 #include "storage/segment/segment_ahead.h"
 #include "storage/segment/segment_format.h"
+#include "storage/segment/segment_pack.h"
 
 enum { LZ4_RATIO_MAX = 255 };         /* LZ4 never makes more than 255 bytes of one. */
 enum { WHOLE_GROUP_MAX = 16 * 1024 }; /* Bytes of a group that is read in one piece. */
@@ -30,6 +31,10 @@ void segment_cursor_fini(struct segment_cursor *cursor)
     free(cursor->columns);
     bytes_fini(&cursor->whole);
     bytes_fini(&cursor->piece);
+    bytes_fini(&cursor->list_bytes);
+    segment_list_fini(&cursor->list);
+    free(cursor->absent);
+    cursor->absent = NULL;
     cursor->columns = NULL;
     cursor->column_capacity = 0;
     segment_release(cursor->segment);
@@ -92,7 +97,7 @@ static enum err read_into(struct segment_cursor *cursor, uint64_t offset, size_t
 static enum err read_if_small(struct segment_cursor *cursor)
 {
     const struct segment_group *group = cursor->group;
-    uint64_t end = segment_piece_offset(group, SEGMENT_COLUMNS + cursor->table->field_count);
+    uint64_t end = group->index_offset + segment_index_size(group, cursor->table->field_count);
 
     bytes_clear(&cursor->whole);
     if (end - group->offset > WHOLE_GROUP_MAX)
@@ -126,10 +131,10 @@ static enum err read_checked(struct segment_cursor *cursor, uint64_t offset, siz
 /* ---- Index --------------------------------------------------------------------------------- */
 
 /* *ret_piece is valid until the next piece is read. */
-static enum err read_piece(struct segment_cursor *cursor, uint32_t column, struct reader *ret_piece)
+static enum err read_piece(struct segment_cursor *cursor, uint64_t offset, uint32_t entries,
+                           struct reader *ret_piece)
 {
-    return read_checked(cursor, segment_piece_offset(cursor->group, column),
-                        segment_piece_size(cursor->group->chunks), &cursor->piece,
+    return read_checked(cursor, offset, segment_piece_size(entries), &cursor->piece,
                         "checksum of an index", ret_piece);
 }
 
@@ -179,7 +184,7 @@ static enum err take_chunks(struct segment_cursor *cursor)
     if (err == ERR_OK)
         err = find_column(cursor, 1, &times);
     if (err == ERR_OK)
-        err = read_piece(cursor, 1, &reader);
+        err = read_piece(cursor, cursor->group->index_offset, cursor->group->chunks, &reader);
     if (err != ERR_OK)
         return err;
     runs->offset = cursor->group->offset;
@@ -206,6 +211,7 @@ enum err segment_cursor_open(struct segment_cursor *cursor, const struct segment
         cursor->segment = segment;
     }
     cursor->counted = 0;
+    cursor->has_list = cursor->has_sparse = false;
     cursor->group = segment_group(segment, group);
     cursor->table = segment_table(segment, group);
     for (uint32_t i = 0; i < cursor->column_capacity; i++)
@@ -215,64 +221,6 @@ enum err segment_cursor_open(struct segment_cursor *cursor, const struct segment
     if (err == ERR_OK)
         err = read_if_small(cursor);
     return err == ERR_OK ? take_chunks(cursor) : err;
-}
-
-static const char *stats_fault(const struct segment_cursor *cursor,
-                               const struct segment_cursor_column *column)
-{
-    uint32_t end = 0;
-
-    for (uint32_t i = 0; i < cursor->group->chunks; i++) {
-        const struct segment_stats *stats = &column->stats[i];
-
-        if (stats->count > cursor->chunks[i].rows)
-            return "number of values";
-        if (stats->count == 0 ? stats->end != end : stats->end <= end)
-            return "places in a frame";
-        if (stats->sum_form > SEGMENT_SUM_DECIMAL_MAX && stats->sum_form != SEGMENT_SUM_NONE)
-            return "form of a sum";
-        end = stats->end;
-    }
-    return NULL;
-}
-
-static enum err load_stats(struct segment_cursor *cursor, uint32_t field,
-                           struct segment_cursor_column **ret_column)
-{
-    struct segment_cursor_column *column = NULL;
-    struct reader reader;
-    const char *fault;
-    enum err err = find_column(cursor, SEGMENT_COLUMNS + field, &column);
-
-    *ret_column = column;
-    if (err != ERR_OK || column->has_stats)
-        return err;
-    err = read_piece(cursor, SEGMENT_COLUMNS + field, &reader);
-    if (err != ERR_OK)
-        return err;
-    column->size = reader_u32(&reader);
-    column->offset = reader_u64(&reader);
-    memcpy(column->stats, reader.at, cursor->group->chunks * sizeof *column->stats);
-    fault = stats_fault(cursor, column);
-    if (fault != NULL)
-        return corrupt(cursor, segment_piece_offset(cursor->group, SEGMENT_COLUMNS + field), fault);
-    column->has_stats = true;
-    return ERR_OK;
-}
-
-enum err segment_cursor_stats(struct segment_cursor *cursor, uint32_t chunk, uint32_t field,
-                              const struct segment_stats **ret_stats)
-{
-    struct segment_cursor_column *column = NULL;
-    enum err err;
-
-    CHECK(cursor->segment != NULL);
-    CHECK(chunk < cursor->group->chunks);
-    CHECK(field < cursor->table->field_count);
-    err = load_stats(cursor, field, &column);
-    if (err == ERR_OK)
-        *ret_stats = &column->stats[chunk];
-    return err;
 }
 
 /* ---- Frames -------------------------------------------------------------------------------- */
@@ -324,6 +272,298 @@ static enum err load_frame(struct segment_cursor *cursor, struct segment_cursor_
     return err;
 }
 
+/* ---- The field list ------------------------------------------------------------------------ */
+
+enum err segment_cursor_load_list(struct segment_cursor *cursor)
+{
+    const struct segment_group *group = cursor->group;
+    struct reader reader;
+    enum err err;
+
+    if (cursor->has_list || group->list_size == 0)
+        return ERR_OK;
+    err = read_checked(cursor, segment_list_offset(group), group->list_size, &cursor->list_bytes,
+                       "checksum of a field list", &reader);
+    if (err != ERR_OK)
+        return err;
+    err = segment_list_read(&cursor->list, reader, group, cursor->table->field_count);
+    if (err == ERR_CORRUPT)
+        return corrupt(cursor, segment_list_offset(group), "field list");
+    if (err == ERR_OK)
+        err = grow_columns(cursor,
+                           SEGMENT_COLUMNS + cursor->table->field_count + cursor->list.frame_count);
+    if (err == ERR_OK && cursor->absent == NULL &&
+        (cursor->absent = malloc(SEGMENT_GROUP_CHUNKS * sizeof *cursor->absent)) == NULL)
+        err = no_memory(cursor, SEGMENT_GROUP_CHUNKS * sizeof *cursor->absent);
+    for (uint32_t i = 0; i < group->chunks && err == ERR_OK; i++) {
+        cursor->first_rows[i] = i > 0 ? cursor->first_rows[i - 1] + cursor->chunks[i - 1].rows : 0;
+        cursor->absent[i] = (struct segment_stats){.sum_form = SEGMENT_SUM_NONE};
+    }
+    cursor->has_list = err == ERR_OK;
+    return err;
+}
+
+static enum err load_sparse_frame(struct segment_cursor *cursor, uint32_t at,
+                                  struct segment_cursor_column **ret_column)
+{
+    const struct segment_list_frame *frame = &cursor->list.frames[at];
+    enum err err =
+        find_column(cursor, SEGMENT_COLUMNS + cursor->table->field_count + at, ret_column);
+
+    if (err != ERR_OK)
+        return err;
+    (*ret_column)->offset = frame->offset;
+    (*ret_column)->size = frame->size;
+    return load_frame(cursor, *ret_column, frame->raw_size);
+}
+
+static enum err load_sparse(struct segment_cursor *cursor, struct segment_listed *entry)
+{
+    struct segment_cursor_column *frame = NULL;
+    enum err err;
+
+    if (entry->count == 0 || entry->rows != NULL)
+        return ERR_OK;
+    err = load_sparse_frame(cursor, entry->frame, &frame);
+    if (err != ERR_OK)
+        return err;
+    err = segment_list_decode(&cursor->list, entry, cursor->table->fields[entry->field].type,
+                              frame->raw, cursor->chunks, cursor->group->chunks);
+    return err == ERR_CORRUPT ? corrupt(cursor, frame->offset, "sparse column") : err;
+}
+
+/* Find a field in a group with a field list. *ret_entry is NULL if the group lacks it. */
+static enum err find_listed(struct segment_cursor *cursor, uint32_t field,
+                            struct segment_listed **ret_entry)
+{
+    struct segment_list *list = &cursor->list;
+    enum err err = segment_cursor_load_list(cursor);
+    uint32_t at;
+
+    if (err != ERR_OK)
+        return err;
+    at = segment_list_from(list, field);
+    *ret_entry = at < list->count && list->entries[at].field == field ? &list->entries[at] : NULL;
+    return ERR_OK;
+}
+
+/* The values that a field has in a chunk, unless they are in a column of that chunk. */
+struct sparse_part {
+    bool has_column;
+    uint32_t count;
+    const uint16_t *rows; /* In the group. */
+    const uint64_t *values;
+    const char *text;
+};
+
+static enum err find_sparse(struct segment_cursor *cursor, uint32_t chunk, uint32_t field,
+                            struct sparse_part *ret_part)
+{
+    struct segment_listed *entry = NULL;
+    uint32_t first;
+    enum err err;
+
+    CHECK(cursor->segment != NULL);
+    CHECK(chunk < cursor->group->chunks);
+    CHECK(field < cursor->table->field_count);
+    *ret_part =
+        (struct sparse_part){.has_column = cursor->group->list_size == 0,
+                             .text = cursor->table->fields[field].type == FIELD_STRING ? "" : NULL};
+    if (ret_part->has_column)
+        return ERR_OK;
+    err = find_listed(cursor, field, &entry);
+    if (err != ERR_OK || entry == NULL)
+        return err;
+    ret_part->has_column = entry->chunks >> chunk & 1;
+    err = ret_part->has_column ? ERR_OK : load_sparse(cursor, entry);
+    if (err != ERR_OK || (entry->sparse_chunks >> chunk & 1) == 0)
+        return err;
+    first = segment_list_value_from(entry, cursor->first_rows[chunk]);
+    ret_part->count =
+        segment_list_value_from(entry, cursor->first_rows[chunk] + cursor->chunks[chunk].rows) -
+        first;
+    ret_part->rows = entry->rows + first;
+    ret_part->values = entry->values + first;
+    ret_part->text = entry->text;
+    return ERR_OK;
+}
+
+enum err segment_cursor_skip_fields(struct segment_cursor *cursor, uint32_t chunk, uint32_t *field)
+{
+    struct segment_list *list = &cursor->list;
+    uint32_t at;
+    enum err err;
+
+    CHECK(chunk < cursor->group->chunks);
+    if (cursor->group->list_size == 0)
+        return ERR_OK;
+    err = segment_cursor_load_list(cursor);
+    for (at = 0; err == ERR_OK && !cursor->has_sparse && at < list->count; at++)
+        err = load_sparse(cursor, &list->entries[at]);
+    if (err != ERR_OK)
+        return err;
+    cursor->has_sparse = true;
+    at = segment_list_from(list, *field);
+    while (at < list->count &&
+           ((list->entries[at].chunks | list->entries[at].sparse_chunks) >> chunk & 1) == 0)
+        at++;
+    list->found = at;
+    *field = at < list->count ? list->entries[at].field : cursor->table->field_count;
+    return ERR_OK;
+}
+
+/* ---- The index of a field ------------------------------------------------------------------ */
+
+static const char *stats_fault(const struct segment_cursor *cursor,
+                               const struct segment_cursor_column *column)
+{
+    uint32_t end = 0;
+
+    for (uint32_t i = 0; i < cursor->group->chunks; i++) {
+        const struct segment_stats *stats = &column->stats[i];
+
+        if (stats->count > cursor->chunks[i].rows)
+            return "number of values";
+        if (stats->count == 0 ? stats->end != end : stats->end <= end)
+            return "places in a frame";
+        if (stats->sum_form > SEGMENT_SUM_DECIMAL_MAX && stats->sum_form != SEGMENT_SUM_NONE)
+            return "form of a sum";
+        end = stats->end;
+    }
+    return NULL;
+}
+
+/* Read the entries that the file has. Those of other chunks say that they have no values. */
+static enum err read_stats(struct segment_cursor *cursor, struct segment_cursor_column *column)
+{
+    uint32_t chunks = cursor->group->chunks, count = (uint32_t)__builtin_popcountll(column->chunks);
+    struct reader reader = reader_on("", 0);
+    const char *fault;
+    enum err err = count > 0 ? read_piece(cursor, column->piece_offset, count, &reader) : ERR_OK;
+
+    if (err != ERR_OK)
+        return err;
+    column->size = count > 0 ? reader_u32(&reader) : 0;
+    column->offset = count > 0 ? reader_u64(&reader) : 0;
+    if (count == chunks)
+        memcpy(column->stats, reader.at, chunks * sizeof *column->stats);
+    for (uint32_t i = 0, end = 0; i < chunks && count < chunks; end = column->stats[i++].end) {
+        column->stats[i] = (struct segment_stats){.sum_form = SEGMENT_SUM_NONE, .end = end};
+        if (column->chunks >> i & 1)
+            memcpy(&column->stats[i], reader_take(&reader, sizeof *column->stats),
+                   sizeof *column->stats);
+    }
+    fault = stats_fault(cursor, column);
+    return fault == NULL ? ERR_OK : corrupt(cursor, column->piece_offset, fault);
+}
+
+/* Read a field's piece of the index. *ret_column is NULL if the group lacks the field. */
+static enum err load_stats(struct segment_cursor *cursor, uint32_t field,
+                           struct segment_cursor_column **ret_column)
+{
+    const struct segment_group *group = cursor->group;
+    struct segment_cursor_column *column = cursor->columns[SEGMENT_COLUMNS + field];
+    struct segment_listed *entry = NULL;
+    enum err err;
+
+    *ret_column = column != NULL && column->has_stats ? column : NULL;
+    if (*ret_column != NULL)
+        return ERR_OK;
+    err = group->list_size > 0 ? find_listed(cursor, field, &entry) : ERR_OK;
+    if (err != ERR_OK || (group->list_size > 0 && entry == NULL))
+        return err;
+    err = find_column(cursor, SEGMENT_COLUMNS + field, &column);
+    if (err != ERR_OK)
+        return err;
+    column->chunks = entry != NULL ? entry->chunks : segment_all_chunks(group->chunks);
+    column->piece_offset =
+        entry != NULL ? entry->piece_offset : segment_piece_offset(group, SEGMENT_COLUMNS + field);
+    column->lacks_stats = entry != NULL && entry->count > 0;
+    err = read_stats(cursor, column);
+    column->has_stats = err == ERR_OK;
+    *ret_column = column;
+    return err;
+}
+
+/* Compute the entries of the chunks whose values are in the sparse column. */
+static enum err add_sparse_stats(struct segment_cursor *cursor, uint32_t field,
+                                 struct segment_cursor_column *column)
+{
+    for (uint32_t i = 0; i < cursor->group->chunks; i++) {
+        uint32_t end = column->stats[i].end;
+        struct sparse_part sparse;
+        enum err err = find_sparse(cursor, i, field, &sparse);
+
+        if (err != ERR_OK)
+            return err;
+        if (sparse.count == 0)
+            continue;
+        column->stats[i] =
+            segment_pack_stats(cursor->table->fields[field].type, sparse.values, sparse.count);
+        column->stats[i].end = end;
+    }
+    column->lacks_stats = false;
+    return ERR_OK;
+}
+
+enum err segment_cursor_stats(struct segment_cursor *cursor, uint32_t chunk, uint32_t field,
+                              const struct segment_stats **ret_stats)
+{
+    struct segment_cursor_column *column = NULL;
+    enum err err;
+
+    CHECK(cursor->segment != NULL);
+    CHECK(chunk < cursor->group->chunks);
+    CHECK(field < cursor->table->field_count);
+    err = load_stats(cursor, field, &column);
+    if (err == ERR_OK && column != NULL && column->lacks_stats)
+        err = add_sparse_stats(cursor, field, column);
+    if (err == ERR_OK)
+        *ret_stats = column != NULL ? &column->stats[chunk] : &cursor->absent[chunk];
+    return err;
+}
+
+enum err segment_cursor_count(struct segment_cursor *cursor, uint32_t chunk, uint32_t field,
+                              uint32_t *ret_count)
+{
+    struct segment_cursor_column *column = NULL;
+    struct sparse_part sparse;
+    enum err err = find_sparse(cursor, chunk, field, &sparse);
+
+    if (err == ERR_OK && sparse.has_column)
+        err = load_stats(cursor, field, &column);
+    if (err == ERR_OK)
+        *ret_count = column != NULL ? column->stats[chunk].count : sparse.count;
+    return err;
+}
+
+/* ---- Whole groups -------------------------------------------------------------------------- */
+
+/* Read the piece of a field, and the frame of its columns. */
+static enum err load_field(struct segment_cursor *cursor, uint32_t field)
+{
+    struct segment_cursor_column *column = NULL;
+    enum err err = load_stats(cursor, field, &column);
+    uint32_t end =
+        err == ERR_OK && column != NULL ? column->stats[cursor->group->chunks - 1].end : 0;
+
+    return end > 0 ? load_frame(cursor, column, end) : err;
+}
+
+static enum err load_listed(struct segment_cursor *cursor)
+{
+    const struct segment_list *list = &cursor->list;
+    struct segment_cursor_column *frame = NULL;
+    enum err err = segment_cursor_load_list(cursor);
+
+    for (uint32_t i = 0; err == ERR_OK && i < list->count; i++)
+        if (list->entries[i].chunks != 0)
+            err = load_field(cursor, list->entries[i].field);
+    for (uint32_t i = 0; err == ERR_OK && i < list->frame_count; i++)
+        err = load_sparse_frame(cursor, i, &frame);
+    return err;
+}
+
 enum err segment_cursor_load(struct segment_cursor *cursor)
 {
     const struct segment_chunk *last = &cursor->chunks[cursor->group->chunks - 1];
@@ -333,17 +573,46 @@ enum err segment_cursor_load(struct segment_cursor *cursor)
         err = load_frame(cursor, cursor->columns[0], last->runs_end);
     if (err == ERR_OK)
         err = load_frame(cursor, cursor->columns[1], last->times_end);
-    for (uint32_t i = 0; i < cursor->table->field_count && err == ERR_OK; i++) {
-        struct segment_cursor_column *column = NULL;
-        uint32_t end;
-
-        err = load_stats(cursor, i, &column);
-        end = err == ERR_OK ? column->stats[cursor->group->chunks - 1].end : 0;
-        if (end > 0)
-            err = load_frame(cursor, column, end);
-    }
+    if (err == ERR_OK && cursor->group->list_size > 0)
+        return load_listed(cursor);
+    for (uint32_t i = 0; i < cursor->table->field_count && err == ERR_OK; i++)
+        err = load_field(cursor, i);
     return err;
 }
+
+enum err segment_cursor_sizes(struct segment_cursor *cursor, uint32_t at,
+                              struct segment_sizes *ret_sizes)
+{
+    const struct segment_chunk *last = &cursor->chunks[cursor->group->chunks - 1];
+    struct segment_cursor_column *column = NULL;
+    struct segment_listed *entry = NULL;
+    struct segment_sizes sizes = {0};
+    enum err err;
+
+    if (at < SEGMENT_COLUMNS) {
+        *ret_sizes = (struct segment_sizes){cursor->columns[at]->size,
+                                            at == 0 ? last->runs_end : last->times_end};
+        return ERR_OK;
+    }
+    err = load_stats(cursor, at - SEGMENT_COLUMNS, &column);
+    if (err == ERR_OK && cursor->group->list_size > 0)
+        err = find_listed(cursor, at - SEGMENT_COLUMNS, &entry);
+    if (err != ERR_OK)
+        return err;
+    if (column != NULL)
+        sizes = (struct segment_sizes){column->size, column->stats[cursor->group->chunks - 1].end};
+    if (entry != NULL && entry->count > 0) {
+        const struct segment_list_frame *frame = &cursor->list.frames[entry->frame];
+        uint64_t start = entry->start, end = start + entry->size;
+
+        sizes.stored += end * frame->size / frame->raw_size - start * frame->size / frame->raw_size;
+        sizes.packed += entry->size;
+    }
+    *ret_sizes = sizes;
+    return ERR_OK;
+}
+
+/* ---- Columns of a chunk -------------------------------------------------------------------- */
 
 static struct reader part(const struct segment_cursor_column *column, uint32_t start, uint32_t end)
 {
@@ -449,19 +718,34 @@ enum err segment_cursor_times(struct segment_cursor *cursor, uint32_t at, int64_
     return segment_cursor_some_times(cursor, at, 0, cursor->chunks[at].runs, times_ns);
 }
 
-/* Find the presence and the values of a field that the chunk has. */
-static enum err find_part(struct segment_cursor *cursor, uint32_t at, uint32_t field,
-                          const struct segment_stats *stats, struct column_presence *ret_presence,
-                          struct reader *ret_values)
-{
-    struct segment_cursor_column *column = cursor->columns[SEGMENT_COLUMNS + field];
-    enum err err = load_frame(cursor, column, column->stats[cursor->group->chunks - 1].end);
+/* A field of a chunk, not decoded. */
+struct field_part {
+    struct sparse_part sparse;
+    /* If the chunk has a column with values; otherwise `presence.values` is 0. */
+    struct column_presence presence;
+    struct reader values;
+    uint64_t offset; /* That of its frame. */
+};
 
+static enum err find_part(struct segment_cursor *cursor, uint32_t at, uint32_t field,
+                          struct field_part *ret_part)
+{
+    struct segment_cursor_column *column = NULL;
+    enum err err = find_sparse(cursor, at, field, &ret_part->sparse);
+
+    ret_part->presence.values = 0;
+    ret_part->values = reader_on("", 0);
+    if (err == ERR_OK && ret_part->sparse.has_column)
+        err = load_stats(cursor, field, &column);
+    if (err != ERR_OK || column == NULL || column->stats[at].count == 0)
+        return err;
+    err = load_frame(cursor, column, column->stats[cursor->group->chunks - 1].end);
     if (err != ERR_OK)
         return err;
-    *ret_values = part(column, at == 0 ? 0 : stats[-1].end, stats->end);
-    column_find_presence(ret_values, cursor->chunks[at].rows, ret_presence);
-    if (ret_values->bad || ret_presence->values != stats->count)
+    ret_part->offset = column->offset;
+    ret_part->values = part(column, at == 0 ? 0 : column->stats[at - 1].end, column->stats[at].end);
+    column_find_presence(&ret_part->values, cursor->chunks[at].rows, &ret_part->presence);
+    if (ret_part->values.bad || ret_part->presence.values != column->stats[at].count)
         return corrupt(cursor, column->offset, "presence");
     return ERR_OK;
 }
@@ -469,45 +753,67 @@ static enum err find_part(struct segment_cursor *cursor, uint32_t at, uint32_t f
 enum err segment_cursor_packed(struct segment_cursor *cursor, uint32_t chunk, uint32_t field,
                                struct reader *ret_values)
 {
-    const struct segment_stats *stats;
-    struct column_presence presence;
-    enum err err = segment_cursor_stats(cursor, chunk, field, &stats);
+    struct field_part found;
+    enum err err = find_part(cursor, chunk, field, &found);
 
     if (err != ERR_OK)
         return err;
-    CHECK(stats->count > 0);
-    return find_part(cursor, chunk, field, stats, &presence, ret_values);
+    CHECK(found.presence.values + found.sparse.count > 0);
+    *ret_values = found.values;
+    return ERR_OK;
 }
 
 enum err segment_cursor_field(struct segment_cursor *cursor, uint32_t at, uint32_t field,
                               uint8_t *present, uint64_t *values, const char **ret_strings)
 {
-    const struct segment_chunk *chunk = &cursor->chunks[at];
-    struct column_presence presence;
-    const struct segment_stats *stats;
-    struct reader reader;
-    enum err err = segment_cursor_stats(cursor, at, field, &stats);
+    uint32_t rows = cursor->chunks[at].rows;
+    struct field_part found;
+    enum err err = find_part(cursor, at, field, &found);
 
     if (err != ERR_OK)
         return err;
-    *ret_strings = NULL;
-    if (stats->count == 0) {
-        memset(present, 0, chunk->rows);
-        memset(values, 0, chunk->rows * sizeof *values);
-        if (cursor->table->fields[field].type == FIELD_STRING)
-            *ret_strings = "";
+    *ret_strings = found.sparse.text;
+    if (found.presence.values == 0) {
+        memset(present, 0, rows);
+        memset(values, 0, rows * sizeof *values);
+        for (uint32_t i = 0; i < found.sparse.count; i++) {
+            uint32_t row = found.sparse.rows[i] - cursor->first_rows[at];
+
+            present[row] = 1;
+            values[row] = found.sparse.values[i];
+        }
         return ERR_OK;
     }
-    err = find_part(cursor, at, field, stats, &presence, &reader);
+    if (!column_get_presence(&found.presence, rows, present))
+        return corrupt(cursor, found.offset, "presence");
+    column_get_values(&found.values, cursor->table->fields[field].type, found.presence.values,
+                      values, ret_strings);
+    if (!reader_done(&found.values))
+        return corrupt(cursor, found.offset, "values");
+    column_spread(present, rows, found.presence.values, values);
+    return ERR_OK;
+}
+
+enum err segment_cursor_present(struct segment_cursor *cursor, uint32_t at, uint32_t field,
+                                struct column_present *present)
+{
+    struct field_part found;
+    enum err err = find_part(cursor, at, field, &found);
+
     if (err != ERR_OK)
         return err;
-    if (!column_get_presence(&presence, chunk->rows, present))
-        return corrupt(cursor, cursor->columns[SEGMENT_COLUMNS + field]->offset, "presence");
-    column_get_values(&reader, cursor->table->fields[field].type, stats->count, values,
-                      ret_strings);
-    if (!reader_done(&reader))
-        return corrupt(cursor, cursor->columns[SEGMENT_COLUMNS + field]->offset, "values");
-    column_spread(present, chunk->rows, stats->count, values);
+    if (found.presence.values > 0)
+        return column_get_present(&found.presence, cursor->chunks[at].rows, found.values,
+                                  cursor->table->fields[field].type, present)
+                   ? ERR_OK
+                   : corrupt(cursor, found.offset, "values");
+    present->count = found.sparse.count;
+    present->text = found.sparse.text;
+    for (uint32_t i = 0; i < found.sparse.count; i++) {
+        present->rows[i] = found.sparse.rows[i] - cursor->first_rows[at];
+        if (present->values != NULL)
+            present->values[i] = found.sparse.values[i];
+    }
     return ERR_OK;
 }
 
@@ -517,12 +823,15 @@ enum err segment_cursor_some_values(struct segment_cursor *cursor, uint32_t at, 
 {
     uint32_t rows = cursor->chunks[at].rows;
     const struct segment_stats *stats;
-    enum err err = segment_cursor_stats(cursor, at, field, &stats);
+    enum err err;
 
+    if (end - first != 1 || (first > 0 && end < rows) ||
+        cursor->table->fields[field].type == FIELD_STRING)
+        return segment_cursor_field(cursor, at, field, present, values, ret_strings);
+    err = segment_cursor_stats(cursor, at, field, &stats);
     if (err != ERR_OK)
         return err;
-    if (end - first != 1 || (first > 0 && end < rows) || stats->count < rows ||
-        cursor->table->fields[field].type == FIELD_STRING)
+    if (stats->count < rows)
         return segment_cursor_field(cursor, at, field, present, values, ret_strings);
     present[first] = 1;
     values[first] = first == 0 ? stats->first : stats->last;

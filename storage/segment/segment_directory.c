@@ -136,20 +136,29 @@ static enum err read_tables(const struct reading *from, const struct segment_foo
     return reader_done(&reader) ? ERR_OK : bad_directory(footer, "tables", footer->tables);
 }
 
+static bool has_good_list(const struct reading *from, const struct segment_footer *footer,
+                          const struct segment_group *group)
+{
+    return (footer->version > SEGMENT_VERSION_GRIDS || from->segment->salvage) &&
+           group->list_size > sizeof(uint32_t) &&
+           group->index_size >= (uint64_t)group->list_size + segment_piece_size(group->chunks);
+}
+
 /* Check that a group follows the previous one, both in the file and in the sort order of rows. */
 static bool is_good_group(const struct reading *from, const struct segment_footer *footer,
                           uint32_t at, uint64_t offset, uint64_t *ret_end)
 {
     const struct segment_group *group = &from->directory->groups[at];
-    uint64_t columns, index_size;
+    uint64_t index_size;
 
     if (group->table >= footer->tables || group->chunks == 0 ||
         group->chunks > SEGMENT_GROUP_CHUNKS || group->rows < group->chunks ||
         group->rows > group->chunks * SEGMENT_CHUNK_ROWS || group->series_min > group->series_max ||
         group->time_min_ns > group->time_max_ns || group->offset != offset)
         return false;
-    columns = SEGMENT_COLUMNS + (uint64_t)from->directory->tables[group->table].field_count;
-    index_size = (columns - 1) * segment_piece_size(group->chunks);
+    index_size = segment_index_size(group, from->directory->tables[group->table].field_count);
+    if (group->list_size == 0 ? group->index_size != 0 : !has_good_list(from, footer, group))
+        return false;
     if (group->index_offset <= offset + SEGMENT_FRAME_HEADER || /* Every group has times. */
         group->index_offset > footer->directory_offset ||
         footer->directory_offset - group->index_offset < index_size)

@@ -7,6 +7,9 @@
  *             chunks: size of the frame of runs, size of the frame of times, 0
  *             field:  size of its frame, offset of its frame (u64)
  *
+ * If the group has a field list (segment_list.h), that follows the piece of the chunks. Only fields
+ * with columns then have a piece, and it has entries only for the chunks that have one.
+ *
  * A frame without columns is left out, and its size is 0. A crc covers the offset of the frame or
  * piece in the file, as a u64, and then its bytes after the crc.
  */
@@ -51,11 +54,29 @@ static inline size_t segment_piece_size(uint32_t chunks)
     return SEGMENT_PIECE_HEADER + chunks * sizeof(struct segment_chunk);
 }
 
-/** Where the index piece of a column is in the file. Column 1 is for the chunks, 2 + i for field
- * i. */
+/** Where the index piece of a column is in the file. Column 1 is for the chunks, 2 + i for field i
+ * of a group without a field list. */
 static inline uint64_t segment_piece_offset(const struct segment_group *group, uint32_t column)
 {
     return group->index_offset + (uint64_t)(column - 1) * segment_piece_size(group->chunks);
+}
+
+static inline uint64_t segment_list_offset(const struct segment_group *group)
+{
+    return segment_piece_offset(group, SEGMENT_COLUMNS);
+}
+
+/** Bytes of the whole index of a group whose table has `fields`. */
+static inline uint64_t segment_index_size(const struct segment_group *group, uint32_t fields)
+{
+    return group->list_size > 0 ? group->index_size
+                                : (fields + UINT64_C(1)) * segment_piece_size(group->chunks);
+}
+
+/** A bit for each of 1 to 64 chunks. */
+static inline uint64_t segment_all_chunks(uint32_t chunks)
+{
+    return UINT64_MAX >> (64 - chunks);
 }
 
 #endif

@@ -19,9 +19,23 @@
 #include "storage/segment/segment_writer.h"
 
 enum {
-    CELLS_MAX = 1 << 20, /* Rows times fields of a chunk. Limits its arrays to some MiB. */
-    TEXT_MAX = 1 << 20,  /* Bytes of a chunk's strings, unless a single row has more. */
+    CELLS_MAX = 1 << 20,    /* Values of a chunk. Limits its memory. */
+    TEXT_MAX = 1 << 20,     /* Bytes of a chunk's strings, unless a single row has more. */
+    GROUP_PACKED = 4 << 20, /* A group ends early when its columns have this many bytes. */
+    SPARSE_BYTES = 8,       /* A sparse value is not packed yet, and counts as so many of them. */
     BITMAP_WORDS = SEGMENT_CHUNK_ROWS / 64,
+};
+static_assert(SEGMENT_BITS_FIELDS_MAX * SEGMENT_CHUNK_ROWS <= CELLS_MAX,
+              "a chunk of rows with bits is limited by its rows alone");
+static_assert(GROUP_PACKED / SPARSE_BYTES + CELLS_MAX <= SEGMENT_SPARSE_GROUP_MAX,
+              "readers accept every group");
+
+/* The values of one field in the current chunk. */
+struct chunk_field {
+    uint32_t field, count;
+    const uint64_t *bitmap; /* The rows that have one. */
+    const uint64_t *values;
+    const char *text; /* The bytes of strings. */
 };
 
 /* ---- Lifetime ------------------------------------------------------------------------------ */
@@ -35,11 +49,12 @@ void segment_pack_fini(struct segment_pack *pack)
         bytes_fini(&column->entries);
         bytes_fini(&column->text);
         free(column->values);
-        free(column->bitmap);
     }
     free(pack->columns);
     pack->columns = NULL;
     pack->column_capacity = 0;
+    segment_cells_fini(&pack->cells);
+    segment_cells_fini(&pack->sparse);
 }
 
 static enum err no_memory(const struct segment_pack *pack)
@@ -54,27 +69,43 @@ static enum err grow_columns(struct segment_pack *pack, uint32_t count)
                                                                              : no_memory(pack);
 }
 
+/* The fields that have arrays for the current chunk. */
+static uint32_t array_count(const struct segment_pack *pack)
+{
+    return pack->form == SEGMENT_FORM_VALUES ? 0 : pack->table.field_count;
+}
+
 static void clear_chunk(struct segment_pack *pack)
 {
     pack->rows = pack->runs = 0;
     pack->text = 0;
-    pack->is_complete = !pack->has_strings && segment_row_bits(pack->table.field_count) == 1;
-    for (uint32_t i = SEGMENT_COLUMNS; i < pack->column_capacity; i++) {
-        struct segment_pack_column *column = &pack->columns[i];
+    pack->is_complete = !pack->has_strings && segment_row_bits(array_count(pack)) == 1;
+    segment_cells_clear(&pack->cells);
+    for (uint32_t i = 0; i < array_count(pack); i++) {
+        struct segment_pack_column *column = &pack->columns[SEGMENT_COLUMNS + i];
 
         column->count = 0;
         bytes_clear(&column->text);
-        if (column->bitmap != NULL)
-            memset(column->bitmap, 0, BITMAP_WORDS * sizeof *column->bitmap);
+        memset(column->bitmap, 0, BITMAP_WORDS * sizeof *column->bitmap);
     }
 }
 
 void segment_pack_clear(struct segment_pack *pack)
 {
-    for (uint32_t i = 0; i < pack->column_capacity; i++) {
-        bytes_clear(&pack->columns[i].frame);
-        bytes_clear(&pack->columns[i].entries);
+    for (uint32_t i = 0; i < SEGMENT_COLUMNS + pack->table.field_count; i++) {
+        struct segment_pack_column *column = &pack->columns[i];
+
+        /* Each group of a wide table may have other fields, whose memory would add up. */
+        if (pack->form == SEGMENT_FORM_VALUES && i >= SEGMENT_COLUMNS && column->chunks != 0) {
+            bytes_fini(&column->frame);
+            bytes_fini(&column->entries);
+        }
+        bytes_clear(&column->frame);
+        bytes_clear(&column->entries);
+        column->chunks = 0;
     }
+    segment_cells_clear(&pack->sparse);
+    pack->needs_list = false;
     pack->packed = 0;
     pack->group = (struct segment_group){
         .series_min = UINT32_MAX, .time_min_ns = INT64_MAX, .time_max_ns = INT64_MIN};
@@ -82,34 +113,36 @@ void segment_pack_clear(struct segment_pack *pack)
 }
 
 enum err segment_pack_table(struct segment_pack *pack, const struct segment_table *table,
-                            bool is_complete)
+                            enum segment_form form)
 {
-    uint32_t rows = table->field_count == 0 ? CELLS_MAX : CELLS_MAX / table->field_count;
+    uint32_t fields = table->field_count;
     enum err err;
 
+    CHECK(form == SEGMENT_FORM_VALUES || fields <= SEGMENT_BITS_FIELDS_MAX);
     pack->table = *table;
-    pack->has_bits = !is_complete;
-    pack->words = is_complete ? 1 + table->field_count : segment_row_words(table->field_count);
+    pack->form = form;
+    pack->words = form == SEGMENT_FORM_COMPLETE ? 1 + fields : segment_row_words(fields);
     pack->has_strings = false;
-    for (uint32_t i = 0; i < table->field_count; i++)
+    for (uint32_t i = 0; i < fields; i++)
         pack->has_strings |= table->fields[i].type == FIELD_STRING;
-    pack->rows_max = rows < SEGMENT_CHUNK_ROWS ? rows : SEGMENT_CHUNK_ROWS;
-    err = grow_columns(pack, table->field_count + SEGMENT_COLUMNS);
-    for (uint32_t i = SEGMENT_COLUMNS; i < table->field_count + SEGMENT_COLUMNS && err == ERR_OK;
-         i++) {
-        struct segment_pack_column *column = &pack->columns[i];
+    /* Older versions count the values that a row lacks as well. */
+    pack->rows_max = pack->allows_sparse || fields <= SEGMENT_BITS_FIELDS_MAX ? SEGMENT_CHUNK_ROWS
+                                                                              : CELLS_MAX / fields;
+    err = grow_columns(pack, SEGMENT_COLUMNS + fields);
+    for (uint32_t i = 0; i < array_count(pack) && err == ERR_OK; i++) {
+        struct segment_pack_column *column = &pack->columns[SEGMENT_COLUMNS + i];
 
-        /* If the table before had more fields, the array may be for fewer rows. */
-        free(column->values);
-        column->values = malloc(pack->rows_max * sizeof *column->values);
-        if (column->bitmap == NULL)
-            column->bitmap = calloc(BITMAP_WORDS, sizeof *column->bitmap);
-        if (column->values == NULL || column->bitmap == NULL)
-            err = no_memory(pack);
+        if (column->values == NULL)
+            column->values = malloc((SEGMENT_CHUNK_ROWS + BITMAP_WORDS) * sizeof *column->values);
+        if (column->values == NULL)
+            return no_memory(pack);
+        column->bitmap = column->values + SEGMENT_CHUNK_ROWS;
     }
+    if (err != ERR_OK)
+        return err;
     segment_pack_clear(pack);
-    CHECK(pack->is_complete || !is_complete);
-    return err;
+    CHECK(pack->is_complete || form != SEGMENT_FORM_COMPLETE);
+    return ERR_OK;
 }
 
 /* ---- Adding rows --------------------------------------------------------------------------- */
@@ -234,7 +267,7 @@ static bool have_all_fields(const struct segment_pack *pack, const uint64_t *row
 {
     uint64_t all = UINT64_MAX;
 
-    if (!pack->has_bits)
+    if (pack->form == SEGMENT_FORM_COMPLETE)
         return true;
     for (size_t i = 0; i < count; i++)
         all &= rows[i * pack->words + 1];
@@ -266,7 +299,7 @@ static void add_complete(struct segment_pack *pack, const uint64_t *rows, uint32
 
     /* If a row has bits, the first field's column gets them here, and its values below. */
     split_pairs(rows, words, count, times, columns[0].values + first);
-    if (pack->has_bits && field == 1)
+    if (pack->form == SEGMENT_FORM_BITS && field == 1)
         for (size_t i = 0; i < count; i++)
             columns[0].values[first + i] = rows[i * words + 2];
     for (rows += words - fields; field < fields; field += 2)
@@ -284,23 +317,29 @@ static void end_complete(struct segment_pack *pack)
     pack->is_complete = false;
 }
 
+static void add_to_run(struct segment_pack *pack, uint32_t id, uint32_t rows)
+{
+    if (pack->runs == 0 || pack->ids[pack->runs - 1] != id) {
+        CHECK(pack->runs == 0 || pack->ids[pack->runs - 1] < id);
+        pack->ids[pack->runs] = id;
+        pack->counts[pack->runs++] = 0;
+    }
+    pack->counts[pack->runs - 1] += rows;
+}
+
 enum err segment_pack_rows(struct segment_pack *pack, uint32_t id, const uint64_t *rows,
                            const char *const *texts, uint32_t count, uint32_t *ret_taken)
 {
     uint32_t taken = rows_that_fit(pack, rows, count, &pack->text);
 
+    CHECK(pack->form != SEGMENT_FORM_VALUES);
     CHECK(taken <= pack->rows_max - pack->rows);
     /* An empty chunk takes at least one row, or the caller would never get any further. */
     CHECK(taken > 0 || pack->rows > 0 || count == 0);
     *ret_taken = taken;
     if (taken == 0)
         return ERR_OK;
-    if (pack->runs == 0 || pack->ids[pack->runs - 1] != id) {
-        CHECK(pack->runs == 0 || pack->ids[pack->runs - 1] < id);
-        pack->ids[pack->runs] = id;
-        pack->counts[pack->runs++] = 0;
-    }
-    pack->counts[pack->runs - 1] += taken;
+    add_to_run(pack, id, taken);
     if (pack->is_complete && have_all_fields(pack, rows, taken)) {
         add_complete(pack, rows, taken);
         pack->rows += taken;
@@ -316,6 +355,36 @@ enum err segment_pack_rows(struct segment_pack *pack, uint32_t id, const uint64_
             return no_memory(pack);
     pack->rows += taken;
     return ERR_OK;
+}
+
+static bool is_string(const struct segment_pack *pack, uint32_t field)
+{
+    return field != SEGMENT_NO_FIELD && pack->table.fields[field].type == FIELD_STRING;
+}
+
+bool segment_pack_values(struct segment_pack *pack, uint32_t id, const struct segment_value *values,
+                         uint32_t count)
+{
+    size_t text = pack->text;
+
+    CHECK(pack->form == SEGMENT_FORM_VALUES);
+    CHECK(pack->rows < pack->rows_max);
+    for (uint32_t i = 0; i < count && pack->has_strings; i++)
+        text += is_string(pack, values[i].field) ? values[i].size : 0;
+    if (pack->rows > 0 && (text > TEXT_MAX || pack->cells.count + count > CELLS_MAX))
+        return false;
+    for (const struct segment_value *value = values; value < values + count; value++) {
+        DCHECK(value->field < pack->table.field_count || count == 1);
+        if (pack->has_strings && is_string(pack, value->field))
+            segment_cells_add_text(&pack->cells, value->field, pack->rows,
+                                   (struct slice){value->text, value->size});
+        else if (value->field != SEGMENT_NO_FIELD)
+            segment_cells_add(&pack->cells, value->field, pack->rows, value->bits);
+    }
+    add_to_run(pack, id, 1);
+    pack->text = text;
+    pack->times_ns[pack->rows++] = values[0].time_ns;
+    return true;
 }
 
 /* ---- Packing a chunk ----------------------------------------------------------------------- */
@@ -387,27 +456,106 @@ static struct segment_stats stats_of_floats(const uint64_t *values, uint32_t cou
     return stats;
 }
 
-static void pack_field(struct segment_pack *pack, uint32_t field)
+/* Give a field its column and its index entry in the current chunk. False: no memory. */
+static bool pack_column(struct segment_pack *pack, const struct chunk_field *of)
 {
-    enum field_type type = pack->table.fields[field].type;
-    struct segment_pack_column *column = &pack->columns[SEGMENT_COLUMNS + field];
+    enum field_type type = pack->table.fields[of->field].type;
+    struct segment_pack_column *column = &pack->columns[SEGMENT_COLUMNS + of->field];
+    size_t start = column->frame.size;
     struct column_decimals decimals;
     struct segment_stats stats;
 
-    if (column->count > 0)
-        column_put_presence(column->bitmap, pack->rows, column->count, &column->frame);
-    if (column->count > 0 && type == FIELD_FLOAT) {
-        column_put_dense_floats(pack->codec, column->values, column->count, &column->frame,
-                                &decimals);
-        stats = stats_of_floats(column->values, column->count, &decimals);
+    if (of->count > 0)
+        column_put_presence(of->bitmap, pack->rows, of->count, &column->frame);
+    if (of->count > 0 && type == FIELD_FLOAT) {
+        column_put_dense_floats(pack->codec, of->values, of->count, &column->frame, &decimals);
+        stats = stats_of_floats(of->values, of->count, &decimals);
     } else {
-        if (column->count > 0)
-            column_put_dense_values(pack->codec, type, column->values, column->count,
-                                    (const char *)column->text.data, &column->frame);
-        stats = segment_pack_stats(type, column->values, column->count);
+        if (of->count > 0)
+            column_put_dense_values(pack->codec, type, of->values, of->count, of->text,
+                                    &column->frame);
+        stats = segment_pack_stats(type, of->values, of->count);
     }
     stats.end = (uint32_t)column->frame.size;
     bytes_put(&column->entries, &stats, sizeof stats);
+    column->chunks |= UINT64_C(1) << pack->group.chunks;
+    pack->packed += column->frame.size - start;
+    return !column->frame.failed && !column->entries.failed;
+}
+
+static void keep_sparse(struct segment_pack *pack, const struct chunk_field *of)
+{
+    for (uint32_t word = 0, at = 0; at < of->count; word++) {
+        for (uint64_t bits = of->bitmap[word]; bits != 0; bits &= bits - 1, at++) {
+            uint32_t row = pack->group.rows + 64 * word + (uint32_t)__builtin_ctzll(bits);
+            uint64_t value = of->values[at];
+            struct slice text = {"", column_string_size(value)};
+
+            if (!is_string(pack, of->field)) {
+                segment_cells_add(&pack->sparse, of->field, row, value);
+                continue;
+            }
+            if (text.size > 0)
+                text.data = of->text + column_string_offset(value);
+            segment_cells_add_text(&pack->sparse, of->field, row, text);
+        }
+    }
+}
+
+/* A chunk whose rows have all fields keeps its index, however few they are. False: no memory. */
+static bool pack_field(struct segment_pack *pack, const struct segment_chunk *chunk,
+                       const struct chunk_field *of)
+{
+    if (!pack->allows_sparse || of->count >= SEGMENT_COLUMN_VALUES_MIN ||
+        chunk->points == chunk->rows * pack->table.field_count)
+        return pack_column(pack, of);
+    pack->needs_list = true;
+    keep_sparse(pack, of);
+    return !pack->sparse.failed;
+}
+
+static bool pack_arrays(struct segment_pack *pack, const struct segment_chunk *chunk)
+{
+    for (uint32_t field = 0; field < pack->table.field_count; field++) {
+        const struct segment_pack_column *column = &pack->columns[SEGMENT_COLUMNS + field];
+
+        if (!pack_field(pack, chunk,
+                        &(struct chunk_field){field, column->count, column->bitmap, column->values,
+                                              (const char *)column->text.data}))
+            return false;
+    }
+    return true;
+}
+
+/* Deal with the fields `first` to `end` - 1, which the chunk lacks. False: no memory. */
+static bool skip_fields(struct segment_pack *pack, uint32_t first, uint32_t end)
+{
+    pack->needs_list |= pack->allows_sparse && first < end;
+    for (uint32_t field = first; field < end && !pack->allows_sparse; field++)
+        if (!pack_column(pack, &(struct chunk_field){.field = field}))
+            return false;
+    return true;
+}
+
+static bool pack_cells(struct segment_pack *pack, const struct segment_chunk *chunk)
+{
+    const struct segment_cells_column *taken = &pack->taken;
+    uint32_t next = 0;
+
+    if (!segment_cells_sort(&pack->cells))
+        return false;
+    for (; segment_cells_next(&pack->cells, &pack->taken); next = taken->field + 1) {
+        uint64_t bitmap[BITMAP_WORDS] = {0};
+
+        for (uint32_t at = 0; at < taken->count; at++)
+            bitmap[taken->rows[at] / 64] |= UINT64_C(1) << taken->rows[at] % 64;
+        if (!skip_fields(pack, next, taken->field) ||
+            !pack_field(pack, chunk,
+                        &(struct chunk_field){taken->field, taken->count, bitmap, taken->values,
+                                              (const char *)pack->cells.text.data}))
+            return false;
+    }
+    return skip_fields(pack, next, pack->table.field_count);
 }
 
 static struct segment_chunk chunk_of(const struct segment_pack *pack)
@@ -424,7 +572,8 @@ static struct segment_chunk chunk_of(const struct segment_pack *pack)
         row += (uint32_t)pack->counts[run];
         chunk.time_max_ns = max_i64(chunk.time_max_ns, pack->times_ns[row - 1]);
     }
-    for (uint32_t i = 0; i < pack->table.field_count; i++)
+    chunk.points = pack->cells.count;
+    for (uint32_t i = 0; i < array_count(pack); i++)
         chunk.points += pack->columns[SEGMENT_COLUMNS + i].count;
     return chunk;
 }
@@ -446,7 +595,7 @@ static void add_to_group(struct segment_group *group, const struct segment_chunk
 enum err segment_pack_end_chunk(struct segment_pack *pack)
 {
     struct bytes *runs = &pack->columns[0].frame, *times = &pack->columns[1].frame;
-    uint32_t columns = pack->table.field_count + SEGMENT_COLUMNS;
+    size_t before = runs->size + times->size;
     struct segment_chunk chunk;
 
     CHECK(pack->rows > 0);
@@ -464,15 +613,29 @@ enum err segment_pack_end_chunk(struct segment_pack *pack)
     chunk.runs_end = (uint32_t)runs->size;
     chunk.times_end = (uint32_t)times->size;
     bytes_put(&pack->columns[1].entries, &chunk, sizeof chunk);
-    for (uint32_t i = 0; i < pack->table.field_count; i++)
-        pack_field(pack, i);
-    pack->packed = 0;
-    for (uint32_t i = 0; i < columns; i++) {
-        if (pack->columns[i].frame.failed || pack->columns[i].entries.failed)
-            return no_memory(pack);
-        pack->packed += pack->columns[i].frame.size;
-    }
+    pack->packed += runs->size + times->size - before;
+    if (runs->failed || times->failed || pack->columns[1].entries.failed ||
+        !(pack->form == SEGMENT_FORM_VALUES ? pack_cells : pack_arrays)(pack, &chunk))
+        return no_memory(pack);
     add_to_group(&pack->group, &chunk);
     clear_chunk(pack);
     return ERR_OK;
+}
+
+/* ---- Ending a group ------------------------------------------------------------------------ */
+
+bool segment_pack_is_full(const struct segment_pack *pack)
+{
+    size_t sparse = (size_t)pack->sparse.count * SPARSE_BYTES + pack->sparse.text.size;
+
+    return pack->group.chunks == SEGMENT_GROUP_CHUNKS || pack->packed + sparse >= GROUP_PACKED;
+}
+
+void segment_pack_sparse(const struct segment_pack *pack, struct bytes *out)
+{
+    const struct segment_cells_column *taken = &pack->taken;
+
+    column_int_put(taken->rows, taken->count, out);
+    column_put_dense_values(pack->codec, pack->table.fields[taken->field].type, taken->values,
+                            taken->count, (const char *)pack->sparse.text.data, out);
 }

@@ -8,17 +8,27 @@
 #include "storage/segment/segment_cursor.h"
 #include "storage/segment/segment_format.h"
 
+static void hash_entries(XXH3_state_t *hash, const struct segment_cursor_column *column)
+{
+    for (uint64_t chunks = column->chunks; chunks != 0; chunks &= chunks - 1)
+        (void)XXH3_64bits_update(hash, &column->stats[__builtin_ctzll(chunks)],
+                                 sizeof *column->stats);
+}
+
 void segment_hash_group(XXH3_state_t *hash, const struct segment_cursor *cursor)
 {
-    size_t entries = cursor->group->chunks * sizeof(struct segment_chunk);
     uint32_t columns = SEGMENT_COLUMNS + cursor->table->field_count;
+    uint32_t frames = columns + (cursor->has_list ? cursor->list.frame_count : 0);
 
-    for (uint32_t i = 0; i < columns; i++)
+    for (uint32_t i = 0; i < frames; i++)
         if (cursor->columns[i] != NULL && cursor->columns[i]->has_frame)
             (void)XXH3_64bits_update(hash, cursor->columns[i]->raw, cursor->columns[i]->raw_size);
-    (void)XXH3_64bits_update(hash, cursor->chunks, entries);
+    (void)XXH3_64bits_update(hash, cursor->chunks, cursor->group->chunks * sizeof *cursor->chunks);
+    if (cursor->has_list)
+        (void)XXH3_64bits_update(hash, cursor->list.encoded.at, reader_left(&cursor->list.encoded));
     for (uint32_t i = SEGMENT_COLUMNS; i < columns; i++)
-        (void)XXH3_64bits_update(hash, cursor->columns[i]->stats, entries);
+        if (cursor->columns[i] != NULL && cursor->columns[i]->has_stats)
+            hash_entries(hash, cursor->columns[i]);
 }
 
 /* The hash is over the encoded tables in the directory, whose checksum was verified at opening. */

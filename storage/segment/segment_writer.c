@@ -8,13 +8,13 @@
 #include "storage/base/check.h"
 #include "storage/base/fault.h"
 #include "storage/segment/segment_format.h"
+#include "storage/segment/segment_list.h"
 #include "storage/segment/segment_pack.h"
 
 enum {
-    GROUP_PACKED = 4 << 20, /* A group ends early when its columns have this many bytes. */
-    SYNC_EVERY = 16 << 20,  /* Bytes that are written between two syncs. */
-    SAVED_PERCENT_MIN = 3,  /* If LZ4 saves less, decompressing is not worth the reader's time. */
-    SAMPLE_BYTES = 4096,    /* A sample in which LZ4 looks for short repetitions. */
+    SYNC_EVERY = 16 << 20, /* Bytes that are written between two syncs. */
+    SAVED_PERCENT_MIN = 3, /* If LZ4 saves less, decompressing is not worth the reader's time. */
+    SAMPLE_BYTES = 4096,   /* A sample in which LZ4 looks for short repetitions. */
     SKIM_STEP = 32, /* The acceleration with which LZ4 looks for long ones in the whole frame. */
     SAMPLED_MIN = 32 << 10, /* Smaller frames are compressed without those two trials. */
 };
@@ -24,6 +24,7 @@ struct segment_writer {
     struct file *file; /* NULL once it is closed. */
     XXH3_state_t *hash;
     struct segment_info info;
+    uint16_t version;
     struct segment_pack pack;
     bool in_table;      /* Between segment_writer_table() and segment_writer_end_table(). */
     uint32_t id;        /* The current series; UINT32_MAX: none yet in this table. */
@@ -34,8 +35,11 @@ struct segment_writer {
     struct bytes groups;  /* The directory's list of groups. */
     uint32_t table_count; /* How many `tables` there are. */
     struct bytes frame;   /* A frame or piece of the index, as it goes into the file. */
-    uint64_t offset;      /* Where the file ends. */
-    uint64_t synced;      /* Where the file ended at the last sync. */
+    /* The open group: the entries of its field list, the size in the file of each frame of sparse
+     * columns, and the columns of the next such frame. */
+    struct bytes entries, sparse_sizes, sparse_frame;
+    uint64_t offset; /* Where the file ends. */
+    uint64_t synced; /* Where the file ended at the last sync. */
     char dir[SEGMENT_PATH_SIZE];
     char temporary[SEGMENT_PATH_SIZE];
 };
@@ -53,6 +57,9 @@ void segment_writer_free(struct segment_writer *writer)
     bytes_fini(&writer->tables);
     bytes_fini(&writer->groups);
     bytes_fini(&writer->frame);
+    bytes_fini(&writer->entries);
+    bytes_fini(&writer->sparse_sizes);
+    bytes_fini(&writer->sparse_frame);
     free(writer);
 }
 
@@ -72,16 +79,11 @@ static enum err append(struct segment_writer *writer, const void *bytes, size_t 
     return err == ERR_OK ? ERR_OK : err_wrap(err, "%s", writer->temporary);
 }
 
-static uint16_t version_of(const struct segment_writer *writer)
-{
-    return writer->pack.codec > COLUMN_CODEC_DENSE ? SEGMENT_VERSION : SEGMENT_VERSION_DENSE;
-}
-
 static enum err begin(struct segment_writer *writer, uint32_t shard)
 {
     const struct disk *disk = writer->disk;
     struct segment_header header = {.magic = SEGMENT_MAGIC,
-                                    .version = version_of(writer),
+                                    .version = writer->version,
                                     .shard = shard,
                                     .number = writer->info.number,
                                     .first_index = writer->info.first_index,
@@ -100,18 +102,22 @@ static enum err begin(struct segment_writer *writer, uint32_t shard)
 }
 
 enum err segment_writer_new(const struct disk *disk, const char *dir, uint32_t shard,
-                            const struct segment_info *info, enum column_codec codec,
-                            struct segment_writer **ret_writer)
+                            const struct segment_info *info, uint16_t version,
+                            enum column_codec codec, struct segment_writer **ret_writer)
 {
     struct segment_writer *writer = calloc(1, sizeof *writer);
     char name[SEGMENT_NAME_SIZE];
     enum err err;
     int size;
 
+    CHECK(version >= SEGMENT_VERSION_DENSE);
+    CHECK(version <= SEGMENT_VERSION);
     if (writer == NULL)
         return err_set(ERR_NO_MEMORY, "a segment writer");
     writer->disk = disk;
-    writer->pack.codec = codec;
+    writer->version = version;
+    writer->pack.codec = version > SEGMENT_VERSION_DENSE ? codec : COLUMN_CODEC_DENSE;
+    writer->pack.allows_sparse = version > SEGMENT_VERSION_GRIDS;
     writer->hash = XXH3_createState();
     writer->info = (struct segment_info){.number = info->number,
                                          .first_index = info->first_index,
@@ -133,7 +139,7 @@ enum err segment_writer_new(const struct disk *disk, const char *dir, uint32_t s
     return ERR_OK;
 }
 
-/* ---- Groups -------------------------------------------------------------------------------- */
+/* ---- Frames and pieces ---------------------------------------------------------------------------- */
 
 static enum err no_memory(const struct segment_writer *writer)
 {
@@ -218,33 +224,116 @@ static enum err write_piece(struct segment_writer *writer, const uint32_t words[
     return append(writer, piece->data, piece->size);
 }
 
-static enum err write_columns(struct segment_writer *writer, uint32_t *sizes)
+/* ---- Sparse columns ------------------------------------------------------------------------ */
+
+static enum err end_sparse_frame(struct segment_writer *writer)
+{
+    uint32_t size = 0;
+    enum err err = writer->sparse_frame.failed ? no_memory(writer)
+                                               : write_frame(writer, &writer->sparse_frame, &size);
+
+    if (size > 0)
+        bytes_put_u32(&writer->sparse_sizes, size);
+    bytes_clear(&writer->sparse_frame);
+    return err;
+}
+
+/* Write the frames of sparse columns, and make the entries of the field list. */
+static enum err write_sparse(struct segment_writer *writer, uint32_t *ret_count)
 {
     struct segment_pack *pack = &writer->pack;
-    uint32_t columns = SEGMENT_COLUMNS + pack->table.field_count;
-    uint32_t words[3] = {0};
-    uint64_t offset = writer->offset;
+    uint32_t count = 0, next = 0;
+    enum err err = segment_cells_sort(&pack->sparse) ? ERR_OK : no_memory(writer);
+    bool has_more = err == ERR_OK && segment_cells_next(&pack->sparse, &pack->taken);
+
+    bytes_clear(&writer->entries);
+    bytes_clear(&writer->sparse_sizes);
+    for (uint32_t field = 0; field < pack->table.field_count && err == ERR_OK; field++) {
+        struct segment_listed entry = {.chunks = pack->columns[SEGMENT_COLUMNS + field].chunks,
+                                       .field = field};
+        size_t start = writer->sparse_frame.size;
+
+        if (has_more && pack->taken.field == field) {
+            segment_pack_sparse(pack, &writer->sparse_frame);
+            entry.count = pack->taken.count;
+            entry.size = (uint32_t)(writer->sparse_frame.size - start);
+            has_more = segment_cells_next(&pack->sparse, &pack->taken);
+        } else if (entry.chunks == 0) {
+            continue;
+        }
+        segment_list_put(&entry, next, &writer->entries);
+        next = field + 1;
+        count++;
+        if (writer->sparse_frame.size >= SEGMENT_LIST_FRAME_BYTES)
+            err = end_sparse_frame(writer);
+    }
+    *ret_count = count;
+    return err == ERR_OK ? end_sparse_frame(writer) : err;
+}
+
+static enum err write_list(struct segment_writer *writer, uint32_t count)
+{
+    struct bytes *list = &writer->frame;
+
+    bytes_clear(list);
+    bytes_put_u32(list, 0);
+    bytes_put_varint(list, count);
+    bytes_put(list, writer->entries.data, writer->entries.size);
+    if (!list->failed)
+        (void)XXH3_64bits_update(writer->hash, list->data + sizeof(uint32_t),
+                                 list->size - sizeof(uint32_t));
+    bytes_put(list, writer->sparse_sizes.data, writer->sparse_sizes.size);
+    if (list->failed || writer->entries.failed || writer->sparse_sizes.failed)
+        return no_memory(writer);
+    put_crc(writer, list);
+    writer->pack.group.list_size = (uint32_t)list->size;
+    return append(writer, list->data, list->size);
+}
+
+/* ---- Whole groups -------------------------------------------------------------------------- */
+
+static enum err write_field_pieces(struct segment_writer *writer)
+{
+    const struct segment_pack *pack = &writer->pack;
+    uint64_t offset = pack->group.offset + pack->columns[0].size + pack->columns[1].size;
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i < pack->table.field_count && err == ERR_OK; i++) {
+        const struct segment_pack_column *column = &pack->columns[SEGMENT_COLUMNS + i];
+        uint32_t words[3] = {column->size};
+
+        memcpy(&words[1], &offset, sizeof offset);
+        if (column->chunks != 0)
+            err = write_piece(writer, words, &column->entries);
+        offset += column->size;
+    }
+    return err;
+}
+
+static enum err write_columns(struct segment_writer *writer)
+{
+    struct segment_pack *pack = &writer->pack;
+    struct segment_pack_column *columns = pack->columns;
+    uint32_t listed = 0;
     enum err err = ERR_OK;
 
     CHECK(writer->table_count > 0);
     pack->group.offset = writer->offset;
     pack->group.table = writer->table_count - 1;
-    for (uint32_t i = 0; i < columns && err == ERR_OK; i++)
-        err = write_frame(writer, &pack->columns[i].frame, &sizes[i]);
+    for (uint32_t i = 0; i < SEGMENT_COLUMNS + pack->table.field_count && err == ERR_OK; i++)
+        err = write_frame(writer, &columns[i].frame, &columns[i].size);
+    if (err == ERR_OK && pack->needs_list)
+        err = write_sparse(writer, &listed);
     pack->group.index_offset = writer->offset;
-    if (err != ERR_OK)
-        return err;
-    words[0] = sizes[0];
-    words[1] = sizes[1];
-    err = write_piece(writer, words, &pack->columns[1].entries);
-    offset += (uint64_t)sizes[0] + sizes[1];
-    for (uint32_t i = SEGMENT_COLUMNS; i < columns && err == ERR_OK; i++) {
-        words[0] = sizes[i];
-        memcpy(&words[1], &offset, sizeof offset);
-        err = write_piece(writer, words, &pack->columns[i].entries);
-        offset += sizes[i];
-    }
-    CHECK(err != ERR_OK || offset == pack->group.index_offset); /* The frames end there. */
+    if (err == ERR_OK)
+        err = write_piece(writer, (uint32_t[3]){columns[0].size, columns[1].size},
+                          &columns[1].entries);
+    if (err == ERR_OK && pack->needs_list)
+        err = write_list(writer, listed);
+    if (err == ERR_OK)
+        err = write_field_pieces(writer);
+    if (pack->needs_list)
+        pack->group.index_size = (uint32_t)(writer->offset - pack->group.index_offset);
     return err;
 }
 
@@ -252,16 +341,11 @@ static enum err end_group(struct segment_writer *writer)
 {
     struct segment_pack *pack = &writer->pack;
     struct segment_info *info = &writer->info;
-    uint32_t *sizes;
     enum err err;
 
     if (pack->group.chunks == 0)
         return ERR_OK;
-    sizes = calloc(SEGMENT_COLUMNS + (size_t)pack->table.field_count, sizeof *sizes);
-    if (sizes == NULL)
-        return no_memory(writer);
-    err = write_columns(writer, sizes);
-    free(sizes);
+    err = write_columns(writer);
     if (err != ERR_OK)
         return err;
     bytes_put(&writer->groups, &pack->group, sizeof pack->group);
@@ -286,8 +370,7 @@ static enum err end_chunk(struct segment_writer *writer)
     if (pack->rows == 0)
         return ERR_OK;
     err = segment_pack_end_chunk(pack);
-    if (err == ERR_OK &&
-        (pack->group.chunks == SEGMENT_GROUP_CHUNKS || pack->packed >= GROUP_PACKED))
+    if (err == ERR_OK && segment_pack_is_full(pack))
         err = end_group(writer);
     return err;
 }
@@ -305,8 +388,8 @@ enum err segment_writer_end_table(struct segment_writer *writer)
     return err == ERR_OK ? end_group(writer) : err;
 }
 
-static enum err begin_table(struct segment_writer *writer, const struct segment_table *table,
-                            bool is_complete)
+enum err segment_writer_table(struct segment_writer *writer, const struct segment_table *table,
+                              enum segment_form form)
 {
     enum err err = segment_writer_end_table(writer);
 
@@ -328,18 +411,7 @@ static enum err begin_table(struct segment_writer *writer, const struct segment_
     writer->in_table = true;
     writer->id = UINT32_MAX;
     writer->is_large = false;
-    return segment_pack_table(&writer->pack, table, is_complete);
-}
-
-enum err segment_writer_table(struct segment_writer *writer, const struct segment_table *table)
-{
-    return begin_table(writer, table, false);
-}
-
-enum err segment_writer_complete_table(struct segment_writer *writer,
-                                       const struct segment_table *table)
-{
-    return begin_table(writer, table, true);
+    return segment_pack_table(&writer->pack, table, form);
 }
 
 enum err segment_writer_series(struct segment_writer *writer, uint32_t id, uint64_t rows)
@@ -392,6 +464,27 @@ enum err segment_writer_rows(struct segment_writer *writer, const uint64_t *rows
     return ERR_OK;
 }
 
+enum err segment_writer_values(struct segment_writer *writer, const struct segment_value *values,
+                               uint32_t count)
+{
+    struct segment_pack *pack = &writer->pack;
+    enum err err = ERR_OK;
+
+    CHECK(writer->in_table);
+    CHECK(writer->id != UINT32_MAX);
+    for (uint32_t first = 0, end = 0; first < count && err == ERR_OK; first = end) {
+        while (end < count && values[end].time_ns == values[first].time_ns)
+            end++;
+        if (pack->rows < writer->rows_each &&
+            segment_pack_values(pack, writer->id, values + first, end - first))
+            continue;
+        CHECK(pack->rows > 0); /* An empty chunk takes any row. */
+        err = end_chunk(writer);
+        end = first;
+    }
+    return err;
+}
+
 uint64_t segment_writer_count(const struct segment_writer *writer)
 {
     return writer->info.rows + writer->pack.group.rows + writer->pack.rows;
@@ -403,7 +496,7 @@ static enum err write_end(struct segment_writer *writer)
 {
     struct segment_info *info = &writer->info;
     struct segment_footer footer = {.magic = SEGMENT_FOOTER_MAGIC,
-                                    .version = version_of(writer),
+                                    .version = writer->version,
                                     .groups = info->groups,
                                     .directory_offset = writer->offset,
                                     .tables = writer->table_count,

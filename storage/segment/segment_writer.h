@@ -6,7 +6,7 @@
  * CHUNKS   A series with half a chunk of rows or more gets chunks of its own, of about equal size,
  *          so that the index can answer questions about it. Smaller series share chunks, and are
  *          not split.
- * MEMORY   A group is written as soon as it has 64 chunks or some MiB of packed columns. Only 64
+ * MEMORY   A group is written as soon as it has 64 chunks or some MiB of columns. Only 64
  *          bytes for each group and the names of fields are kept for the directory.
  * CACHE    The file is synced at intervals, and synced bytes leave the page cache, so that a seal
  *          does not evict what queries use.
@@ -23,22 +23,25 @@
 
 struct segment_writer;
 
-/** Start DIR/NAME.tmp. Only number, first_index and last_index of `info` are used. `codec`, 3 to 5,
- * is the highest one to try, and decides the version of the file. ERR_IO, ERR_DISK_FULL,
- * ERR_NO_MEMORY. */
+/** Start DIR/NAME.tmp, in a `version` from 3 on. Only number, first_index and last_index of `info`
+ * are used. `codec`, 3 to 5, is the highest one to try if the version has it. ERR_IO,
+ * ERR_DISK_FULL, ERR_NO_MEMORY. */
 MUST_CHECK enum err segment_writer_new(const struct disk *disk, const char *dir, uint32_t shard,
-                                       const struct segment_info *info, enum column_codec codec,
-                                       struct segment_writer **ret_writer);
+                                       const struct segment_info *info, uint16_t version,
+                                       enum column_codec codec, struct segment_writer **ret_writer);
 void segment_writer_free(struct segment_writer *writer); /* NULL is allowed. */
+
+/** How the writer gets the rows of a table: see below. The file is the same for each form. */
+enum segment_form {
+    SEGMENT_FORM_BITS,     /* For up to SEGMENT_BITS_FIELDS_MAX fields. */
+    SEGMENT_FORM_COMPLETE, /* For 1 to SEGMENT_COMPLETE_FIELDS_MAX fields, none of them a string. */
+    SEGMENT_FORM_VALUES,
+};
 
 /** Begin a table, whose number is higher than all before. Its fields are borrowed until it ends.
  * ERR_LIMIT: it has more than SEGMENT_FIELDS_MAX fields; ERR_IO, ERR_DISK_FULL, ERR_NO_MEMORY. */
 MUST_CHECK enum err segment_writer_table(struct segment_writer *writer,
-                                         const struct segment_table *table);
-/** As segment_writer_table(), for a table whose rows are all *complete* (see below). It has 1 to
- * SEGMENT_COMPLETE_FIELDS_MAX fields, and none is a FIELD_STRING. The file is the same. */
-MUST_CHECK enum err segment_writer_complete_table(struct segment_writer *writer,
-                                                  const struct segment_table *table);
+                                         const struct segment_table *table, enum segment_form form);
 /** End the current table, if there is one. ERR_IO, ERR_DISK_FULL, ERR_NO_MEMORY. */
 MUST_CHECK enum err segment_writer_end_table(struct segment_writer *writer);
 
@@ -60,6 +63,24 @@ MUST_CHECK enum err segment_writer_series(struct segment_writer *writer, uint32_
  */
 MUST_CHECK enum err segment_writer_rows(struct segment_writer *writer, const uint64_t *rows,
                                         const char *const *texts, uint32_t count);
+
+/** A value of a row in SEGMENT_FORM_VALUES. */
+struct segment_value {
+    int64_t time_ns;
+    uint32_t field; /* SEGMENT_NO_FIELD: this stands for a row without values. */
+    uint32_t size;  /* The bytes of a string. */
+    union {
+        uint64_t bits;
+        const char *text; /* Borrowed: those bytes. */
+    };
+};
+
+#define SEGMENT_NO_FIELD UINT32_MAX
+
+/** As segment_writer_rows(), for SEGMENT_FORM_VALUES. Values with the same time are one row, and
+ * have different fields. A call has whole rows. */
+MUST_CHECK enum err segment_writer_values(struct segment_writer *writer,
+                                          const struct segment_value *values, uint32_t count);
 
 /** Rows so far. A segment without rows cannot be finished. */
 uint64_t segment_writer_count(const struct segment_writer *writer);
@@ -84,9 +105,12 @@ MUST_CHECK enum err segment_writer_finish(struct segment_writer *writer,
  * A *complete* row has every field, and so needs no bits. With one field, that saves a third.
  *
  *     time | values
+ *
+ * Both take a word for each field of the table. Rows that have only a few of them are therefore
+ * given as a list of their values: struct segment_value.
  */
 
-enum { SEGMENT_COMPLETE_FIELDS_MAX = 64 };
+enum { SEGMENT_COMPLETE_FIELDS_MAX = 64, SEGMENT_BITS_FIELDS_MAX = 1024 };
 
 /** Words that have the bits. */
 static inline uint32_t segment_row_bits(uint32_t fields)

@@ -6,6 +6,7 @@
 #include "storage/base/check.h"
 #include "storage/query/marker.h"
 #include "storage/snapshot/section_mask.h"
+#include "storage/snapshot/section_mixed.h"
 
 /* To look for a series costs about as much as to pass over a table. So many are always worth it. */
 enum { SOUGHT_MAX = 16 };
@@ -44,18 +45,22 @@ bool section_may_have(const struct snapshot_source *source, const uint32_t *ids,
            block_view_may_have(&view, ids, count);
 }
 
-static enum err open_block(struct section_reader *reader, uint32_t table)
+static enum err open_block(struct section_reader *reader, uint32_t table, bool splits)
 {
     const struct snapshot_source *source = reader->source;
     /* The body was checked when the entry was applied, and has not left memory since. */
     enum err err = block_view_intact(source->entry->bytes + source->offset, source->size, false,
                                      &reader->view);
 
-    if (err == ERR_OK && table != CATALOG_NONE && reader->view.header.tables > 1)
-        err = block_load_table(&reader->view, catalog_view_table_key(reader->series, table),
-                               &reader->block);
+    reader->only_key = table != CATALOG_NONE ? catalog_view_table_key(reader->series, table)
+                                             : (struct slice){"", 0};
+    if (err == ERR_OK && table != CATALOG_NONE &&
+        (reader->view.header.tables > 1 || reader->view.header.version >= BLOCK_VERSION_MIXED))
+        err = block_load_table(&reader->view, reader->only_key, &reader->block);
     else if (err == ERR_OK)
         err = block_load(&reader->view, &reader->block);
+    if (err == ERR_OK && splits)
+        err = section_mixed_split(reader->block, reader->series);
     if (err == ERR_OK)
         reader->count = block_sections(reader->block);
     return err;
@@ -99,14 +104,8 @@ static enum err open_group(struct section_reader *reader)
     return ERR_OK;
 }
 
-enum err section_open(struct section_reader *reader, const struct snapshot_source *source,
-                      const struct catalog_view *series)
-{
-    return section_open_table(reader, source, series, CATALOG_NONE);
-}
-
-enum err section_open_table(struct section_reader *reader, const struct snapshot_source *source,
-                            const struct catalog_view *series, uint32_t table)
+static enum err open_source(struct section_reader *reader, const struct snapshot_source *source,
+                            const struct catalog_view *series, uint32_t table, bool splits)
 {
     block_free(reader->block);
     reader->block = NULL;
@@ -116,7 +115,25 @@ enum err section_open_table(struct section_reader *reader, const struct snapshot
     reader->has_row_stats = false;
     reader->source = source;
     reader->series = series;
-    return source->segment != NULL ? open_group(reader) : open_block(reader, table);
+    return source->segment != NULL ? open_group(reader) : open_block(reader, table, splits);
+}
+
+enum err section_open(struct section_reader *reader, const struct snapshot_source *source,
+                      const struct catalog_view *series)
+{
+    return open_source(reader, source, series, CATALOG_NONE, true);
+}
+
+enum err section_open_mixed(struct section_reader *reader, const struct snapshot_source *source,
+                            const struct catalog_view *series)
+{
+    return open_source(reader, source, series, CATALOG_NONE, false);
+}
+
+enum err section_open_table(struct section_reader *reader, const struct snapshot_source *source,
+                            const struct catalog_view *series, uint32_t table)
+{
+    return open_source(reader, source, series, table, table == CATALOG_NONE);
 }
 
 static void go_in_block(struct section_reader *reader)
@@ -133,7 +150,10 @@ static void go_in_block(struct section_reader *reader)
         .series_max = source->series_max,
         .time_min_ns = source->time_min_ns,
         .time_max_ns = source->time_max_ns,
+        .is_mixed = reader->at < block_mixed_sections(reader->block),
     };
+    if (reader->section.is_mixed && reader->only_key.size > 0)
+        reader->section.table_key = reader->only_key;
 }
 
 static void go_in_group(struct section_reader *reader)
@@ -220,10 +240,18 @@ struct segment_field section_field(const struct section_reader *reader, uint32_t
     return (struct segment_field){own->name, own->type};
 }
 
+enum err section_next_field(struct section_reader *reader, uint32_t *field)
+{
+    enum err err = reader->block == NULL
+                       ? segment_cursor_skip_fields(&reader->cursor, reader->at, field)
+                       : ERR_OK;
+
+    return err == ERR_OK && *field >= reader->section.fields ? ERR_END : err;
+}
+
 enum err section_values(struct section_reader *reader, uint32_t field, uint32_t *ret_values)
 {
-    const struct segment_stats *stats;
-    uint32_t hidden;
+    uint32_t hidden, count = 0;
     enum err err;
 
     if (field == SECTION_ROW_FIELD) {
@@ -236,9 +264,9 @@ enum err section_values(struct section_reader *reader, uint32_t field, uint32_t 
         *ret_values = block_field(reader->block, reader->at, field)->values - hidden;
         return ERR_OK;
     }
-    err = segment_cursor_stats(&reader->cursor, reader->at, field, &stats);
+    err = segment_cursor_count(&reader->cursor, reader->at, field, &count);
     if (err == ERR_OK)
-        *ret_values = stats->count - hidden;
+        *ret_values = count - hidden;
     return err;
 }
 
@@ -301,6 +329,16 @@ enum err section_read_field(struct section_reader *reader, uint32_t field, uint8
     return err != ERR_OK
                ? err
                : section_mask_clear(reader, field, 0, reader->section.rows, present, values);
+}
+
+enum err section_read_present(struct section_reader *reader, uint32_t field,
+                              struct column_present *present)
+{
+    enum err err = reader->block == NULL
+                       ? segment_cursor_present(&reader->cursor, reader->at, field, present)
+                       : block_read_present(reader->block, reader->at, field, present);
+
+    return err != ERR_OK ? err : section_mask_remove(reader, field, present);
 }
 
 /* ---- A part of a block --------------------------------------------------------------------- */

@@ -1,7 +1,7 @@
 /*
  * section.h - rows of one table as columns, from a block in memory or from a segment.
  *
- *     head block --> its sections, one a table      not sorted, rows may be there twice
+ *     head block --> its sections                   not sorted, rows may be there twice
  *     group      --> its chunks                     sorted, each row once, with an index
  *
  * Scans and merges read sources only through this: they open a source, go to a section, look at
@@ -9,6 +9,8 @@
  * group is opened, that of a field when it is asked for. A frame is read once, for all chunks of
  * the group.
  *
+ * MIXED    A block may have sections with rows of many tables (storage/block/block_mixed.h). The
+ *          function that opens it decides how they appear.
  * MASK     Values that a delete hides count as absent once the section is masked: section_mask.h.
  * ROWS     Besides its stored fields, each section has SECTION_ROW_FIELD, which needs no reading.
  * TRUST    All that is read is checked before it is used. ERR_CORRUPT says what is wrong.
@@ -43,6 +45,7 @@ struct section {
     /* Each series is there once, by ascending id, with strictly ascending times. Both ranges are
      * exact. */
     bool is_sorted;
+    bool is_mixed; /* It may have rows of any table of its database. */
 };
 
 struct section_reader {
@@ -56,6 +59,7 @@ struct section_reader {
     /* If the source is a block: */
     struct block *block; /* Owned. */
     struct block_view view;
+    struct slice only_key; /* Borrowed: the key of the one table that is wanted; or empty. */
 
     struct segment_cursor cursor;  /* If the source is a group. */
     struct segment_cursor *parked; /* Owned: those of other segments. See section_keep_open(). */
@@ -81,11 +85,17 @@ bool section_keep_open(struct section_reader *reader, uint32_t segments);
 /** False: none of these series, whose ids ascend, is in the source. Nothing is unpacked for it. */
 bool section_may_have(const struct snapshot_source *source, const uint32_t *ids, uint32_t count);
 
-/** Open a source and close the one before. ERR_CORRUPT, ERR_IO, ERR_NO_MEMORY. */
+/** Open a source and close the one before. Mixed sections are split by table, which takes as long
+ * as encoding them. ERR_CORRUPT, ERR_IO, ERR_NO_MEMORY. */
 MUST_CHECK enum err section_open(struct section_reader *reader,
                                  const struct snapshot_source *source,
                                  const struct catalog_view *series);
-/** As section_open(), but sections of other tables may be left out. CATALOG_NONE: none are. */
+/** As section_open(), but mixed sections stay as they are. */
+MUST_CHECK enum err section_open_mixed(struct section_reader *reader,
+                                       const struct snapshot_source *source,
+                                       const struct catalog_view *series);
+/** As section_open_mixed(), for a caller that selects series of one table. Sections of other tables
+ * may be left out, and mixed ones have the key of this table. CATALOG_NONE: section_open(). */
 MUST_CHECK enum err section_open_table(struct section_reader *reader,
                                        const struct snapshot_source *source,
                                        const struct catalog_view *series, uint32_t table);
@@ -95,6 +105,10 @@ void section_go(struct section_reader *reader, uint32_t at);
 
 /** Name (borrowed until the next open) and type of a field. */
 struct segment_field section_field(const struct section_reader *reader, uint32_t field);
+
+/** Advance *field to the first stored field from there on that may have values. A loop over them
+ * costs nothing for those that a chunk lacks. ERR_END: there is none. */
+MUST_CHECK enum err section_next_field(struct section_reader *reader, uint32_t *field);
 
 /** How many rows have a field. The errors of section_open(), as all that follow. */
 MUST_CHECK enum err section_values(struct section_reader *reader, uint32_t field,
@@ -121,13 +135,18 @@ MUST_CHECK enum err section_read_some_values(struct section_reader *reader, uint
 /** The times as column_time_put() packed them. Borrowed until the next open. */
 MUST_CHECK enum err section_packed_times(struct section_reader *reader, struct reader *ret_times);
 /** The values of a field as column_put_values() packed them. The field must have some. Hidden
- * values are among them. Borrowed until the next open. */
+ * values are among them. Borrowed until the next open. Empty if they are packed together with those
+ * of other sections. */
 MUST_CHECK enum err section_packed(struct section_reader *reader, uint32_t field,
                                    struct reader *ret_values);
 /** The values of a field, in the form of block_read_field(). */
 MUST_CHECK enum err section_read_field(struct section_reader *reader, uint32_t field,
                                        uint8_t *present, uint64_t *values,
                                        const char **ret_strings);
+
+/** The values of a stored field, in the form of block_read_present(). */
+MUST_CHECK enum err section_read_present(struct section_reader *reader, uint32_t field,
+                                         struct column_present *present);
 
 /** At least the runs of the series `id_min` to `id_max`: block_read_series(). */
 MUST_CHECK enum err section_read_some_runs(struct section_reader *reader, uint32_t id_min,

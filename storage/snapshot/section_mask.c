@@ -233,3 +233,24 @@ enum err section_mask_clear(struct section_reader *reader, uint32_t field, uint3
             values[row] = present[row] = 0;
     return err;
 }
+
+enum err section_mask_remove(struct section_reader *reader, uint32_t field,
+                             struct column_present *present)
+{
+    struct slice name;
+    uint32_t kept = 0;
+    enum err err;
+
+    if (section_mask_count(reader, field) == 0)
+        return ERR_OK;
+    name = section_field(reader, field).name;
+    err = mark(reader, &name);
+    for (uint32_t i = 0; i < present->count && err == ERR_OK; i++) {
+        present->rows[kept] = present->rows[i];
+        if (present->values != NULL)
+            present->values[kept] = present->values[i];
+        kept += !reader->mask->marked[present->rows[i]];
+    }
+    present->count = kept;
+    return err;
+}

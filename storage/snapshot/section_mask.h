@@ -39,6 +39,9 @@ uint32_t section_mask_count(const struct section_reader *reader, uint32_t field)
 MUST_CHECK enum err section_mask_clear(struct section_reader *reader, uint32_t field,
                                        uint32_t first, uint32_t end, uint8_t *present,
                                        uint64_t *values);
+/** The same for a field that was decoded without the rows that lack it. */
+MUST_CHECK enum err section_mask_remove(struct section_reader *reader, uint32_t field,
+                                        struct column_present *present);
 void section_mask_free(struct section_mask *mask); /* NULL is allowed. */
 
 #endif

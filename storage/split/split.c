@@ -109,7 +109,8 @@ static enum err begin_child(const struct split_parent *parent, uint32_t shard,
                                   .sealed_index = from->sealed_index,
                                   .next_segment = from->next_segment,
                                   .chain = from->chain,
-                                  .compactions.upgraded_from = from->compactions.upgraded_from};
+                                  .compactions.upgraded_from = from->compactions.upgraded_from,
+                                  .compactions.sparse_from = from->compactions.sparse_from};
     if (split_is_first(parent, child)) {
         manifest->rows = from->rows;
         manifest->points = from->points;

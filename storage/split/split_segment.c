@@ -9,6 +9,8 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
+#include "storage/codec/column_string.h"
 #include "storage/segment/segment_cursor.h"
 #include "storage/segment/segment_writer.h"
 #include "storage/split/split_internal.h"
@@ -30,50 +32,71 @@ struct copy {
     /* The current chunk. */
     uint32_t ids[SEGMENT_CHUNK_ROWS], counts[SEGMENT_CHUNK_ROWS];
     int64_t times_ns[SEGMENT_CHUNK_ROWS];
-    uint64_t values[SEGMENT_CHUNK_ROWS];
-    uint8_t present[SEGMENT_CHUNK_ROWS];
-    uint64_t *rows;     /* Owned: its rows, as segment_writer_rows() takes them. */
-    const char **texts; /* Owned: the text of each field. */
-    uint32_t rows_capacity, texts_capacity;
+    uint32_t rows[SEGMENT_CHUNK_ROWS]; /* With `bits`: one field. */
+    uint64_t bits[SEGMENT_CHUNK_ROWS];
+    struct segment_value *values; /* Owned: those of all fields, by row. */
+    uint32_t value_capacity;
+    uint32_t starts[SEGMENT_CHUNK_ROWS + 1]; /* Where each row begins in `values`. */
+    uint32_t next[SEGMENT_CHUNK_ROWS];       /* Where its next value goes. */
 };
 
 /* ---- Reading ------------------------------------------------------------------------------- */
 
-static void spread_field(struct copy *copy, uint32_t rows, uint32_t field)
+static void put_field(struct copy *copy, uint32_t field, const struct column_present *present)
 {
-    uint32_t fields = copy->cursor.table->field_count;
-    uint32_t words = segment_row_words(fields), at = segment_row_at(fields, field);
-    uint64_t *row = copy->rows;
+    for (uint32_t i = 0; i < present->count; i++) {
+        struct segment_value *value = &copy->values[copy->next[present->rows[i]]++];
+        uint64_t bits = present->values[i];
 
-    for (uint32_t i = 0; i < rows; i++, row += words) {
-        if (copy->present[i]) {
-            segment_row_set(row, field);
-            row[at] = copy->values[i];
+        *value = (struct segment_value){copy->times_ns[present->rows[i]], field, .bits = bits};
+        if (present->text != NULL) {
+            value->size = column_string_size(bits);
+            value->text = present->text + column_string_offset(bits);
         }
     }
 }
 
-static enum err read_rows(struct copy *copy, uint32_t chunk)
+/* Advance each row's `next` by its values, and store those there unless it only `counts`. */
+static enum err read_fields(struct copy *copy, uint32_t chunk, bool counts)
 {
-    uint32_t rows = copy->cursor.chunks[chunk].rows, fields = copy->cursor.table->field_count;
-    uint32_t words = segment_row_words(fields);
-    enum err err = segment_cursor_times(&copy->cursor, chunk, copy->times_ns);
+    struct column_present present = {.rows = copy->rows, .values = counts ? NULL : copy->bits};
+    uint32_t field = 0;
+    enum err err;
 
-    if (err != ERR_OK)
-        return err;
-    if (!ARRAY_RESERVE(copy->rows, copy->rows_capacity, rows * words) ||
-        !ARRAY_RESERVE_ZEROED(copy->texts, copy->texts_capacity, fields + 1))
-        return err_set(ERR_NO_MEMORY, "no memory for %u rows of %u fields", rows, fields);
-    memset(copy->rows, 0, (size_t)rows * words * sizeof *copy->rows);
-    for (uint32_t i = 0; i < rows; i++)
-        copy->rows[(size_t)i * words] = (uint64_t)copy->times_ns[i];
-    for (uint32_t field = 0; field < fields && err == ERR_OK; field++) {
-        err = segment_cursor_field(&copy->cursor, chunk, field, copy->present, copy->values,
-                                   &copy->texts[field]);
-        if (err == ERR_OK)
-            spread_field(copy, rows, field);
+    for (; (err = segment_cursor_skip_fields(&copy->cursor, chunk, &field)) == ERR_OK &&
+           field < copy->cursor.table->field_count;
+         field++) {
+        err = segment_cursor_present(&copy->cursor, chunk, field, &present);
+        if (err != ERR_OK)
+            return err;
+        for (uint32_t i = 0; i < present.count && counts; i++)
+            copy->next[present.rows[i]]++;
+        if (!counts)
+            put_field(copy, field, &present);
     }
     return err;
+}
+
+static enum err read_rows(struct copy *copy, uint32_t chunk)
+{
+    uint32_t rows = copy->cursor.chunks[chunk].rows;
+    enum err err = segment_cursor_times(&copy->cursor, chunk, copy->times_ns);
+
+    memset(copy->next, 0, sizeof copy->next);
+    if (err == ERR_OK)
+        err = read_fields(copy, chunk, true);
+    if (err != ERR_OK)
+        return err;
+    for (uint32_t row = 0; row < rows; row++)
+        copy->starts[row + 1] = copy->starts[row] + max_u32(copy->next[row], 1);
+    if (!ARRAY_RESERVE(copy->values, copy->value_capacity, copy->starts[rows]))
+        return err_set(ERR_NO_MEMORY, "no memory for %u values", copy->starts[rows]);
+    for (uint32_t row = 0; row < rows; row++) {
+        copy->next[row] = copy->starts[row];
+        copy->values[copy->starts[row]] =
+            (struct segment_value){.time_ns = copy->times_ns[row], .field = SEGMENT_NO_FIELD};
+    }
+    return read_fields(copy, chunk, false);
 }
 
 /* ---- Writing ------------------------------------------------------------------------------- */
@@ -84,17 +107,14 @@ static enum err open_output(const struct copy *copy, const struct split_child *c
     const struct compactions *compactions = &copy->parent->manifest.compactions;
 
     output->table = CATALOG_NONE;
-    return segment_writer_new(
-        copy->parent->options->disk, child->dir, child->manifest.shard, copy->info,
-        compactions_is_upgraded(compactions, copy->info->number) ? COLUMN_CODEC_DICTIONARIES
-                                                                 : COLUMN_CODEC_DENSE,
-        &output->writer);
+    return segment_writer_new(copy->parent->options->disk, child->dir, child->manifest.shard,
+                              copy->info, compactions_version(compactions, copy->info->number),
+                              COLUMN_CODEC_DICTIONARIES, &output->writer);
 }
 
 /* The length of a series' first run stands in for its number of rows. A long series begins with a
  * chunk of its own, so the child's chunks end where the parent's do. */
-static enum err write_run(struct copy *copy, uint32_t at, uint32_t id, const uint64_t *rows,
-                          uint32_t count)
+static enum err write_run(struct copy *copy, uint32_t at, uint32_t id, uint32_t row, uint32_t count)
 {
     const struct split_child *child = &copy->children[at];
     struct output *output = &copy->outputs[at];
@@ -106,12 +126,15 @@ static enum err write_run(struct copy *copy, uint32_t at, uint32_t id, const uin
                        segment_path(copy->cursor.segment));
     table.number = catalog_view_table(&child->catalog.view, id);
     if (err == ERR_OK && table.number != output->table)
-        err = segment_writer_table(output->writer, &table);
+        err = segment_writer_table(output->writer, &table, SEGMENT_FORM_VALUES);
     output->table = table.number;
     output->id = id;
     if (err == ERR_OK)
         err = segment_writer_series(output->writer, id, count);
-    return err == ERR_OK ? segment_writer_rows(output->writer, rows, copy->texts, count) : err;
+    if (err != ERR_OK)
+        return err;
+    return segment_writer_values(output->writer, copy->values + copy->starts[row],
+                                 copy->starts[row + count] - copy->starts[row]);
 }
 
 /* A forgotten series has no table, and its rows are hidden. Any other row must not go missing. */
@@ -129,7 +152,7 @@ static enum err check_series(const struct copy *copy, uint32_t id)
 static enum err copy_chunk(struct copy *copy, uint32_t chunk)
 {
     uint32_t first = copy->children[0].manifest.shard, runs = copy->cursor.chunks[chunk].runs;
-    size_t words = segment_row_words(copy->cursor.table->field_count), row = 0;
+    uint32_t row = 0;
     bool has_rows = false;
     enum err err = segment_cursor_runs(&copy->cursor, chunk, copy->ids, copy->counts);
 
@@ -143,7 +166,7 @@ static enum err copy_chunk(struct copy *copy, uint32_t chunk)
             err = read_rows(copy, chunk);
         has_rows = true;
         if (err == ERR_OK)
-            err = write_run(copy, shard - first, id, copy->rows + row * words, copy->counts[run]);
+            err = write_run(copy, shard - first, id, row, copy->counts[run]);
     }
     return err;
 }
@@ -206,8 +229,7 @@ enum err split_segment_run(const struct split_parent *parent, const struct segme
         segment_writer_free(copy->outputs[i].writer);
     segment_cursor_fini(&copy->cursor);
     segment_unref(segment);
-    free(copy->rows);
-    free(copy->texts);
+    free(copy->values);
     free(copy);
     return err;
 }

@@ -28,7 +28,10 @@ struct check {
     uint32_t ids[SEGMENT_CHUNK_ROWS], counts[SEGMENT_CHUNK_ROWS];
     int64_t times_ns[SEGMENT_CHUNK_ROWS];
     uint64_t values[SEGMENT_CHUNK_ROWS];
-    uint8_t present[SEGMENT_CHUNK_ROWS];
+    uint32_t rows[SEGMENT_CHUNK_ROWS];
+
+    uint64_t points[SEGMENT_GROUP_CHUNKS]; /* The values of all fields in each chunk. */
+    bool has_fields;                       /* All fields of the group could be read. */
 };
 
 /* ---- Reports ------------------------------------------------------------------------------- */
@@ -48,11 +51,18 @@ static enum err failed(struct check *check, enum err err)
 #define FAULT_AT(check, offset, ...) \
     damage_report((check)->sink, segment_path((check)->segment), offset, __VA_ARGS__)
 
-/* Where the index has its entry of a chunk. Column 1 has the chunks, column 2 + i field i. */
-static uint64_t entry_offset(const struct check *check, uint32_t column, uint32_t chunk)
+/* Where the index has its entry of a chunk. */
+static uint64_t entry_offset(const struct check *check, uint32_t chunk)
 {
-    return segment_piece_offset(check->cursor.group, column) + SEGMENT_PIECE_HEADER +
-           chunk * sizeof(struct segment_chunk);
+    return check->cursor.group->index_offset + segment_piece_size(chunk);
+}
+
+/* The same for a field that has a column in the chunk. */
+static uint64_t stats_offset(const struct segment_cursor_column *column, uint32_t chunk)
+{
+    uint64_t before = column->chunks & ((UINT64_C(1) << chunk) - 1);
+
+    return column->piece_offset + segment_piece_size((uint32_t)__builtin_popcountll(before));
 }
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
@@ -70,15 +80,15 @@ static void check_series(struct check *check, uint32_t chunk, uint32_t id)
     if (is_forgotten && check->is_replaced)
         return;
     if (is_forgotten)
-        FAULT_AT(check, entry_offset(check, 1, chunk),
+        FAULT_AT(check, entry_offset(check, chunk),
                  "chunk %" PRIu32 " has series %" PRIu32 ", which the catalog has forgotten", chunk,
                  id);
     else if (id >= series->count)
-        FAULT_AT(check, entry_offset(check, 1, chunk),
+        FAULT_AT(check, entry_offset(check, chunk),
                  "chunk %" PRIu32 " has series %" PRIu32 ", the catalog has %" PRIu32, chunk, id,
                  series->count);
     else if (catalog_view_table(series, id) != table)
-        FAULT_AT(check, entry_offset(check, 1, chunk),
+        FAULT_AT(check, entry_offset(check, chunk),
                  "chunk %" PRIu32 " has series %" PRIu32 " in table %" PRIu32
                  ", the catalog in table %" PRIu32,
                  chunk, id, table, catalog_view_table(series, id));
@@ -100,7 +110,7 @@ static void check_order(struct check *check, uint32_t chunk)
                 (check->ids[run] < check->last_id ||
                  (check->ids[run] == check->last_id &&
                   check->times_ns[row] <= check->last_time_ns))) {
-                FAULT_AT(check, entry_offset(check, 1, chunk),
+                FAULT_AT(check, entry_offset(check, chunk),
                          "chunk %" PRIu32 ": row %" PRIu32 " is out of order", chunk, row);
                 reported = true;
             }
@@ -122,7 +132,7 @@ static void check_times(struct check *check, uint32_t chunk)
         max = check->times_ns[i] > max ? check->times_ns[i] : max;
     }
     if (min != entry->time_min_ns || max != entry->time_max_ns)
-        FAULT_AT(check, entry_offset(check, 1, chunk),
+        FAULT_AT(check, entry_offset(check, chunk),
                  "the index has times %" PRId64 " to %" PRId64 " of chunk %" PRIu32
                  ", its rows have %" PRId64 " to %" PRId64,
                  entry->time_min_ns, entry->time_max_ns, chunk, min, max);
@@ -149,17 +159,6 @@ static enum err check_rows(struct check *check)
 
 /* ---- Fields -------------------------------------------------------------------------------- */
 
-/* What the index should say of a chunk's values, except for `end`. */
-static struct segment_stats stats_of(struct check *check, uint32_t field, uint32_t rows)
-{
-    uint32_t count = 0;
-
-    for (uint32_t row = 0; row < rows; row++)
-        if (check->present[row])
-            check->values[count++] = check->values[row];
-    return segment_pack_stats(check->cursor.table->fields[field].type, check->values, count);
-}
-
 static const char *stats_fault(const struct segment_stats *is, const struct segment_stats *should)
 {
     if (is->count != should->count)
@@ -178,49 +177,71 @@ static const char *stats_fault(const struct segment_stats *is, const struct segm
 static enum err check_field(struct check *check, uint32_t field)
 {
     struct segment_cursor *cursor = &check->cursor;
-    struct slice name = cursor->table->fields[field].name;
+    const struct segment_field *own = &cursor->table->fields[field];
 
     for (uint32_t chunk = 0; chunk < cursor->group->chunks; chunk++) {
-        const struct segment_stats *stats;
+        struct column_present present = {.rows = check->rows, .values = check->values};
+        enum err err = segment_cursor_present(cursor, chunk, field, &present);
+        const struct segment_cursor_column *column = cursor->columns[SEGMENT_COLUMNS + field];
         struct segment_stats should;
-        const char *strings, *fault;
-        enum err err = segment_cursor_stats(cursor, chunk, field, &stats);
+        const char *fault;
 
-        if (err == ERR_OK)
-            err =
-                segment_cursor_field(cursor, chunk, field, check->present, check->values, &strings);
+        check->has_fields &= err == ERR_OK;
         if (err != ERR_OK)
             return failed(check, err);
-        should = stats_of(check, field, cursor->chunks[chunk].rows);
-        fault = stats_fault(stats, &should);
+        check->points[chunk] += present.count;
+        if (column == NULL || !column->has_stats || (column->chunks >> chunk & 1) == 0)
+            continue; /* A sparse column has no index. */
+        should = segment_pack_stats(own->type, present.values, present.count);
+        fault = stats_fault(&column->stats[chunk], &should);
         if (fault != NULL)
-            FAULT_AT(check, entry_offset(check, SEGMENT_COLUMNS + field, chunk),
+            FAULT_AT(check, stats_offset(column, chunk),
                      "the index has another %s of field %.*s in chunk %" PRIu32 " than its values",
-                     fault, (int)name.size, name.data, chunk);
+                     fault, (int)own->name.size, own->name.data, chunk);
     }
     return ERR_OK;
 }
 
-/* ---- Groups -------------------------------------------------------------------------------- */
-
-static uint32_t column_count(const struct check *check)
+static enum err check_fields(struct check *check)
 {
-    return SEGMENT_COLUMNS + check->cursor.table->field_count;
+    struct segment_cursor *cursor = &check->cursor;
+    enum err err = segment_cursor_load_list(cursor);
+    uint32_t count = cursor->has_list ? cursor->list.count : cursor->table->field_count;
+    uint32_t bad_frame = UINT32_MAX;
+
+    memset(check->points, 0, sizeof check->points);
+    check->has_fields = err == ERR_OK;
+    if (err != ERR_OK)
+        return failed(check, err);
+    for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
+        const struct segment_listed *entry = cursor->has_list ? &cursor->list.entries[i] : NULL;
+        bool is_sparse = entry != NULL && entry->count > 0;
+
+        if (is_sparse && entry->frame == bad_frame)
+            continue; /* One report covers all fields of the frame. */
+        err = check_field(check, entry != NULL ? entry->field : i);
+        if (is_sparse && entry->rows == NULL)
+            bad_frame = entry->frame;
+    }
+    return err;
 }
+
+/* ---- Groups -------------------------------------------------------------------------------- */
 
 /* Check that frames follow each other without a gap, from the group's start to its index. */
 static void check_frames(struct check *check)
 {
-    const struct segment_group *group = check->cursor.group;
-    uint64_t offset = group->offset;
+    const struct segment_cursor *cursor = &check->cursor;
+    const struct segment_group *group = cursor->group;
+    uint64_t offset = group->offset, end = group->index_offset;
 
-    for (uint32_t i = 0; i < column_count(check); i++) {
-        const struct segment_cursor_column *column = check->cursor.columns[i];
+    for (uint32_t i = 0; i < SEGMENT_COLUMNS + cursor->table->field_count; i++) {
+        const struct segment_cursor_column *column = cursor->columns[i];
 
         if (column == NULL || (i >= SEGMENT_COLUMNS && !column->has_stats))
-            return; /* The column's part of the index is damaged, which was reported. */
+            continue; /* No chunk has a column of that field. */
         if (column->size > 0 && column->offset != offset) {
-            FAULT_AT(check, segment_piece_offset(group, i < 1 ? 1 : i),
+            FAULT_AT(check, i < SEGMENT_COLUMNS ? group->index_offset : column->piece_offset,
                      "the frame of column %" PRIu32 " is said to be at %" PRIu64
                      ", the one before ends at %" PRIu64,
                      i, column->offset, offset);
@@ -231,9 +252,11 @@ static void check_frames(struct check *check)
                      column->size);
         offset += column->size;
     }
-    if (offset != group->index_offset)
+    if (cursor->has_list && cursor->list.frame_count > 0)
+        end = cursor->list.frames[0].offset;
+    if (offset != end)
         FAULT_AT(check, offset, "%" PRIu64 " bytes before the index belong to nothing",
-                 group->index_offset - offset);
+                 end - offset);
 }
 
 /* Check that the index adds up, and that the directory has the ranges of the chunks. */
@@ -245,19 +268,13 @@ static void check_group_entry(struct check *check)
 
     for (uint32_t chunk = 0; chunk < group->chunks; chunk++) {
         const struct segment_chunk *entry = &cursor->chunks[chunk];
-        uint64_t points = 0;
 
         min = entry->time_min_ns < min ? entry->time_min_ns : min;
         max = entry->time_max_ns > max ? entry->time_max_ns : max;
-        for (uint32_t i = SEGMENT_COLUMNS; i < column_count(check); i++) {
-            if (cursor->columns[i] == NULL || !cursor->columns[i]->has_stats)
-                return;
-            points += cursor->columns[i]->stats[chunk].count;
-        }
-        if (points != entry->points)
-            FAULT_AT(check, entry_offset(check, 1, chunk),
+        if (check->has_fields && check->points[chunk] != entry->points)
+            FAULT_AT(check, entry_offset(check, chunk),
                      "the index has %" PRIu32 " values in chunk %" PRIu32 ", its fields %" PRIu64,
-                     entry->points, chunk, points);
+                     entry->points, chunk, check->points[chunk]);
     }
     if (min != group->time_min_ns || max != group->time_max_ns ||
         cursor->chunks[0].series_min != group->series_min ||
@@ -275,11 +292,12 @@ static enum err check_group(struct check *check, uint32_t at)
         return failed(check, err);
     }
     err = check_rows(check);
-    for (uint32_t i = 0; i < check->cursor.table->field_count && err == ERR_OK; i++)
-        err = check_field(check, i);
+    if (err == ERR_OK)
+        err = check_fields(check);
     if (err != ERR_OK)
         return err;
-    check_frames(check);
+    if (check->has_fields)
+        check_frames(check);
     check_group_entry(check);
     if (check->whole)
         segment_hash_group(check->hash, &check->cursor);

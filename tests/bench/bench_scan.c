@@ -291,8 +291,8 @@ static struct segment *seal(const struct data *data, uint32_t first, uint32_t co
                                         .series_min = source->series_min,
                                         .series_max = source->series_max};
     }
-    CHECK(segment_writer_new(disk_system(), dir, 0, &info, COLUMN_CODEC_DICTIONARIES, &writer) ==
-          ERR_OK);
+    CHECK(segment_writer_new(disk_system(), dir, 0, &info, SEGMENT_VERSION,
+                             COLUMN_CODEC_DICTIONARIES, &writer) == ERR_OK);
     CHECK(merge_blocks(blocks, count, &data->view, NULL, 64 << 20, NULL, writer) == ERR_OK);
     CHECK(segment_writer_finish(writer, &info) == ERR_OK);
     segment_writer_free(writer);

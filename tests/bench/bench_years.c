@@ -55,9 +55,9 @@ static void add_days(struct manifest *manifest, const char *dir, const struct se
         .number = manifest->next_segment++, .first_index = index, .last_index = index};
     struct segment_writer *writer;
 
-    must(
-        segment_writer_new(&disk, dir, manifest->shard, &info, COLUMN_CODEC_DICTIONARIES, &writer));
-    must(segment_writer_table(writer, &table));
+    must(segment_writer_new(&disk, dir, manifest->shard, &info, SEGMENT_VERSION,
+                            COLUMN_CODEC_DICTIONARIES, &writer));
+    must(segment_writer_table(writer, &table, SEGMENT_FORM_BITS));
     must(segment_writer_series(writer, segment_group(model, 0)->series_min,
                                (uint64_t)(end - first) * HOURS_PER_DAY));
     for (int64_t hour = first * HOURS_PER_DAY; hour < end * HOURS_PER_DAY; hour++) {

@@ -80,6 +80,20 @@ static void check_counts(struct block *block, uint32_t at, uint32_t *runs)
         CHECK(part.first_row == 0 && part.end_row == section->rows);
 }
 
+static void read_present(struct block *block, uint32_t at, uint32_t field)
+{
+    uint32_t rows = block_section(block, at)->rows;
+    struct column_present present = {.rows = take(rows * sizeof *present.rows),
+                                     .values = take(rows * sizeof *present.values)};
+
+    if (block_read_present(block, at, field, &present) == ERR_OK) {
+        CHECK(present.count == block_field(block, at, field)->values);
+        CHECK(present.rows[present.count - 1] < rows);
+    }
+    free(present.rows);
+    free(present.values);
+}
+
 static void read_section(struct block *block, uint32_t at)
 {
     const struct block_section *section = block_section(block, at);
@@ -112,6 +126,7 @@ static void read_section(struct block *block, uint32_t at)
         if (block_read_field(block, at, field, present, values, &text) == ERR_OK &&
             block_field(block, at, field)->type == FIELD_STRING)
             touch_strings(present, values, section->rows, text);
+        read_present(block, at, field);
         if (block_read_some_values(block, at, field, section->rows / 2, section->rows, present,
                                    values, &text) == ERR_OK &&
             block_field(block, at, field)->type == FIELD_STRING)
@@ -164,6 +179,11 @@ static void read_block(const uint8_t *bytes, size_t size, bool verify)
     for (uint32_t section = 0; section < block_sections(block); section++)
         read_newest(&view, block, section);
     block_free(block);
+    if (block_load_table(&view, (struct slice){"\2db\3cpu", 7}, &block) != ERR_OK)
+        return;
+    for (uint32_t section = 0; section < block_sections(block); section++)
+        read_section(block, section);
+    block_free(block);
 }
 
 /* Sums of a header and directory that say where they end. */
@@ -184,7 +204,7 @@ static void read_body(const uint8_t *data, size_t size)
     uint16_t counts[3];
     struct block_header header = {
         .magic = BLOCK_MAGIC,
-        .version = BLOCK_VERSION,
+        .version = BLOCK_VERSION_MIXED,
         .time_min_ns = INT64_MIN,
         .time_max_ns = INT64_MAX,
         .known = SERIES,

@@ -72,12 +72,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             0, upto,
             &(struct seal_content){databases, count, tombstone, compactions, merged, cleans, clean,
                                    rest_of(order.cuts), rest_of(order.losses), order.deletion,
-                                   order.upgrades, order.extended, empties, empty});
+                                   order.upgrades, order.extended, order.sparse, empties, empty});
         CHECK(again != NULL);
         CHECK(seal_order_read(again, &twice) == ERR_OK);
         CHECK(twice.upto == upto && twice.left == count && twice.tombstone.size == tombstone.size &&
               twice.compactions_left == merged && twice.cleans_left == clean);
         CHECK(twice.upgrades == order.upgrades);
+        CHECK(twice.sparse == order.sparse);
         CHECK(twice.extended == order.extended && twice.empties_left == empty);
         CHECK(slice_equal(rest_of(twice.cuts), rest_of(order.cuts)));
         CHECK(slice_equal(rest_of(twice.losses), rest_of(order.losses)));

@@ -56,30 +56,51 @@ static void sum_part(uint8_t *bytes, size_t size, uint64_t offset, uint64_t part
     memcpy(bytes + offset, &crc, sizeof crc);
 }
 
+static void sum_field(uint8_t *bytes, size_t size, uint64_t piece_offset, uint32_t entries)
+{
+    uint32_t frame_size;
+    uint64_t offset;
+
+    memcpy(&frame_size, bytes + piece_offset + 4, sizeof frame_size);
+    memcpy(&offset, bytes + piece_offset + 8, sizeof offset);
+    sum_part(bytes, size, offset, frame_size);
+    sum_part(bytes, size, piece_offset, segment_piece_size(entries));
+}
+
+static void sum_listed(const struct segment_group *group, uint32_t fields, uint8_t *bytes,
+                       size_t size)
+{
+    uint64_t offset = segment_list_offset(group);
+    struct segment_list list = {0};
+
+    (void)(segment_list_read(&list, reader_on(bytes + offset + 4, group->list_size - 4), group,
+                             fields) == ERR_OK);
+    for (uint32_t i = 0; i < list.frame_count; i++)
+        sum_part(bytes, size, list.frames[i].offset, list.frames[i].size);
+    for (uint32_t i = 0; i < list.count; i++)
+        if (list.entries[i].chunks != 0)
+            sum_field(bytes, size, list.entries[i].piece_offset,
+                      (uint32_t)__builtin_popcountll(list.entries[i].chunks));
+    sum_part(bytes, size, offset, group->list_size);
+    segment_list_fini(&list);
+}
+
 /* Sum what an opened segment leads to. */
 static void make_parts_right(const struct segment *segment, uint8_t *bytes, size_t size)
 {
     for (uint32_t i = 0; i < segment_groups(segment); i++) {
         const struct segment_group *group = segment_group(segment, i);
-        size_t piece = segment_piece_size(group->chunks);
-        uint32_t columns = SEGMENT_COLUMNS + segment_table(segment, i)->field_count;
+        uint32_t fields = segment_table(segment, i)->field_count, sizes[2];
 
-        for (uint32_t column = 1; column < columns; column++) {
-            uint64_t at = segment_piece_offset(group, column), offset = group->offset;
-            uint32_t words[3];
-
-            memcpy(words, bytes + at + 4, sizeof words);
-            if (column == 1) {
-                sum_part(bytes, size, offset, words[0]);
-                offset += words[0];
-                words[0] = words[1];
-            } else {
-                memcpy(&offset, &words[1], sizeof offset);
-            }
-            sum_part(bytes, size, offset, words[0]);
-        }
-        for (uint32_t column = 1; column < columns; column++)
-            sum_part(bytes, size, segment_piece_offset(group, column), piece);
+        memcpy(sizes, bytes + group->index_offset + 4, sizeof sizes);
+        sum_part(bytes, size, group->offset, sizes[0]);
+        sum_part(bytes, size, group->offset + sizes[0], sizes[1]);
+        if (group->list_size > 0)
+            sum_listed(group, fields, bytes, size);
+        for (uint32_t field = 0; field < fields && group->list_size == 0; field++)
+            sum_field(bytes, size, segment_piece_offset(group, SEGMENT_COLUMNS + field),
+                      group->chunks);
+        sum_part(bytes, size, group->index_offset, segment_piece_size(group->chunks));
     }
 }
 
@@ -102,14 +123,40 @@ static void read_chunk(struct segment_cursor *cursor, uint32_t chunk)
                 (void)crc32c(0, strings + (uint32_t)values[row], (size_t)(values[row] >> 32));
 }
 
+/* The fields that a chunk has are the same as rows and as lists, and as many as their counts. */
+static void read_present(struct segment_cursor *cursor, uint32_t chunk)
+{
+    static uint64_t values[SEGMENT_CHUNK_ROWS], by_row[SEGMENT_CHUNK_ROWS];
+    static uint32_t rows[SEGMENT_CHUNK_ROWS];
+    static uint8_t has[SEGMENT_CHUNK_ROWS];
+
+    for (uint32_t field = 0; segment_cursor_skip_fields(cursor, chunk, &field) == ERR_OK &&
+                             field < cursor->table->field_count;
+         field++) {
+        struct column_present present = {.rows = rows, .values = values};
+        const struct segment_stats *stats;
+        const char *strings;
+
+        if (segment_cursor_present(cursor, chunk, field, &present) != ERR_OK)
+            continue;
+        CHECK(segment_cursor_field(cursor, chunk, field, has, by_row, &strings) == ERR_OK);
+        for (uint32_t i = 0; i < present.count; i++)
+            CHECK(has[rows[i]] && by_row[rows[i]] == values[i]);
+        if (segment_cursor_stats(cursor, chunk, field, &stats) == ERR_OK)
+            CHECK(stats->count == present.count);
+    }
+}
+
 static void read_all(const struct segment *segment)
 {
     static struct segment_cursor cursor;
 
     for (uint32_t i = 0; i < segment_groups(segment); i++)
         if (segment_cursor_open(&cursor, segment, i) == ERR_OK)
-            for (uint32_t chunk = 0; chunk < cursor.group->chunks; chunk++)
+            for (uint32_t chunk = 0; chunk < cursor.group->chunks; chunk++) {
                 read_chunk(&cursor, chunk);
+                read_present(&cursor, chunk);
+            }
     segment_cursor_fini(&cursor);
 }
 

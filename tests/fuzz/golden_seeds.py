@@ -25,7 +25,8 @@ def payloads(frames):
 
 def seeds(golden):
     """(fuzzer, name, bytes) of each seed."""
-    for store in ("store_v1", "store_v2", "store_v3", "store_v6", "store_v7", "store_v8", "store_v9", "store_v10"):
+    for store in ("store_v1", "store_v2", "store_v3", "store_v6", "store_v7", "store_v8", "store_v9", "store_v10",
+                  "store_v11"):
         for path in sorted((golden / store).iterdir()):
             fuzzer = {".mrm": "manifest", ".mrs": "segment", ".mrc": "catalog"}[path.suffix]
             yield fuzzer, f"{store}_{path.stem}", path.read_bytes()
@@ -37,9 +38,10 @@ def seeds(golden):
     for at, (kind, payload) in enumerate(payloads(frames)):
         if kind in MESSAGES:
             yield "message", f"{at:02}", bytes([MESSAGES[kind]]) + payload
-    block = (golden / "block_v2.bin").read_bytes()
-    yield "block", "whole", b"\0" + block
-    yield "block", "forged", b"\1" + block
+    for version in (2, 3):
+        block = (golden / f"block_v{version}.bin").read_bytes()
+        yield "block", f"whole_v{version}", b"\0" + block
+        yield "block", f"forged_v{version}", b"\1" + block
     yield "columns", "columns", (golden / "columns_v2.bin").read_bytes()
     for name in ("columns_v4", "columns_v5"):
         rest = (golden / f"{name}.bin").read_bytes()

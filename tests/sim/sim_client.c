@@ -11,10 +11,11 @@
 #include "client/common/protocol/forgotten_ids.h"
 #include "storage/base/check.h"
 #include "storage/block/block_builder.h"
+#include "storage/block/block_mixed.h"
 #include "tests/sim/sim.h"
 #include "tests/support/admit.h"
 
-enum { ROWS_MAX = 5, AGAIN_MS = 400, FORECAST_DAYS = 6 };
+enum { ROWS_MAX = 5, AGAIN_MS = 400, FORECAST_DAYS = 6, RARE_FIELDS = 500 };
 
 static uint32_t shards(const struct sim *sim)
 {
@@ -54,21 +55,33 @@ static int64_t choose_time(struct sim *sim)
     return sim_row_ns(sim, ms);
 }
 
-static void add_row(struct sim *sim, struct sim_client *client)
+/* `mixed` is the key of a mixed section, or empty. */
+static void add_row(struct sim *sim, struct sim_client *client, struct slice mixed)
 {
     uint32_t at = sim_rand(sim, client->writes);
     const struct sim_key *key = &client->keys[at];
     uint32_t id = sim_rand(sim, 2) ? client->ids[at] : BLOCK_ID_NONE;
     uint32_t series;
+    char name[16];
 
     if (id != BLOCK_ID_NONE)
         client->batch_ids[at] = id;
-    CHECK(block_builder_series(sim->builder, key->bytes, key->size, key->table_size, key->hash, id,
-                               &series) == ERR_OK);
+    if (mixed.size > 0)
+        CHECK(block_builder_mixed_series(sim->builder, mixed,
+                                         (struct slice){(const char *)key->bytes, key->size},
+                                         key->hash, id, &series) == ERR_OK);
+    else
+        CHECK(block_builder_series(sim->builder, key->bytes, key->size, key->table_size, key->hash,
+                                   id, &series) == ERR_OK);
     CHECK(block_builder_row(sim->builder, series, choose_time(sim)) == ERR_OK);
     CHECK(block_builder_value(sim->builder, "usage", 5, FIELD_INT, ++sim->serial) == ERR_OK);
-    if (sim->serial % 3 != 0) /* Some rows outlive a delete of the other field. */
+    if (mixed.size > 0 || sim->serial % 3 != 0) /* Some rows outlive a delete of the other field. */
         CHECK(block_builder_value(sim->builder, "load", 4, FIELD_INT, at) == ERR_OK);
+    if (mixed.size > 0 || sim->serial % 2 == 0)
+        return;
+    /* Once a segment has enough of these, its table is merged value by value. */
+    (void)snprintf(name, sizeof name, "rare%u", (unsigned)(sim->serial % RARE_FIELDS));
+    CHECK(block_builder_value(sim->builder, name, strlen(name), FIELD_INT, sim->serial) == ERR_OK);
 }
 
 static void stamp(uint32_t number, struct sim_client *client)
@@ -84,13 +97,18 @@ static void stamp(uint32_t number, struct sim_client *client)
 
 static void make_batch(struct sim *sim, uint32_t number, struct sim_client *client)
 {
+    struct bytes mixed = {0};
+
+    if (client->sequence % 3 == 0)
+        block_mixed_begin_key(slice_from_text(SIM_DATABASE), &mixed);
     if (sim_chance(sim, 1, 30))
         client->writes = 1 + sim_rand(sim, sim_chance(sim, 1, 2) ? 1 : SIM_SERIES);
     memset(client->batch_ids, 0xff, sizeof client->batch_ids);
     client->made_at_ms = sim->now_ms;
     client->rows = 1 + sim_rand(sim, ROWS_MAX);
     for (uint32_t i = 0; i < client->rows; i++)
-        add_row(sim, client);
+        add_row(sim, client, bytes_slice(&mixed));
+    bytes_fini(&mixed);
     CHECK(block_builder_finish(sim->builder, sizeof(struct entry_header), &client->batch, NULL) ==
           ERR_OK);
     block_builder_reset(sim->builder);

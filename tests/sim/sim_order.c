@@ -264,8 +264,9 @@ struct buf *sim_order_entry(struct sim_replica *replica)
         .bytes_max = 1 << 20,
         .now_ns = INT64_MAX,
         .quiet_index = UINT64_MAX,
-        /* A new leader may not know the site's level yet, so the two forms alternate. */
-        .extended = replica->store.index % 4 != 0};
+        /* A new leader may not know the site's level yet, so the forms alternate. */
+        .extended = replica->store.index % 4 != 0,
+        .sparse = replica->store.index % 4 == 3};
     struct seal_compaction compactions[SEAL_COMPACTIONS_MAX];
     struct seal_clean cleans[SEAL_CLEANS_MAX];
     uint64_t empties[SEAL_EMPTIES_MAX];
@@ -304,6 +305,7 @@ struct buf *sim_order_entry(struct sim_replica *replica)
                                .cuts = {(const char *)cuts.data, cuts.size},
                                .upgrades = rules.extended,
                                .extended = rules.extended,
+                               .sparse = rules.sparse,
                                .empties = empties,
                                .empty_count = empty_count});
     CHECK(entry != NULL && !tombstone.failed && !cuts.failed);

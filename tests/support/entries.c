@@ -6,6 +6,7 @@
 #include "storage/base/check.h"
 #include "storage/base/types.h"
 #include "storage/block/block_builder.h"
+#include "storage/block/block_mixed.h"
 #include "storage/block/block_reader.h"
 #include "storage/block/series_selector.h"
 #include "storage/block/tombstone.h"
@@ -59,8 +60,26 @@ static bool same_row(const struct entries_value *a, const struct entries_value *
            a->time_ns == b->time_ns;
 }
 
-struct buf *entries_block(const struct entries_from *from, const struct entries_value *values,
-                          size_t count)
+/* Find the series of the row that begins with `values`, in the mixed section of its fields. */
+static uint32_t find_mixed(struct block_builder *builder, const struct entries_value *values,
+                           size_t count, struct slice key)
+{
+    struct bytes section = {0};
+    uint32_t series;
+
+    block_mixed_begin_key(database_of(values->table), &section);
+    for (size_t i = 0; i < count && same_row(values, &values[i]); i++)
+        bytes_put_slice(&section, text(values[i].field));
+    CHECK(block_builder_mixed_series(
+              builder, bytes_slice(&section), key,
+              key_hash(key.data, key.size) + key_hash(section.data, section.size),
+              values->id == 0 ? BLOCK_ID_NONE : values->id - 1, &series) == ERR_OK);
+    bytes_fini(&section);
+    return series;
+}
+
+static struct buf *make_block(const struct entries_from *from, const struct entries_value *values,
+                              size_t count, bool mixes)
 {
     struct entry_header header = {.kind = ENTRY_BLOCK,
                                   .shard = from->shard,
@@ -78,12 +97,17 @@ struct buf *entries_block(const struct entries_from *from, const struct entries_
         size_t size = entries_key(values[i].table, values[i].host, key);
         size_t table_size = key_write_table(database_of(values[i].table), name_of(values[i].table),
                                             table_key, sizeof table_key);
-        uint32_t series;
+        bool is_first = i == 0 || !same_row(&values[i - 1], &values[i]);
+        uint32_t series = 0;
 
-        err = block_builder_series(builder, key, size, table_size, key_hash(key, size),
-                                   values[i].id == 0 ? BLOCK_ID_NONE : values[i].id - 1, &series);
+        if (!mixes || name_of(values[i].table).data[0] != 'm')
+            err =
+                block_builder_series(builder, key, size, table_size, key_hash(key, size),
+                                     values[i].id == 0 ? BLOCK_ID_NONE : values[i].id - 1, &series);
+        else if (is_first)
+            series = find_mixed(builder, values + i, count - i, (struct slice){key, size});
         CHECK(err == ERR_OK);
-        if (values[i].field != NULL && (i == 0 || !same_row(&values[i - 1], &values[i]))) {
+        if (values[i].field != NULL && is_first) {
             err = block_builder_row(builder, series, values[i].time_ns);
             CHECK(err == ERR_OK);
         }
@@ -96,6 +120,18 @@ struct buf *entries_block(const struct entries_from *from, const struct entries_
     entry_stamp(&header);
     memcpy(entry->bytes, &header, sizeof header);
     return entry;
+}
+
+struct buf *entries_block(const struct entries_from *from, const struct entries_value *values,
+                          size_t count)
+{
+    return make_block(from, values, count, false);
+}
+
+struct buf *entries_mixed_block(const struct entries_from *from, const struct entries_value *values,
+                                size_t count)
+{
+    return make_block(from, values, count, true);
 }
 
 struct buf *entries_seal(uint32_t shard, uint64_t upto)

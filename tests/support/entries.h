@@ -37,6 +37,11 @@ size_t entries_key(const char *table, const char *host, char *ret_key);
 struct buf *entries_block(const struct entries_from *from, const struct entries_value *values,
                           size_t count);
 
+/** As entries_block(), but the rows of tables whose names begin with "m" are in mixed sections, one
+ * for each database and list of fields. */
+struct buf *entries_mixed_block(const struct entries_from *from, const struct entries_value *values,
+                                size_t count);
+
 /** An ENTRY_SEAL. */
 struct buf *entries_seal(uint32_t shard, uint64_t upto);
 /** One that says something of databases. */

@@ -7,11 +7,12 @@
 
 #include "storage/base/check.h"
 #include "storage/block/block_builder.h"
+#include "storage/block/block_mixed.h"
 #include "storage/block/block_reader.h"
 #include "storage/catalog/catalog_build.h"
 #include "tests/support/seed.h"
 
-enum { HEADROOM = 64, ROWS_MAX = 200 };
+enum { HEADROOM = 64, ROWS_MAX = 200, MIXED_MAX = 2, STRING_FIELD = 4 };
 
 const char *const world_field_names[WORLD_FIELDS] = {"b", "f", "i", "n", "s", "u"};
 const enum field_type world_field_types[WORLD_FIELDS] = {FIELD_BOOL,  FIELD_FLOAT,  FIELD_INT,
@@ -113,15 +114,29 @@ static struct world_cell make_cell(uint64_t *chance, enum field_type type)
     return cell;
 }
 
+/* The section that the next rows go into. */
+struct target {
+    struct bytes mixed; /* The key of a mixed section; empty: that of each row's table. */
+    uint32_t fields;    /* A bit for each field of a mixed section. */
+};
+
 static void add_row(struct world *world, struct block_builder *builder, uint64_t *chance,
-                    uint32_t id, uint32_t time_at, bool known)
+                    const struct target *target, uint32_t id, uint32_t time_at, bool known)
 {
     const struct world_series *series = &world->series[id];
     uint32_t number, fields = 1 + (uint32_t)seed_below(chance, (1u << WORLD_FIELDS) - 1);
+    uint64_t hash = key_hash(series->key, series->key_size);
 
-    CHECK(block_builder_series(builder, series->key, series->key_size, series->table_key_size,
-                               key_hash(series->key, series->key_size), known ? id : BLOCK_ID_NONE,
-                               &number) == ERR_OK);
+    if (target->mixed.size > 0) {
+        fields = target->fields;
+        CHECK(block_builder_mixed_series(builder, bytes_slice(&target->mixed),
+                                         (struct slice){series->key, series->key_size},
+                                         hash + key_hash(target->mixed.data, target->mixed.size),
+                                         known ? id : BLOCK_ID_NONE, &number) == ERR_OK);
+    } else {
+        CHECK(block_builder_series(builder, series->key, series->key_size, series->table_key_size,
+                                   hash, known ? id : BLOCK_ID_NONE, &number) == ERR_OK);
+    }
     CHECK(block_builder_row(builder, number, world_time(time_at)) == ERR_OK);
     for (uint32_t f = 0; f < WORLD_FIELDS; f++) {
         const char *name = world_field_names[f];
@@ -142,7 +157,7 @@ static void add_row(struct world *world, struct block_builder *builder, uint64_t
 /* Give the keys of a finished block their ids, as the shard's leader does. */
 static void stamp(const struct world *world, struct buf *entry, struct block_view *view)
 {
-    uint32_t ids[WORLD_SERIES], count = 0;
+    uint32_t ids[(1 + MIXED_MAX) * WORLD_SERIES], count = 0;
     size_t at = 0, size;
     const char *key;
 
@@ -164,14 +179,29 @@ static struct snapshot_source make_block(struct world *world, struct block_build
     uint32_t first_time = (uint32_t)seed_below(chance, WORLD_TIMES - times + 1);
     uint64_t known = seed_next(chance);
     uint32_t rows = 1 + (uint32_t)seed_below(chance, ROWS_MAX);
+    /* Half of the blocks begin with mixed sections, each of a third of the rows or of all. */
+    uint32_t mixed =
+        (uint32_t)seed_below(chance, 2) * (1 + (uint32_t)seed_below(chance, MIXED_MAX));
+    uint32_t each = seed_below(chance, 3) == 0 ? rows : rows / 3 + 1;
+    struct target target = {0};
     struct block_view view;
 
     for (uint32_t i = 0; i < rows; i++) {
         uint32_t id = first_series + (uint32_t)seed_below(chance, series);
 
-        add_row(world, builder, chance, id, first_time + (uint32_t)seed_below(chance, times),
-                known >> id & 1);
+        if (i % each == 0)
+            bytes_clear(&target.mixed);
+        if (i % each == 0 && i / each < mixed) {
+            block_mixed_begin_key(text("db"), &target.mixed);
+            bytes_put_u8(&target.mixed, (uint8_t)(i / each));
+            target.fields =
+                (uint32_t)seed_below(chance, 1u << WORLD_FIELDS) & ~(1u << STRING_FIELD);
+            target.fields += target.fields == 0;
+        }
+        add_row(world, builder, chance, &target, id,
+                first_time + (uint32_t)seed_below(chance, times), known >> id & 1);
     }
+    bytes_fini(&target.mixed);
     CHECK(block_builder_finish(builder, HEADROOM, &source.entry, NULL) == ERR_OK);
     stamp(world, source.entry, &view);
     source.size = source.entry->size - HEADROOM;

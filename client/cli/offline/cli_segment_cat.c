@@ -16,13 +16,12 @@
 
 enum {
     NAME_ROOM = 2 * NAME_SIZE_MAX + 2,
-    /* Values in a chunk at most: rows times fields. Four times as many as this program writes. */
+    /* Values in a chunk at most. Four times as many as this program writes. */
     CELLS_MAX = 1 << 22,
 };
 
 struct cat_field {
-    uint64_t *values; /* Owned, as is `present`. Both have SEGMENT_CHUNK_ROWS elements. */
-    uint8_t *present;
+    uint32_t next, end; /* Its values that are not printed yet, among those of the chunk. */
     const char *text;
     bool lost; /* The field is damaged in the current group. */
 };
@@ -34,12 +33,14 @@ struct cat {
     struct segment_cursor cursor;
     struct cli_row_printer printer;
     uint64_t lost;            /* Number of reports about what salvage has left out. */
-    struct cat_field *fields; /* Owned, as are the next two. They have field_capacity elements. */
+    struct cat_field *fields; /* Owned, as are the next two: one for each field of the table. */
     struct cli_row_field *names;
     struct cli_row_cell *cells;
-    uint32_t field_capacity;
     uint32_t ids[SEGMENT_CHUNK_ROWS], counts[SEGMENT_CHUNK_ROWS];
     int64_t times_ns[SEGMENT_CHUNK_ROWS];
+    uint32_t *rows; /* Owned, as is `values`: the values of the chunk, field by field. */
+    uint64_t *values;
+    uint32_t row_capacity, value_capacity;
 
     /* Of the current series. */
     struct key_parts parts;
@@ -152,11 +153,6 @@ static enum err grow(struct cat *cat, uint32_t count)
     struct cli_row_field *names;
     struct cli_row_cell *cells;
 
-    if ((uint64_t)count * SEGMENT_CHUNK_ROWS > CELLS_MAX)
-        return err_set(ERR_LIMIT,
-                       "%s: table %" PRIu32 " has %" PRIu32
-                       " fields, more than this command supports",
-                       segment_path(cat->segment), cat->cursor.table->number, count);
     fields = realloc(cat->fields, (count + 1) * sizeof *fields);
     if (fields == NULL)
         return err_set(ERR_NO_MEMORY, "%" PRIu32 " fields", count);
@@ -169,30 +165,40 @@ static enum err grow(struct cat *cat, uint32_t count)
     if (cells == NULL)
         return err_set(ERR_NO_MEMORY, "%" PRIu32 " fields", count);
     cat->cells = cells;
-    for (; cat->field_capacity < count; cat->field_capacity++) {
-        struct cat_field *field = &fields[cat->field_capacity];
-
-        *field = (struct cat_field){.values = malloc(SEGMENT_CHUNK_ROWS * sizeof *field->values),
-                                    .present = malloc(SEGMENT_CHUNK_ROWS)};
-        if (field->values == NULL || field->present == NULL) {
-            free(field->values);
-            free(field->present);
-            return err_set(ERR_NO_MEMORY, "%" PRIu32 " fields", count);
-        }
-    }
     return ERR_OK;
+}
+
+/* Append a field's values to the `first` that the chunk has so far. */
+static enum err read_field(struct cat *cat, uint32_t chunk, uint32_t at, uint32_t first)
+{
+    uint32_t most = (first / SEGMENT_CHUNK_ROWS + 2) * SEGMENT_CHUNK_ROWS;
+    struct column_present present;
+    enum err err;
+
+    if (first > CELLS_MAX)
+        return err_set(ERR_CORRUPT, "%s: a chunk has over %d values", segment_path(cat->segment),
+                       CELLS_MAX);
+    if (!ARRAY_RESERVE(cat->rows, cat->row_capacity, most) ||
+        !ARRAY_RESERVE(cat->values, cat->value_capacity, most))
+        return err_set(ERR_NO_MEMORY, "%" PRIu32 " values", most);
+    present = (struct column_present){.rows = cat->rows + first, .values = cat->values + first};
+    err = segment_cursor_present(&cat->cursor, chunk, at, &present);
+    if (err == ERR_OK)
+        cat->fields[at] = (struct cat_field){first, first + present.count, present.text, false};
+    return err;
 }
 
 static enum err read_fields(struct cat *cat, uint32_t chunk)
 {
+    uint32_t count = 0;
     enum err err = ERR_OK;
 
     for (uint32_t i = 0; i < cat->cursor.table->field_count && err == ERR_OK; i++) {
         struct cat_field *field = &cat->fields[i];
 
+        field->next = field->end = count;
         if (!field->lost)
-            err = segment_cursor_field(&cat->cursor, chunk, i, field->present, field->values,
-                                       &field->text);
+            err = read_field(cat, chunk, i, count);
         if (err != ERR_OK) {
             uint32_t rows = 0;
 
@@ -201,8 +207,7 @@ static enum err read_fields(struct cat *cat, uint32_t chunk)
             err = left_out(cat, err, rows, cat->cursor.table->fields[i].name);
             field->lost = true;
         }
-        if (field->lost)
-            memset(field->present, 0, SEGMENT_CHUNK_ROWS);
+        count = field->end;
     }
     return err;
 }
@@ -213,10 +218,14 @@ static enum err print_row(struct cat *cat, uint32_t at)
     bool any = false;
 
     for (uint32_t i = 0; i < table->field_count; i++) {
-        const struct cat_field *field = &cat->fields[i];
+        struct cat_field *field = &cat->fields[i];
         struct cli_row_cell *cell = &cat->cells[i];
 
-        *cell = (struct cli_row_cell){.present = field->present[at], .bits = field->values[at]};
+        while (field->next < field->end && cat->rows[field->next] < at)
+            field->next++;
+        *cell = (struct cli_row_cell){0};
+        if (field->next < field->end && cat->rows[field->next] == at)
+            *cell = (struct cli_row_cell){.present = true, .bits = cat->values[field->next]};
         if (cell->present && table->fields[i].type == FIELD_STRING)
             cell->text =
                 (struct slice){field->text + (uint32_t)cell->bits, (size_t)(cell->bits >> 32)};
@@ -379,10 +388,8 @@ int cli_segment_cat(struct cli_segment_options *options, const char *path, FILE 
     code = check_names(cat);
     if (code == CLI_OK)
         code = finish(cat, print_groups(cat));
-    for (uint32_t i = 0; i < cat->field_capacity; i++) {
-        free(cat->fields[i].values);
-        free(cat->fields[i].present);
-    }
+    free(cat->rows);
+    free(cat->values);
     free(cat->fields);
     free(cat->names);
     free(cat->cells);

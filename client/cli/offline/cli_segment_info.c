@@ -1,6 +1,6 @@
 /*
- * cli_segment_info.c - what is in a segment: counted from its directory and index, with no column
- * decoded.
+ * cli_segment_info.c - what is in a segment: counted from its directory and index. Only
+ * sparse columns are decoded.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -40,40 +40,25 @@ struct info {
 
 /* ---- Adding up ----------------------------------------------------------------------------- */
 
-/* The size that a frame had before compression is stored after its checksum. */
-static enum err add_frame(struct info *info, struct column_sum *sum, uint64_t offset, uint32_t size)
-{
-    uint32_t packed = 0;
-    enum err err = ERR_OK;
-
-    if (size > 0)
-        err = segment_read(info->segment, offset + sizeof(uint32_t), &packed, sizeof packed);
-    sum->bytes += size;
-    sum->packed += packed;
-    return err;
-}
-
 static enum err add_columns(struct info *info, struct table_sum *sum)
 {
     struct segment_cursor *cursor = &info->cursor;
     enum err err = ERR_OK;
 
     for (uint32_t i = 0; i < SEGMENT_COLUMNS + sum->table->field_count && err == ERR_OK; i++) {
-        const struct segment_stats *stats;
+        struct segment_sizes sizes = {0};
 
         for (uint32_t chunk = 0; chunk < cursor->group->chunks && err == ERR_OK; chunk++) {
-            if (i < SEGMENT_COLUMNS) {
-                sum->columns[i].values +=
-                    i == 0 ? cursor->chunks[chunk].runs : cursor->chunks[chunk].rows;
-                continue;
-            }
-            err = segment_cursor_stats(cursor, chunk, i - SEGMENT_COLUMNS, &stats);
-            if (err == ERR_OK)
-                sum->columns[i].values += stats->count;
+            uint32_t count = i == 0 ? cursor->chunks[chunk].runs : cursor->chunks[chunk].rows;
+
+            if (i >= SEGMENT_COLUMNS)
+                err = segment_cursor_count(cursor, chunk, i - SEGMENT_COLUMNS, &count);
+            sum->columns[i].values += count;
         }
         if (err == ERR_OK)
-            err = add_frame(info, &sum->columns[i], cursor->columns[i]->offset,
-                            cursor->columns[i]->size);
+            err = segment_cursor_sizes(cursor, i, &sizes);
+        sum->columns[i].bytes += sizes.stored;
+        sum->columns[i].packed += sizes.packed;
     }
     return err;
 }
@@ -88,8 +73,7 @@ static enum err add_group(struct info *info, uint32_t at)
     sum->groups++;
     sum->rows += info->cursor.group->rows;
     sum->chunks += info->cursor.group->chunks;
-    sum->index +=
-        (sum->table->field_count + 1) * (uint64_t)segment_piece_size(info->cursor.group->chunks);
+    sum->index += segment_index_size(info->cursor.group, sum->table->field_count);
     for (uint32_t i = 0; i < info->cursor.group->chunks; i++) {
         const struct segment_chunk *chunk = &info->cursor.chunks[i];
 

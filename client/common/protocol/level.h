@@ -110,6 +110,8 @@ enum {
     LEVEL_BINARY_ROWS = 12,   /* ROWS frames. */
     LEVEL_ONE_LEADER = 12,    /* Where every node has every shard, one node leads them all. */
     LEVEL_REPLICA_SCANS = 12, /* A follower that is up to date scans for a query. */
+    LEVEL_MIXED = 12,         /* A block may have one section for rows of many tables. */
+    LEVEL_SPARSE = 12,        /* A chunk of a segment has columns only for its frequent fields. */
 
     LEVEL = 12, /* The highest level that this program supports. */
 };

@@ -15,6 +15,7 @@
 #include "storage/base/probe.h"
 #include "storage/block/entry.h"
 #include "storage/store_damage.h"
+#include "storage/store_mixed.h"
 
 /* A follower that answers "not now" leaves entries to the log. Before it does so, it keeps this
  * many times what a leader would accept in memory. */
@@ -216,8 +217,9 @@ static void admit(struct shard *shard, struct write_request *request, struct blo
 static void declared(struct route *route);
 static void resume(struct shard *shard);
 
-/* Ask the meta group for the types of the fields in one section of the block. */
-static enum err ask_types(struct shard *shard, const struct block *block, uint32_t at)
+/* Ask the meta group for the types that the fields of one section have in a table. */
+static enum err ask_types(struct shard *shard, const struct block *block, uint32_t at,
+                          struct slice table_key)
 {
     const struct block_section *section = block_section(block, at);
     struct declare_request *ask = calloc(1, sizeof *ask);
@@ -228,7 +230,7 @@ static enum err ask_types(struct shard *shard, const struct block *block, uint32
         free(message);
         return err_set(ERR_NO_MEMORY, "asking for types");
     }
-    message->table_key = (struct slice){section->table_key, section->table_key_size};
+    message->table_key = table_key;
     message->count = section->fields;
     for (uint32_t i = 0; i < section->fields; i++) {
         const struct block_field *field = block_field(block, at, i);
@@ -274,31 +276,51 @@ static void declared(struct route *route)
     resume(shard);
 }
 
+struct typed_section {
+    struct shard *shard;
+    const struct block *block;
+    uint32_t at;
+};
+
+/* Check the fields of a section against a table that it has rows of. */
+static enum err check_table_types(void *arg, struct slice table_key)
+{
+    const struct typed_section *of = arg;
+
+    for (uint32_t f = 0; f < block_section(of->block, of->at)->fields; f++) {
+        const struct block_field *field = block_field(of->block, of->at, f);
+        unsigned type = schema_map_find(&of->shard->worker->schema, table_key, field->name);
+
+        if (type == 0) {
+            enum err err = ask_types(of->shard, of->block, of->at, table_key);
+
+            return err == ERR_OK ? ERR_END : err;
+        }
+        if (type != field->type)
+            return err_set(ERR_TYPE_CONFLICT, "field \"%.*s\" is %s, already exists as %s",
+                           (int)field->name.size, field->name.data, field_type_name(field->type),
+                           field_type_name(type));
+    }
+    return ERR_OK;
+}
+
 /* Check the types of all fields. ERR_OK: they are known and agree; ERR_END: some were asked for, so
  * go on when the answer comes. */
-static enum err check_types(struct shard *shard, const struct block *block)
+static enum err check_types(struct shard *shard, struct block *block)
 {
     enum err err = ERR_OK;
 
     for (uint32_t s = 0; s < block_sections(block) && err == ERR_OK; s++) {
         const struct block_section *section = block_section(block, s);
-        struct slice table = {section->table_key, section->table_key_size};
+        struct slice key = {section->table_key, section->table_key_size};
+        struct typed_section typed = {shard, block, s};
 
-        err = shard_check_database(shard, table);
-        for (uint32_t f = 0; f < section->fields && err == ERR_OK; f++) {
-            const struct block_field *field = block_field(block, s, f);
-            unsigned type = schema_map_find(&shard->worker->schema, table, field->name);
-
-            if (type == 0) {
-                err = ask_types(shard, block, s);
-                if (err == ERR_OK)
-                    err = ERR_END;
-            } else if (type != field->type) {
-                err = err_set(ERR_TYPE_CONFLICT, "field \"%.*s\" is %s, already exists as %s",
-                              (int)field->name.size, field->name.data, field_type_name(field->type),
-                              field_type_name(type));
-            }
-        }
+        err = shard_check_database(shard, key);
+        if (err == ERR_OK && s < block_mixed_sections(block))
+            err = store_mixed_check(shard->store, block, s, shard->worker->schema.forgets,
+                                    check_table_types, &typed);
+        else if (err == ERR_OK)
+            err = check_table_types(&typed, key);
     }
     return err;
 }

@@ -92,7 +92,7 @@ enum err shard_check_access(const struct worker *worker, const struct write_requ
     if (!request->limited)
         return err;
     is_bound = access_bound_tag(&worker->access, &request->key, &tag);
-    /* That covers series that are named by id: admission holds each to its section's table. */
+    /* That covers series that are named by id: admission holds each to its section's key. */
     for (uint32_t s = 0; s < block_sections(block) && err == ERR_OK; s++) {
         const struct block_section *section = block_section(block, s);
 
@@ -114,6 +114,9 @@ enum err shard_check_keys(const struct shard *shard, const struct block_view *vi
     const char *key;
     size_t at = 0, size;
 
+    if (level < LEVEL_MIXED && view->header.version >= BLOCK_VERSION_MIXED)
+        return err_set(ERR_BUSY, "shard %u: a block of version %u needs feature level %d; retry",
+                       shard->id, view->header.version, LEVEL_MIXED);
     while (level < LEVEL_LONG_TAGS && block_view_next_key(view, &at, &key, &size))
         if (size > NAME_SIZE_MAX && key_parse(key, size, &parts) == 0 &&
             level_check_tags(parts.tags, parts.tag_count, level) != ERR_OK)

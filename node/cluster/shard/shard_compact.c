@@ -359,6 +359,7 @@ uint32_t shard_compact_plan(struct shard *shard, struct seal_compaction *ret_com
         .quiet_index = shard->quiet.index,
         .has_budget = extended && node->options.log.writes_per_day > 0,
         .extended = extended,
+        .sparse = node_level(node) >= LEVEL_SPARSE,
         .retention = retention,
         .size_limit = shard->reclaim_ms != 0 ? size_limit : NULL,
         .ctx = shard->worker,

@@ -222,6 +222,7 @@ static struct buf *make_order(const struct shard *shard, struct seal_content con
     }
     content.upgrades = level >= LEVEL_GRIDS;
     content.extended = level >= LEVEL_SPANS;
+    content.sparse = level >= LEVEL_SPARSE;
     content.cuts = (struct slice){(const char *)cuts.data, cuts.size};
     content.losses = (struct slice){(const char *)losses.data, losses.size};
     if (!cuts.failed && !losses.failed)

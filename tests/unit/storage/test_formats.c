@@ -60,6 +60,12 @@ static const struct golden {
                   0,
                   0,
                   0},
+  /* One of version 13, with a segment of version 5 beside one of version 3. */
+    sparse = {"store_v11",
+              {"manifest.mrm", "00000002.mrc", "00000001.mrs", "00000002.mrs"},
+              0,
+              0,
+              0},
   /* Segments of version 2. */
     old = {"store_v1",
            {"manifest.mrm", "00000004.mrc", "00000001.mrs", "00000002.mrs", "00000003.mrs",
@@ -545,6 +551,83 @@ Test(formats, segments_of_version_4_are_written_and_read_as_the_golden_ones)
     cr_assert_eq(store_rig_open(&reader), ERR_OK, "%s", err_detail());
     cr_assert_eq(store_rig_read(&reader, &read), ERR_OK, "%s", err_detail());
     cr_assert(read.count == (size_t)3 * DENSE_ROWS && contents_equal(&read, &written));
+    contents_fini(&read);
+    contents_fini(&written);
+    store_rig_fini(&reader);
+    store_rig_fini(&replica);
+}
+
+/* Write a day of two series: one field is in every row, one only in the first series, and the
+ * others, of all types, are rare. */
+static void write_sparse_day(struct store_rig *replica, int64_t day, bool is_sparse)
+{
+    static const char *const names[] = {"a", "b", "c", "d", "e"};
+    static struct entries_value values[3 * 1200];
+    enum store_outcome outcome;
+    size_t count = 0;
+
+    for (uint32_t i = 0; i < 1200; i++) {
+        struct entries_value value = {"plc",
+                                      i < 600 ? "edge-1" : "edge-2",
+                                      day * SEAL_WINDOW_DEFAULT_NS + i,
+                                      "seq",
+                                      FIELD_INT,
+                                      i,
+                                      "on",
+                                      0};
+
+        values[count++] = value;
+        value.field = "first";
+        if (i < 600 && i % 2 == 0)
+            values[count++] = value;
+        value.field = names[i / 20 % 5];
+        value.type = (enum field_type)(1 + i / 20 % 5);
+        value.bits = value.type == FIELD_FLOAT ? float_to_bits(i / 8.0) : i / 100 % 2;
+        if (i % 20 == 0)
+            values[count++] = value;
+    }
+    store_rig_write(replica, &(struct entries_from){0}, values, count);
+    cr_assert_eq(store_rig_apply(replica,
+                                 seal_order_entry(0, replica->log_count,
+                                                  &(struct seal_content){.upgrades = is_sparse,
+                                                                         .extended = is_sparse,
+                                                                         .sparse = is_sparse}),
+                                 &outcome),
+                 ERR_OK);
+}
+
+Test(formats, segments_of_version_5_are_written_and_read_as_the_golden_ones)
+{
+    struct store_rig replica, reader;
+    struct contents written, read;
+
+    store_rig_init(&replica);
+    store_rig_init(&reader);
+    cr_assert_eq(store_rig_open(&replica), ERR_OK, "%s", err_detail());
+    write_sparse_day(&replica, 0, false);
+    write_sparse_day(&replica, 1, true);
+    cr_assert_eq(store_rig_read(&replica, &written), ERR_OK);
+    if (getenv("GOLDEN_WRITE") != NULL)
+        write_golden(&replica, &sparse);
+    cr_assert_eq(reader.options.disk->make_dir(reader.disk, "data"), ERR_OK);
+    for (size_t i = 0; sparse.files[i] != NULL; i++) {
+        size_t size = 0, golden_size;
+        uint8_t *want = read_golden(&sparse, i, &golden_size), *bytes;
+        char path[64];
+
+        (void)snprintf(path, sizeof path, "data/%s", sparse.files[i]);
+        bytes = mem_disk_get(replica.disk, path, &size);
+        cr_assert_eq(size, golden_size, "%s", path);
+        cr_assert_arr_eq(bytes, want, size, "%s", path);
+        cr_assert_eq(want[8], ((uint8_t[]){13, 3, 3, 5})[i], "the version of %s", path);
+        mem_disk_put(reader.disk, path, want, size);
+        free(bytes);
+        free(want);
+    }
+    cr_assert_eq(store_rig_open(&reader), ERR_OK, "%s", err_detail());
+    cr_assert_eq(store_rig_read(&reader, &read), ERR_OK, "%s", err_detail());
+    cr_assert(read.count == (size_t)2 * (1200 + 300 + 60) && contents_equal(&read, &written));
+    cr_assert(contents_have(&read, "db/plc host=edge-2 00000086400000001180 e string on"));
     contents_fini(&read);
     contents_fini(&written);
     store_rig_fini(&reader);

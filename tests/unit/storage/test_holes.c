@@ -120,7 +120,7 @@ static uint64_t merge_all(size_t memory)
     struct segment_info info = {.number = 9999, .first_index = 1, .last_index = 1};
     struct segment_writer *writer;
 
-    cr_assert_eq(segment_writer_new(mem_disk_table(rig.disk), "data", 0, &info,
+    cr_assert_eq(segment_writer_new(mem_disk_table(rig.disk), "data", 0, &info, SEGMENT_VERSION,
                                     COLUMN_CODEC_DICTIONARIES, &writer),
                  ERR_OK);
     cr_assert_eq(merge_sources(snapshot->sources, snapshot->source_count, snapshot->series, &filter,

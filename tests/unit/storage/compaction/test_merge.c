@@ -89,7 +89,7 @@ static struct segment *merge_some(uint64_t number, const struct merge_filter *fi
     struct segment_writer *writer;
     struct segment *segment;
 
-    cr_assert_eq(segment_writer_new(mem_disk_table(fixture.disk), "data", 0, &info,
+    cr_assert_eq(segment_writer_new(mem_disk_table(fixture.disk), "data", 0, &info, SEGMENT_VERSION,
                                     COLUMN_CODEC_DICTIONARIES, &writer),
                  ERR_OK);
     cr_assert_eq(
@@ -476,7 +476,7 @@ static struct segment *merge_again(uint64_t number, const struct snapshot_source
     struct segment_writer *writer;
     struct segment *segment;
 
-    cr_assert_eq(segment_writer_new(mem_disk_table(fixture.disk), "data", 0, &info,
+    cr_assert_eq(segment_writer_new(mem_disk_table(fixture.disk), "data", 0, &info, SEGMENT_VERSION,
                                     COLUMN_CODEC_DICTIONARIES, &writer),
                  ERR_OK);
     cr_assert_eq(merge_sources(sources, count, &view, NULL, memory, NULL, writer), ERR_OK, "%s",
@@ -550,7 +550,7 @@ Test(merge, names_the_segment_that_is_damaged)
     segment = merge(1, 1 << 20);
     view = catalog_view(fixture.catalog);
     mem_disk_flip(fixture.disk, "data/00000001.mrs", 100, 1);
-    cr_assert_eq(segment_writer_new(mem_disk_table(fixture.disk), "data", 0, &info,
+    cr_assert_eq(segment_writer_new(mem_disk_table(fixture.disk), "data", 0, &info, SEGMENT_VERSION,
                                     COLUMN_CODEC_DICTIONARIES, &writer),
                  ERR_OK);
     cr_assert_eq(merge_sources(sources, list_sources(segment, 0, sources), &view, NULL, 1 << 20,
@@ -751,7 +751,7 @@ static void expect_corrupt(const char *text)
     struct catalog_view view = catalog_view(fixture.catalog);
     struct segment_writer *writer;
 
-    cr_assert_eq(segment_writer_new(mem_disk_table(fixture.disk), "data", 0, &info,
+    cr_assert_eq(segment_writer_new(mem_disk_table(fixture.disk), "data", 0, &info, SEGMENT_VERSION,
                                     COLUMN_CODEC_DICTIONARIES, &writer),
                  ERR_OK);
     cr_assert_eq(
@@ -783,7 +783,7 @@ static enum err merge_with_pauses(struct pauses *pauses)
     struct segment_writer *writer;
     enum err err;
 
-    cr_assert_eq(segment_writer_new(mem_disk_table(fixture.disk), "data", 0, &info,
+    cr_assert_eq(segment_writer_new(mem_disk_table(fixture.disk), "data", 0, &info, SEGMENT_VERSION,
                                     COLUMN_CODEC_DICTIONARIES, &writer),
                  ERR_OK);
     err = merge_blocks(fixture.head.blocks, fixture.head.count, &view, NULL, 1 << 20, &control,

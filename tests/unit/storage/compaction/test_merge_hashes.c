@@ -14,7 +14,7 @@
 #include "tests/support/mem_disk.h"
 #include "tests/support/seed.h"
 
-enum { BLOCKS = 24, PARTS = 3, FIELDS_MAX = 70, SOURCES_MAX = 64 };
+enum { BLOCKS = 24, PARTS = 3, FIELDS_MAX = 1500, SOURCES_MAX = 64 };
 
 struct load {
     const char *name;
@@ -23,6 +23,13 @@ struct load {
     int64_t step_ns;
     uint32_t gap_one_in;        /* One value of so many is left out. 0: none is. */
     uint64_t sealed, compacted; /* The expected hashes. */
+};
+
+/* Each row has `fields` of so many names. */
+struct sparse_load {
+    struct load load;
+    uint32_t names;
+    uint64_t sealed_5, compacted_5; /* The hashes in version 5, which release 0.13.0 computes. */
 };
 
 static const struct load loads[] = {
@@ -40,7 +47,24 @@ static const struct load loads[] = {
     {"buckets of two fields", 6000, 500, 2, 2, 1, 0, 0x25d34c8d8e9b9679, 0x63a08b8cf97881e5},
 };
 
+static const struct sparse_load sparse_loads[] = {
+    {{"three of 200", 10, 300, 3, 2, 1000, 0, 0x2e2aba2506950d0c, 0x95948a8ec84b5d17},
+     200,
+     0xe20c96b38f06dfdc,
+     0xae4f71a76a9765e0},
+    {{"two of 1500", 2, 250, 2, 3, 1, 0, 0x5965676a071751b8, 0xbcd7c910258b023b},
+     1500,
+     0x7760d70dfca60693,
+     0xa3e927aade83659d},
+    {{"five of 60", 3, 400, 5, 0, 1, 4, 0xe7bb85d4ea85f779, 0xfd2063bb9fdc9d59},
+     60,
+     0xda3f7c80cf2cbfe6,
+     0x057e969a56ed1508},
+};
+
 struct fixture {
+    uint32_t names; /* Those of a sparse load; 0: each row has all fields. */
+    uint16_t version;
     struct mem_disk *disk;
     struct catalog *catalog;
     struct head head;
@@ -95,7 +119,7 @@ static void add_block(struct fixture *fixture, const struct load *load, uint64_t
     struct block_view view;
     struct buf *entry;
 
-    for (uint32_t field = 0; field < load->fields; field++)
+    for (uint32_t field = 0; field < load->fields || field < fixture->names; field++)
         (void)snprintf(names[field], sizeof names[field], "f%u", field);
     for (uint32_t row = 0; row < load->block_rows; row++) {
         int64_t step = (first + row) / load->series;
@@ -105,8 +129,11 @@ static void add_block(struct fixture *fixture, const struct load *load, uint64_t
         value.id = id_of(fixture->catalog, hosts[row]) + 1;
         value.time_ns = (step - (int64_t)seed_below(chance, load->delay_max + 1)) * load->step_ns;
         for (uint32_t field = 0; field < load->fields; field++) {
-            value.field = names[field];
-            draw_value(chance, field, &value);
+            uint32_t name =
+                fixture->names > 0 ? (uint32_t)seed_below(chance, fixture->names) : field;
+
+            value.field = names[name];
+            draw_value(chance, fixture->names > 0 ? name % 12 : field, &value);
             if (seed_below(chance, load->gap_one_in) != 1)
                 values[count++] = value;
         }
@@ -135,7 +162,8 @@ static struct segment *merge(const struct fixture *fixture, uint64_t number,
     struct segment *segment;
     enum err err;
 
-    cr_assert_eq(segment_writer_new(disk, "data", 0, &info, codec, &writer), ERR_OK);
+    cr_assert_eq(segment_writer_new(disk, "data", 0, &info, fixture->version, codec, &writer),
+                 ERR_OK);
     err = blocks != NULL ? merge_blocks(blocks, count, &view, NULL, memory, NULL, writer)
                          : merge_sources(groups, count, &view, NULL, memory, NULL, writer);
     cr_assert_eq(err, ERR_OK, "%s", err_detail());
@@ -171,23 +199,45 @@ static void expect_hashes(const struct fixture *fixture, const struct load *load
         segment_unref(parts[i]);
 }
 
+static void expect_load(const struct load *load, uint64_t chance, uint32_t names, uint16_t version)
+{
+    struct fixture fixture = {.disk = mem_disk_new(), .names = names, .version = version};
+
+    cr_assert_eq(mem_disk_table(fixture.disk)->make_dir(fixture.disk, "data"), ERR_OK);
+    cr_assert_eq(catalog_new(&fixture.catalog), ERR_OK);
+    while (fixture.head.count < BLOCKS)
+        add_block(&fixture, load, &chance);
+    for (enum cpu_level level = CPU_SCALAR; level <= cpu_level_max(); level++) {
+        cr_assert_eq(cpu_use(cpu_level_name(level)), ERR_OK);
+        expect_hashes(&fixture, load, 64 << 20);
+    }
+    expect_hashes(&fixture, load, 30000);
+    head_fini(&fixture.head);
+    catalog_free(fixture.catalog);
+    mem_disk_free(fixture.disk);
+}
+
 Test(merge_hashes, are_those_of_earlier_releases)
 {
-    for (size_t i = 0; i < sizeof loads / sizeof *loads; i++) {
-        struct fixture fixture = {.disk = mem_disk_new()};
-        uint64_t chance = i;
+    for (size_t i = 0; i < sizeof loads / sizeof *loads; i++)
+        expect_load(&loads[i], i, 0, SEGMENT_VERSION_GRIDS);
+}
 
-        cr_assert_eq(mem_disk_table(fixture.disk)->make_dir(fixture.disk, "data"), ERR_OK);
-        cr_assert_eq(catalog_new(&fixture.catalog), ERR_OK);
-        while (fixture.head.count < BLOCKS)
-            add_block(&fixture, &loads[i], &chance);
-        for (enum cpu_level level = CPU_SCALAR; level <= cpu_level_max(); level++) {
-            cr_assert_eq(cpu_use(cpu_level_name(level)), ERR_OK);
-            expect_hashes(&fixture, &loads[i], 64 << 20);
-        }
-        expect_hashes(&fixture, &loads[i], 30000);
-        head_fini(&fixture.head);
-        catalog_free(fixture.catalog);
-        mem_disk_free(fixture.disk);
+Test(merge_hashes, of_sparse_rows_are_those_of_earlier_releases)
+{
+    for (size_t i = 0; i < sizeof sparse_loads / sizeof *sparse_loads; i++) {
+        struct load load = sparse_loads[i].load;
+
+        expect_load(&load, i, sparse_loads[i].names, SEGMENT_VERSION_GRIDS);
+        load.sealed = sparse_loads[i].sealed_5;
+        load.compacted = sparse_loads[i].compacted_5;
+        expect_load(&load, i, sparse_loads[i].names, SEGMENT_VERSION);
     }
+}
+
+Test(merge_hashes, of_complete_rows_are_the_same_in_version_5)
+{
+    for (size_t i = 0; i < sizeof loads / sizeof *loads; i++)
+        if (loads[i].gap_one_in == 0 && loads[i].series < 100)
+            expect_load(&loads[i], i, 0, SEGMENT_VERSION);
 }

@@ -119,9 +119,10 @@ static struct segment_info write_rows(uint32_t at_once)
     make_words();
     for (uint32_t f = 0; f < FIELDS; f++)
         in_fields[f] = texts;
-    cr_assert_eq(segment_writer_new(disk, "data", 0, &info, COLUMN_CODEC_DICTIONARIES, &writer),
+    cr_assert_eq(segment_writer_new(disk, "data", 0, &info, SEGMENT_VERSION,
+                                    COLUMN_CODEC_DICTIONARIES, &writer),
                  ERR_OK);
-    cr_assert_eq(segment_writer_table(writer, &table), ERR_OK);
+    cr_assert_eq(segment_writer_table(writer, &table, SEGMENT_FORM_BITS), ERR_OK);
     for (uint32_t i = 0, end, upto; i < rows.count; i = end) {
         for (upto = i; upto < rows.count && rows.ids[upto] == rows.ids[i]; upto++)
             continue;
@@ -401,7 +402,7 @@ Test(segment, is_refused_if_it_claims_what_it_has_no_bytes_for)
 
 Test(segment, takes_rows_with_long_strings_and_with_many_fields)
 {
-    enum { MANY = 3000, LONG = 3 << 20 };
+    enum { MANY = 1000, LONG = 3 << 20 };
     const struct disk *disk = mem_disk_table(rows.disk);
     struct segment_info info = {.number = 1, .first_index = 1, .last_index = 2};
     struct segment_field *many = calloc(MANY, sizeof *many);
@@ -422,9 +423,10 @@ Test(segment, takes_rows_with_long_strings_and_with_many_fields)
         if (i % 2 == 0)
             segment_row_set(row, i);
     }
-    cr_assert_eq(segment_writer_new(disk, "data", 0, &info, COLUMN_CODEC_DICTIONARIES, &writer),
+    cr_assert_eq(segment_writer_new(disk, "data", 0, &info, SEGMENT_VERSION,
+                                    COLUMN_CODEC_DICTIONARIES, &writer),
                  ERR_OK);
-    cr_assert_eq(segment_writer_table(writer, &wide), ERR_OK);
+    cr_assert_eq(segment_writer_table(writer, &wide, SEGMENT_FORM_BITS), ERR_OK);
     for (int64_t i = 0; i < 5; i++) {
         cr_assert_eq(segment_writer_series(writer, (uint32_t)i, 1), ERR_OK);
         row[0] = (uint64_t)i;

@@ -54,7 +54,7 @@ static void add_rows(struct segment_writer *writer, uint32_t id, uint32_t rows, 
 }
 
 /* Two tables: one with a long series and small ones, one with a single row. */
-static struct mem_disk *make(struct segment_info *info)
+static struct mem_disk *make_version(struct segment_info *info, uint16_t version)
 {
     static const struct segment_field fields[] = {
         {{"f", 1}, FIELD_FLOAT}, {{"s", 1}, FIELD_STRING}, {{"u", 1}, FIELD_UINT}};
@@ -63,19 +63,25 @@ static struct mem_disk *make(struct segment_info *info)
     struct segment_writer *writer;
 
     *info = (struct segment_info){.number = 7, .first_index = 3, .last_index = 9};
-    cr_assert_eq(
-        segment_writer_new(mem_disk_table(disk), ".", 5, info, COLUMN_CODEC_DICTIONARIES, &writer),
-        ERR_OK);
-    cr_assert_eq(segment_writer_table(writer, &table), ERR_OK);
+    cr_assert_eq(segment_writer_new(mem_disk_table(disk), ".", 5, info, version,
+                                    COLUMN_CODEC_DICTIONARIES, &writer),
+                 ERR_OK);
+    cr_assert_eq(segment_writer_table(writer, &table, SEGMENT_FORM_BITS), ERR_OK);
     add_rows(writer, 1, 1500, 0);
     add_rows(writer, 2, 3, 500);
     add_rows(writer, 3, 30, -77);
     table.number = 4;
-    cr_assert_eq(segment_writer_table(writer, &table), ERR_OK);
+    cr_assert_eq(segment_writer_table(writer, &table, SEGMENT_FORM_BITS), ERR_OK);
     add_rows(writer, 8, 2, 9);
     cr_assert_eq(segment_writer_finish(writer, info), ERR_OK);
     segment_writer_free(writer);
     return disk;
+}
+
+/* Without field lists, so that tests can forge the index of any field. */
+static struct mem_disk *make(struct segment_info *info)
+{
+    return make_version(info, SEGMENT_VERSION_GRIDS);
 }
 
 static void check(struct mem_disk *disk, const struct catalog_view *series,
@@ -110,10 +116,10 @@ Test(segment_check, finds_nothing_in_a_good_one)
 
 /* The first report is of the frame, piece or end that the byte belongs to: as bytes ascend, so do
  * the places that are named, and none is behind its byte. */
-Test(segment_check, finds_every_flipped_byte_where_it_is)
+static void flip_every_byte(uint16_t version)
 {
     struct segment_info info;
-    struct mem_disk *disk = make(&info);
+    struct mem_disk *disk = make_version(&info, version);
     uint64_t last = 0;
     struct reports reports;
 
@@ -132,6 +138,12 @@ Test(segment_check, finds_every_flipped_byte_where_it_is)
     }
     cr_assert_eq(last, info.size - sizeof(struct segment_footer));
     mem_disk_free(disk);
+}
+
+Test(segment_check, finds_every_flipped_byte_where_it_is)
+{
+    flip_every_byte(SEGMENT_VERSION_GRIDS);
+    flip_every_byte(SEGMENT_VERSION);
 }
 
 Test(segment_check, finds_a_cut_at_every_place)
@@ -242,10 +254,10 @@ Test(segment_check, finds_rows_out_of_order)
     struct segment_writer *writer;
     struct reports reports;
 
-    cr_assert_eq(
-        segment_writer_new(mem_disk_table(disk), ".", 5, &info, COLUMN_CODEC_DICTIONARIES, &writer),
-        ERR_OK);
-    cr_assert_eq(segment_writer_table(writer, &table), ERR_OK);
+    cr_assert_eq(segment_writer_new(mem_disk_table(disk), ".", 5, &info, SEGMENT_VERSION,
+                                    COLUMN_CODEC_DICTIONARIES, &writer),
+                 ERR_OK);
+    cr_assert_eq(segment_writer_table(writer, &table, SEGMENT_FORM_BITS), ERR_OK);
     add_rows(writer, 1, 1000, 0);
     add_rows(writer, 1, 1000, 0); /* The same times again, in the next chunk. */
     cr_assert_eq(segment_writer_finish(writer, &info), ERR_OK);
