@@ -6,7 +6,7 @@
 #include "node/write/decode/line_run.h"
 #include "storage/base/check.h"
 
-enum { AHEAD_BYTES = 256 * 1024 }; /* How much text is searched for new tables at a time. */
+enum { AHEAD_BYTES = 256 * 1024 }; /* How much text is searched for new fields at a time. */
 
 struct lines {
     struct ingest_request request;

@@ -156,7 +156,7 @@ void block_sender_fini(struct block_sender *sender);
 void block_sender_set_fence(struct block_sender *sender, uint64_t producer, uint32_t epoch);
 
 /** Add a series that is not in the builder yet, and get its handle for the following rows.
- * `cache_tag` is returned with its id. */
+ * `cache_tag` is returned with its id. The keys are as for block_builder_add_series(). */
 MUST_CHECK enum err block_sender_series(struct block_sender *sender, const void *key,
                                         size_t key_size, size_t table_key_size, uint32_t id,
                                         uint64_t cache_tag, uint32_t *ret_handle);

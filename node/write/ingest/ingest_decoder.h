@@ -209,17 +209,23 @@ void ingest_reject(struct ingest_request *request, uint32_t number, enum err cod
 
 /* ---- Declaring ahead (ingest_types.c) ------------------------------------------------------ */
 
-/* The most declarations that a worker has in flight ahead of their rows. */
-enum { INGEST_AHEAD_MAX = 256 };
-
-/** The tables that are declared together, by the hashes of their keys. */
-struct ingest_ahead {
-    uint32_t count;
-    uint64_t tables[1 + INGEST_AHEAD_MAX];
+enum {
+    INGEST_AHEAD_MAX =
+        256, /* The most declarations that a worker has in flight ahead of their rows. */
+    INGEST_AHEAD_FIELDS = 2 * FIELD_COUNT_MAX, /* The most new fields of one preview. */
+    INGEST_AHEAD_SLOTS = 2 * INGEST_AHEAD_FIELDS,
 };
 
-/** After ERR_END, a decoder may preview the rows that follow, so that their new tables share a
- * commit with the row that waits. Returns false if that would not help now. */
+/** The fields that are declared together. */
+struct ingest_ahead {
+    uint32_t count; /* The declarations, with that of the row that waits. */
+    uint32_t field_count;
+    /* A hash table. A slot has the hash of a table and a field, with the type in its low bits. */
+    uint64_t fields[INGEST_AHEAD_SLOTS];
+};
+
+/** After ERR_END for request->row, a decoder may preview the rows that follow, so that their new
+ * fields share a commit with those of that row. Returns false if that would not help now. */
 bool ingest_ahead_begin(const struct ingest_request *request, struct ingest_ahead *ahead);
 /** Preview a later row, with its table and tags. Returns false if no more rows are wanted. */
 bool ingest_ahead_row(struct ingest_request *request, struct ingest_ahead *ahead,

@@ -1,8 +1,16 @@
 #include "node/write/ingest/ingest_run.h"
 
+#include "client/common/protocol/level.h"
 #include "node/write/ingest/ingest_internal.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/block/block_mixed.h"
+
+/* Fewer tables cost little as sections of their own, which a query can skip. */
+enum { MIXED_TABLES_MIN = 8 };
+
+/* Tells the serial numbers of mixed runs from all others. */
+#define MIXED_SERIAL (UINT64_C(1) << 63)
 
 /* The builders recognize a field by the address of its name in the cache. Once the cache has been
  * emptied, a new name may get the address of an old one, and the cache no longer knows which series
@@ -24,13 +32,21 @@ static inline struct ingest_run *take_run(struct ingest_request *request)
 
     if (ingest->names_generation != ingest->cache.generation)
         follow_cache(ingest);
-    run->serial += run->request != request;
+    if (run->request != request) {
+        run->serial++;
+        run->layout_serial = 0;
+    }
     run->request = request;
     run->senders = ingest->senders;
     return run;
 }
 
 /* ---- Rows that continue no run --------------------------------------------------------------- */
+
+static bool is_in_own_section(const struct block_sender *sender, const struct cached_series *series)
+{
+    return series->round == sender->round && series->handle != CACHE_HANDLE_MIXED;
+}
 
 /* Add the run's numbers, and the further fields of `row` unless that is NULL. */
 static enum err add_fields(const struct ingest_run *run, struct block_sender *sender,
@@ -39,7 +55,7 @@ static enum err add_fields(const struct ingest_run *run, struct block_sender *se
     uint32_t count = row != NULL ? row->field_count : run->count;
     enum err err = ERR_OK;
 
-    if (series->round != sender->round) {
+    if (!is_in_own_section(sender, series)) {
         err =
             block_sender_series(sender, cached_series_key(series), series->key_size,
                                 series->table->key_size, series->id, series->tag, &series->handle);
@@ -91,19 +107,116 @@ static enum err add_unlike(struct ingest_run *run, struct block_sender *sender,
     return ERR_OK;
 }
 
+/* ---- Mixed sections ------------------------------------------------------------------------ */
+
+/* Whether the run's numbers are a row for a mixed section. If so, copy them with the names of the
+ * layout, which all its tables share. */
+static bool is_for_mixed(const struct ingest_run *run, const struct block_sender *sender,
+                         const struct cached_series *series, struct block_number *ret_numbers)
+{
+    const struct cached_table *table = series->table, *layout = table->layout;
+
+    if (layout == NULL || layout->entry_count < MIXED_TABLES_MIN ||
+        run->count != layout->field_count || series->id == BLOCK_ID_NONE ||
+        is_in_own_section(sender, series) || node_level(sender->worker->node) < LEVEL_MIXED)
+        return false;
+    for (uint32_t i = 0; i < run->count; i++) {
+        if (run->numbers[i].name.data != table->fields[i].name)
+            return false;
+        ret_numbers[i] = run->numbers[i];
+        ret_numbers[i].name.data = layout->fields[i].name;
+    }
+    return true;
+}
+
+/* Add a row for which the mixed section has no run. ERR_LIMIT: only a new block can take it. */
+static enum err begin_mixed(struct ingest_run *run, struct block_sender *sender,
+                            const struct cached_series *series, const struct block_number *numbers,
+                            int64_t time_ns, uint32_t number)
+{
+    const struct cached_table *layout = series->table->layout;
+    uint32_t handle = sender->series_count;
+    enum err err;
+
+    if (block_sender_begin_run(sender, run->request, run->mixed_serial, handle, series->id, numbers,
+                               run->count, number)) {
+        block_sender_run_row(sender, handle,
+                             (struct block_series){series->tag, series->id, series->key_size},
+                             time_ns, numbers, run->count);
+        return ERR_OK;
+    }
+    err = block_sender_series(sender, layout->key, series->key_size, layout->key_size, series->id,
+                              series->tag, &handle);
+    if (err == ERR_OK)
+        err = block_builder_row(sender->builder, handle, time_ns);
+    if (err != ERR_OK)
+        return err;
+    err = block_builder_numbers(sender->builder, numbers, run->count);
+    if (err == ERR_OK)
+        err = block_sender_row(sender, run->request, handle, number);
+    if (err != ERR_OK)
+        block_builder_undo_row(sender->builder);
+    return err;
+}
+
+/* Each row adds its series again, since that may have been in another mixed section. The block
+ * lists it once. */
+static enum err add_mixed(struct ingest_run *run, struct block_sender *sender,
+                          struct cached_series *series, const struct block_number *numbers,
+                          int64_t time_ns, uint32_t number)
+{
+    struct cached_table *layout = series->table->layout;
+    enum err err = ERR_OK;
+
+    series_cache_use_layout(&run->request->ingest->cache, layout);
+    if (run->layout_serial != layout->serial) {
+        run->layout_serial = layout->serial;
+        run->mixed_serial = (run->mixed_serial + 1) | MIXED_SERIAL;
+    }
+    if (block_sender_run_takes(sender, run->mixed_serial, sender->series_count)) {
+        block_sender_run_row(sender, sender->series_count,
+                             (struct block_series){series->tag, series->id, series->key_size},
+                             time_ns, numbers, run->count);
+    } else if ((err = block_sender_make_space(sender)) == ERR_OK) {
+        uint32_t shares = sender->share_count;
+
+        err = begin_mixed(run, sender, series, numbers, time_ns, number);
+        if (err == ERR_LIMIT && (err = block_sender_cut(sender)) == ERR_OK) {
+            shares = 0;
+            err = begin_mixed(run, sender, series, numbers, time_ns, number);
+        }
+        if (err == ERR_OK)
+            run->request->pending += sender->share_count - shares;
+    }
+    if (err != ERR_OK)
+        return err;
+    series->handle = CACHE_HANDLE_MIXED;
+    series->round = sender->round;
+    run->request->uncharged_rows++;
+    return ERR_OK;
+}
+
+/* ---- The first row of a run ------------------------------------------------------------------ */
+
 /* Begin a run in the block with this row, or else add it alone. `row` is NULL if the run's numbers
  * are all its fields. */
 static enum err add_first(struct ingest_run *run, struct cached_series *series,
                           const struct line *row, int64_t time_ns, uint32_t number)
 {
     struct block_sender *sender = &run->senders[series->shard];
-    enum err err = block_sender_make_space(sender);
-    uint32_t shares = sender->share_count;
+    struct block_number mixed[BLOCK_MIXED_FIELDS_MAX];
+    uint32_t shares;
     bool is_added;
+    enum err err;
 
+    if (row == NULL && is_for_mixed(run, sender, series, mixed))
+        return add_mixed(run, sender, series, mixed, time_ns, number);
+    err = block_sender_make_space(sender);
     if (err != ERR_OK)
         return err;
+    shares = sender->share_count;
     if (row != NULL || series->id == BLOCK_ID_NONE ||
+        ingest_run_handle(sender, series) == CACHE_HANDLE_MIXED ||
         !block_sender_begin_run(sender, run->request, run->serial,
                                 ingest_run_handle(sender, series), series->id, run->numbers,
                                 run->count, number))

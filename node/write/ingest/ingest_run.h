@@ -13,6 +13,9 @@
  * ingest_put() ends in the same code, so a lone row is a run of one. Nothing is rejected here: a
  * row that the run does not take goes to ingest_put(), which knows what is wrong with it.
  *
+ * MIXED    A row of another table has other names, and so ends the run. If many tables share their
+ *          layout (series_cache.h), their rows make a run of their own in a mixed section instead.
+ *          A series stays in its table's section once it is there, since that is read last.
  * Memory   Each ingest has one run. It lasts until ingest_put() is called, or until other code
  *          runs on the worker.
  * Thread   The worker's.
@@ -27,6 +30,8 @@ struct ingest_run {
     struct block_sender *senders;   /* Borrowed from the ingest. */
     /* Changes with the request, and with the names in `numbers`. */
     uint64_t serial;
+    /* Identifies the run of a mixed section, like `serial`. It is for this layout; 0: none. */
+    uint64_t mixed_serial, layout_serial;
     int64_t oldest_ns, newest_ns; /* The times that the request accepts. */
     const int64_t *cutoffs_ns;    /* Borrowed: the oldest time for each shard; NULL: none. */
     /* The first fields of the current row, as far as they are numbers or booleans that the cache

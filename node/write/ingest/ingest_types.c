@@ -2,13 +2,13 @@
  * Checks the types of a row's fields, and declares new fields to the meta group.
  *
  *     a row has an unknown field --> its request is WAITING --> all declarations have a response
- *                                      '--> later rows of other      '--> the row is put again
- *                                           tables are declared ahead
+ *                                      '--> later rows with other    '--> the row is put again
+ *                                           fields are declared ahead
  *
- * AHEAD     Declarations that are in flight together share one commit of the meta group. A request
- *           has at most one for each table, so the table's first row still decides a type. Errors
- *           of declarations that were sent ahead are ignored, because the table is declared again
- *           when its row is reached.
+ * AHEAD     Declarations that are in flight together share one commit of the meta group. Those of a
+ *           request agree on the type of each field, so the first row still decides it. Errors of
+ *           declarations that were sent ahead are ignored, because a row is declared again when it
+ *           is reached.
  * Errors    If the budget for names is exhausted, only that row is rejected. Other errors fail the
  *           request, but transient ones are first retried for ten seconds.
  */
@@ -94,7 +94,7 @@ static struct ingest_declare *new_declare(struct ingest_request *request, struct
                                           uint32_t count)
 {
     struct ingest_declare *declare = calloc(1, sizeof *declare);
-    struct message_declare *message = calloc(1, sizeof *message);
+    struct message_declare *message = malloc(sizeof *message);
 
     if (declare == NULL || message == NULL) {
         free(declare);
@@ -102,11 +102,12 @@ static struct ingest_declare *new_declare(struct ingest_request *request, struct
         return NULL;
     }
     message->table_key = table_key;
+    message->count = 0;
     for (uint32_t i = 0; row != NULL && i < row->field_count && i < FIELD_COUNT_MAX; i++)
         message->fields[message->count++] = (struct message_declare_field){
             .name = row->fields[i].name, .type = (uint8_t)row->fields[i].type};
     for (uint32_t i = 0; i < count && message->count < FIELD_COUNT_MAX; i++)
-        message->fields[message->count++].name = names[i];
+        message->fields[message->count++] = (struct message_declare_field){.name = names[i]};
     declare->request.route = (struct route){
         .kind = ROUTE_DECLARE, .origin = request->ingest->worker, .done = types_decided};
     declare->waiting = request;
@@ -237,31 +238,73 @@ enum err ingest_look_up(struct ingest_request *request, struct slice table,
 
 /* ---- Declaring ahead ----------------------------------------------------------------------- */
 
+enum { TYPE_BITS = 7 };
+static_assert(FIELD_TYPE_END - 1 <= TYPE_BITS, "a slot has three bits for the type");
+
+/* The slot of a field that is being declared, or else the empty one that it would get. */
+static uint64_t *find_slot(struct ingest_ahead *ahead, uint64_t hash)
+{
+    uint32_t at = (uint32_t)(hash >> 32) % INGEST_AHEAD_SLOTS;
+
+    while (ahead->fields[at] != 0 && (ahead->fields[at] ^ hash) > TYPE_BITS)
+        at = (at + 1) % INGEST_AHEAD_SLOTS;
+    return &ahead->fields[at];
+}
+
+static uint64_t hash_of(uint64_t table, const struct line_field *field)
+{
+    return (table * 3 + key_hash(field->name.data, field->name.size)) << 3;
+}
+
+static void note_field(struct ingest_ahead *ahead, uint64_t table, const struct line_field *field)
+{
+    uint64_t hash = hash_of(table, field), *slot = find_slot(ahead, hash);
+
+    ahead->field_count += *slot == 0;
+    if (*slot == 0)
+        *slot = hash | field->type;
+}
+
 bool ingest_ahead_begin(const struct ingest_request *request, struct ingest_ahead *ahead)
 {
     const struct ingest *ingest = request->ingest;
 
-    ahead->count = 1;
-    ahead->tables[0] = request->declare.table;
     /* The first table creates the database. A client at its limit for series creates no tables. */
-    return request->declare.in_flight > 0 && !request->declare.met_limit &&
-           ingest->declared_ahead < INGEST_AHEAD_MAX &&
-           !(request->checking && request->allowance != NULL) &&
-           schema_map_has_database(&ingest->worker->schema, request->database);
+    if (request->declare.in_flight == 0 || request->declare.met_limit ||
+        ingest->declared_ahead >= INGEST_AHEAD_MAX ||
+        (request->checking && request->allowance != NULL) ||
+        !schema_map_has_database(&ingest->worker->schema, request->database))
+        return false;
+    *ahead = (struct ingest_ahead){.count = 1};
+    for (uint32_t i = 0; i < request->row->field_count && i < FIELD_COUNT_MAX; i++)
+        note_field(ahead, request->declare.table, &request->row->fields[i]);
+    return true;
 }
 
-/* Whether ingest_types_check() would declare the row: it meets an unknown field before any
- * conflict. */
-static bool needs_declaring(const struct schema_map *schema, struct slice table_key,
-                            const struct line *row)
-{
-    for (uint32_t i = 0; i < row->field_count; i++) {
-        unsigned type = schema_map_find(schema, table_key, row->fields[i].name);
+enum preview { PREVIEW_SKIP, PREVIEW_DECLARE, PREVIEW_STOP };
 
-        if (type != row->fields[i].type)
-            return type == 0;
+/* ingest_types_check() declares a row that meets an unknown field before any conflict. If that
+ * conflict is with an earlier declaration in flight, the row has to wait for its turn. */
+static enum preview preview_row(const struct schema_map *schema, struct ingest_ahead *ahead,
+                                struct slice table_key, uint64_t table, const struct line *row)
+{
+    bool has_unknown = false;
+
+    for (const struct line_field *field = row->fields; field < row->fields + row->field_count;
+         field++) {
+        unsigned known = schema_map_find(schema, table_key, field->name);
+        unsigned type = known != 0 ? known : *find_slot(ahead, hash_of(table, field)) & TYPE_BITS;
+
+        has_unknown |= type == 0;
+        if (type != 0 && type != field->type && !has_unknown)
+            return PREVIEW_SKIP;
+        if (type != 0 && type != field->type && known == 0)
+            return PREVIEW_STOP;
     }
-    return false;
+    if (!has_unknown)
+        return PREVIEW_SKIP;
+    return ahead->field_count + row->field_count <= INGEST_AHEAD_FIELDS ? PREVIEW_DECLARE
+                                                                        : PREVIEW_STOP;
 }
 
 bool ingest_types_ahead(struct ingest_request *request, struct ingest_ahead *ahead,
@@ -270,18 +313,17 @@ bool ingest_types_ahead(struct ingest_request *request, struct ingest_ahead *ahe
     struct ingest *ingest = request->ingest;
     struct slice table_key = {table->key, table->key_size};
     uint64_t hash = key_hash(table_key.data, table_key.size);
+    enum preview next = preview_row(&ingest->worker->schema, ahead, table_key, hash, row);
     struct ingest_declare *declare;
 
-    if (!needs_declaring(&ingest->worker->schema, table_key, row))
-        return true;
-    for (uint32_t at = ahead->count; at > 0; at--) {
-        if (ahead->tables[at - 1] == hash)
-            return true;
-    }
+    if (next != PREVIEW_DECLARE)
+        return next == PREVIEW_SKIP;
     declare = new_declare(request, table_key, row, NULL, 0);
     if (declare == NULL)
         return false;
-    ahead->tables[ahead->count++] = hash;
+    for (uint32_t i = 0; i < row->field_count; i++)
+        note_field(ahead, hash, &row->fields[i]);
+    ahead->count++;
     declare->is_ahead = true;
     ingest->declared_ahead++;
     router_declare(ingest->worker, &declare->request);

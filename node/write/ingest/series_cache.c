@@ -9,14 +9,17 @@
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
 #include "storage/block/block.h"
+#include "storage/block/block_mixed.h"
 #include "storage/text/encoding.h"
 
 enum {
     FETCH_AHEAD = 4, /* Series. */
     CHUNK_BYTES = 32 * 1024,
-    RECENT_PARTS = 16,  /* This fraction of the chunks is newer than the usual victim. */
-    OLDEST_EVERY = 16,  /* One of so many victims is the oldest chunk. */
-    EVICTIONS_MAX = 32, /* Chunks that one call evicts. */
+    RECENT_PARTS = 16,         /* This fraction of the chunks is newer than the usual victim. */
+    OLDEST_EVERY = 16,         /* One of so many victims is the oldest chunk. */
+    EVICTIONS_MAX = 32,        /* Chunks that one call evicts. */
+    UNINDEXED_FIELDS_MAX = 16, /* Up to so many fields of a table are searched one by one. */
+    FIELD_SLOTS = 2 * CACHE_FIELDS_MAX,
 };
 
 static struct cached_series *entry_at(const struct series_cache *cache, uint32_t at)
@@ -90,6 +93,8 @@ static void free_table(struct series_cache *cache, struct cached_table **link)
         free(table->fields[i].name);
     }
     cache->bytes -= sizeof *table + table->key_size + table->field_capacity * sizeof *table->fields;
+    cache->bytes -= table->slots != NULL ? FIELD_SLOTS * sizeof *table->slots : 0;
+    free(table->slots);
     free(table->fields);
     free(table->key);
     free(table);
@@ -101,6 +106,9 @@ static void release_table(struct series_cache *cache, struct cached_table *table
 
     if (--table->entry_count > 0)
         return;
+    if (table->layout != NULL)
+        release_table(cache, table->layout);
+    cache->generation += table->serial != 0;
     link = list_of(cache, table->key, table->key_size);
     while (*link != table)
         link = &(*link)->next;
@@ -578,9 +586,44 @@ enum err series_cache_add(struct series_cache *cache, struct slice database, str
 
 /* ---- Fields -------------------------------------------------------------------------------- */
 
+/* The slot of a field, or else the empty one that it would get. */
+static uint16_t *find_field_slot(const struct cached_table *table, struct slice name)
+{
+    uint32_t at = (uint32_t)(key_hash(name.data, name.size) % FIELD_SLOTS);
+
+    while (table->slots[at] != 0 && !cached_field_is(&table->fields[table->slots[at] - 1], name))
+        at = (at + 1) % FIELD_SLOTS;
+    return &table->slots[at];
+}
+
+/* Index the field that was inserted at `added`. Without memory, fields are searched one by one. */
+static void index_field(struct series_cache *cache, struct cached_table *table, uint32_t added)
+{
+    uint32_t first = added, end = added + 1;
+
+    if (table->slots == NULL) {
+        if (table->field_count <= UNINDEXED_FIELDS_MAX ||
+            (table->slots = calloc(FIELD_SLOTS, sizeof *table->slots)) == NULL)
+            return;
+        cache->bytes += FIELD_SLOTS * sizeof *table->slots;
+        first = 0;
+        end = table->field_count;
+    }
+    for (uint32_t at = 0; at < FIELD_SLOTS; at++)
+        table->slots[at] = (uint16_t)(table->slots[at] + (table->slots[at] > added));
+    for (uint32_t at = first; at < end; at++)
+        *find_field_slot(table, (struct slice){table->fields[at].name,
+                                               table->fields[at].name_size}) = (uint16_t)(at + 1);
+}
+
 const struct cached_field *series_cache_search_field(const struct cached_table *table,
                                                      struct slice name)
 {
+    if (table->slots != NULL) {
+        uint32_t place = *find_field_slot(table, name);
+
+        return place > 0 ? &table->fields[place - 1] : NULL;
+    }
     for (uint32_t i = 0; i < table->field_count; i++) {
         if (cached_field_is(&table->fields[i], name))
             return &table->fields[i];
@@ -599,17 +642,15 @@ static struct cached_field describe_field(char *name, size_t size, enum field_ty
     return (struct cached_field){name, (uint32_t)size, (uint8_t)type, is_text, is_text && is_plain};
 }
 
-enum err series_cache_add_field(struct series_cache *cache, struct cached_table *table,
-                                uint32_t guess, struct slice field, enum field_type type)
+static enum err add_field(struct series_cache *cache, struct cached_table *table, uint32_t guess,
+                          struct slice field, enum field_type type)
 {
     struct cached_field *fields = table->fields;
     char *name;
 
-    if (table->field_count == CACHE_FIELDS_MAX)
-        return ERR_OK;
     name = malloc(field.size + 1);
     if (name != NULL && table->field_count == table->field_capacity) {
-        uint32_t capacity = table->field_capacity == 0 ? 16 : table->field_capacity * 2;
+        uint32_t capacity = table->field_capacity == 0 ? 4 : table->field_capacity * 2;
 
         fields = realloc(table->fields, capacity * sizeof *fields);
         if (fields != NULL) {
@@ -629,5 +670,68 @@ enum err series_cache_add_field(struct series_cache *cache, struct cached_table 
     fields[guess] = describe_field(name, field.size, type);
     table->field_count++;
     cache->bytes += field.size;
+    index_field(cache, table, guess);
+    return ERR_OK;
+}
+
+/* ---- Layouts ------------------------------------------------------------------------------- */
+
+/* The key of the mixed section for a table's rows. It stays empty if they can be in none. */
+static void put_layout_key(const struct cached_table *table, struct bytes *key)
+{
+    if (table->field_count > BLOCK_MIXED_FIELDS_MAX)
+        return;
+    for (uint32_t i = 0; i < table->field_count; i++)
+        if (table->fields[i].type == FIELD_STRING)
+            return;
+    block_mixed_begin_key(table->database, key);
+    bytes_put_u8(key, (uint8_t)table->field_count);
+    for (uint32_t i = 0; i < table->field_count; i++) {
+        bytes_put_u8(key, table->fields[i].type);
+        bytes_put_string(key, table->fields[i].name, table->fields[i].name_size);
+    }
+}
+
+/* Find a table's layout, and count it. NULL: it has none, or there is no memory. */
+static struct cached_table *find_layout(struct series_cache *cache,
+                                        const struct cached_table *table)
+{
+    struct cached_table *layout = NULL;
+    struct bytes key = {0};
+    enum err err = ERR_END;
+
+    put_layout_key(table, &key);
+    if (key.size > 0 && key.size <= KEY_SIZE_MAX && !key.failed)
+        err = find_table(cache, (const char *)key.data, key.size, &layout);
+    bytes_fini(&key);
+    if (err != ERR_OK)
+        return NULL;
+    layout->entry_count++;
+    while (layout->field_count < table->field_count && err == ERR_OK) {
+        const struct cached_field *field = &table->fields[layout->field_count];
+
+        err =
+            add_field(cache, layout, layout->field_count,
+                      (struct slice){field->name, field->name_size}, (enum field_type)field->type);
+    }
+    if (err == ERR_OK)
+        return layout;
+    release_table(cache, layout);
+    return NULL;
+}
+
+enum err series_cache_add_field(struct series_cache *cache, struct cached_table *table,
+                                uint32_t guess, struct slice field, enum field_type type)
+{
+    enum err err;
+
+    if (table->field_count == CACHE_FIELDS_MAX)
+        return ERR_OK;
+    err = add_field(cache, table, guess, field, type);
+    if (err != ERR_OK)
+        return err;
+    if (table->layout != NULL)
+        release_table(cache, table->layout);
+    table->layout = find_layout(cache, table);
     return ERR_OK;
 }

@@ -12,6 +12,9 @@
  * Collectors send their series in the same order each time. While they do, the next series is tried
  * first, which needs no hash and reads memory in order.
  *
+ * LAYOUTS   Tables of one database that have the same few numeric fields share a *layout*, whose
+ *           rows can go into one mixed section (storage/block/block_mixed.h). It is kept like a
+ *           table, under the key of that section. A table's layouts only grow, and so do their keys.
  * EVICTION  Entries fill chunks in the order of their arrival, and a full cache evicts one chunk at
  *           a time. Evicting the oldest would remove just the series that a collector sends next.
  *           So the victim is usually a recent chunk, and only every 16th is the oldest, which
@@ -47,11 +50,17 @@ struct cached_table {
     char *key;                   /* Owned: the table key. */
     struct slice database, name; /* Borrowed from `key`. */
     uint32_t key_size;
-    uint32_t entry_count; /* The entries that point to this table. */
+    uint32_t entry_count; /* The entries that point to this table, or the tables to this layout. */
+    struct cached_table *layout; /* Counted. NULL: it has none, or is one. */
+    uint64_t serial; /* Of a layout: 0 until series_cache_use_layout(), and then unique. */
     uint32_t field_count;
     uint32_t field_capacity;
     struct cached_field *fields; /* Owned. */
+    /* Owned: a hash table of the fields' places plus 1. NULL while they are few. */
+    uint16_t *slots;
 };
+
+#define CACHE_HANDLE_MIXED UINT32_MAX
 
 struct cached_series {
     /* Identifies the series: the serial number of a chunk, and the place of its first entry.
@@ -63,7 +72,8 @@ struct cached_series {
     struct cached_table *table;
     uint32_t shard;
     uint32_t id; /* Id of the series in its shard; BLOCK_ID_NONE: the leader has not told it yet. */
-    /* Number of the series in the current block. Valid only if `round` is the sender's. */
+    /* Number of the series in the current block, or CACHE_HANDLE_MIXED if that has it only in mixed
+     * sections. Valid only if `round` is the sender's. */
     uint32_t handle;
     /* While there is no id: 1 + the slot of the client that wrote it last; 0: none. That client is
      * charged for a new series if the id turns out to be `new_from` or higher. */
@@ -110,10 +120,11 @@ struct series_cache {
     bool in_turn;     /* That series was at `next_at` itself. */
     uint64_t bytes;
     uint64_t bytes_max;
-    uint64_t serial;     /* That of the newest chunk. */
-    uint32_t overflows;  /* Counts the chunks that were evicted for new entries. */
-    uint32_t generation; /* Changes when the cache is emptied, or loses a series that is in use. */
-    uint64_t forgets;    /* That of the schema from which the types are. */
+    uint64_t serial;        /* That of the newest chunk. */
+    uint64_t layout_serial; /* That of the newest layout in use. */
+    uint32_t overflows;     /* Counts the chunks that were evicted for new entries. */
+    uint32_t generation;    /* Changes when the cache is emptied, or loses what is in use. */
+    uint64_t forgets;       /* That of the schema from which the types are. */
     series_cache_in_use_cb in_use;
     series_cache_leaves_cb leaves;
     void *ctx;
@@ -191,6 +202,13 @@ series_cache_find_field(const struct cached_table *table, uint32_t guess, struct
     if (guess < table->field_count && cached_field_is(&table->fields[guess], name))
         return &table->fields[guess];
     return series_cache_search_field(table, name);
+}
+
+/** Note that a block has the names of a layout, so that `generation` changes when it is freed. */
+static inline void series_cache_use_layout(struct series_cache *cache, struct cached_table *layout)
+{
+    if (layout->serial == 0)
+        layout->serial = ++cache->layout_serial;
 }
 
 /** Add a field and its type, at the place `guess` if possible. */

@@ -273,6 +273,44 @@ Test(decode_lines, declares_the_new_tables_of_a_batch_together)
     close_ingest();
 }
 
+Test(decode_lines, declares_the_new_fields_of_a_table_together)
+{
+    enum { FIELDS = 50 };
+    char text[2 * FIELDS * 32];
+    size_t size = 0;
+
+    open_ingest();
+    know(&(struct schema_database){0});
+    for (unsigned i = 0; i < 2 * FIELDS; i++)
+        size += (size_t)snprintf(text + size, sizeof text - size, "t v=%ui,f%u=1 %u\n", i,
+                                 i % FIELDS, i);
+    give(begin(false), text, true);
+    cr_assert_eq(asked_count, FIELDS);
+    settle();
+    cr_assert_eq(ask_total, FIELDS);
+    expect_stored(0, 2 * FIELDS);
+    close_ingest();
+}
+
+/* settle() decides the declarations in reverse order. */
+Test(decode_lines, the_first_line_with_a_field_decides_its_type)
+{
+    open_ingest();
+    know(&(struct schema_database){0});
+    give(begin(false),
+         "t v=0i,a=1 1\n"
+         "t b=1,v=1i 2\n"
+         "t b=t,c=t 3\n" /* It is rejected before it reaches c. */
+         "t d=1,a=t 4\n" /* It is rejected too, but has declared d. */
+         "t v=2i,c=1 5\n"
+         "t v=3i,d=t 6\n",
+         true);
+    settle();
+    cr_assert_eq(result.rejected, 3);
+    expect_stored(0, 3);
+    close_ingest();
+}
+
 Test(decode_lines, lines_that_will_be_rejected_decide_no_types_ahead)
 {
     open_ingest();

@@ -141,6 +141,56 @@ Test(series_cache, fields_are_found_at_their_place_and_elsewhere)
     series_cache_fini(&cache);
 }
 
+Test(series_cache, each_of_many_fields_is_found_wherever_it_was_inserted)
+{
+    static struct series_cache cache;
+    struct cached_table *table;
+    char name[16];
+
+    init(&cache, 1 << 20);
+    table = add(&cache, "db", 0)->table;
+    for (unsigned count = 1; count <= CACHE_FIELDS_MAX; count++) {
+        (void)snprintf(name, sizeof name, "f%u", count);
+        cr_assert_null(series_cache_search_field(table, text(name)));
+        cr_assert_eq(series_cache_add_field(&cache, table, count * 7 % 40, text(name), FIELD_INT),
+                     ERR_OK);
+        for (unsigned i = 1; i <= count; i++) {
+            const struct cached_field *found;
+
+            (void)snprintf(name, sizeof name, "f%u", i);
+            found = series_cache_search_field(table, text(name));
+            cr_assert(found != NULL && cached_field_is(found, text(name)), "%s", name);
+        }
+    }
+    series_cache_fini(&cache);
+}
+
+Test(series_cache, tables_share_a_layout_whose_loss_is_reported_once_it_is_in_use)
+{
+    static struct series_cache cache;
+    struct cached_series *series = NULL;
+    struct cached_table *one, *other;
+    uint32_t generation;
+
+    init(&cache, 1 << 20);
+    one = add(&cache, "db", 0)->table;
+    cr_assert_eq(
+        series_cache_add(&cache, text("db"), text("mem"), text("mem"), NULL, 0, 8, &series),
+        ERR_OK);
+    other = series->table;
+    generation = cache.generation;
+    cr_assert_eq(series_cache_add_field(&cache, one, 0, text("a"), FIELD_INT), ERR_OK);
+    cr_assert_eq(series_cache_add_field(&cache, other, 0, text("a"), FIELD_INT), ERR_OK);
+    cr_assert(one->layout == other->layout && one->layout->entry_count == 2);
+    series_cache_use_layout(&cache, one->layout);
+    cr_assert_eq(series_cache_add_field(&cache, one, 1, text("b"), FIELD_INT), ERR_OK);
+    cr_assert_eq(series_cache_add_field(&cache, one, 2, text("c"), FIELD_STRING), ERR_OK);
+    cr_assert(one->layout == NULL && cache.generation == generation);
+    cr_assert_eq(series_cache_add_field(&cache, other, 1, text("b"), FIELD_INT), ERR_OK);
+    cr_assert_neq(cache.generation, generation);
+    series_cache_fini(&cache);
+}
+
 Test(series_cache, the_one_whose_turn_it_is_has_to_match_in_every_byte)
 {
     struct series_cache cache;
