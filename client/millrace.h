@@ -170,7 +170,7 @@ MILLRACE_API enum millrace_code millrace_series(struct millrace *m, const char *
 
 /**
  * One row; it leaves with its batch. The first row with a new field waits for the site to decide
- * the field's type.
+ * the field's type. A number of another type is converted if the field holds it exactly.
  *
  * Errors  the row was not taken: MILLRACE_TYPE_CONFLICT (names both types), MILLRACE_BUSY
  *         (nonblocking: no room), MILLRACE_TIMEOUT (no room for timeout_ms), MILLRACE_INVALID,

@@ -1,3 +1,4 @@
+#include "client/common/formats/field_fit.h"
 #include "client/millrace.h"
 
 #include <stdio.h>
@@ -475,6 +476,35 @@ enum err client_write_row(struct millrace *m, uint32_t series_number, int64_t ti
     return err;
 }
 
+/* Convert the values that fit the known types of their fields. False: none has changed. */
+static bool fit_values(struct table *table, struct line_field *fields, size_t count)
+{
+    bool changed = false;
+
+    for (size_t i = 0; i < count; i++) {
+        struct field *field;
+
+        if (names_field(table, fields[i].name.data, fields[i].name.size, &field) == ERR_OK &&
+            field->type != fields[i].type)
+            changed |= field_fit_value(&fields[i], field->type);
+    }
+    return changed;
+}
+
+enum err client_write_fitted(struct millrace *m, uint32_t series, int64_t time_ns,
+                             const struct line_field *fields, size_t count)
+{
+    enum err err = client_write_row(m, series, time_ns, fields, count);
+
+    if (err == ERR_TYPE_CONFLICT && fields != m->fields)
+        memcpy(m->fields, fields, count * sizeof *fields);
+    /* A row stops at its first conflict, so the types of new fields may be learned in a retry. */
+    while (err == ERR_TYPE_CONFLICT &&
+           fit_values(names_table_of(m->names, series), m->fields, count))
+        err = client_write_row(m, series, time_ns, m->fields, count);
+    return err;
+}
+
 /* Set each member by itself. Building a struct and copying it costs more here than everything else,
  * because its wide loads have to wait for the narrow stores. */
 static inline enum err set_field(struct line_field *field, struct slice name,
@@ -575,7 +605,7 @@ enum millrace_code millrace_write(struct millrace *m, uint32_t series, int64_t t
     if (err == ERR_OK && m->encoding == ENCODING_LATIN1)
         err = client_convert_fields(m, count);
     if (err == ERR_OK)
-        err = client_write_row(m, series, time_ns, m->fields, count);
+        err = client_write_fitted(m, series, time_ns, m->fields, count);
     return err == ERR_OK ? MILLRACE_OK : client_fail(m, err);
 }
 

@@ -79,6 +79,9 @@ MUST_CHECK enum err client_order_copy(struct millrace *m, const struct fetch_pie
                                       struct bytes *out);
 
 /** As millrace_write(), with fields as the parser gives them. */
+MUST_CHECK enum err client_write_fitted(struct millrace *m, uint32_t series, int64_t time_ns,
+                                        const struct line_field *fields, size_t count);
+/** The same without field_fit.h, for a caller that places values of other types itself. */
 MUST_CHECK enum err client_write_row(struct millrace *m, uint32_t series, int64_t time_ns,
                                      const struct line_field *fields, size_t count);
 

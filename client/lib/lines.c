@@ -32,8 +32,8 @@ enum err lines_write_row(struct millrace *m, const struct line *line, int64_t de
 
     if (err != ERR_OK)
         return err;
-    return client_write_row(m, series, line->has_time ? line->time_ns : default_ns, line->fields,
-                            line->field_count);
+    return client_write_fitted(m, series, line->has_time ? line->time_ns : default_ns, line->fields,
+                               line->field_count);
 }
 
 /* Whether the error is the fault of this line alone, so that the next one may be valid. */

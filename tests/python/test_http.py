@@ -164,7 +164,7 @@ def test_types_are_learned_again_after_a_conflict_without_a_flush(db, far):
     far.write("t", {"v": 1.5}, time=1)
     db.query("DROP MEASUREMENT t")
     db.write_lines("t v=2i 2")
-    far.write("t", {"v": 3}, time=3)
+    far.write("t", {"v": 3.5}, time=3)
     far.write_lines("other v=1 1", flush=False)  # This waits for the queued row.
     far.write("t", {"v": 4}, time=4)
     with pytest.raises(millrace.TypeConflictError):

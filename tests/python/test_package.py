@@ -100,7 +100,7 @@ def test_every_bit_of_a_number_comes_back(db):
 
 
 def test_lines_of_every_form_are_counted_and_stamped(db):
-    text = '# note\r\n\r\n  t,a=b\\ c s="1\n2 3",v=1 5 \r\nt\\ x s="\\" 7"\r\nt s="open\nt v=2 -1\nt v=1i 9'
+    text = '# note\r\n\r\n  t,a=b\\ c s="1\n2 3",v=1 5 \r\nt\\ x s="\\" 7"\r\nt s="open\nt v=2 -1\nt v=true 9'
     with pytest.raises(millrace.InvalidError, match="^line 6") as caught:
         db.write_lines(text, precision="ms")
     db.flush()

@@ -2,11 +2,10 @@
 
 #include <strings.h>
 
+#include "client/common/formats/field_fit.h"
 #include "storage/text/decimal.h"
 #include "storage/text/json_text.h"
 #include "storage/text/quote.h"
-
-#define EXACT_MAX (UINT64_C(1) << 53) /* A float64 holds every whole number up to this. */
 
 /* ---- Words --------------------------------------------------------------------------------- */
 
@@ -16,11 +15,11 @@ static void set_number(const struct decimal *decimal, struct json_node *node)
     int64_t whole;
     double value;
 
-    if (!decimal->fraction && !(decimal->exact && decimal->mantissa <= EXACT_MAX)) {
+    if (!decimal->fraction && !(decimal->exact && decimal->mantissa <= FIELD_FIT_WHOLE_MAX)) {
         if (decimal_to_int(decimal, &whole)) {
             field->type = FIELD_INT;
             field->bits = (uint64_t)whole;
-            if (whole > (int64_t)EXACT_MAX || whole < -(int64_t)EXACT_MAX)
+            if (whole > (int64_t)FIELD_FIT_WHOLE_MAX || whole < -(int64_t)FIELD_FIT_WHOLE_MAX)
                 return;
         } else if (decimal_to_uint(decimal, &field->bits)) {
             field->type = FIELD_UINT;

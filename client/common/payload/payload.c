@@ -365,17 +365,20 @@ struct retyping {
 };
 
 /* Whether a value stays under its own name. It is converted if necessary. */
-static bool stays(struct retyping *retyping, struct line_field *field, unsigned type,
-                  bool has_space)
+static bool stays(struct retyping *retyping, struct line_field *field, unsigned type)
 {
     struct line *row = retyping->row;
-    struct line_field converted = *field;
+    struct line_field converted;
     enum payload_type_match match;
 
     if (type == 0)
         return !payload_type_is_tentative(field);
+    if (field->type == FIELD_STRING && field->is_inferred && field_type_is_number(type))
+        retyping->changed |= payload_type_unquote(field);
+    converted = *field;
     match = payload_type_match(&converted, (enum field_type)type);
-    if (match == PAYLOAD_TYPE_ROUNDED && has_space && row->field_count < LINE_FIELDS_MAX)
+    if (match == PAYLOAD_TYPE_ROUNDED && row->field_count < LINE_FIELDS_MAX &&
+        field->name.size + 1 + strlen(field_type_name(field->type)) <= NAME_SIZE_MAX)
         row->fields[row->field_count++] = *field;
     else if (match != PAYLOAD_TYPE_FITS)
         return false;
@@ -388,14 +391,15 @@ static bool stays(struct retyping *retyping, struct line_field *field, unsigned 
 static size_t rename_field(struct retyping *retyping, struct bytes *names, uint32_t at)
 {
     struct line_field *field = &retyping->row->fields[at];
-    const char *suffix = field_type_name(field->type);
-    size_t start = names->size, size = field->name.size, step = 1 + strlen(suffix);
+    size_t start = names->size, size = field->name.size, step;
+    const char *suffix;
 
     bytes_put(names, field->name.data, size);
     if (at < retyping->own_count &&
-        stays(retyping, field, retyping->type_of(retyping->ctx, field->name),
-              size + step <= NAME_SIZE_MAX))
+        stays(retyping, field, retyping->type_of(retyping->ctx, field->name)))
         return size;
+    suffix = field_type_name(field->type);
+    step = 1 + strlen(suffix);
     while (size + step <= NAME_SIZE_MAX) {
         struct slice name;
         unsigned type;

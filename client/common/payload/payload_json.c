@@ -6,6 +6,7 @@
 #include "client/common/payload/payload_record.h"
 #include "client/common/payload/payload_shape.h"
 #include "client/common/payload/payload_time.h"
+#include "client/common/payload/payload_type.h"
 #include "storage/base/utf8.h"
 #include "storage/text/epoch.h"
 #include "storage/text/number_text.h"
@@ -340,6 +341,7 @@ static struct slice scalar_name(const struct payload *payload, const struct json
 {
     enum field_type type = node->field.type;
     const struct payload_list *types = &payload->rule->types;
+    struct line_field number = node->field;
 
     if (payload->field.size > 0)
         return payload->field;
@@ -350,6 +352,9 @@ static struct slice scalar_name(const struct payload *payload, const struct json
             !payload_member_is_word(node)) /* It becomes a number. */
             return PAYLOAD_TEXT("value");
     }
+    /* A number in quotes is tentative there, so it reaches `value` only if that exists. */
+    if (type == FIELD_STRING && number.is_inferred && payload_type_unquote(&number))
+        return PAYLOAD_TEXT("value");
     /* So that the first message of a table does not decide what `value` means for all topics. */
     return type == FIELD_BOOL     ? PAYLOAD_TEXT("value_boolean")
            : type == FIELD_STRING ? PAYLOAD_TEXT("value_string")

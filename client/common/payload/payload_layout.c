@@ -4,6 +4,7 @@
 
 #include "client/common/payload/payload_doubt.h"
 #include "client/common/payload/payload_time.h"
+#include "client/common/payload/payload_type.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/utf8.h"
@@ -150,9 +151,10 @@ static bool put_bare(struct writer *writer)
     writer->text = (char *)(writer->layout->slots + 1);
     if (json_tree_word(text, &node))
         return put_slot(writer, text, kind_of(&node));
-    /* With `types`, the content of a text can choose its field. */
+    /* With `types`, or if it is a quoted number, the content of a text can choose its field. */
+    node.field.text = text;
     return text.size == payload->message->bytes.size && payload->rule->types.count == 0 &&
-           put_slot(writer, text, SLOT_BARE_TEXT);
+           !payload_type_unquote(&node.field) && put_slot(writer, text, SLOT_BARE_TEXT);
 }
 
 static bool put_time_use(struct writer *writer)

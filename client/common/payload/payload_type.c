@@ -3,14 +3,13 @@
 #include <math.h>
 #include <stdatomic.h>
 
+#include "client/common/formats/field_fit.h"
 #include "client/common/payload/json_tree.h"
 #include "client/common/payload/payload_placeholder.h"
 #include "client/common/payload/payload_rule.h"
 #include "storage/base/log_line.h"
+#include "storage/text/decimal.h"
 #include "storage/text/quote.h"
-
-#define TWO_TO_63 9223372036854775808.0
-#define EXACT_MAX (UINT64_C(1) << 53) /* A float64 holds every whole number up to this. */
 
 enum { SPLITS_REMEMBERED = 1024, SPLIT_LOG_EVERY_MS = 1000 };
 
@@ -25,37 +24,25 @@ static double as_float(const struct line_field *field)
     return field->type == FIELD_INT ? (double)(int64_t)field->bits : (double)field->bits;
 }
 
-static bool to_whole(double value, enum field_type type, uint64_t *ret_bits)
+bool payload_type_unquote(struct line_field *field)
 {
-    if (type == FIELD_INT) {
-        if (!(value >= -TWO_TO_63 && value < TWO_TO_63) || (double)(int64_t)value != value)
-            return false;
-        *ret_bits = (uint64_t)(int64_t)value;
-    } else {
-        if (!(value >= 0 && value < 2 * TWO_TO_63) || (double)(uint64_t)value != value)
-            return false;
-        *ret_bits = (uint64_t)value;
-    }
-    return true;
-}
+    struct json_node node = {.field = *field};
+    struct slice text = field->text;
+    struct decimal decimal;
 
-bool payload_type_fit(struct line_field *field, enum field_type type)
-{
-    uint64_t back;
-
-    if (field->type == type)
-        return true;
-    if (!field_type_is_number(field->type) || !field_type_is_number(type))
+    /* A bare payload is not read as JSON, so it still has its quotes. */
+    if (text.size > 2 && text.data[0] == '"' && text.data[text.size - 1] == '"')
+        text = (struct slice){text.data + 1, text.size - 2};
+    if (!field_fit_read(text, &decimal) || field_fit_is_identifier(field_fit_trim(text)) ||
+        !json_tree_word((struct slice){decimal.text, (size_t)(decimal.end - decimal.text)},
+                        &node) ||
+        node.kind != JSON_KIND_SCALAR)
         return false;
-    if (type == FIELD_FLOAT) {
-        if (!to_whole(as_float(field), field->type, &back) || back != field->bits)
-            return false;
-        field->bits = float_to_bits(as_float(field));
-    } else if (field->type == FIELD_FLOAT ? !to_whole(as_float(field), type, &field->bits)
-                                          : field->bits > INT64_MAX) {
+    /* No type holds a whole number beyond 64 bits, such as that of a SIM card. */
+    if (!decimal.fraction && node.field.type == FIELD_FLOAT &&
+        fabs(as_float(&node.field)) > (double)FIELD_FIT_WHOLE_MAX)
         return false;
-    }
-    field->type = type;
+    *field = node.field;
     return true;
 }
 
@@ -63,13 +50,9 @@ bool payload_type_fit(struct line_field *field, enum field_type type)
 static bool read_string(struct line_field *field)
 {
     static const char *const words[] = {"off", "on", "no", "yes"};
-    struct slice text = field->text;
+    struct slice text = field_fit_trim(field->text);
     struct json_node node = {.field = *field};
 
-    while (text.size > 0 && text.data[text.size - 1] == ' ')
-        text.size--;
-    while (text.size > 0 && text.data[0] == ' ')
-        text = (struct slice){text.data + 1, text.size - 1};
     for (unsigned i = 0; i < sizeof words / sizeof *words; i++) {
         if (slice_is_any_case(text, words[i])) {
             field->type = FIELD_BOOL;
@@ -96,10 +79,10 @@ bool payload_type_convert(struct line_field *field, enum field_type type)
         value.bits = float_to_bits(as_float(&value));
         value.type = FIELD_FLOAT;
     } else if (type == FIELD_BOOL) {
-        if (!payload_type_fit(&value, FIELD_UINT) || value.bits > 1)
+        if (!field_fit_cast(&value, FIELD_UINT) || value.bits > 1)
             return false;
         value.type = FIELD_BOOL;
-    } else if (!payload_type_fit(&value, type)) {
+    } else if (!field_fit_cast(&value, type)) {
         return false;
     }
     *field = value;
@@ -123,18 +106,25 @@ static bool is_inferred_whole(const struct line_field *field)
 
 enum payload_type_match payload_type_match(struct line_field *field, enum field_type type)
 {
-    if (field->type == type)
-        return PAYLOAD_TYPE_FITS;
-    if (type == FIELD_FLOAT && field_type_is_number(field->type)) {
-        bool is_negative = field->type == FIELD_INT && field->bits > INT64_MAX;
-        bool is_exact = (is_negative ? -field->bits : field->bits) <= EXACT_MAX;
+    if (field->type == FIELD_FLOAT && type != FIELD_FLOAT) {
+        /* JSON's whole numbers are floats up to and including 2^53, and none was rounded. */
+        bool fits = is_inferred_whole(field) &&
+                    fabs(as_float(field)) <= (double)FIELD_FIT_WHOLE_MAX &&
+                    field_fit_cast(field, type);
 
-        field->bits = float_to_bits(as_float(field));
-        field->type = FIELD_FLOAT;
-        return is_exact ? PAYLOAD_TYPE_FITS : PAYLOAD_TYPE_ROUNDED;
+        return fits ? PAYLOAD_TYPE_FITS : PAYLOAD_TYPE_CONFLICT;
     }
-    return is_inferred_whole(field) && payload_type_fit(field, type) ? PAYLOAD_TYPE_FITS
-                                                                     : PAYLOAD_TYPE_CONFLICT;
+    if (type == FIELD_FLOAT && (field->type == FIELD_INT || field->type == FIELD_UINT)) {
+        bool is_negative = field->type == FIELD_INT && field->bits > INT64_MAX;
+
+        /* Some of these would fit, but NAME_TYPE would then have gaps. */
+        if ((is_negative ? -field->bits : field->bits) > FIELD_FIT_WHOLE_MAX) {
+            field->bits = float_to_bits(as_float(field));
+            field->type = FIELD_FLOAT;
+            return PAYLOAD_TYPE_ROUNDED;
+        }
+    }
+    return field_fit_value(field, type) ? PAYLOAD_TYPE_FITS : PAYLOAD_TYPE_CONFLICT;
 }
 
 static bool ends_with(struct slice text, struct slice end)
@@ -154,7 +144,7 @@ bool payload_type_is_tentative(const struct line_field *field)
 
 bool payload_type_is_open(const struct line_field *field)
 {
-    return is_inferred_whole(field) || payload_type_is_tentative(field);
+    return field_type_is_number(field->type) ? is_inferred_whole(field) : field->is_inferred;
 }
 
 static __attribute__((noinline)) enum err defer_tentative(struct payload *payload, struct line *row,

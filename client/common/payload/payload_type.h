@@ -1,10 +1,13 @@
 /*
  * payload_type.h - conversions between the types of fields, and which field a value goes to.
  *
- * A field keeps the type of its first value. A value of another type goes to NAME_TYPE, except:
+ * A value goes to its field if it fits by the rule of field_fit.h, and otherwise to NAME_TYPE. So
+ * that the values of one metric stay together, these cases differ:
  *
- *   - An integer goes into a float field. Beyond 2^53 that may round it, so NAME_TYPE gets it too.
- *   - A whole number whose type is only inferred goes into an integer field that can hold it.
+ *   - A float goes into an integer field only if it is inferred, and written as a whole number.
+ *     Otherwise a motor's speed would be in one field at rest, and in another while it runs.
+ *   - An integer beyond 2^53 goes into a float field, which may round it, and to NAME_TYPE too.
+ *   - An inferred string with a number counts as that number if its field is numeric.
  *
  * INFERRED   The types of JSON and of bare payloads are inferred from each value. All others are
  *            declared by the source or by a rule, so all values of a metric go to one field.
@@ -18,9 +21,9 @@
 
 #include "client/common/payload/payload.h"
 
-/** Convert a number to another numeric type. Returns false, and changes nothing, if that type
- * cannot hold it exactly. */
-bool payload_type_fit(struct line_field *field, enum field_type type);
+/** Make a string the number that it would be without quotes. Returns false, and changes nothing, if
+ * it is no number, is an identifier (field_fit.h), or is whole and exceeds 64 bits. */
+bool payload_type_unquote(struct line_field *field);
 
 enum payload_type_match {
     PAYLOAD_TYPE_CONFLICT, /* Nothing changed. */
@@ -28,10 +31,10 @@ enum payload_type_match {
     PAYLOAD_TYPE_ROUNDED,
 };
 
-/** Give a value the type of a field, if it belongs there by the rules above. */
+/** Give a value the type of a field, if it belongs there. The caller unquotes it first. */
 enum payload_type_match payload_type_match(struct line_field *field, enum field_type type);
 
-/** Whether `is_inferred` has any effect on the value. If not, it may be cleared. */
+/** What `is_inferred` has to be for a copy of the value that lacks the text of a number. */
 bool payload_type_is_open(const struct line_field *field);
 bool payload_type_is_tentative(const struct line_field *field);
 

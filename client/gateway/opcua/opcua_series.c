@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/common/formats/field_fit.h"
 #include "client/common/payload/payload_rule.h"
-#include "client/common/payload/payload_type.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
@@ -206,7 +206,7 @@ static void add_value(struct line *row, const struct line_field *value)
 
     if (value->type == FIELD_STRING) {
         add_field(row, "value_string", *value);
-    } else if (value->type == FIELD_FLOAT || payload_type_fit(&number, FIELD_FLOAT)) {
+    } else if (value->type == FIELD_FLOAT || field_fit_value(&number, FIELD_FLOAT)) {
         add_field(row, "value", number);
     } else {
         number.type = FIELD_FLOAT;
@@ -443,7 +443,7 @@ static void recall_leaf(void *ctx, const struct line_field *leaf)
         recall->newest = row;
     if (leaf->type == FIELD_STRING)
         recall->differs |= row->text != key_hash(leaf->text.data, leaf->text.size);
-    else if (leaf->type != FIELD_FLOAT && !payload_type_fit(&number, FIELD_FLOAT))
+    else if (leaf->type != FIELD_FLOAT && !field_fit_value(&number, FIELD_FLOAT))
         recall->differs |= row->exact != leaf->bits;
     else
         recall->differs |=

@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/common/formats/field_fit.h"
 #include "client/lib/arrow/arrow_repeats.h"
 #include "client/lib/arrow/arrow_write.h"
 #include "client/lib/client.h"
@@ -350,67 +351,44 @@ static enum err mark_row(struct arrow_write *writing, void *ctx)
 
 /* ---- Writing ------------------------------------------------------------------------------- */
 
-/* Give a number another type, if that holds it exactly. */
-static void convert(struct millrace_value *value, enum field_type type)
-{
-    enum field_type own = (enum field_type)value->type;
-    bool is_negative = own == FIELD_FLOAT ? value->as.f < 0 : own == FIELD_INT && value->as.i < 0;
-    uint64_t magnitude = is_negative ? -value->as.u : value->as.u;
-
-    if (own == FIELD_FLOAT) {
-        double real = is_negative ? -value->as.f : value->as.f;
-
-        /* From 2^53 on, a float may be an integer that was rounded. */
-        if (real >= 0x1p53 || (double)(uint64_t)real != real)
-            return;
-        magnitude = (uint64_t)real;
-    } else if (own != FIELD_INT && own != FIELD_UINT) {
-        return;
-    }
-    if (type == FIELD_FLOAT && (double)magnitude < 0x1p64 &&
-        (uint64_t)(double)magnitude == magnitude)
-        *value = millrace_double(value->name, is_negative ? -(double)magnitude : (double)magnitude);
-    else if (type == FIELD_INT && magnitude <= INT64_MAX)
-        *value = millrace_int(value->name, is_negative ? -(int64_t)magnitude : (int64_t)magnitude);
-    else if (type == FIELD_UINT && !is_negative)
-        *value = millrace_uint(value->name, magnitude);
-}
-
-/* Learn the types of the row's fields after a type conflict. Returns false if no type is new, so
- * that a retry would fail again. */
-static bool learn_types(struct import *import)
+/* Remember the types that the client has found for the row's fields. */
+static void learn_types(struct import *import)
 {
     const struct arrow_write *writing = import->writing;
     struct table *table = names_table_of(writing->m->names, writing->series);
-    bool learned = false;
 
     for (size_t i = 0; i < writing->value_count; i++) {
         const struct field *field = names_known_field(table, writing->values[i].name, 0);
-        uint8_t *type = &import->types[writing->places[i]];
 
-        if (field != NULL && field->type != 0 && *type == 0) {
-            *type = (uint8_t)field->type;
-            learned = true;
-        }
+        if (field != NULL)
+            import->types[writing->places[i]] = (uint8_t)field->type;
     }
-    return learned;
 }
 
-/* The client stops at the first conflict of a row, so it may learn the types in several steps. */
+/* The client would fit the values too, but such rows miss its fast path. */
 static enum err write_converted(struct arrow_write *writing, void *ctx)
 {
     struct import *import = ctx;
+    bool is_known = true;
     enum err err;
 
-    do {
-        for (size_t i = 0; i < writing->value_count; i++) {
-            enum field_type type = import->types[writing->places[i]];
+    for (size_t i = 0; i < writing->value_count; i++) {
+        struct millrace_value *value = &writing->values[i];
+        enum field_type type = import->types[writing->places[i]];
 
-            if (type != 0 && type != (enum field_type)writing->values[i].type)
-                convert(&writing->values[i], type);
+        is_known &= type != 0;
+        if (type != 0 && type != (enum field_type)value->type) {
+            /* All numbers have their 64 bits in the same place. */
+            struct line_field field = {.type = (enum field_type)value->type, .bits = value->as.u};
+
+            if (field_fit_value(&field, type))
+                *value = (struct millrace_value){value->name, (enum millrace_type)type,
+                                                 .as.u = field.bits};
         }
-        err = arrow_write_row(writing, NULL);
-    } while (err == ERR_TYPE_CONFLICT && learn_types(import));
+    }
+    err = arrow_write_row(writing, NULL);
+    if (err == ERR_OK && !is_known)
+        learn_types(import);
     return err;
 }
 

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <math.h>
 
+#include "client/common/formats/field_fit.h"
 #include "client/common/payload/payload_placeholder.h"
 #include "node/rules/template/template_value.h"
 #include "storage/base/check.h"
@@ -21,33 +22,19 @@ const char *alarm_condition_name(enum alarm_condition condition)
 
 /* ---- Numbers in text ----------------------------------------------------------------------- */
 
-/* Devices pad their numbers and states, or end them with a line break. */
-static struct slice trim(struct slice text)
-{
-    while (text.size > 0 && (unsigned char)text.data[text.size - 1] <= ' ')
-        text.size--;
-    while (text.size > 0 && (unsigned char)text.data[0] <= ' ')
-        text = (struct slice){text.data + 1, text.size - 1};
-    return text;
-}
-
 static struct alarm_limit parse(struct slice text)
 {
     struct alarm_limit result = {.kind = ALARM_LIMIT_TEXT, .text = text, .number = NAN};
     struct decimal decimal;
-    double number;
+    uint64_t bits;
 
-    text = trim(text);
-    while (text.size > 0 && text.data[0] == '+')
-        text = trim((struct slice){text.data + 1, text.size - 1});
+    text = field_fit_trim(text);
     if (slice_is_any_case(text, "true") || slice_is_any_case(text, "false")) {
         result.kind = ALARM_LIMIT_BOOL;
         result.number = slice_is_any_case(text, "true");
-    } else if (text.size > 0 &&
-               decimal_read(text.data, text.data + text.size, &decimal) == text.data + text.size &&
-               decimal_to_float(&decimal, &number)) {
+    } else if (field_fit_read(text, &decimal) && field_fit_decimal(&decimal, FIELD_FLOAT, &bits)) {
         result.kind = ALARM_LIMIT_NUMBER;
-        result.number = number;
+        result.number = float_from_bits(bits);
         result.is_integer = decimal_to_int(&decimal, &result.integer);
     }
     return result;
@@ -187,11 +174,13 @@ uint64_t alarm_identity(const struct alarm *alarm)
 
 static struct alarm_limit number_of(struct scan_value value)
 {
+    struct line_field whole = {.type = value.type, .bits = value.bits};
+
     if (value.type == FIELD_STRING)
         return parse((struct slice){value.text, value.size});
     return (struct alarm_limit){.number = points_number(value.type, value.bits),
-                                .is_integer = value.type == FIELD_INT ||
-                                              (value.type == FIELD_UINT && value.bits <= INT64_MAX),
+                                .is_integer =
+                                    value.type != FIELD_FLOAT && field_fit_value(&whole, FIELD_INT),
                                 .integer = (int64_t)value.bits};
 }
 
@@ -208,7 +197,7 @@ static const char *const wills[] = {"offline", "disconnected", "lost", "connecti
 
 static bool is_unknown(struct slice text)
 {
-    text = trim(text);
+    text = field_fit_trim(text);
     for (size_t i = 0; i < sizeof wills / sizeof *wills; i++) {
         if (slice_is_any_case(text, wills[i]))
             return true;
@@ -236,7 +225,7 @@ enum alarm_reading alarm_classify(const struct alarm *alarm, struct scan_value v
 
     DCHECK(value.type != 0);
     *ret_number = own.number;
-    if (wants_text && slice_equal(trim(own.text), trim(limit->text)))
+    if (wants_text && slice_equal(field_fit_trim(own.text), field_fit_trim(limit->text)))
         return ALARM_BAD;
     if (is_text ? is_unknown(own.text) : isnan(own.number))
         return ALARM_UNKNOWN;

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "client/common/formats/field_fit.h"
 #include "node/query/remote_storage/snappy.h"
 #include "node/worker/memory.h"
 #include "node/write/decode/otlp_json.h"
@@ -378,7 +379,7 @@ static enum err try_row(struct samples *samples, const struct line *row)
     struct ingest_request *request = &samples->request;
     unsigned type = ingest_field_type(request, row->table, row->fields[0].name);
 
-    if (type != 0 && type != FIELD_FLOAT)
+    if (type != 0 && !field_fit_test(&row->fields[0], (enum field_type)type))
         return err_set(ERR_TYPE_CONFLICT, "type conflict: the table's field \"value\" is no float");
     if (samples->preview.size < PREVIEW_BYTES)
         put_preview(&samples->preview, row);

@@ -145,20 +145,21 @@ INLINE bool put_row(struct ingest_run *rows, struct cached_series *series, int64
 
 /* ---- Text ---------------------------------------------------------------------------------- */
 
-static __attribute__((noinline)) bool read_any_value(struct slice text, unsigned type,
-                                                     uint64_t *ret_bits)
+static __attribute__((noinline)) bool
+read_any_value(const struct ingest_run *rows, struct slice text, unsigned type, uint64_t *ret_bits)
 {
     struct line_field field;
 
-    if (!line_parse_value(text, &field) || field.type != type)
+    if (!line_parse_value(text, &field) ||
+        (field.type != type && !ingest_fit(rows->request, &field, type)))
         return false;
     *ret_bits = field.bits;
     return true;
 }
 
-/* Read the value in [at, stop), which is not empty. False: it is invalid, or of another type. */
-INLINE bool read_value(struct slice line, const char *at, const char *stop, unsigned type,
-                       uint64_t *ret_bits)
+/* Read the value in [at, stop), which is not empty. False: it is invalid, or does not fit. */
+INLINE bool read_value(const struct ingest_run *rows, struct slice line, const char *at,
+                       const char *stop, unsigned type, uint64_t *ret_bits)
 {
     bool is_negative = *at == '-';
     uint64_t amount;
@@ -175,7 +176,7 @@ INLINE bool read_value(struct slice line, const char *at, const char *stop, unsi
             return true;
         }
     }
-    return read_any_value((struct slice){at, (size_t)(stop - at)}, type, ret_bits);
+    return read_any_value(rows, (struct slice){at, (size_t)(stop - at)}, type, ret_bits);
 }
 
 static __attribute__((noinline)) const struct cached_field *
@@ -215,7 +216,7 @@ INLINE const char *read_fields(struct ingest_run *rows, const struct cached_tabl
             return NULL;
         value = at + field->name_size + 1;
         at = find_stop(line, value, ',', ',');
-        if (at == value || !read_value(line, value, at, field->type, &bits))
+        if (at == value || !read_value(rows, line, value, at, field->type, &bits))
             return NULL;
         ingest_run_set_number(rows, count++, field, bits);
         if (at == end || *at != ',') {

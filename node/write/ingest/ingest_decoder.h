@@ -167,14 +167,19 @@ struct cached_series *ingest_series_fetch(struct ingest_request *request, uint64
 
 /**
  * Validate a row and add it to the block of its shard. If `series` is given, the row needs no table
- * and no tags. `number` identifies the row in `row_rejected` and in its share of the block.
+ * and no tags. `number` identifies the row in `row_rejected` and in its share of the block. Its
+ * values may be converted in place, by ingest_fit().
  *
  * Errors  ERR_END: the request is WAITING, and the row must be put again later. Others mean that
  *         the row is not stored; see ingest_is_fatal(). If the client is at its limit for new
  *         series, the request fails and the result is ERR_OK.
  */
-MUST_CHECK enum err ingest_put(struct ingest_request *request, const struct line *row,
+MUST_CHECK enum err ingest_put(struct ingest_request *request, struct line *row,
                                struct cached_series *series, uint32_t number);
+
+/** Convert a value to the other type that its field has, by field_fit.h. False: it does not fit, or
+ * the decoder `refits`, and so places such values itself. */
+bool ingest_fit(const struct ingest_request *request, struct line_field *field, unsigned type);
 
 /** The `enum field_type` of a field. 0: this worker does not know it. */
 unsigned ingest_field_type(struct ingest_request *request, struct slice table, struct slice field);

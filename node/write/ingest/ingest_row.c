@@ -230,8 +230,8 @@ static inline enum err check_row(struct ingest_request *request, const struct li
     return err != ERR_OK ? err : check_age(request, (*series)->shard, time_ns);
 }
 
-static enum err put(struct ingest_request *request, const struct line *row,
-                    struct cached_series *series, uint32_t number)
+static enum err put(struct ingest_request *request, struct line *row, struct cached_series *series,
+                    uint32_t number)
 {
     enum err err = lacks_time(request, row) ? find_time(request) : ERR_OK;
     int64_t time_ns;
@@ -253,8 +253,8 @@ static enum err put(struct ingest_request *request, const struct line *row,
     return ingest_run_add(request, series, row, time_ns, number);
 }
 
-enum err ingest_put(struct ingest_request *request, const struct line *row,
-                    struct cached_series *series, uint32_t number)
+enum err ingest_put(struct ingest_request *request, struct line *row, struct cached_series *series,
+                    uint32_t number)
 {
     enum err err = put(request, row, series, number);
 

@@ -1,5 +1,5 @@
 /*
- * Checks the types of a row's fields, and declares new fields to the meta group.
+ * Fits a row's values to their fields, and declares new fields to the meta group.
  *
  *     a row has an unknown field --> its request is WAITING --> all declarations have a response
  *                                      '--> later rows with other    '--> the row is put again
@@ -14,6 +14,7 @@
  */
 #include <stdlib.h>
 
+#include "client/common/formats/field_fit.h"
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "node/write/ingest/ingest_internal.h"
@@ -142,11 +143,16 @@ static enum err wait_for_types(struct ingest_request *request, struct slice tabl
 
 /* ---- Checking ------------------------------------------------------------------------------ */
 
+bool ingest_fit(const struct ingest_request *request, struct line_field *field, unsigned type)
+{
+    return !request->decoder->refits && field_fit_value(field, (enum field_type)type);
+}
+
 static enum err check_field(struct ingest_request *request, struct cached_table *table,
-                            const struct line *row, uint32_t at)
+                            struct line *row, uint32_t at)
 {
     struct ingest *ingest = request->ingest;
-    const struct line_field *field = &row->fields[at];
+    struct line_field *field = &row->fields[at];
     const struct cached_field *cached = series_cache_find_field(table, at, field->name);
     struct slice table_key = {table->key, table->key_size};
     unsigned type = cached != NULL
@@ -162,7 +168,7 @@ static enum err check_field(struct ingest_request *request, struct cached_table 
         if (err != ERR_OK)
             return err;
     }
-    if (type == field->type)
+    if (type == field->type || ingest_fit(request, field, type))
         return ERR_OK;
     request->conflict = (struct ingest_conflict){(uint16_t)(at + 1), (uint8_t)type};
     return err_set(ERR_TYPE_CONFLICT,
@@ -173,17 +179,18 @@ static enum err check_field(struct ingest_request *request, struct cached_table 
 }
 
 enum err ingest_types_check(struct ingest_request *request, struct cached_table *table,
-                            const struct line *row)
+                            struct line *row)
 {
     struct ingest *ingest = request->ingest;
     uint32_t at = 0;
     enum err err = ERR_OK;
 
     for (; at < row->field_count && row->fields[at].type != FIELD_STRING; at++) {
-        const struct line_field *field = &row->fields[at];
+        struct line_field *field = &row->fields[at];
         const struct cached_field *cached = series_cache_find_field(table, at, field->name);
 
-        if (cached == NULL || cached->type != field->type)
+        if (cached == NULL ||
+            (cached->type != field->type && !ingest_fit(request, field, cached->type)))
             break;
         ingest_run_set_number(&ingest->run, at, cached, field->bits);
     }
@@ -296,7 +303,7 @@ static enum preview preview_row(const struct schema_map *schema, struct ingest_a
         unsigned type = known != 0 ? known : *find_slot(ahead, hash_of(table, field)) & TYPE_BITS;
 
         has_unknown |= type == 0;
-        if (type != 0 && type != field->type && !has_unknown)
+        if (type != 0 && !has_unknown && !field_fit_test(field, (enum field_type)type))
             return PREVIEW_SKIP;
         if (type != 0 && type != field->type && known == 0)
             return PREVIEW_STOP;

@@ -101,7 +101,7 @@ def test_a_site_that_is_over_its_budget_keeps_working_and_can_be_cleaned_up(make
     wait_until(lambda: node.status()["names_bytes"] > 2 * node.status()["names_limit_bytes"], "the names fit")
 
     assert post(node, "d", ["good,k=a v=2 2", wide_line("dev", 0), wide_line("dev", 69)])[0] == 204
-    assert "type conflict" in post(node, "d", ["good,k=a v=3i 3"])[1]
+    assert "type conflict" in post(node, "d", ["good,k=a v=true 3"])[1]
     assert "memory.limit" in post(node, "d", ["good,k=a w=3 3"])[1]
     assert values(node, "d", "SELECT v FROM good") == [1, 2]
     assert values(node, "d", "SHOW MEASUREMENTS") == ["dev", "good"]

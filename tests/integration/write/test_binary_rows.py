@@ -64,8 +64,9 @@ def test_a_bad_row_fails_alone_whether_the_others_wait_for_their_types_or_not(si
                               [row for at, each in enumerate(bad) for row in (("1", time + at, 1.0), each)])
             assert responses[::2] == [STORED] * len(bad)
             assert [response[:2] for response in responses[1::2]] == [(INVALID, 0)] * len(bad)
-        conflict = write(device, "t,id=", {"f0": INTEGER}, [("1", 1, 1)])
-        assert conflict[0].code == TYPE_CONFLICT and conflict == device.write("t,id=1 f0=1i 1")
+        conflict = write(device, "t,id=", {"f0": INTEGER}, [("1", 1, 2**53 + 1)])
+        assert conflict[0].code == TYPE_CONFLICT and conflict == device.write(f"t,id=1 f0={2**53 + 1}i 1")
+        assert write(device, "t,id=", {"f0": INTEGER}, [("1", 100, 1)]) == [STORED]
     assert aggregate(site, "mixed", "count", "t") == 2 * len(bad)
 
 

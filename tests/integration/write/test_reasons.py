@@ -23,11 +23,11 @@ SOURCES = [
 # The database, the lines, the reason of the response, that of its first line, and what released clients match.
 WRITES = [
     ("d", "pump bar=", "invalid", "invalid", "unable to parse '"),
-    ("d", "pump a=1,bar=2i", "type conflict", "type conflict",
+    ("d", "pump a=1,bar=true", "type conflict", "type conflict",
      'partial write: field type conflict: input field "bar" on measurement ".*, already exists as type float '),
     ("d", "pump bar=1 1", "too old", "too old", "partial write: .*(beyond the retention|does not retain older)"),
     ("few", "".join(f"t,id={n} v=1\n" for n in range(9)), "capacity", "limit", "takes no new series: .* has reached"),
-    ("few", "t,id=0 v=1i\nt,id=9 v=1", "capacity", "type conflict", "field type conflict"),
+    ("few", "t,id=0 v=true\nt,id=9 v=1", "capacity", "type conflict", "field type conflict"),
     ("d", "".join(f"jobs,id={10**7 + n} v=1\n" for n in range(200)), "capacity", "limit", "partial write: .*quota"),
     ("d", "".join(f"t{chr(103 + n % 20)}{chr(103 + n // 20)} v=1\n" for n in range(200)), "capacity", "limit",
      "partial write: .*takes no new series: it has reached"),
@@ -58,7 +58,7 @@ def test_reasons_and_the_phrases_that_released_clients_match(node):
         status, header, body = wait_until(lambda: (found := write(node, database, lines))[0] < 500 and found, "busy")
         assert (status, header, body["lines"][0]["reason"]) == (400, reason, line_reason), body
         assert re.search(phrase, body["error"]), body
-    line, = write(node, "d", "pump a=1,bar=2i")[2]["lines"]
+    line, = write(node, "d", "pump a=1,bar=true")[2]["lines"]
     assert (line["field_number"], line["field_type"]) == (2, "float")
 
     with socket.create_connection(("127.0.0.1", node.native), TIMEOUT) as connection:

@@ -138,12 +138,32 @@ Test(client, gives_one_number_to_one_series)
     fake_site_stop(site);
 }
 
+Test(client, converts_a_number_that_its_field_holds_exactly)
+{
+    struct fake_site *site = fake_site_start(1, 1, NULL);
+    struct millrace *m = open_with(site, (struct millrace_options){0});
+    struct millrace_value row[] = {millrace_uint("n", 1), millrace_int("total", 7)};
+    uint32_t series = series_of(m, "a");
+
+    fake_site_decide(site, "n", FIELD_INT);
+    fake_site_decide(site, "total", FIELD_FLOAT);
+    cr_assert_eq(millrace_write(m, series, 1, row, 1), MILLRACE_OK);
+    row[0] = millrace_double("n", 2);
+    cr_assert_eq(millrace_write(m, series, 2, row, 2), MILLRACE_OK, "a new field follows");
+    row[0] = millrace_uint("n", UINT64_MAX);
+    cr_assert_eq(millrace_write(m, series, 3, row, 2), MILLRACE_TYPE_CONFLICT);
+    cr_assert_not_null(strstr(millrace_last_error(m), "is integer, not unsigned"));
+    cr_assert_eq(millrace_close(m), MILLRACE_OK);
+    cr_assert(fake_site_stored(site, 1) && fake_site_stored(site, 2) && !fake_site_stored(site, 3));
+    fake_site_stop(site);
+}
+
 Test(client, refuses_a_value_of_another_type_than_the_site_decided)
 {
     struct fake_site *site = fake_site_start(1, 1, NULL);
     struct millrace *m = open_with(site, (struct millrace_options){0});
     struct millrace_value text = millrace_string("n", "seven");
-    struct millrace_value row[] = {millrace_int("n", 3), millrace_double("level", 1)};
+    struct millrace_value row[] = {millrace_int("n", 3), millrace_double("level", 1.5)};
     uint32_t series = series_of(m, "a");
 
     fake_site_decide(site, "level", FIELD_INT);
@@ -183,7 +203,7 @@ Test(client, checks_a_row_that_resembles_the_previous_one)
     struct fake_site *site = fake_site_start(1, 1, NULL);
     struct millrace *m = open_with(site, (struct millrace_options){0});
     char name[] = "x";
-    struct millrace_value row[] = {millrace_int("n", 1), millrace_double(name, 1)};
+    struct millrace_value row[] = {millrace_int("n", 1), millrace_double(name, 1.5)};
     struct millrace_value other[] = {millrace_int("n", 2), millrace_bool("x", 1)};
     uint32_t series = series_of(m, "a"), of_disk;
 

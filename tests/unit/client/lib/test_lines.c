@@ -55,7 +55,7 @@ Test(lines, names_of_a_program_follow_the_rule_for_text)
         enum millrace_code code = i == 0 ? MILLRACE_INVALID : MILLRACE_OK;
         struct millrace_value utf8[] = {millrace_int("n", 1), millrace_int("ö", 1),
                                         millrace_string("s", "\xff")};
-        struct millrace_value latin[] = {millrace_int("n", 2), millrace_double("\xf6", 1)};
+        struct millrace_value latin[] = {millrace_int("n", 2), millrace_double("\xf6", 1.5)};
         uint32_t series, other = UINT32_MAX;
         struct millrace *m;
 

@@ -340,8 +340,7 @@ static void expect_retyped(payload_type_fn type_of, const char *row)
 Test(payload, a_value_of_another_type_gets_its_own_field)
 {
     expect_count("m i=7,u=7i,i2=7u,f=-3i,b=1,s=true,new=1", 1, 7);
-    expect_retyped(type_by_letter,
-                   "m i_float=7,u_integer=7i,i2_unsigned=7u,f=-3,b_float=1,s_boolean=true,new=1");
+    expect_retyped(type_by_letter, "m i_float=7,u=7u,i2=7i,f=-3,b_float=1,s_boolean=true,new=1");
     expect_count("m f_string=\"old\",f=\"err\",x=\"a\"", 1, 3);
     expect_retyped(type_by_letter, "m f_string=\"err\",x_string_string=\"a\"");
     expect_retyped(all_boolean, "m f_string_string=\"err\",x_string_string=\"a\"");

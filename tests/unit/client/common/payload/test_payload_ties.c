@@ -77,12 +77,14 @@ Test(payload_ties, a_value_is_recognized_after_a_type_conflict)
     struct line_field sent = {.name = {"temp", 4}, .type = FIELD_FLOAT, .bits = float_to_bits(-7)};
     struct line_field kept = {
         .name = {"temp_integer", 12}, .type = FIELD_INT, .bits = (uint64_t)-7};
-    struct line_field text = {.name = {"temp", 4}, .type = FIELD_STRING, .text = {"-7", 2}};
+    struct line_field text = {.name = {"temp", 4}, .type = FIELD_STRING, .text = {"-7 K", 4}};
+    struct line_field quoted = {.name = {"temp", 4}, .type = FIELD_STRING, .text = {"-7.0", 4}};
     struct payload_ties_cell cells[] = {payload_ties_cell(&sent, 0), payload_ties_cell(&kept, 0),
-                                        payload_ties_cell(&text, 0)};
+                                        payload_ties_cell(&text, 0), payload_ties_cell(&quoted, 0)};
 
     cr_assert(cells[0].name == cells[1].name && cells[0].value == cells[1].value);
     cr_assert_neq(cells[0].name, cells[2].name);
+    cr_assert(cells[0].name == cells[3].name && cells[0].value == cells[3].value);
 }
 
 Test(payload_ties, a_settled_source_reads_nothing_for_new_timestamps)

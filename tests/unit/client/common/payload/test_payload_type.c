@@ -50,13 +50,14 @@ static void store(const char *topic, const char *payload, const char *fields)
                      (const char *)rig.text.data);
 }
 
-Test(payload_type, all_values_of_a_declared_type_go_to_one_field)
+Test(payload_type, integers_go_where_they_fit_and_declared_floats_stay_together)
 {
     use_rules("- {topic: typed, types: {i: float}}\n- {topic: e, format: edgex}");
     store("m", "m i=1i,u=1u,f=1", "i=1i,u=1u,f=1");
-    store("m", "m i=0,u=5i,f=2i", "i_float=0,u_integer=5i,f=2");
+    store("m", "m i=0,u=5i,f=2i", "i_float=0,u=5u,f=2");
     store("m", "m i=0.5,u=-5i,f=3u", "i_float=0.5,u_integer=-5i,f=3");
-    store("m", "m i=7u", "i_unsigned=7u");
+    store("m", "m i=7u", "i=7i");
+    store("m", "m i=9223372036854775808u", "i_unsigned=9223372036854775808u");
     store("typed", "{\"i\":7}", "i_float=7");
     store("e",
           "{\"readings\":[{\"resourceName\":\"i\",\"valueType\":\"Float64\",\"value\":\"7\"}]}",
@@ -70,6 +71,23 @@ Test(payload_type, json_is_narrowed_only_if_it_is_written_as_a_whole_number)
     store("m", "{\"i\":7,\"u\":9007199254740993}", "i=7i,u=9007199254740993u");
     store("m", "{\"i\":7.0,\"u\":-1}", "i_float=7,u_float=-1");
     store("m", "{\"i\":7e2}", "i_float=700");
+}
+
+Test(payload_type, a_quoted_number_counts_as_a_number_if_its_field_is_numeric)
+{
+    use_rules("- {topic: typed, types: {f: string}}");
+    store("m", "{\"new\":\"21.5\"}", "new=\"21.5\"");
+    store("m", "\"21.5\"", "value_string=\"\\\"21.5\\\"\"");
+    store("m", "m f=1,i=1i,b=true,value=1", "f=1,i=1i,b=true,value=1");
+    store("m", "{\"f\":\" +021.50\",\"i\":\"-7\",\"b\":\"1\"}", "f=21.5,i=-7i,b_string=\"1\"");
+    store("m", "\"21.5\"", "value=21.5");
+    store("m", "{\"i\":\"7.5\",\"f\":\"9007199254740993\"}",
+          "i_float=7.5,f=9007199254740992,f_integer=9007199254740993i");
+    store("m", "{\"f\":\"0316\",\"i\":\"89014103211118510720\"}",
+          "f_string=\"0316\",i_string=\"89014103211118510720\"");
+    store("m", "{\"f\":\"1e999\",\"i\":\"7 kW\"}", "f_string=\"1e999\",i_string=\"7 kW\"");
+    store("m", "m f=\"21.5\"", "f_string=\"21.5\"");
+    store("typed", "{\"f\":\"21.5\"}", "f_string=\"21.5\"");
 }
 
 Test(payload_type, a_counter_stays_in_its_field_beyond_2_to_53_and_stays_exact)

@@ -329,6 +329,18 @@ Test(decode_lines, lines_that_will_be_rejected_decide_no_types_ahead)
     close_ingest();
 }
 
+Test(decode_lines, a_line_with_a_converted_value_decides_types_before_later_lines)
+{
+    open_ingest();
+    know(&(struct schema_database){0});
+    give(begin(false), "a v=0i 1\nc v=1i 1\nc v=2u,w=1 2\nc v=3i,w=t 3\n", true);
+    settle();
+    cr_assert_eq(result.rejected, 1);
+    cr_assert_eq(errors[0].line, 4);
+    expect_stored(0, 3);
+    close_ingest();
+}
+
 Test(decode_lines, asks_for_a_field_that_comes_later_alone)
 {
     open_ingest();

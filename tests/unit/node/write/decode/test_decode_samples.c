@@ -95,7 +95,7 @@ static void post(const char *metrics)
 
 Test(decode_samples, a_cached_series_is_rejected_like_a_new_one)
 {
-    give(begin(false), "x value=1i 1", true);
+    give(begin(false), "x value=true 1", true);
     settle();
     for (unsigned round = 1; round <= 2; round++) {
         post("abxaxb");

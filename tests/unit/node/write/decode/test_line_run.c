@@ -21,8 +21,9 @@ static const struct {
     {"a\\ b", {"1", "2", "3", "4", "5", "6"}},
     {"note", {"\"a\"", "\"a\nt,k=a v=1 1\n\"", "\"\"", "\"a, b\"", "\"\\\"\"", "\"1\""}},
 };
-static const char *const odd_values[] = {"-",  "",  "1.i", "1.5i", "1.2.3", "18446744073709551617i",
-                                         "1i", "1", "t",   "inf",  "\"open"};
+static const char *const odd_values[] = {
+    "-",  "",    "1.i", "1.5i", "1.2.3", "18446744073709551617i", "1i", "1",
+    "1u", "-1i", "t",   "inf",  "\"open"};
 static const char *const times[] = {" 1700000000", " 1700000000", " 1700000001", " 5", ""};
 static const char *const odd_times[] = {" ",
                                         " -1",
