@@ -2,6 +2,7 @@
 
 #include <strings.h>
 
+#include "client/common/formats/field_fit.h"
 #include "storage/text/decimal.h"
 
 #define NAN_BITS      UINT64_C(0x7ff8000000000000)
@@ -112,28 +113,14 @@ static bool read_special(struct slice text, uint64_t *ret_bits)
     return true;
 }
 
-/* Turn 1450.0 and 1.45e3 into 1450. A number with a real fraction is left alone. */
-static void make_whole(struct decimal *decimal)
-{
-    const char *end = decimal->end;
-
-    while (end[-1] == '0' && end - 1 > decimal->text)
-        end--;
-    if (end[-1] == '.' && !decimal->exact) {
-        struct decimal before;
-
-        if (decimal_read(decimal->text, end - 1, &before) != NULL)
-            *decimal = before;
-    } else if (decimal->exact) {
-        for (; decimal->exponent < 0 && decimal->mantissa % 10 == 0; decimal->exponent++)
-            decimal->mantissa /= 10;
-        for (; decimal->exponent > 0 && decimal->mantissa <= UINT64_MAX / 10; decimal->exponent--)
-            decimal->mantissa *= 10;
-        decimal->fraction = decimal->exponent != 0;
-    }
-}
-
 /* ---- Meaning ------------------------------------------------------------------------------- */
+
+bool cell_has_digit_first(struct slice text)
+{
+    (void)(take(&text, "-") || take(&text, "+") || take(&text, "\xe2\x88\x92"));
+    (void)(take(&text, ".") || take(&text, ","));
+    return text.size > 0 && *text.data >= '0' && *text.data <= '9';
+}
 
 enum cell_look cell_look(struct slice text)
 {
@@ -176,8 +163,6 @@ bool cell_is_error(struct slice text)
 bool cell_read(struct slice text, enum field_type type, char mark, uint64_t *ret_bits)
 {
     struct number number;
-    int64_t integer;
-    double real;
 
     if (type == FIELD_BOOL) {
         bool yes = cell_among(text, "true t yes on 1 ");
@@ -189,18 +174,5 @@ bool cell_read(struct slice text, enum field_type type, char mark, uint64_t *ret
     }
     if (!read_number(text, mark, &number))
         return type == FIELD_FLOAT && read_special(text, ret_bits);
-    if (type == FIELD_FLOAT) {
-        if (!decimal_to_float(&number.decimal, &real))
-            return false;
-        memcpy(ret_bits, &real, sizeof real);
-        return true;
-    }
-    if (number.decimal.fraction)
-        make_whole(&number.decimal);
-    if (type == FIELD_UINT)
-        return decimal_to_uint(&number.decimal, ret_bits);
-    if (!decimal_to_int(&number.decimal, &integer))
-        return false;
-    *ret_bits = (uint64_t)integer;
-    return true;
+    return field_fit_decimal(&number.decimal, type, ret_bits);
 }

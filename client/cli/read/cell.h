@@ -33,6 +33,8 @@ bool cell_among(struct slice text, const char *words);
 /** Return the text without the spaces and tabs around it. */
 struct slice cell_trim(struct slice text);
 
+/** Whether the text begins with a digit, after any sign and decimal separator. */
+bool cell_has_digit_first(struct slice text);
 enum cell_look cell_look(struct slice text);
 /** Whether a spreadsheet shows the text in place of a value: ####, #N/A, #DIV/0! or #NAME?. */
 bool cell_is_error(struct slice text);

@@ -1,13 +1,12 @@
 #include "client/cli/read/draft.h"
 
 #include <inttypes.h>
-#include <math.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
-#include "client/common/payload/payload_type.h"
+#include "client/common/formats/field_fit.h"
 #include "storage/text/quote.h"
 
 enum {
@@ -262,29 +261,12 @@ enum err draft_tag(struct draft *draft, struct slice name, struct slice value)
     return err == ERR_OK ? add_tag(draft, name, value) : err;
 }
 
-/* Whether a text stands in for a measurement, so that it must not outvote the numbers. */
-static bool is_placeholder(struct slice text)
-{
-    return payload_type_is_tentative(&(struct line_field){
-        .name = {"", 0}, .type = FIELD_STRING, .is_inferred = true, .text = text});
-}
-
 static void count_value(struct known_column *column, struct draft_value value)
 {
-    enum cell_look look = cell_look(cell_trim(value.text));
-
-    if (value.form == DRAFT_QUOTED && look >= CELL_WHOLE)
-        column->quoted++;
-    else if ((value.form == DRAFT_QUOTED || look == CELL_TEXT) && is_placeholder(value.text))
-        column->placeholders++;
-    else if (value.form == DRAFT_QUOTED || look == CELL_TEXT)
-        column->texts++;
-    else if (value.form == DRAFT_INTEGER)
-        column->integers++;
-    else if (look == CELL_BOOLEAN)
-        column->booleans++;
-    else if (look != CELL_MISSING)
-        column->floats++;
+    if (value.form == DRAFT_QUOTED)
+        vote_add_string(&column->vote, cell_trim(value.text));
+    else
+        vote_add(&column->vote, cell_trim(value.text), value.form == DRAFT_INTEGER);
 }
 
 /* Learn the decimal separator from a cell that is not a string. Returns false if the cell stands
@@ -513,22 +495,33 @@ static char mark_of(struct draft *draft, struct slice text, enum draft_form form
 /* Warn if a number that was not declared a float loses leading zeros or digits by becoming one. */
 static void note_loss(struct draft *draft, const struct line_field *field, struct slice text)
 {
-    struct slice digits = {text.data + (*text.data == '-'), text.size - (*text.data == '-')};
-    uint64_t whole;
-    double real;
+    struct line_field whole = {.type = *text.data == '-' ? FIELD_INT : FIELD_UINT};
 
-    memcpy(&real, &field->bits, sizeof real);
     if (text.size > 1 && *text.data == '0' && cell_look(text) == CELL_WHOLE)
         draft_note(draft, DRAFT_ZEROS,
                    "column \"%s\": \"%s\" is stored as a number; a tag or NAME:string keeps zeros",
                    quote(field->name).text, quote(text).text);
     if (text.size > FLOAT_DIGITS && cell_look(text) == CELL_WHOLE &&
-        (fabs(real) >= 0x1p64 ||
-         (cell_read(digits, FIELD_UINT, '.', &whole) && whole != (uint64_t)fabs(real))))
+        !(cell_read(text, whole.type, '.', &whole.bits) && field_fit_value(&whole, FIELD_FLOAT)))
         draft_note(
             draft, DRAFT_ROUNDED,
             "column \"%s\": %s is rounded to a float; a tag or NAME:integer keeps all digits",
             quote(field->name).text, quote(text).text);
+}
+
+/* Warn if a number enters a field that was not declared a string, where no query can compute with
+ * it. The type of a field cannot change, so its table has to be written again. */
+static void note_number(struct draft *draft, struct known_column *column, struct slice text)
+{
+    if (column->had_number || !cell_has_digit_first(text) || cell_look(text) < CELL_WHOLE)
+        return;
+    column->had_number = true;
+    draft_note(
+        draft, DRAFT_COLUMN,
+        "column \"%s\": \"%s\" is stored as a string, like the other values of its field; to "
+        "get numbers, export the table as CSV, change \":string\" to \":float\" in this "
+        "column's title, delete the table, and import that file",
+        quote(column->name).text, quote(text).text);
 }
 
 /* The type that a value has by its own syntax. No digit of an integer is lost. */
@@ -599,6 +592,8 @@ static enum err read_value(struct draft *draft, uint32_t at)
     char mark;
 
     if (field->type == FIELD_STRING && slot->form < DRAFT_BARE && slot->spills == 0) {
+        if (!slot->is_stated && !draft->ours)
+            note_number(draft, slot->column, text);
         slot->is_read = true;
         return ERR_OK;
     }

@@ -4,9 +4,9 @@
  *     draft_begin()  draft_time()  draft_tag(), draft_field(), draft_column() ...  draft_end()
  *
  * Most files state neither types nor tags. A value has the type that its file states, or else that
- * of the table's field. A new field gets the type of most of the values that the survey saw
+ * of the table's field. A new field gets its type (vote.h) from the values that the survey saw
  * (intake.h); for numbers, that is float. A column is a tag if its file, --tags or the table says
- * so. A value that does not fit its type *spills* into the field NAME_TYPE, as in payload_type.h.
+ * so. A value that does not fit its type (field_fit.h) *spills* into the field NAME_TYPE.
  * A row that exceeds the limits of a write reaches the sink in several pieces with the same tags
  * and time, which the site merges again.
  *

@@ -99,13 +99,5 @@ enum err known_find(struct known *known, struct slice table, struct slice name,
 
 enum field_type known_type(const struct known_column *column)
 {
-    uint32_t numbers = column->integers + column->floats;
-
-    if (column->type != 0)
-        return column->type;
-    if (numbers > 0 && numbers >= column->texts && numbers >= column->booleans)
-        return column->floats > 0 ? FIELD_FLOAT : FIELD_INT;
-    if (column->booleans > 0 && column->booleans >= column->texts)
-        return FIELD_BOOL;
-    return column->texts + column->quoted + column->placeholders > 0 ? FIELD_STRING : 0;
+    return column->type != 0 ? column->type : vote_type(&column->vote);
 }

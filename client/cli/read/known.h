@@ -1,13 +1,14 @@
 /*
  * known.h - what an import has learned about its columns, by table and name.
  *
- * Memory    Up to about 16 MiB. When that is used up, all columns are forgotten, and the site is
+ * Memory    Up to about 18 MiB. When that is used up, all columns are forgotten, and the site is
  *           queried again.
  * Thread    The caller's.
  */
 #ifndef CLIENT_CLI_READ_KNOWN_H
 #define CLIENT_CLI_READ_KNOWN_H
 
+#include "client/cli/read/vote.h"
 #include "storage/base/err.h"
 #include "storage/base/key_index.h"
 #include "storage/base/slice.h"
@@ -15,10 +16,8 @@
 struct known_column {
     char *key;                /* Owned: the bytes of `table` and `name`, and a prefix. */
     struct slice table, name; /* They stay in place until the column is forgotten. */
-    uint32_t next; /* The column that was looked up after this one, which will likely recur. */
-    /* How many values of each kind were seen while it had no type. `quoted` counts quoted numbers,
-     * and `placeholders` texts such as "---". */
-    uint32_t integers, floats, booleans, texts, quoted, placeholders;
+    uint32_t next;    /* The column that was looked up after this one, which will likely recur. */
+    struct vote vote; /* The values that were seen while it had no type. */
     enum field_type type; /* The type of the table's field, or 0 until the site has been queried. */
     /* The table has a tag of this name. In the entry with an empty name, it means that the table's
      * tags have been fetched. */
@@ -28,6 +27,7 @@ struct known_column {
 
     /* For the summary. */
     bool was_tag;            /* A row has had a tag of this name. */
+    bool had_number;         /* The user has been told that it stores numbers as strings. */
     enum field_type shown;   /* The type of its last value, or 0 if it has had none. */
     uint64_t values, spills; /* The values that were stored in it, and that did not fit its type. */
 };
@@ -57,8 +57,7 @@ static inline uint64_t known_number(const struct known *known, const struct know
     return known->forgotten + (uint64_t)(column - known->columns);
 }
 
-/** The type that the field has, or should get by a majority of its values. It is 0 if no value has
- * shown one. */
+/** The type that the field has, or should get by its values. It is 0 if none has shown one. */
 enum field_type known_type(const struct known_column *column);
 
 #endif

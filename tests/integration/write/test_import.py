@@ -345,3 +345,26 @@ def test_an_export_to_a_full_disk_fails(site):
         result = subprocess.run([BIN / "millrace", "export", "--node", site.natives(), "--db", "start"],
                                 stdout=full, stderr=subprocess.PIPE, text=True, timeout=TIMEOUT)
     assert result.returncode == 1 and "standard output cannot be written: No space" in result.stderr, result.stderr
+
+
+def month(number, cells):
+    return "time,flow\n" + "".join(f"2026-0{number}-{day:02}T12:00:00Z,{cell}\n" for day, cell in enumerate(cells, 1))
+
+
+def fields(site, database):
+    return [row.split(" ", 1)[1].rsplit(" ", 1)[0] for row in ok(site, "export", "--db", database).stdout.splitlines()]
+
+
+def test_words_do_not_outvote_numbers(site):
+    ok(site, "import", "--db", "faulty", "--table", "t", "-", data=month(1, ["I/O Timeout"] * 3 + [1.25]))
+    assert fields(site, "faulty") == ['flow_string="I/O Timeout"'] * 3 + ["flow=1.25"]
+
+
+def test_the_note_on_numbers_in_a_string_field_says_how_to_convert_it(site):
+    load = ("import", "--db", "texts", "--table", "t", "-")
+    assert "stored as a string" not in ok(site, *load, data=month(1, ["Bad"])).stderr
+    assert ok(site, *load, data=month(2, [1.25, 2])).stderr.count('change ":string" to ":float"') == 1
+    exported = ok(site, "export", "--db", "texts", "--table", "t", "--format", "csv").stdout
+    ok(site, "query", "--db", "texts", "DROP MEASUREMENT t")
+    ok(site, *load, data=exported.replace("flow:string", "flow:float"))
+    assert fields(site, "texts") == ['flow_string="Bad"', "flow=1.25", "flow=2"]

@@ -1,0 +1,115 @@
+#include "client/cli/read/vote.h"
+
+#include "client/cli/read/cell.h"
+#include "client/common/formats/field_fit.h"
+
+/* ---- Counting ------------------------------------------------------------------------------ */
+
+static void add_width(struct vote *vote, struct slice text)
+{
+    bool is_same = text.size < UINT8_MAX && (vote->width == 0 || vote->width == text.size);
+
+    vote->width = is_same ? (uint8_t)text.size : UINT8_MAX;
+    vote->has_identifier |= is_same && field_fit_is_identifier(text);
+}
+
+static void add_distinct(struct vote *vote, struct slice text)
+{
+    uint16_t hash;
+
+    if (vote->distinct > VOTE_WORDS_MAX)
+        return;
+    hash = (uint16_t)key_hash(text.data, text.size);
+    for (uint32_t i = 0; i < vote->distinct; i++)
+        if (vote->hashes[i] == hash)
+            return;
+    if (vote->distinct < VOTE_WORDS_MAX)
+        vote->hashes[vote->distinct] = hash;
+    vote->distinct++;
+}
+
+/* Whether it has a digit, and otherwise only ASCII letters and the marks that join them. */
+static bool is_letter_code(struct slice text)
+{
+    bool has_digit = false;
+
+    for (size_t i = 0; i < text.size; i++) {
+        char each = text.data[i], letter = (char)(each | 0x20);
+
+        if (each >= '0' && each <= '9')
+            has_digit = true;
+        else if ((letter < 'a' || letter > 'z') && each != '-' && each != '_')
+            return false;
+    }
+    return has_digit;
+}
+
+static void add_text(struct vote *vote, struct slice text)
+{
+    if (cell_has_digit_first(text)) {
+        vote->codes++;
+        add_width(vote, text);
+        return;
+    }
+    if (is_letter_code(text))
+        vote->letter_codes++;
+    else
+        vote->words++;
+    add_distinct(vote, text);
+}
+
+void vote_add(struct vote *vote, struct slice text, bool is_integer)
+{
+    enum cell_look look = cell_look(text);
+
+    if (look == CELL_TEXT)
+        add_text(vote, text);
+    vote->booleans += look == CELL_BOOLEAN;
+    if (look < CELL_WHOLE)
+        return;
+    vote->integers += is_integer;
+    vote->floats += !is_integer;
+    vote->has_fraction |= look >= CELL_POINT;
+    if (look != CELL_FLOAT || cell_has_digit_first(text)) {
+        vote->has_digits = true;
+        add_width(vote, text);
+    }
+}
+
+void vote_add_string(struct vote *vote, struct slice text)
+{
+    if (cell_look(text) >= CELL_WHOLE)
+        vote->has_quoted = true;
+    else
+        add_text(vote, text);
+}
+
+/* ---- Deciding ------------------------------------------------------------------------------ */
+
+static bool has_few_words(const struct vote *vote)
+{
+    bool repeat = (uint64_t)vote->words + vote->letter_codes >= 2u * vote->distinct;
+
+    return vote->distinct <= (repeat || vote->has_fraction ? VOTE_WORDS_MAX : VOTE_WORDS_FEW);
+}
+
+static uint64_t count_against(const struct vote *vote)
+{
+    bool are_silent = has_few_words(vote) && (vote->has_digits || vote->booleans > 0);
+
+    return (uint64_t)vote->codes + (are_silent ? 0 : vote->words) +
+           (are_silent && vote->has_fraction ? 0 : vote->letter_codes);
+}
+
+enum field_type vote_type(const struct vote *vote)
+{
+    uint64_t numbers = (uint64_t)vote->integers + vote->floats, against = count_against(vote);
+
+    if (vote->has_identifier && vote->width != UINT8_MAX && !vote->has_fraction)
+        return FIELD_STRING;
+    if (numbers > 0 && numbers >= against && numbers >= vote->booleans)
+        return vote->floats > 0 ? FIELD_FLOAT : FIELD_INT;
+    if (vote->booleans > 0 && vote->booleans >= against)
+        return FIELD_BOOL;
+    return against > 0 || vote->has_quoted ? FIELD_STRING : 0;
+}

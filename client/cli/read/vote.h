@@ -1,0 +1,53 @@
+/*
+ * vote.h - the type that a new field gets from the values of its column.
+ *
+ * A faulty meter writes "I/O Timeout" or "#NV" in place of readings, perhaps for most of a file.
+ * No list of such words is complete, but a column has only a few distinct ones, whereas remarks and
+ * names have many. The first of these rules that applies decides:
+ *
+ *   1. Identifiers are strings: all numbers and codes have one width, none has a decimal separator,
+ *      and one is written like 0316 or 1E5A (field_fit.h).
+ *   2. Numbers, and then booleans, win unless more texts vote against them. *Words* do not vote if
+ *      they are few. *Codes* always do. A code is a text that begins with a digit, such as 1.2.3.
+ *      Among whole numbers, so is one such as A12.
+ *   3. Anything else is a string.
+ *
+ * Up to VOTE_WORDS_FEW distinct words are few. So are up to VOTE_WORDS_MAX if they occur twice on
+ * average, or if a number has a decimal separator. Otherwise a short list of names would be numeric
+ * because one name is 42.
+ *
+ * Missing values and quoted numbers do not vote. NaN and Inf are numbers, but too weak to silence
+ * words, since pandas writes NaN for a missing text too.
+ *
+ * Thread    The caller's.
+ */
+#ifndef CLIENT_CLI_READ_VOTE_H
+#define CLIENT_CLI_READ_VOTE_H
+
+#include "storage/base/types.h"
+
+enum { VOTE_WORDS_FEW = 4, VOTE_WORDS_MAX = 8 };
+
+/** A zeroed struct has seen no value. All members are private. */
+struct vote {
+    uint32_t integers, floats, booleans;
+    uint32_t words, codes;
+    uint32_t letter_codes;           /* The texts such as A12, which are either words or codes. */
+    uint16_t hashes[VOTE_WORDS_MAX]; /* Of the distinct words and letter codes. */
+    uint8_t distinct;                /* Their number, up to VOTE_WORDS_MAX + 1. */
+    uint8_t width; /* The bytes of each number and code; 0: there is none; UINT8_MAX: they vary. */
+    bool has_digits;   /* A number was written with digits. */
+    bool has_fraction; /* A number had a decimal separator. */
+    bool has_identifier, has_quoted;
+};
+
+/** Count a trimmed value whose appearance tells its type. With `is_integer`, its format makes
+ * a number an integer; otherwise it is a float. */
+void vote_add(struct vote *vote, struct slice text, bool is_integer);
+/** Count a trimmed value that its file writes as a string. */
+void vote_add_string(struct vote *vote, struct slice text);
+
+/** The type by the values so far. It is 0 if none has shown one. */
+enum field_type vote_type(const struct vote *vote);
+
+#endif
