@@ -68,7 +68,8 @@ REASONS = {
     "CR LF and a byte order mark are not part of a line": [
         "@ v=1 1\r\n", "@ v=1\r\n", '@ v="a"\r\n', "\r\n@ v=1 1", "\ufeff@ v=1 1"],
     "a bad line or a comment takes no good line with it": [
-        '# a="\n@ v=1 1', "@ v=1 1\n@ v=2i 2", '@ v="a 1\n@ w=2 2', '@ v="a 1\n@ v="b" 2', "@,t=a\\\n@ v=1 1"],
+        '# a="\n@ v=1 1', '@ v="a 1\n@ w=2 2', '@ v="a 1\n@ v="b" 2', "@,t=a\\\n@ v=1 1"],
+    "an integer that a float field holds exactly is stored in it": ["@ v=1,v=2i 1", "@ v=1 1\n@ v=2i 2"],
     "a backslash before an escape is read as in tags; InfluxDB loses the row or refuses it": [
         r"@a\\\ b v=1 1", r"@a\\ b v=1 1", r"@a\\=b v=1 1", r"@ a\\ b=1 1", r"@ a\\=b=1 1"],
 }

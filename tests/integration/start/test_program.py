@@ -76,7 +76,7 @@ def test_program_answers_aggregates(site):
 
 
 def test_program_names_bad_lines_and_stores_the_others(site):
-    out = site.run("write", "--json", text="t v=1 1\nt nothing 2\nt v=3 3\nt v=4i 4\n", code=1)
+    out = site.run("write", "--json", text="t v=1 1\nt nothing 2\nt v=3 3\nt v=true 4\n", code=1)
     said = json.loads(out)
     assert said.pop("seconds") > 0
     assert said == {"rows": 2, "stored": 2, "points": 2, "failed": 0, "bad_lines": 2}
