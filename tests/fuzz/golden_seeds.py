@@ -70,6 +70,7 @@ def seeds(golden):
     for name in ("report_v1", "report_next_id_v1", "cutoffs_v1"):
         yield "reports", name, (golden / f"{name}.bin").read_bytes()
     yield "problems", "ledger", (golden / "problems_v1.json").read_bytes()
+    yield "mqtt_subscriptions", "record", (golden / "broker_v1.json").read_bytes()
     for name in ("fleet_v1", "contacts_v1"):
         yield "fleet", name, (golden / f"{name}.bin").read_bytes()
     for name in ("token_dated_v1", "token_notes_v1"):

@@ -1,4 +1,4 @@
-"""A real mosquitto on loopback, and what tests of subscriptions share."""
+"""A real mosquitto or NATS on loopback, and what tests of subscriptions share."""
 import getpass
 import json
 import pathlib
@@ -11,21 +11,18 @@ from .programs import must, run, spawn
 from .waiting import TIMEOUT, wait_until
 
 PROGRAM = shutil.which("mosquitto") or shutil.which("/usr/sbin/mosquitto")
+NATS_PROGRAM = shutil.which("nats-server") or shutil.which("/usr/sbin/nats-server")
 
 
-class Mosquitto:
-    """Anybody may use `port`. `secure` is the configuration of a second listener, on `secure_port`."""
+class Broker:
+    """Anybody may use `port`, and the port after it is reserved."""
 
-    def __init__(self, directory, secure=""):
+    def __init__(self, directory, program, config):
         self.dir = pathlib.Path(directory)
         self.dir.mkdir(parents=True, exist_ok=True)
+        self.command = program, "-c", self.dir / config
         self.port = reserve_ports(2)
-        self.secure_port = self.port + 1
         self.process = None
-        (self.dir / "mosquitto.conf").write_text(
-            f"user {getpass.getuser()}\nper_listener_settings true\nmax_queued_messages 1000000\n"
-            f"set_tcp_nodelay true\n" + (f"listener {self.secure_port} 127.0.0.1\n{secure}\n" if secure else "")
-            + f"listener {self.port} 127.0.0.1\nallow_anonymous true\n")
 
     def __enter__(self):
         self.start()
@@ -41,8 +38,8 @@ class Mosquitto:
             with socket.socket() as probe:
                 return probe.connect_ex(("127.0.0.1", self.port)) == 0
 
-        with open(self.dir / "mosquitto.log", "ab") as log:
-            self.process = spawn(PROGRAM, "-c", self.dir / "mosquitto.conf", stdout=log, stderr=subprocess.STDOUT)
+        with open(self.dir / "broker.log", "ab") as log:
+            self.process = spawn(*self.command, stdout=log, stderr=subprocess.STDOUT)
         wait_until(listens, self.log)
 
     def stop(self):
@@ -50,7 +47,29 @@ class Mosquitto:
         self.process.wait(timeout=TIMEOUT)
 
     def log(self):
-        return (self.dir / "mosquitto.log").read_text(errors="replace")
+        return (self.dir / "broker.log").read_text(errors="replace")
+
+
+class Mosquitto(Broker):
+    """`secure` is the configuration of a second listener, on `secure_port`. A restart loses all sessions."""
+
+    def __init__(self, directory, secure=""):
+        super().__init__(directory, PROGRAM, "mosquitto.conf")
+        self.secure_port = self.port + 1
+        (self.dir / "mosquitto.conf").write_text(
+            f"user {getpass.getuser()}\nper_listener_settings true\nmax_queued_messages 1000000\n"
+            f"set_tcp_nodelay true\n" + (f"listener {self.secure_port} 127.0.0.1\n{secure}\n" if secure else "")
+            + f"listener {self.port} 127.0.0.1\nallow_anonymous true\n")
+
+
+class Nats(Broker):
+    """It has only MQTT 3.1.1, and keeps its sessions in the folder `jetstream`."""
+
+    def __init__(self, directory):
+        super().__init__(directory, NATS_PROGRAM, "nats.conf")
+        (self.dir / "nats.conf").write_text(
+            f'server_name: test\nlisten: "127.0.0.1:{self.port + 1}"\njetstream {{store_dir: "{self.dir}"}}\n'
+            f'mqtt {{listen: "127.0.0.1:{self.port}"}}\n')
 
 
 def password_file(path, user, password):

@@ -122,7 +122,7 @@ for purpose in "$@"; do
         curl git iproute2 libcoap3-bin libhttp-parser-dev man-db lld openssl tzdata
         postgresql-$postgresql postgresql-server-dev-$postgresql python3-psycopg2
         libpython3-dev python3-numpy python3-pandas
-        mosquitto mosquitto-clients python3-pymodbus python3-serial python3-serial-asyncio" ;;
+        mosquitto mosquitto-clients nats-server python3-pymodbus python3-serial python3-serial-asyncio" ;;
     lint) more="ansible ansible-lint clang-tidy flake8 git libcriterion-dev libpython3-dev mypy shellcheck
         postgresql-server-dev-$postgresql" ;;
     inspect) more="lintian systemd" ;;

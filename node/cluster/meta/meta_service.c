@@ -234,7 +234,8 @@ static bool can_save_later(const struct meta *meta, const struct prepared *prepa
     for (uint32_t i = 0; i < prepared->change.count && can; i++)
         can = slice_is(prepared->edits[i].name, META_SERVICE_LEDGER) ||
               slice_is(prepared->edits[i].name, META_SERVICE_FLEET) ||
-              slice_starts_with(prepared->edits[i].name, META_SERVICE_QUEUES);
+              slice_starts_with(prepared->edits[i].name, META_SERVICE_QUEUES) ||
+              slice_starts_with(prepared->edits[i].name, META_SERVICE_BROKERS);
     return can;
 }
 

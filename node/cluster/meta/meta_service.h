@@ -21,9 +21,10 @@
 #include "node/cluster/meta/meta.h"
 
 /* Documents that change by themselves, and that a node does not need before it has a quorum. */
-#define META_SERVICE_LEDGER DOCUMENT_SITE "problems"
-#define META_SERVICE_FLEET  DOCUMENT_SITE "fleet"
-#define META_SERVICE_QUEUES DOCUMENT_SITE "webhook-" /* A prefix. */
+#define META_SERVICE_LEDGER  DOCUMENT_SITE "problems"
+#define META_SERVICE_FLEET   DOCUMENT_SITE "fleet"
+#define META_SERVICE_QUEUES  DOCUMENT_SITE "webhook-" /* A prefix. */
+#define META_SERVICE_BROKERS DOCUMENT_SITE "broker-"  /* A prefix. */
 
 struct meta_service {
     uint16_t frame; /* The type of the requests that it serves; 0: none. */

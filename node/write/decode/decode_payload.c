@@ -255,6 +255,7 @@ uint32_t decode_payload_put_run(struct ingest_request *request, struct decode_pa
             if (!payload_layout_is_plain(shape.layout, &shape.plain) ||
                 !slice_equal(shape.plain.rule->database, run->database))
                 break;
+            run->has_undated |= !shape.plain.has_time;
         }
         if (series[at]->id == BLOCK_ID_NONE ||
             !payload_layout_read_plain(shape.layout, message->bytes, message->arrival_ns, row) ||

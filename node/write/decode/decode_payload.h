@@ -74,6 +74,7 @@ struct decode_payload_run {
     struct payload_ties_source *ties;
     uint32_t number; /* That of the first message. */
     uint32_t count;
+    bool has_undated; /* Set if a message has no timestamp. The caller clears it. */
     struct slice topics[PAYLOAD_RUN_MAX];
     struct decode_payload_message {
         struct slice bytes;

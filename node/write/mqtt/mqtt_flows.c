@@ -43,7 +43,7 @@ void mqtt_flows_broker(const struct mqtt_subscriber_status *status, bool has_oth
         }
         return;
     }
-    if (status->caveat != NULL && now_ms < status->caveat_until_ms)
+    if (status->caveat != NULL)
         flow_set_text(flow->warning, "%s", status->caveat);
     if (status->is_subscribed)
         return;
@@ -51,6 +51,19 @@ void mqtt_flows_broker(const struct mqtt_subscriber_status *status, bool has_oth
                   has_failed(status) ? status->problem : "the site is not subscribed");
     flow_set_text(flow->remedy, "Check that the broker runs and permits the site's login and "
                                 "topics, and its entry in mqtt.brokers.");
+}
+
+/* These are parts of their own, since each has its remedy, and outlasts this node's leadership. */
+static void take_gaps(const struct mqtt_gaps *gaps, const struct flow *blank, uint64_t now_ms,
+                      flow_fn take, void *ctx)
+{
+    struct flow flow = *blank;
+
+    if (mqtt_gap_report_lost(gaps, now_ms, &flow))
+        take(ctx, &flow);
+    flow = *blank;
+    if (mqtt_gap_report_undated(gaps, now_ms, &flow))
+        take(ctx, &flow);
 }
 
 static void take_brokers(const struct worker *worker, flow_fn take, void *ctx)
@@ -66,6 +79,7 @@ static void take_brokers(const struct worker *worker, flow_fn take, void *ctx)
 
         flow_init(&flow, FLOW_BROKER,
                   broker->database[0] != '\0' ? broker->database : options->database, broker->name);
+        take_gaps(&status.gaps, &flow, now_ms, take, ctx);
         if (status.led_ms == 0) /* The subscriber learns of a new broker at its next tick. */
             status.led_ms = now_ms;
         mqtt_flows_broker(&status, has_other_leader, now_ms, &flow);

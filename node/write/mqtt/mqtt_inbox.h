@@ -81,9 +81,12 @@ struct mqtt_inbox {
     int64_t next_ns;            /* The first timestamp after those of all its messages. */
     struct mqtt_edge edge;      /* The owner sets only its `broker`. */
     uint64_t finished;          /* For the owner to read: messages that have left in order. */
+    /* For the owner to read: a message with a QoS has got its arrival time. */
+    bool has_undated;
+    uint64_t end; /* For the owner to read: messages that were added. */
 
     /* The rest is private. Messages are numbered from 0, and `finished` is `first` above. */
-    uint64_t placed, stamped, end;
+    uint64_t placed, stamped;
     uint64_t routed;          /* The first message that has no rules yet. */
     uint64_t offered;         /* The first message that place_together() has not seen. */
     uint64_t base, text_base; /* The number and the text position at which the arrays start. */

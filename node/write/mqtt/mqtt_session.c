@@ -376,7 +376,7 @@ static void add_message(struct mqtt_session *session, const struct mqtt_publish 
 {
     bool is_new_id = publish->qos == 2 && !is_unreleased(session, publish->id);
 
-    if (session->events->wants != NULL && !session->events->wants(session, publish->topic))
+    if (session->events->wants != NULL && !session->events->wants(session, publish))
         kind = MQTT_INBOX_DUPLICATE;
     if ((is_new_id && !hold_id(session, publish->id)) ||
         !mqtt_inbox_add(&session->inbox, publish,

@@ -43,7 +43,7 @@ struct mqtt_session_events {
     /* Every 100 ms, unless it sets `sleep_until_ms`. May be NULL. */
     void (*tick)(struct mqtt_session *session, uint64_t now_ms);
     /* Whether a message is to be stored. Otherwise it is only acknowledged. May be NULL. */
-    bool (*wants)(struct mqtt_session *session, struct slice topic);
+    bool (*wants)(struct mqtt_session *session, const struct mqtt_publish *publish);
     /* A Sparkplug node should be sent this rebirth request. It may only write. May be NULL. */
     void (*rebirth)(struct mqtt_session *session, const struct mqtt_publish *request);
     /* The inbox is about to be released. It must not call the session. May be NULL. */

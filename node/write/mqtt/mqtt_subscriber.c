@@ -1,6 +1,5 @@
 #include "node/write/mqtt/mqtt_subscriber.h"
 
-#include <assert.h>
 #include <pthread.h>
 #include <stdlib.h>
 
@@ -9,23 +8,28 @@
 #include "node/settings/options_mqtt.h"
 #include "node/settings/stored_settings.h"
 #include "node/worker/open_writers.h"
-#include "node/worker/port_flows.h"
+#include "node/write/mqtt/mqtt_backlog.h"
 #include "node/write/mqtt/mqtt_login.h"
+#include "node/write/mqtt/mqtt_record.h"
 #include "node/write/mqtt/mqtt_retry.h"
 #include "node/write/mqtt/mqtt_session.h"
+#include "storage/base/integers.h"
 #include "storage/base/log_line.h"
 
 enum {
     CONNECT_MS = 5000, /* For TCP and TLS, and as much again for CONNACK. */
     PING_MS = 5000,
     SILENCE_MS = 15000,
-    SUBSCRIBE_AGAIN_MS = 30000,
     FOLLOW_AGAIN_MS = 1000,
     LOG_AGAIN_MS = 60000, /* For a problem that has not changed. */
     PAUSE_MS = 2000,      /* A longer time between two ticks means that this node did not run. */
+    OUTAGE_MS = 5000,     /* A shorter one is not stored. */
+    PRUNE_MS = 10000,
+    /* A busy broker gets as long to deliver its backlog as it had to collect it, within these. */
+    BACKLOG_S_MIN = 3,
+    BACKLOG_S_MAX = 600,
+    BACKLOG_S_UNKNOWN = 20,
 };
-
-static_assert(OPTIONS_TOPICS_MAX <= 32, "a set of topics is a uint32_t");
 
 /* From CONNECTING on there is a session, and only its `closed` leads back to WAITING. */
 enum { STANDBY, WAITING, RESOLVING, CONNECTING, HANDSHAKE, CONNECTED, STATES };
@@ -53,15 +57,23 @@ struct broker {
     struct mqtt_session session;
     enum mqtt_retry_end end; /* How far the current attempt has got. */
     bool is_leaving;         /* It ends because this node is no longer the subscriber. */
-    bool had_session;        /* The broker has accepted this node before. */
     uint64_t deadline_ms;    /* Of CONNECTING or HANDSHAKE. */
     uint32_t ping_every_ms;
-    uint64_t ping_ms, subscribe_ms; /* When those packets are due next. */
-    uint32_t granted;               /* A bit for each topic. */
-    uint64_t logged_ms;             /* When status.problem was last logged. */
-    uint64_t published_ms;          /* When `status` was last published; 0: never. */
+    uint64_t ping_ms;      /* When the next PINGREQ is due. */
+    uint64_t logged_ms;    /* When status.problem was last logged. */
+    uint64_t published_ms; /* When `status` was last published; 0: never. */
     struct mqtt_retry_rebirth rebirth;
     struct mqtt_subscriber_status status;
+
+    struct mqtt_subscriptions subscriptions;
+    struct mqtt_backlog backlog;
+    struct mqtt_record record;
+    bool keeps_no_sessions;   /* As the broker has said in its last CONNACK. */
+    bool is_after_gap;        /* What arrives may have been queued since `gap_from_s`. */
+    int64_t gap_from_s;       /* Unix time; 0: unknown. */
+    uint64_t heard_ms;        /* When the site last heard it; 0: only the record says so. */
+    uint64_t followed_ms;     /* When another node was last seen to lead; 0: none was. */
+    uint64_t stored_messages; /* status.messages when the record was last written. */
 };
 
 struct subscriber {
@@ -71,6 +83,7 @@ struct subscriber {
     struct broker *brokers[OPTIONS_BROKERS_MAX]; /* Owned, in the order of the settings. */
     struct broker *retired;                      /* Owned: those whose sessions have yet to end. */
     uint64_t follow_ms; /* When to follow the settings again, after an error; 0: never. */
+    uint64_t prune_ms;  /* When to look for the records of removed brokers next. */
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -112,12 +125,6 @@ static void note_problem(struct broker *broker, const char *why)
     }
     memcpy(broker->status.problem, text, strlen(text) + 1);
     broker->status.problem_ms = now_ms;
-}
-
-static void note_caveat(struct broker *broker, const char *caveat, uint64_t until_ms)
-{
-    broker->status.caveat = caveat;
-    broker->status.caveat_until_ms = until_ms;
 }
 
 static void check_rebirth(struct broker *broker, uint64_t now_ms)
@@ -169,69 +176,145 @@ static void end_for(struct broker *broker, const char *what, uint8_t reason, str
     mqtt_session_end(&broker->session, MQTT_SUCCESS, err_detail());
 }
 
+/* ---- The record ---------------------------------------------------------------------------- */
+
+/* The site's Unix time at `then_ms`; 0: it is unknown. */
+static int64_t unix_s_at(const struct broker *broker, uint64_t then_ms)
+{
+    int64_t now_ns = site_time_now(&broker->worker->node->time);
+    int64_t then_ns = now_ns - (int64_t)(worker_now_ms() - then_ms) * NS_PER_MS;
+
+    return now_ns > 0 && then_ns > 0 ? then_ns / NS_PER_S : 0;
+}
+
+static int64_t heard_s_of(const struct broker *broker)
+{
+    int64_t heard_s = broker->heard_ms != 0 ? unix_s_at(broker, broker->heard_ms) : 0;
+
+    return heard_s != 0 ? heard_s : broker->record.stored.heard_s;
+}
+
+/* Until the backlog of a gap has arrived, the gap goes on for the next connection. */
+static bool is_caught_up(const struct broker *broker)
+{
+    return broker->state.now == CONNECTED && !broker->is_after_gap;
+}
+
+static void write_record(struct broker *broker, bool is_connected, uint64_t now_ms)
+{
+    mqtt_record_write(&broker->record, &broker->subscriptions.held,
+                      (struct mqtt_record_contact){heard_s_of(broker), is_connected}, now_ms);
+    broker->stored_messages = broker->status.messages;
+}
+
+/* A leader stores its outages. So if the record has none, the last leader heard the broker for as
+ * long as it led. If this node has seen no leader, the whole site may have been down. */
+static void load_record(struct broker *broker)
+{
+    mqtt_record_load(&broker->record, broker->worker, &broker->options,
+                     &broker->subscriptions.held);
+    broker->subscriptions.has_changed = false;
+    broker->heard_ms =
+        broker->record.stored.is_connected ? max_u64(broker->heard_ms, broker->followed_ms) : 0;
+    broker->followed_ms = 0;
+}
+
+static void keep_record(struct broker *broker, uint64_t now_ms)
+{
+    struct mqtt_record *record = &broker->record;
+    bool is_heard =
+        is_caught_up(broker) || (broker->heard_ms != 0 && now_ms < broker->heard_ms + OUTAGE_MS);
+    /* A node may connect before it knows the time. The record is then written once it does. */
+    bool is_connected = is_heard && unix_s_at(broker, now_ms) != 0;
+    bool has_messages = broker->status.messages != broker->stored_messages;
+
+    if (broker->subscriptions.has_changed ||
+        mqtt_record_is_due(record, is_connected, has_messages, now_ms))
+        write_record(broker, is_connected, now_ms);
+    broker->subscriptions.has_changed = false;
+    if (mqtt_record_commit(record, broker->worker, &broker->options))
+        broker->subscriptions.awaits_save = false;
+}
+
+/* ---- Gaps ---------------------------------------------------------------------------------- */
+
+static void begin_after_gap(struct broker *broker, bool session_present, uint64_t now_ms)
+{
+    struct mqtt_gap gap = {heard_s_of(broker), unix_s_at(broker, now_ms)};
+    int64_t patience_s = mqtt_gap_seconds(gap) >= 0 ? mqtt_gap_seconds(gap) : BACKLOG_S_UNKNOWN;
+    struct flow flow;
+
+    broker->backlog = (struct mqtt_backlog){0};
+    broker->is_after_gap = session_present;
+    broker->gap_from_s = gap.from_s;
+    if (session_present) {
+        patience_s = min_i64(max_i64(patience_s, BACKLOG_S_MIN), BACKLOG_S_MAX);
+        mqtt_backlog_suspect(&broker->backlog, (uint64_t)patience_s * 1000, now_ms);
+    } else if (broker->record.exists && !broker->keeps_no_sessions) {
+        mqtt_gap_note_lost(&broker->status.gaps, gap, now_ms);
+        if (mqtt_gap_report_lost(&broker->status.gaps, now_ms, &flow))
+            note_problem(broker, flow.loss);
+    }
+}
+
+/* The end of the gap is computed late, since a node may connect before it knows the time. */
+static void check_undated(struct broker *broker, uint64_t now_ms)
+{
+    struct mqtt_gap gap = {broker->gap_from_s, unix_s_at(broker, broker->retry.accepted_ms)};
+    struct flow flow;
+
+    if (!broker->is_after_gap || !broker->session.inbox.has_undated || gap.until_s == 0)
+        return;
+    broker->is_after_gap = false;
+    if (mqtt_gap_note_undated(&broker->status.gaps, gap, now_ms) &&
+        mqtt_gap_report_undated(&broker->status.gaps, now_ms, &flow))
+        note_problem(broker, flow.warning);
+}
+
+static void watch_backlog(struct broker *broker, uint64_t now_ms)
+{
+    const struct mqtt_inbox *inbox = &broker->session.inbox;
+
+    check_undated(broker, now_ms);
+    if (mqtt_backlog_tick(&broker->backlog,
+                          (struct mqtt_backlog_counts){inbox->end, inbox->finished}, now_ms))
+        broker->ping_ms = now_ms;
+    broker->is_after_gap &= broker->backlog.may_remain;
+}
+
 /* ---- Subscribing --------------------------------------------------------------------------- */
 
-static bool has_all_topics(const struct broker *broker)
+static void step_subscriptions(struct broker *broker, uint64_t now_ms)
 {
-    return broker->granted == (UINT64_C(1) << broker->options.topic_count) - 1;
+    mqtt_subscriptions_step(&broker->subscriptions, broker->backlog.may_remain, now_ms,
+                            mqtt_session_out(&broker->session));
+    broker->status.caveat = broker->keeps_no_sessions
+                                ? "the broker keeps no sessions: a failover loses messages"
+                                : broker->subscriptions.caveat;
 }
 
-/* Each topic has a packet of its own, whose identifier is its position plus 1. */
-static void subscribe(struct broker *broker, uint64_t now_ms)
+static enum err take_ack(struct broker *broker, const struct mqtt_packet *packet)
 {
-    for (uint32_t i = 0; i < broker->options.topic_count; i++) {
-        struct slice filter = slice_from_text(broker->options.topics[i]);
+    enum err err = mqtt_subscriptions_take_ack(&broker->subscriptions, packet);
 
-        if (!(broker->granted >> i & 1))
-            mqtt_packet_put_subscribe(mqtt_session_out(&broker->session), broker->session.version,
-                                      MQTT_SUBSCRIBE, (uint16_t)(i + 1), &filter, 1,
-                                      1 | MQTT_RETAINED_IF_NEW);
-    }
-    broker->subscribe_ms = now_ms + SUBSCRIBE_AGAIN_MS;
-}
-
-static enum err take_suback(struct broker *broker, const struct mqtt_packet *packet)
-{
-    struct mqtt_suback suback;
-    enum err err = mqtt_packet_get_suback(packet, broker->session.version, &suback);
-    const char *topic;
-    uint8_t reason;
-
-    if (err != ERR_OK)
-        return err;
-    if (suback.id == 0 || suback.id > broker->options.topic_count || suback.reasons.size != 1)
-        return err_set(ERR_INVALID, "the broker sent a SUBACK that matches no SUBSCRIBE");
-    topic = broker->options.topics[suback.id - 1];
-    reason = (uint8_t)suback.reasons.data[0];
-    if (reason < MQTT_FAILED)
-        broker->granted |= UINT32_C(1) << (suback.id - 1);
-    if (reason >= MQTT_FAILED)
-        (void)err_set(ERR_DENIED, "the broker refused the topic \"%s\": %s; check its access rules",
-                      topic, mqtt_packet_reason_name(reason));
-    else if (reason == 0)
-        (void)err_set(ERR_DENIED, "the broker granted only QoS 0 for \"%s\": messages can be lost",
-                      topic);
-    if (reason >= MQTT_FAILED || reason == 0)
+    if (err == ERR_DENIED)
         note_problem(broker, err_detail());
-    if (reason == 0)
-        note_caveat(broker, "the broker grants only QoS 0, so messages can be lost; allow QoS 1",
-                    UINT64_MAX);
+    else if (err != ERR_OK)
+        return err;
+    step_subscriptions(broker, worker_now_ms());
     return ERR_OK;
 }
 
-static bool wants(struct mqtt_session *session, struct slice topic)
+static bool wants(struct mqtt_session *session, const struct mqtt_publish *publish)
 {
     struct broker *broker = broker_of(session);
+    bool is_wanted = mqtt_subscriptions_wants(&broker->subscriptions, publish);
 
     broker->status.messages++;
+    broker->status.unwanted += !is_wanted;
     if (open_writers_is_due(broker->worker, &broker->note_ms))
         open_writers_note(broker->worker, "mqtt", NULL, &subscriber_key);
-    for (uint32_t i = 0; i < broker->options.topic_count; i++) {
-        if (mqtt_packet_filter_matches(slice_from_text(broker->options.topics[i]), topic))
-            return true;
-    }
-    broker->status.unwanted++;
-    return false;
+    return is_wanted;
 }
 
 static void send_rebirth(struct mqtt_session *session, const struct mqtt_publish *request)
@@ -256,22 +339,25 @@ static void accepted(struct broker *broker, const struct mqtt_connack *connack)
     broker->ping_every_ms =
         keep_alive_s > 0 && keep_alive_s * 500 < PING_MS ? keep_alive_s * 500 : PING_MS;
     broker->ping_ms = now_ms + broker->ping_every_ms;
-    broker->granted = 0;
     log_info("mqtt: broker %s: connected to %s with MQTT %s, and %s", broker->options.name,
              broker->options.url, broker->retry.version == MQTT_V5 ? "5" : "3.1.1",
              connack->session_present ? "resumed the session" : "began a new session");
-    note_caveat(broker, NULL, 0);
-    if (mqtt_packet_number(&connack->properties, MQTT_SESSION_EXPIRY, UINT32_MAX) == 0)
-        note_caveat(broker, "the broker keeps no sessions: a failover loses messages", UINT64_MAX);
-    else if (broker->had_session && !connack->session_present)
-        note_caveat(broker,
-                    "the broker has lost the session, and any messages that it had queued; enable "
-                    "its persistence",
-                    now_ms + PORT_FLOWS_WARNING_MS);
+    broker->keeps_no_sessions =
+        mqtt_packet_number(&connack->properties, MQTT_SESSION_EXPIRY, UINT32_MAX) == 0;
+    begin_after_gap(broker, connack->session_present, now_ms);
+    if (connack->session_present && !broker->record.exists) {
+        mqtt_record_inherit(broker->worker, &broker->options, &broker->subscriptions.held);
+        broker->subscriptions.has_changed = true;
+    }
+    broker->record.exists = true;
+    if (is_caught_up(broker))
+        broker->heard_ms = now_ms;
+    mqtt_subscriptions_begin(&broker->subscriptions, broker->retry.version,
+                             connack->session_present, now_ms);
+    step_subscriptions(broker, now_ms);
+    keep_record(broker, now_ms);
     if (broker->status.caveat != NULL)
         note_problem(broker, broker->status.caveat);
-    broker->had_session = true;
-    subscribe(broker, now_ms);
 }
 
 static enum err take_connack(struct broker *broker, const struct mqtt_packet *packet)
@@ -314,8 +400,10 @@ static enum err take_packet(struct mqtt_session *session, const struct mqtt_pack
         return take_connack(broker, packet);
     switch (packet->type) {
     case MQTT_SUBACK:
-        return take_suback(broker, packet);
+    case MQTT_UNSUBACK:
+        return take_ack(broker, packet);
     case MQTT_PINGRESP:
+        broker->backlog.awaits_pong = false;
         return ERR_OK;
     case MQTT_DISCONNECT:
         return take_disconnect(broker, packet);
@@ -331,6 +419,8 @@ static void closed(struct mqtt_session *session, const char *why)
     struct broker *broker = broker_of(session);
     char text[ERR_DETAIL_MAX];
 
+    if (broker->state.now == CONNECTED)
+        check_undated(broker, worker_now_ms());
     if (why != NULL && broker->end == MQTT_RETRY_NO_CONNACK) {
         (void)err_set(ERR_IO, "the MQTT handshake failed: %s", why);
         why = memcpy(text, err_detail(), strlen(err_detail()) + 1);
@@ -426,12 +516,14 @@ static void keep_alive(struct broker *broker, uint64_t now_ms)
         mqtt_session_abort(session, err_detail());
         return;
     }
+    watch_backlog(broker, now_ms);
+    if (is_caught_up(broker))
+        broker->heard_ms = session->heard_ms;
     if (now_ms >= broker->ping_ms) {
         mqtt_packet_put_empty(mqtt_session_out(session), MQTT_PINGREQ);
         broker->ping_ms = now_ms + broker->ping_every_ms;
     }
-    if (now_ms >= broker->subscribe_ms)
-        subscribe(broker, now_ms);
+    step_subscriptions(broker, now_ms);
 }
 
 static void lead(struct broker *broker, uint64_t now_ms)
@@ -440,7 +532,9 @@ static void lead(struct broker *broker, uint64_t now_ms)
         sm_move(&broker->state, WAITING);
         mqtt_retry_init(&broker->retry, now_ms);
         broker->status.since_ms = now_ms;
+        load_record(broker);
     }
+    keep_record(broker, now_ms);
     if (broker->state.now == WAITING && now_ms >= broker->retry.next_ms) {
         begin_attempt(broker);
     } else if (broker->state.now == CONNECTED) {
@@ -455,6 +549,11 @@ static void lead(struct broker *broker, uint64_t now_ms)
 /* Messages that have arrived are still stored and acknowledged, so that few of them come twice. */
 static void leave(struct broker *broker, uint64_t now_ms)
 {
+    /* No other node may be left to tell when this was. The commit fails if another one leads. */
+    if (is_caught_up(broker) && !broker->is_leaving && !broker->is_retired) {
+        write_record(broker, true, now_ms);
+        (void)mqtt_record_commit(&broker->record, broker->worker, &broker->options);
+    }
     if (broker->state.now == CONNECTED && !broker->is_leaving)
         log_info("mqtt: broker %s: disconnecting, because %s", broker->options.name,
                  broker->is_retired ? "its settings have changed"
@@ -484,6 +583,7 @@ static void skip_pause(struct mqtt_subscriber_status *status, uint64_t ran_ms, u
 
 static void publish(struct broker *broker, uint32_t at, bool is_active)
 {
+    const struct mqtt_subscriptions *subscriptions = &broker->subscriptions;
     struct mqtt_subscriber_status *status = &broker->status;
     uint64_t now_ms = worker_now_ms();
 
@@ -495,13 +595,17 @@ static void publish(struct broker *broker, uint32_t at, bool is_active)
         status->left_ms = is_active ? 0 : now_ms;
     if (is_active || status->led_ms == 0 || mqtt_subscriber_is_elsewhere(broker->worker->node))
         status->led_ms = now_ms;
+    if (!is_active && mqtt_subscriber_is_elsewhere(broker->worker->node))
+        broker->followed_ms = now_ms;
     status->is_active = is_active;
     status->is_connected = is_active && broker->state.now == CONNECTED &&
                            broker->session.state.now == MQTT_SESSION_OPEN;
-    status->is_subscribed = status->is_connected && has_all_topics(broker);
+    status->is_subscribed = status->is_connected && mqtt_subscriptions_are_complete(subscriptions);
     status->has_subscribed |= status->is_subscribed;
     /* If a pause began during this tick, the session is still open, and was last heard before. */
-    if (status->is_subscribed && broker->session.heard_ms > status->proven_ms)
+    if ((status->is_subscribed ||
+         (status->is_connected && mqtt_subscriptions_are_deferred(subscriptions))) &&
+        broker->session.heard_ms > status->proven_ms)
         status->proven_ms = broker->session.heard_ms;
     status->version = status->is_connected ? broker->session.version : 0;
     pthread_mutex_lock(&lock);
@@ -527,6 +631,7 @@ struct mqtt_subscriber_status mqtt_subscriber_status(uint32_t at)
 static void free_broker(struct broker *broker)
 {
     secret_tls_close(&broker->tls);
+    mqtt_record_fini(&broker->record);
     free(broker);
 }
 
@@ -560,25 +665,51 @@ static bool has_predecessor(const struct subscriber *subscriber, const struct br
     return each != NULL;
 }
 
+/* False: other settings than the topics differ, so the broker needs a new connection. */
+static bool follow_topics(struct broker *broker, const struct options_broker *options)
+{
+    struct options_broker changed;
+
+    memcpy(&changed, &broker->options, sizeof changed);
+    changed.topic_count = options->topic_count;
+    memcpy(changed.topics, options->topics, sizeof changed.topics);
+    if (!options_mqtt_same_broker(&changed, options))
+        return false;
+    if (!options_mqtt_same_broker(&broker->options, options)) {
+        memcpy(&broker->options, options, sizeof *options);
+        mqtt_subscriptions_replan(&broker->subscriptions);
+        mqtt_backlog_suspect(&broker->backlog, BACKLOG_S_MIN * UINT64_C(1000), worker_now_ms());
+    }
+    return true;
+}
+
 /* Take the broker with these settings out of `old`, or make one. NULL: there is no memory. */
 static struct broker *find_or_make(struct worker *worker, struct broker *old[OPTIONS_BROKERS_MAX],
                                    const struct options_broker *options)
 {
+    const struct broker *namesake = NULL;
     struct broker *broker;
 
     for (uint32_t i = 0; i < OPTIONS_BROKERS_MAX; i++) {
         broker = old[i];
-        if (broker != NULL && options_mqtt_same_broker(&broker->options, options)) {
+        if (broker != NULL && follow_topics(broker, options)) {
             old[i] = NULL;
             return broker;
         }
+        if (broker != NULL && strcmp(broker->options.name, options->name) == 0)
+            namesake = broker;
     }
     broker = calloc(1, sizeof *broker);
     if (broker == NULL)
         return NULL;
     broker->worker = worker;
     memcpy(&broker->options, options, sizeof *options);
+    broker->subscriptions.options = &broker->options;
     broker->status.since_ms = worker_now_ms();
+    if (namesake != NULL) { /* A flow's count of losses must not decrease. */
+        broker->status.gaps = namesake->status.gaps;
+        broker->followed_ms = namesake->heard_ms;
+    }
     sm_init(&broker->state, states, STATES, STANDBY);
     return broker;
 }
@@ -628,6 +759,17 @@ static enum err follow_settings(struct subscriber *subscriber)
 
 /* ---- Life cycle ---------------------------------------------------------------------------- */
 
+/* A new leader may not have the site's settings in force yet, so it waits. */
+static void prune_records(struct subscriber *subscriber, bool is_active, uint64_t now_ms)
+{
+    if (is_active && now_ms < subscriber->prune_ms)
+        return;
+    if (is_active && subscriber->prune_ms != 0 &&
+        live_settings_check_routes(subscriber->worker) == ERR_OK)
+        mqtt_record_prune(subscriber->worker);
+    subscriber->prune_ms = is_active ? now_ms + PRUNE_MS : 0;
+}
+
 static void tick(struct part *part, uint64_t now_ms)
 {
     struct subscriber *subscriber = CONTAINER_OF(part, struct subscriber, part);
@@ -640,6 +782,7 @@ static void tick(struct part *part, uint64_t now_ms)
         live_settings_report(worker->node, worker->number, LIVE_BROKERS,
                              follow_settings(subscriber));
     end_retired(subscriber, now_ms);
+    prune_records(subscriber, is_active, now_ms);
     for (uint32_t i = 0; i < subscriber->count; i++) {
         struct broker *broker = subscriber->brokers[i];
         bool may_lead = is_active && broker->has_login && !has_predecessor(subscriber, broker);

@@ -10,12 +10,13 @@
  * not acknowledged. So two nodes that both believe they lead can cause duplicates, but no loss.
  * mqtt_session.h stores and acknowledges the messages, and mqtt_retry.h has the timing.
  *
- * TOPICS    Each connection subscribes to all topics with QoS 1, and retries those that are
- *           refused. A session may have subscriptions from an earlier configuration. Their messages
- *           are acknowledged and dropped.
+ * TOPICS    mqtt_subscriptions.h keeps the session's filters in line with the topics, which change
+ *           without a new connection. Other messages are acknowledged and dropped.
+ * RECORD    The site stores those filters, and when it last heard the broker (mqtt_record.h). So
+ *           the next leader can report what became of the messages since then (mqtt_gap.h).
  * ACCESS    With access.required, rows are written as the client "mqtt".
- * CHANGES   A broker whose settings or secrets change is disconnected as at a handover, and then
- *           connected anew. One whose password or TLS files cannot be read waits for them.
+ * CHANGES   A broker whose other settings or secrets change is disconnected as at a handover, and
+ *           then connected anew. One whose password or TLS files cannot be read waits for them.
  * HANDOVER  A leader that gives up on a broker requests a successor in `replica_tasks`.
  * Thread    That of the meta group's worker, except for the last two functions.
  */
@@ -23,6 +24,7 @@
 #define NODE_WRITE_MQTT_MQTT_SUBSCRIBER_H
 
 #include "node/worker/worker.h"
+#include "node/write/mqtt/mqtt_gap.h"
 
 /** Register the part, after mqtt_session_open_all(). The errors of mqtt_login_open(), unless
  * the brokers are stored ones. */
@@ -36,7 +38,7 @@ struct mqtt_subscriber_status {
     uint8_t version;    /* enum mqtt_version, while it is connected. */
     uint64_t since_ms;  /* When `is_active` or `is_connected` last changed (worker_now_ms()). */
     uint64_t messages;  /* Those that have arrived. */
-    uint64_t unwanted;  /* Those of them that matched none of the topics. */
+    uint64_t unwanted;  /* Those of them that matched none of the topics, or were copies. */
     uint64_t failures;  /* Attempts that have failed, and connections that were lost. */
     char problem[ERR_DETAIL_MAX]; /* The last one, as mqtt_stats_printable() gives it; or "". */
     uint64_t problem_ms;          /* When it occurred. */
@@ -45,8 +47,8 @@ struct mqtt_subscriber_status {
     uint64_t proven_ms;  /* When it was last heard while subscribed, or this node became active. */
     uint64_t left_ms;    /* When this node ceased to be active; 0: it is, or never was. */
     uint64_t led_ms;     /* When some node was last known to be the subscriber. */
-    const char *caveat;  /* Static: how it can lose messages in spite of that; or NULL. */
-    uint64_t caveat_until_ms;
+    const char *caveat;  /* Static: how it can lose or double messages nevertheless; or NULL. */
+    struct mqtt_gaps gaps;
 };
 
 /** Whether another node is known to lead the meta group. Any thread. */

@@ -1,0 +1,240 @@
+#include "node/write/mqtt/mqtt_record.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "node/cluster/meta/meta_service.h"
+#include "node/settings/stored_settings.h"
+#include "node/write/mqtt/mqtt_login.h"
+#include "storage/base/clk.h"
+#include "storage/base/integers.h"
+#include "storage/base/log_line.h"
+
+enum { RETRY_MS = 60000, LOG_MS = 600000, REVISIONS_MAX = 64 };
+
+/* Later times do not fit in nanoseconds. */
+#define HEARD_S_MAX (INT64_MAX / NS_PER_S)
+
+void mqtt_record_fini(struct mqtt_record *record)
+{
+    bytes_fini(&record->body);
+}
+
+/* ---- Bytes --------------------------------------------------------------------------------- */
+
+void mqtt_record_put(const struct mqtt_held *held, struct mqtt_record_contact contact,
+                     struct bytes *out)
+{
+    json_t *filters = json_array(), *json;
+    bool is_whole = true;
+    char *text;
+
+    for (uint32_t i = 0; i < held->filters.count; i++)
+        is_whole &= json_array_append_new(filters, json_string(held->filters.texts[i])) == 0;
+    json = json_pack("{si sI sb sb sb so}", "version", MQTT_RECORD_VERSION, "heard_s",
+                     (json_int_t)contact.heard_s, "connected", contact.is_connected, "incomplete",
+                     held->is_incomplete, "sweep", held->needs_sweep, "filters", filters);
+    text = is_whole && json != NULL ? json_dumps(json, JSON_COMPACT) : NULL;
+    if (text != NULL)
+        bytes_put_text(out, text);
+    out->failed |= text == NULL;
+    free(text);
+    json_decref(json);
+}
+
+static bool get_filters(const json_t *list, struct mqtt_filters *ret_filters)
+{
+    ret_filters->count = 0;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *filter = json_string_value(json_array_get(list, i));
+
+        if (filter == NULL || strlen(filter) >= OPTIONS_TOPIC_MAX ||
+            !mqtt_packet_filter_is_valid(slice_from_text(filter)) ||
+            !mqtt_filters_add(ret_filters, filter))
+            return false;
+    }
+    return json_is_array(list);
+}
+
+enum err mqtt_record_get(struct slice body, struct mqtt_held *ret_held,
+                         struct mqtt_record_contact *ret_contact)
+{
+    json_t *json = json_loadb(body.data, body.size, 0, NULL), *filters = NULL;
+    json_int_t version = json_integer_value(json_object_get(json, "version")), heard_s = 0;
+    int is_connected = 0, is_incomplete = 0, needs_sweep = 0;
+    bool is_valid = version == MQTT_RECORD_VERSION &&
+                    json_unpack(json, "{sI sb sb sb so}", "heard_s", &heard_s, "connected",
+                                &is_connected, "incomplete", &is_incomplete, "sweep", &needs_sweep,
+                                "filters", &filters) == 0 &&
+                    heard_s >= 0 && heard_s <= HEARD_S_MAX &&
+                    get_filters(filters, &ret_held->filters);
+
+    json_decref(json);
+    if (version > MQTT_RECORD_VERSION)
+        return err_set(ERR_VERSION, "a later release has stored the record of the session");
+    if (!is_valid)
+        return err_set(ERR_CORRUPT, "the record of the session is invalid");
+    ret_held->is_incomplete = is_incomplete;
+    ret_held->needs_sweep = needs_sweep;
+    *ret_contact = (struct mqtt_record_contact){heard_s, is_connected};
+    return ERR_OK;
+}
+
+/* ---- Writing ------------------------------------------------------------------------------- */
+
+bool mqtt_record_is_due(const struct mqtt_record *record, bool is_connected, bool has_messages,
+                        uint64_t now_ms)
+{
+    uint64_t pause_ms = has_messages ? MQTT_RECORD_BUSY_MS : MQTT_RECORD_QUIET_MS;
+
+    if (!record->exists)
+        return false;
+    if (is_connected != record->stored.is_connected)
+        return record->paid_ms < now_ms + (uint64_t)MQTT_RECORD_BURST * MQTT_RECORD_BUSY_MS;
+    return is_connected && now_ms >= record->written_ms + pause_ms;
+}
+
+void mqtt_record_write(struct mqtt_record *record, const struct mqtt_held *held,
+                       struct mqtt_record_contact contact, uint64_t now_ms)
+{
+    if (contact.is_connected != record->stored.is_connected)
+        record->paid_ms = max_u64(record->paid_ms, now_ms) + MQTT_RECORD_BUSY_MS;
+    record->stored = contact;
+    record->written_ms = now_ms;
+    bytes_clear(&record->body);
+    mqtt_record_put(held, contact, &record->body);
+}
+
+/* ---- Documents ----------------------------------------------------------------------------- */
+
+struct name {
+    char text[sizeof META_SERVICE_BROKERS + 16];
+};
+
+static struct name name_of(const struct worker *worker, const struct options_broker *broker)
+{
+    char id[OPTIONS_PATH_MAX], session[sizeof broker->host + sizeof ":65535 " + sizeof id];
+    struct name name;
+    int size;
+
+    mqtt_login_client_id(&worker->node->options, broker, id);
+    size = snprintf(session, sizeof session, "%s:%u %s", broker->host, broker->port, id);
+    (void)snprintf(name.text, sizeof name.text, META_SERVICE_BROKERS "%016" PRIx64,
+                   key_hash(session, (size_t)size));
+    return name;
+}
+
+static const struct documents *documents_of(const struct worker *worker)
+{
+    return &meta_state(worker->node->meta)->documents;
+}
+
+void mqtt_record_load(struct mqtt_record *record, const struct worker *worker,
+                      const struct options_broker *broker, struct mqtt_held *ret_held)
+{
+    struct name name = name_of(worker, broker);
+    const struct document *stored =
+        documents_find(documents_of(worker), slice_from_text(name.text));
+
+    bytes_clear(&record->body);
+    record->written_ms = worker_now_ms();
+    record->exists = stored != NULL &&
+                     mqtt_record_get(document_body(stored), ret_held, &record->stored) == ERR_OK;
+    if (record->exists)
+        return;
+    if (stored != NULL)
+        log_warn("mqtt: broker %s: %s, so it is replaced", broker->name, err_detail());
+    record->stored = (struct mqtt_record_contact){0};
+    ret_held->filters.count = 0;
+    ret_held->is_incomplete = ret_held->needs_sweep = false;
+}
+
+static void add_topics(struct mqtt_filters *filters, const struct options_broker *broker)
+{
+    for (uint32_t i = 0; i < broker->topic_count; i++)
+        (void)mqtt_filters_add(filters, broker->topics[i]); /* Sweeps find the rest. */
+}
+
+void mqtt_record_inherit(const struct worker *worker, const struct options_broker *broker,
+                         struct mqtt_held *ret_held)
+{
+    const struct documents *documents = documents_of(worker);
+    struct options *earlier = malloc(sizeof *earlier);
+    char id[OPTIONS_PATH_MAX], earlier_id[OPTIONS_PATH_MAX];
+    uint32_t parsed = 0;
+
+    mqtt_login_client_id(&worker->node->options, broker, id);
+    ret_held->is_incomplete = ret_held->needs_sweep = true;
+    add_topics(&ret_held->filters, broker);
+    for (uint32_t i = documents->history_count; earlier != NULL && i-- > 0;) {
+        const struct document_revision *revision = &documents->history[i];
+        uint64_t keys;
+
+        if (revision->before == NULL || strcmp(revision->name, DOCUMENT_SETTINGS) != 0 ||
+            parsed++ >= REVISIONS_MAX ||
+            stored_settings_apply(
+                &worker->node->options,
+                (struct slice){(const char *)revision->before->bytes, revision->before->size},
+                node_level(worker->node), earlier, &keys) != ERR_OK)
+            continue;
+        for (uint32_t at = 0; at < earlier->mqtt.broker_count; at++) {
+            mqtt_login_client_id(&worker->node->options, &earlier->mqtt.brokers[at], earlier_id);
+            if (strcmp(earlier_id, id) == 0)
+                add_topics(&ret_held->filters, &earlier->mqtt.brokers[at]);
+        }
+    }
+    free(earlier);
+}
+
+static enum err commit(const struct worker *worker, struct document_edit edit)
+{
+    return meta_service_commit(worker->node->meta,
+                               &(struct meta_change){.edits = &edit, .edit_count = 1}, NULL);
+}
+
+bool mqtt_record_commit(struct mqtt_record *record, const struct worker *worker,
+                        const struct options_broker *broker)
+{
+    struct document_edit edit = {.body = bytes_text(&record->body)};
+    const struct document *stored;
+    struct name name;
+    enum err err;
+
+    if ((edit.body.size == 0 && !record->body.failed) ||
+        node_level(worker->node) < MQTT_RECORD_LEVEL || worker_now_ms() < record->retry_ms)
+        return true;
+    name = name_of(worker, broker);
+    edit.name = slice_from_text(name.text);
+    stored = documents_find(documents_of(worker), edit.name);
+    if (stored != NULL && slice_equal(document_body(stored), edit.body)) {
+        bytes_fini(&record->body);
+        return true;
+    }
+    err = record->body.failed ? err_set(ERR_NO_MEMORY, "no memory") : commit(worker, edit);
+    if (err == ERR_OK || err == ERR_BUSY || err == ERR_NOT_LEADER)
+        return false;
+    log_every(LOG_MS, LOG_WARN, "mqtt: broker %s: a restart would forget the session's topics: %s",
+              broker->name, err_detail());
+    record->retry_ms = worker_now_ms() + RETRY_MS;
+    return true;
+}
+
+void mqtt_record_prune(const struct worker *worker)
+{
+    const struct options_mqtt *options = &worker_options(worker)->mqtt;
+    uint32_t count;
+    const struct document *records =
+        documents_with_prefix(documents_of(worker), META_SERVICE_BROKERS, &count);
+
+    for (uint32_t i = 0; i < count; i++) {
+        struct document_edit edit = {.name = slice_from_text(records[i].name), .drop = true};
+        bool is_used = false;
+
+        for (uint32_t at = 0; at < options->broker_count && !is_used; at++)
+            is_used = strcmp(name_of(worker, &options->brokers[at]).text, records[i].name) == 0;
+        if (!is_used && commit(worker, edit) != ERR_OK)
+            return; /* The next call tries again. */
+    }
+}

@@ -1,0 +1,227 @@
+"""The site's session at a broker: changes of its topics, its loss, and its backlog. With mosquitto and NATS."""
+import calendar
+import collections
+import contextlib
+import itertools
+import json
+import re
+import shutil
+import threading
+import time
+
+import pytest
+
+from harness import cannot_run, mosquitto, mqtt, wait_success, wait_until
+from harness.mosquitto import Mosquitto, Nats, brokers_of, section, wait_subscriber
+from harness.problems import listed, wait_healthy, wait_problem
+
+HARMLESS_S = 15  # MQTT_GAP_HARMLESS_S
+
+
+@pytest.fixture(params=["mosquitto", "nats"])
+def broker(request, tmp_path):
+    if not (mosquitto.NATS_PROGRAM if request.param == "nats" else mosquitto.PROGRAM):
+        cannot_run(f"{request.param} is not installed")
+    with (Nats if request.param == "nats" else Mosquitto)(tmp_path / "broker") as started:
+        yield started
+
+
+# After a reconnect, the site waits for NATS to resend, which takes half a minute.
+both_if_long = pytest.mark.parametrize("broker", ["mosquitto", pytest.param("nats", marks=pytest.mark.long)],
+                                       indirect=True)
+only_mosquitto = pytest.mark.parametrize("broker", ["mosquitto"], indirect=True)
+
+
+def hall(broker, *topics, **more):
+    return {"name": "hall", "url": f"mqtt://127.0.0.1:{broker.port}", "topics": topics, **more}
+
+
+def subscribe(cluster, entry):
+    node = next(node for node in cluster.nodes if node.is_up())
+    wait_success(lambda: node.run("config", "set", f"mqtt.brokers={json.dumps([entry])}"))
+    return wait_subscriber(cluster, "hall")
+
+
+def restart(cluster, entry):
+    for node in cluster.nodes:
+        node.configure(cluster.nodes, settings=section(entry))
+    return wait_subscriber(cluster.start(), "hall")
+
+
+def publish(broker, topic, numbers):
+    """The readings have no timestamps, so each copy would be a row."""
+    with mqtt.Client(broker.port, 4) as device:
+        device.publish_all((topic, json.dumps({"n": n})) for n in numbers)
+
+
+def expect_once(node, broker, numbers, topic="plant/oven/temp"):
+    """Two more readings follow the others and their copies."""
+    def stored():
+        lines = node.run("export", "--db", "default", "--table", "plant").stdout
+        return collections.Counter(int(n) for n in re.findall(r" n=(-?\d+)", lines))
+
+    last = min([0, *stored()])
+    for mark in (last - 1, last - 2):
+        publish(broker, topic, [mark])
+        wait_until(lambda: mark in stored(), node.tail)
+    expected = collections.Counter([*numbers, *range(last - 2, 0)])
+    found = stored()
+    assert (expected - found, found - expected) == ({}, {}), node.tail()
+
+
+@contextlib.contextmanager
+def streaming(broker, topic):
+    def send():
+        with mqtt.Client(broker.port, 4, client_id="stream") as device:
+            for n in itertools.takewhile(lambda _: not done.wait(0.01), itertools.count()):
+                device.publish(topic, json.dumps({"n": n}))
+                sent.append(n)
+
+    sent, done = [], threading.Event()
+    sender = threading.Thread(target=send)
+    sender.start()
+    try:
+        yield sent
+    finally:
+        done.set()
+        sender.join()
+
+
+def wait_unsubscribed(node, broker, topic):
+    """Wait until a message on this topic no longer reaches the site."""
+    def is_gone():
+        before = brokers_of(node)["hall"]["unwanted"]
+        publish(broker, topic, [0])
+        time.sleep(0.5)
+        return brokers_of(node)["hall"]["unwanted"] == before
+
+    wait_until(is_gone, node.tail)
+
+
+def period_of(problem):
+    return [calendar.timegm(time.strptime(text, "%Y-%m-%dT%H:%M:%SZ"))
+            for text in re.findall(r"\d{4}-\S+Z", problem["cause"])]
+
+
+def test_each_message_is_stored_once_while_the_topics_change(make_cluster, broker):
+    cluster = make_cluster(nodes=1, shards=1).start()
+    node = subscribe(cluster, hall(broker, "#"))
+    with streaming(broker, "plant/oven/temp") as sent:
+        for topics in (["plant/#"], ["plant/oven/temp", "yard"], ["plant/+/temp", "plant/oven/+"],
+                       ["#", "plant/#", "plant/oven/temp"], ["+/oven/temp"]):
+            subscribe(cluster, hall(broker, *topics))
+            before = len(sent)
+            wait_until(lambda: len(sent) > before + 10, "the device has stopped")
+    expect_once(node, broker, sent)
+    wait_unsubscribed(node, broker, "yard")
+    assert node.log.read_text().count("broker hall: connected") == 1
+    wait_healthy(node)
+
+
+@both_if_long
+def test_a_backlog_of_the_old_topics_is_stored_once_even_if_its_readings_are_equal(make_cluster, broker):
+    cluster = make_cluster(nodes=1, shards=1)
+    assert restart(cluster, hall(broker, "plant/oven/+", "yard")).stop() == 0
+    publish(broker, "plant/oven/temp", [7] * 3000)
+    node = restart(cluster, hall(broker, "plant/#"))
+    expect_once(node, broker, [7] * 3000)
+    wait_unsubscribed(node, broker, "yard")
+
+
+@both_if_long
+def test_a_session_without_a_record_loses_its_unknown_filters(make_cluster, broker):
+    with mqtt.Client(broker.port, 4, client_id="millrace-test-hall", clean=False) as earlier:
+        earlier.subscribe("plant/+/temp", "yard/+/gate", qos=1)
+    publish(broker, "plant/oven/temp", range(100))
+    node = restart(make_cluster(nodes=1, shards=1), hall(broker, "plant/oven/temp"))
+    expect_once(node, broker, range(100))
+    wait_unsubscribed(node, broker, "yard/north/gate")
+    wait_healthy(node)
+
+
+@only_mosquitto
+def test_the_history_of_the_settings_names_the_filters_of_a_session_without_a_record(make_cluster, broker):
+    cluster = make_cluster(nodes=1, shards=1).start()
+    subscribe(cluster, hall(broker, "plant/oven/temp"))
+    node = subscribe(cluster, hall(broker, "#", url=f"mqtt://localhost:{broker.port}"))
+    assert "resumed the session" in node.log.read_text()
+    expect_once(node, broker, [])
+
+
+@only_mosquitto
+def test_the_next_leader_knows_the_filters_and_a_failover_is_quiet(make_cluster, broker):
+    cluster = make_cluster(shards=1)
+    first = restart(cluster, hall(broker, "plant/oven/temp"))
+    for node in cluster.nodes:  # Nothing but the record has the old filter.
+        if node is not first:
+            assert node.stop() == 0
+            node.configure(cluster.nodes, settings=section(hall(broker, "#")))
+            node.start()
+            cluster.wait_ready()
+    first.kill()
+    publish(broker, "plant/oven/temp", range(50))
+    second = wait_subscriber(cluster, "hall")
+    expect_once(second, broker, range(50))
+    assert not [each for each in listed(second)[1] if each["subject"] == "broker hall"]
+
+
+def test_a_session_that_is_lost_in_a_power_cut_is_a_loss(make_cluster, broker):
+    began = int(time.time())
+    cluster = make_cluster(shards=1)
+    expect_once(restart(cluster, hall(broker, "#")), broker, [])
+    for node in cluster.nodes:
+        node.kill()
+    cut = time.time()
+    broker.stop()
+    shutil.rmtree(broker.dir / "jetstream", ignore_errors=True)
+    broker.start()
+    publish(broker, "plant/oven/temp", range(50))
+    published = int(time.time())
+    for node in cluster.nodes[1:]:
+        node.start()
+    loss = wait_problem(cluster.node(2), "flow_loss", "broker hall: session: the broker has lost the session")
+    start, end = period_of(loss)
+    assert began - 1 <= start <= cut and published - 1 <= end <= time.time()
+    assert loss["count"] == 1 and "persistence true" in loss["remedy"]
+
+
+def test_a_restart_and_another_identifier_or_address_are_quiet(make_cluster, broker, tmp_path):
+    cluster = make_cluster(nodes=1, shards=1).start()
+    assert subscribe(cluster, hall(broker, "#")).stop() == 0
+    if isinstance(broker, Nats):  # Only this one keeps its sessions on disk.
+        broker.stop()
+        broker.start()
+    publish(broker, "plant/oven/temp", range(10))
+    node = wait_subscriber(cluster.start(), "hall")
+    expect_once(node, broker, range(10))
+    subscribe(cluster, hall(broker, "#", client_id="another"))
+    with Mosquitto(tmp_path / "other") as other:
+        subscribe(cluster, hall(other, "#", client_id="another"))
+        expect_once(node, other, range(10))
+        assert not re.search("lost the session|without timestamps", node.log.read_text())
+        wait_healthy(node)
+
+
+@pytest.mark.long
+def test_only_a_long_backlog_without_timestamps_is_a_warning(make_cluster, broker):
+    cluster = make_cluster(nodes=1, shards=1, settings=section(
+        hall(broker, "plant/#"), hall(broker, "dated", name="dated"))).start()
+    node = wait_subscriber(cluster, "hall")
+    wait_subscriber(cluster, "dated")
+    time.sleep(HARMLESS_S + 2)  # The record is older than that, unless the shutdown renews it.
+    assert node.stop() == 0
+    publish(broker, "plant/oven/temp", range(10))
+    expect_once(wait_subscriber(cluster.start(), "hall"), broker, range(10))
+    wait_healthy(node)
+
+    stopped = int(time.time())
+    assert node.stop() == 0
+    publish(broker, "plant/oven/temp", range(10, 20))
+    with mqtt.Client(broker.port, 4) as device:
+        device.publish("dated", json.dumps({"n": 1, "ts": stopped}))
+    time.sleep(HARMLESS_S + 2)
+    expect_once(wait_subscriber(cluster.start(), "hall"), broker, range(20))
+    warning = wait_problem(node, "flow_warning", "broker hall: backlog: messages without timestamps")
+    start, end = period_of(warning)
+    assert stopped - 10 <= start < stopped + HARMLESS_S < end <= time.time()
+    assert len(listed(node)[1]) == 1

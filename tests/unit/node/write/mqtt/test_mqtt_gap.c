@@ -1,0 +1,37 @@
+/*
+ * How a lost session and a backlog without timestamps are reported.
+ */
+#include "node/write/mqtt/mqtt_gap.h"
+
+#include <criterion/criterion.h>
+#include <string.h>
+
+enum { NEW_YEAR_S = 1798761600 };
+
+static struct mqtt_gaps gaps;
+static struct flow flow;
+
+Test(mqtt_gap, each_lost_session_counts_and_the_last_names_its_period)
+{
+    cr_assert(!mqtt_gap_report_lost(&gaps, 1000, &flow));
+    mqtt_gap_note_lost(&gaps, (struct mqtt_gap){0, NEW_YEAR_S}, 1000);
+    cr_assert(mqtt_gap_report_lost(&gaps, 1000, &flow) && strstr(flow.loss, "an unknown time and"));
+    mqtt_gap_note_lost(&gaps, (struct mqtt_gap){NEW_YEAR_S, NEW_YEAR_S + 2}, 2000);
+    cr_assert(mqtt_gap_report_lost(&gaps, 5000, &flow) && !flow_has_stopped(&flow));
+    cr_assert(flow.lost == 2 && flow.loss_age_ms == 3000);
+    cr_assert(strstr(flow.loss, "between 2027-01-01T00:00:00Z and 2027-01-01T00:00:02Z"));
+}
+
+Test(mqtt_gap, only_a_long_backlog_is_a_warning_and_that_ends)
+{
+    struct mqtt_gap gap = {NEW_YEAR_S, NEW_YEAR_S + MQTT_GAP_HARMLESS_S};
+
+    cr_assert(!mqtt_gap_note_undated(&gaps, (struct mqtt_gap){0, NEW_YEAR_S}, 1000));
+    cr_assert(!mqtt_gap_note_undated(&gaps, gap, 1000));
+    cr_assert(!mqtt_gap_report_undated(&gaps, 1000, &flow));
+    gap.until_s++;
+    cr_assert(mqtt_gap_note_undated(&gaps, gap, 1000));
+    cr_assert(mqtt_gap_report_undated(&gaps, MQTT_GAP_WARNING_MS, &flow) && flow.lost == 0);
+    cr_assert(strstr(flow.warning, "between 2027-01-01T00:00:00Z and 2027-01-01T00:00:16Z"));
+    cr_assert(!mqtt_gap_report_undated(&gaps, 1000 + MQTT_GAP_WARNING_MS, &flow));
+}
