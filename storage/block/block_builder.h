@@ -52,8 +52,9 @@ MUST_CHECK enum err block_builder_mixed_series(struct block_builder *builder, st
                                                struct slice key, uint64_t hash, uint32_t id,
                                                uint32_t *ret_series);
 
-/** block_builder_series() without the search, for a caller that knows which series it has added. Of a series with
- * an id only the table key is read, which may also be the key of a mixed section. Not in one block with block_builder_series(). */
+/** block_builder_series() without the search, for a caller that knows which series it has added.
+ * Of a series with an id only the table key is read, which may also be the key of a mixed section.
+ * Not in one block with block_builder_series(). */
 MUST_CHECK enum err block_builder_add_series(struct block_builder *builder, const void *key,
                                              size_t key_size, size_t table_key_size, uint32_t id,
                                              uint32_t *ret_series);

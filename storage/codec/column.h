@@ -110,7 +110,7 @@ struct column_present {
     const char *text; /* As from column_get_values(). */
 };
 
-/** Decode a field of `rows` rows in a time that follows its values. False: the bytes are corrupt. */
+/** Decode a field of `rows` rows in a time that follows its values. False: it is corrupt. */
 bool column_get_present(const struct column_presence *presence, uint32_t rows, struct reader values,
                         enum field_type type, struct column_present *present);
 

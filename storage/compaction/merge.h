@@ -22,10 +22,10 @@
  *           Such a merge fails, unless a later delete has dropped that table. Its hidden rows are
  *           then written without values. They must stay, so that a later compaction erases them on
  *           all replicas: one that has forgotten some of their series may have kept their values.
- * MEMORY    `memory` bounds the copied rows. On top come a few words for each series of the shard, one
- *           open source, and one group of the new segment. A series that is too large is cut by
- *           time. Text is planned with its mean size, so a slice of very uneven strings may take
- *           more.
+ * MEMORY    `memory` bounds the copied rows. On top come a few words for each series of the shard,
+ *           one open source, and one group of the new segment. A series that is too large is cut
+ *           by time. Text is planned with its mean size, so a slice of very uneven strings may
+ *           take more.
  *
  * Thread    Pool: immutable inputs, blocking writes.
  */

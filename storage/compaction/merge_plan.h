@@ -78,7 +78,8 @@ struct merge_plan {
     uint32_t *order; /* Owned: positions with rows, in the order of (table, ID). */
     uint32_t order_count;
     /* Owned, only while rows are counted: by position, the `mark` of the table that the catalog
-     * has confirmed; 0: none; MERGE_MARK_OMITTED. In random order it would else be asked for every row. */
+     * has confirmed; 0: none; MERGE_MARK_OMITTED. Rows in random order would
+     * otherwise need a lookup each. */
     uint16_t *marks;
     uint32_t *table_at;          /* Owned: by table position, its place in `tables`. */
     struct merge_table **tables; /* Owned: those with rows, in the order of their numbers. */

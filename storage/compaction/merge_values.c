@@ -87,7 +87,7 @@ static void keep_placed(struct merge_source *source)
 }
 
 /* Copy the strings into the stage's text, and let the values refer to it. A column stores a
- * repeated string once, so the values share the column's text if that is smaller than their copies. */
+ * repeated string once, so the values share the column's text if that is smaller than copies. */
 static enum err copy_text(struct bytes *into, struct column_present *present)
 {
     uint64_t total = 0, end = 0;

@@ -10,8 +10,8 @@
  * bytes in the file, and at most SEGMENT_FRAME_MAX.
  *
  * If the group has a field list, a field's sparse column is decoded whole when the field is first
- * needed. Callers see the same chunks either way: the index entries that the file lacks are computed
- * from those values.
+ * needed. Callers see the same chunks either way: the index entries that the file lacks are
+ * computed from those values.
  *
  * A small group is read whole when it is opened, because a system call costs as much as copying
  * several KiB. Its parts are still checked only when they are needed.

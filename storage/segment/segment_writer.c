@@ -139,7 +139,7 @@ enum err segment_writer_new(const struct disk *disk, const char *dir, uint32_t s
     return ERR_OK;
 }
 
-/* ---- Frames and pieces ---------------------------------------------------------------------------- */
+/* ---- Frames and pieces ----------------------------------------------------------------------- */
 
 static enum err no_memory(const struct segment_writer *writer)
 {

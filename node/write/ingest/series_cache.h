@@ -14,7 +14,7 @@
  *
  * LAYOUTS   Tables of one database that have the same few numeric fields share a *layout*, whose
  *           rows can go into one mixed section (storage/block/block_mixed.h). It is kept like a
- *           table, under the key of that section. A table's layouts only grow, and so do their keys.
+ *           table, under the key of that section. A table only moves on to larger layouts.
  * EVICTION  Entries fill chunks in the order of their arrival, and a full cache evicts one chunk at
  *           a time. Evicting the oldest would remove just the series that a collector sends next.
  *           So the victim is usually a recent chunk, and only every 16th is the oldest, which

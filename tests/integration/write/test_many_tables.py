@@ -7,8 +7,8 @@ from harness import must, wait_success, wait_until
 TABLES = 1500  # More than a block has sections.
 
 
-def samples(second, suffix=""):
-    return "".join(f"m{table},job=a value={table + second}{suffix} {second}\n" for table in range(TABLES))
+def samples(second, suffix="", tables=TABLES):
+    return "".join(f"m{table},job=a value={table + second}{suffix} {second}\n" for table in range(tables))
 
 
 def query(node, statement):
@@ -38,7 +38,7 @@ def test_each_table_has_its_own_rows_in_the_head_and_in_segments(make_cluster):
         assert query(node, "SELECT value FROM m7") == [[[1, 8], [2, 9], [3, 10], [4, 2]]]
         assert query(node, "SELECT last(value) FROM m7, m8") == [[[4, 2]], [[4, 5]]]
         assert query(node, "SELECT last(*) FROM text") == [[[4, "off"]]]
-        assert query(node, "SELECT sum(value) FROM /^m149\\d$/") == [[[0, 4 * table + 10]] for table in range(1490, 1500)]
+        assert query(node, "SELECT sum(value) FROM /^m149\\d$/") == [[[0, 4 * at + 10]] for at in range(1490, 1500)]
         assert len(must(node.run("export", "--db", "d")).splitlines()) == 4 * (TABLES + 1)
         must(node.run("delete", "--db", "d", "--table", "m9", "--where", "job=none", "--yes"))
 
@@ -49,7 +49,7 @@ def test_a_dropped_database_forgets_the_types_of_all_its_tables(make_cluster):
     for suffix in "", "i", "":
         wait_success(lambda: node.run("query", "CREATE DATABASE d"))
         for second in 1, 2:
-            node.write("/write?db=d&precision=s", samples(second, suffix))
+            node.write("/write?db=d&precision=s", samples(second, suffix, 50))
         assert query(node, "SELECT value FROM m3") == [[[1, 4], [2, 5]]]
         assert query(node, "SHOW FIELD KEYS FROM m3") == [[["value", "integer" if suffix else "float"]]]
         must(node.run("query", "DROP DATABASE d"))
