@@ -11,6 +11,7 @@
 #include "client/cli/output/cli_print.h"
 #include "client/cli/read/formula.h"
 #include "client/common/formats/line_write.h"
+#include "storage/query/marker.h"
 #include "storage/text/encoding.h"
 #include "storage/text/quoted_text.h"
 
@@ -117,10 +118,13 @@ static bool print_line(struct cli_row_printer *printer, const struct cli_row *ro
             if (!cell->present)
                 continue;
             if (line_write_field(fields == 0, printer->fields[at].name, printer->fields[at].type,
-                                 cell->bits, cell->text, line))
+                                 cell->bits, cell->text, line)) {
                 fields++;
-            else
-                printer->unsaid_values++;
+                continue;
+            }
+            printer->unsaid_values++;
+            printer->unsaid_markers +=
+                printer->fields[at].type == FIELD_FLOAT && marker_is(cell->bits);
         }
         line_write_time(row->time_ns, line);
         if (fields == 0)

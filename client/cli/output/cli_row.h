@@ -80,6 +80,7 @@ struct cli_row_printer {
     uint64_t bytes; /* Bytes printed so far. */
     /* Rows and values left out, because line protocol cannot express them. */
     uint64_t unsaid_rows, unsaid_values;
+    uint64_t unsaid_markers; /* Those of the values that are staleness markers. */
 
     /* CSV: the columns of the header. Tags are sorted by name, fields are in the order in which
      * they were first seen. */

@@ -109,6 +109,21 @@ def test_an_export_has_what_was_asked_for(cluster, tmp_path):
     assert len(whole.read_text().splitlines()) == 100
 
 
+def test_staleness_markers_do_not_fail_an_export_but_other_nans_do(cluster, tmp_path):
+    def store(table, value):
+        row = {"time": "2026-01-31T00:00:00Z", "table": table, "tags": {}, "fields": {"value": value}}
+        assert cluster.run("import", "--format", "jsonl", data=json.dumps(row)).returncode == 0
+
+    store("oven", 274.0)
+    store("ALERTS", {"float": "0x7ff0000000000002"})
+    result = cluster.run("export", str(tmp_path / "all.lp"))
+    assert result.returncode == 0 and "staleness markers, so 1 were skipped" in result.stderr, result.stderr
+    assert (tmp_path / "all.lp").read_text() == "oven value=274 1769817600000000000\n"
+    store("probe", {"float": "nan"})
+    result = cluster.run("export")
+    assert result.returncode == 1 and " 1 values (NaN" in result.stderr, result.stderr
+
+
 def test_bad_lines_are_named_and_the_others_stored(cluster, tmp_path):
     good = '{"time":"2026-01-31T00:00:00Z","table":"t","tags":{},"fields":{"v":1}}'
     path = tmp_path / "rows.jsonl"
