@@ -23,6 +23,7 @@
 #include "client/cli/read/intake.h"
 #include "client/cli/read/logger.h"
 #include "client/cli/read/repeats.h"
+#include "client/cli/read/time_fraction.h"
 #include "client/common/formats/line_protocol.h"
 #include "storage/base/bytes.h"
 #include "storage/base/slice.h"
@@ -110,6 +111,7 @@ struct time_doubts {
     bool has_plain;        /* A Unix time was no such date. */
     int64_t previous_ns;
     struct quote example;
+    struct time_fraction_survey fractions;
 };
 
 /** What the survey has seen of other columns with times. Zeroed, it has seen no row. */

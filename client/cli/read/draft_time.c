@@ -467,6 +467,28 @@ static enum err read_calendar(struct draft *draft, struct slice text)
     return err == ERR_INVALID ? check_order(draft, text) : err;
 }
 
+/* Show the fraction of a time that was just read to the survey, or apply what that has found. */
+static enum err settle_fraction(struct draft *draft, struct slice text)
+{
+    struct time_fraction_survey *survey = &draft->doubts.fractions;
+    const char *format = draft->options->time_format;
+    struct time_fraction fraction;
+
+    if (!draft->surveying && !time_fraction_needs_padding(survey))
+        return ERR_OK;
+    fraction = format != NULL ? time_format_fraction(format, text) : time_fraction_find(text);
+    if (draft->surveying) {
+        time_fraction_see(survey, fraction, draft->time.first_ns);
+        return ERR_OK;
+    }
+    if (fraction.value > 0 && fraction.digits < survey->digits_max)
+        draft_note(draft, DRAFT_PRECISION,
+                   "the fractions of a second lack leading zeros, so that of \"%s\" is read as "
+                   ".%0*u",
+                   quote(text).text, (int)survey->digits_max, (unsigned)fraction.value);
+    return time_fraction_pad(survey, fraction, &draft->time);
+}
+
 /* From 2030 on, 2030013112 is a plausible Unix time. But few Unix times are also such dates. */
 static void watch_compact(struct draft *draft, struct slice text)
 {
@@ -493,6 +515,8 @@ enum err draft_time_check(const struct draft *draft)
                        "timestamps such as \"%s\" look like dates: use --time-format "
                        "'%%Y%%m%%d%%H', or --precision s for Unix time",
                        doubts->example.text);
+    if (time_fraction_check(&doubts->fractions) != ERR_OK)
+        return ERR_CANCELED;
     return draft_rivals_check(draft);
 }
 
@@ -568,6 +592,8 @@ static enum err read_time(struct draft *draft, struct slice text)
     if (err != ERR_NOT_FOUND)
         return err == ERR_OK ? ERR_OK : reject(draft, text);
     err = read_calendar(draft, text);
+    if (err == ERR_OK)
+        err = settle_fraction(draft, text);
     if (err == ERR_NOT_FOUND)
         err = err_set(ERR_INVALID, "%s",
                       cell_look(text) >= CELL_WHOLE
@@ -585,9 +611,12 @@ enum err draft_time(struct draft *draft, struct slice text)
 {
     enum err err = read_time(draft, draft->time_text = cell_trim(text));
 
-    if (err == ERR_OK && draft->surveying)
-        draft_rivals_row(draft);
-    return err;
+    if (err != ERR_OK || !draft->surveying)
+        return err;
+    draft_rivals_row(draft);
+    draft->row.time_ns += draft->doubts.fractions.nudge_ns;
+    draft->doubts.fractions.nudge_ns = 0;
+    return ERR_OK;
 }
 
 enum err draft_time_resolve(struct draft *draft)

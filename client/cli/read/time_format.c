@@ -156,6 +156,21 @@ enum err time_format_read(const char *format, struct slice text, const int32_t *
     return err == ERR_NOT_FOUND ? err_set(ERR_INVALID, "it does not match --time-format") : err;
 }
 
+struct time_fraction time_format_fraction(const char *format, struct slice text)
+{
+    struct parts parts = {0};
+    char copy[TEXT_MAX] = "";
+
+    if (strstr(format, "%f") == NULL || text.size >= sizeof copy)
+        return (struct time_fraction){0};
+    memcpy(copy, text.data, text.size);
+    if (!take_parts(format, copy, &parts) || parts.fraction.size == 0)
+        return (struct time_fraction){0};
+    return time_fraction_read(parts.fraction,
+                              parts.fraction.data == copy ||
+                                  strchr(".,0123456789", parts.fraction.data[-1]) == NULL);
+}
+
 /* ---- Proposing ----------------------------------------------------------------------------- */
 
 static size_t count_digits(struct slice text, size_t at)

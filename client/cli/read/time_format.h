@@ -14,7 +14,7 @@
 #ifndef CLIENT_CLI_READ_TIME_FORMAT_H
 #define CLIENT_CLI_READ_TIME_FORMAT_H
 
-#include "storage/text/calendar.h"
+#include "client/cli/read/time_fraction.h"
 
 enum { TIME_FORMAT_SIZE = 48 };
 
@@ -24,6 +24,9 @@ MUST_CHECK enum err time_format_check(const char *format);
 /** As calendar_read_local(), by a pattern that has passed the check. Errors: ERR_INVALID. */
 MUST_CHECK enum err time_format_read(const char *format, struct slice text, const int32_t *east_s,
                                      struct calendar_time *ret_time);
+
+/** The %f of a text that time_format_read() has accepted. */
+struct time_fraction time_format_fraction(const char *format, struct slice text);
 
 /** Derive a pattern from the digits of a text, which makes it a time from 1800 to 2099. The day
  * comes before the month, unless `order` or the text says otherwise. False: there is none. */

@@ -119,6 +119,21 @@ def test_a_slip_is_named_with_its_way_out(site, command, data, code, said):
     assert result.returncode == code and said in result.stderr, result.stderr
 
 
+def test_milliseconds_without_padding_keep_their_order(site):
+    def load(*stamps):
+        return site.run("import", "--db", "millis", "--format", "csv", "--table", "press", "--time", "Time,Ms",
+                        "--time-format", "%Y-%m-%d %H:%M:%S %f",
+                        data="Time,Ms,force\n" + "".join(f"2026-01-31 00:00:00,{ms},{ms}.5\n" for ms in stamps))
+
+    result = load(7, 77)
+    assert result.returncode != 0 and "do not show their unit" in result.stderr, result.stderr
+    stamps = 0, 5, 50, 105, 500
+    result = load(*stamps)
+    assert result.returncode == 0 and "is read as .005" in result.stderr, result.stderr
+    assert site.run("export", "--db", "millis").stdout.splitlines() == [
+        f"press force={ms}.5 {(1769817600000 + ms) * 10**6}" for ms in stamps]
+
+
 FORMULAS = ["=1+1", "+49 30", "-5", "@home", "\t=1", " =1", "＝1", '=A1&"a,b"', "'=1", "''-2"]
 PLAIN = ["'", "'twas", "a=b", "a;=1", ""]
 

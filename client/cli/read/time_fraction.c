@@ -1,0 +1,115 @@
+#include "client/cli/read/time_fraction.h"
+
+#include "storage/base/check.h"
+#include "storage/base/integers.h"
+#include "storage/base/utf8.h"
+
+enum {
+    MS_DIGITS = 3,
+    NS_DIGITS = 9,
+    MANY = 100, /* One in ten padded fractions begins with a zero, so one of these would. */
+};
+
+/* What a 1 in the last place is worth, by the number of digits. */
+static const int64_t units_ns[NS_DIGITS + 1] = {1000000000, 100000000, 10000000, 1000000, 100000,
+                                                10000,      1000,      100,      10,      1};
+
+struct time_fraction time_fraction_read(struct slice text, bool is_bare)
+{
+    struct time_fraction fraction = {.is_bare = is_bare};
+
+    while (fraction.digits < min_size(text.size, NS_DIGITS) &&
+           ascii_is_digit(text.data[fraction.digits]))
+        fraction.value = fraction.value * 10 + (uint32_t)(text.data[fraction.digits++] - '0');
+    return fraction;
+}
+
+struct time_fraction time_fraction_find(struct slice text)
+{
+    for (size_t at = 4; at < text.size; at++) {
+        if (text.data[at - 4] == ':' && (text.data[at - 1] == '.' || text.data[at - 1] == ','))
+            return time_fraction_read((struct slice){text.data + at, text.size - at}, false);
+    }
+    return (struct time_fraction){0};
+}
+
+/* How much earlier a time becomes if its fraction is padded to `digits`. */
+static int64_t excess_ns(struct time_fraction fraction, uint32_t digits)
+{
+    CHECK(digits <= NS_DIGITS);
+    return fraction.value *
+           (units_ns[fraction.digits] - units_ns[max_u32(digits, fraction.digits)]);
+}
+
+static int compare(int64_t left, int64_t right)
+{
+    return (left > right) - (left < right);
+}
+
+static void vote(struct time_fraction_survey *survey, int64_t decimal_ns, int64_t padded_ns)
+{
+    int decimal = compare(decimal_ns, survey->decimal_ns);
+    int padded = compare(padded_ns, survey->padded_ns);
+
+    if (decimal == -padded)
+        survey->votes += (int64_t)padded * survey->direction;
+    else if (decimal == padded && survey->decimal_ns != 0)
+        survey->direction = decimal;
+    survey->decimal_ns = decimal_ns;
+    survey->padded_ns = padded_ns;
+}
+
+void time_fraction_see(struct time_fraction_survey *survey, struct time_fraction fraction,
+                       int64_t time_ns)
+{
+    vote(survey, time_ns, time_ns - excess_ns(fraction, MS_DIGITS));
+    survey->is_bare |= fraction.is_bare;
+    survey->has_leading_zero |=
+        fraction.digits > 1 && fraction.value * units_ns[fraction.digits] < units_ns[1];
+    survey->nudge_ns = fraction.value > 0 && (fraction.digits < MS_DIGITS || fraction.is_bare)
+                           ? fraction.digits % NS_DIGITS
+                           : 0;
+    if (fraction.value == 0)
+        return;
+    survey->has_trailing_zero |= fraction.value % 10 == 0;
+    survey->digits_min =
+        survey->count++ == 0 ? fraction.digits : min_u32(survey->digits_min, fraction.digits);
+    survey->digits_max = max_u32(survey->digits_max, fraction.digits);
+}
+
+enum err time_fraction_check(const struct time_fraction_survey *survey)
+{
+    bool has_unit = survey->digits_min == survey->digits_max
+                        ? survey->digits_max >= MS_DIGITS || survey->has_leading_zero
+                        : survey->digits_max % MS_DIGITS == 0 && !survey->has_leading_zero;
+
+    if (!survey->is_bare || survey->count == 0 || has_unit)
+        return ERR_OK;
+    return err_set(ERR_CANCELED,
+                   "the digits of %%f follow no decimal mark and do not show their unit, so 5 may "
+                   "mean .5 or .005: write them with three digits, as 500 or 005");
+}
+
+bool time_fraction_needs_padding(const struct time_fraction_survey *survey)
+{
+    if (survey->is_bare)
+        return true;
+    if (survey->has_leading_zero || survey->digits_max != MS_DIGITS ||
+        survey->digits_min == MS_DIGITS)
+        return false;
+    return survey->votes > 0 ||
+           (survey->votes == 0 && survey->count >= MANY && survey->has_trailing_zero);
+}
+
+enum err time_fraction_pad(const struct time_fraction_survey *survey, struct time_fraction fraction,
+                           struct calendar_time *time)
+{
+    uint32_t digits = survey->count > 0 ? survey->digits_max : MS_DIGITS;
+
+    if (fraction.digits > digits && fraction.value > 0)
+        return err_set(ERR_INVALID, "its fraction of a second is longer than those at the start of "
+                                    "the file; pad all of them to one length");
+    time->first_ns -= excess_ns(fraction, digits);
+    time->last_ns -= excess_ns(fraction, digits);
+    return ERR_OK;
+}
