@@ -25,8 +25,9 @@ class Case(NamedTuple):
 
 
 def without_unknown_names(text: str) -> str:
-    """InfluxDB gives no warning for an unknown table or field."""
-    message = r'\s*\{\s*"level": ?"warning",\s*"text": ?"(?:database|table|the) (?:\\.|[^"])*? no (?:table|field) '
+    """InfluxDB gives no warning for an unknown table or field, or for an integral."""
+    message = (r'\s*\{\s*"level": ?"warning",\s*"text": ?"'
+               r'(?:(?:database|table|the) (?:\\.|[^"])*? no (?:table|field)|integral\(\)) ')
     text = re.sub(message + r'(?:\\.|[^"\\])*"\s*\},?', "", text)
     return re.sub(r',\s*"messages": ?\[\s*\]', "", re.sub(r'\},(\s*\])', r"}\1", text))
 

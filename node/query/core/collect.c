@@ -27,7 +27,7 @@ enum {
 
 static const char WHAT[] = "the points of a function";
 
-enum phase { REQUESTING, RECEIVING, MERGING, FINISHING, READING };
+enum phase { REQUESTING, RECEIVING, MERGING, FINISHING, READING, COUNTING };
 
 struct collect {
     struct job job;
@@ -61,6 +61,8 @@ struct collect {
     bool has_point;            /* One of those rows had a value. */
     int64_t point_ns;          /* The timestamp of that row. */
     int64_t last_ns;           /* The end of the window that the summary has. */
+
+    uint32_t counted; /* The requests that have counted the series, one for each database. */
 };
 
 static const struct collect_rule *first_rule(const struct collect *collect)
@@ -493,6 +495,104 @@ static enum err finish_cell(struct collect *collect, enum job_next *ret_next)
     return ERR_OK;
 }
 
+/* ---- The series of an integral ------------------------------------------------------------- */
+
+/* Returns false if all databases have been counted. */
+static bool request_counts(struct collect *collect, struct job_env *env)
+{
+    const char *const *databases = first_rule(collect)->databases;
+    struct query *query = &collect->request.query;
+
+    job_request_clear(env, &collect->request);
+    if (databases != NULL ? databases[collect->counted] == NULL : collect->counted > 0)
+        return false;
+    *query = collect->result.request->query;
+    if (databases != NULL)
+        query->database = databases[collect->counted];
+    query->agg = QUERY_COUNT;
+    query->every_ns = query->origin_ns = 0;
+    query->times = false;
+    row_reader_by_series(query);
+    collect->counted++;
+    collect->request.yields = false;
+    collect->phase = COUNTING;
+    env->requests = &collect->request;
+    env->request_count = 1;
+    return true;
+}
+
+static const struct column *find_column(const struct columns *columns, enum column_kind kind,
+                                        const char *name)
+{
+    for (uint32_t i = 0; i < columns->count; i++) {
+        if (columns->columns[i].kind == kind && strcmp(columns->columns[i].name, name) == 0)
+            return &columns->columns[i];
+    }
+    return NULL;
+}
+
+/* Whether two series that have a rule's field are in one group. `groups` has a hash for each row of
+ * the counts, and is overwritten. */
+static bool shares_group(const struct collect_rule *rule, const struct columns *counts,
+                         uint64_t *groups)
+{
+    const struct column *points = find_column(counts, COLUMN_FIELD, rule->field.name);
+    uint32_t kept = 0;
+
+    memset(groups, 0, counts->rows * sizeof *groups);
+    for (uint32_t i = 0; i < rule->group_count; i++) {
+        const struct column *tag = find_column(counts, COLUMN_TAG, rule->groups[i]);
+
+        for (uint32_t row = 0; tag != NULL && row < counts->rows; row++) {
+            struct slice text = tag->present[row] ? columns_text(tag, row) : (struct slice){"", 0};
+
+            groups[row] = groups[row] * 31 + key_hash(text.data, text.size);
+        }
+    }
+    for (uint32_t row = 0; points != NULL && row < counts->rows; row++) {
+        if (points->present[row] && points->values[row] > 0)
+            groups[kept++] = groups[row];
+    }
+    qsort(groups, kept, sizeof *groups, array_compare_u64);
+    for (uint32_t i = 1; i < kept; i++) {
+        if (groups[i] == groups[i - 1])
+            return true;
+    }
+    return false;
+}
+
+/* The groups have fitted into a result. So if the series do not, there are more of them. */
+static enum err take_counts(struct collect *collect, struct job_env *env)
+{
+    const struct columns *counts = &collect->request.columns;
+    uint64_t *groups = job_memory_take(&env->memory, counts->rows, sizeof *groups, WHAT);
+
+    if (groups == NULL)
+        return env->memory.refused;
+    for (uint32_t i = 0; i < collect->task.rule_count; i++) {
+        const struct collect_rule *rule = collect->task.rules[i];
+
+        if (rule->caveats != NULL &&
+            (collect->request.outcome.code != ERR_OK || shares_group(rule, counts, groups)))
+            *rule->caveats |= COLLECT_JOINS_SERIES;
+    }
+    job_memory_free(&env->memory, groups);
+    return ERR_OK;
+}
+
+/* The result is complete. Free what has computed it, and count the series if that is wanted. */
+static enum job_next finish(struct collect *collect, struct job_env *env)
+{
+    const struct collect_rule *rule = first_rule(collect);
+
+    row_reader_free(collect->reader, env);
+    collect->reader = NULL;
+    drop_summary(collect);
+    if (rule->caveats == NULL || rule->groups_all || collect->result.request->columns.rows == 0)
+        return JOB_DONE;
+    return request_counts(collect, env) ? JOB_REQUEST : JOB_DONE;
+}
+
 /* ---- The job ------------------------------------------------------------------------------- */
 
 static enum err step(struct job *job, struct job_env *env, enum job_next *ret_next)
@@ -503,6 +603,11 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
     *ret_next = collect->phase == REQUESTING ? JOB_REQUEST : JOB_MORE;
     if (collect->phase == REQUESTING)
         return send_request(collect, env);
+    if (collect->phase == COUNTING) {
+        err = take_counts(collect, env);
+        *ret_next = err == ERR_OK && request_counts(collect, env) ? JOB_REQUEST : JOB_DONE;
+        return err;
+    }
     if (collect->phase == RECEIVING)
         err = receive(collect);
     for (collect->work = 0; collect->work < STEP_WORK && err == ERR_OK && *ret_next == JOB_MORE;) {
@@ -513,6 +618,8 @@ static enum err step(struct job *job, struct job_env *env, enum job_next *ret_ne
         else
             err = read_run(collect, env, ret_next);
     }
+    if (err == ERR_OK && *ret_next == JOB_DONE)
+        *ret_next = finish(collect, env);
     return err;
 }
 

@@ -14,6 +14,9 @@
  *    shard has found a staleness marker;
  * -  for first and last without windows, which need only a few rows of each group.
  *
+ * Parts do not say which series they are from. So after an integral that wants its caveats, another
+ * request counts the points of each series, unless the query groups by all tags.
+ *
  * collect_result.h describes the result.
  *
  * Memory   The result, and the summary with its parts or the reader.
@@ -40,6 +43,12 @@ struct collect_weights {
     struct scan_value state; /* The value whose time is measured. If it is null, the mean is. */
 };
 
+/** Why an integral, computed as InfluxDB does, is probably not what the user means. */
+enum collect_caveat {
+    COLLECT_JOINS_SERIES = 1, /* Its line runs through the points of several series. */
+    COLLECT_MOVES_AREA = 2,   /* A window has got the area of empty windows before it. */
+};
+
 struct collect_rule {
     enum summary_function function;
     struct collect_weights weights;
@@ -52,6 +61,8 @@ struct collect_rule {
     const char *const *databases; /* As for row_reader_new_merged(). */
     const char *const *groups;    /* All tags that the query groups by. */
     uint32_t group_count;
+    bool groups_all;   /* Those are all tags, so no group has several series. */
+    unsigned *caveats; /* For an integral, or NULL: the job adds bits of `enum collect_caveat`. */
     /* The auxiliary columns: other fields and tags of the selected rows, such as host in SELECT
      * max(v), host. */
     const struct collect_name *aux;

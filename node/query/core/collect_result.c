@@ -145,7 +145,8 @@ static void add_area(struct collect_result *result, const struct summary_result 
 {
     struct columns *columns = &result->request->columns;
     struct column *column = &columns->columns[column_of(result, from->call)];
-    uint64_t unit_ns = (uint64_t)result->task->rules[from->call]->argument;
+    const struct collect_rule *rule = result->task->rules[from->call];
+    uint64_t unit_ns = (uint64_t)rule->argument;
     struct collect_line *line = &result->lines[from->call];
     struct summary_span span = *from->span;
 
@@ -155,6 +156,9 @@ static void add_area(struct collect_result *result, const struct summary_result 
         span.area += line->span.area;
     } else if (line->has_window && !line->is_cut) {
         summary_extend(&line->span, span.first_ns, span.first, line->last_ns + 1, unit_ns);
+        if (rule->caveats != NULL && from->window.start_ns > line->last_ns + 1 &&
+            (line->span.last != 0 || span.first != 0))
+            *rule->caveats |= COLLECT_MOVES_AREA;
         column->values[line->row] = float_to_bits(line->span.area);
         column->present[line->row] = 1;
         line->span.area = 0;

@@ -56,7 +56,8 @@ struct series_want {
     bool ignores_windows; /* The whole time range is one window. */
     /* Set by the load: */
     bool begun;
-    bool overflowed; /* A sum of integers has become a float. */
+    unsigned caveats; /* For `rule` to point to. The caller resets it. */
+    bool overflowed;  /* A sum of integers has become a float. */
 };
 
 /** To create a load, set the caller's members and zero the rest. */

@@ -32,10 +32,13 @@
 #include "node/query/influxql/plan/influxql_inputs.h"
 
 #include <assert.h>
+#include <stdio.h>
 
 #include "node/query/influxql/plan/influxql_call.h"
 #include "storage/base/check.h"
+#include "storage/base/clk.h"
 #include "storage/query/marker.h"
+#include "storage/text/quote.h"
 
 /* The limits of a run, which keep it in the CPU's cache. */
 enum { RUN_CELLS = 8192, RUN_ROWS_MAX = 256 };
@@ -128,7 +131,10 @@ static void want_input(const struct influxql_plan *plan, const struct influxql_i
                                        .percent = input->percent,
                                        .argument = input->argument,
                                        .groups = plan->groups,
-                                       .group_count = plan->group_count};
+                                       .group_count = plan->group_count,
+                                       .groups_all = plan->groups_all};
+    if (input->aggregate == INFLUXQL_AGG_INTEGRAL)
+        want->rule.caveats = &want->caveats;
 }
 
 static bool is_unique_key(const struct influxql_input *selector, const char *name)
@@ -302,6 +308,58 @@ enum err influxql_inputs_settle(struct influxql_inputs *inputs, struct series_se
             err = series_unknown_find(set, &inputs->unknown[i], &inputs->plan->windows);
     }
     return err;
+}
+
+/* ---- Warnings ---- */
+
+static struct influxql_shown show_duration(int64_t ns)
+{
+    return influxql_tree_show(&(struct influxql_expr){.kind = INFLUXQL_DURATION, .integer = ns});
+}
+
+/* A step for resampling that is short beside a window. */
+static int64_t step_within(int64_t every_ns)
+{
+    int64_t step_ns = 60 * NS_PER_S;
+
+    if (every_ns / 60 < step_ns)
+        step_ns = NS_PER_S;
+    while (step_ns > 1 && every_ns / 60 < step_ns)
+        step_ns /= 10;
+    return step_ns;
+}
+
+void influxql_inputs_warn(struct influxql_inputs *inputs, const char *table)
+{
+    const struct influxql_plan *plan = inputs->plan;
+
+    for (uint32_t i = 0; i < plan->input_count; i++) {
+        unsigned caveats = inputs->wants[i].caveats;
+        char source[sizeof(struct quote) + 2] = "(...)";
+        struct quote field;
+
+        if (caveats == 0)
+            continue;
+        inputs->wants[i].caveats = 0;
+        field = quote(slice_from_text(plan->inputs[i].name));
+        if (plan->clauses->sources->subquery == NULL)
+            (void)snprintf(source, sizeof source, "\"%s\"", quote(slice_from_text(table)).text);
+        if ((caveats & COLLECT_JOINS_SERIES) != 0)
+            influxql_response_warn(
+                plan->with->response,
+                "integral() joins several series into one line; for their total, "
+                "use SELECT sum(integral) FROM (SELECT integral(\"%s\", %s) FROM "
+                "%s GROUP BY *) with the same WHERE and GROUP BY",
+                field.text, show_duration(plan->inputs[i].argument).text, source);
+        if ((caveats & COLLECT_MOVES_AREA) != 0)
+            influxql_response_warn(
+                plan->with->response,
+                "integral() gives the area of empty windows to the next one; to "
+                "spread it, use FROM (SELECT mean(\"%s\") AS \"%s\" FROM %s GROUP "
+                "BY time(%s), * fill(linear))",
+                field.text, field.text, source,
+                show_duration(step_within(plan->windows.every_ns)).text);
+    }
 }
 
 /* ---- What is filled ---- */

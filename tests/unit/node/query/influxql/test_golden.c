@@ -155,8 +155,8 @@ static bool is_near(json_t *a, json_t *b)
     return json_equal(a, b);
 }
 
-/* InfluxDB gives no warning for an unknown table or field. */
-static void drop_unknown_names(json_t *response)
+/* InfluxDB gives no warning for an unknown table or field, or for an integral. */
+static void drop_own_warnings(json_t *response)
 {
     json_t *result;
     size_t at;
@@ -168,7 +168,8 @@ static void drop_unknown_names(json_t *response)
         for (size_t i = json_array_size(messages); i-- > 0;) {
             const char *text = member(json_array_get(messages, i), "text");
 
-            if (strstr(text, " no table \"") != NULL || strstr(text, " no field \"") != NULL)
+            if (strstr(text, " no table \"") != NULL || strstr(text, " no field \"") != NULL ||
+                strncmp(text, "integral() ", 11) == 0)
                 (void)json_array_remove(messages, i);
         }
         if (json_array_size(messages) == 0)
@@ -187,7 +188,7 @@ static bool same(const char *a, const char *b)
         size_t a_size = strcspn(a, "\n"), b_size = strcspn(b, "\n");
         json_t *x = json_loadb(a, a_size, 0, NULL), *y = json_loadb(b, b_size, 0, NULL);
 
-        drop_unknown_names(x);
+        drop_own_warnings(x);
         near = is_near(x, y);
         json_decref(x);
         json_decref(y);
