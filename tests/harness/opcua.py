@@ -11,6 +11,7 @@ folder:
     clock=N      set the clock N seconds ahead
     login=N      take N seconds to activate a session; only open62541
     texts=N      add Notes/TextM, which are N texts of 12 KB that change with each tick; only open62541
+    image=N      add Line/Image, which changes each second; an `i` on stdin switches it between 4 bytes and N KiB
     sha1=N       encrypt the password with Basic128Rsa15 or Basic256, for 128 or 256; only open62541
 
 Below Objects/Plant they have:
@@ -23,7 +24,7 @@ Below Objects/Plant they have:
 A request may have 50 nodes to browse, 100 to read or 500 to monitor, and a subscription 1,000 items. A server prints
 `ready`, and each tick and round with its number and its time in milliseconds. It exits when its stdin is closed.
 
-A third one, tests/opcua/server.py on asyncua, has only Line/Tick, and options of its own.
+A third one, tests/opcua/server.py on asyncua, has only Line/Tick and Line/Image, and options of its own.
 """
 import calendar
 import functools
@@ -144,6 +145,12 @@ class Server:
 
     def remove_spare(self):
         self.process.stdin.write(b"r")
+
+    def switch_image(self):
+        """Make Line/Image large or small, and wait until it has changed."""
+        self.process.stdin.write(b"i")
+        end = max(self.ledger()) + 8
+        wait_until(lambda: end in self.ledger(), "the server stands still")
 
     def unplug(self):
         """Make all variables of Line Bad, as if the server had lost its PLC. Only open62541 can."""

@@ -100,6 +100,13 @@ async function addPlant(space) {
     const spare = add(folder, "Spare", "Double", 1);
     add(folder, "Setpoint", "Double", 250, { time: new Date(Date.now() - 3600 * 1000) });
     if (option.history) space.installHistoricalDataNode(tick, { maxOnlineValues: 100000 });
+    let isImageLarge = false;
+    if (option.image) {
+        const image = add(folder, "Image", "ByteString", Buffer.alloc(4));
+        repeat("image", 0, 1000, (number) => image.setValueFromSource({
+            dataType: ua.DataType.ByteString, value: Buffer.alloc(isImageLarge ? option.image * 1024 : 4, number % 256),
+        }));
+    }
     const sensors = [];
     for (let i = 0; i < option.sensors; i++) {
         if (i % 100 === 0) folder = addFolder(plant, `Press${i / 100}`);
@@ -107,7 +114,8 @@ async function addPlant(space) {
     }
     repeat("tick", 0, 250, (number, time) => set(tick, number, time));
     repeat("round", 1, 1000, (number, time) => sensors.forEach((node, i) => set(node, number + i, time)));
-    process.stdin.on("data", () => space.deleteNode(spare)).on("end", () => process.exit());
+    const obey = (command) => (String(command) === "i" ? (isImageLarge = !isImageLarge) : space.deleteNode(spare));
+    process.stdin.on("data", obey).on("end", () => process.exit());
 }
 
 async function main() {

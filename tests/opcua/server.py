@@ -1,7 +1,7 @@
 """An OPC UA server on loopback, built on asyncua. tests/harness/opcua.py describes its arguments and its output.
 
 asyncua ends a page of history without a continuation point, ignores the sampling interval, and never marks an
-overflow. Its only variable is Plant/Line/Tick. Its options are:
+overflow. It has the variable Plant/Line/Tick. Its options are `image`, and:
 
     history=N    keep the last N ticks as history
     rate=N       count this many times a second, instead of four
@@ -9,6 +9,7 @@ overflow. Its only variable is Plant/Line/Tick. Its options are:
 """
 import asyncio
 import datetime
+import itertools
 import sys
 import time
 
@@ -39,7 +40,13 @@ async def count(server, tick, rate, behind):
             print("ready", flush=True)
 
 
-async def main(port, history=0, rate=4, behind=0):
+async def film(image, sizes):
+    for number in itertools.count():
+        await image.write_value(bytes([number % 256]) * sizes[0])
+        await asyncio.sleep(1)
+
+
+async def main(port, history=0, rate=4, behind=0, image=0):
     server = Server(user_manager=Users())
     await server.init()
     await server.set_application_uri("urn:example:plc")
@@ -49,13 +56,18 @@ async def main(port, history=0, rate=4, behind=0):
     await server.load_private_key("server.key.der")
     space = await server.register_namespace("urn:example:plant")
     plant = await server.nodes.objects.add_folder(space, "Plant")
-    tick = await (await plant.add_folder(space, "Line")).add_variable(space, "Tick", -1.0)
+    line = await plant.add_folder(space, "Line")
+    tick = await line.add_variable(space, "Tick", -1.0)
     async with server:
         if history:
             await server.historize_node_data_change(tick, period=None, count=history)
-        counter = asyncio.create_task(count(server, tick, rate, behind))
-        await asyncio.to_thread(sys.stdin.read)
-        counter.cancel()
+        sizes = [4, image * 1024]
+        tasks = [asyncio.create_task(film(await line.add_variable(space, "Image", b""), sizes))] if image else []
+        tasks.append(asyncio.create_task(count(server, tick, rate, behind)))
+        while await asyncio.to_thread(sys.stdin.read, 1):
+            sizes.reverse()
+        for task in tasks:
+            task.cancel()
 
 
 if __name__ == "__main__":

@@ -37,10 +37,11 @@ static UA_Server *server;
 static UA_UInt16 plant_namespace;
 static UA_UInt32 last_id;
 static UA_ByteString trusted;
-static UA_NodeId tick_node, spare_node, setpoint_node, sensors[SENSORS_MAX], texts[TEXTS_MAX];
+static UA_NodeId tick_node, spare_node, setpoint_node, image_node, sensors[SENSORS_MAX],
+    texts[TEXTS_MAX];
 static size_t sensor_count, text_count, tick_count;
 static UA_DateTime tick_times[TICKS_MAX];
-static bool is_stopping, is_unplugged;
+static bool is_stopping, is_unplugged, is_image_large;
 
 /* The library reads the wall clock through this function alone. */
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
@@ -291,6 +292,7 @@ static void obey(void)
     is_stopping = read(STDIN_FILENO, &command, 1) != 1;
     if (command == 'r')
         must(UA_Server_deleteNode(server, spare_node, true), "removing Spare");
+    is_image_large ^= command == 'i';
     if (command == 'u') {
         const UA_NodeId line[] = {tick_node, spare_node, setpoint_node};
 
@@ -311,6 +313,18 @@ static void change_texts(UA_DateTime now)
         set(texts[i], (UA_Variant){.type = TYPE(STRING), .data = &note}, UA_STATUSCODE_GOOD, now);
 }
 
+static void change_image(UA_DateTime now)
+{
+    UA_ByteString image;
+
+    must(UA_ByteString_allocBuffer(&image, is_image_large ? (size_t)option("image") << 10 : 4),
+         "Image");
+    memset(image.data, (int)(tick_count % 256), image.length);
+    set(image_node, (UA_Variant){.type = TYPE(BYTESTRING), .data = &image}, UA_STATUSCODE_GOOD,
+        now);
+    UA_ByteString_clear(&image);
+}
+
 static void tick(UA_Server *unused, void *context)
 {
     UA_DateTime now = now_in_whole_ms();
@@ -326,6 +340,8 @@ static void tick(UA_Server *unused, void *context)
     tick_times[tick_count] = now;
     set_number(tick_node, (double)tick_count++, now);
     change_texts(now);
+    if (option("image") && tick_count % 4 == 0)
+        change_image(now);
 }
 
 static void change_sensors(UA_Server *unused, void *context)
@@ -411,6 +427,8 @@ static void add_plant(void)
     spare_node = SCALAR(folder, "Spare", DOUBLE, &(double){1});
     setpoint_node = SCALAR(folder, "Setpoint", DOUBLE, &(double){0});
     set_number(setpoint_node, 250, UA_DateTime_now() - 3600 * UA_DATETIME_SEC);
+    if (option("image"))
+        image_node = SCALAR(folder, "Image", BYTESTRING, &(UA_ByteString){0});
     if (option("history")) {
         must(UA_Server_writeHistorizing(server, tick_node, true), "historizing");
         must(UA_Server_writeAccessLevel(server, tick_node,

@@ -18,6 +18,8 @@ enum {
     BROWSE_SOON_MS = 5000,
     BROWSE_AGAIN_MS = 60000,
     BROWSE_PAUSE_MAX_MS = 3600000,
+    FAILURES_LASTING = 3, /* A link that connects rarely fails so many Publish requests in a row. */
+    EXCUSES_MAX = 16, /* The server may hold some messages with a value that is left out by now. */
 };
 
 struct opcua_collector *opcua_collector_new(const struct opcua_server *server,
@@ -149,6 +151,65 @@ static void follow_progress(struct opcua_collector *collector)
         plan_repeats(collector, through_ns);
 }
 
+/* ---- Connections --------------------------------------------------------------------------- */
+
+/* The server has discarded a session that was not used for this long. */
+static bool has_expired(const struct opcua_collector *collector)
+{
+    return clk_coarse_ms() - collector->connected_ms > UINT64_C(2000) * OPCUA_SESSION_TIMEOUT_S;
+}
+
+static enum err reconnect(struct opcua_collector *collector)
+{
+    struct opcua_session *session = &collector->session;
+    enum err err = opcua_session_connect(session);
+
+    if (err != ERR_OK || !session->is_replaced)
+        return err;
+    err = has_expired(collector) ? err_set(ERR_NOT_FOUND, "the session has expired")
+                                 : opcua_publish_transfer(&collector->publish);
+    session->is_replaced = err != ERR_OK;
+    return err;
+}
+
+/* Check all suspects. A probe may end the connection, which then is no failure of the server. */
+static enum err probe(struct opcua_collector *collector)
+{
+    uint32_t left_out = 0;
+    enum err err = ERR_OK;
+
+    while (err == ERR_OK) {
+        if (!collector->session.is_connected)
+            err = reconnect(collector);
+        else
+            err = opcua_items_probe(&collector->publish,
+                                    collector->publish_failures >= FAILURES_LASTING, &left_out);
+    }
+    if (left_out > 0)
+        collector->excuses = EXCUSES_MAX;
+    return err == ERR_END ? ERR_OK : err;
+}
+
+/* Publish has failed with `err`. Returns ERR_OK if a value that is too large explains that. The
+ * usual failure of a link is a timeout, which should cost no probes. */
+static enum err explain_failure(struct opcua_collector *collector, enum err err)
+{
+    bool lasts = ++collector->publish_failures >= FAILURES_LASTING;
+    struct err_note note;
+
+    if (err != ERR_UNAVAILABLE && err != ERR_INVALID)
+        return err;
+    err_save(&note, err);
+    if (lasts || collector->session.status != UA_STATUSCODE_BADTIMEOUT)
+        opcua_items_suspect(&collector->series, lasts && collector->excuses == 0);
+    if (collector->series.has_suspects && (err = probe(collector)) != ERR_OK)
+        return err;
+    if (collector->excuses == 0)
+        return err_restore(&note);
+    collector->excuses--;
+    return ERR_OK;
+}
+
 /* ---- Browsing and monitoring --------------------------------------------------------------- */
 
 static enum err add_problem(struct opcua_collector *collector, const char *path, const char *reason)
@@ -269,6 +330,8 @@ static enum err confirm(struct opcua_collector *collector)
 /* Do one piece of the work besides Publish. Returns ERR_END if there is none. */
 static enum err work(struct opcua_collector *collector)
 {
+    if (collector->series.has_suspects && collector->has_tree)
+        return probe(collector);
     if (collector->is_monitoring)
         return monitor(collector);
     if (collector->publish.has_doubts)
@@ -308,30 +371,12 @@ static enum err run(struct opcua_collector *collector)
         browse_soon(collector);
     publish->has_vanished = false;
     if (err != ERR_OK)
-        return err;
+        return explain_failure(collector, err);
+    collector->publish_failures = collector->excuses = 0;
     follow_progress(collector);
     /* While a paused subscription has samples in its queues, open62541's server responds to each
      * Publish at once. Without a pause, a standby would keep itself and the server busy. */
     return publish->is_enabled ? ERR_OK : ERR_END;
-}
-
-/* The server has discarded a session that was not used for this long. */
-static bool has_expired(const struct opcua_collector *collector)
-{
-    return clk_coarse_ms() - collector->connected_ms > UINT64_C(2000) * OPCUA_SESSION_TIMEOUT_S;
-}
-
-static enum err reconnect(struct opcua_collector *collector)
-{
-    struct opcua_session *session = &collector->session;
-    enum err err = opcua_session_connect(session);
-
-    if (err != ERR_OK || !session->is_replaced)
-        return err;
-    err = has_expired(collector) ? err_set(ERR_NOT_FOUND, "the session has expired")
-                                 : opcua_publish_transfer(&collector->publish);
-    session->is_replaced = err != ERR_OK;
-    return err;
 }
 
 enum err opcua_collector_step(struct opcua_collector *collector)

@@ -49,6 +49,8 @@ struct opcua_collector {
     uint64_t browse_ms, browse_pause_ms; /* When to browse next, and the pause before that. */
     uint64_t connected_ms;               /* When a request last succeeded. */
     int64_t paused_ns;                   /* When the other work last gave way to live samples. */
+    uint32_t publish_failures;           /* Those in a row, also across sessions. */
+    uint32_t excuses; /* The failures that a variable that was just left out may still cause. */
 };
 
 /** `server` is borrowed. Returns NULL if memory is short. */

@@ -7,6 +7,9 @@
 
 /* A working item has reported a change after this long, and two of its sampling intervals. */
 #define LATE_NS (10 * NS_PER_S)
+/* A variable that was too large is tried again at the first browse after this long. That may cost a
+ * connection. */
+#define OVERSIZE_NS (3600 * NS_PER_S)
 
 enum { QUEUE_MIN = 10, QUEUE_MAX = 1000, SAMPLING_MAX_MS = 86400000 };
 
@@ -34,6 +37,12 @@ static void refuse(struct opcua_variable *variable, UA_StatusCode status)
 {
     variable->state = OPCUA_REFUSED;
     variable->problem = UA_StatusCode_name(status);
+}
+
+static void refuse_as_too_large(struct opcua_variable *variable)
+{
+    variable->state = OPCUA_REFUSED;
+    variable->problem = OPCUA_TOO_LARGE;
 }
 
 /* ---- A new tree ---------------------------------------------------------------------------- */
@@ -79,6 +88,12 @@ static enum err adopt_node(struct opcua_publish *publish, struct opcua_node *nod
     variable->elements = node->elements;
     variable->state = OPCUA_PENDING;
     variable->has_vanished = false;
+    if (variable->oversize_ns == 0)
+        return err;
+    if (opcua_session_now_ns(publish->series->session) - variable->oversize_ns < OVERSIZE_NS)
+        refuse_as_too_large(variable);
+    else
+        opcua_series_suspect(publish->series, variable);
     return err;
 }
 
@@ -159,7 +174,9 @@ static enum err skip_if_covered(struct opcua_series *series, struct opcua_variab
     enum err err =
         opcua_session_read(series->session, &variable->id, 1, UA_ATTRIBUTEID_VALUE, &response);
 
-    if (is_covered(variable, err == ERR_OK ? response.results : &refusal))
+    if (err == ERR_UNAVAILABLE)
+        opcua_series_suspect(series, variable);
+    else if (is_covered(variable, err == ERR_OK ? response.results : &refusal))
         variable->state = OPCUA_ABSENT;
     UA_ReadResponse_clear(&response);
     return err == ERR_INVALID ? ERR_OK : err;
@@ -177,8 +194,9 @@ static enum err take_type(struct opcua_series *series, struct opcua_variable *va
         else if (has_all_fields(series, variable, type))
             variable->state = OPCUA_ABSENT;
     }
-    if (variable->state == OPCUA_PENDING &&
-        (variable->is_array || type.built_in == NULL || !type.built_in->pointerFree))
+    variable->may_be_large =
+        variable->is_array || type.built_in == NULL || !type.built_in->pointerFree;
+    if (variable->state == OPCUA_PENDING && variable->may_be_large)
         series->size_max = max_u32(series->size_max, OPCUA_TEXT_MAX);
     return err;
 }
@@ -360,6 +378,128 @@ enum err opcua_items_step(struct opcua_publish *publish)
             refuse(batch.variables[i], session->status);
     }
     return ERR_OK;
+}
+
+/* ---- Values that are too large ------------------------------------------------------------- */
+
+void opcua_items_suspect(struct opcua_series *series, bool all)
+{
+    for (uint32_t i = 0; i < series->variable_count; i++) {
+        struct opcua_variable *variable = &series->variables[i];
+
+        if (variable->state == OPCUA_MONITORED && (all || variable->may_be_large))
+            opcua_series_suspect(series, variable);
+    }
+}
+
+static void ignore_leaf(void *ctx, const struct line_field *leaf)
+{
+    (void)ctx;
+    (void)leaf;
+}
+
+static bool is_too_large(const struct opcua_series *series, const struct opcua_variable *variable,
+                         const UA_DataValue *read)
+{
+    return opcua_session_is_too_large(read->status) ||
+           (UA_calcSizeBinary(&read->value, OPCUA_TYPE(VARIANT)) > OPCUA_VALUE_LARGE &&
+            opcua_value_flatten(&series->types,
+                                slice_from_text(opcua_series_path(series, variable)), &read->value,
+                                ignore_leaf, NULL) != NULL);
+}
+
+static void acquit(struct opcua_variable *variable)
+{
+    variable->is_suspect = variable->has_broken_read = false;
+    variable->oversize_ns = 0;
+}
+
+/* End the variable's series, and let the messages of the others grow again. */
+static enum err leave_out(struct opcua_publish *publish, struct opcua_variable *variable)
+{
+    struct opcua_series *series = publish->series;
+    enum err err;
+
+    if (variable->state == OPCUA_MONITORED)
+        (void)opcua_series_put(series, variable,
+                               &(UA_DataValue){.status = UA_STATUSCODE_BADRESPONSETOOLARGE}, 0, 0);
+    err = retire(publish, variable);
+    refuse_as_too_large(variable);
+    variable->is_suspect = variable->has_broken_read = variable->is_oversize = false;
+    variable->oversize_ns = opcua_session_now_ns(series->session);
+    variable->size = series->probe_max = publish->shrinks = 0;
+    series->size_max = OPCUA_TEXT_MAX;
+    for (uint32_t i = 0; i < series->variable_count; i++)
+        series->size_max = max_u32(series->size_max, series->variables[i].size);
+    log_line_write(LOG_WARN, "server=%s leaves out %s: %s", series->session->server->name,
+                   opcua_series_path(series, variable), OPCUA_TOO_LARGE);
+    /* It is unknown whether the item still exists, so the session has to end. */
+    return err == ERR_UNAVAILABLE ? err_wrap(ERR_NOT_FOUND, "cannot delete an item") : err;
+}
+
+/* A variable that was left out before needs no second failure. */
+static void blame(struct opcua_series *series, const struct batch *batch, bool is_certain)
+{
+    struct opcua_variable *variable = batch->variables[0];
+
+    series->probe_max = max_u32(1, (uint32_t)batch->count / 2);
+    if (batch->count > 1)
+        return;
+    if (is_certain || variable->has_broken_read || variable->oversize_ns != 0)
+        variable->is_oversize = true;
+    variable->has_broken_read = true;
+}
+
+static enum err read_suspects(struct opcua_series *series, const struct batch *batch,
+                              bool blames_timeouts)
+{
+    UA_ReadResponse response;
+    enum err err = read_batch(series, batch, UA_ATTRIBUTEID_VALUE, &response);
+    UA_StatusCode status = series->session->status;
+    bool is_refused = err != ERR_OK && opcua_session_is_too_large(status);
+
+    if (is_refused ||
+        (err == ERR_UNAVAILABLE && (blames_timeouts || status != UA_STATUSCODE_BADTIMEOUT))) {
+        blame(series, batch, is_refused);
+        return ERR_OK;
+    }
+    if (err == ERR_NOT_FOUND)
+        return err;
+    for (size_t i = 0; i < batch->count; i++) {
+        /* A server may also refuse the values that follow a large one. */
+        if (err == ERR_OK && is_too_large(series, batch->variables[i], &response.results[i]))
+            blame(series, batch, true);
+        else
+            acquit(batch->variables[i]);
+    }
+    UA_ReadResponse_clear(&response);
+    return ERR_OK;
+}
+
+enum err opcua_items_probe(struct opcua_publish *publish, bool blames_timeouts, uint32_t *left_out)
+{
+    struct opcua_series *series = publish->series;
+    struct batch batch = {.count = 0};
+
+    for (uint32_t i = 0; i < series->variable_count; i++) {
+        struct opcua_variable *variable = &series->variables[i];
+
+        if (!variable->is_suspect ||
+            (variable->state != OPCUA_MONITORED && variable->state != OPCUA_PENDING))
+            continue;
+        if (variable->is_oversize) {
+            ++*left_out;
+            return leave_out(publish, variable);
+        }
+        if (!add_to_batch(&batch, series->session, variable) || batch.count == series->probe_max)
+            break;
+    }
+    if (batch.count == 0) {
+        series->has_suspects = false;
+        series->probe_max = 0;
+        return ERR_END;
+    }
+    return read_suspects(series, &batch, blames_timeouts);
 }
 
 /* ---- After a lost message ------------------------------------------------------------------ */

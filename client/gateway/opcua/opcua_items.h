@@ -11,6 +11,11 @@
  * Silence does not prove that a value is constant: some servers delete or replace a node without a
  * word to its item. So the values that have not changed are read before they repeat.
  *
+ * A value that is too large for a message, such as an image, often just ends the connection, and
+ * nothing says which one it was. So the *suspects* are read, in halves while that fails. One that
+ * fails twice by itself, or is large and cannot be stored anyway, is left out for an hour. What is
+ * known of suspects outlives the session, since a failed Read may end that too.
+ *
  * Errors   Those of opcua_session.h, and ERR_NO_MEMORY. If one interrupts a change of the items,
  *          the session must be closed, because it is unknown which of them exist.
  * Thread   One at a time.
@@ -21,12 +26,22 @@
 #include "client/gateway/opcua/opcua_publish.h"
 #include "client/gateway/opcua/opcua_tree.h"
 
+#define OPCUA_TOO_LARGE "its value is too large for a message; add its path to exclude"
+
 /** Take the selected variables of a complete tree, and delete the items of all others. If a node
  * gets no variable, its `problem` says why. */
 MUST_CHECK enum err opcua_items_adopt(struct opcua_publish *publish, struct opcua_tree *tree);
 
 /** Monitor some of the pending variables. Returns ERR_END if there are none. */
 MUST_CHECK enum err opcua_items_step(struct opcua_publish *publish);
+
+/** Suspect the monitored variables whose type has no fixed size, or else `all` of them. */
+void opcua_items_suspect(struct opcua_series *series, bool all);
+/** Read some suspects, and leave out those that are too large. Returns ERR_END if there are none.
+ * A Read that fails is no error, but may end the connection. One that times out counts against its
+ * variables only with `blames_timeouts`. `*left_out` is increased for each that is left out. */
+MUST_CHECK enum err opcua_items_probe(struct opcua_publish *publish, bool blames_timeouts,
+                                      uint32_t *left_out);
 
 /** Read some of the variables that are in doubt, and clear `has_doubts` if there are none. */
 MUST_CHECK enum err opcua_items_verify(struct opcua_publish *publish);

@@ -225,6 +225,9 @@ static void take_sample(struct opcua_publish *publish, struct opcua_subscription
     is_first = !variable->has_sample;
     time_ns = opcua_series_put(series, variable, &sample->value, subscription->known_ns, after_ns);
     variable->is_in_doubt = false;
+    if (opcua_session_is_too_large(status) ||
+        (variable->size > OPCUA_VALUE_LARGE && variable->problem != NULL))
+        opcua_series_suspect(series, variable);
     variable->has_vanished =
         status == UA_STATUSCODE_BADNODEIDUNKNOWN || status == UA_STATUSCODE_BADNODEIDINVALID;
     publish->has_vanished |= variable->has_vanished && !is_first;
@@ -331,6 +334,9 @@ static enum err catch_up(struct opcua_publish *publish, struct opcua_subscriptio
         UA_RepublishResponse response;
 
         err = OPCUA_CALL(publish->series->session, REPUBLISH, &request, &response);
+        /* asyncua responds with an empty message if it no longer has the one that is requested. */
+        if (err == ERR_OK && response.notificationMessage.notificationDataSize == 0)
+            err = ERR_INVALID;
         if (err == ERR_OK)
             err = take_message(publish, subscription, &response.notificationMessage);
         UA_RepublishResponse_clear(&response);

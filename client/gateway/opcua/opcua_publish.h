@@ -9,7 +9,8 @@
  *          is a gap of its variable.
  * SIZES    A message that is too large looks like a link that fails. So a message has only as many
  *          samples as fit if all are the largest, and fewer while requests keep failing. A message
- *          that cannot be republished although Publish works is a gap.
+ *          that cannot be republished although Publish works is a gap. opcua_items.h finds a
+ *          variable that is too large by itself.
  *
  * A standby has the same subscriptions with publishing disabled. The server then keeps the newest
  * samples in its queues, and sends only keep-alive messages.

@@ -52,6 +52,11 @@ struct opcua_variable {
     bool is_in_doubt;     /* A lost message may have had a newer value. */
     bool has_vanished;    /* Its last sample said that the node no longer exists. */
     uint32_t sampling_ms; /* The interval that the server has granted. */
+    bool may_be_large;    /* Its type has no fixed size. */
+    bool is_suspect;      /* opcua_items_probe() has to find out whether it is too large. */
+    bool has_broken_read; /* The last probe, which read only this variable, got no response. */
+    bool is_oversize;     /* A probe has found it too large, and the next one leaves it out. */
+    int64_t oversize_ns;  /* When it was last left out as too large, or 0. */
 
     /* These are for opcua_publish.h. */
     uint32_t queue_size; /* The one that the server has granted. */
@@ -93,6 +98,8 @@ struct opcua_series {
     uint64_t lost;                 /* Gaps, overflows and samples that were left out. */
     char loss[OPCUA_LOSS_MAX];     /* The last of them, with its cause and remedy. */
     uint32_t size_max;             /* The largest `size` that a variable has had, or may have. */
+    bool has_suspects;             /* Some variable may have `is_suspect`. */
+    uint32_t probe_max;            /* The most suspects for the next Read, or 0 for any number. */
     struct opcua_stored stored;
     bool has_backlog;   /* The first samples were queued on standby, and may precede `stored`. */
     int64_t unknown_ns; /* What was stored before this time could not be read; or 0. */
@@ -113,6 +120,13 @@ static inline bool opcua_series_is_measured(UA_StatusCode status)
     return !UA_StatusCode_isBad(status) &&
            status >> 16 != UA_STATUSCODE_UNCERTAINNOCOMMUNICATIONLASTUSABLEVALUE >> 16 &&
            status >> 16 != UA_STATUSCODE_UNCERTAINLASTUSABLEVALUE >> 16;
+}
+
+/** Have opcua_items_probe() check the size of a variable. */
+static inline void opcua_series_suspect(struct opcua_series *series,
+                                        struct opcua_variable *variable)
+{
+    series->has_suspects = variable->is_suspect = true;
 }
 
 void opcua_series_fini(struct opcua_series *series);

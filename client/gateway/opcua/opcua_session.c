@@ -193,8 +193,7 @@ bool opcua_session_shrink(struct opcua_session *session, size_t count)
 {
     bool shrinks = count > 1 && (session->status == UA_STATUSCODE_BADTOOMANYOPERATIONS ||
                                  session->status == UA_STATUSCODE_BADREQUESTTOOLARGE ||
-                                 session->status == UA_STATUSCODE_BADRESPONSETOOLARGE ||
-                                 session->status == UA_STATUSCODE_BADENCODINGLIMITSEXCEEDED);
+                                 opcua_session_is_too_large(session->status));
 
     if (shrinks)
         session->batch = (uint32_t)count / 2;

@@ -33,6 +33,7 @@
 enum {
     OPCUA_BATCH_MAX = 500,
     OPCUA_MESSAGE_MAX = 8 * 1024 * 1024,
+    OPCUA_VALUE_LARGE = OPCUA_MESSAGE_MAX / 8, /* A few values of this size break a message. */
     OPCUA_SAMPLE_OVERHEAD = 128, /* The bytes of a sample besides its text or elements, at most. */
     OPCUA_SESSION_TIMEOUT_S = 60,
     OPCUA_ID_MAX = 4096 + 7, /* The bytes of an encoded node ID, as the standard limits them. */
@@ -81,6 +82,14 @@ static inline uint32_t opcua_session_fit(uint32_t count, uint32_t size)
     while (count > 1 && count * ((uint64_t)size + OPCUA_SAMPLE_OVERHEAD) > OPCUA_MESSAGE_MAX)
         count /= 2;
     return count;
+}
+
+/** Whether a server says with this status that a response, or a value in it, does not fit. */
+static inline bool opcua_session_is_too_large(UA_StatusCode status)
+{
+    return status >> 16 == UA_STATUSCODE_BADRESPONSETOOLARGE >> 16 ||
+           status >> 16 == UA_STATUSCODE_BADTCPMESSAGETOOLARGE >> 16 ||
+           status >> 16 == UA_STATUSCODE_BADENCODINGLIMITSEXCEEDED >> 16;
 }
 
 /** Fetch the endpoints, while there is no session. The caller clears the response. */
