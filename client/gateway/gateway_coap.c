@@ -89,7 +89,8 @@ struct request {
     size_t body_size;
     char body[BODY_MAX];
     bool has_rows, is_truncated, is_doubted;
-    bool is_keeping; /* The writer has the letter, and is done with the other rows. */
+    enum payload_doubt clock; /* That of payload_clock.h. */
+    bool is_keeping;          /* The writer has the letter, and is done with the other rows. */
     uint32_t left_out, bad_quality, implausible_times;
 
     /* Guarded by the mutex. */
@@ -317,6 +318,8 @@ static void finish(struct request *request)
     }
     if (code == COAP_RESPONSE_CODE_CHANGED && request->left_out > 0)
         warn(request, "had values that were left out", request->cause);
+    else if (code == COAP_RESPONSE_CODE_CHANGED && request->clock == PAYLOAD_DOUBT_LIKELY)
+        warn(request, "may be misread", PAYLOAD_CLOCK_REASON);
     request->coap->progress_ms = clk_coarse_ms();
     request->exchange->is_pending = false;
     request->exchange->is_stored = code == COAP_RESPONSE_CODE_CHANGED;
@@ -459,13 +462,14 @@ static bool keep(struct request *request)
                                      request->outcome.code != COAP_RESPONSE_CODE_CHANGED};
     enum err err;
 
-    if ((!letter.is_rejected && letter.left_out == 0 && !request->is_doubted) ||
+    if ((!letter.is_rejected && letter.left_out == 0 && !request->is_doubted &&
+         request->clock == PAYLOAD_DOUBT_NONE) ||
         request->is_keeping || request->exchange->is_kept ||
         request->outcome.code == COAP_RESPONSE_CODE_SERVICE_UNAVAILABLE)
         return false;
     letter.source =
         letter.client.size > 0 ? letter.client : slice_from_text(networks_format(&address, from));
-    letter.reason = slice_from_text(request->cause);
+    letter.reason = slice_from_text(*request->cause ? request->cause : PAYLOAD_CLOCK_REASON);
     request->is_keeping = true;
     request->rows_left = 1;
     if ((err = put_letter(request, &letter)) != ERR_OK)
@@ -496,7 +500,7 @@ static bool submit(const struct request *draft, const struct payload_result *res
                                           request->exchange->arrival_ns, &coap->row};
 
         payload_row(coap->payload, at, row.arrival_ns, &coap->row);
-        if (gateway_ties_place(coap->ties, &row) != ERR_OK ||
+        if (gateway_ties_place(coap->ties, &row, &request->clock) != ERR_OK ||
             gateway_writer_put_once(request->route->feed, &coap->row, row_done, request) !=
                 ERR_OK) {
             settle(request, result->row_count - at, ERR_BUSY);

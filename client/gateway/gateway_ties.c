@@ -85,14 +85,19 @@ static enum err read_series(void *ctx, const struct query *query,
     return err;
 }
 
-enum err gateway_ties_place(struct gateway_ties *ties, const struct payload_history_row *row)
+enum err gateway_ties_place(struct gateway_ties *ties, const struct payload_history_row *row,
+                            enum payload_doubt *doubt)
 {
     enum err err;
 
     if (ties->source.ties == NULL)
         ties->source = payload_ties_begin(
             ties->memory, row->arrival_ns - (int64_t)(clk_boot_ns() - ties->started_ns));
+    ties->source.is_live = true; /* CoAP recognizes retransmissions itself. */
+    ties->source.doubt = PAYLOAD_DOUBT_NONE;
     err = payload_history_place(&ties->source, row, read_series, ties);
+    if (row->at == 0 || ties->source.doubt < *doubt)
+        *doubt = ties->source.doubt;
     result_fini(&ties->result);
     return err;
 }

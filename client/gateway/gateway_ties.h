@@ -12,6 +12,7 @@
 #ifndef CLIENT_GATEWAY_GATEWAY_TIES_H
 #define CLIENT_GATEWAY_GATEWAY_TIES_H
 
+#include "client/common/payload/payload_clock.h"
 #include "client/common/payload/payload_history.h"
 #include "client/uplink/local_site.h"
 
@@ -22,8 +23,10 @@ MUST_CHECK enum err gateway_ties_change(struct gateway_ties **ties, const struct
 /** NULL is allowed. */
 void gateway_ties_free(struct gateway_ties *ties);
 
-/** Give a row its final time. Errors: ERR_NO_MEMORY. */
+/** Give a row its final time. `*doubt` is the weakest that payload_clock.h has about the rows of
+ * the request so far; the first row sets it. Errors: ERR_NO_MEMORY. */
 MUST_CHECK enum err gateway_ties_place(struct gateway_ties *ties,
-                                       const struct payload_history_row *row);
+                                       const struct payload_history_row *row,
+                                       enum payload_doubt *doubt);
 
 #endif

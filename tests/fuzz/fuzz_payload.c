@@ -68,7 +68,7 @@ static void check_row(const struct line *row)
 }
 
 /* A row moves by at most a second, and goes to the same time when it is sent again. */
-static void check_ties(const struct payload_ties_source *source, struct line *row)
+static void check_ties(struct payload_ties_source *source, struct line *row)
 {
     uint64_t series = payload_ties_series((struct slice){"", 0}, row);
     int64_t own_ns = row->time_ns, placed_ns;

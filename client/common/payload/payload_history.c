@@ -362,7 +362,7 @@ static enum err read_all(struct payload_history *history, payload_history_read_f
     return err;
 }
 
-enum err payload_history_place(const struct payload_ties_source *source,
+enum err payload_history_place(struct payload_ties_source *source,
                                const struct payload_history_row *row, payload_history_read_fn read,
                                void *ctx)
 {

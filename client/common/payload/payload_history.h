@@ -115,7 +115,7 @@ typedef enum err (*payload_history_read_fn)(void *ctx, const struct query *query
                                             const struct columns **ret_columns);
 
 /** Place a row, for a caller that may block. Errors: ERR_NO_MEMORY. */
-MUST_CHECK enum err payload_history_place(const struct payload_ties_source *source,
+MUST_CHECK enum err payload_history_place(struct payload_ties_source *source,
                                           const struct payload_history_row *row,
                                           payload_history_read_fn read, void *ctx);
 

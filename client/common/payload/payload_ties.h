@@ -25,6 +25,8 @@
  *            this node leaves T to the other, and begins 1 to 256 us later, by the row's content.
  *            A new source watches it again, and it is no longer shared if no more rows appear.
  *            A series that is new to this node gets one review, in case both nodes began at once.
+ * CLOCKS     Rows that are not the newest of their series pass through payload_clock.h, since a
+ *            failed clock makes new readings look like repeats.
  * LIMITS     Only timestamps of whole seconds are watched, in about 256 series of a source. Values
  *            may be replaced until the series counts as shared. Beyond 999 rows or
  *            PAYLOAD_TIES_GROUP_MAX values, a row goes anywhere in the next second, by its content.
@@ -54,6 +56,9 @@ struct payload_ties_source {
     int64_t since_ns;
     bool watches; /* The owner sets it if other nodes may write the same series. */
     bool is_new;  /* The owner sets it for a row that is not known to have been sent before. */
+    bool is_live; /* Likewise for a row whose message is not known to have been sent before. */
+    /* Placing such a row sets this if payload_clock.h doubts it. The owner resets it. */
+    enum payload_doubt doubt;
     /* How many of its own timestamps had digits below a microsecond, and how many had none. */
     uint64_t precise_count, round_count;
 };
@@ -89,8 +94,8 @@ enum payload_ties_verdict {
 
 /** Set the row's final time and remember its values. Any verdict other than PAYLOAD_TIES_PLACED
  * changes nothing. */
-enum payload_ties_verdict payload_ties_place(const struct payload_ties_source *source,
-                                             uint64_t series, int64_t arrival_ns, struct line *row);
+enum payload_ties_verdict payload_ties_place(struct payload_ties_source *source, uint64_t series,
+                                             int64_t arrival_ns, struct line *row);
 
 /** Load these series into the processor's cache together, before their rows are placed. */
 void payload_ties_fetch(struct payload_ties *ties, const uint64_t *series, uint32_t count);

@@ -117,12 +117,16 @@ static enum err place(struct ingest_request *request, struct decode_payload_rows
         row.line->time_ns = rows->placed_ns;
         return ERR_OK;
     }
+    rows->ties->doubt = PAYLOAD_DOUBT_NONE;
     verdict = payload_ties_place(rows->ties,
                                  rows->memo != NULL ? rows->memo->ties_series
                                                     : payload_ties_series(row.database, row.line),
                                  row.arrival_ns, row.line);
     if (verdict == PAYLOAD_TIES_PLACED) {
         rows->placed_ns = rows->ties->is_new ? row.line->time_ns : rows->placed_ns;
+        /* Gateways repeat the timestamps of unchanged values beside those that have changed. */
+        if (rows->tied++ == 0 || rows->ties->doubt < rows->doubt)
+            rows->doubt = rows->ties->doubt;
         return ERR_OK;
     }
     rows->history = payload_history_new(rows->ties, &row, verdict);
@@ -228,10 +232,12 @@ static bool place_plain(struct payload_ties_source *ties, const struct payload_p
     if (!plain->has_time || payload_ties_is_chance(ties, row->time_ns) || !plain->keeps_ties ||
         row->time_ns % PAYLOAD_TIE_UNIT_NS != 0)
         return true;
-    ties->is_new = message->is_new;
+    ties->is_new = ties->is_live = message->is_new;
+    ties->doubt = PAYLOAD_DOUBT_NONE;
     if (payload_ties_place(ties, series, message->arrival_ns, row) != PAYLOAD_TIES_PLACED)
         return false;
     message->placed_ns = message->is_new ? row->time_ns : 0;
+    message->doubt = ties->doubt;
     return true;
 }
 

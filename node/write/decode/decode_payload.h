@@ -46,6 +46,9 @@ struct decode_payload_rows {
     /* The time that the row got, if `ties` says that it is new. Pass it in again on a retry,
      * because the row's values may no longer identify it among the rows of its timestamp. */
     int64_t placed_ns;
+    /* The weakest doubt of payload_clock.h about the rows that have passed through the ties. */
+    enum payload_doubt doubt;
+    uint32_t tied;                   /* Their number. The caller sets both to 0. */
     struct payload_history *history; /* Set with ERR_END, as described below. The caller owns it. */
 };
 
@@ -79,10 +82,11 @@ struct decode_payload_run {
     struct decode_payload_message {
         struct slice bytes;
         int64_t arrival_ns;
-        bool is_new; /* As in struct payload_ties_source. */
+        bool is_new; /* Both `is_new` and `is_live` of struct payload_ties_source. */
         /* The outcome: */
         const struct payload_rule *rule; /* Set if the message is stored. */
         int64_t placed_ns;               /* As above. The caller sets it to 0. */
+        enum payload_doubt doubt;        /* Likewise. */
     } messages[PAYLOAD_RUN_MAX];
 };
 
@@ -91,7 +95,7 @@ struct decode_payload_run {
  * run (ingest_run.h). It ends before the first message that has no plain layout (payload_layout.h),
  * or whose row is new or unusual. That one needs payload_decode(), and may have its `placed_ns`.
  *
- * Returns  The number of messages that are stored, each as one row and without any remark.
+ * Returns  The number of messages that are stored, each as one row, with at most a `doubt`.
  */
 uint32_t decode_payload_put_run(struct ingest_request *request, struct decode_payload_run *run);
 

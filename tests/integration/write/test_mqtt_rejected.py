@@ -265,6 +265,20 @@ def test_a_replay_replaces_rows_whose_names_and_texts_a_condition_would_misread(
         ("odd/a", True), ("odd/b", True), ("odd/c", True), ("odd/tag", False), ("odd/tag", True)]
 
 
+def test_a_replay_recovers_the_readings_of_a_stopped_clock(site):
+    rule = {"topic": "well", "database": "stopped"}
+    reload(site, rule)
+    message = json.dumps({"ts": int(time.time()) // 60 * 60 - 7, "meters": 12.5})
+    with Client(port(site.nodes[0])) as client:
+        for _ in range(7):
+            assert client.publish("well", message) == 0
+            time.sleep(0.7)
+    assert len(query(site, "stopped", "SELECT * FROM well")) == 1
+    reload(site, {**rule, "time": "arrival"})
+    found = json.loads(must(site.run("mqtt", "replay", "--db", "stopped", "--json")))
+    assert len(query(site, "stopped", "SELECT * FROM well")) >= found["stored"] >= 3
+
+
 def test_a_replay_deletes_nothing_of_a_message_whose_new_rows_are_refused(site):
     must(site.run("db", "create", "safe", "--retention", "1d"))
     reload(site, {"topic": "safe", "database": "safe"})

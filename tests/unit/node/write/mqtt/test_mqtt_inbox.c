@@ -278,6 +278,52 @@ Test(mqtt_inbox, a_kept_message_is_a_warning_and_a_discarded_one_a_loss, .init =
     stop();
 }
 
+/* Each second has a message that opens a run, and then one with a timestamp that stands still. The
+ * run takes that one by its layout, unless a text makes it unusual. */
+static void send_by_a_stopped_clock(const char *more, bool is_resent)
+{
+    char text[64];
+
+    publish("{\"x\":1}");
+    respond();
+    node.options.mqtt.rejected_bytes = 1 << 30;
+    node.time.offset_ns += 100 * NS_PER_S; /* No series has to be read any more. */
+    (void)snprintf(text, sizeof text, "{\"ts\":1800000097,\"x\":1%s}", more);
+    for (int second = 0; second < 40; second++, node.time.offset_ns += NS_PER_S) {
+        for (int i = 0; i < 2; i++) {
+            struct mqtt_publish message = {.topic = slice_from_text(i == 0 ? "a" : "b"),
+                                           .payload = slice_from_text(i == 0 ? "{\"x\":1}" : text),
+                                           .id = (uint16_t)++added,
+                                           .qos = 1,
+                                           .duplicate = is_resent};
+
+            cr_assert(mqtt_inbox_add(&inbox, &message, MQTT_INBOX_MESSAGE));
+        }
+        mqtt_inbox_run(&inbox);
+        turn();
+        respond();
+    }
+    cr_expect_eq(acked, added);
+    cr_expect_eq(counted(MQTT_COUNT_KEPT), is_resent ? 0 : 40 - 2, "all from the third second on");
+    cr_expect_eq(strstr(reported().warning, "timestamps stand still") != NULL, !is_resent);
+    stop();
+}
+
+Test(mqtt_inbox, a_stopped_clock_is_a_warning_in_a_run, .init = start)
+{
+    send_by_a_stopped_clock("", false);
+}
+
+Test(mqtt_inbox, a_stopped_clock_is_a_warning_outside_a_run, .init = start)
+{
+    send_by_a_stopped_clock(",\"state\":\"on\"", false);
+}
+
+Test(mqtt_inbox, resends_are_no_stopped_clock, .init = start)
+{
+    send_by_a_stopped_clock("", true);
+}
+
 Test(mqtt_inbox, only_messages_with_qos_0_are_lost_with_their_connection, .init = start)
 {
     struct mqtt_publish message = {.topic = slice_from_text("a"), .payload = slice_from_text("1")};
