@@ -149,3 +149,16 @@ def test_coap_and_a_replay_keep_the_readings_of_one_second(make_cluster, tmp_pat
     (tmp_path / "rules.yaml").write_text("mqtt: {rules: [{topic: late, format: json}]}\n")
     must(site.run("mqtt", "replay", "--config", tmp_path / "rules.yaml"))
     assert readings(site, "late", second) == [("level=1", 0), ("level=2", 1), ("level=3", 2)]
+
+
+def test_a_gateway_keeps_the_requests_of_a_stopped_clock(make_cluster, tmp_path):
+    site = make_cluster(nodes=1, shards=1).start()
+    message = json.dumps({"ts": int(time.time()) // 60 * 60 - 7, "level": 1})
+    with running(site, tmp_path) as (_, device):
+        for _ in range(6):
+            assert device.post("well", message).code == "2.04"
+            time.sleep(0.7)
+    assert len(readings(site, "well", 0)) == 1
+    (tmp_path / "rules.yaml").write_text("coap: {rules: [{topic: well, time: arrival}]}\n")
+    found = json.loads(must(site.run("mqtt", "replay", "--coap", tmp_path / "rules.yaml", "--json")))
+    assert len(readings(site, "well", 0)) >= found["stored"] >= 2
