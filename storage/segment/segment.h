@@ -224,6 +224,8 @@ void segment_unref(struct segment *segment);
 
 const struct segment_info *segment_info(const struct segment *segment);
 uint32_t segment_groups(const struct segment *segment);
+/** False only for a held segment that was opened for salvage: its names and types may be wrong. */
+bool segment_has_intact_directory(const struct segment *segment);
 /** A group of a held segment. Borrowed while it is held. */
 const struct segment_group *segment_group(const struct segment *segment, uint32_t at);
 /** The table of a group. Borrowed while the segment is held. */

@@ -204,7 +204,8 @@ static enum err read_directory(const struct reading *from)
                                     size);
     if (err != ERR_OK)
         return err;
-    if (!from->segment->salvage && crc32c(0, from->directory->bytes, size) != footer.directory_crc)
+    from->directory->is_intact = crc32c(0, from->directory->bytes, size) == footer.directory_crc;
+    if (!from->segment->salvage && !from->directory->is_intact)
         return err_set(ERR_CORRUPT, "offset %" PRIu64 ": bad checksum of the directory",
                        footer.directory_offset);
     memcpy(from->directory->groups, from->directory->bytes + size - groups_size, groups_size);

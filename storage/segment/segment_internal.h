@@ -20,6 +20,7 @@ struct segment_directory {
     struct segment_group *groups; /* Owned: an array of info.groups elements. */
     uint32_t table_count;
     uint64_t layout_hash; /* The hash of the stored tables and fields. It is not 0. */
+    bool is_intact;       /* Its checksum matches. Only a salvage goes on without that. */
 };
 
 struct segment {

@@ -296,6 +296,11 @@ static const struct segment_directory *directory_of(const struct segment *segmen
     return (const struct segment_directory *)segment->directory;
 }
 
+bool segment_has_intact_directory(const struct segment *segment)
+{
+    return directory_of(segment)->is_intact;
+}
+
 const struct segment_group *segment_group(const struct segment *segment, uint32_t at)
 {
     CHECK(at < segment_groups(segment));

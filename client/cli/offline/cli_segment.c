@@ -31,7 +31,7 @@ static const char usage[] =
     "  --json            info, verify: print JSON\n"
     "  --catalog DIR     read series names from this shard directory (default: the file's own);\n"
     "                    without a catalog, rows show series=N\n"
-    "  --format NAME     cat: lp (line protocol), csv, jsonl (default: lp)\n"
+    "  --format NAME     cat, salvage: lp (line protocol, the default), jsonl; cat: csv\n"
     "  --raw             cat, csv: do not escape text that a spreadsheet would run as a formula\n"
     "  --db NAME         cat, salvage: only this database\n"
     "  --table NAME      cat, salvage: only this table; required for csv if there are several\n"
@@ -192,8 +192,8 @@ static int run(struct cli_segment_options *options, const char *command, char **
     if (strcmp(command, "cat") == 0)
         return cat(options, paths, count);
     if (strcmp(command, "salvage") == 0) {
-        if (options->format != CLI_ROW_LINE)
-            return cli_usage("segment", "salvage prints line protocol only");
+        if (options->format == CLI_ROW_CSV)
+            return cli_usage("segment", "salvage prints only line protocol or --format jsonl");
         options->salvage = true;
         return cat(options, paths, count);
     }

@@ -350,8 +350,9 @@ static enum err print_groups(struct cat *cat)
 static int finish(struct cat *cat, enum err err)
 {
     const char *command = cat->options->command;
+    bool has_skipped = cat->printer.unsaid_rows + cat->printer.unsaid_values > 0;
 
-    if (cat->printer.unsaid_rows + cat->printer.unsaid_values > 0)
+    if (has_skipped)
         cli_error(command, 0,
                   "%s: line protocol cannot represent %" PRIu64
                   " rows (names with control characters) and %" PRIu64
@@ -363,7 +364,12 @@ static int finish(struct cat *cat, enum err err)
                          err_detail());
     if (err != ERR_OK)
         return cli_error(command, CLI_FAILED, "%s: %s", err_name(err), err_detail());
-    return cat->lost > 0 ? CLI_FAILED : CLI_OK;
+    if (!segment_has_intact_directory(cat->segment))
+        return cli_error(command, CLI_FAILED,
+                         "%s: the directory has a bad checksum, so a field may have a wrong name "
+                         "or type, and rows a wrong table: check them before you write them back",
+                         segment_path(cat->segment));
+    return cat->lost > 0 || (cat->options->salvage && has_skipped) ? CLI_FAILED : CLI_OK;
 }
 
 int cli_segment_cat(struct cli_segment_options *options, const char *path, FILE *out)

@@ -6,6 +6,7 @@ import io
 import json
 import os
 import random
+import re
 import shutil
 
 import pytest
@@ -194,6 +195,11 @@ def test_salvage_prints_the_rest_and_names_what_is_missing(stopped):
     flip(segment, segment.stat().st_size - 90, 1)  # The footer's checksum.
     result = millrace("segment", "salvage", segment)
     assert result.returncode == 0 and result.stdout.splitlines() == whole, result.stderr
+    assert len(millrace("segment", "salvage", "--format", "jsonl", segment).stdout.splitlines()) == len(whole)
+    name = re.findall(r",(\w+)=", whole[0])[-1].encode()  # That of the last field.
+    flip(segment, segment.read_bytes().rindex(name) + len(name) - 1, 1)
+    result = millrace("segment", "salvage", segment)
+    assert result.returncode == 1 and "a field may have a wrong name" in result.stderr, result.stderr
 
 
 def test_fsck_finds_what_is_missing_left_over_or_older(stopped):
