@@ -378,6 +378,19 @@ static enum err put_times(const struct aggregate_field *field, const struct resu
     return err;
 }
 
+/* A scan meets the fields of all series that share a chunk with the selected ones. If they exceed
+ * the columns of a result, it gets only those that have values. */
+static bool is_omitted(const struct aggregate *aggregate, const struct result *result, uint32_t at)
+{
+    const struct aggregate_field *field = &aggregate->fields[result->fields[at]];
+    bool omits = 1 + result->name_count + aggregate->field_count * (1u + aggregate->query->times) >
+                 COLUMNS_MAX;
+
+    for (uint32_t row = 0; row < field->count && omits; row++)
+        omits = !has_cell(field, row);
+    return omits;
+}
+
 static enum err put_all(const struct aggregate *aggregate, const struct result *result,
                         bool is_large, struct columns *columns)
 {
@@ -395,9 +408,11 @@ static enum err put_all(const struct aggregate *aggregate, const struct result *
     for (uint32_t i = 0; i < result->name_count && err == ERR_OK; i++)
         err = put_tag(result, i, columns);
     for (uint32_t i = 0; i < aggregate->field_count && err == ERR_OK; i++)
-        err = put_field(aggregate, &aggregate->fields[result->fields[i]], result, columns);
+        if (!is_omitted(aggregate, result, i))
+            err = put_field(aggregate, &aggregate->fields[result->fields[i]], result, columns);
     for (uint32_t i = 0; i < aggregate->field_count && query->times && err == ERR_OK; i++)
-        err = put_times(&aggregate->fields[result->fields[i]], result, columns);
+        if (!is_omitted(aggregate, result, i))
+            err = put_times(&aggregate->fields[result->fields[i]], result, columns);
     return err;
 }
 

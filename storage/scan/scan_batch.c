@@ -97,6 +97,13 @@ static uint32_t shown_count(const struct scan_batch *batch)
     return batch->decode->column_count - batch->decode->hidden_count;
 }
 
+/* A scan meets the fields of all series that share a chunk with the selected ones. If they exceed
+ * the columns of a result, a batch gets only those that its rows have. */
+static bool omits_empty_fields(const struct scan_batch *batch)
+{
+    return 1 + batch->tags.count + shown_count(batch) > COLUMNS_MAX;
+}
+
 /* Whether the last batch had a column for every tag and field that is known by now. Then its
  * columns are used again. */
 static bool has_all_columns(const struct scan_batch *batch)
@@ -128,7 +135,7 @@ static enum err begin(struct scan_batch *batch)
     for (uint32_t i = 0; i < batch->field_capacity; i++)
         batch->field_at[i] = SCAN_COLUMN_NONE;
     for (uint32_t i = 0; i < shown_count(batch) && err == ERR_OK; i++) {
-        if (batch->decode->columns[i].type != 0)
+        if (batch->decode->columns[i].type != 0 && !omits_empty_fields(batch))
             err = find_field(batch, i, &at);
     }
     return err;
@@ -272,28 +279,38 @@ static enum err put_strings(struct scan_batch *batch, struct column *column,
     return ERR_OK;
 }
 
+static bool is_omitted(const struct scan_batch *batch, const struct scan_values *values,
+                       uint32_t start, uint32_t rows)
+{
+    return omits_empty_fields(batch) && memchr(values->present + start, 1, rows) == NULL;
+}
+
 /* Make sure that the batch has a column for each field of the chunk. */
-static enum err find_fields(struct scan_batch *batch, const struct scan_chunk *chunk)
+static enum err find_fields(struct scan_batch *batch, const struct scan_chunk *chunk,
+                            uint32_t start, uint32_t rows)
 {
     enum err err = ERR_OK;
 
     for (uint32_t f = 0; f < chunk->field_count && err == ERR_OK; f++) {
         uint32_t at;
 
-        err = find_field(batch, chunk->fields[f].column, &at);
+        if (!is_omitted(batch, &chunk->fields[f], start, rows))
+            err = find_field(batch, chunk->fields[f].column, &at);
     }
     return err;
 }
 
 /* Append rows. If the series does not write all columns, the rows are cleared first. */
-static enum err begin_rows(struct scan_batch *batch, const struct scan_chunk *chunk, uint32_t rows)
+static enum err begin_rows(struct scan_batch *batch, const struct scan_chunk *chunk, uint32_t start,
+                           uint32_t rows)
 {
     struct columns *columns = &batch->columns;
-    enum err err = find_fields(batch, chunk);
+    enum err err = find_fields(batch, chunk, start, rows);
 
     if (err != ERR_OK)
         return err;
-    if (batch->shared || columns->count != 1 + batch->parts.tag_count + chunk->field_count)
+    if (batch->shared || omits_empty_fields(batch) ||
+        columns->count != 1 + batch->parts.tag_count + chunk->field_count)
         return columns_rows(columns, rows);
     err = columns_reserve(columns, rows);
     columns->rows += err == ERR_OK ? rows : 0;
@@ -323,8 +340,11 @@ static enum err put_fields(struct scan_batch *batch, const struct scan_chunk *ch
 
     for (uint32_t f = 0; f < chunk->field_count && err == ERR_OK; f++) {
         const struct scan_values *values = &chunk->fields[f];
-        struct column *column = &batch->columns.columns[batch->field_at[values->column]];
+        struct column *column;
 
+        if (is_omitted(batch, values, start, rows))
+            continue;
+        column = &batch->columns.columns[batch->field_at[values->column]];
         if (batch->shared) {
             err = put_shared(batch, column, values, start, rows);
             continue;
@@ -388,7 +408,7 @@ static enum err put_rows(struct scan_batch *batch, const struct scan_chunk *chun
             return err;
     }
     *rows = rows_that_fit(batch, chunk, start, *rows);
-    err = begin_rows(batch, chunk, *rows);
+    err = begin_rows(batch, chunk, start, *rows);
     if (err != ERR_OK)
         return err;
     memcpy(columns->columns[0].values + columns->rows - *rows, chunk->times_ns + start,
