@@ -26,6 +26,7 @@ struct schedule {
     bool in_round;       /* The running round reads its source. */
     bool is_due;         /* It was due when that round began. */
     bool is_urgent;      /* A shard awaits a round that has not begun. */
+    bool has_refused;    /* Some of its pending windows have failed, and will do so again. */
 };
 
 struct runner {
@@ -218,10 +219,15 @@ static void take_report(struct runner *runner, const struct influxql_round_outco
     if (report->is_complete || status->due_ns > outcome->began_ns)
         status->due_ns = report->is_complete ? report->next_ns : outcome->began_ns;
     if (report->error.code != ERR_OK) {
+        runner->schedules[at].has_refused |=
+            report->error.code == ERR_LIMIT || report->error.code == ERR_INVALID;
         note_failure(runner, at, report->error.detail);
         return;
     }
-    status->error[0] = '\0';
+    /* A round may end before it reaches the windows that fail, which must not hide their error. */
+    runner->schedules[at].has_refused &= report->backlog > 0;
+    if (!runner->schedules[at].has_refused)
+        status->error[0] = '\0';
     runner->schedules[at].pause_ms = 0;
     runner->schedules[at].ran_ms = status->worked_ms = worker_now_ms();
 }

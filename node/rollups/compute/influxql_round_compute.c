@@ -13,6 +13,9 @@
  * If a limit of the target rejects rows, their step stays pending, because the limit may be raised.
  * The turn continues with the other windows, and the query reports the error at its end. The same
  * holds for a table that cannot be computed even for one window (rollup_tables.h).
+ *
+ * Such steps would use up every turn once there are enough of them, and older windows would never
+ * be computed. So that turn gets another second, which begins at a random older window.
  */
 #include "node/rollups/compute/influxql_round_internal.h"
 
@@ -20,6 +23,7 @@
 #include "node/query/influxql/run/influxql_run.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/fault.h"
 #include "storage/base/metric.h"
 
 enum { TURN_MS = 1000, QUICK_MS = 250, SLOW_MS = 5000, WIDENS = 4, NARROWS = 8 };
@@ -110,7 +114,25 @@ static void next_query(struct round *round, struct job_env *env)
     rollup_tables_end(&round->compute.chosen, &current(round)->report.error);
     start_over(round, env, 0);
     round->compute.width = 0;
+    round->compute.is_extended = false;
     round->compute.query_at++;
+}
+
+/* Whether the turn goes on after a step. */
+static bool has_time(struct round *round)
+{
+    struct round_compute *compute = &round->compute;
+    struct round_query *query = current(round);
+
+    if (ms_since(compute->turn_ns) < TURN_MS && !FAULT("rollup.turn"))
+        return true;
+    if (compute->limited.count == 0 || compute->is_extended)
+        return false;
+    compute->is_extended = true;
+    compute->turn_ns = clk_now_ns();
+    rollup_windows_skip(&query->progress.pending, &query->parsed.windows,
+                        key_hash(&compute->turn_ns, sizeof compute->turn_ns), &compute->limited);
+    return true;
 }
 
 /* Remove the step's windows from the pending ones, now that their rows are acknowledged. The time
@@ -135,7 +157,7 @@ static enum err finish_step(struct round *round, struct job_env *env)
     if (windows >= compute->width / 2 && ms_since(compute->step_ns) < QUICK_MS &&
         compute->width <= WIDTH_MAX)
         compute->width *= WIDENS;
-    if (query->progress.pending.count > 0 && ms_since(compute->turn_ns) < TURN_MS)
+    if (query->progress.pending.count > 0 && has_time(round))
         return begin_step(round, env);
     next_query(round, env);
     return ERR_OK;

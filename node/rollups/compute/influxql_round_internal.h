@@ -83,6 +83,7 @@ struct round_compute {
     /* The steps of this turn in which a limit of the target has rejected rows, or which have
      * left out a table. They become pending again when the turn ends. */
     struct rollup_windows limited;
+    bool is_extended; /* The turn has skipped to older windows. The others are in `limited`. */
     struct rollup_tables chosen;
 
     /* The remaining members describe the SELECT INTO of the current step. */

@@ -28,7 +28,7 @@ struct rollup_status {
     struct rollup_lost lost; /* The losses under this leader and all earlier ones. */
     /* The range in which rollups of deleted rows may remain; empty if there is none. */
     struct rollup_range kept;
-    char error[ERR_DETAIL_MAX];     /* Why the last round failed; "" if it succeeded. */
+    char error[ERR_DETAIL_MAX];     /* Why it has failed; "" once it has succeeded. */
     char rejection[ERR_DETAIL_MAX]; /* Why the target last rejected a row. */
 };
 

@@ -2,6 +2,7 @@
 
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 
 #define MINUTE_NS (60 * NS_PER_S)
 #define ZONE_NS   (15 * MINUTE_NS) /* Every zone's offset since 1980 is a multiple of this. */
@@ -146,6 +147,31 @@ void rollup_windows_done(struct rollup_windows *set, struct rollup_range step)
     DCHECK(!rollup_windows_is_empty(step));
     last->to_ns = step.from_ns;
     set->count -= rollup_windows_is_empty(*last);
+}
+
+void rollup_windows_skip(struct rollup_windows *set, const struct windows *windows, uint64_t random,
+                         struct rollup_windows *skipped)
+{
+    uint64_t total = 0, count;
+    unsigned bits;
+
+    CHECK(set->count > 0);
+    for (uint32_t i = 0; i < set->count; i++)
+        total += rollup_windows_count(windows, set->ranges[i]);
+    if (total < 2)
+        return;
+    /* A set may reach back to the beginning of time, so each order of magnitude is as likely. */
+    bits = 64 - (unsigned)__builtin_clzll(total);
+    count = (random >> 8) % max_u64(total >> (random % 256 % bits), 1);
+    while (count > 0) {
+        struct rollup_range step = rollup_windows_step(set, windows, count);
+
+        if (step.from_ns == set->ranges[0].from_ns)
+            return; /* The counts of windows whose widths vary are estimates. */
+        rollup_windows_done(set, step);
+        rollup_windows_add(skipped, step);
+        count -= min_u64(count, max_u64(rollup_windows_count(windows, step), 1));
+    }
 }
 
 /* ---- Time ---------------------------------------------------------------------------------- */

@@ -73,6 +73,10 @@ struct rollup_range rollup_windows_step(const struct rollup_windows *set,
                                         const struct windows *windows, uint64_t count);
 /** Remove the windows that rollup_windows_step() has just returned. */
 void rollup_windows_done(struct rollup_windows *set, struct rollup_range step);
+/** Move a random number of the newest windows to `skipped`, but never all. The set must not be
+ * empty. */
+void rollup_windows_skip(struct rollup_windows *set, const struct windows *windows, uint64_t random,
+                         struct rollup_windows *skipped);
 
 /* ---- Time ---------------------------------------------------------------------------------- */
 

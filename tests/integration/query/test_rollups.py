@@ -1,4 +1,5 @@
 """SELECT INTO and continuous queries on running sites. tests/unit/node/rollups/compute has their decisions."""
+import csv
 import random
 import time
 
@@ -173,7 +174,7 @@ def test_a_wide_table_is_rolled_up_and_a_table_that_fails_stops_no_other(make_cl
         (row,) = series["values"]
         return dict(zip(series["columns"][1:], row[1:]))
 
-    cluster = make_cluster(nodes=1, shards=2).start()
+    cluster = make_cluster(nodes=1, shards=1).start()
     node, fields = cluster.nodes[0], {plc: range(plc * 1500, plc * 1500 + 1500) for plc in range(3)}
     do(node, "plant", SETUP.split("CREATE CONTINUOUS")[0] + """CREATE CONTINUOUS QUERY means ON plant
         RESAMPLE EVERY 300ms BEGIN SELECT mean(*) INTO long.:MEASUREMENT FROM /.*/ WHERE line != 'test'
@@ -184,6 +185,14 @@ def test_a_wide_table_is_rolled_up_and_a_table_that_fails_stops_no_other(make_cl
     for plc in fields:
         assert row_of(f"SELECT last(*) FROM plc WHERE id = '{plc}'") == {f"last_m{n}": n for n in fields[plc]}
         assert row_of(f"SELECT *::field FROM long.plc WHERE id = '{plc}'") == {f"mean_m{n}": n for n in fields[plc]}
+    for _ in "head", "segments":
+        for options in [], ["--last"], ["--agg", "mean"], ["--agg", "last"]:
+            (row,) = csv.DictReader(must(node.run("query", "--db", "plant", "--table", "plc", "--where", "id=1",
+                                                  "--format", "csv", *options)).splitlines())
+            assert {name: float(value) for name, value in row.items() if name[0] == "m" and value} == {
+                f"m{n}": n for n in fields[1]}
+        must(node.run("delete", "--db", "plant", "--table", "plc", "--where", "id=none", "--yes"))
+        wait_until(lambda: all(shard["head_bytes"] < 4096 for shard in node.status()["shards"]), "no seal")
     do(node, "plant", "SELECT * INTO one FROM plc WHERE id = '2'")
     assert len(row_of("SELECT * FROM one")) == 1501
 
@@ -192,3 +201,25 @@ def test_a_wide_table_is_rolled_up_and_a_table_that_fails_stops_no_other(make_cl
     wait_until(lambda: values(do(node, "plant", "SELECT * FROM long.pump")), "the pump is not rolled up")
     assert row_of("SELECT * FROM long.pump") == {"mean_bar": 4}
     assert node.status()["continuous_queries"][0]["error"].endswith("or run SELECT INTO")
+
+
+def test_rejected_windows_keep_their_error_while_rounds_compute_only_newer_ones(make_cluster):
+    def status():
+        return node.status()["continuous_queries"][0]
+
+    cluster = make_cluster(nodes=1, shards=1)
+    node = cluster.nodes[0]
+    node.start(environment={"MILLRACE_FAULT": "rollup.turn:broken:1"})  # Each step uses up its round.
+    cluster.wait_ready()
+    do(node, "plant", SETUP)
+    must(node.run("db", "alter", "plant/long", "--series-max", 1))
+    write(node, [f"cpu,host={host} v=1 {START * S}" for host in "ab"])
+    wait_until(lambda: status()["error"], "no error")
+    (kept,) = do(node, "plant", "SELECT * FROM long.cpu GROUP BY host")["series"]
+    write(node, [f"cpu,host={kept['tags']['host']} v=2 {(START + minute * 60) * S}" for minute in range(2, 160, 2)])
+    errors = set()
+    wait_until(lambda: errors.add(status()["error"]) or
+               len(values(do(node, "plant", "SELECT mean FROM long.cpu"))) == 80, "the newer windows are not computed")
+    assert "" not in errors
+    must(node.run("db", "alter", "plant/long", "--series-max", 0))
+    wait_until(lambda: not status()["error"], "the error stays")

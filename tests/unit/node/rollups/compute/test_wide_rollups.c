@@ -1,11 +1,13 @@
 /* Continuous queries over more fields than a SELECT has columns, and over tables that fail. Rows go
  * to the database `raw`, and rollups to `long`. */
 #include <criterion/criterion.h>
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "node/query/influxql/influxql.h"
 #include "node/query/influxql/output/influxql_text.h"
 #include "node/rollups/compute/influxql_round.h"
+#include "storage/base/fault.h"
 #include "tests/support/query_rig.h"
 
 #define S_NS   INT64_C(1000000000)
@@ -139,4 +141,24 @@ Test(wide_rollups, a_table_that_fails_is_named_keeps_its_windows_and_stops_no_ot
     for (uint32_t i = 0; i < SHARDS; i++)
         query_rig_cut(rig, i, "raw", 120 * S_NS, false);
     cr_assert_gt(run_round().lost.count, 0);
+}
+
+Test(wide_rollups, a_table_that_is_left_out_does_not_hide_the_backlog_of_others)
+{
+    unsigned rounds = 0;
+
+    create("SELECT max(v) INTO long..:MEASUREMENT FROM /.*/ WHERE state != 'off' "
+           "GROUP BY time(1m), *");
+    query_rig_write(rig, "raw", slice_from_text("b v=1,state=\"on\" 0"));
+    for (int64_t day = 0; day < 4; day++) {
+        char line[64];
+
+        (void)snprintf(line, sizeof line, "a v=1 %" PRId64, day * 86400 * S_NS);
+        query_rig_write(rig, "raw", slice_from_text(line));
+    }
+    cr_assert_eq(fault_arm("rollup.turn:broken:1"), ERR_OK); /* Each step uses up its turn. */
+    do {
+        cr_assert_not_null(strstr(run_round().error.detail, "left out table \"b\""));
+        cr_assert_lt(++rounds, 1000);
+    } while (strstr(execute("SELECT count(max) FROM long..a"), ",0,4\n") == NULL);
 }

@@ -65,6 +65,25 @@ Test(rollup_windows, the_narrowest_gap_is_closed_and_expired_windows_are_counted
     cr_assert(set.count == 1 && set.ranges[0].from_ns == 123);
 }
 
+Test(rollup_windows, skipping_loses_no_window_and_can_stop_at_each)
+{
+    uint64_t seed = seed_of_run("rollup_windows"), seen = 0;
+
+    for (unsigned run = 0; run < 2000; run++) {
+        struct rollup_windows set = {0}, skipped = {0};
+
+        rollup_windows_add(&set, (struct rollup_range){start_of(0), start_of(3)});
+        rollup_windows_add(&set, (struct rollup_range){start_of(5), start_of(9)});
+        rollup_windows_skip(&set, &tens, seed_below(&seed, UINT64_MAX), &skipped);
+        seen |= UINT64_C(1) << (rollup_windows_step(&set, &tens, 1).from_ns - start_of(0)) / 10;
+        while (skipped.count > 0)
+            rollup_windows_add(&set, skipped.ranges[--skipped.count]);
+        cr_assert(set.count == 2 && set.ranges[0].to_ns == start_of(3) &&
+                  set.ranges[1].from_ns == start_of(5) && set.ranges[1].to_ns == start_of(9));
+    }
+    cr_assert_eq(seen, 0x1e7);
+}
+
 Test(rollup_windows, all_of_time_takes_a_bounded_number_of_widening_steps)
 {
     static const struct windows kinds[] = {
