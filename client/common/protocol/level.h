@@ -112,6 +112,7 @@ enum {
     LEVEL_REPLICA_SCANS = 12, /* A follower that is up to date scans for a query. */
     LEVEL_MIXED = 12,         /* A block may have one section for rows of many tables. */
     LEVEL_SPARSE = 12,        /* A chunk of a segment has columns only for its frequent fields. */
+    LEVEL_BROKERS = 12,       /* The site stores the filters of its session at an MQTT broker. */
 
     LEVEL = 12, /* The highest level that this program supports. */
 };

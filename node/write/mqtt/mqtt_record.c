@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/common/protocol/level.h"
 #include "node/cluster/meta/meta_service.h"
 #include "node/settings/stored_settings.h"
 #include "node/write/mqtt/mqtt_login.h"
@@ -202,8 +203,8 @@ bool mqtt_record_commit(struct mqtt_record *record, const struct worker *worker,
     struct name name;
     enum err err;
 
-    if ((edit.body.size == 0 && !record->body.failed) ||
-        node_level(worker->node) < MQTT_RECORD_LEVEL || worker_now_ms() < record->retry_ms)
+    if ((edit.body.size == 0 && !record->body.failed) || node_level(worker->node) < LEVEL_BROKERS ||
+        worker_now_ms() < record->retry_ms)
         return true;
     name = name_of(worker, broker);
     edit.name = slice_from_text(name.text);

@@ -11,7 +11,7 @@
  *          time is stored every MQTT_RECORD_BUSY_MS while messages arrive, and otherwise daily.
  *          Outages and their ends are stored at once, but a broker that keeps coming and going is
  *          held to the same average.
- * LEVEL    Below MQTT_RECORD_LEVEL, an older leader could change the session without its
+ * LEVEL    Below LEVEL_BROKERS, an older leader could change the session without its
  *          record. So the record is then only in memory, and ends with the leadership.
  * BYTES    See "Broker sessions" in docs/internals/formats.md.
  * Thread   That of the meta group's worker.
@@ -24,7 +24,6 @@
 
 enum {
     MQTT_RECORD_VERSION = 1,
-    MQTT_RECORD_LEVEL = 12, /* The feature level (client/common/protocol/level.h). */
     MQTT_RECORD_BUSY_MS = 15 * 60 * 1000,
     MQTT_RECORD_QUIET_MS = 24 * 60 * 60 * 1000,
     MQTT_RECORD_BURST = 8, /* Outages and their ends that are stored without a pause. */
