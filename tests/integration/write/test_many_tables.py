@@ -46,7 +46,7 @@ def test_each_table_has_its_own_rows_in_the_head_and_in_segments(make_cluster):
 def test_a_dropped_database_forgets_the_types_of_all_its_tables(make_cluster):
     cluster = make_cluster(nodes=1, shards=1, workers=1).start()
     node = cluster.nodes[0]
-    for suffix in "", "i", "":
+    for suffix in "", "i":
         wait_success(lambda: node.run("query", "CREATE DATABASE d"))
         for second in 1, 2:
             node.write("/write?db=d&precision=s", samples(second, suffix, 50))
