@@ -205,14 +205,21 @@ class Site(Server):
         return [sum(shard[key] for shard in status["shards"]) for status in statuses]
 
     def seal(self) -> None:
-        """A delete seals all shards, even if it removes nothing. The table is that of prepare_seals()."""
+        """A delete seals all shards, even if it removes nothing. The table is that of cost_of_a_value()."""
         must(self.cluster.nodes[0].run("delete", "--table", "seals", "--where", "id=none", "--yes"))
         self.settle()  # Requests for the status would add to the CPU time.
         wait_until(lambda: max(self.totals("head_bytes")) < AUDIT_BYTES, "the shards do not seal", pause_max=0.5)
 
-    def prepare_seals(self) -> None:
+    def cost_of_a_value(self, write: Callable[[], dict[str, Any]]) -> dict[str, float]:
+        """Write and seal a load, which returns its summary. Bytes are those of one node, and CPU time that of all."""
         must(self.cluster.nodes[0].run("write", "-", data="seals,id=a v=1\n"))
         self.seal()
+        size, cpu_s = max(self.totals("segment_bytes")), self.cpu_seconds()
+        summary = write()
+        self.seal()
+        values, cpu_s = summary["acknowledged_points"], self.cpu_seconds() - cpu_s
+        return {"bytes": (max(self.totals("segment_bytes")) - size) / values, "cpu_ns": cpu_s * 1e9 / values,
+                "values": values, "errors": sum(summary["errors"].values())}
 
     def shard_leader(self) -> Any:
         return self.cluster.node(wait_until(lambda: self.groups()[1][0], "the first shard has no leader"))
@@ -371,15 +378,14 @@ class Benchmark:
 
     def stored(self, site: Site, shape: Shape, row_values: int) -> dict[str, float]:
         """Write at least --values, at a rate that would take --seconds, and seal them."""
-        rows = self.options.values // row_values
-        size, cpu_s = max(site.totals("segment_bytes")), site.cpu_seconds()
-        with self.load(site, shape, "--rate", rows // self.options.seconds) as load:
-            load.wait_rows(rows)
-            summary = load.stop()
-        site.seal()
-        values, cpu_s = summary["acknowledged_points"], site.cpu_seconds() - cpu_s
-        return {"bytes a value": (max(site.totals("segment_bytes")) - size) / values,
-                "CPU ns a value": cpu_s * 1e9 / values, "values": values, "errors": sum(summary["errors"].values())}
+        def write() -> dict[str, Any]:
+            rows = self.options.values // row_values
+            with self.load(site, shape, "--rate", rows // self.options.seconds) as load:
+                load.wait_rows(rows)
+                return load.stop()
+
+        names = {"bytes": "bytes a value", "cpu_ns": "CPU ns a value"}
+        return {names.get(key, key): value for key, value in site.cost_of_a_value(write).items()}
 
     def sparse(self, row: str) -> None:
         """Each load gets new sites, since a merge with the segments of another would blur its size."""
@@ -387,7 +393,6 @@ class Benchmark:
         for name, (shape, row_values) in SPARSE[row].items():
             with self.resources:
                 for site in self.compared_sites():
-                    site.prepare_seals()
                     figures = [self.stored(site, shape, row_values)]
                     self.report(row, f"{site.name}, {name}", figures, baselines.get(site.name))
                     baselines.setdefault(site.name, figures)

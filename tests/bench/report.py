@@ -4,7 +4,7 @@
     report.py                   build the release, measure every section, and write the three files
     report.py --resume          the same, but only the sections that lack a result for this commit
     report.py --only NAME...    measure these sections again, and keep the results of the others
-    report.py --transactions    measure only those, and replace only their passages; needs no peer or saved result
+    report.py --alone NAME      measure only transactions or shapes, and replace its passages; needs no saved result
     report.py --render          write the files from the saved results, without measuring
     report.py --trial BIN DIR   try any of the above with short runs and the programs in BIN; write only into DIR
 
@@ -100,9 +100,9 @@ def measure(options: argparse.Namespace, programs: pathlib.Path, results: pathli
     """Write results/NAME.json for each section that succeeds."""
     size = TRIAL_SIZE if options.trial else SIZE
     setup: Setup = {"commit": "trial" if options.trial else clean_commit(),
-                    "peers": {} if options.transactions else peer_versions(),
+                    "peers": {} if options.alone == report_page.TRANSACTIONS else peer_versions(),
                     "recordings": bool(options.recordings), **machine(), **size}
-    targets = ["millraced", "millrace_cli", "millrace-loadgen"] if options.transactions else ["programs"]
+    targets = ["millraced", "millrace_cli", "millrace-loadgen"] if options.alone else ["programs"]
     if not options.trial and not (
             run_logged(["cmake", "--preset", "release"], results / "configure.out")
             and run_logged(["cmake", "--build", "--preset", "release", "--target", *targets], results / "build.out")):
@@ -131,10 +131,10 @@ def write(texts: dict[str, str], results: pathlib.Path, trial: bool) -> None:
         print(f"wrote {file}")
 
 
-def render_transactions(results: pathlib.Path, trial: bool) -> None:
-    if not (found := saved(results, report_page.TRANSACTIONS)):
+def render_alone(section: str, results: pathlib.Path, trial: bool) -> None:
+    if not (found := saved(results, section)):
         sys.exit("Nothing was written, since the measurement failed.")
-    passages = report_page.Transactions(dict(found["setup"], date=found["date"]), found["figures"])
+    passages = report_page.ALONE[section](dict(found["setup"], date=found["date"]), found["figures"])
     write({PAGE: passages.page((ROOT / PAGE).read_text()), README: passages.readme((ROOT / README).read_text())},
           results, trial)
 
@@ -166,7 +166,7 @@ def main() -> None:
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--resume", action="store_true")
     mode.add_argument("--only", nargs="+", choices=SECTIONS, metavar="NAME", help=", ".join(SECTIONS))
-    mode.add_argument("--transactions", action="store_true")
+    mode.add_argument("--alone", choices=report_page.ALONE)
     mode.add_argument("--render", action="store_true")
     parser.add_argument("--trial", nargs=2, type=path, metavar=("BIN", "DIR"))
     parser.add_argument("--peers", type=path, metavar="DIR", help="look for the peers' programs here, before PATH")
@@ -179,11 +179,14 @@ def main() -> None:
     os.environ["PATH"] = os.pathsep.join(str(part) for part in (options.peers, os.environ["PATH"], "/usr/sbin") if part)
     programs, results = options.trial or (ROOT / "build/release/bin", ROOT / "build/bench")
     results.mkdir(parents=True, exist_ok=True)
-    if options.transactions:
-        options.only = [report_page.TRANSACTIONS]
+    if options.alone:
+        options.only = [options.alone]
     if not options.render:
         measure(options, programs, results)
-    (render_transactions if options.transactions else render)(results, bool(options.trial))
+    if options.alone:
+        render_alone(options.alone, results, bool(options.trial))
+    else:
+        render(results, bool(options.trial))
 
 
 if __name__ == "__main__":

@@ -52,7 +52,9 @@ QUERY_PEERS = ("victoria", "prometheus", "influxdb", "duckdb")
 POSTS = "--protocol http --connections 4 --batch 1000"
 DEVICES = "--protocol mqtt --workload devices --connections 64"
 HEADLINE = Workload("Native messages, 500 in flight", "--benchmark")
-TRANSACTIONS = "transactions"  # This section needs no peer, and can be measured and replaced by itself.
+REMOTE = "--protocol remote-write --workload metrics --batch 1000"
+LINES = "--protocol http --connections 1 --batch 1000"
+TRANSACTIONS, SHAPES = "transactions", "shapes"  # Each can be measured and replaced by itself.
 
 # By section: its peers and its workloads.
 WRITES: dict[str, tuple[Sequence[str], list[Workload]]] = {
@@ -68,7 +70,17 @@ WRITES: dict[str, tuple[Sequence[str], list[Workload]]] = {
     "mqtt": (("mosquitto",), [Workload("MQTT, 1,000 in flight", f"{DEVICES} --in-flight 1000"),
                               Workload("MQTT, 20 in flight", f"{DEVICES} --in-flight 20"),
                               Workload("MQTT, one in flight", DEVICES)]),
+    SHAPES: (("victoria",), [
+        Workload("50 metrics, 4 connections", f"{REMOTE} --connections 4 --metrics 50 --series 8000"),
+        Workload("50 metrics, 48 connections", f"{REMOTE} --connections 48 --metrics 50 --series 48000"),
+        Workload("500 metrics, 4 connections", f"{REMOTE} --connections 4 --metrics 500 --series 8000")]),
 }
+SPARSE = [
+    Workload("Ten PLCs, each with 500 names of its own", "--workload sparse --metrics 500 --fields 3 --series 10"),
+    Workload("The same with shared names", "--workload sparse-shared --metrics 500 --fields 3 --series 10"),
+    Workload("One of 5,000 fields", "--workload sparse --metrics 5000 --fields 1 --series 1"),
+    Workload("5,000 names in a tag", "--workload random --fields 1 --series 5000")]
+SPARSE_ROWS_A_SECOND = 20_000
 FAULTS = {"none": "None", "killed": "The process is killed", "frozen": "The node stops responding"}
 
 # By the name of its folder. tests/bench/README.md says which parts are used.
@@ -157,6 +169,24 @@ def extremes(contests: Sequence[Contest]) -> Table:
     return [contest.row() for contest in found[:1] + found[1:][-1:]]
 
 
+def rate_contests(figures: dict[str, Any]) -> list[Contest]:
+    contests = []
+    for title, servers in figures.items():
+        rates = {name: summary["acknowledged_points_per_s"] for name, summary in servers.items()}
+        contests.append(Contest(title, {name: rate(value) for name, value in rates.items()},
+                                {name: 1 / value for name, value in rates.items()}))
+    return contests
+
+
+def rate_table(figures: dict[str, Any]) -> Table:
+    servers = list(next(iter(figures.values())))
+    rows = [["Workload", *(heading for name in servers for heading in (TITLES[name], "P99"))]]
+    for title, texts, costs in rate_contests(figures):
+        rows.append([title, *(cell for name in servers for cell in (
+            marked(texts, costs)[name], ms(figures[title][name]["latency_us"]["p99"] / 1e3)))])
+    return rows
+
+
 def past_first_seal(seconds: int, warmup: int) -> tuple[int, int]:
     """The duration and the warm-up of the transactions. At the page's size, they are those of --benchmark."""
     return 2 * seconds, seconds + warmup
@@ -165,7 +195,7 @@ def past_first_seal(seconds: int, warmup: int) -> tuple[int, int]:
 def replaced(text: str, pattern: str, passage: str, path: str) -> str:
     text, count = re.subn(pattern, lambda _: passage, text, flags=re.DOTALL)
     if count != 1:
-        raise SystemExit(f"{path} has {count} passages on transactions instead of one: restore it, or measure it all.")
+        raise SystemExit(f"{path} has {count} passages to replace instead of one: restore it, or measure it all.")
     return text
 
 
@@ -216,6 +246,46 @@ class Transactions:
                         "README.md")
 
 
+class Shapes:
+    """The passage on the section SHAPES. It names its own commit and machine."""
+
+    def __init__(self, setup: dict[str, Any], figures: dict[str, Any]) -> None:
+        self.setup, self.figures = setup, figures
+
+    def sparse_table(self) -> Table:
+        rows = [["Workload", "Bytes", "CPU time", "Options of `millrace-loadgen`"]]
+        for title, flags in SPARSE:
+            found = self.figures["sparse"][title]
+            rows.append([title, number(found["bytes"]), f"{number(found['cpu_ns'] / 1e3)} µs", f"`{flags}`"])
+        return rows
+
+    def section(self) -> list[Block]:
+        setup = self.setup
+        peer = f", beside VictoriaMetrics {setup['peers']['victoria']}" if "victoria" in setup["peers"] else ""
+        return [
+            "## Many tables and sparse rows",
+            f"""These figures are of commit {setup['commit']} (release {setup['release']}), on {setup['date']}, with
+            {setup['cores']} ({setup['processor']}){peer}.""",
+            """Prometheus sends one sample for each series, and each metric is a table. These are requests of 1,000
+            samples by remote write, measured like the [other writes](#writes-beside-other-servers).""",
+            rate_table(self.figures["rates"]),
+            f"""A PLC reports only the few of its values that have changed. Each of these loads posts
+            {SPARSE_ROWS_A_SECOND:,} lines a second to a new site for {setup['seconds']} s, and the shards then seal.
+            The table gives the cost of one value: its bytes in the segments of one node, and the CPU time of all three
+            nodes.""",
+            self.sparse_table()]
+
+    def page(self, text: str) -> str:
+        return replaced(text, r"(?<=\n)## Many tables and sparse rows\n.*?(?=\n## )", markdown(self.section()),
+                        "The benchmark page")
+
+    def readme(self, text: str) -> str:
+        return text
+
+
+ALONE: dict[str, Union[type[Transactions], type[Shapes]]] = {TRANSACTIONS: Transactions, SHAPES: Shapes}
+
+
 class Report:
     def __init__(self, setup: dict[str, Any], figures: dict[str, Any]) -> None:
         self.setup, self.figures = setup, figures
@@ -229,14 +299,6 @@ class Report:
 
     def versions(self) -> str:
         return listed([f"{TITLES[name]} {version}" for name, version in self.setup["peers"].items()]) or "missing"
-
-    def write_contests(self, section: str) -> list[Contest]:
-        contests = []
-        for title, servers in self.figures[section].items():
-            rates = {name: summary["acknowledged_points_per_s"] for name, summary in servers.items()}
-            contests.append(Contest(title, {name: rate(value) for name, value in rates.items()},
-                                    {name: 1 / value for name, value in rates.items()}))
-        return contests
 
     def query_contests(self) -> list[Contest]:
         return [Contest(f"`{load}/{query}`", {name: ms(found["elapsed_ms"]) for name, found in servers.items()},
@@ -280,14 +342,6 @@ class Report:
             than {MARGIN - 1:.0%}; anything closer counts as a tie. All data is generated, except under
             [Disk space](#disk-space)."""]
 
-    def write_table(self, section: str) -> Table:
-        servers = [OWN, *self.present(WRITES[section][0])]
-        rows = [["Workload", *(heading for name in servers for heading in (TITLES[name], "P99"))]]
-        for title, texts, costs in self.write_contests(section):
-            rows.append([title, *(cell for name in servers for cell in (
-                marked(texts, costs)[name], ms(self.figures[section][title][name]["latency_us"]["p99"] / 1e3)))])
-        return rows
-
     def writes(self) -> list[Block]:
         return [
             "## Writes beside other servers",
@@ -303,10 +357,10 @@ class Report:
             """All servers receive the same line protocol. Batches have 1,000 lines and come from four connections.
             Single lines have one field and come from 64. The one-field batches have 10,000 series, and the others
             1,000.""",
-            self.write_table("http"),
+            rate_table(self.figures["http"]),
             "### MQTT",
             "64 devices publish JSON with one value and a timestamp, with QoS 1.",
-            self.write_table("mqtt")]
+            rate_table(self.figures["mqtt"])]
 
     def failover(self) -> list[Block]:
         return [
@@ -401,8 +455,9 @@ class Report:
             day then takes more than the table shows."""]
 
     def page(self) -> str:
-        return markdown([*self.environment(), *self.transactions.section(), *self.writes(), *self.failover(),
-                         *self.quiet_site(), *self.query_times(), *self.disk_space()])
+        return markdown([*self.environment(), *self.transactions.section(), *self.writes(),
+                         *Shapes(self.setup, self.figures[SHAPES]).section(), *self.failover(), *self.quiet_site(),
+                         *self.query_times(), *self.disk_space()])
 
     def queries_csv(self) -> str:
         text = io.StringIO()
@@ -419,7 +474,7 @@ class Report:
         queries = ranked(self.query_contests())
         won, _, lost = self.score([contest.ratio() for contest in queries])
         rows = [["Workload", "Millrace", "Best peer"],
-                *extremes(self.write_contests("http")), *extremes(self.write_contests("mqtt"))]
+                *extremes(rate_contests(self.figures["http"])), *extremes(rate_contests(self.figures["mqtt"]))]
         if queries:
             rows += [[f"{len(self.queries)} queries, one node", f"faster in {won}", f"faster in {lost}"],
                      queries[-1]._replace(title="Worst query").row()]

@@ -7,16 +7,16 @@ import signal
 from typing import Any, Callable
 
 from queries.loads import LOADS
-from report_page import WRITES
+from report_page import SHAPES, WRITES
 
 from .disk import disk
 from .query_times import query_times
 from .servers import Plan
-from .writes import failover, quiet, rates
+from .writes import failover, quiet, rates, shapes
 
 SECTIONS: dict[str, Callable[[Plan], dict[str, Any]]] = {
-    **{name: functools.partial(rates, name) for name in WRITES}, "failover": failover, "quiet": quiet,
-    **{name: functools.partial(query_times, name) for name in LOADS}, "disk": disk}
+    **{name: functools.partial(rates, name) for name in WRITES}, SHAPES: shapes, "failover": failover,
+    "quiet": quiet, **{name: functools.partial(query_times, name) for name in LOADS}, "disk": disk}
 
 
 def main() -> None:

@@ -15,7 +15,7 @@ from bench_mqtt import mosquitto
 from harness import TIMEOUT, must, run, wait_until
 from peers.usage import memory_mib, usage_of
 from queries.servers import Request, Server
-from report_page import FAULTS, OWN, TRANSACTIONS, WRITES, past_first_seal
+from report_page import FAULTS, LINES, OWN, SHAPES, SPARSE, SPARSE_ROWS_A_SECOND, TRANSACTIONS, WRITES, past_first_seal
 
 from .servers import Plan, installed, managed_site, new_server
 
@@ -72,6 +72,16 @@ def rates(section: str, plan: Plan) -> Figures:
         plan = plan._replace(seconds=seconds, warmup=warmup)
     return {workload.title: {name: rate_of(plan, name, workload.flags) for name in (OWN, *installed(*peers))}
             for workload in workloads}
+
+
+def sparse_cost(plan: Plan, flags: str) -> Figures:
+    with managed_site(plan.programs) as site:
+        return site.cost_of_a_value(
+            lambda: load(plan, site.address, f"{LINES} {flags} --rate {SPARSE_ROWS_A_SECOND}", plan.seconds))
+
+
+def shapes(plan: Plan) -> Figures:
+    return {"rates": rates(SHAPES, plan), "sparse": {title: sparse_cost(plan, flags) for title, flags in SPARSE}}
 
 
 # ---- Failover --------------------------------------------------------------------------------------------------------

@@ -1,4 +1,4 @@
-"""New figures of transactions replace their passages in the benchmark page and the README, and nothing else."""
+"""New figures of one section replace its passages in the benchmark page and the README, and nothing else."""
 import importlib
 
 import pytest
@@ -34,6 +34,21 @@ def test_only_the_passages_on_transactions_change(passages, tmp_path):
     (tmp_path / check_figures.PAGE).write_text(page)
     (tmp_path / "README.md").write_text(readme)
     assert check_figures.check(tmp_path, tmp_path) == (2, [])
+
+
+def test_only_the_passage_on_many_tables_changes(passages):
+    page = importlib.import_module("report_page")
+    servers = {name: {**SUMMARY, "acknowledged_points_per_s": rate} for name, rate in (("millrace", 2e6),
+                                                                                       ("victoria", 1e6))}
+    shapes = page.Shapes({**SETUP, "peers": {"victoria": "1.2.3"}},
+                         {"rates": {title: servers for title, _ in page.WRITES[page.SHAPES][1]},
+                          "sparse": {title: {"bytes": 5.5, "cpu_ns": 2500} for title, _ in page.SPARSE}})
+    old = (ROOT / check_figures.PAGE).read_text()
+    new = shapes.page(old)
+    start, end = "## Many tables", "## Failover"
+    assert (old.split(start)[0], old.split(end)[1]) == (new.split(start)[0], new.split(end)[1])
+    assert "| 500 metrics, 4 connections | **2 M/s** | 55 ms | 1 M/s | 55 ms |" in new
+    assert "| One of 5,000 fields | 5.5 | 2.5 µs |" in new
 
 
 def test_a_page_without_the_passage_is_an_error(passages):
