@@ -513,15 +513,28 @@ static void note_loss(struct draft *draft, const struct line_field *field, struc
  * it. The type of a field cannot change, so its table has to be written again. */
 static void note_number(struct draft *draft, struct known_column *column, struct slice text)
 {
+    bool has_commas;
+
     if (column->had_number || !cell_has_digit_first(text) || cell_look(text) < CELL_WHOLE)
         return;
     column->had_number = true;
+    if (vote_has_identifiers(&column->vote)) {
+        draft_note(draft, DRAFT_COLUMN,
+                   "column \"%s\": values such as \"%s\" look like identifiers, and are stored as "
+                   "strings; the title NAME:float makes them numbers",
+                   quote(column->name).text, quote(text).text);
+        return;
+    }
+    /* An export would have these strings beside floats with a decimal point. */
+    has_commas = draft->options->decimal == ',' || memchr(text.data, ',', text.size) != NULL;
     draft_note(
         draft, DRAFT_COLUMN,
         "column \"%s\": \"%s\" is stored as a string, like the other values of its field; to "
-        "get numbers, export the table as CSV, change \":string\" to \":float\" in this "
-        "column's title, delete the table, and import that file",
-        quote(column->name).text, quote(text).text);
+        "get numbers, %s",
+        quote(column->name).text, quote(text).text,
+        has_commas ? "delete the table, and import its files again with the title NAME:float"
+                   : "export the table as CSV, change \":string\" to \":float\" in this "
+                     "column's title, delete the table, and import that file");
 }
 
 /* The type that a value has by its own syntax. No digit of an integer is lost. */

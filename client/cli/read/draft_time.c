@@ -474,7 +474,7 @@ static enum err settle_fraction(struct draft *draft, struct slice text)
     const char *format = draft->options->time_format;
     struct time_fraction fraction;
 
-    if (!draft->surveying && !time_fraction_needs_padding(survey))
+    if (draft->ours || (!draft->surveying && !time_fraction_needs_padding(survey)))
         return ERR_OK;
     fraction = format != NULL ? time_format_fraction(format, text) : time_fraction_find(text);
     if (draft->surveying) {
@@ -624,6 +624,9 @@ enum err draft_time_resolve(struct draft *draft)
     uint64_t values = 0;
     enum err err;
 
+    if (draft->surveying)
+        time_fraction_order(&draft->doubts.fractions,
+                            repeats_series_hash(&draft->row, draft->field));
     if (draft->options->zone == NULL || !fold_is_near(&draft->time))
         return ERR_OK;
     for (uint32_t i = 0; i < draft->row.field_count; i++)

@@ -8,6 +8,7 @@ enum {
     MS_DIGITS = 3,
     NS_DIGITS = 9,
     MANY = 100, /* One in ten padded fractions begins with a zero, so one of these would. */
+    FEW = 4,    /* Fewer fractions that differ in style were probably typed by hand. */
 };
 
 /* What a 1 in the last place is worth, by the number of digits. */
@@ -46,23 +47,27 @@ static int compare(int64_t left, int64_t right)
     return (left > right) - (left < right);
 }
 
-static void vote(struct time_fraction_survey *survey, int64_t decimal_ns, int64_t padded_ns)
+void time_fraction_order(struct time_fraction_survey *survey, uint64_t series)
 {
-    int decimal = compare(decimal_ns, survey->decimal_ns);
-    int padded = compare(padded_ns, survey->padded_ns);
+    struct time_fraction_row *previous = &survey->previous[series % TIME_FRACTION_SERIES];
+    int decimal = compare(survey->current.decimal_ns, previous->decimal_ns);
+    int padded = compare(survey->current.padded_ns, previous->padded_ns);
 
-    if (decimal == -padded)
-        survey->votes += (int64_t)padded * survey->direction;
-    else if (decimal == padded && survey->decimal_ns != 0)
-        survey->direction = decimal;
-    survey->decimal_ns = decimal_ns;
-    survey->padded_ns = padded_ns;
+    if (survey->current.decimal_ns == 0)
+        return;
+    if (previous->decimal_ns != 0 && previous->series == series && decimal != 0 && padded != 0)
+        (decimal == padded ? survey->agreed : survey->disputed)[padded < 0]++;
+    *previous = survey->current;
+    previous->series = series;
+    survey->current.decimal_ns = 0;
 }
 
 void time_fraction_see(struct time_fraction_survey *survey, struct time_fraction fraction,
                        int64_t time_ns)
 {
-    vote(survey, time_ns, time_ns - excess_ns(fraction, MS_DIGITS));
+    /* Any unit gives the same order. */
+    survey->current = (struct time_fraction_row){
+        .decimal_ns = time_ns, .padded_ns = time_ns - excess_ns(fraction, NS_DIGITS)};
     survey->is_bare |= fraction.is_bare;
     survey->has_leading_zero |=
         fraction.digits > 1 && fraction.value * units_ns[fraction.digits] < units_ns[1];
@@ -72,33 +77,59 @@ void time_fraction_see(struct time_fraction_survey *survey, struct time_fraction
     if (fraction.value == 0)
         return;
     survey->has_trailing_zero |= fraction.value % 10 == 0;
+    survey->three_digits += fraction.digits >= MS_DIGITS;
     survey->digits_min =
         survey->count++ == 0 ? fraction.digits : min_u32(survey->digits_min, fraction.digits);
     survey->digits_max = max_u32(survey->digits_max, fraction.digits);
 }
 
-enum err time_fraction_check(const struct time_fraction_survey *survey)
+enum verdict { DECIMAL, UNPADDED, UNKNOWN };
+
+static enum verdict judge_bare(const struct time_fraction_survey *survey)
 {
     bool has_unit = survey->digits_min == survey->digits_max
                         ? survey->digits_max >= MS_DIGITS || survey->has_leading_zero
                         : survey->digits_max % MS_DIGITS == 0 && !survey->has_leading_zero;
 
-    if (!survey->is_bare || survey->count == 0 || has_unit)
+    return survey->count == 0 || has_unit ? UNPADDED : UNKNOWN;
+}
+
+static enum verdict judge_decimal(const struct time_fraction_survey *survey)
+{
+    bool is_backward = survey->agreed[1] > survey->agreed[0];
+    bool has_order = survey->disputed[is_backward] > 0;
+    /* Nine in ten unpadded milliseconds have three digits. */
+    bool has_many = survey->count >= MANY && 4 * survey->three_digits >= 3 * survey->count;
+
+    if (survey->has_leading_zero || survey->digits_min == survey->digits_max ||
+        survey->disputed[!is_backward] > 0)
+        return DECIMAL;
+    if (survey->has_trailing_zero && (has_order || has_many) && survey->digits_max % MS_DIGITS == 0)
+        return UNPADDED;
+    return has_order || (survey->has_trailing_zero && survey->count >= FEW) ? UNKNOWN : DECIMAL;
+}
+
+static enum verdict judge(const struct time_fraction_survey *survey)
+{
+    return survey->is_bare ? judge_bare(survey) : judge_decimal(survey);
+}
+
+enum err time_fraction_check(const struct time_fraction_survey *survey)
+{
+    if (judge(survey) != UNKNOWN)
         return ERR_OK;
+    if (survey->is_bare)
+        return err_set(ERR_CANCELED,
+                       "the digits of %%f follow no decimal mark and do not show their unit, so 5 "
+                       "may mean .5 or .005: write them with three digits, as 500 or 005");
     return err_set(ERR_CANCELED,
-                   "the digits of %%f follow no decimal mark and do not show their unit, so 5 may "
-                   "mean .5 or .005: write them with three digits, as 500 or 005");
+                   "the fractions of a second may lack leading zeros, so .5 may mean .500 or .005: "
+                   "write them with one length, or use --tags if the rows are of several devices");
 }
 
 bool time_fraction_needs_padding(const struct time_fraction_survey *survey)
 {
-    if (survey->is_bare)
-        return true;
-    if (survey->has_leading_zero || survey->digits_max != MS_DIGITS ||
-        survey->digits_min == MS_DIGITS)
-        return false;
-    return survey->votes > 0 ||
-           (survey->votes == 0 && survey->count >= MANY && survey->has_trailing_zero);
+    return judge(survey) == UNPADDED;
 }
 
 enum err time_fraction_pad(const struct time_fraction_survey *survey, struct time_fraction fraction,

@@ -6,9 +6,11 @@
  *
  * BARE     Digits without a decimal mark, as in a column of their own, count the unit of the
  *          longest: milliseconds for three digits. If they show no unit, the file is refused.
- * DECIMAL  Digits after a decimal mark are milliseconds only if none begins with a zero, and either
- *          the order of the rows says so, or there are many and some end in a zero. A program that
- *          trims fractions would have removed that zero.
+ * DECIMAL  Digits after a decimal mark are suspect if their lengths vary, none begins with a zero,
+ *          and the order of rows within a series never contradicts that they are unpadded. Two
+ *          signs then count: that order says so, and some end in a zero, which a program that trims
+ *          fractions would have removed. With both, or with the second in many rows, they are
+ *          padded. With less, the file is refused, since a guess could move correct timestamps.
  *
  * Memory   None is allocated.
  * Thread   One at a time for a survey.
@@ -17,6 +19,8 @@
 #define CLIENT_CLI_READ_TIME_FRACTION_H
 
 #include "storage/text/calendar.h"
+
+enum { TIME_FRACTION_SERIES = 64 }; /* The series whose last row is remembered, by hash. */
 
 /** The part of a timestamp that follows the seconds. Zeroed, it has none. */
 struct time_fraction {
@@ -30,11 +34,14 @@ struct time_fraction_survey {
     uint64_t count;                  /* The fractions that are not 0, */
     uint32_t digits_min, digits_max; /* and their lengths. */
     bool is_bare, has_leading_zero, has_trailing_zero;
-    /* The steps between rows that keep the file's direction only as milliseconds, less those that
-     * keep it only as decimal fractions. */
-    int64_t votes;
-    int direction; /* The sign of the last step that is the same in both readings. */
-    int64_t decimal_ns, padded_ns; /* Both readings of the previous row. */
+    uint64_t three_digits; /* How many of them have at least that length. */
+    /* The steps within a series, forward and backward in time. Both readings agree on the first
+     * kind. The second kind goes that way only if the fractions are unpadded. */
+    uint64_t agreed[2], disputed[2];
+    struct time_fraction_row {
+        uint64_t series;               /* Its hash. */
+        int64_t decimal_ns, padded_ns; /* Both readings; 0: there is no such row. */
+    } current, previous[TIME_FRACTION_SERIES];
     /* Until the survey ends, 5, 50 and 500 may differ. Added to the time of the last row, this
      * keeps them from counting as repeated timestamps. */
     uint32_t nudge_ns;
@@ -48,6 +55,8 @@ struct time_fraction time_fraction_find(struct slice text);
 /** Add a row, whose time was read with a decimal fraction. */
 void time_fraction_see(struct time_fraction_survey *survey, struct time_fraction fraction,
                        int64_t time_ns);
+/** Compare that row with the previous one of its series. */
+void time_fraction_order(struct time_fraction_survey *survey, uint64_t series);
 /** Errors: ERR_CANCELED if the unit of the fractions is unknown. */
 MUST_CHECK enum err time_fraction_check(const struct time_fraction_survey *survey);
 /** Whether the file's fractions have to pass through time_fraction_pad(). */

@@ -101,11 +101,16 @@ static uint64_t count_against(const struct vote *vote)
            (are_silent && vote->has_fraction ? 0 : vote->letter_codes);
 }
 
+bool vote_has_identifiers(const struct vote *vote)
+{
+    return vote->has_identifier && vote->width != UINT8_MAX && !vote->has_fraction;
+}
+
 enum field_type vote_type(const struct vote *vote)
 {
     uint64_t numbers = (uint64_t)vote->integers + vote->floats, against = count_against(vote);
 
-    if (vote->has_identifier && vote->width != UINT8_MAX && !vote->has_fraction)
+    if (vote_has_identifiers(vote))
         return FIELD_STRING;
     if (numbers > 0 && numbers >= against && numbers >= vote->booleans)
         return vote->floats > 0 ? FIELD_FLOAT : FIELD_INT;

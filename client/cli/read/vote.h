@@ -47,6 +47,8 @@ void vote_add(struct vote *vote, struct slice text, bool is_integer);
 /** Count a trimmed value that its file writes as a string. */
 void vote_add_string(struct vote *vote, struct slice text);
 
+/** Whether the values so far are identifiers, by the first rule. */
+bool vote_has_identifiers(const struct vote *vote);
 /** The type by the values so far. It is 0 if none has shown one. */
 enum field_type vote_type(const struct vote *vote);
 

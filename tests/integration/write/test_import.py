@@ -134,6 +134,15 @@ def test_milliseconds_without_padding_keep_their_order(site):
         f"press force={ms}.5 {(1769817600000 + ms) * 10**6}" for ms in stamps]
 
 
+@pytest.mark.parametrize("form", ["csv", "jsonl"])
+def test_the_fractions_of_an_export_come_back_unchanged(site, form):
+    lines = [f"t,id={n} v=1 1769817600{ms}000000" for n, ms in enumerate((500, 750, 375))]
+    ok(site, "write", "--db", f"halves{form}", data="\n".join(lines))
+    exported = ok(site, "export", "--db", f"halves{form}", "--table", "t", "--format", form).stdout
+    ok(site, "import", "--db", f"again{form}", "--table", "t", "--format", form, "-", data=exported)
+    assert sorted(ok(site, "export", "--db", f"again{form}").stdout.splitlines()) == lines
+
+
 FORMULAS = ["=1+1", "+49 30", "-5", "@home", "\t=1", " =1", "＝1", '=A1&"a,b"', "'=1", "''-2"]
 PLAIN = ["'", "'twas", "a=b", "a;=1", ""]
 
@@ -383,3 +392,11 @@ def test_the_note_on_numbers_in_a_string_field_says_how_to_convert_it(site):
     ok(site, "query", "--db", "texts", "DROP MEASUREMENT t")
     ok(site, *load, data=exported.replace("flow:string", "flow:float"))
     assert fields(site, "texts") == ['flow_string="Bad"', "flow=1.25", "flow=2"]
+
+
+def test_commas_and_identifiers_get_advice_that_keeps_their_values(site):
+    load = ("import", "--db", "advice", "--table", "t", "-")
+    ok(site, *load, data=month(1, ["Bad"]))
+    assert "import its files again" in ok(site, *load, "--decimal", "comma", data=month(2, ["1.234"])).stderr
+    assert "look like identifiers" in ok(site, "import", "--db", "advice", "--table", "ids", "-",
+                                         data=month(1, ["0316", "0998"])).stderr

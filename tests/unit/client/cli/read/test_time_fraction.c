@@ -34,6 +34,7 @@ static const char *import(const char *format, const char *rows)
         struct time_fraction fraction = read_row(format, row, &time);
 
         time_fraction_see(&survey, fraction, time.first_ns);
+        time_fraction_order(&survey, 1);
     }
     if (time_fraction_check(&survey) != ERR_OK)
         return "refused";
@@ -71,8 +72,12 @@ Test(time_fraction, bare_digits_count_the_unit_of_the_longest_or_are_refused)
 Test(time_fraction, decimal_fractions_are_milliseconds_only_if_their_order_says_so)
 {
     static const char *const examples[][2] = {
-        {"00.5|00.55|00.105|00.951|", "5000|55000|105000|951000|"},
-        {"00.951|00.105|00.55|00.5|", "951000|105000|55000|5000|"},
+        {"00.5|00.55|00.105|00.950|", "5000|55000|105000|950000|"},
+        {"00.950|00.105|00.55|00.5|", "950000|105000|55000|5000|"},
+        {"00.5|00.55|00.105|00.951|", "refused"},
+        {"00.91|01.4|01.17|01.30|", "refused"},
+        {"00.980|00.990|01.0|01.10|01.20|", "refused"},
+        {"00.250|00.5|00.750|01.25|", "250000|500000|750000|1250000|"},
         {"00|00.125|00.25|00.375|00.5|", "0|125000|250000|375000|500000|"},
         {"00.875|00.75|00.625|00.5|", "875000|750000|625000|500000|"},
         {"00.05|00.5|00.55|00.105|", "50000|500000|550000|105000|"},
@@ -81,7 +86,23 @@ Test(time_fraction, decimal_fractions_are_milliseconds_only_if_their_order_says_
 
     for (size_t i = 0; i < sizeof examples / sizeof *examples; i++)
         cr_expect_str_eq(import(NULL, examples[i][0]), examples[i][1], "%s", examples[i][0]);
-    cr_expect_str_eq(import("%Y-%m-%d %H:%M:%S.%f", "0.5|0.55|0.168|"), "5000|55000|168000|");
+    cr_expect_str_eq(import("%Y-%m-%d %H:%M:%S.%f", "0.5|0.55|0.160|"), "5000|55000|160000|");
+}
+
+Test(time_fraction, the_order_of_different_series_shows_nothing)
+{
+    struct time_fraction_survey survey = {0};
+
+    for (int64_t second = 1; second <= 200; second++) {
+        time_fraction_see(&survey, (struct time_fraction){5, 1, false},
+                          second * NS_PER_S + 500 * NS_PER_MS);
+        time_fraction_order(&survey, 1);
+        time_fraction_see(&survey, (struct time_fraction){125, 3, false},
+                          second * NS_PER_S + 125 * NS_PER_MS);
+        time_fraction_order(&survey, second % 2 ? 2 : 1 + TIME_FRACTION_SERIES);
+    }
+    cr_assert_eq(time_fraction_check(&survey), ERR_OK);
+    cr_assert_not(time_fraction_needs_padding(&survey));
 }
 
 Test(time_fraction, many_fractions_without_a_leading_zero_are_milliseconds_unless_trimmed)
@@ -91,8 +112,9 @@ Test(time_fraction, many_fractions_without_a_leading_zero_are_milliseconds_unles
 
         for (int64_t second = 1; second <= 100; second++)
             time_fraction_see(&survey,
-                              second % 2 ? (struct time_fraction){.value = 25, .digits = 2}
-                                         : (struct time_fraction){is_trimmed ? 125 : 120, 3, false},
+                              second % 9 == 0
+                                  ? (struct time_fraction){.value = 25, .digits = 2}
+                                  : (struct time_fraction){is_trimmed ? 125 : 120, 3, false},
                               second * NS_PER_S);
         cr_expect_eq(time_fraction_needs_padding(&survey), !is_trimmed);
     }
