@@ -21,6 +21,8 @@ def site(make_shared_cluster):
     # The clocks of Berlin go forward on 2026-03-29.
     lines += [f"meter,id=a kwh={minute} {1774652400 + 60 * minute}" for minute in range(0, 48 * 60, 10)]
     must(site.run("write", "--db", "d", "--precision", "s", data="\n".join(lines)))
+    must(site.run("query", "CREATE RETENTION POLICY year ON d DURATION INF REPLICATION 1"))
+    must(site.run("write", "--db", "d/year", "--precision", "s", data="\n".join(lines).replace("kw=10 ", "kw=1 ")))
     return site
 
 
@@ -34,7 +36,8 @@ def ask(site, query):
 
 @pytest.mark.parametrize("table, rest, total", [
     ("machine", "", 30), ("machine", HOURS, 30), ("machine", "GROUP BY hall", 30),
-    ("machine", "WHERE name != 'm0'", 20), ("hourly", HOURS, 150)])
+    ("machine", "WHERE name != 'm0'", 20), ("hourly", HOURS, 150), ("year.machine", "", 3), ("d.year.machine", "", 3),
+    ("d..machine", "", 30)])
 def test_several_series_get_a_query_for_their_total(site, table, rest, total):
     values, (warning,) = ask(site, f"SELECT integral(kw, 1h) FROM {table} {rest}")
     assert sum(values) < 0.6 * total

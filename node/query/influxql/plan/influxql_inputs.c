@@ -329,36 +329,55 @@ static int64_t step_within(int64_t every_ns)
     return step_ns;
 }
 
+/* Write what follows FROM in a query of this table. It is "..." if only the user can tell. */
+static void show_source(const struct influxql_source *source, const char *table, char *text,
+                        size_t size)
+{
+    const char *names[] = {source->database, source->policy, table};
+    size_t at = 0;
+
+    if (source->subquery != NULL || source->next != NULL) {
+        (void)snprintf(text, size, "...");
+        return;
+    }
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        const char *mark = *names[i] != '\0' ? "\"" : "";
+
+        at += (size_t)snprintf(text + at, size - at, "%s%s%s%s", at > 0 ? "." : "", mark,
+                               quote(slice_from_text(names[i])).text, mark);
+        CHECK(at < size);
+    }
+}
+
 void influxql_inputs_warn(struct influxql_inputs *inputs, const char *table)
 {
     const struct influxql_plan *plan = inputs->plan;
 
     for (uint32_t i = 0; i < plan->input_count; i++) {
         unsigned caveats = inputs->wants[i].caveats;
-        char source[sizeof(struct quote) + 2] = "(...)";
+        char source[3 * (sizeof(struct quote) + 3)];
         struct quote field;
 
         if (caveats == 0)
             continue;
         inputs->wants[i].caveats = 0;
         field = quote(slice_from_text(plan->inputs[i].name));
-        if (plan->clauses->sources->subquery == NULL)
-            (void)snprintf(source, sizeof source, "\"%s\"", quote(slice_from_text(table)).text);
+        show_source(plan->clauses->sources, table, source, sizeof source);
         if ((caveats & COLLECT_JOINS_SERIES) != 0)
             influxql_response_warn(
                 plan->with->response,
                 "integral() joins several series into one line; for their total, "
                 "use SELECT sum(integral) FROM (SELECT integral(\"%s\", %s) FROM "
-                "%s GROUP BY *) with the same WHERE and GROUP BY",
+                "%s GROUP BY *) with the same WHERE and GROUP BY, but conditions on fields inside",
                 field.text, show_duration(plan->inputs[i].argument).text, source);
         if ((caveats & COLLECT_MOVES_AREA) != 0)
-            influxql_response_warn(
-                plan->with->response,
-                "integral() gives the area of empty windows to the next one; to "
-                "spread it, use FROM (SELECT mean(\"%s\") AS \"%s\" FROM %s GROUP "
-                "BY time(%s), * fill(linear))",
-                field.text, field.text, source,
-                show_duration(step_within(plan->windows.every_ns)).text);
+            influxql_response_warn(plan->with->response,
+                                   "integral() gives the area of empty windows to the next one; to "
+                                   "spread it, also across outages, use FROM (SELECT mean(\"%s\") "
+                                   "AS \"%s\" FROM %s GROUP "
+                                   "BY time(%s), * fill(linear))",
+                                   field.text, field.text, source,
+                                   show_duration(step_within(plan->windows.every_ns)).text);
     }
 }
 
