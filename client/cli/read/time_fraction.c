@@ -104,7 +104,8 @@ static enum verdict judge_decimal(const struct time_fraction_survey *survey)
     if (survey->has_leading_zero || survey->digits_min == survey->digits_max ||
         survey->disputed[!is_backward] > 0)
         return DECIMAL;
-    if (survey->has_trailing_zero && (has_order || has_many) && survey->digits_max % MS_DIGITS == 0)
+    if (survey->has_trailing_zero + has_order + has_many >= 2 &&
+        survey->digits_max % MS_DIGITS == 0)
         return UNPADDED;
     return has_order || (survey->has_trailing_zero && survey->count >= FEW) ? UNKNOWN : DECIMAL;
 }

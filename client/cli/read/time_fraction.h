@@ -7,10 +7,10 @@
  * BARE     Digits without a decimal mark, as in a column of their own, count the unit of the
  *          longest: milliseconds for three digits. If they show no unit, the file is refused.
  * DECIMAL  Digits after a decimal mark are suspect if their lengths vary, none begins with a zero,
- *          and the order of rows within a series never contradicts that they are unpadded. Two
- *          signs then count: that order says so, and some end in a zero, which a program that trims
- *          fractions would have removed. With both, or with the second in many rows, they are
- *          padded. With less, the file is refused, since a guess could move correct timestamps.
+ *          and the order of rows within a series never contradicts that they are unpadded. Three
+ *          signs then count: that order says so; some end in a zero, which a program that trims
+ *          fractions would have removed; most of many have three digits. With two signs they are
+ *          padded. One of the first two refuses the file, since a guess could move correct times.
  *
  * Memory   None is allocated.
  * Thread   One at a time for a survey.

@@ -120,6 +120,20 @@ Test(time_fraction, many_fractions_without_a_leading_zero_are_milliseconds_unles
     }
 }
 
+Test(time_fraction, many_rows_in_order_need_no_trailing_zero)
+{
+    struct time_fraction_survey survey = {0};
+
+    for (int64_t row = 0; row < 100; row++) {
+        uint32_t ms = (uint32_t)(row % 10 * 100 + 5);
+
+        time_fraction_see(&survey, (struct time_fraction){ms, ms == 5 ? 1 : 3, false},
+                          (1 + row / 10) * NS_PER_S + (ms == 5 ? 500 : ms) * NS_PER_MS);
+        time_fraction_order(&survey, 1);
+    }
+    cr_assert(time_fraction_needs_padding(&survey));
+}
+
 Test(time_fraction, rows_after_the_survey_are_padded_or_rejected)
 {
     struct time_fraction_survey survey = {0};
