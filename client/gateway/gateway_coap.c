@@ -89,8 +89,8 @@ struct request {
     size_t body_size;
     char body[BODY_MAX];
     bool has_rows, is_truncated, is_doubted;
-    enum payload_doubt clock; /* That of payload_clock.h. */
-    bool is_keeping;          /* The writer has the letter, and is done with the other rows. */
+    struct payload_clock_message clock;
+    bool is_keeping; /* The writer has the letter, and is done with the other rows. */
     uint32_t left_out, bad_quality, implausible_times;
 
     /* Guarded by the mutex. */
@@ -318,8 +318,8 @@ static void finish(struct request *request)
     }
     if (code == COAP_RESPONSE_CODE_CHANGED && request->left_out > 0)
         warn(request, "had values that were left out", request->cause);
-    else if (code == COAP_RESPONSE_CODE_CHANGED && request->clock == PAYLOAD_DOUBT_LIKELY)
-        warn(request, "may be misread", PAYLOAD_CLOCK_REASON);
+    else if (code == COAP_RESPONSE_CODE_CHANGED && payload_clock_warns(request->clock))
+        warn(request, "may be misread", payload_clock_reason(request->clock));
     request->coap->progress_ms = clk_coarse_ms();
     request->exchange->is_pending = false;
     request->exchange->is_stored = code == COAP_RESPONSE_CODE_CHANGED;
@@ -460,16 +460,17 @@ static bool keep(struct request *request)
                                  .left_out = request->left_out,
                                  .is_rejected =
                                      request->outcome.code != COAP_RESPONSE_CODE_CHANGED};
+    bool is_whole = !letter.is_rejected && letter.left_out == 0;
+    bool has_no_row = is_whole && payload_clock_keeps(request->clock);
     enum err err;
 
-    if ((!letter.is_rejected && letter.left_out == 0 && !request->is_doubted &&
-         request->clock == PAYLOAD_DOUBT_NONE) ||
-        request->is_keeping || request->exchange->is_kept ||
+    if ((is_whole && !request->is_doubted && !has_no_row) || request->is_keeping ||
+        request->exchange->is_kept ||
         request->outcome.code == COAP_RESPONSE_CODE_SERVICE_UNAVAILABLE)
         return false;
     letter.source =
         letter.client.size > 0 ? letter.client : slice_from_text(networks_format(&address, from));
-    letter.reason = slice_from_text(*request->cause ? request->cause : PAYLOAD_CLOCK_REASON);
+    letter.reason = slice_from_text(has_no_row ? PAYLOAD_CLOCK_REASON : request->cause);
     request->is_keeping = true;
     request->rows_left = 1;
     if ((err = put_letter(request, &letter)) != ERR_OK)

@@ -86,7 +86,7 @@ static enum err read_series(void *ctx, const struct query *query,
 }
 
 enum err gateway_ties_place(struct gateway_ties *ties, const struct payload_history_row *row,
-                            enum payload_doubt *doubt)
+                            struct payload_clock_message *clock)
 {
     enum err err;
 
@@ -96,8 +96,7 @@ enum err gateway_ties_place(struct gateway_ties *ties, const struct payload_hist
     ties->source.is_live = true; /* CoAP recognizes retransmissions itself. */
     ties->source.doubt = PAYLOAD_DOUBT_NONE;
     err = payload_history_place(&ties->source, row, read_series, ties);
-    if (row->at == 0 || ties->source.doubt < *doubt)
-        *doubt = ties->source.doubt;
+    payload_clock_add(clock, ties->source.doubt, ties->source.is_repeat);
     result_fini(&ties->result);
     return err;
 }

@@ -23,10 +23,9 @@ MUST_CHECK enum err gateway_ties_change(struct gateway_ties **ties, const struct
 /** NULL is allowed. */
 void gateway_ties_free(struct gateway_ties *ties);
 
-/** Give a row its final time. `*doubt` is the weakest that payload_clock.h has about the rows of
- * the request so far; the first row sets it. Errors: ERR_NO_MEMORY. */
+/** Give a row its final time, and add it to the `clock` of its request. Errors: ERR_NO_MEMORY. */
 MUST_CHECK enum err gateway_ties_place(struct gateway_ties *ties,
                                        const struct payload_history_row *row,
-                                       enum payload_doubt *doubt);
+                                       struct payload_clock_message *clock);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "client/cli/admin/cli_mqtt_erase.h"
 #include "client/cli/admin/cli_mqtt_letters.h"
+#include "client/common/payload/payload_clock.h"
 #include "client/lib/client.h"
 
 /* A set of hashes. */
@@ -212,6 +213,28 @@ static enum err use_rule(struct cli_mqtt_earlier *earlier, struct slice text)
                          : ERR_OK;
 }
 
+static bool has_no_row(const struct dead_letter *letter)
+{
+    size_t size = sizeof PAYLOAD_CLOCK_NO_ROW - 1;
+
+    return letter->reason.size >= size &&
+           memcmp(letter->reason.data, PAYLOAD_CLOCK_NO_ROW, size) == 0;
+}
+
+/* With the same timestamp, such a letter would count as replayed, and still have no row. */
+static enum err check_new_time(struct cli_mqtt_earlier *earlier, const struct dead_letter *letter,
+                               const struct payload *current)
+{
+    int64_t old_ns;
+
+    payload_row(earlier->payload, 0, letter->arrival_ns, &earlier->row);
+    old_ns = earlier->row.time_ns;
+    payload_row(current, 0, letter->arrival_ns, &earlier->row);
+    return payload_ties_concern(current, 0) && earlier->row.time_ns == old_ns
+               ? err_set(ERR_INVALID, "%s", PAYLOAD_CLOCK_REASON)
+               : ERR_OK;
+}
+
 enum err cli_mqtt_earlier_add(struct cli_mqtt_earlier *earlier, uint32_t owner,
                               const struct dead_letter *letter,
                               const struct payload_message *message, const struct payload *current,
@@ -226,6 +249,8 @@ enum err cli_mqtt_earlier_add(struct cli_mqtt_earlier *earlier, uint32_t owner,
     if (err != ERR_OK ||
         (err = payload_decode(earlier->payload, earlier->rules, message, &old)) != ERR_OK)
         return err;
+    if (old.row_count > 0 && has_no_row(letter))
+        return check_new_time(earlier, letter, current);
     note_current(earlier, letter, current, old.row_count > 0 ? count : 0, is_moved);
     for (uint32_t at = 0; at < old.row_count; at++) {
         bool has_time = payload_row_has_time(earlier->payload, at);

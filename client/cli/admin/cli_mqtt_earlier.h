@@ -14,7 +14,7 @@
  *          correction, or a value of another message, stays and is counted.
  * EQUALS   Only one message has rows at an arrival time. At a timestamp, another may have given an
  *          equal value, which leaves no trace. So such a row stays unless the new rows have all its
- *          values.
+ *          values. A message that was kept for having no row (payload_clock.h) deletes nothing.
  * Memory   About 100 bytes for each value, and the tags of each row, until the next removal.
  * Thread   The main one.
  */
@@ -40,7 +40,8 @@ void cli_mqtt_earlier_free(struct cli_mqtt_earlier *earlier);
  *
  * owner    identifies the letter until the next removal
  * current  has just decoded it into `count` rows; with `is_moved`, they go to another database
- * Errors   ERR_INVALID: its old rule cannot be read; ERR_NO_MEMORY.
+ * Errors   ERR_INVALID: its old rule cannot be read, or it had no row and would get none now;
+ *          ERR_NO_MEMORY.
  */
 MUST_CHECK enum err cli_mqtt_earlier_add(struct cli_mqtt_earlier *earlier, uint32_t owner,
                                          const struct dead_letter *letter,

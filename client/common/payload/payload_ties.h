@@ -54,10 +54,11 @@ struct payload_ties_source {
     struct payload_ties *ties; /* Borrowed. */
     uint64_t number;           /* Later sources have higher ones. */
     int64_t since_ns;
-    bool watches; /* The owner sets it if other nodes may write the same series. */
-    bool is_new;  /* The owner sets it for a row that is not known to have been sent before. */
-    bool is_live; /* Likewise for a row whose message is not known to have been sent before. */
-    /* Placing such a row sets this if payload_clock.h doubts it. The owner resets it. */
+    bool watches;   /* The owner sets it if other nodes may write the same series. */
+    bool is_new;    /* The owner sets it for a row that is not known to have been sent before. */
+    bool is_live;   /* Likewise for a row whose message is not known to have been sent before. */
+    bool is_repeat; /* With `doubt`: all values of the row were stored there already. */
+    /* Placing a live row sets this if payload_clock.h doubts it. The owner resets it. */
     enum payload_doubt doubt;
     /* How many of its own timestamps had digits below a microsecond, and how many had none. */
     uint64_t precise_count, round_count;

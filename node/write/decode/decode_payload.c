@@ -124,9 +124,7 @@ static enum err place(struct ingest_request *request, struct decode_payload_rows
                                  row.arrival_ns, row.line);
     if (verdict == PAYLOAD_TIES_PLACED) {
         rows->placed_ns = rows->ties->is_new ? row.line->time_ns : rows->placed_ns;
-        /* Gateways repeat the timestamps of unchanged values beside those that have changed. */
-        if (rows->tied++ == 0 || rows->ties->doubt < rows->doubt)
-            rows->doubt = rows->ties->doubt;
+        payload_clock_add(&rows->clock, rows->ties->doubt, rows->ties->is_repeat);
         return ERR_OK;
     }
     rows->history = payload_history_new(rows->ties, &row, verdict);
@@ -158,7 +156,9 @@ static enum err put_fitted(struct ingest_request *request, struct decode_payload
     if (err != ERR_OK)
         return err;
     series = recall_series(request, rows->memo);
-    if (needs_place(request, rows) && (err = place(request, rows)) != ERR_OK)
+    if (!needs_place(request, rows))
+        rows->clock.has_row = true;
+    else if ((err = place(request, rows)) != ERR_OK)
         return err;
     err = put(request, series, rows->number);
     while (err == ERR_TYPE_CONFLICT) {
@@ -237,7 +237,7 @@ static bool place_plain(struct payload_ties_source *ties, const struct payload_p
     if (payload_ties_place(ties, series, message->arrival_ns, row) != PAYLOAD_TIES_PLACED)
         return false;
     message->placed_ns = message->is_new ? row->time_ns : 0;
-    message->doubt = ties->doubt;
+    payload_clock_add(&message->clock, ties->doubt, ties->is_repeat);
     return true;
 }
 

@@ -15,6 +15,7 @@
 #define NODE_WRITE_DECODE_DECODE_PAYLOAD_H
 
 #include "client/common/payload/payload_cache.h"
+#include "client/common/payload/payload_clock.h"
 #include "client/common/payload/payload_history.h"
 #include "client/common/protocol/dead_letter.h"
 #include "node/write/ingest/ingest.h"
@@ -46,9 +47,7 @@ struct decode_payload_rows {
     /* The time that the row got, if `ties` says that it is new. Pass it in again on a retry,
      * because the row's values may no longer identify it among the rows of its timestamp. */
     int64_t placed_ns;
-    /* The weakest doubt of payload_clock.h about the rows that have passed through the ties. */
-    enum payload_doubt doubt;
-    uint32_t tied;                   /* Their number. The caller sets both to 0. */
+    struct payload_clock_message clock; /* Pass this in again too. */
     struct payload_history *history; /* Set with ERR_END, as described below. The caller owns it. */
 };
 
@@ -84,18 +83,19 @@ struct decode_payload_run {
         int64_t arrival_ns;
         bool is_new; /* Both `is_new` and `is_live` of struct payload_ties_source. */
         /* The outcome: */
-        const struct payload_rule *rule; /* Set if the message is stored. */
-        int64_t placed_ns;               /* As above. The caller sets it to 0. */
-        enum payload_doubt doubt;        /* Likewise. */
+        const struct payload_rule *rule;    /* Set if the message is stored. */
+        int64_t placed_ns;                  /* As above. The caller sets it to 0. */
+        struct payload_clock_message clock; /* Likewise. */
     } messages[PAYLOAD_RUN_MAX];
 };
 
 /**
  * Look up the topics, series and ties of all messages together, and put their rows into blocks as a
  * run (ingest_run.h). It ends before the first message that has no plain layout (payload_layout.h),
- * or whose row is new or unusual. That one needs payload_decode(), and may have its `placed_ns`.
+ * or whose row is new or unusual. That one needs payload_decode(), and may have its `placed_ns`
+ * and `clock`.
  *
- * Returns  The number of messages that are stored, each as one row, with at most a `doubt`.
+ * Returns  The number of messages that are stored, each as one row, with at most a doubt.
  */
 uint32_t decode_payload_put_run(struct ingest_request *request, struct decode_payload_run *run);
 

@@ -41,6 +41,6 @@ void mqtt_message_warn(const struct mqtt_message *message, struct slice database
                   mqtt_message_reason(message),
                   message->keep == KEEP_DONE
                       ? "It is kept: remove the cause, and run millrace mqtt replay"
-                      : "Its values are stored, but it is not kept for a replay");
+                      : "It is not kept for a replay");
     port_flows_warn(PORT_FLOWS_MQTT, database, text);
 }

@@ -7,7 +7,7 @@
 #ifndef NODE_WRITE_MQTT_MQTT_MESSAGE_H
 #define NODE_WRITE_MQTT_MQTT_MESSAGE_H
 
-#include "client/common/payload/payload.h"
+#include "client/common/payload/payload_clock.h"
 #include "node/write/mqtt/mqtt_stats.h"
 
 enum keep {
@@ -16,7 +16,7 @@ enum keep {
     KEEP_CHARGED, /* It fits the budget. */
     KEEP_DONE,
     KEEP_DISCARDED,
-    KEEP_SKIPPED, /* It could not be kept, but all its values are stored. */
+    KEEP_SKIPPED, /* It is only in doubt, and is not kept. */
 };
 
 struct mqtt_message {
@@ -29,11 +29,12 @@ struct mqtt_message {
     uint32_t payload_size, rows, left_out, bad_quality, implausible_times;
     uint16_t topic_size, id;
     uint8_t qos;
-    uint8_t kind;          /* enum mqtt_inbox_kind */
-    uint8_t outcome;       /* enum mqtt_count, unless it is rejected. */
-    uint8_t keep;          /* enum keep */
-    uint8_t refusal;       /* enum mqtt_reason, if it is rejected. */
-    uint8_t doubt;         /* enum payload_doubt: the strongest of all its decodings. */
+    uint8_t kind;    /* enum mqtt_inbox_kind */
+    uint8_t outcome; /* enum mqtt_count, unless it is rejected. */
+    uint8_t keep;    /* enum keep */
+    uint8_t refusal; /* enum mqtt_reason, if it is rejected. */
+    uint8_t doubt;   /* enum payload_doubt: the strongest of all its decodings. */
+    struct payload_clock_message clock;
     bool needs_time;       /* Only rows with a timestamp of their own are stored. */
     bool is_resent;        /* It has the flag DUP. */
     bool has_known_layout; /* As in the result of its first decoding. */

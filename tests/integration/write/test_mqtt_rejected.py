@@ -265,18 +265,25 @@ def test_a_replay_replaces_rows_whose_names_and_texts_a_condition_would_misread(
         ("odd/a", True), ("odd/b", True), ("odd/c", True), ("odd/tag", False), ("odd/tag", True)]
 
 
-def test_a_replay_recovers_the_readings_of_a_stopped_clock(site):
+def test_a_replay_stores_each_reading_of_a_stopped_clock_once(site):
     rule = {"topic": "well", "database": "stopped"}
     reload(site, rule)
-    message = json.dumps({"ts": int(time.time()) // 60 * 60 - 7, "meters": 12.5})
+    stopped = int(time.time()) // 60 * 60 - 67
     with Client(port(site.nodes[0])) as client:
-        for _ in range(7):
-            assert client.publish("well", message) == 0
-            time.sleep(0.7)
-    assert len(query(site, "stopped", "SELECT * FROM well")) == 1
+        assert client.publish("well", json.dumps({"ts": stopped - 1, "meters": 0})) == 0
+        # The first four repeats could be resends. Each change of the value gets a row.
+        for meters in [1] * 6 + [2, 2, 1, 1, 2, 1, 3]:
+            assert client.publish("well", json.dumps({"ts": stopped, "meters": meters})) == 0
+    before = query(site, "stopped", "SELECT * FROM well")
+    assert [row["meters"] for row in before] == [0, 1, 2, 1, 2, 1, 3]
+    reload(site, {**rule, "table": "other"})
+    refused = site.run("mqtt", "replay", "--db", "stopped")
+    assert refused.returncode == 1 and "needs a rule with time: arrival" in refused.stdout
     reload(site, {**rule, "time": "arrival"})
-    found = json.loads(must(site.run("mqtt", "replay", "--db", "stopped", "--json")))
-    assert len(query(site, "stopped", "SELECT * FROM well")) >= found["stored"] >= 3
+    for _ in range(2):
+        must(site.run("mqtt", "replay", "--db", "stopped"))
+        after = query(site, "stopped", "SELECT * FROM well")
+        assert after[:7] == before and [row["meters"] for row in after[7:]] == [1, 2, 1]
 
 
 def test_a_replay_deletes_nothing_of_a_message_whose_new_rows_are_refused(site):

@@ -5,6 +5,7 @@
 
 static int64_t start_ns;
 static uint32_t doubts[PAYLOAD_DOUBT_LIKELY + 1]; /* The number of messages with each. */
+static uint32_t kept;                             /* Those in doubt that have no row. */
 
 static void set_up(void)
 {
@@ -14,15 +15,23 @@ static void set_up(void)
 
 TestSuite(payload_clock, .init = set_up, .fini = store_close);
 
-/* A steady reading arrives at one second, with another as its timestamp. Both count from a time
- * that is 33 s before a whole minute. */
-static void arrive(int64_t arrival_s, int64_t time_s)
+/* A reading arrives at one second, with another as its timestamp. Both count from a time that is
+ * 33 s before a whole minute. */
+static void arrive_with(int64_t arrival_s, int64_t time_s, int value)
 {
-    rig.arrival_ns = start_ns + arrival_s * SECOND;
+    static int64_t sent; /* No two messages have one arrival time. */
+
+    rig.arrival_ns = start_ns + arrival_s * SECOND + sent++;
     store.source.is_live = true;
     store.source.doubt = PAYLOAD_DOUBT_NONE;
-    cr_assert_eq(send_at("t", 7 + time_s, "\"a\":1"), 0);
+    (void)send_at("t", 7 + time_s, "\"a\":%d", value);
     doubts[store.source.doubt]++;
+    kept += store.source.doubt != PAYLOAD_DOUBT_NONE && store.source.is_repeat;
+}
+
+static void arrive(int64_t arrival_s, int64_t time_s)
+{
+    arrive_with(arrival_s, time_s, 1);
 }
 
 static void run_well(int64_t from_s, int64_t until_s)
@@ -38,8 +47,8 @@ Test(payload_clock, a_clock_that_stops_is_doubted_until_it_runs_again)
         arrive(at, 4);
     run_well(60, 70);
     cr_assert_eq(doubts[PAYLOAD_DOUBT_NONE], 5 + 2 + 10);
-    cr_assert_eq(doubts[PAYLOAD_DOUBT_POSSIBLE], 30);
-    cr_assert_eq(doubts[PAYLOAD_DOUBT_LIKELY], 23);
+    cr_assert_eq(doubts[PAYLOAD_DOUBT_POSSIBLE], 29);
+    cr_assert_eq(doubts[PAYLOAD_DOUBT_LIKELY], 24);
 }
 
 Test(payload_clock, a_clock_that_never_ran_is_doubted_across_connections)
@@ -57,7 +66,49 @@ Test(payload_clock, a_clock_that_steps_back_is_doubted_until_it_passes_its_old_r
     for (int at = 100; at < 250; at++)
         arrive(at, at - 90);
     cr_assert_eq(doubts[PAYLOAD_DOUBT_POSSIBLE] + doubts[PAYLOAD_DOUBT_LIKELY], 90 - 2);
-    cr_assert_eq(doubts[PAYLOAD_DOUBT_LIKELY], 90 - 32);
+    cr_assert_eq(doubts[PAYLOAD_DOUBT_LIKELY], 90 - 10);
+    cr_assert_eq(kept, 90 - 2);
+}
+
+Test(payload_clock, a_clock_that_stops_is_doubted_in_a_backlog)
+{
+    for (int i = 0; i < 40; i++)
+        arrive(45, 0);
+    cr_assert_eq(kept, 40 - 5);
+    cr_assert_eq(doubts[PAYLOAD_DOUBT_LIKELY], 40 - 20);
+}
+
+Test(payload_clock, a_backlog_that_repeats_each_timestamp_is_doubted_only_at_its_first)
+{
+    for (int i = 0; i < 300; i++)
+        arrive(100, i / 10);
+    cr_assert_eq(kept, 10 - 5);
+    cr_assert_eq(doubts[PAYLOAD_DOUBT_LIKELY], 0);
+}
+
+Test(payload_clock, a_logger_that_uploads_its_records_again_is_not_doubted)
+{
+    for (int at = 0; at < 400; at += 10) {
+        for (int i = 0; i < 30; i++) /* Oldest first, and later newest first. */
+            arrive(at, at < 200 ? i - 500 : -471 - i);
+    }
+    cr_assert_eq(doubts[PAYLOAD_DOUBT_NONE], 40 * 30);
+}
+
+Test(payload_clock, a_coarse_clock_whose_readings_all_have_rows_is_harmless)
+{
+    for (int at = 0; at < 130; at++)
+        arrive_with(at, at - at % 50, 1 + at);
+    cr_assert_eq(store.count, 130);
+    cr_assert_eq(kept + doubts[PAYLOAD_DOUBT_LIKELY], 0);
+}
+
+Test(payload_clock, a_stopped_clock_is_doubted_once_its_millisecond_is_full)
+{
+    for (int at = 0; at < 1100; at++)
+        arrive_with(at, 0, 1 + at);
+    cr_assert_gt(doubts[PAYLOAD_DOUBT_LIKELY], 90);
+    cr_assert_eq(kept, 0);
 }
 
 Test(payload_clock, a_clock_that_steps_back_before_its_first_row_is_doubted)
