@@ -1,7 +1,7 @@
 """A variable that is too large for a message is left out and named, and the others are collected."""
 import pytest
 
-from harness import wait_until
+from harness import must, wait_until
 from harness.opcua import KINDS, Collection, Server
 
 
@@ -29,3 +29,14 @@ def test_an_image_is_left_out(site, tmp_path, kind, grows):
             line.wait_exact(first)
             assert line.status()["refused"] == 1
             assert "unreachable" not in gateway.said() and "no connection" not in gateway.said()
+
+
+@pytest.mark.parametrize("kind", ["node-opcua", "asyncua"])
+def test_browse_and_try_name_an_image(site, tmp_path, kind):
+    """node-opcua refuses the Read, and asyncua loses the connection and the session."""
+    with Server(tmp_path / "server", kind, image=10 * 1024) as server:
+        line = Collection(site, server, f"{kind.replace('-', '_')}_named", paths=["Plant/Line/#"])
+        server.switch_image()
+        for command in ("browse", "try"):
+            said = must(line.gateway().run(command, line.name))
+            assert "Plant/Line/Image: its value is too large" in said and "Plant/Line/Tick" in said

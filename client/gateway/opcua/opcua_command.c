@@ -70,9 +70,28 @@ static enum err print_variable(struct opcua_series *series, const struct opcua_n
     if (!UA_StatusCode_isBad(data->status))
         problem = opcua_value_flatten(&series->types, slice_from_text(node->path), &data->value,
                                       print_leaf, &leaves);
+    else if (opcua_session_is_too_large(data->status))
+        problem = OPCUA_TOO_LARGE;
     if (leaves == 0)
         printf("  %s: %s\n", node->path, problem != NULL ? problem : "no value");
     return err;
+}
+
+/* A Read of `count` variables has failed with `err`. A value that is too large makes the server
+ * refuse it, or ends the connection. Returns ERR_OK if smaller Reads may work, and ERR_END if the
+ * only variable is the cause. */
+static enum err narrow_down(struct opcua_session *session, uint32_t count, enum err err)
+{
+    if (!opcua_session_is_too_large(session->status) &&
+        (err != ERR_UNAVAILABLE || session->status == UA_STATUSCODE_BADTIMEOUT))
+        return opcua_session_shrink(session, count) ? ERR_OK : err;
+    if (!session->is_connected) {
+        opcua_session_close(session); /* Some servers end it with the connection. */
+        if ((err = opcua_session_connect(session)) != ERR_OK)
+            return err;
+    }
+    session->batch = max_u32(1, count / 2);
+    return count > 1 ? ERR_OK : ERR_END;
 }
 
 /* Print the variables among the nodes from `*at` on that fit into one request, and advance. */
@@ -92,8 +111,14 @@ static enum err print_variables(struct opcua_collector *collector, uint32_t *at)
     }
     if (count > 0)
         err = opcua_session_read(&collector->session, ids, count, UA_ATTRIBUTEID_VALUE, &response);
-    if (err != ERR_OK)
-        return opcua_session_shrink(&collector->session, count) ? ERR_OK : err;
+    if (err != ERR_OK && (err = narrow_down(&collector->session, count, err)) == ERR_END) {
+        printf("  %s: %s\n", nodes[0]->path, OPCUA_TOO_LARGE);
+        collector->session.batch = OPCUA_BATCH_MAX;
+        *at = end;
+        return ERR_OK;
+    }
+    if (err != ERR_OK || response.resultsSize < count)
+        return err;
     for (uint32_t i = 0; i < count && err == ERR_OK; i++)
         err = print_variable(&collector->series, nodes[i], &response.results[i]);
     UA_ReadResponse_clear(&response);
@@ -225,13 +250,14 @@ static void print_row(void *ctx, const struct line *row, bool is_first)
     bytes_fini(&out);
 }
 
+/* Whether a variable has no sample yet, or may still turn out to be too large. */
 static bool awaits_samples(const struct opcua_series *series)
 {
     for (uint32_t i = 0; i < series->variable_count; i++) {
         if (series->variables[i].state == OPCUA_MONITORED && !series->variables[i].has_sample)
             return true;
     }
-    return false;
+    return series->has_suspects;
 }
 
 static enum err print_summary(struct opcua_collector *collector)
