@@ -164,7 +164,12 @@ bool cli_problems_print(const json_t *list)
         const json_t *problem = json_array_get(list, at);
         const char *part = problem_string(problem, "part");
         bool is_known = problem_flag(problem, "acknowledged");
+        bool is_open_loss = problem_is(problem, PROBLEM_FLOW_LOSS) && problem_fails(problem);
+        const char *remedy = problem_string(problem, "remedy");
+        int remedy_size = (int)strlen(remedy);
 
+        if (is_open_loss && remedy_size > 0 && remedy[remedy_size - 1] == '.')
+            remedy_size--; /* The sentence goes on. */
         cli_table_row(&table);
         cli_table_cell(&table, "%s", problem_string(problem, "id"));
         cli_table_cell(&table, "%s",
@@ -173,10 +178,10 @@ bool cli_problems_print(const json_t *list)
             cli_table_colour(&table, problem_fails(problem) ? CLI_TABLE_RED : CLI_TABLE_YELLOW);
         cli_table_cell(&table, "%s", problem_string(problem, "kind"));
         note_details(&table, problem);
-        cli_table_note(&table, "      %s: %s%s%s\n      remedy: %s",
+        cli_table_note(&table, "      %s: %s%s%s\n      remedy: %.*s",
                        problem_string(problem, "subject"), part, part[0] != '\0' ? ": " : "",
-                       problem_string(problem, "cause"), problem_string(problem, "remedy"));
-        if (problem_is(problem, PROBLEM_FLOW_LOSS) && problem_fails(problem))
+                       problem_string(problem, "cause"), remedy_size, remedy);
+        if (is_open_loss)
             cli_table_note(&table, "; then run millrace acknowledge %s",
                            problem_string(problem, "id"));
         cli_table_note(&table, "\n");

@@ -64,6 +64,9 @@ static void take_gaps(const struct mqtt_gaps *gaps, const struct flow *blank, ui
     flow = *blank;
     if (mqtt_gap_report_undated(gaps, now_ms, &flow))
         take(ctx, &flow);
+    flow = *blank;
+    if (mqtt_gap_report_doubled(gaps, now_ms, &flow))
+        take(ctx, &flow);
 }
 
 static void take_brokers(const struct worker *worker, flow_fn take, void *ctx)

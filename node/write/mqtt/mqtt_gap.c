@@ -3,6 +3,9 @@
 #include <string.h>
 #include <time.h>
 
+#include "client/common/monitoring/problem.h"
+#include "storage/base/integers.h"
+
 struct moment {
     char text[32];
 };
@@ -23,8 +26,27 @@ int64_t mqtt_gap_seconds(struct mqtt_gap gap)
     return gap.from_s > 0 && gap.until_s >= gap.from_s ? gap.until_s - gap.from_s : -1;
 }
 
+/* The latest time that is known of a gap; 0: none is. */
+static int64_t latest_s_of(struct mqtt_gap gap)
+{
+    return max_i64(gap.from_s, gap.until_s);
+}
+
+void mqtt_gap_resume_series(struct mqtt_gaps *gaps, struct mqtt_gap series)
+{
+    if (latest_s_of(series) > latest_s_of(gaps->series))
+        gaps->series = series;
+}
+
 void mqtt_gap_note_lost(struct mqtt_gaps *gaps, struct mqtt_gap gap, uint64_t now_ms)
 {
+    bool has_series = gaps->losses > 0 || latest_s_of(gaps->series) > 0;
+    bool has_expired =
+        gaps->series.until_s > 0 && gap.until_s - gaps->series.until_s > PROBLEM_LOSS_SHOWN_S;
+
+    gaps->series.from_s =
+        has_series && !has_expired ? min_i64(gaps->series.from_s, gap.from_s) : gap.from_s;
+    gaps->series.until_s = gap.until_s;
     gaps->losses++;
     gaps->lost = gap;
     gaps->lost_ms = now_ms;
@@ -39,8 +61,18 @@ bool mqtt_gap_note_undated(struct mqtt_gaps *gaps, struct mqtt_gap gap, uint64_t
     return true;
 }
 
+void mqtt_gap_note_doubled(struct mqtt_gaps *gaps, struct mqtt_gap period, uint64_t now_ms)
+{
+    if (gaps->doubled_ms != 0 && now_ms < gaps->doubled_ms + MQTT_GAP_WARNING_MS)
+        period.from_s = gaps->doubled.from_s;
+    gaps->doubled = period;
+    gaps->doubled_ms = now_ms;
+}
+
 bool mqtt_gap_report_lost(const struct mqtt_gaps *gaps, uint64_t now_ms, struct flow *flow)
 {
+    bool is_series = gaps->series.from_s != gaps->lost.from_s;
+
     if (gaps->losses == 0)
         return false;
     (void)stpcpy(flow->part, "session");
@@ -49,12 +81,14 @@ bool mqtt_gap_report_lost(const struct mqtt_gaps *gaps, uint64_t now_ms, struct 
     flow->loss_age_ms = now_ms > gaps->lost_ms ? now_ms - gaps->lost_ms : 0;
     flow_set_text(flow->loss,
                   "the broker has lost the session, so messages that it accepted between %s and %s "
-                  "may be missing",
-                  moment_of(gaps->lost.from_s).text, moment_of(gaps->lost.until_s).text);
+                  "may be missing%s%s",
+                  moment_of(gaps->series.from_s).text, moment_of(gaps->series.until_s).text,
+                  is_series ? "; that period has several losses, and the last one began at " : "",
+                  is_series ? moment_of(gaps->lost.from_s).text : "");
     flow_set_text(flow->remedy,
-                  "Make the broker keep its sessions on disk, with persistence true and a short "
-                  "autosave_interval in mosquitto. Resend that period if the devices still have "
-                  "it.");
+                  "Make the broker keep its sessions on disk (if it is mosquitto, with persistence "
+                  "true and a short autosave_interval). Resend that period if the devices still "
+                  "have it.");
     return true;
 }
 
@@ -65,10 +99,25 @@ bool mqtt_gap_report_undated(const struct mqtt_gaps *gaps, uint64_t now_ms, stru
     (void)stpcpy(flow->part, "backlog");
     flow->state = FLOW_IDLE;
     flow_set_text(flow->warning,
-                  "messages without timestamps, which the broker queued between %s and %s, are "
-                  "stored with the time of their delivery at the end of that period",
+                  "messages without timestamps arrived right after an interruption between %s and "
+                  "%s; any that the broker had queued are stored with the time of their delivery "
+                  "at the end of that period",
                   moment_of(gaps->undated.from_s).text, moment_of(gaps->undated.until_s).text);
     flow_set_text(flow->remedy, "Do not rely on the times of those rows. Make the devices send a "
                                 "timestamp with each reading.");
+    return true;
+}
+
+bool mqtt_gap_report_doubled(const struct mqtt_gaps *gaps, uint64_t now_ms, struct flow *flow)
+{
+    if (gaps->doubled_ms == 0 || now_ms >= gaps->doubled_ms + MQTT_GAP_WARNING_MS)
+        return false;
+    (void)stpcpy(flow->part, "copies");
+    flow->state = FLOW_IDLE;
+    flow_set_text(flow->warning,
+                  "messages without timestamps that arrived between %s and %s may be stored twice, "
+                  "because the session had overlapping filters",
+                  moment_of(gaps->doubled.from_s).text, moment_of(gaps->doubled.until_s).text);
+    flow_set_text(flow->remedy, "Check the rows of that period before you count or sum them.");
     return true;
 }

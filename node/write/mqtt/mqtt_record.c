@@ -25,19 +25,37 @@ void mqtt_record_fini(struct mqtt_record *record)
 
 /* ---- Bytes --------------------------------------------------------------------------------- */
 
+/* NULL: there is no memory. */
+static json_t *filters_json(const struct mqtt_filters *filters)
+{
+    json_t *list = json_array();
+
+    for (uint32_t i = 0; i < filters->count; i++) {
+        if (json_array_append_new(list, json_string(filters->texts[i])) != 0) {
+            json_decref(list);
+            return NULL;
+        }
+    }
+    return list;
+}
+
 void mqtt_record_put(const struct mqtt_held *held, struct mqtt_record_contact contact,
                      struct bytes *out)
 {
-    json_t *filters = json_array(), *json;
-    bool is_whole = true;
+    json_t *json = json_pack("{si sI sb sb sb so}", "version", MQTT_RECORD_VERSION, "heard_s",
+                             (json_int_t)contact.heard_s, "connected", contact.is_connected,
+                             "incomplete", held->is_incomplete, "sweep", held->needs_sweep,
+                             "filters", filters_json(&held->filters));
+    bool is_whole = json != NULL;
     char *text;
 
-    for (uint32_t i = 0; i < held->filters.count; i++)
-        is_whole &= json_array_append_new(filters, json_string(held->filters.texts[i])) == 0;
-    json = json_pack("{si sI sb sb sb so}", "version", MQTT_RECORD_VERSION, "heard_s",
-                     (json_int_t)contact.heard_s, "connected", contact.is_connected, "incomplete",
-                     held->is_incomplete, "sweep", held->needs_sweep, "filters", filters);
-    text = is_whole && json != NULL ? json_dumps(json, JSON_COMPACT) : NULL;
+    if (held->topics.count > 0)
+        is_whole &= json_object_set_new(json, "topics", filters_json(&held->topics)) == 0;
+    if (contact.lost.from_s != 0 || contact.lost.until_s != 0)
+        is_whole &= json_object_set_new(json, "lost_s",
+                                        json_pack("[II]", (json_int_t)contact.lost.from_s,
+                                                  (json_int_t)contact.lost.until_s)) == 0;
+    text = is_whole ? json_dumps(json, JSON_COMPACT) : NULL;
     if (text != NULL)
         bytes_put_text(out, text);
     out->failed |= text == NULL;
@@ -56,7 +74,12 @@ static bool get_filters(const json_t *list, struct mqtt_filters *ret_filters)
             !mqtt_filters_add(ret_filters, filter))
             return false;
     }
-    return json_is_array(list);
+    return list == NULL || json_is_array(list);
+}
+
+static bool is_time(json_int_t unix_s)
+{
+    return unix_s >= 0 && unix_s <= HEARD_S_MAX;
 }
 
 enum err mqtt_record_get(struct slice body, struct mqtt_held *ret_held,
@@ -64,13 +87,15 @@ enum err mqtt_record_get(struct slice body, struct mqtt_held *ret_held,
 {
     json_t *json = json_loadb(body.data, body.size, 0, NULL), *filters = NULL;
     json_int_t version = json_integer_value(json_object_get(json, "version")), heard_s = 0;
+    json_int_t from_s = 0, until_s = 0;
     int is_connected = 0, is_incomplete = 0, needs_sweep = 0;
     bool is_valid = version == MQTT_RECORD_VERSION &&
-                    json_unpack(json, "{sI sb sb sb so}", "heard_s", &heard_s, "connected",
+                    json_unpack(json, "{sI sb sb sb so s?[II]}", "heard_s", &heard_s, "connected",
                                 &is_connected, "incomplete", &is_incomplete, "sweep", &needs_sweep,
-                                "filters", &filters) == 0 &&
-                    heard_s >= 0 && heard_s <= HEARD_S_MAX &&
-                    get_filters(filters, &ret_held->filters);
+                                "filters", &filters, "lost_s", &from_s, &until_s) == 0 &&
+                    is_time(heard_s) && is_time(from_s) && is_time(until_s) &&
+                    get_filters(filters, &ret_held->filters) &&
+                    get_filters(json_object_get(json, "topics"), &ret_held->topics);
 
     json_decref(json);
     if (version > MQTT_RECORD_VERSION)
@@ -79,7 +104,7 @@ enum err mqtt_record_get(struct slice body, struct mqtt_held *ret_held,
         return err_set(ERR_CORRUPT, "the record of the session is invalid");
     ret_held->is_incomplete = is_incomplete;
     ret_held->needs_sweep = needs_sweep;
-    *ret_contact = (struct mqtt_record_contact){heard_s, is_connected};
+    *ret_contact = (struct mqtt_record_contact){heard_s, is_connected, {from_s, until_s}};
     return ERR_OK;
 }
 
@@ -148,7 +173,7 @@ void mqtt_record_load(struct mqtt_record *record, const struct worker *worker,
     if (stored != NULL)
         log_warn("mqtt: broker %s: %s, so it is replaced", broker->name, err_detail());
     record->stored = (struct mqtt_record_contact){0};
-    ret_held->filters.count = 0;
+    ret_held->filters.count = ret_held->topics.count = 0;
     ret_held->is_incomplete = ret_held->needs_sweep = false;
 }
 
@@ -228,14 +253,17 @@ void mqtt_record_prune(const struct worker *worker)
     uint32_t count;
     const struct document *records =
         documents_with_prefix(documents_of(worker), META_SERVICE_BROKERS, &count);
+    const struct document *oldest = NULL;
 
-    for (uint32_t i = 0; i < count; i++) {
-        struct document_edit edit = {.name = slice_from_text(records[i].name), .drop = true};
+    for (uint32_t i = 0; i < count && count > MQTT_RECORD_KEPT; i++) {
         bool is_used = false;
 
         for (uint32_t at = 0; at < options->broker_count && !is_used; at++)
             is_used = strcmp(name_of(worker, &options->brokers[at]).text, records[i].name) == 0;
-        if (!is_used && commit(worker, edit) != ERR_OK)
-            return; /* The next call tries again. */
+        if (!is_used && (oldest == NULL || records[i].version < oldest->version))
+            oldest = &records[i];
     }
+    if (oldest != NULL) /* After an error, the next call tries again. */
+        (void)commit(worker,
+                     (struct document_edit){.name = slice_from_text(oldest->name), .drop = true});
 }

@@ -3,7 +3,8 @@
  * site/broker-HASH: the filters, and when the broker was last heard.
  *
  * The hash is that of the host, the port and the client identifier. So a broker whose address or
- * identifier changes has no record, and has lost nothing.
+ * identifier changes has no record, and has lost nothing. The record of a removed broker is kept,
+ * since its session goes on queuing and the broker may be added again.
  *
  * HEARD    `heard_s` is never later than the truth, and may be much earlier. `is_connected` says
  *          that the meta leader has its connection, so its successor knows when that ended.
@@ -20,6 +21,7 @@
 #define NODE_WRITE_MQTT_MQTT_RECORD_H
 
 #include "node/worker/worker.h"
+#include "node/write/mqtt/mqtt_gap.h"
 #include "node/write/mqtt/mqtt_subscriptions.h"
 
 enum {
@@ -27,12 +29,14 @@ enum {
     MQTT_RECORD_BUSY_MS = 15 * 60 * 1000,
     MQTT_RECORD_QUIET_MS = 24 * 60 * 60 * 1000,
     MQTT_RECORD_BURST = 8, /* Outages and their ends that are stored without a pause. */
+    MQTT_RECORD_KEPT = 2 * OPTIONS_BROKERS_MAX,
 };
 
 /** The part of a record besides the filters. */
 struct mqtt_record_contact {
     int64_t heard_s; /* Unix time; 0: unknown. */
     bool is_connected;
+    struct mqtt_gap lost; /* The last series of lost sessions (mqtt_gap.h). */
 };
 
 /** A zeroed struct is valid. The owner calls mqtt_record_fini(). */
@@ -79,7 +83,7 @@ void mqtt_record_inherit(const struct worker *worker, const struct options_broke
 bool mqtt_record_commit(struct mqtt_record *record, const struct worker *worker,
                         const struct options_broker *broker);
 
-/** Drop a record whose broker is no longer in the settings, if there is one. */
+/** With over MQTT_RECORD_KEPT records, drop the oldest one whose broker is not in the settings. */
 void mqtt_record_prune(const struct worker *worker);
 
 #endif

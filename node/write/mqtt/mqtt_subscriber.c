@@ -202,8 +202,10 @@ static bool is_caught_up(const struct broker *broker)
 
 static void write_record(struct broker *broker, bool is_connected, uint64_t now_ms)
 {
-    mqtt_record_write(&broker->record, &broker->subscriptions.held,
-                      (struct mqtt_record_contact){heard_s_of(broker), is_connected}, now_ms);
+    struct mqtt_record_contact contact = {heard_s_of(broker), is_connected,
+                                          broker->status.gaps.series};
+
+    mqtt_record_write(&broker->record, &broker->subscriptions.held, contact, now_ms);
     broker->stored_messages = broker->status.messages;
 }
 
@@ -213,6 +215,7 @@ static void load_record(struct broker *broker)
 {
     mqtt_record_load(&broker->record, broker->worker, &broker->options,
                      &broker->subscriptions.held);
+    mqtt_gap_resume_series(&broker->status.gaps, broker->record.stored.lost);
     broker->subscriptions.has_changed = false;
     broker->heard_ms =
         broker->record.stored.is_connected ? max_u64(broker->heard_ms, broker->followed_ms) : 0;
@@ -252,6 +255,7 @@ static void begin_after_gap(struct broker *broker, bool session_present, uint64_
         mqtt_backlog_suspect(&broker->backlog, (uint64_t)patience_s * 1000, now_ms);
     } else if (broker->record.exists && !broker->keeps_no_sessions) {
         mqtt_gap_note_lost(&broker->status.gaps, gap, now_ms);
+        broker->subscriptions.has_changed = true;
         if (mqtt_gap_report_lost(&broker->status.gaps, now_ms, &flow))
             note_problem(broker, flow.loss);
     }
@@ -271,11 +275,27 @@ static void check_undated(struct broker *broker, uint64_t now_ms)
         note_problem(broker, flow.warning);
 }
 
+static void check_doubled(struct broker *broker, uint64_t now_ms)
+{
+    struct mqtt_gap period = {unix_s_at(broker, broker->retry.accepted_ms),
+                              unix_s_at(broker, now_ms)};
+
+    if (!broker->subscriptions.may_have_doubled || !broker->session.inbox.has_undated ||
+        period.until_s == 0)
+        return;
+    /* Further copies may go unnoticed, so the period lasts until the filters are changed. */
+    broker->subscriptions.may_have_doubled =
+        mqtt_subscriptions_are_deferred(&broker->subscriptions);
+    period.until_s++; /* It is rounded up. */
+    mqtt_gap_note_doubled(&broker->status.gaps, period, now_ms);
+}
+
 static void watch_backlog(struct broker *broker, uint64_t now_ms)
 {
     const struct mqtt_inbox *inbox = &broker->session.inbox;
 
     check_undated(broker, now_ms);
+    check_doubled(broker, now_ms);
     if (mqtt_backlog_tick(&broker->backlog,
                           (struct mqtt_backlog_counts){inbox->end, inbox->finished}, now_ms))
         broker->ping_ms = now_ms;
@@ -419,8 +439,10 @@ static void closed(struct mqtt_session *session, const char *why)
     struct broker *broker = broker_of(session);
     char text[ERR_DETAIL_MAX];
 
-    if (broker->state.now == CONNECTED)
+    if (broker->state.now == CONNECTED) {
         check_undated(broker, worker_now_ms());
+        check_doubled(broker, worker_now_ms());
+    }
     if (why != NULL && broker->end == MQTT_RETRY_NO_CONNACK) {
         (void)err_set(ERR_IO, "the MQTT handshake failed: %s", why);
         why = memcpy(text, err_detail(), strlen(err_detail()) + 1);
@@ -549,9 +571,10 @@ static void lead(struct broker *broker, uint64_t now_ms)
 /* Messages that have arrived are still stored and acknowledged, so that few of them come twice. */
 static void leave(struct broker *broker, uint64_t now_ms)
 {
-    /* No other node may be left to tell when this was. The commit fails if another one leads. */
-    if (is_caught_up(broker) && !broker->is_leaving && !broker->is_retired) {
-        write_record(broker, true, now_ms);
+    /* No other node may be left to tell when this was. The commit fails if another one leads.
+     * A removed broker has no successor that goes on hearing it. */
+    if (is_caught_up(broker) && !broker->is_leaving) {
+        write_record(broker, !broker->is_retired, now_ms);
         (void)mqtt_record_commit(&broker->record, broker->worker, &broker->options);
     }
     if (broker->state.now == CONNECTED && !broker->is_leaving)

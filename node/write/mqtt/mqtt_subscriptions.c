@@ -59,6 +59,32 @@ static void update_fates(struct mqtt_subscriptions *all)
     }
 }
 
+static bool is_configured(const struct options_broker *options, const char *topic)
+{
+    for (uint32_t i = 0; i < options->topic_count; i++) {
+        if (strcmp(options->topics[i], topic) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Add the configured topics to `held`, and drop the earlier ones once their backlog has arrived. */
+static void update_topics(struct mqtt_subscriptions *all)
+{
+    struct mqtt_filters *topics = &all->held.topics;
+
+    for (uint32_t i = topics->count; all->link.may_unsubscribe && i-- > 0;) {
+        if (!is_configured(all->options, topics->texts[i])) {
+            mqtt_filters_remove(topics, i);
+            all->has_changed = true;
+        }
+    }
+    for (uint32_t i = 0; i < all->options->topic_count; i++) {
+        if (!mqtt_filters_has(topics, all->options->topics[i]))
+            all->has_changed |= mqtt_filters_add(topics, all->options->topics[i]);
+    }
+}
+
 static void make_plan(struct mqtt_subscriptions *all)
 {
     struct mqtt_filters next;
@@ -89,6 +115,8 @@ void mqtt_subscriptions_begin(struct mqtt_subscriptions *all, enum mqtt_version 
     memset(&all->link, 0, sizeof all->link);
     all->link.version = version;
     all->link.now_ms = now_ms;
+    all->may_have_doubled = false;
+    all->link.is_resumed = all->link.is_as_found = session_present;
     if (session_present && version != MQTT_V5)
         all->link.resent_ms = now_ms + MQTT_SUBSCRIPTIONS_RESEND_MS;
     all->refused.count = 0;
@@ -329,6 +357,11 @@ void mqtt_subscriptions_step(struct mqtt_subscriptions *all, bool has_backlog, u
 
     link->now_ms = now_ms;
     link->may_unsubscribe = !has_backlog && now_ms >= link->resent_ms;
+    link->is_as_found &= !link->may_unsubscribe;
+    /* NATS sends the backlog of each filter by itself, so only its live messages come in pairs. */
+    if (link->has_backlog && !has_backlog)
+        link->pairs.count = 0;
+    link->has_backlog = has_backlog;
     if (link->copies_until_ms != 0 && now_ms >= link->copies_until_ms) {
         memset(link->copies, 0, sizeof link->copies);
         link->copies_until_ms = 0;
@@ -336,6 +369,7 @@ void mqtt_subscriptions_step(struct mqtt_subscriptions *all, bool has_backlog, u
     if (has_requests(all))
         return;
     settle(all);
+    update_topics(all);
     due = find_due(all);
     if (due != 0) {
         subscribe(all, due, out);
@@ -446,22 +480,59 @@ static void suspect(struct mqtt_subscriptions *all, struct slice topic)
     memcpy(all->link.suspect, topic.data, topic.size);
 }
 
+/* Returns how many filters of `held` match a topic, and a hash of them. */
+static uint32_t find_held(const struct mqtt_subscriptions *all, struct slice topic,
+                          uint64_t *ret_hash)
+{
+    uint32_t count = 0;
+
+    *ret_hash = 0;
+    for (uint32_t i = 0; i < all->held.filters.count; i++) {
+        struct slice filter = slice_from_text(all->held.filters.texts[i]);
+
+        if (mqtt_packet_filter_matches(filter, topic)) {
+            *ret_hash += key_hash(filter.data, filter.size);
+            count++;
+        }
+    }
+    return count;
+}
+
+static bool matches_topics(const struct mqtt_subscriptions *all, struct slice topic)
+{
+    for (uint32_t i = 0; i < all->options->topic_count; i++) {
+        if (mqtt_packet_filter_matches(slice_from_text(all->options->topics[i]), topic))
+            return true;
+    }
+    for (uint32_t i = 0; i < all->held.topics.count && !all->link.may_unsubscribe; i++) {
+        if (mqtt_packet_filter_matches(slice_from_text(all->held.topics.texts[i]), topic))
+            return true;
+    }
+    return false;
+}
+
 bool mqtt_subscriptions_wants(struct mqtt_subscriptions *all, const struct mqtt_publish *publish)
 {
-    bool matches = false, is_suspect;
+    bool matches = matches_topics(all, publish->topic), is_suspect;
+    bool may_have_others = all->link.is_resumed || all->held.is_incomplete;
+    uint32_t held_count = 0;
+    uint64_t held_hash = 0;
 
-    for (uint32_t i = 0; i < all->options->topic_count && !matches; i++)
-        matches =
-            mqtt_packet_filter_matches(slice_from_text(all->options->topics[i]), publish->topic);
     if (publish->retain) /* A new subscription sends it, and only its dated rows are stored. */
         return matches;
     if (matches && all->link.copies_until_ms != 0 && is_copy(all, publish))
         return false;
-    if (!all->held.is_incomplete && all->link.may_unsubscribe && !all->awaits_save)
+    if (matches && all->link.is_as_found && all->held.filters.count > 1)
+        held_count = find_held(all, publish->topic, &held_hash);
+    if (held_count > 1 &&
+        mqtt_pairs_is_copy(&all->link.pairs, held_hash, held_count, hash_of(publish)))
+        return false;
+    if (!may_have_others && all->link.may_unsubscribe && !all->awaits_save)
         return matches; /* Neither a sweep nor a change needs to know what is repeated. */
     is_suspect =
         is_repeated(all, publish) || (!matches && count_deliveries(all, publish->topic) == 0);
-    if (is_suspect && all->held.is_incomplete)
+    all->may_have_doubled |= is_suspect && held_count > 1;
+    if (is_suspect && may_have_others)
         suspect(all, publish->topic);
     return matches;
 }

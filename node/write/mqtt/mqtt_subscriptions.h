@@ -10,14 +10,17 @@
  * INVARIANTS  `held` has each filter that the site may have subscribed to, before it does so.
  *             A filter stays subscribed until the plan's filters that overlap it are granted, and
  *             until its backlog has arrived, since NATS discards that with the subscription.
+ * BACKLOG     Until it has arrived, messages of the earlier topics are stored too. If several
+ *             filters of `held` match a message, mqtt_pairs.h decides whether it is a copy.
  * COPIES      For one round trip, both filters deliver. A message that matches both is remembered,
  *             and the next one with the same topic and payload is dropped. With MQTT 3.1.1 the
  *             bounds of that time are inexact, so a payload that keeps being repeated is exempt.
  * SWEEPS      A session that the site has no record of may have any filters, and a broker that
  *             crashes may bring back removed ones. An UNSUBSCRIBE for a filter that does not exist
  *             has no effect. So the site *sweeps* such a session: it unsubscribes from all filters
- *             that cover its own. It does the same for the topic of a message that is unwanted or
- *             is repeated at once. The repetition may be a reading, so it is stored.
+ *             that cover its own. Any record can be outdated, as after a restore. So in each
+ *             resumed session, it does the same for the topic of a message that is unwanted or is
+ *             repeated at once. The repetition may be a reading, so it is stored.
  * REFUSALS    A refused filter is retried. If it stood for others, those are subscribed instead.
  * Memory      The struct has no pointers but `options`.
  * Thread      One at a time. It does no I/O and reads no clock; packets are appended to `out`.
@@ -27,6 +30,7 @@
 
 #include "client/common/formats/mqtt_packet.h"
 #include "node/write/mqtt/mqtt_filters.h"
+#include "node/write/mqtt/mqtt_pairs.h"
 
 enum {
     MQTT_SUBSCRIPTIONS_RETRY_MS = 30000,
@@ -44,6 +48,8 @@ struct mqtt_held {
     struct mqtt_filters filters;
     bool is_incomplete; /* The session may have others. */
     bool needs_sweep;   /* Those may cover the plan. */
+    /* The configured topics, and earlier ones whose messages the broker may have queued. */
+    struct mqtt_filters topics;
 };
 
 struct mqtt_subscriptions {
@@ -54,6 +60,7 @@ struct mqtt_subscriptions {
     bool awaits_save; /* It has a filter that is not stored yet. The owner clears this too. */
     /* For the owner to read: what can lose or double messages on this connection. Static. */
     const char *caveat;
+    bool may_have_doubled; /* It has wanted a likely copy. The owner reports and clears this. */
 
     /* The rest is private, and applies to one connection. */
     struct mqtt_filters plan;
@@ -61,6 +68,9 @@ struct mqtt_subscriptions {
     struct mqtt_subscriptions_link {
         enum mqtt_version version;
         bool needs_plan;
+        bool is_resumed;
+        bool is_as_found; /* It is resumed, and `may_unsubscribe` has not held yet. */
+        bool has_backlog;
         bool overlaps, has_qos_0;
         bool is_stuck;                   /* The broker has refused an UNSUBSCRIBE. */
         bool is_sweeping;                /* The requests in flight are the sweep of the plan. */
@@ -69,6 +79,7 @@ struct mqtt_subscriptions {
         uint32_t unsubscribing;          /* The UNSUBACKs that are awaited. */
         uint8_t fates[MQTT_FILTERS_MAX]; /* Of each filter of `held`. */
         uint64_t now_ms, retry_ms, resent_ms;
+        struct mqtt_pairs pairs;
         uint64_t copies_until_ms; /* 0: no copies are expected. */
         struct mqtt_subscriptions_copy {
             uint64_t hash;
@@ -98,7 +109,7 @@ void mqtt_subscriptions_step(struct mqtt_subscriptions *all, bool has_backlog, u
 MUST_CHECK enum err mqtt_subscriptions_take_ack(struct mqtt_subscriptions *all,
                                                 const struct mqtt_packet *packet);
 
-/** Whether a message matches one of the topics, and is not a copy. */
+/** Whether a message matches one of the present or earlier topics, and is not a copy. */
 bool mqtt_subscriptions_wants(struct mqtt_subscriptions *all, const struct mqtt_publish *publish);
 
 /** Whether the broker has granted the whole plan. */

@@ -16,6 +16,7 @@ from harness.mosquitto import Mosquitto, Nats, brokers_of, section, wait_subscri
 from harness.problems import listed, wait_healthy, wait_problem
 
 HARMLESS_S = 15  # MQTT_GAP_HARMLESS_S
+PAIRS_NEEDED = 4  # MQTT_PAIRS_NEEDED
 
 
 @pytest.fixture(params=["mosquitto", "nats"])
@@ -129,6 +130,14 @@ def test_a_backlog_of_the_old_topics_is_stored_once_even_if_its_readings_are_equ
 
 
 @both_if_long
+def test_a_backlog_is_stored_even_if_its_topics_are_no_longer_configured(make_cluster, broker):
+    cluster = make_cluster(nodes=1, shards=1)
+    assert restart(cluster, hall(broker, "plant/old/#")).stop() == 0
+    publish(broker, "plant/old/temp", range(20))
+    expect_once(restart(cluster, hall(broker, "plant/oven/#")), broker, range(20))
+
+
+@both_if_long
 def test_a_session_without_a_record_loses_its_unknown_filters(make_cluster, broker):
     with mqtt.Client(broker.port, 4, client_id="millrace-test-hall", clean=False) as earlier:
         earlier.subscribe("plant/+/temp", "yard/+/gate", qos=1)
@@ -146,6 +155,17 @@ def test_the_history_of_the_settings_names_the_filters_of_a_session_without_a_re
     node = subscribe(cluster, hall(broker, "#", url=f"mqtt://localhost:{broker.port}"))
     assert "resumed the session" in node.log.read_text()
     expect_once(node, broker, [])
+
+
+@only_mosquitto
+def test_a_backlog_of_two_known_filters_has_few_copies_and_a_warning(make_cluster, broker):
+    never_expires = b"\x11\xff\xff\xff\xff"  # mosquitto sends copies only with MQTT 5.
+    with mqtt.Client(broker.port, 5, client_id="millrace-test-hall", clean=False, props=never_expires) as earlier:
+        earlier.subscribe("plant/#", "plant/oven/#", qos=1)
+    publish(broker, "plant/oven/temp", range(20))
+    node = restart(make_cluster(nodes=1, shards=1), hall(broker, "plant/#", "plant/oven/#"))
+    expect_once(node, broker, [*range(20), *range(PAIRS_NEEDED)])
+    wait_problem(node, "flow_warning", "broker hall: copies: messages without timestamps")
 
 
 @only_mosquitto
@@ -183,6 +203,39 @@ def test_a_session_that_is_lost_in_a_power_cut_is_a_loss(make_cluster, broker):
     start, end = period_of(loss)
     assert began - 1 <= start <= cut and published - 1 <= end <= time.time()
     assert loss["count"] == 1 and "persistence true" in loss["remedy"]
+
+
+@only_mosquitto
+def test_the_period_of_a_loss_covers_an_earlier_one_before_a_restart(make_cluster, broker):
+    def lose_session(count):
+        assert node.stop() == 0
+        broker.stop()
+        broker.start()
+        wait_subscriber(cluster.start(), "hall")
+        wait_until(lambda: wait_problem(node, "flow_loss", "lost the session")["count"] == count, node.tail)
+        return period_of(wait_problem(node, "flow_loss", "lost the session"))
+
+    cluster = make_cluster(nodes=1, shards=1)
+    node = restart(cluster, hall(broker, "#"))
+    first = lose_session(1)
+    time.sleep(1.1)  # Periods have whole seconds.
+    expect_once(node, broker, [])  # The site has heard the broker since.
+    start, end, last_start = lose_session(2)
+    assert start == first[0] < last_start <= end
+    assert "still have it; then run millrace acknowledge" in node.run("status").stdout
+
+
+@pytest.mark.long
+@only_mosquitto
+def test_a_broker_that_is_removed_and_added_again_has_a_backlog(make_cluster, broker):
+    cluster = make_cluster(nodes=1, shards=1).start()
+    node = subscribe(cluster, hall(broker, "#"))
+    node.run("config", "set", "mqtt.brokers=[]")
+    wait_until(lambda: "broker hall: disconnecting" in node.log.read_text(), node.tail)
+    time.sleep(HARMLESS_S + 2)
+    publish(broker, "plant/oven/temp", range(10))
+    expect_once(subscribe(cluster, hall(broker, "#")), broker, range(10))
+    wait_problem(node, "flow_warning", "broker hall: backlog: messages without timestamps")
 
 
 def test_a_restart_and_another_identifier_or_address_are_quiet(make_cluster, broker, tmp_path):

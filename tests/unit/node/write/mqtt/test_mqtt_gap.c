@@ -11,7 +11,7 @@ enum { NEW_YEAR_S = 1798761600 };
 static struct mqtt_gaps gaps;
 static struct flow flow;
 
-Test(mqtt_gap, each_lost_session_counts_and_the_last_names_its_period)
+Test(mqtt_gap, each_lost_session_counts_and_the_period_covers_them_all)
 {
     cr_assert(!mqtt_gap_report_lost(&gaps, 1000, &flow));
     mqtt_gap_note_lost(&gaps, (struct mqtt_gap){0, NEW_YEAR_S}, 1000);
@@ -19,7 +19,33 @@ Test(mqtt_gap, each_lost_session_counts_and_the_last_names_its_period)
     mqtt_gap_note_lost(&gaps, (struct mqtt_gap){NEW_YEAR_S, NEW_YEAR_S + 2}, 2000);
     cr_assert(mqtt_gap_report_lost(&gaps, 5000, &flow) && !flow_has_stopped(&flow));
     cr_assert(flow.lost == 2 && flow.loss_age_ms == 3000);
-    cr_assert(strstr(flow.loss, "between 2027-01-01T00:00:00Z and 2027-01-01T00:00:02Z"));
+    cr_assert(strstr(flow.loss, "between an unknown time and 2027-01-01T00:00:02Z"));
+    cr_assert(strstr(flow.loss, "the last one began at 2027-01-01T00:00:00Z"));
+}
+
+Test(mqtt_gap, the_period_covers_the_losses_of_earlier_processes_until_they_expire)
+{
+    int64_t later_s = NEW_YEAR_S + 8 * 86400;
+
+    mqtt_gap_resume_series(&gaps, (struct mqtt_gap){NEW_YEAR_S, NEW_YEAR_S + 2});
+    mqtt_gap_resume_series(&gaps, (struct mqtt_gap){0, 0});
+    cr_assert(!mqtt_gap_report_lost(&gaps, 1000, &flow));
+    mqtt_gap_note_lost(&gaps, (struct mqtt_gap){NEW_YEAR_S + 5, NEW_YEAR_S + 9}, 1000);
+    cr_assert(mqtt_gap_report_lost(&gaps, 1000, &flow) && flow.lost == 1);
+    cr_assert(strstr(flow.loss, "between 2027-01-01T00:00:00Z and 2027-01-01T00:00:09Z"));
+    mqtt_gap_note_lost(&gaps, (struct mqtt_gap){later_s, later_s + 1}, 2000);
+    cr_assert(mqtt_gap_report_lost(&gaps, 2000, &flow) && !strstr(flow.loss, "several"));
+    cr_assert(strstr(flow.loss, "between 2027-01-09T00:00:00Z and 2027-01-09T00:00:01Z"));
+}
+
+Test(mqtt_gap, the_period_of_copies_grows_while_its_warning_lasts)
+{
+    cr_assert(!mqtt_gap_report_doubled(&gaps, 1000, &flow));
+    mqtt_gap_note_doubled(&gaps, (struct mqtt_gap){NEW_YEAR_S, NEW_YEAR_S + 1}, 1000);
+    mqtt_gap_note_doubled(&gaps, (struct mqtt_gap){NEW_YEAR_S + 5, NEW_YEAR_S + 9}, 2000);
+    cr_assert(mqtt_gap_report_doubled(&gaps, 2000, &flow));
+    cr_assert(strstr(flow.warning, "between 2027-01-01T00:00:00Z and 2027-01-01T00:00:09Z"));
+    cr_assert(!mqtt_gap_report_doubled(&gaps, 2000 + MQTT_GAP_WARNING_MS, &flow));
 }
 
 Test(mqtt_gap, only_a_long_backlog_is_a_warning_and_that_ends)

@@ -31,6 +31,19 @@ Test(mqtt_record, version_1_is_read_and_written)
     free(golden);
 }
 
+Test(mqtt_record, the_topics_and_the_losses_are_kept)
+{
+    struct bytes out = {0};
+
+    cr_assert(mqtt_filters_add(&held.topics, "plant/#"));
+    mqtt_record_put(&held, (struct mqtt_record_contact){.lost = {5, 9}}, &out);
+    held.topics.count = 0;
+    cr_assert_eq(mqtt_record_get(bytes_text(&out), &held, &contact), ERR_OK);
+    cr_assert(mqtt_filters_has(&held.topics, "plant/#") && held.filters.count == 0);
+    cr_assert(contact.lost.from_s == 5 && contact.lost.until_s == 9);
+    bytes_fini(&out);
+}
+
 #define RECORD(heard, filters)                                                                    \
     "{\"version\":1,\"heard_s\":" heard ",\"connected\":true,\"incomplete\":true,\"sweep\":true," \
     "\"filters\":" filters "}"
@@ -42,6 +55,8 @@ Test(mqtt_record, an_invalid_or_later_one_is_refused)
                                           RECORD("-1", "[]"),
                                           RECORD("1", "1"),
                                           RECORD("1", "[1]"),
+                                          RECORD("1", "[],\"topics\":1"),
+                                          RECORD("1", "[],\"lost_s\":[1,-1]"),
                                           RECORD("1", "[\"a#\"]")};
 
     cr_assert_eq(mqtt_record_get(slice_from_text(RECORD("1", "[]")), &held, &contact), ERR_OK);

@@ -87,6 +87,18 @@ static bool wants(const char *topic)
         &all, &(struct mqtt_publish){.topic = slice_from_text(topic), .payload = {"1", 1}});
 }
 
+/* Returns how many of two equal messages on each of these topics, one letter each, are wanted. */
+static uint32_t wanted_of_pairs(const char *topics)
+{
+    uint32_t count = 0;
+
+    for (; *topics != '\0'; topics++) {
+        for (int i = 0; i < 2; i++)
+            count += wants((char[]){*topics, '\0'});
+    }
+    return count;
+}
+
 static void resume(const char *held, const char *topic)
 {
     cr_assert(mqtt_filters_add(&all.held.filters, held));
@@ -105,7 +117,7 @@ Test(mqtt_subscriptions, a_filter_is_replaced_after_its_backlog_and_copies_are_d
     cr_assert(wants("a") && wants("a"), "the new filter does not deliver yet");
     cr_assert_str_eq(step(), "");
     cr_assert_eq(respond(1), ERR_OK);
-    cr_assert_str_eq(step(), "-# ");
+    cr_assert_str_eq(step(), "-# -a -+ -+/# ", "the repeated topic is swept too");
     cr_assert(wants("a") && wants("a/1") && !wants("a") && !wants("a/1") && wants("a"));
     cr_assert_eq(respond(0), ERR_OK);
     cr_assert_str_eq(step(), "");
@@ -122,7 +134,8 @@ Test(mqtt_subscriptions, a_copy_is_not_awaited_for_long)
     now_ms += MQTT_SUBSCRIPTIONS_RESEND_MS;
     cr_assert_str_eq(step_and_save(), "+# ");
     cr_assert(wants("a") && !wants("a") && wants("a") && wants("b") && wants("b"));
-    cr_assert(respond(1) == ERR_OK && strcmp(step(), "-a ") == 0 && respond(0) == ERR_OK);
+    cr_assert(respond(1) == ERR_OK && strcmp(step(), "-a -a/# -+ -+/# ") == 0);
+    cr_assert_eq(respond(0), ERR_OK);
     cr_assert_str_eq(step(), "");
     now_ms += MQTT_SUBSCRIPTIONS_COPIES_MS;
     cr_assert(strcmp(step(), "") == 0 && wants("a"));
@@ -186,6 +199,44 @@ Test(mqtt_subscriptions, a_sweep_removes_what_covers_the_plan_or_a_suspect_topic
     cr_assert(wants("a") && strcmp(step(), "-# -a -+ -+/# ") == 0 && respond(0) == ERR_OK);
     cr_assert(wants("a") && strcmp(step(), "") == 0, "a topic is swept once");
     cr_assert(!wants("b") && strcmp(step(), "-# -b -b/# -+ -+/# ") == 0);
+}
+
+Test(mqtt_subscriptions, a_repetition_sweeps_a_resumed_session_whose_record_seems_complete)
+{
+    resume("a", "a");
+    cr_assert(strcmp(step(), "+a ") == 0 && respond(1) == ERR_OK);
+    cr_assert(wants("a") && strcmp(step(), "") == 0 && wants("a"));
+    cr_assert_str_eq(step(), "-# -a/# -+ -+/# ");
+    cr_assert(!all.may_have_doubled, "no known filter explains the repetition");
+}
+
+Test(mqtt_subscriptions, known_filters_that_overlap_double_only_the_first_messages)
+{
+    version = MQTT_V311;
+    has_backlog = true;
+    cr_assert(mqtt_filters_add(&all.held.filters, "+"));
+    all.held.is_incomplete = true;
+    resume("#", "+");
+    cr_assert(strcmp(step(), "") == 0 && wanted_of_pairs("abcdefgh") == 8 + MQTT_PAIRS_NEEDED);
+    cr_assert(all.may_have_doubled);
+    cr_assert(wants("x") && wanted_of_pairs("abcdefgh") == 16, "one has come alone");
+    has_backlog = false;
+    cr_assert(strcmp(step(), "") == 0 && wanted_of_pairs("abcdefgh") == 8 + MQTT_PAIRS_NEEDED);
+}
+
+Test(mqtt_subscriptions, earlier_topics_are_wanted_until_their_backlog_has_arrived)
+{
+    set_topics("a/+", "+/b");
+    mqtt_subscriptions_begin(&all, version, false, now_ms);
+    cr_assert(strcmp(step_and_save(), "++/+ ") == 0 && respond(1) == ERR_OK);
+    set_topics("c", NULL);
+    has_backlog = true;
+    mqtt_subscriptions_begin(&all, version, true, now_ms);
+    cr_assert(strcmp(step_and_save(), "+c ") == 0 && respond(1) == ERR_OK);
+    cr_assert(wants("a/1") && wants("c") && !wants("x/y"), "only the merged filter has x/y");
+    has_backlog = false;
+    cr_assert(strcmp(step(), "-+/+ ") == 0 && !wants("a/1"));
+    cr_assert(all.has_changed && all.held.topics.count == 1);
 }
 
 Test(mqtt_subscriptions, a_full_record_forgets_its_oldest_filter)
