@@ -85,7 +85,7 @@ void time_fraction_see(struct time_fraction_survey *survey, struct time_fraction
 
 enum verdict { DECIMAL, UNPADDED, UNKNOWN };
 
-static enum verdict judge_bare(const struct time_fraction_survey *survey)
+static enum verdict bare_verdict(const struct time_fraction_survey *survey)
 {
     bool has_unit = survey->digits_min == survey->digits_max
                         ? survey->digits_max >= MS_DIGITS || survey->has_leading_zero
@@ -94,7 +94,7 @@ static enum verdict judge_bare(const struct time_fraction_survey *survey)
     return survey->count == 0 || has_unit ? UNPADDED : UNKNOWN;
 }
 
-static enum verdict judge_decimal(const struct time_fraction_survey *survey)
+static enum verdict decimal_verdict(const struct time_fraction_survey *survey)
 {
     bool is_backward = survey->agreed[1] > survey->agreed[0];
     bool has_order = survey->disputed[is_backward] > 0;
@@ -110,14 +110,14 @@ static enum verdict judge_decimal(const struct time_fraction_survey *survey)
     return has_order || (survey->has_trailing_zero && survey->count >= FEW) ? UNKNOWN : DECIMAL;
 }
 
-static enum verdict judge(const struct time_fraction_survey *survey)
+static enum verdict verdict_of(const struct time_fraction_survey *survey)
 {
-    return survey->is_bare ? judge_bare(survey) : judge_decimal(survey);
+    return survey->is_bare ? bare_verdict(survey) : decimal_verdict(survey);
 }
 
 enum err time_fraction_check(const struct time_fraction_survey *survey)
 {
-    if (judge(survey) != UNKNOWN)
+    if (verdict_of(survey) != UNKNOWN)
         return ERR_OK;
     if (survey->is_bare)
         return err_set(ERR_CANCELED,
@@ -130,7 +130,7 @@ enum err time_fraction_check(const struct time_fraction_survey *survey)
 
 bool time_fraction_needs_padding(const struct time_fraction_survey *survey)
 {
-    return judge(survey) == UNPADDED;
+    return verdict_of(survey) == UNPADDED;
 }
 
 enum err time_fraction_pad(const struct time_fraction_survey *survey, struct time_fraction fraction,
