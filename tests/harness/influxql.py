@@ -24,7 +24,7 @@ class Case(NamedTuple):
     method: str = "POST"
 
 
-def without_unknown_names(text: str) -> str:
+def without_own_warnings(text: str) -> str:
     """InfluxDB gives no warning for an unknown table or field, or for an integral."""
     message = (r'\s*\{\s*"level": ?"warning",\s*"text": ?"'
                r'(?:(?:database|table|the) (?:\\.|[^"])*? no (?:table|field)|integral\(\)) ')
@@ -32,7 +32,7 @@ def without_unknown_names(text: str) -> str:
     return re.sub(r',\s*"messages": ?\[\s*\]', "", re.sub(r'\},(\s*\])', r"}\1", text))
 
 
-def send(port: int, case: Case, with_unknown_names: bool = False) -> str:
+def send(port: int, case: Case, with_own_warnings: bool = False) -> str:
     """Status and body of the response, once no election is in progress."""
     form = urllib.parse.urlencode({"q": case.q})
     url, body = (case.url, form) if case.method == "POST" else (f"{case.url}&{form}", None)
@@ -45,8 +45,8 @@ def send(port: int, case: Case, with_unknown_names: bool = False) -> str:
             return response.status, response.read().decode()
 
     status, text = past_elections(request)
-    if '"messages"' in text and not with_unknown_names:
-        text = without_unknown_names(text)
+    if '"messages"' in text and not with_own_warnings:
+        text = without_own_warnings(text)
     return f"{status} " + re.sub(r'"\w+s",\d,(?=true|false)', "_,_,", text)
 
 

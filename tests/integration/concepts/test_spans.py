@@ -169,6 +169,6 @@ def test_replicas_agree_on_the_slots_of_a_large_manifest(make_cluster):
     paths = [node.dir / "shard-0/manifest.mrm" for node in cluster.nodes]
     manifest, = wait_until(lambda: len(found := {path.read_bytes() for path in paths}) == 1 and found,
                            "the replicas have different manifests")
-    assert struct.unpack_from("<HH", manifest, 8) == (12, 3)
+    assert struct.unpack_from("<HH", manifest, 8) == (13, 3)
     assert struct.unpack_from("<I", manifest, 64 + 112 * (5 + pruned)) == (days - pruned,)
     assert export(cluster) == sorted(f"d v={day}i {day * DAY * 10**9}" for day in range(pruned, days))

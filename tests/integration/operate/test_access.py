@@ -388,7 +388,7 @@ def test_only_admins_and_readers_of_a_database_see_its_error_texts(site):
     site.admin("db", "create", "orders")
     site.add("clerk", "reader", "--db", "orders")
     site.add("guest", "reader", "--db", "plant")
-    site.admin("write", "-", "--db", "orders", data="northwind mean=1i 1\nt v=1 1\n")
+    site.admin("write", "-", "--db", "orders", data="northwind mean=true 1\nt v=1 1\n")
     site.admin("query", "--db", "orders", "CREATE CONTINUOUS QUERY q ON orders BEGIN SELECT mean(v) INTO northwind "
                                           "FROM t GROUP BY time(1s) END")
     site.admin("write", "-", "--db", "orders", data=f"t v=1 {time.time_ns() - 10**10}\n")

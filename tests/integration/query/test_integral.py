@@ -28,7 +28,7 @@ def site(make_shared_cluster):
 
 def ask(site, query):
     """The values of all series, and the warnings."""
-    response = send(site.nodes[0].http, Case(query, url="db=d"), with_unknown_names=True)
+    response = send(site.nodes[0].http, Case(query, url="db=d"), with_own_warnings=True)
     found = json.loads(response.split(" ", 1)[1])["results"][0]
     return ([row[1] for series in found["series"] for row in series["values"] if row[1] is not None],
             [message["text"] for message in found.get("messages", [])])

@@ -34,7 +34,7 @@ def node(make_shared_cluster):
     ("SELECT * FROM silo WHERE time > now() - 1m", []),
     ("SELECT * FROM /none/", [])])
 def test_influxql_warns_of_unknown_names(node, statement, expected):
-    body = send(node.http, Case(f"{statement}; SELECT level FROM silo", url="db=default"), with_unknown_names=True)
+    body = send(node.http, Case(f"{statement}; SELECT level FROM silo", url="db=default"), with_own_warnings=True)
     first, second = json.loads(body.split(" ", 1)[1])["results"]
     assert [message["text"] for message in first.get("messages", [])] == expected
     assert "error" not in first and set(second) == {"statement_id", "series"}
