@@ -136,7 +136,7 @@ static inline int64_t send_text(const char *topic, const char *text)
 static inline __attribute__((format(printf, 3, 4))) int64_t
 send_at(const char *topic, int64_t second, const char *fields, ...)
 {
-    char text[128];
+    static char text[128]; /* rig.row borrows its names from this. */
     int size = snprintf(text, sizeof text, "{\"ts\":%" PRId64 ",", T / SECOND + second);
     va_list arguments;
 
