@@ -12,6 +12,7 @@
 
 #include "loadgen/run.h"
 #include "storage/base/clk.h"
+#include "storage/base/ram.h"
 
 enum { NAP_US = 50000 };
 
@@ -167,7 +168,7 @@ uint64_t usage_raise_descriptors(void)
 
 void usage_describe(char *out, size_t size)
 {
-    double bytes = (double)sysconf(_SC_PHYS_PAGES) * (double)sysconf(_SC_PAGESIZE);
+    double bytes = (double)ram_total_bytes("");
     FILE *info = fopen("/proc/cpuinfo", "re");
     struct utsname names = {0};
     char line[256], model[128] = "";

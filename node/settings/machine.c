@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "node/settings/budget.h"
+#include "storage/base/ram.h"
 
 enum { TEXT_SIZE = 4096, MIB = 1 << 20 };
 
@@ -171,11 +172,9 @@ static void read_groups(const struct controller *controller, const char *root, u
 
 uint64_t machine_memory_limit(const char *root)
 {
-    /* /proc/meminfo is not used, because systemd's ProcSubset hides it. */
-    long pages = sysconf(_SC_PHYS_PAGES);
-    uint64_t limit = (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE) / 4 * 3;
+    uint64_t limit = ram_total_bytes(root) / 4 * 3;
 
-    if (pages <= 0 || limit > BUDGET_LIMIT_MAX)
+    if (limit > BUDGET_LIMIT_MAX)
         limit = BUDGET_LIMIT_MAX;
     read_groups(&(struct controller){"memory", read_memory}, root, &limit);
     return limit < BUDGET_LIMIT_MIN ? BUDGET_LIMIT_MIN : limit / MIB * MIB;

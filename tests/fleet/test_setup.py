@@ -125,6 +125,16 @@ def test_a_repeat_restarts_nothing_and_connects_a_new_gateway(lab, three):
 
 
 @pytest.mark.long
+def test_a_node_in_an_lxc_container_sizes_itself_for_the_container(lab, three):
+    """lxcfs mounts a file over /proc/meminfo, which the unit's own /proc must not hide."""
+    must(lab, three[0], "sed 's/^MemTotal:.*/MemTotal: 524288 kB/' /proc/meminfo | sudo tee /run/meminfo && "
+         "sudo mount --bind /run/meminfo /proc/meminfo && sudo systemctl restart millraced && sudo millrace node wait")
+    status = json.loads(must(lab, three[0], "sudo millrace node status --json"))
+    must(lab, three[0], "sudo umount /proc/meminfo && sudo systemctl restart millraced && sudo millrace node wait")
+    assert status["memory_limit_bytes"] == 384 << 20
+
+
+@pytest.mark.long
 def test_a_purged_node_returns_with_its_data(lab, three):
     must(lab, "s8n3", f"{APT} purge millrace")
     assert not file(lab, "s8n3", "/etc/millrace").exists()

@@ -116,6 +116,13 @@ def device_of(path: str) -> str:
     return output("findmnt", "--noheadings", "--nofsroot", "--output", "SOURCE", "--target", path).rpartition("\n")[2]
 
 
+def memory_mib() -> int:
+    """In an LXC container, sysconf() reports the memory of the host. Only /proc/meminfo has the container's."""
+    host = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // MIB
+    total = re.search(r"^MemTotal:\s*([1-9]\d*) kB", read("/proc/meminfo"), re.M)
+    return min(host, int(total[1]) // 1024) if total else host
+
+
 def edited_files() -> list[str]:
     packaged = output("dpkg-query", "-Wf", "${Conffiles}\n", "millrace", "millrace-gateway")
     return [path for path in (CONFIG, GATEWAY_CONFIG)
@@ -142,7 +149,7 @@ def look_at_machine(controller_time: int, data_device: str) -> dict[str, Any]:
         "system": f"{system['ID']} {system.get('VERSION_ID', 0)}",
         "arch": output("dpkg", "--print-architecture"),
         "container": output("systemd-detect-virt", "--container") not in ("", "none"),
-        "memory_mib": os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // MIB,
+        "memory_mib": memory_mib(),
         "free_mib": shutil.disk_usage(data).free // MIB,
         "flash": flash_of(data_device or device_of(data)),
         "names_write_budget": bool(re.search(r"^[^#\n]*\bwrites_(per_day|burst)\b", read(CONFIG), re.M)),

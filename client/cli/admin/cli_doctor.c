@@ -30,6 +30,7 @@
 #include "client/cli/common/cli_size.h"
 #include "client/cli/output/cli_print.h"
 #include "storage/base/clk.h"
+#include "storage/base/ram.h"
 
 #define DATA_DIR "/var/lib/millrace"
 
@@ -298,7 +299,7 @@ static void check_clock(struct doctor *doctor)
 
 static void check_memory(struct doctor *doctor)
 {
-    uint64_t bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+    uint64_t bytes = ram_total_bytes("");
     char text[CLI_SIZE_SIZE];
     bool little = bytes < MEMORY_MIN;
 

@@ -69,6 +69,12 @@ Test(machine, without_a_limit_it_is_three_quarters_of_the_machine)
     cr_assert_eq(limit_mib(), all / 4 * 3 >> 20);
 }
 
+Test(machine, a_system_container_gets_three_quarters_of_its_own_memory)
+{
+    put("proc/meminfo", "MemTotal:         524288 kB\n");
+    cr_assert_eq(limit_mib(), 384);
+}
+
 Test(machine, version_2_has_the_lowest_limit_on_the_way_up)
 {
     put("proc/self/cgroup", "0::/a.slice/b.service\n");
