@@ -58,6 +58,15 @@ struct alarm_scan {
 
 /* ---- Series -------------------------------------------------------------------------------- */
 
+/* An active alert has checkpoints of its own, which may be later than that of the progress. */
+static void pause_track(const struct alarm_scan *scan, struct rule_alert *alert)
+{
+    int64_t watched_ms = max_i64(scan->result.progress.watched_ms, alert->ms[RULE_EVALUATED]);
+
+    if (watched_ms != 0)
+        alarm_track_pause(&alert->track, watched_ms, scan->task.resumed_ms);
+}
+
 static enum err add_series(struct alarm_scan *scan, struct slice labels)
 {
     struct alarm_result *result = &scan->result;
@@ -203,6 +212,7 @@ static enum err enter_series(struct alarm_scan *scan)
     }
     if ((err = find_series(scan, scan->stage == NEWEST)) != ERR_OK || scan->result.count == known)
         return err;
+    pause_track(scan, &scan->result.series[scan->current].alert);
     return dismiss_by_json(scan, &scan->result.series[scan->current].alert);
 }
 
@@ -212,14 +222,35 @@ static enum err add_known(struct alarm_scan *scan)
     struct rule_alert alert;
 
     while (rule_state_next(&rest, &alert)) {
-        enum err err = add_series(scan, alert.labels);
+        enum err err;
 
-        if (err != ERR_OK)
+        if (alarm_progress_is_entry(&alert)) {
+            alarm_progress_take(&scan->result.progress, &alert);
+            continue;
+        }
+        if ((err = add_series(scan, alert.labels)) != ERR_OK)
             return err;
         scan->result.series[scan->current].alert = alert;
         scan->result.series[scan->current].before = alert.track;
     }
     return ERR_OK;
+}
+
+static void note_outage(struct alarm_scan *scan)
+{
+    struct alarm_progress *progress = &scan->result.progress;
+
+    if (scan->task.resumed_ms == 0)
+        return;
+    for (uint32_t i = 0; i < scan->result.count; i++)
+        pause_track(scan, &scan->result.series[i].alert);
+    if (progress->watched_ms == 0)
+        return;
+    progress->due_ms = scan->task.resumed_ms + ALARM_RESUMED_MS;
+    /* A gap in earlier rows has been reported, or else is that of an earlier outage. */
+    if (scan->timer.is_silence)
+        scan->floor_ns =
+            max_i64(scan->floor_ns, min_i64(progress->watched_ms, scan->task.to_ms) * NS_PER_MS);
 }
 
 static void note_change(struct alarm_timer *timer, struct alarm_track *track, int64_t time_ms)
@@ -312,7 +343,10 @@ static void take_present(struct alarm_scan *scan, struct alarm_series *series,
         return;
     }
     if (value.time_ns == track->seen_ns) {
-        take(scan, series, value, true);
+        /* The same value must not start a silence anew, which would lose its pause. */
+        if (!scan->timer.is_silence || track->phase != ALARM_HOLDING)
+            take(scan, series, value, true);
+        track->is_unknown = value.reading == ALARM_UNKNOWN;
         return;
     }
     track->is_late =
@@ -589,6 +623,7 @@ enum err alarm_scan_step(struct alarm_scan *scan, struct job_env *env, enum job_
         *ret_next = JOB_LOOKUP;
         if ((err = add_known(scan)) != ERR_OK || (err = dismiss(scan)) != ERR_OK)
             return err;
+        note_outage(scan);
         return alarm_rows_look_up(&scan->rows, env, scan->task.database);
     }
     CHECK(scan->stage != FINISHED);
@@ -614,6 +649,14 @@ enum err alarm_scan_new(struct job_env *env, const struct alarm_task *task,
 
     if (scan == NULL)
         return env->memory.refused;
+    scan->result.progress =
+        (struct alarm_progress){.shards = env->shards,
+                                .positions = job_memory_take(&env->memory, env->shards,
+                                                             sizeof(struct alarm_position), WHAT)};
+    if (scan->result.progress.positions == NULL) {
+        alarm_scan_free(scan, env);
+        return env->memory.refused;
+    }
     scan->task = *task;
     scan->memory = &env->memory;
     scan->timer = (struct alarm_timer){.is_silence = alarm->condition == ALARM_SILENT,
@@ -641,5 +684,6 @@ void alarm_scan_free(struct alarm_scan *scan, struct job_env *env)
     block_arena_fini(&scan->map_arena);
     job_memory_refund(&env->memory, scan->map_charged);
     job_memory_free(&env->memory, scan->result.series);
+    job_memory_free(&env->memory, scan->result.progress.positions);
     job_memory_free(&env->memory, scan);
 }

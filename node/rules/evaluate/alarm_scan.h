@@ -25,8 +25,8 @@
 #define NODE_RULES_EVALUATE_ALARM_SCAN_H
 
 #include "node/query/core/job.h"
+#include "node/rules/evaluate/alarm_progress.h"
 #include "node/rules/evaluate/rule_set.h"
-#include "node/rules/evaluate/rule_state.h"
 
 enum {
     /* The search for a value takes longer the older it is. So most evaluations read only recent
@@ -69,6 +69,8 @@ struct alarm_task {
     /* The time of an evaluation that the state has missed, and that evaluation's `to_ms`. It has
      * reported whatever had ended by then. 0: there is none. */
     int64_t missed_ms, reported_ms;
+    /* The site may have been off from the state's last evaluation until this time; 0: it was not. */
+    int64_t resumed_ms;
     /* Unless it is NULL, this is called whenever a track begins or ceases to fire. */
     void (*changed)(void *ctx, struct alarm_series *series, int64_t time_ms);
     void *ctx;
@@ -77,6 +79,7 @@ struct alarm_task {
 struct alarm_result {
     struct alarm_series *series; /* In no order. Their labels live as long as the scan. */
     uint32_t count;
+    struct alarm_progress progress;
     bool has_skipped;             /* A backlog had more than ALARM_BACKLOG_MAX values. */
     char no_data[ERR_DETAIL_MAX]; /* Why the alarm cannot see any value, or "". */
 };

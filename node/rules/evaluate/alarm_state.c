@@ -234,12 +234,19 @@ static bool has_moved(const struct alarm_track *a, const struct alarm_track *b)
     return a->phase != b->phase || a->since_ms != b->since_ms || a->is_unknown != b->is_unknown;
 }
 
+static bool is_paused(const struct alarm_track *track)
+{
+    return track->phase == ALARM_HOLDING && track->paused_ms > 0 && !track->is_gone;
+}
+
 struct alarm_changes alarm_state_advance(const struct rule_set *set, const struct rule *rule,
                                          const struct alarm_result *result, int64_t now_ms,
-                                         struct bytes *out)
+                                         bool can_store, struct bytes *out)
 {
-    struct alarm_changes changes = {.active = 0};
+    bool is_due = can_store && now_ms >= result->progress.due_ms;
+    struct alarm_changes changes = {.must_store = is_due};
 
+    alarm_progress_put(&result->progress, now_ms, is_due, out);
     for (uint32_t i = 0; i < result->count; i++) {
         const struct alarm_series *series = &result->series[i];
         struct rule_alert alert = series->alert;
@@ -252,9 +259,9 @@ struct alarm_changes alarm_state_advance(const struct rule_set *set, const struc
             alert.track = series->before;
         is = rule_state_phase(&alert);
         alert.left = is != was ? was : RULE_INACTIVE;
-        /* Make up for the missing checkpoint, which a later resolution would conceal. */
-        if (series->was_reported && is == RULE_INACTIVE && was == RULE_INACTIVE)
-            alert.left = RULE_FIRING;
+        /* Make up for a missing checkpoint, which a later resolution would conceal. Likewise, the
+         * stored progress would conceal the outage that has paused a silence. */
+        alert.is_saved = series->was_reported || (is_due && is_paused(&alert.track));
         changes.has_transition |= (is == RULE_FIRING) != (was == RULE_FIRING);
         changes.must_store |= is != was || series->was_reported ||
                               (is != RULE_INACTIVE && has_moved(&series->before, &alert.track));
@@ -320,12 +327,16 @@ static enum err open_checkpoints(struct alarm_restore *restore, struct job_env *
 }
 
 /* An alert that ended long ago has no rows left to be read again. Where series come and go, such
- * alerts would fill the state. */
+ * alerts would fill the state. A silence that has yet to fire needs its pause. */
 static bool is_obsolete(const struct alarm_restore *restore, const struct rule_alert *alert,
                         int64_t now_ms)
 {
     static_assert((int)ALARM_LATE_MS < (int)RULE_RESOLVED_KEPT_MS, "its track is not needed");
 
+    if (alarm_progress_is_entry(alert) ||
+        (alert->track.phase == ALARM_HOLDING &&
+         alert->track.since_ms > alert->track.seen_ns / NS_PER_MS))
+        return false;
     return rule_state_phase(alert) == RULE_INACTIVE &&
            now_ms - alert->ms[RULE_EVALUATED] >
                RULE_RESOLVED_KEPT_MS + restore->set->groups[restore->rule->group].interval_ms;
@@ -348,6 +359,8 @@ static void take_checkpoint(struct alarm_restore *restore, const struct row_run 
         alert.ms[RULE_EVALUATED] == run->times_ns[0] / NS_PER_MS &&
         !is_obsolete(restore, &alert, *now_ms)) {
         *now_ms = max_i64(*now_ms, alert.ms[RULE_EVALUATED]);
+        if (alarm_progress_is_entry(&alert))
+            alarm_progress_restore(&alert);
         put_alert(restore->set, restore->rule, alert, out);
     }
     out->failed |= labels.failed;

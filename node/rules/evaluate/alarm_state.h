@@ -44,10 +44,11 @@ struct alarm_task alarm_state_task(const struct rule_set *set, const struct rule
                                    struct slice state, int64_t now_ms, bool searches,
                                    int64_t resolved_ms);
 
-/** Append the alerts that follow from that scan to a list, which has yet to be sorted. */
+/** Append the alerts that follow from that scan to a list, which has yet to be sorted. Unless it
+ * `can_store`, the alarm's progress waits for a later evaluation to be stored. */
 struct alarm_changes alarm_state_advance(const struct rule_set *set, const struct rule *rule,
                                          const struct alarm_result *result, int64_t now_ms,
-                                         struct bytes *out);
+                                         bool can_store, struct bytes *out);
 
 /** Add a warning for each reason why the scan may have missed an alert. */
 void alarm_state_warn(const struct rule *rule, const struct alarm_result *result,

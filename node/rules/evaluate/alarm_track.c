@@ -2,6 +2,7 @@
 
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 
 static void clear(struct alarm_track *track)
 {
@@ -11,10 +12,27 @@ static void clear(struct alarm_track *track)
 
 void alarm_track_wait(struct alarm_track *track, struct alarm_timer *timer, int64_t time_ms)
 {
-    if (track->phase != ALARM_HOLDING || time_ms - track->since_ms < timer->for_ms)
+    int64_t due_ms = track->since_ms + (timer->for_ms > 0 ? timer->for_ms + track->paused_ms : 0);
+
+    if (track->phase != ALARM_HOLDING || time_ms < due_ms)
         return;
     track->phase = ALARM_FIRING;
-    timer->changed(timer, track, track->since_ms + timer->for_ms);
+    timer->changed(timer, track, due_ms);
+}
+
+void alarm_track_pause(struct alarm_track *track, int64_t from_ms, int64_t to_ms)
+{
+    from_ms = max_i64(max_i64(from_ms, track->resumed_ms), track->seen_ns / NS_PER_MS);
+    if (track->phase == ALARM_FIRING || from_ms >= to_ms)
+        return;
+    track->paused_ms += to_ms - from_ms;
+    track->resumed_ms = to_ms;
+}
+
+/* Shorten the pause to what is left of it after a row. */
+static void shorten_pause(struct alarm_track *track, int64_t time_ms)
+{
+    track->paused_ms = min_i64(track->paused_ms, max_i64(track->resumed_ms - time_ms, 0));
 }
 
 void alarm_track_lose(struct alarm_track *track, const struct alarm_timer *timer)
@@ -30,8 +48,17 @@ void alarm_track_take(struct alarm_track *track, struct alarm_timer *timer, int6
     int64_t time_ms = time_ns / NS_PER_MS;
 
     DCHECK(time_ns >= track->seen_ns);
-    if (!follows_gap)
+    /* A row from within the pause shows that the last value has held until then. It does not show
+     * a silence, since a device may have kept only its last rows. */
+    if (!follows_gap && !timer->is_silence && time_ms < track->resumed_ms) {
+        int64_t paused_ms = track->paused_ms;
+
+        track->paused_ms = 0;
         alarm_track_wait(track, timer, time_ms - 1);
+        track->paused_ms = paused_ms;
+    } else if (!follows_gap) {
+        alarm_track_wait(track, timer, time_ms - 1);
+    }
     track->seen_ns = time_ns;
     track->is_unknown = false;
     if (reading == ALARM_UNKNOWN)
@@ -43,6 +70,9 @@ void alarm_track_take(struct alarm_track *track, struct alarm_timer *timer, int6
         if (has_fired)
             timer->changed(timer, track, time_ms);
     }
+    /* A timer that runs across the whole pause keeps it. */
+    if (track->phase != ALARM_HOLDING || time_ms < track->resumed_ms)
+        shorten_pause(track, time_ms);
     if (track->phase == ALARM_CLEAR && (reading == ALARM_BAD || timer->is_silence)) {
         track->phase = ALARM_HOLDING;
         track->since_ms = time_ms;

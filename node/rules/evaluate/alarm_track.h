@@ -10,6 +10,10 @@
  * Times are those of the rows, not of evaluations. So it does not matter how the values are divided
  * among evaluations, and a preview that reads them all at once finds the same changes.
  *
+ * While the site is off, it cannot know whether a value holds or a sensor is silent. That time is a
+ * *pause*, which does not count toward the duration. A row of that time shortens it to what is left
+ * after that row.
+ *
  * Thread   Any.
  */
 #ifndef NODE_RULES_EVALUATE_ALARM_TRACK_H
@@ -27,6 +31,9 @@ enum { ALARM_SEEN_LOST = 1 };
 struct alarm_track {
     int64_t seen_ns;  /* The timestamp of the last value that it has taken. */
     int64_t since_ms; /* Since when the condition holds; 0 while it is clear. */
+    /* The length of its pauses, and when the last one ended. A checkpoint adds the length to
+     * `since_ms` instead. */
+    int64_t paused_ms, resumed_ms;
     enum alarm_phase phase;
     bool is_unknown; /* The last value was unknown, or is no longer stored. */
     bool is_gone;    /* The series had no value when it was last looked for. It is not stored. */
@@ -47,6 +54,8 @@ void alarm_track_take(struct alarm_track *track, struct alarm_timer *timer, int6
                       enum alarm_reading reading, bool follows_gap);
 /** Record that there is no further value up to and including this time. */
 void alarm_track_wait(struct alarm_track *track, struct alarm_timer *timer, int64_t time_ms);
+/** Record that the site was off between these times. A track that fires has no use for that. */
+void alarm_track_pause(struct alarm_track *track, int64_t from_ms, int64_t to_ms);
 /** Record that the last value is no longer stored. */
 void alarm_track_lose(struct alarm_track *track, const struct alarm_timer *timer);
 

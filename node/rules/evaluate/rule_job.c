@@ -133,6 +133,9 @@ static enum err begin_scan(struct rule_job *self, struct job_env *env)
         alarm_state_task(self->request.set, self->rule, bytes_slice(&self->state),
                          self->outcome.now_ms, self->request.searches, self->request.resolved_ms);
 
+    /* The evaluation time can be up to an interval before the site has returned. */
+    if (self->request.follows_outage)
+        task.resumed_ms = max_i64(self->outcome.now_ms, env->now_ns / NS_PER_MS);
     end_query(self, env);
     bytes_fini(&self->result);
     return alarm_scan_new(env, &task, &self->scan);
@@ -422,8 +425,9 @@ static bool is_store_due(const struct rule_job *self)
 static enum err decide_alarm(struct rule_job *self, struct job_env *env, enum job_next *next)
 {
     const struct alarm_result *result = alarm_scan_result(self->scan);
-    struct alarm_changes changes = alarm_state_advance(self->request.set, self->rule, result,
-                                                       self->outcome.now_ms, &self->result);
+    struct alarm_changes changes =
+        alarm_state_advance(self->request.set, self->rule, result, self->outcome.now_ms,
+                            self->request.dry.code == ERR_OK, &self->result);
     struct bytes after;
     enum err err;
 

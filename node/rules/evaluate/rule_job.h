@@ -34,13 +34,14 @@
 struct rule_request {
     struct rule_set *set; /* The job takes a reference. */
     uint32_t rule;
-    uint64_t site;      /* The hash of cluster.id. */
-    int64_t now_ms;     /* The evaluation time, unless a later one is known already. */
-    struct slice state; /* Copied. */
-    int64_t known_ms;   /* The time of that state; 0: there is none. */
-    bool restores;      /* Another node may have evaluated the rule since. */
-    bool is_settled;    /* This node has evaluated it since it was last loaded or restored. */
-    bool searches;      /* An alarm looks for values of any age. */
+    uint64_t site;       /* The hash of cluster.id. */
+    int64_t now_ms;      /* The evaluation time, unless a later one is known already. */
+    struct slice state;  /* Copied. */
+    int64_t known_ms;    /* The time of that state; 0: there is none. */
+    bool restores;       /* Another node may have evaluated the rule since. */
+    bool is_settled;     /* This node has evaluated it since it was last loaded or restored. */
+    bool follows_outage; /* Evaluations have been left out since the last one of any node. */
+    bool searches;       /* An alarm looks for values of any age. */
     /* When the oldest queue of a webhook was made; 0: there is none. */
     int64_t queued_since_ms;
     /* Unless it is settled: the last resolution of an alarm that webhooks have queued, or 0. */

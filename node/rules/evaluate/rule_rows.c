@@ -209,7 +209,8 @@ static void put_sample(struct job_rows *rows, struct slice metric, struct slice 
 static void put_track(struct job_rows *rows, const struct alarm_track *track)
 {
     const int64_t values[] = {track->seen_ns / NS_PER_MS, track->seen_ns % NS_PER_MS,
-                              track->since_ms,
+                              track->since_ms +
+                                  (track->phase == ALARM_HOLDING ? track->paused_ms : 0),
                               (int)track->phase + (track->is_unknown ? STATUS_UNKNOWN : 0)};
 
     for (int i = SEEN; i <= STATUS; i++)
@@ -261,6 +262,8 @@ void rule_rows_put(const struct rule_set *set, const struct rule *rule, uint64_t
         return;
     }
     put_checkpoint(rows, rule, site, alert, now_ms);
+    if (phase == RULE_INACTIVE && alert->left == RULE_INACTIVE)
+        return;
     if (alert->left != RULE_INACTIVE)
         put_sample(rows, alerts, alert->labels, alert->left, time_ms, PROMQL_ABSENT_BITS);
     if (phase != RULE_INACTIVE)

@@ -5,7 +5,7 @@
 #include "storage/base/check.h"
 #include "storage/base/types.h"
 
-enum { HAS_TRACK = 0x80 }; /* A flag in the byte that has `left`. */
+enum { HAS_TRACK = 0x80, IS_SAVED = 0x40, LEFT_MASK = 3 }; /* In the byte that has `left`. */
 
 /* Walks over two states, and pairs the alerts that have the same labels. */
 struct pairs {
@@ -23,11 +23,14 @@ void rule_state_put(struct bytes *out, const struct rule_alert *alert)
     bytes_put_u64(out, float_to_bits(alert->value));
     for (int i = 0; i < RULE_TIMES; i++)
         bytes_put_varint(out, (uint64_t)alert->ms[i]);
-    bytes_put_u8(out, (uint8_t)(alert->left | (alert->track.seen_ns != 0 ? HAS_TRACK : 0)));
+    bytes_put_u8(out, (uint8_t)(alert->left | (alert->is_saved ? IS_SAVED : 0) |
+                                (alert->track.seen_ns != 0 ? HAS_TRACK : 0)));
     if (alert->track.seen_ns == 0)
         return;
     bytes_put_u64(out, (uint64_t)alert->track.seen_ns);
     bytes_put_varint(out, (uint64_t)alert->track.since_ms);
+    bytes_put_varint(out, (uint64_t)alert->track.paused_ms);
+    bytes_put_varint(out, (uint64_t)alert->track.resumed_ms);
     bytes_put_u8(out, (uint8_t)alert->track.phase);
     bytes_put_u8(out, alert->track.is_unknown);
     bytes_put_u8(out, alert->track.is_gone);
@@ -47,11 +50,14 @@ bool rule_state_next(struct slice *state, struct rule_alert *ret_alert)
     for (int i = 0; i < RULE_TIMES; i++)
         ret_alert->ms[i] = (int64_t)reader_varint(&reader);
     left = reader_u8(&reader);
-    ret_alert->left = (enum rule_phase)(left & ~HAS_TRACK);
+    ret_alert->left = (enum rule_phase)(left & LEFT_MASK);
+    ret_alert->is_saved = (left & IS_SAVED) != 0;
     ret_alert->track = (struct alarm_track){.seen_ns = 0};
     if (left & HAS_TRACK) {
         ret_alert->track.seen_ns = (int64_t)reader_u64(&reader);
         ret_alert->track.since_ms = (int64_t)reader_varint(&reader);
+        ret_alert->track.paused_ms = (int64_t)reader_varint(&reader);
+        ret_alert->track.resumed_ms = (int64_t)reader_varint(&reader);
         ret_alert->track.phase = (enum alarm_phase)reader_u8(&reader);
         ret_alert->track.is_unknown = reader_bool(&reader);
         ret_alert->track.is_gone = reader_bool(&reader);

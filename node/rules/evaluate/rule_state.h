@@ -41,6 +41,7 @@ struct rule_alert {
     double value;
     int64_t ms[RULE_TIMES];
     enum rule_phase left;     /* The phase that it left in the last evaluation; inactive: none. */
+    bool is_saved;            /* It gets a checkpoint although it is inactive, and was before. */
     struct alarm_track track; /* Zeroed unless the rule is an alarm. */
 };
 
@@ -66,7 +67,7 @@ static inline bool rule_state_has_just_fired(const struct rule_alert *alert)
 
 static inline bool rule_state_has_rows(const struct rule_alert *alert)
 {
-    return alert->ms[RULE_ACTIVE] != 0 || alert->left != RULE_INACTIVE;
+    return alert->ms[RULE_ACTIVE] != 0 || alert->left != RULE_INACTIVE || alert->is_saved;
 }
 
 void rule_state_put(struct bytes *out, const struct rule_alert *alert);

@@ -228,6 +228,16 @@ static bool can_start(const struct rule_table *table, uint32_t at, int64_t now_m
            (table->running[RULE_RUN_PROBE] == 0 && !is_within(now_ms, next->cut_ms, RULE_PROBE_MS));
 }
 
+/* Whether the site may have been unable to take rows since a rule's last evaluation. A slow group
+ * skips evaluations without that. */
+static bool follows_outage(const struct rule_group *group, const struct rule_group_run *group_run,
+                           const struct rule_run *run)
+{
+    int64_t usual_ms = group->interval_ms + (int64_t)(group_run->duration_ns / NS_PER_MS);
+
+    return run->attempted_ms == 0 || group_run->slot_ms - run->known_ms > 2 * usual_ms;
+}
+
 bool rule_table_choose(struct rule_table *table, int64_t now_ms, struct rule_request *request)
 {
     const struct rule_group *group = NULL;
@@ -264,6 +274,7 @@ bool rule_table_choose(struct rule_table *table, int64_t now_ms, struct rule_req
     request->known_ms = run->known_ms;
     request->restores = run->known_ms == 0 || run->generation != table->generation;
     request->is_settled = run->is_settled && !request->restores;
+    request->follows_outage = follows_outage(group, best, run);
     request->searches = best->slot_ms >= run->search_ms;
     request->state_bytes_max = state_limit_of(table, request->rule);
     return true;

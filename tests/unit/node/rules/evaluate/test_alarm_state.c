@@ -34,7 +34,7 @@ static struct site {
     struct rule_outcome outcome;
     uint32_t requests, writes;
     int64_t oldest_ns; /* The earliest time that the last evaluation has read. */
-    bool is_settled, restores, searches, fails_writes, is_full;
+    bool is_settled, restores, searches, fails_writes, is_full, was_off;
 } site;
 
 static void set_up(void)
@@ -157,6 +157,7 @@ static void evaluate(int64_t time_ms)
                                    .known_ms = site.known_ms,
                                    .restores = site.known_ms == 0 || site.restores,
                                    .is_settled = site.is_settled,
+                                   .follows_outage = site.was_off,
                                    .searches = !site.is_settled || site.searches,
                                    .state_bytes_max = 1 << 20,
                                    .plain_tables = "",
@@ -177,7 +178,14 @@ static void evaluate(int64_t time_ms)
         site.known_ms = site.outcome.now_ms;
         site.is_settled = !site.outcome.only_restored;
     }
+    site.was_off = false;
     bytes_fini(&out);
+}
+
+static void cut_power(void)
+{
+    fail_over();
+    site.was_off = true;
 }
 
 static struct rule_alert alert_of(const char *id)
@@ -644,7 +652,7 @@ Test(alarm_state, silence_fires_until_a_value_or_a_dismissal)
     write_at("a", 0, "temp=1");
     write_marker("a", 30 * SECOND, "temp");
     cr_assert_eq(phase_at(50 * SECOND), RULE_INACTIVE);
-    cr_assert_eq(site.writes, 0);
+    cr_assert_eq(site.writes, 1); /* Its progress. */
     cr_assert_eq(phase_at(60 * SECOND), RULE_FIRING);
     write_marker("a", DAY, "temp");
     fail_over();
@@ -667,7 +675,7 @@ Test(alarm_state, an_alert_that_does_not_change_is_stored_once_a_minute)
         write_at("a", time_ms, time_ms < 10 * MINUTE ? "temp=20" : "temp=300");
         evaluate(time_ms);
     }
-    cr_assert_eq(site.writes, 10);
+    cr_assert_eq(site.writes, 10 + 10 * MINUTE / ALARM_PROGRESS_MS);
 }
 
 Test(alarm_state, an_alarm_that_can_see_nothing_says_why)
@@ -707,6 +715,58 @@ Test(alarm_state, tags_cannot_replace_the_labels_of_the_rule)
                      "id=\"a\", if_name=\"{{z}}\", rule_database_=\"w\"}");
     cr_assert_str_eq(annotation("rule_database"), "plant");
     bytes_fini(&text);
+}
+
+/* ---- Outages ------------------------------------------------------------------------------- */
+
+Test(alarm_state, an_outage_is_no_silence)
+{
+    store_alarm(SILENT);
+    write_at("a", 0, "temp=1");
+    write_at("b", 0, "temp=1");
+    cr_assert_eq(phase_at(20 * SECOND), RULE_INACTIVE);
+    cut_power();
+    cr_assert_eq(phase_at(3 * MINUTE), RULE_INACTIVE);
+    write_at("b", 3 * MINUTE + 30 * SECOND, "temp=1");
+    cr_assert_eq(phase_at(3 * MINUTE + 40 * SECOND - 1), RULE_INACTIVE);
+    cr_assert_eq(phase_at(3 * MINUTE + 40 * SECOND), RULE_FIRING);
+    cr_assert_eq(phase_at(4 * MINUTE), RULE_FIRING);
+    cut_power(); /* The successor reads the gap of "b" again. */
+    cr_assert(phase_at(6 * MINUTE) == RULE_FIRING && !site.outcome.has_transition);
+    cr_assert_eq(alert_of("b").ms[RULE_FIRED], 0);
+}
+
+Test(alarm_state, a_long_silence_adds_up_across_outages)
+{
+    store_alarm("\"field\":\"temp\",\"condition\":\"silent\",\"duration_ms\":%" PRId64, DAY);
+    write_at("a", 0, "temp=1");
+    for (int day = 0; day < 3; day++) { /* The site is on for eight hours a day. */
+        cut_power();
+        cr_assert_eq(phase_at(day * DAY), RULE_INACTIVE);
+        cr_assert_eq(phase_at(day * DAY + DAY / 3 - 1), RULE_INACTIVE);
+    }
+    cr_assert_eq(phase_at(2 * DAY + DAY / 3 + 2), RULE_FIRING);
+}
+
+Test(alarm_state, an_outage_counts_toward_a_duration_only_with_its_rows)
+{
+    store_alarm(HOT ",\"duration_ms\":45000");
+    write_at("a", 0, "temp=300");
+    write_at("b", 0, "temp=300");
+    write_at("c", 0, "temp=300");
+    cr_assert_eq(phase_at(2 * SECOND), RULE_PENDING);
+    cut_power();
+    cr_assert_eq(phase_at(72 * SECOND), RULE_PENDING);
+    write_at("a", 73 * SECOND, "temp=300");
+    write_at("b", 50 * SECOND, "temp=300");
+    write_at("c", 73 * SECOND, "temp=20");
+    cr_assert_eq(phase_at(74 * SECOND), RULE_PENDING);
+    cr_assert(alert_of("b").ms[RULE_FIRED] != 0 && alert_of("c").ms[RULE_FIRED] == 0);
+    cut_power();
+    cr_assert_eq(phase_at(174 * SECOND), RULE_PENDING);
+    cr_assert_eq(phase_at(215 * SECOND - 1), RULE_PENDING);
+    cr_assert_eq(phase_at(215 * SECOND), RULE_FIRING);
+    cr_assert_eq(alert_of("c").ms[RULE_FIRED], 0);
 }
 
 /* ---- Random histories ---------------------------------------------------------------------- */
