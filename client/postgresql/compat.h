@@ -1,5 +1,5 @@
 /*
- * compat.h - PostgreSQL's base header, and all differences between its versions 15, 16 and 17.
+ * compat.h - PostgreSQL's base header, and all differences between its versions 15 to 18.
  *
  * PostgreSQL's other headers need postgres.h first, so every file here begins with this one,
  * directly or through its own header.
@@ -9,6 +9,8 @@
 
 #include <postgres.h>
 
+#include <access/stratnum.h>
+#include <commands/explain.h>
 #include <executor/executor.h>
 #include <miscadmin.h>
 #include <optimizer/pathnode.h>
@@ -20,8 +22,13 @@
 
 #include <catalog/pg_foreign_server.h>
 
-#if PG_VERSION_NUM < 150001 || PG_VERSION_NUM >= 180000
-#error "The extension supports PostgreSQL 15.1 to 17."
+#if PG_VERSION_NUM < 150001 || PG_VERSION_NUM >= 190000
+#error "The extension supports PostgreSQL 15.1 to 18."
+#endif
+
+#if PG_VERSION_NUM >= 180000
+#include <commands/explain_format.h>
+#include <commands/explain_state.h>
 #endif
 
 /* PostgreSQL's macros cast values whose alignment they know, and use statement expressions. */
@@ -34,7 +41,11 @@
 static inline Path *compat_scan_path(PlannerInfo *root, RelOptInfo *rel, double rows, Cost start,
                                      Cost total, List *order, Relids outer, List *private)
 {
-#if PG_VERSION_NUM >= 170000
+#if PG_VERSION_NUM >= 180000
+    return &create_foreignscan_path(root, rel, NULL, rows, 0, start, total, order, outer, NULL, NIL,
+                                    private)
+                ->path;
+#elif PG_VERSION_NUM >= 170000
     return &create_foreignscan_path(root, rel, NULL, rows, start, total, order, outer, NULL, NIL,
                                     private)
                 ->path;
@@ -42,6 +53,26 @@ static inline Path *compat_scan_path(PlannerInfo *root, RelOptInfo *rel, double 
     return &create_foreignscan_path(root, rel, NULL, rows, start, total, order, outer, NULL,
                                     private)
                 ->path;
+#endif
+}
+
+/** Give a path the cost of its input. From version 18 on, the nodes that a setting such as
+ * enable_sort has disabled are counted apart from it. */
+static inline void compat_copy_cost(Path *path, const Path *input)
+{
+#if PG_VERSION_NUM >= 180000
+    path->disabled_nodes = input->disabled_nodes;
+#endif
+    path->startup_cost = input->startup_cost;
+    path->total_cost = input->total_cost;
+}
+
+static inline bool compat_is_ascending(const PathKey *key)
+{
+#if PG_VERSION_NUM >= 180000
+    return key->pk_cmptype == COMPARE_LT;
+#else
+    return key->pk_strategy == BTLessStrategyNumber;
 #endif
 }
 
@@ -55,6 +86,18 @@ static inline void *compat_below_joins(const PlannerInfo *root, void *node)
     (void)root;
     return node;
 #endif
+}
+
+/** Return an expression as the input of the aggregation has it. From version 18 on, a column also
+ * records that a grouping set can make it null. */
+static inline void *compat_below_grouping(const PlannerInfo *root, void *node)
+{
+#if PG_VERSION_NUM >= 180000
+    if (root->parse->hasGroupRTE)
+        return remove_nulling_relids(node, bms_make_singleton(root->group_rtindex), NULL);
+#endif
+    (void)root;
+    return node;
 }
 
 /** Tell the planner of a placeholder that was made after the joins had been planned. */

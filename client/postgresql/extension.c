@@ -56,6 +56,7 @@ static Datum make_routine(FunctionCallInfo fcinfo)
     routine->GetForeignPlan = plan_make;
     routine->BeginForeignScan = scan_begin;
     routine->IterateForeignScan = scan_next;
+    routine->RecheckForeignScan = scan_recheck;
     routine->ReScanForeignScan = scan_restart;
     routine->EndForeignScan = scan_end;
     routine->ExplainForeignScan = scan_explain;

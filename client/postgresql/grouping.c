@@ -77,24 +77,27 @@ static bool lacks_column(Node *node, void *ctx)
         (scope_has_field(&rewrite->scope, node) || rewrite->root->parse->groupingSets != NIL))
         return true;
     if (IsA(node, Var) || IsA(node, GroupingFunc))
-        return !add_column(aggregation, node, (Expr *)node, 0);
+        return !add_column(aggregation, node, compat_below_grouping(rewrite->root, node), 0);
     return expression_tree_walker(node, lacks_column, aggregation);
 }
 
-/* A constant is never looked up among the labels, so it could not be null for a grouping set. */
+/* A constant is never looked up among the labels, so it could not be null for a grouping set.
+ * PostgreSQL 18 wraps it in a placeholder, which the plan of the joins lacks. */
 static bool add_keys(struct aggregation *aggregation, const PathTarget *final)
 {
-    const Query *query = aggregation->rewrite.root->parse;
+    const PlannerInfo *root = aggregation->rewrite.root;
+    const Query *query = root->parse;
     ListCell *cell;
 
     foreach (cell, final->exprs) {
         Index key = get_pathtarget_sortgroupref(final, foreach_current_index(cell));
+        Expr *expr = compat_below_grouping(root, lfirst(cell));
 
         if (key == 0 || get_sortgroupref_clause_noerr(key, query->groupClause) == NULL)
             continue;
-        if ((query->groupingSets != NIL && IsA(lfirst(cell), Const)) ||
-            !add_column(aggregation, lfirst(cell),
-                        rewrite_uniform(&aggregation->rewrite, lfirst(cell)), key))
+        if ((query->groupingSets != NIL && (IsA(expr, Const) || IsA(expr, PlaceHolderVar))) ||
+            !add_column(aggregation, lfirst(cell), rewrite_uniform(&aggregation->rewrite, expr),
+                        key))
             return false;
     }
     return true;
@@ -276,7 +279,8 @@ static Path *aggregate_sets(PlannerInfo *root, const RelOptInfo *output, Path *i
     path->qual = path->path.pathkeys = NIL;
     path->path.pathtarget = target;
     path->path.rows = Min(path->path.rows, input->rows);
-    path->path.startup_cost = path->path.total_cost = input->total_cost;
+    compat_copy_cost(&path->path, input);
+    path->path.startup_cost = input->total_cost;
     return &path->path;
 }
 

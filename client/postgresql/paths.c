@@ -52,7 +52,7 @@ static int time_direction(const struct scope *scope, const PathKey *key)
         if (column != NULL && column->kind == COLUMN_TIME &&
             key->pk_opfamily ==
                 lookup_type_cache(column->type, TYPECACHE_BTREE_OPFAMILY)->btree_opf)
-            return key->pk_strategy == BTLessStrategyNumber ? 1 : -1;
+            return compat_is_ascending(key) ? 1 : -1;
     }
     return 0;
 }

@@ -159,7 +159,7 @@ static int count_same_tags(const struct periods *periods, const Datum *tags)
     return count;
 }
 
-static void pg_attribute_noreturn() fail_series(const struct periods *periods, const Datum *tags)
+static _Noreturn void fail_series(const struct periods *periods, const Datum *tags)
 {
     List *names = NIL;
 
@@ -176,7 +176,7 @@ static void pg_attribute_noreturn() fail_series(const struct periods *periods, c
                     strings_join(names, ",")));
 }
 
-static void pg_attribute_noreturn() fail_tie(const struct periods *periods)
+static _Noreturn void fail_tie(const struct periods *periods)
 {
     ereport(
         ERROR, errcode(ERRCODE_CARDINALITY_VIOLATION),

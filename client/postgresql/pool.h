@@ -24,6 +24,6 @@ struct millrace *pool_acquire(Oid server, Oid user, const char *policy);
 void pool_release(struct millrace *client);
 
 /** Raise the SQL error for a failed call of the library, or the interrupt that canceled it. */
-void pool_fail(Oid server, enum millrace_code code, const char *message) pg_attribute_noreturn();
+_Noreturn void pool_fail(Oid server, enum millrace_code code, const char *message);
 
 #endif

@@ -1,6 +1,6 @@
 # The PostgreSQL extension, for the tests and for postgresql-NN-millrace. The folder postgresql of
 # the build has the installed layout, so Debian's server loads it with extension_destdir.
-file(GLOB installed LIST_DIRECTORIES false /usr/lib/postgresql/1[5-7]/bin/pg_config)
+file(GLOB installed LIST_DIRECTORIES false /usr/lib/postgresql/1[5-8]/bin/pg_config)
 list(REVERSE installed)
 list(TRANSFORM installed REPLACE /pg_config$ "")
 find_program(PG_CONFIG pg_config HINTS ${installed} DOC "Selects the PostgreSQL to build for")
@@ -11,7 +11,7 @@ foreach(item includedir-server pkglibdir sharedir version)
     execute_process(COMMAND ${PG_CONFIG} --${item} OUTPUT_VARIABLE pg_${item}
         OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
 endforeach()
-if(NOT EXISTS ${pg_includedir-server}/postgres.h OR NOT pg_version MATCHES " (1[5-7])\\.")
+if(NOT EXISTS ${pg_includedir-server}/postgres.h OR NOT pg_version MATCHES " (1[5-8])\\.")
     unset(PG_CONFIG CACHE) # The headers may be installed later.
     return()
 endif()

@@ -105,8 +105,7 @@ Path *relabel_path(RelOptInfo *rel, Path *input, List *labels, List *conditions)
     path->path.parent = rel;
     path->path.pathtarget = rel->reltarget;
     path->path.rows = input->rows;
-    path->path.startup_cost = input->startup_cost;
-    path->path.total_cost = input->total_cost;
+    compat_copy_cost(&path->path, input);
     return &path->path;
 }
 

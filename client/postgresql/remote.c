@@ -49,7 +49,7 @@ struct remote *remote_new(Oid server, Oid user)
 }
 
 /* An error can be caught while the memory context lives on, so the client is released here. */
-static void pg_attribute_noreturn() fail(struct remote *remote, enum millrace_code code)
+static _Noreturn void fail(struct remote *remote, enum millrace_code code)
 {
     const char *message = pstrdup(millrace_last_error(NULL));
 

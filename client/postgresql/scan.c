@@ -304,6 +304,28 @@ TupleTableSlot *scan_next(ForeignScanState *node)
     return slot;
 }
 
+/* A scan of aggregates poses as a join. While an updated row is rechecked, older minor releases,
+ * such as 15.14, get every tuple of a join from this callback, also in a subquery that only runs
+ * again. They crash if the slot stays empty. */
+bool scan_recheck(ForeignScanState *node, TupleTableSlot *slot)
+{
+    MemoryContext outer;
+    TupleTableSlot *next;
+
+    if (((const Scan *)node->ss.ps.plan)->scanrelid != 0)
+        return true;
+    /* The scan has applied its conditions, and they cannot be evaluated on aggregates. */
+    node->fdw_recheck_quals = NULL;
+    outer = MemoryContextSwitchTo(node->ss.ps.ps_ExprContext->ecxt_per_tuple_memory);
+    next = scan_next(node);
+    MemoryContextSwitchTo(outer);
+    if (TupIsNull(next))
+        return false;
+    if (next != slot)
+        ExecCopySlot(slot, next);
+    return true;
+}
+
 static List *list_expressions(const ForeignScanState *node)
 {
     const ForeignScan *plan = (const ForeignScan *)node->ss.ps.plan;

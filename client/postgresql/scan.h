@@ -14,10 +14,11 @@
 
 #include "client/postgresql/compat.h"
 
-#include <commands/explain.h>
-
 void scan_begin(ForeignScanState *node, int flags);
 TupleTableSlot *scan_next(ForeignScanState *node);
+
+/** The callback RecheckForeignScan, which runs after a concurrent update of a local row. */
+bool scan_recheck(ForeignScanState *node, TupleTableSlot *slot);
 
 /** Let the next call of scan_next() start over, with the parameters that it finds. */
 void scan_restart(ForeignScanState *node);

@@ -230,8 +230,7 @@ void source_fail_type(const struct source *source, const struct column *column)
                     local_name(source->table)));
 }
 
-static void pg_attribute_noreturn()
-    fail_kind(const struct table *table, const struct column *column)
+static _Noreturn void fail_kind(const struct table *table, const struct column *column)
 {
     const char *declared = column->kind == COLUMN_TAG ? "tag" : "field";
     const char *actual = column->kind == COLUMN_TAG ? "field" : "tag";

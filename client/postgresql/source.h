@@ -42,8 +42,7 @@ void source_check(struct source *source, const struct column *column);
 char *source_reference(struct source *source, const struct column *column);
 
 /** Raise the error for a field whose type has changed. */
-void source_fail_type(const struct source *source, const struct column *column)
-    pg_attribute_noreturn();
+_Noreturn void source_fail_type(const struct source *source, const struct column *column);
 
 /** List the values that a tag has now, as strings. Returns false if it has over `count_max`. */
 bool source_list_values(struct source *source, const struct column *tag, int count_max,

@@ -153,6 +153,9 @@ OTHER_CLIENTS = clusters("other-clients", "checked", " --ignore ".join(["tests/c
 OPCUA = pytest("opcua", "checked", "tests/opcua -rP", purposes="test node-opcua asyncua")
 EMBEDDED = pytest("embedded", "checked", "tests/embedded -rP", purposes="test embedded")
 SQL = pytest("sql", "checked", "tests/sql")
+SQL_VERSIONS = Step(
+    "sql-versions", provided("command -v micromamba", "it needs micromamba, to install other versions of PostgreSQL")
+    + 'MILLRACE_BIN="$PWD/build/checked/bin" tests/sql/other_versions.sh -n 4', (build("checked"),), purposes="test")
 BI = isolated("bi", f"tests/bi/run --junit-xml {report('bi')}", PACKAGES, purposes="fleet drivers superset")
 KUBERNETES = isolated(
     "kubernetes", provided("test -x build/kubernetes/bin/helm", "it needs micromamba, to install Kubernetes and Helm")
@@ -199,7 +202,7 @@ SWEEPS: dict[str, list[Stage]] = {
         *((f"real hosts: {step.name.removeprefix('fleet-')}", [step]) for step in FLEET),
         ("the stage kubernetes", [KUBERNETES]),
         ("other projects' clients and servers", [OTHER_CLIENTS]),
-        ("the stage sql", [SQL, BI]),
+        ("the stage sql", [SQL, SQL_VERSIONS, BI]),
         ("the stages opcua and embedded", [OPCUA, EMBEDDED]),
         ("the web UI in Chromium", [BROWSER]),
         ("the stage soak", [SOAK])],
@@ -233,7 +236,7 @@ STAGES: dict[str, Stage] = {
     "kubernetes": ("the Helm chart on a real control plane", [KUBERNETES]),
     "opcua": ("the gateway against three OPC UA servers, through outages", [OPCUA]),
     "embedded": ("the library for microcontrollers: its size, power cuts and QEMU", [EMBEDDED]),
-    "sql": ("the PostgreSQL extension under faults, and the drivers of BI tools", [SQL, BI]),
+    "sql": ("the PostgreSQL extension under faults, and the drivers of BI tools", [SQL, SQL_VERSIONS, BI]),
     "soak": ("a site on real hosts for 75 minutes: everything at once, with an upgrade and faults", [SOAK]),
 }
 for sweep, stages in SWEEPS.items():

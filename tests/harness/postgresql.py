@@ -12,6 +12,8 @@ from .programs import BIN, SANITIZERS, cannot_run, output_of, spawn
 from .waiting import TIMEOUT, wait_until
 
 TREE = BIN.parent / "postgresql"
+# The prefix of another server, in which the extension is installed. Only Debian's can load it from the build folder.
+PREFIX = os.environ.get("MILLRACE_POSTGRESQL")
 CRASH = re.compile(r"terminated by signal|exited with exit code 99|Sanitizer|runtime error:|TRAP:")
 
 
@@ -82,6 +84,8 @@ class Postgresql:
     def __init__(self, environment: Optional[dict[str, str]] = None, tree: pathlib.Path = TREE) -> None:
         modules = sorted(tree.glob("usr/lib/postgresql/*/lib/millrace.so"))
         programs = pathlib.Path("/", modules[-1].relative_to(tree)).parents[1] / "bin" if modules else tree
+        if PREFIX:
+            programs, modules = pathlib.Path(PREFIX, "bin"), [pathlib.Path(PREFIX, "lib/millrace.so")]
         if not (programs / "postgres").exists():
             cannot_run("it needs PostgreSQL and its headers: run tests/support/install_deps.sh test")
         self.sessions: list[Session] = []
@@ -90,13 +94,14 @@ class Postgresql:
         account: dict[str, Any] = {"user": "postgres", "group": "postgres"} if os.geteuid() == 0 else {}
         if account:
             shutil.chown(self.dir, **account)
-        shutil.copytree(tree, self.dir / "extension")
         output_of(programs / "initdb", "--no-sync", "--encoding=UTF8", "--locale=C.UTF-8", "--username=postgres",
                   "--auth=trust", self.dir / "data", cwd=self.dir, **account)
         environment = sanitizer_environment(modules[-1], self.dir) | (environment or {})
         environment["GCOV_PREFIX"] = str(self.dir / "coverage")
         settings = {"listen_addresses": "", "unix_socket_directories": self.dir, "fsync": "off", "jit": "off",
-                    "timezone": "UTC", "extension_destdir": self.dir / "extension"}
+                    "timezone": "UTC"}
+        if not PREFIX:
+            settings["extension_destdir"] = shutil.copytree(tree, self.dir / "extension")
         self.log = self.dir / "log"
         with self.log.open("w") as log:
             self.process = spawn(programs / "postgres", "-D", self.dir / "data",

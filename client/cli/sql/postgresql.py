@@ -13,7 +13,7 @@ import sys
 from typing import Any
 
 TIMEOUT_S = 300  # For any one program. Crash recovery on an SD card is the slowest.
-VERSIONS = {"bookworm": 15, "noble": 16, "trixie": 17}
+VERSIONS = {"bookworm": 15, "noble": 16, "trixie": 17, "resolute": 18}
 UNTRUSTED = "TLS: its certificate"  # The library says this of a node that it cannot verify.
 
 # A tree with the extension's files, which Debian's server can use without an installation. A build has one.

@@ -112,7 +112,9 @@ FORMS = {
 @pytest.mark.parametrize("query", FORMS, ids=range(len(FORMS)))
 def test_form_reads_groups_instead_of_rows(sql, query):
     assert isinstance(check_equal(sql, query), list)
-    plan = sql.plan(query.replace("@", ""))
+    # PostgreSQL 18 hides the columns of a view from grouping sets.
+    needs_table = "ROLLUP" in query and sql.connection.server_version >= 180000
+    plan = sql.plan(query.replace("@", "millrace_public." if needs_table else ""))
     assert "Millrace Aggregates" in plan and 0 < total(plan, "Rows Received") <= FORMS[query], plan
 
 

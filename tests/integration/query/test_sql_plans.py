@@ -303,6 +303,27 @@ def test_limit_of_buckets_is_filled_if_rows_are_deleted_after_its_search(sql, si
     assert rows.result() == [(START + 3600 * hour, 2) for hour in hours]
 
 
+@pytest.mark.parametrize("subquery", ["SELECT max(temp) FROM {}a WHERE device = asset.device",
+                                      "SELECT count(*) FROM {}a WHERE device = asset.device AND temp > 20",
+                                      "SELECT sum(n) FROM (SELECT count(*) n FROM {}a WHERE device <= asset.device "
+                                      "AND temp > 20 GROUP BY device, date_trunc('day', time)) days"])
+def test_an_update_that_waits_for_another_has_the_right_aggregates(sql, subquery):
+    """PostgreSQL runs the subquery again for the row that has changed, in the mode in which it rechecks rows."""
+    other = Session(type(sql.connection)(sql.connection.dsn))
+    sql("DROP TABLE IF EXISTS edited; CREATE TABLE edited AS SELECT device, 0::float8 AS result FROM asset")
+    update = f"UPDATE edited asset SET result = ({subquery.format('')}) RETURNING device, result"
+    other("BEGIN; UPDATE edited SET device = 'p2' WHERE device = 'p1'")
+    with ThreadPoolExecutor() as pool:
+        rows = pool.submit(sql, update)
+        try:
+            wait_until(lambda: other("SELECT 1 FROM pg_locks WHERE NOT granted"), lambda: "the update did not wait")
+            other("COMMIT")
+        finally:
+            other.connection.close()
+    assert sorted(rows.result()) == sql(f"SELECT device, ({subquery.format('plain.')}) FROM edited asset ORDER BY 1")
+    assert "Millrace Aggregates" in sql.plan(update)
+
+
 def for_each_row(subquery):
     """The 36 outer rows have three devices and null, in turns."""
     return f"""SELECT n, ({subquery}) FROM (SELECT n, 'p' || nullif(n % 4, 3) AS device
