@@ -5,7 +5,9 @@ set -eu
 cd "$(dirname "$0")/../.."
 umask 022 # The modes of folders go into the archives.
 
-tests/support/install_deps.sh package wheel extension
+tests/support/install_deps.sh package wheel
+tests/support/install_deps.sh extension ||
+    echo "warning: PostgreSQL's headers cannot be installed, so postgresql-NN-millrace is left out." >&2
 cmake --workflow --preset package
 client/python/build_wheel.sh build/packages
 if grep -qsx ID=ubuntu /etc/os-release; then

@@ -19,16 +19,16 @@ apt() {
 }
 apt update
 # On Debian 12 llhttp is compiled from sources that the build machine has.
-# It has no package of open62541 either, which is built below.
-llhttp=libllhttp-dev open62541=libopen62541-1.4-dev
+# It lacks open62541 and the right libraft too, which are built below.
+llhttp=libllhttp-dev open62541=libopen62541-1.4-dev raft='libraft-dev=0.22.1*'
 if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then
-    llhttp='' open62541=''
+    llhttp='' open62541='' raft=''
 fi
 apt install --download-only --no-install-recommends \
     libc6-dev libuv1-dev liblz4-dev libjemalloc-dev libxxhash-dev libpcre2-dev libroaring-dev \
     libyaml-dev libjansson-dev libssl-dev zlib1g-dev libre2-dev libmodbus-dev libcoap3-dev $llhttp \
     libcurl4-openssl-dev $open62541 \
-    libpython3-dev 'libraft-dev=0.22.1*' 'libraft0=0.22.1*'
+    libpython3-dev ${raft:+"$raft"}
 
 for package in "$work"/archives/*.deb; do
     dpkg-deb --fsys-tarfile "$package" | tar -x --keep-directory-symlink -C "$root"
@@ -49,6 +49,7 @@ if [ -z "$open62541" ]; then
         -D CMAKE_SYSTEM_NAME=Linux -D CMAKE_C_COMPILER="$triplet-gcc" -D CMAKE_SYSROOT="$root" \
         -D CMAKE_C_FLAGS="-isystem $root/usr/include/$triplet -isystem $root/usr/include" \
         -D CMAKE_INSTALL_PREFIX=/usr -D CMAKE_INSTALL_LIBDIR="lib/$triplet"
+    "$(dirname "$0")/../../tests/support/build_raft.sh" "$root/usr" --host="$triplet" --prefix=/usr
 fi
 cp "$0" "$root/sysroot.sh" # cross.cmake unpacks the folder anew when this script has changed.
 mv -T "$root" "$folder"

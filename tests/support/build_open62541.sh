@@ -1,7 +1,6 @@
 #!/bin/sh
 # build_open62541.sh FOLDER [CMAKE_OPTION...]: builds the static open62541, for distributions that
-# have no package of it, and puts include/ and lib/ into the folder. The source archive comes from
-# this machine's package mirror, whose pool serves all releases, and must have the pinned checksum.
+# have no package of it, and puts include/ and lib/ into the folder.
 set -eu
 folder=$1
 shift
@@ -13,23 +12,15 @@ releases="1.4.18:fe4db1e13bb32c1030761efbdd5f917e616ae7b8c511787866ae846128c045b
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-# shellcheck disable=SC2016  # Words of apt, not variables.
-mirror=$(apt-get indextargets --format '$(REPO_URI)|$(LABEL)' |
-    sed -nE 's/[|](Debian|Ubuntu)$//p' | head -n 1)
 for release in $releases ""; do
     if [ -z "$release" ]; then
         echo "cannot download open62541; docs/internals/building.md says how to build it" >&2
         exit 1
     fi
     version=${release%:*}
-    for component in main universe; do
-        ! /usr/lib/apt/apt-helper -o APT::Sandbox::User="$(id -un)" download-file \
-            "${mirror}pool/$component/o/open62541/open62541_$version.orig.tar.gz" "$work/source.tar.gz" \
-            "SHA256:${release#*:}" || break 2
-    done
+    ! "$(dirname "$0")/unpack_source.sh" open62541 "$version" "${release#*:}" "$work" || break
     echo "warning: the mirror lacks open62541 $version; SECURITY.md says what older releases lack" >&2
 done
-tar -xf "$work/source.tar.gz" -C "$work" --strip-components=1
 
 # What neither the gateway nor the test server uses is left out. The build type MinSizeRel would
 # turn off the stack protector. The folder's name is random, and must not get into the packages.

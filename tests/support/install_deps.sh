@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs what building and testing needs, on Debian 12 and 13 and Ubuntu 24.04. Does nothing if all
-# of it is there. Which servers packages come from is the machine's own configuration.
+# Installs what building and testing needs, on Debian 12, Ubuntu 24.04 and later. Does nothing if all
+# of it is there. Packages come from the machine's own apt sources, which this script never changes.
 #
 #   install_deps.sh [PURPOSE...]      what the programs need, and more for each purpose;
 #                                     default: package test lint inspect
@@ -15,6 +15,16 @@ fi
 
 [ $# != 0 ] || set -- package test lint inspect
 
+# Older releases lack the CMake and the libcurl that the build needs. Derived distributions number their
+# releases in their own ways, so the C library serves as the measure: Debian 12 has 2.36.
+libc=$(dpkg-query -W -f '${Version}\n' libc6 2>/dev/null | head -n 1)
+if [ -n "$libc" ] && dpkg --compare-versions "$libc" lt 2.36; then
+    echo "This system is too old to build Millrace, so nothing was installed. Build on Debian 12, Ubuntu 24.04 or later." >&2
+    exit 1
+fi
+# shellcheck source=/dev/null
+codename=$(. /etc/os-release && echo "${UBUNTU_CODENAME:-${DEBIAN_CODENAME:-${VERSION_CODENAME:-}}}")
+
 # Two purposes must be quick: `style` compiles nothing, and `quickstart` no gateway.
 node=true gateway=true
 case $* in
@@ -28,11 +38,10 @@ if $node; then
         libuv1-dev liblz4-dev libjemalloc-dev libxxhash-dev libpcre2-dev libroaring-dev libyaml-dev
         libjansson-dev libre2-dev libssl-dev zlib1g-dev libcurl4-openssl-dev"
     # Debian 12 and Ubuntu 24.04 have llhttp only as C sources, in a package for Node.js.
-    if grep -qsxE 'VERSION_CODENAME=(bookworm|noble)' /etc/os-release; then
-        packages="$packages node-llhttp"
-    else
-        packages="$packages libllhttp-dev"
-    fi
+    case $codename in
+    bookworm | noble) packages="$packages node-llhttp" ;;
+    *) packages="$packages libllhttp-dev" ;;
+    esac
 fi
 if $gateway; then packages="$packages libmodbus-dev libcoap3-dev"; fi
 
@@ -99,10 +108,12 @@ install_spark() {
 }
 
 # The server's headers come in a package for one major version, which is the distribution's own.
-case $(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release) in
-bookworm) postgresql=15 ;;
-noble) postgresql=16 ;;
-*) postgresql=17 ;;
+# The unversioned packages would follow PostgreSQL's own repository to a newer one, so they come last.
+case $codename in
+bookworm) postgresql=postgresql-15 headers=postgresql-server-dev-15 ;;
+noble) postgresql=postgresql-16 headers=postgresql-server-dev-16 ;;
+trixie) postgresql=postgresql-17 headers=postgresql-server-dev-17 ;;
+*) postgresql=postgresql headers=postgresql-server-dev-all ;;
 esac
 
 for purpose in "$@"; do
@@ -113,18 +124,18 @@ for purpose in "$@"; do
     quick) more="libcriterion-dev lld python3-pytest python3-pytest-xdist openssl tzdata" ;;
     package) more="dpkg-dev file libpython3-dev" ;;
     wheel) more="python3-pip python3-setuptools python3-wheel" ;;
-    extension) more="postgresql-server-dev-$postgresql" ;;
-    arm64) more="gcc-aarch64-linux-gnu g++-aarch64-linux-gnu libc6-dev-arm64-cross" ;;
+    extension) more=$headers ;;
+    arm64) more="gcc-aarch64-linux-gnu g++-aarch64-linux-gnu libc6-dev-arm64-cross autoconf automake libtool make" ;;
     armhf) more="gcc-arm-linux-gnueabihf g++-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-user
-        curl openssl tzdata" ;;
+        autoconf automake libtool make curl openssl tzdata" ;;
     # Only the earlier releases, which the upgrade tests build, use http-parser.
     test) more="clang clang-format libcriterion-dev python3-pytest python3-pytest-xdist
         curl git iproute2 libcoap3-bin libhttp-parser-dev man-db lld openssl tzdata
-        postgresql-$postgresql postgresql-server-dev-$postgresql python3-psycopg2
+        $postgresql $headers python3-psycopg2
         libpython3-dev python3-numpy python3-pandas
         mosquitto mosquitto-clients nats-server python3-pymodbus python3-serial python3-serial-asyncio" ;;
     lint) more="ansible ansible-lint clang-tidy flake8 git libcriterion-dev libpython3-dev mypy shellcheck
-        postgresql-server-dev-$postgresql" ;;
+        $headers" ;;
     inspect) more="lintian systemd" ;;
     trees) more="git mmdebstrap" ;;
     debian) more="docker-compose git mmdebstrap qemu-user python3-yaml" ;;
@@ -164,7 +175,6 @@ done
 
 # libraft: ownership rules change in the next release, and 0.15 loses acknowledged entries.
 raft_version=0.22.1
-raft_sha256=7e45b6f24f3671c9bfd5b146814493f87cb2e560712bd469c1f5969a4b94291a
 
 # uPlot, which the web UI embeds, is an npm package; Debian and Ubuntu do not have it.
 uplot_version=1.6.32
@@ -226,57 +236,31 @@ apt() {
     $as_root env DEBIAN_FRONTEND=noninteractive apt-get -q -y -o DPkg::Lock::Timeout=300 "$@"
 }
 
-# Debian 12 has the right libraft in its backports only. The line for them is made from the one
-# that the machine has for the release itself.
-enable_backports() {
-    # shellcheck disable=SC2016  # Words of apt, not variables.
-    targets=$(apt-get indextargets --format '$(REPO_URI)|$(RELEASE)|$(ORIGIN)|$(COMPONENT)' \
-        'Created-By: Packages')
-    case $targets in *"|$VERSION_CODENAME-backports|"*) return ;; esac
-    uri=$(printf '%s\n' "$targets" |
-        awk -F'|' -v r="$VERSION_CODENAME" '$2 == r && $3 == "Debian" && $4 == "main" {print $1; exit}')
-    [ -n "$uri" ] || { echo "no package index for $VERSION_CODENAME main" >&2; exit 1; }
-    printf 'Types: deb\nURIs: %s\nSuites: %s-backports\nComponents: main\nSigned-By: %s\n' \
-        "$uri" "$VERSION_CODENAME" /usr/share/keyrings/debian-archive-keyring.gpg |
-        $as_root tee /etc/apt/sources.list.d/backports.sources >/dev/null
-    apt update
-}
-
-# Builds the static libraft into /usr/local. The source archive comes from this machine's package
-# mirror, whose pool serves all releases of the distribution, and must have the pinned checksum.
-build_raft() {
-    apt install --no-install-recommends autoconf automake libtool make
-    work=$(mktemp -d)
-    trap 'rm -rf "$work"' EXIT
-    # shellcheck disable=SC2016  # Words of apt, not variables.
-    mirror=$(apt-get indextargets --format '$(REPO_URI)|$(LABEL)' |
-        sed -nE 's/[|](Debian|Ubuntu)$//p' | head -n 1)
-    for component in main universe ""; do
-        if [ -z "$component" ]; then
-            echo "cannot download libraft $raft_version; docs/internals/building.md says how to build it" >&2
-            exit 1
-        fi
-        ! /usr/lib/apt/apt-helper -o APT::Sandbox::User="$(id -un)" download-file \
-            "${mirror}pool/$component/r/raft/raft_$raft_version.orig.tar.gz" "$work/raft.tar.gz" \
-            "SHA256:$raft_sha256" || break
-    done
-    tar -xf "$work/raft.tar.gz" -C "$work" --strip-components=1
-    (cd "$work" && autoreconf -i && ./configure --disable-shared --with-pic && make -j "$(nproc)" &&
-        $as_root make install)
-}
-
-# Debian 13 has a package. Elsewhere the static library is built, without root, for /usr/local.
-install_open62541() (
-    if LC_ALL=C apt-cache policy libopen62541-1.4-dev | grep -qE 'Candidate: 1\.4\.(1[1-9]|[2-9][0-9])'; then
-        apt install --no-install-recommends libopen62541-1.4-dev
-        return
-    fi
+# Builds a static library with one of the scripts build_NAME.sh, without root, and installs it in /usr/local.
+build_library() (
     work=$(mktemp -d)
     trap 'rm -rf "$work"' EXIT
     umask 022
-    "$(dirname "$0")/build_open62541.sh" "$work"
+    "$(dirname "$0")/build_$1.sh" "$work"
     $as_root cp -R "$work/include" "$work/lib" /usr/local
 )
+
+install_raft() {
+    if LC_ALL=C apt-cache policy libraft-dev | grep -qF "Candidate: $raft_version-"; then
+        apt install --no-install-recommends libraft-dev
+    else
+        apt install --no-install-recommends autoconf automake libtool make
+        build_library raft
+    fi
+}
+
+install_open62541() {
+    if LC_ALL=C apt-cache policy libopen62541-1.4-dev | grep -qE 'Candidate: 1\.4\.(1[1-9]|[2-9][0-9])'; then
+        apt install --no-install-recommends libopen62541-1.4-dev
+    else
+        build_library open62541
+    fi
+}
 
 # The archive comes from the registry that npm is configured for, and must have the pinned checksum.
 # Nothing in it is executed.
@@ -292,23 +276,12 @@ install_uplot() (
         package/dist/uPlot.iife.min.js
 )
 
-# shellcheck source=/dev/null
-. /etc/os-release
 apt update
 # shellcheck disable=SC2046,SC2086  # Lists of words.
 apt install --no-install-recommends $(missing_of $packages $(clang_runtime))
 if ! uplot_is_there; then install_uplot; fi
 if ! open62541_is_there; then install_open62541; fi
-if ! raft_is_there; then
-    if [ "$VERSION_CODENAME" = bookworm ]; then
-        enable_backports
-        apt install --no-install-recommends -t bookworm-backports libraft-dev
-    elif LC_ALL=C apt-cache policy libraft-dev | grep -qF "Candidate: $raft_version-"; then
-        apt install --no-install-recommends libraft-dev
-    else
-        build_raft
-    fi
-fi
+if ! raft_is_there; then install_raft; fi
 raft_is_there || {
     echo "libraft is $(pkg-config --modversion raft), but must be $raft_version" >&2
     exit 1
