@@ -4,8 +4,8 @@
  * A drop also removes the positions of uplinks, subscriptions and continuous queries, which would
  * otherwise count those rows as lost. So each node remembers what its own replicas have dropped.
  *
- * LIMITS   The latest DISCARDS_MAX, until the process exits. The log has all of them.
- * Thread   Any: the list has a lock.
+ * LIMITS   Each is a REPORT_DISCARD (report_table.h), which has the latest. The log has all.
+ * Thread   Any.
  */
 #ifndef NODE_WORKER_DISCARDS_H
 #define NODE_WORKER_DISCARDS_H
@@ -13,23 +13,21 @@
 #include "storage/base/types.h"
 #include "storage/block/mark_request.h"
 
-enum { DISCARDS_MAX = 32, DISCARDS_SHARDS_MAX = 1024 };
+enum { DISCARDS_SHARDS_MAX = 1024 };
 
 struct discard {
     char database[NAME_SIZE_MAX + 1], name[MARK_NAME_MAX + 1];
     enum mark_kind kind;
-    uint64_t drop;     /* The number of the drop, which is the same in all shards. */
-    uint64_t rows;     /* An estimate. */
-    int64_t oldest_ns; /* The earliest timestamp of those rows. */
+    uint64_t rows;                           /* An estimate. */
+    int64_t oldest_ns;                       /* The earliest timestamp of those rows. */
     uint8_t shards[DISCARDS_SHARDS_MAX / 8]; /* A bit for each shard that is already counted. */
 };
 
-/** Add the backlog of a mark in one shard. Returns false if it was added before. */
+/** Add the backlog of a mark in one shard. `drop` is the number of the drop, which is the same in
+ * all shards. Returns false if it was added before. */
 bool discards_add(const struct mark_key *key, uint64_t drop, uint32_t shard,
                   const struct mark_backlog *backlog);
 /** The number of rows in all discards since the process started. */
 uint64_t discards_total(void);
-/** Call `visit` for each remembered discard, oldest first, with the lock held. */
-void discards_each(void (*visit)(void *ctx, const struct discard *discard), void *ctx);
 
 #endif

@@ -1,31 +1,18 @@
 #include "node/worker/open_writers.h"
 
-#include <pthread.h>
 #include <string.h>
 
 #include "client/common/net/conn.h"
+#include "node/worker/report_table.h"
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct open_writer writers[OPEN_WRITERS_MAX];
-
-static bool is_same(const struct open_writer *a, const struct open_writer *b)
+static uint64_t key_of(const struct open_writer *writer)
 {
-    return a->protocol != NULL && strcmp(a->protocol, b->protocol) == 0 &&
-           strcmp(a->source, b->source) == 0 && strcmp(a->client, b->client) == 0 &&
-           a->is_anonymous == b->is_anonymous && a->is_plaintext == b->is_plaintext;
-}
+    const uint64_t words[] = {key_hash(writer->protocol, strlen(writer->protocol)),
+                              key_hash(writer->source, strlen(writer->source)),
+                              key_hash(writer->client, strlen(writer->client)),
+                              writer->is_anonymous, writer->is_plaintext};
 
-/* The writer's own entry, or else the oldest one. */
-static struct open_writer *entry_for(const struct open_writer *writer)
-{
-    struct open_writer *oldest = writers;
-
-    for (struct open_writer *each = writers; each < writers + OPEN_WRITERS_MAX; each++) {
-        if (is_same(each, writer))
-            return each;
-        oldest = each->at_ms < oldest->at_ms ? each : oldest;
-    }
-    return oldest;
+    return key_hash(words, sizeof words);
 }
 
 void open_writers_note(const struct worker *worker, const char *protocol, const struct conn *conn,
@@ -49,20 +36,7 @@ void open_writers_note(const struct worker *worker, const char *protocol, const 
     }
     if (client != NULL)
         memcpy(writer.client, client->name, sizeof writer.client);
-    pthread_mutex_lock(&lock);
-    *entry_for(&writer) = writer;
-    pthread_mutex_unlock(&lock);
-}
-
-uint32_t open_writers_list(uint64_t now_ms, struct open_writer ret_writers[OPEN_WRITERS_MAX])
-{
-    uint32_t count = 0;
-
-    pthread_mutex_lock(&lock);
-    for (uint32_t i = 0; i < OPEN_WRITERS_MAX; i++) {
-        if (writers[i].protocol != NULL && writers[i].at_ms + OPEN_WRITERS_MS > now_ms)
-            ret_writers[count++] = writers[i];
-    }
-    pthread_mutex_unlock(&lock);
-    return count;
+    report_table_put(
+        (struct report_slot){REPORT_OPEN_WRITER, key_of(&writer), writer.at_ms, OPEN_WRITERS_MS},
+        &writer, sizeof writer);
 }

@@ -3,8 +3,7 @@
  *
  * Before the site becomes stricter, `millrace config` names the clients that this would cut off.
  *
- * Memory   One table for the process. When it is full, a client replaces the one that has been
- *          silent for longest. A restart empties it.
+ * Memory   Each is a REPORT_OPEN_WRITER (report_table.h), which has the latest.
  * Thread   Any, or the worker that is passed.
  */
 #ifndef NODE_WORKER_OPEN_WRITERS_H
@@ -14,7 +13,7 @@
 
 struct conn;
 
-enum { OPEN_WRITERS_MAX = 32, OPEN_WRITERS_MS = 3600 * 1000, OPEN_WRITERS_NOTE_MS = 1000 };
+enum { OPEN_WRITERS_MS = 3600 * 1000, OPEN_WRITERS_NOTE_MS = 1000 };
 
 struct open_writer {
     const char *protocol; /* Static. */
@@ -40,8 +39,5 @@ static inline bool open_writers_is_due(const struct worker *worker, uint64_t *du
  * even if nothing is required. `conn` is NULL where tls.mode does not apply. */
 void open_writers_note(const struct worker *worker, const char *protocol, const struct conn *conn,
                        const struct access_key *key);
-
-/** Copy those of the last OPEN_WRITERS_MS, and return their number. */
-uint32_t open_writers_list(uint64_t now_ms, struct open_writer ret_writers[OPEN_WRITERS_MAX]);
 
 #endif

@@ -3,20 +3,19 @@
  * node.
  *
  * A port waits for its clients, so silence is no problem. What it must not hide is input that it
- * could not store as it came. There is one record for each protocol and database that had any:
+ * could not store as it came. Each protocol and database has at most one record of each:
  *
  *    a warning   the sender was told, or the input was kept; it is shown for PORT_FLOWS_WARNING_MS
  *    a loss      the sender believes that the values are stored, and they are not
  *
- * Limits   Beyond PORT_FLOWS_MAX records, those of a protocol share one without a database.
- * Thread   Any: the records are under a lock, so a caller reports a request, not each of its rows.
+ * Thread   Any. The records are reports (report_table.h), so report a request, not each row.
  */
 #ifndef NODE_WORKER_PORT_FLOWS_H
 #define NODE_WORKER_PORT_FLOWS_H
 
 #include "client/common/protocol/flow.h"
 
-enum { PORT_FLOWS_MAX = 32, PORT_FLOWS_WARNING_MS = 10 * 60 * 1000 };
+enum { PORT_FLOWS_WARNING_MS = 10 * 60 * 1000 };
 
 enum port_flows_protocol {
     PORT_FLOWS_NATIVE,
@@ -29,6 +28,9 @@ enum port_flows_protocol {
     PORT_FLOWS_PROTOCOLS
 };
 
+/** The static word for a protocol in the status. */
+const char *port_flows_name(enum port_flows_protocol protocol);
+
 /** Record a warning. `text` says what happened and what to do. `database` may be empty. */
 void port_flows_warn(enum port_flows_protocol protocol, struct slice database, const char *text);
 
@@ -36,7 +38,7 @@ void port_flows_warn(enum port_flows_protocol protocol, struct slice database, c
 void port_flows_lose(enum port_flows_protocol protocol, struct slice database, uint64_t count,
                      const char *text);
 
-/** Pass each record to `take`, which must not call this module. */
+/** Pass each record to `take`, which must not call report_table.h. */
 void port_flows_each(flow_fn take, void *ctx);
 
 #endif

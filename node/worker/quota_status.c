@@ -1,16 +1,21 @@
 #include "node/worker/quota_status.h"
 
 #include <inttypes.h>
-#include <pthread.h>
 #include <stdio.h>
 
 #include "node/worker/node.h"
+#include "node/worker/report_table.h"
 #include "storage/base/log_line.h"
 
 enum { LINE_MS = 10000 };
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct quota_usage usages[NODE_GROUPS_MAX];
+static struct quota_usage usage_of(uint32_t group)
+{
+    struct quota_usage usage = {0};
+
+    (void)report_table_get(REPORT_QUOTA, group, 0, sizeof usage, &usage);
+    return usage;
+}
 
 const char *quota_status_name(enum quota_status_kind kind)
 {
@@ -19,12 +24,10 @@ const char *quota_status_name(enum quota_status_kind kind)
 
 void quota_status_publish(uint32_t group, const struct quota_usage *usage)
 {
-    uint32_t before;
+    uint32_t before = usage_of(group).percent;
 
-    (void)pthread_mutex_lock(&lock);
-    before = usages[group].percent;
-    usages[group] = *usage;
-    (void)pthread_mutex_unlock(&lock);
+    report_table_put((struct report_slot){.kind = REPORT_QUOTA, .key = group}, usage,
+                     sizeof *usage);
     if (usage->percent == 100 && before < 100)
         log_every(LINE_MS, LOG_WARN, "%s have reached their quota", usage->group);
     else if (usage->percent >= QUOTA_WARN_PERCENT && before < QUOTA_WARN_PERCENT)
@@ -38,12 +41,12 @@ struct quota_usage quota_status_highest(const struct node *node, enum quota_stat
     uint32_t end = kind == QUOTA_STATUS_NAMES ? META_GROUP + 1 : node->groups;
     struct quota_usage highest = {0};
 
-    (void)pthread_mutex_lock(&lock);
     for (uint32_t group = first; group < end; group++) {
-        if (node_hosts(node, group) && usages[group].percent > highest.percent)
-            highest = usages[group];
+        struct quota_usage usage = usage_of(group);
+
+        if (node_hosts(node, group) && usage.percent > highest.percent)
+            highest = usage;
     }
-    (void)pthread_mutex_unlock(&lock);
     return highest;
 }
 

@@ -4,7 +4,7 @@
  * The meta group reports on names, and each shard on its series. A description names a database and
  * a table, so only administrators may see it.
  *
- * Owner    There is one set of figures for the process.
+ * Owner    The figures are reports (report_table.h).
  * Thread   Any.
  */
 #ifndef NODE_WORKER_QUOTA_STATUS_H

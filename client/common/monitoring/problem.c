@@ -126,7 +126,7 @@ bool problem_fails(const json_t *problem)
 
 void problem_strip(json_t *finding)
 {
-    static const char *const members[] = {"private", "grace_s", "process", "age_s", "held"};
+    static const char *const members[] = {"private", "grace_s", "process", "age_s", "held", "host"};
 
     for (size_t i = 0; i < sizeof members / sizeof *members; i++)
         (void)json_object_del(finding, members[i]);

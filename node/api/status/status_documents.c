@@ -8,6 +8,7 @@
 #include "node/rules/schedule/ruler_status.h"
 #include "node/settings/stored_settings.h"
 #include "node/worker/open_writers.h"
+#include "node/worker/report_table.h"
 #include "storage/base/metric.h"
 
 static json_t *errors_json(const struct node *node, bool is_admin)
@@ -94,19 +95,23 @@ static json_t *rule_digests_json(const struct rule_set *set)
     return list;
 }
 
+static void add_writer(void *list, uint64_t key, const void *record, size_t size)
+{
+    const struct open_writer *each = record;
+
+    (void)key, (void)size;
+    (void)json_array_append_new(
+        list, json_pack("{s:s, s:s, s:s, s:b, s:b, s:I}", "protocol", each->protocol, "source",
+                        each->source, "client", each->client, "anonymous", each->is_anonymous,
+                        "plaintext", each->is_plaintext, "age_s",
+                        (json_int_t)((worker_now_ms() - each->at_ms) / 1000)));
+}
+
 static json_t *writers_json(void)
 {
-    struct open_writer writers[OPEN_WRITERS_MAX];
-    uint32_t count = open_writers_list(worker_now_ms(), writers);
-    uint64_t now_ms = worker_now_ms();
     json_t *list = json_array();
 
-    for (const struct open_writer *each = writers; each < writers + count; each++)
-        (void)json_array_append_new(
-            list, json_pack("{s:s, s:s, s:s, s:b, s:b, s:I}", "protocol", each->protocol, "source",
-                            each->source, "client", each->client, "anonymous", each->is_anonymous,
-                            "plaintext", each->is_plaintext, "age_s",
-                            (json_int_t)((now_ms - each->at_ms) / 1000)));
+    (void)report_table_each(REPORT_OPEN_WRITER, worker_now_ms(), add_writer, list);
     return list;
 }
 

@@ -105,16 +105,11 @@ static inline json_t *status_text_json(const char *text)
 
 /* status_rules.c */
 json_t *status_rules_json(void);
-/** Add this node's problems to an array (status_tasks.h). Returns the number of its rules. */
-uint32_t status_rules_add_problems(json_t *problems);
+/** The number of rules that this node has loaded. */
+uint32_t status_rules_count(void);
 /** Add a finding for each rule file that this node has not loaded. */
 void status_rules_add_files(struct problem_origin *origin);
 void status_rules_metrics(struct bytes *out);
-
-#define STATUS_FUTURE_ROWS_CAUSE                                                              \
-    "rows with future timestamps hold more than half of the size limit in a shard, so it is " \
-    "exceeded or current rows are evicted early"
-#define STATUS_FUTURE_ROWS_REMEDY "delete them and set limits.future, or raise --retention-bytes"
 
 /** The members of the status in which problems are found, with nothing hidden. Those that `status`
  * has are shared with it; it may be NULL. The caller owns the result. */

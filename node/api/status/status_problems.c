@@ -6,7 +6,8 @@
  * finds anew, so that the list agrees with the rest of the response.
  */
 #include <inttypes.h>
-#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 #include "client/common/monitoring/problem_flow.h"
 #include "client/common/monitoring/problem_status.h"
@@ -26,8 +27,8 @@
 #include "node/site/config/config_problems.h"
 #include "node/site/fleet/fleet_service.h"
 #include "node/site/tokens/token_watch.h"
-#include "node/worker/future_rows.h"
 #include "node/worker/port_flows.h"
+#include "node/worker/report_table.h"
 #include "node/write/mqtt/mqtt_flows.h"
 #include "storage/base/metric.h"
 #include "storage/base/rand.h"
@@ -35,15 +36,51 @@
 enum {
     NODE_FINDINGS_MAX = 96,
     SITE_FINDINGS_MAX = 256,
+    GROUP_SHARE = 4,
     UPLINK_START_S = 40, /* A gateway has read a new uplink by then, and the shards know it. */
 };
 
-/* Only worker 0 replaces these. Any worker reads them, so the lock guards them. */
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static json_t *of_flows; /* The findings of this node's flows, as of the last second. */
-static json_t *starts;   /* For each ID of that second: when it was first found, on both clocks. */
+/* Worker 0 replaces these keys of REPORT_FINDINGS every second. */
+enum kept {
+    KEPT_OF_FLOWS, /* The findings of this node's flows. */
+    KEPT_STARTS,   /* For each ID: when it was first found, on both clocks. */
+};
 
 static struct status_hold hold; /* Only worker 0 uses this. */
+
+/* This takes ownership of `json`. */
+static void keep(enum kept key, json_t *json)
+{
+    char *text = json_dumps(json, JSON_COMPACT);
+
+    if (text != NULL)
+        report_table_put((struct report_slot){.kind = REPORT_FINDINGS, .key = key}, text,
+                         strlen(text));
+    free(text);
+    json_decref(json);
+}
+
+struct loading {
+    enum kept key;
+    json_t *json;
+};
+
+static void load_if_wanted(void *ctx, uint64_t key, const void *text, size_t size)
+{
+    struct loading *loading = ctx;
+
+    if (key == loading->key)
+        loading->json = json_loadb(text, size, 0, NULL);
+}
+
+/* The caller owns the result, which is NULL in the first second. */
+static json_t *load(enum kept key)
+{
+    struct loading loading = {.key = key};
+
+    (void)report_table_each(REPORT_FINDINGS, 0, load_if_wanted, &loading);
+    return loading.json;
+}
 
 static int64_t time_of(const json_t *facts)
 {
@@ -65,10 +102,16 @@ static int64_t guarded_time_of(const json_t *facts)
 static void add_counted_flow(void *site, uint64_t process, const struct flow *flow)
 {
     struct problem_origin origin = *(const struct problem_origin *)site;
+    size_t first = json_array_size(origin.list);
+    const char *host;
 
     origin.process = process;
     status_hold_note(&hold, flow);
     problem_flow_add(&origin, flow);
+    /* "task_problems" names a gateway by its machine. */
+    host = json_array_size(origin.list) > first ? config_gateways_host(process) : NULL;
+    for (size_t at = first; host != NULL && at < json_array_size(origin.list); at++)
+        (void)json_object_set_new(json_array_get(origin.list, at), "host", problem_text(host));
 }
 
 /* Every node has ports and audit entries of its own. Its other flows work for the whole site. */
@@ -117,14 +160,36 @@ static void add_unmarked_uplinks(struct node *node, const json_t *facts,
     }
 }
 
-static void add_future_rows(void *list, const char *database)
+/* A size limit evicts the oldest rows, so a device with a wrong year displaces all others. */
+static void add_future_rows(void *list, uint64_t key, const void *database, size_t size)
 {
-    (void)problem_add(list,
-                      (struct problem){.kind = PROBLEM_LIMIT,
-                                       .subject = "size limit",
-                                       .database = database,
-                                       .remedy = STATUS_FUTURE_ROWS_REMEDY},
-                      "database %s: " STATUS_FUTURE_ROWS_CAUSE, database);
+    (void)key, (void)size;
+    (void)problem_add(
+        list,
+        (struct problem){.kind = PROBLEM_LIMIT,
+                         .subject = "size limit",
+                         .database = database,
+                         .remedy = "delete them and set limits.future, or raise --retention-bytes"},
+        "database %s: rows with future timestamps hold more than half of the size limit in a "
+        "shard, so it is exceeded or current rows are evicted early",
+        (const char *)database);
+}
+
+static void add_lost_reports(const struct problem_origin *own)
+{
+    for (enum report_kind kind = 0; kind < REPORT_KINDS; kind++) {
+        const char *what = report_table_lost(kind, worker_now_ms());
+
+        if (what != NULL)
+            (void)problem_add(own->list,
+                              (struct problem){.kind = PROBLEM_LIMIT,
+                                               .server = own->server,
+                                               .subject = "problems",
+                                               .key = what,
+                                               .remedy = "solve those in this list first"},
+                              "there are more %s than the node can keep, so some are not listed",
+                              what);
+    }
 }
 
 static json_t *find_of_flows(struct worker *worker, const json_t *facts)
@@ -159,7 +224,8 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
     }
     config_backups_tick(worker, problem_flag(json_object_get(facts, "disk"), "full"), site.list);
     status_credentials_add(worker->node, site.now_s, site.list);
-    future_rows_each(worker_now_ms(), add_future_rows, site.list);
+    (void)report_table_each(REPORT_FUTURE_ROWS, worker_now_ms(), add_future_rows, site.list);
+    add_lost_reports(&own);
     status_limits_add(worker->node, site.list);
     return site.list;
 }
@@ -171,8 +237,8 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
 static void date(json_t *list, size_t first, int64_t now_s, json_t *next_starts)
 {
     int64_t now_ms = (int64_t)worker_now_ms();
+    json_t *starts = json_array_size(list) > first ? load(KEPT_STARTS) : NULL;
 
-    (void)pthread_mutex_lock(&lock);
     for (size_t at = json_array_size(list); at-- > first;) {
         json_t *finding = json_array_get(list, at);
         const char *id = problem_string(finding, "id");
@@ -193,28 +259,50 @@ static void date(json_t *list, size_t first, int64_t now_s, json_t *next_starts)
             (now_ms > found_ms ? now_ms - found_ms : 0))
             (void)json_array_remove(list, at);
     }
-    (void)pthread_mutex_unlock(&lock);
+    json_decref(starts);
 }
 
-/* Keep `max` findings, losses first and warnings last, and add one that stands for the others. */
+/* Count a finding in its group: its kind, and the first word of its subject that is no node's. */
+static int64_t count_in(json_t *groups, const json_t *finding, int64_t step)
+{
+    const char *subject = problem_string(finding, "subject");
+    char group[FLOW_NAME_MAX];
+
+    if (problem_integer(finding, "server") != 0 && text_starts_with(subject, "node"))
+        subject += strlen("node") + strspn(subject + strlen("node"), " 0123456789");
+    (void)snprintf(group, sizeof group, "%.32s %.*s", problem_string(finding, "kind"),
+                   (int)strcspn(subject, " "), subject);
+    step += problem_integer(groups, group);
+    problem_set(groups, group, step);
+    return step;
+}
+
+/* Keep `max` findings, losses first and warnings last, and add one that stands for the others. So
+ * that a flood of one group hides no other, each keeps GROUP_SHARE for as long as possible. */
 static void bound(json_t *list, size_t max, int64_t server)
 {
     struct problem rest = {.kind = PROBLEM_LIMIT,
                            .server = server,
                            .subject = "problems",
                            .remedy = "solve those in this list first"};
+    json_t *groups = json_object();
 
-    for (int pass = 0; pass < 3; pass++) {
+    for (size_t at = 0; json_array_size(list) > max && at < json_array_size(list); at++)
+        (void)count_in(groups, json_array_get(list, at), 1);
+    for (int pass = 0; pass < 6; pass++) {
         for (size_t at = json_array_size(list); at-- > 0 && json_array_size(list) > max;) {
             const json_t *finding = json_array_get(list, at);
 
-            if (problem_fails(finding) + problem_is(finding, PROBLEM_FLOW_LOSS) > pass)
+            if (problem_fails(finding) + problem_is(finding, PROBLEM_FLOW_LOSS) > pass % 3 ||
+                (pass < 3 && count_in(groups, finding, 0) <= GROUP_SHARE))
                 continue;
+            (void)count_in(groups, finding, -1);
             rest.is_critical |= problem_fails(finding);
             rest.count++;
             (void)json_array_remove(list, at);
         }
     }
+    json_decref(groups);
     if (rest.count > 0)
         (void)problem_add(list, rest, "%" PRId64 " more are not listed", rest.count);
 }
@@ -222,13 +310,10 @@ static void bound(json_t *list, size_t max, int64_t server)
 static json_t *find_own(const json_t *facts, json_t *next_starts)
 {
     struct problem_origin origin = {.list = json_array(), .now_s = time_of(facts)};
-    json_t *flows;
+    json_t *flows = load(KEPT_OF_FLOWS);
 
     problem_status_add_node(origin.list, facts);
     problem_flow_add_dropped(origin, json_object_get(facts, "dropped_unread"));
-    (void)pthread_mutex_lock(&lock);
-    flows = json_deep_copy(of_flows);
-    (void)pthread_mutex_unlock(&lock);
     (void)json_array_extend(origin.list, flows);
     json_decref(flows);
     bound(origin.list, NODE_FINDINGS_MAX, problem_integer(facts, "server"));
@@ -249,23 +334,15 @@ static void add_others(json_t *list, const json_t *facts, json_t *next_starts)
     date(list, first, origin.now_s, next_starts);
 }
 
-static void publish(json_t **place, json_t *next)
-{
-    (void)pthread_mutex_lock(&lock);
-    json_decref(*place);
-    *place = next;
-    (void)pthread_mutex_unlock(&lock);
-}
-
 json_t *status_problems_tick(struct worker *worker)
 {
     json_t *facts = status_json_facts(worker, NULL), *next_starts = json_object(), *own, *all;
 
-    publish(&of_flows, find_of_flows(worker, facts));
+    keep(KEPT_OF_FLOWS, find_of_flows(worker, facts));
     own = find_own(facts, next_starts);
     all = json_copy(own);
     add_others(all, facts, next_starts);
-    publish(&starts, next_starts);
+    keep(KEPT_STARTS, next_starts);
     status_hold_end(&hold, all, worker_now_ms());
     config_problems_update(worker->node, all, guarded_time_of(facts));
     json_decref(facts);

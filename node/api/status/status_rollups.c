@@ -9,6 +9,7 @@
 #include "node/api/status/status_internal.h"
 #include "node/rollups/state/rollup_status.h"
 #include "node/worker/discards.h"
+#include "node/worker/report_table.h"
 #include "storage/base/metric.h"
 #include "storage/text/quote.h"
 
@@ -16,6 +17,26 @@ struct listing {
     int64_t now_ns;
     json_t *list;
 };
+
+struct visitor {
+    void (*visit)(void *ctx, const struct rollup_status *status);
+    void *ctx;
+};
+
+static void visit_statuses(void *ctx, uint64_t key, const void *record, size_t size)
+{
+    const struct rollup_status *statuses = record;
+    const struct visitor *visitor = ctx;
+
+    (void)key;
+    for (size_t i = 0; i < size / sizeof *statuses; i++)
+        visitor->visit(visitor->ctx, &statuses[i]);
+}
+
+static void each_status(void (*visit)(void *ctx, const struct rollup_status *status), void *ctx)
+{
+    (void)report_table_each(REPORT_ROLLUPS, 0, visit_statuses, &(struct visitor){visit, ctx});
+}
 
 static json_t *range_json(struct rollup_range range)
 {
@@ -88,7 +109,7 @@ json_t *status_rollups_json(const struct node *node)
 {
     struct listing listing = {site_time_now(&node->time), json_array()};
 
-    rollup_status_each(add_status, &listing);
+    each_status(add_status, &listing);
     return listing.list;
 }
 
@@ -137,16 +158,17 @@ static void add_records(void *ctx, const struct rollup_status *status)
 void status_rollups_flows(const struct node *node, uint64_t process, config_gateways_flow_fn take,
                           void *ctx)
 {
-    rollup_status_each(add_records,
-                       &(struct recording){site_time_now(&node->time), process, take, ctx});
+    each_status(add_records, &(struct recording){site_time_now(&node->time), process, take, ctx});
 }
 
-static void add_discard(void *list, const struct discard *discard)
+static void add_discard(void *list, uint64_t key, const void *record, size_t size)
 {
     static const char *const kinds[] = {[MARK_POSITION] = "subscription",
                                         [MARK_UPLINK] = "uplink",
                                         [MARK_ROLLUP] = "continuous queries"};
+    const struct discard *discard = record;
 
+    (void)key, (void)size;
     (void)json_array_append_new(
         list, json_pack("{s:o, s:s, s:o, s:I, s:I}", "database",
                         status_text_json(discard->database), "kind", kinds[discard->kind], "name",
@@ -158,7 +180,7 @@ json_t *status_discards_json(void)
 {
     json_t *list = json_array();
 
-    discards_each(add_discard, list);
+    (void)report_table_each(REPORT_DISCARD, 0, add_discard, list);
     return list;
 }
 

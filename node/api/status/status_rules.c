@@ -4,7 +4,6 @@
 #include <inttypes.h>
 
 #include "node/api/status/status_internal.h"
-#include "node/api/status/status_tasks.h"
 #include "node/rules/schedule/ruler_status.h"
 #include "storage/base/metric.h"
 
@@ -70,57 +69,13 @@ json_t *status_rules_json(void)
     return json;
 }
 
-static void add_problem(json_t *problems, const char *database, const char *kind, const char *name,
-                        uint32_t count, const char *error)
-{
-    if (error[0] != '\0')
-        status_tasks_add(problems, kind, status_text_json(database), status_text_json(name), count,
-                         status_text_json(error));
-}
-
-/* A webhook serves all databases, so its problems name none, and only admins see their texts. */
-static void add_webhook_problems(json_t *problems, const struct ruler_webhook *webhook)
-{
-    char loss[2 * ERR_DETAIL_MAX];
-
-    add_problem(problems, "", "webhook", webhook->name, webhook->waiting, webhook->error);
-    if (webhook->lost == 0)
-        return;
-    (void)snprintf(loss, sizeof loss, "%s; then run millrace webhook dismiss %s", webhook->loss,
-                   webhook->name);
-    add_problem(problems, "", "webhook_lost", webhook->name,
-                webhook->lost < UINT32_MAX ? (uint32_t)webhook->lost : UINT32_MAX, loss);
-}
-
-uint32_t status_rules_add_problems(json_t *problems)
+uint32_t status_rules_count(void)
 {
     struct rule_set *set = ruler_status_take_set();
-    const char *error = set != NULL ? rule_set_next_error(set, NULL) : NULL;
-    const char *database = set != NULL ? set->options.database : "";
-    uint32_t rules = set != NULL ? set->rule_count : 0;
-    struct ruler_status status;
-    char load_error[ERR_DETAIL_MAX];
+    uint32_t count = set != NULL ? set->rule_count : 0;
 
-    ruler_status_read(&status, load_error);
-    /* Such an error is about a setting, not a file. */
-    if (error == NULL || strcmp(error, load_error) != 0)
-        add_problem(problems, database, "rule_file", "", 1, load_error);
-    for (; error != NULL; error = rule_set_next_error(set, error))
-        add_problem(problems, database, "rule_file", "", 1, error);
-    add_problem(problems, status.error_database, "rule", "", status.failing, status.error);
-    add_problem(problems, status.warning_database, "rule_warning", "", status.warned,
-                status.warning);
-    add_problem(problems, status.late_database, "slow_rule_group", "", status.late,
-                status.lateness);
-    for (uint32_t i = 0; i < status.receiver_count; i++)
-        add_problem(problems, database, "alertmanager", status.receivers[i].url, 1,
-                    status.receivers[i].error);
-    for (uint32_t i = 0; i < status.webhook_count; i++)
-        add_webhook_problems(problems, &status.webhooks[i]);
-    add_problem(problems, "", "webhook_lost", status.unsent.name, (uint32_t)status.unsent.lost,
-                status.unsent.loss);
     rule_set_unref(set);
-    return rules;
+    return count;
 }
 
 static void add_file(struct problem_origin *origin, const char *database, const char *error)
@@ -142,15 +97,15 @@ void status_rules_add_files(struct problem_origin *origin)
 {
     struct rule_set *set = ruler_status_take_set();
     const char *database = set != NULL ? set->options.database : "";
+    const char *error = set != NULL ? rule_set_next_error(set, NULL) : NULL;
     struct ruler_status status;
     char load_error[ERR_DETAIL_MAX];
 
-    /* This is the error of a setting, or that of the first file, which then has the same ID. */
+    /* This is the error of a setting, or else that of the first file. */
     ruler_status_read(&status, load_error);
-    if (load_error[0] != '\0')
+    if (load_error[0] != '\0' && (error == NULL || strcmp(error, load_error) != 0))
         add_file(origin, database, load_error);
-    for (const char *error = set != NULL ? rule_set_next_error(set, NULL) : NULL; error != NULL;
-         error = rule_set_next_error(set, error))
+    for (; error != NULL; error = rule_set_next_error(set, error))
         add_file(origin, database, error);
     rule_set_unref(set);
 }

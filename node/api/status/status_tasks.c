@@ -1,21 +1,65 @@
 #include "node/api/status/status_tasks.h"
 
-#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "client/common/monitoring/problem_flow.h"
-#include "client/common/protocol/site_map.h"
+#include "client/common/protocol/gateway_flows.h"
+#include "node/worker/report_table.h"
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct task_report {
-    uint64_t server, at_ms;
-    json_t *problems; /* Owned; NULL: the entry is unused. */
+/* A REPORT_NODE is these, followed by the JSON with "problems" and "findings". */
+struct summary {
     enum status_rule_files rule_files;
-    json_t *findings; /* Owned. */
     bool has_old_ids;
-} reports[SITE_NODES_MAX + 1]; /* They are unsorted, and a new node replaces the oldest. */
+};
 
-enum { REPORTS_MAX = sizeof reports / sizeof *reports };
+/* ---- Tasks --------------------------------------------------------------------------------- */
+
+/* The first row that fits a finding gives its kind of task. Without one, it is no task. */
+static const struct task_kind {
+    const char *subject; /* Its first words, after the node. The rest is the task's name. */
+    enum problem_kind of;
+    const char *kind;
+    enum { ANY, WHOLE, PART } scope;
+    bool is_nameless;
+} task_kinds[] = {
+    {"rules", PROBLEM_FLOW_STOPPED, "rule_file", ANY, true},
+    {"rule", PROBLEM_FLOW_STOPPED, "rule", PART, true},
+    {"rule", PROBLEM_FLOW_WARNING, "rule_warning", PART, true},
+    {"rule", PROBLEM_FLOW_WARNING, "slow_rule_group", WHOLE, true},
+    {"alertmanager", PROBLEM_FLOW_STOPPED, "alertmanager", ANY, false},
+    {"webhook", PROBLEM_FLOW_STOPPED, "webhook", ANY, false},
+    {"webhook", PROBLEM_FLOW_LOSS, "webhook_lost", ANY, false},
+    {"rollup", PROBLEM_FLOW_STOPPED, "continuous_query", ANY, false},
+    {"rollup", PROBLEM_FLOW_LOSS, "continuous_query_rows", WHOLE, false},
+    {"rollup", PROBLEM_FLOW_LOSS, "continuous_query_notice", PART, false},
+    {"rollup", PROBLEM_FLOW_WARNING, "continuous_query_notice", ANY, false},
+    {"size limit", PROBLEM_LIMIT, "size_limit", ANY, true},
+    {"port otlp", PROBLEM_FLOW_WARNING, "otlp", ANY, true},
+    {"gateway self-monitoring", PROBLEM_FLOW_STOPPED, "monitoring", ANY, true},
+    {"gateway", PROBLEM_FLOW_STOPPED, "gateway", ANY, false},
+    {"gateway", PROBLEM_FLOW_LOSS, "gateway", WHOLE, false},
+    {"scrape", PROBLEM_FLOW_STOPPED, "scrape", ANY, false},
+    {"scrape", PROBLEM_FLOW_LOSS, "scrape", WHOLE, false},
+    {"opcua", PROBLEM_FLOW_STOPPED, "opcua", ANY, false},
+    {"opcua", PROBLEM_FLOW_LOSS, "opcua", WHOLE, false},
+};
+
+/* Whether a row fits, and if so the rest of the subject. */
+static const char *match(const struct task_kind *row, const json_t *finding)
+{
+    const char *subject = problem_string(finding, "subject");
+    bool has_part = problem_string(finding, "part")[0] != '\0';
+
+    if (problem_integer(finding, "server") != 0)
+        subject += strspn(subject + strlen("node"), " 0123456789") + strlen("node");
+    if (!problem_is(finding, row->of) || !text_starts_with(subject, row->subject) ||
+        row->scope == (has_part ? WHOLE : PART))
+        return NULL;
+    subject += strlen(row->subject);
+    return *subject == ' ' ? subject + 1 : *subject == '\0' ? subject : NULL;
+}
 
 static size_t count_kind(const json_t *problems, const char *kind)
 {
@@ -29,16 +73,70 @@ static size_t count_kind(const json_t *problems, const char *kind)
     return count;
 }
 
-void status_tasks_add(json_t *problems, const char *kind, json_t *database, json_t *name,
-                      json_int_t count, json_t *error)
+/* The parts of a flow are one task, with the first one's text. `prefix` begins that text. */
+static void add_task(json_t *tasks, const json_t *finding, const char *kind, const char *name,
+                     const char *prefix)
 {
-    json_t *problem = json_pack("{s:s, s:o, s:o, s:I, s:o}", "kind", kind, "database", database,
-                                "name", name, "count", count, "error", error);
+    const char *database = problem_string(finding, "database"),
+               *part = problem_string(finding, "part");
+    int64_t count = problem_integer(finding, "count");
 
-    if (count_kind(problems, kind) < STATUS_TASKS_PER_KIND)
-        (void)json_array_append(problems, problem);
-    json_decref(problem);
+    for (size_t at = 0; part[0] != '\0' && at < json_array_size(tasks); at++) {
+        json_t *task = json_array_get(tasks, at);
+
+        if (strcmp(problem_string(task, "kind"), kind) == 0 &&
+            strcmp(problem_string(task, "name"), name) == 0 &&
+            strcmp(problem_string(task, "database"), database) == 0) {
+            problem_set(task, "count", problem_integer(task, "count") + count);
+            return;
+        }
+    }
+    if (count_kind(tasks, kind) < STATUS_TASKS_PER_KIND)
+        (void)json_array_append_new(
+            tasks, json_pack("{s:s, s:s, s:s, s:I, s:o}", "kind", kind, "database", database,
+                             "name", name, "count", (json_int_t)count, "error",
+                             json_sprintf("%s%s%s%s; %s", prefix, part, part[0] != '\0' ? ": " : "",
+                                          problem_string(finding, "cause"),
+                                          problem_string(finding, "remedy"))));
 }
+
+static void add_finding(json_t *tasks, const json_t *finding)
+{
+    const char *host = json_string_value(json_object_get(finding, "host"));
+    const char *subject = problem_string(finding, "subject");
+    int word = (int)strcspn(subject, " ");
+    char prefix[2 * FLOW_NAME_MAX] = "";
+
+    if (host != NULL && problem_integer(finding, "age_s") * 1000 >= GATEWAY_FLOWS_LOSS_SHOWN_MS)
+        return;
+    for (size_t i = 0; i < sizeof task_kinds / sizeof *task_kinds; i++) {
+        const struct task_kind *row = &task_kinds[i];
+        const char *name = match(row, finding);
+
+        if (name == NULL)
+            continue;
+        if (row->is_nameless && row->scope == WHOLE)
+            (void)snprintf(prefix, sizeof prefix, "group %s: ", name);
+        add_task(tasks, finding, row->kind, row->is_nameless ? "" : name, prefix);
+        return;
+    }
+    /* A gateway's other sources have no kind, so they are problems of the gateway. */
+    if (host == NULL || subject[word] == '\0' || !problem_fails(finding))
+        return;
+    (void)snprintf(prefix, sizeof prefix, "%.*s=%s: ", word, subject, subject + word + 1);
+    add_task(tasks, finding, "gateway", host, prefix);
+}
+
+json_t *status_tasks_of(const json_t *findings)
+{
+    json_t *tasks = json_array();
+
+    for (size_t at = 0; at < json_array_size(findings); at++)
+        add_finding(tasks, json_array_get(findings, at));
+    return tasks;
+}
+
+/* ---- Reports ------------------------------------------------------------------------------- */
 
 /* Validate a problem that a node has reported, and add that node's ID to it. */
 static bool sign(json_t *problem, uint64_t server)
@@ -50,109 +148,98 @@ static bool sign(json_t *problem, uint64_t server)
            json_object_set_new(problem, "server", json_integer((json_int_t)server)) == 0;
 }
 
-static void store(struct task_report report)
+static enum err store(uint64_t server, const json_t *root, uint64_t now_ms)
 {
-    struct task_report *place = reports;
+    struct summary summary = {.has_old_ids = problem_flag(root, "old_ids")};
+    char *text = json_dumps(root, JSON_COMPACT);
+    struct bytes record = {.failed = text == NULL};
+    enum err err = ERR_OK;
 
-    (void)pthread_mutex_lock(&lock);
-    for (uint32_t i = 1; i < REPORTS_MAX && place->server != report.server; i++) {
-        if (reports[i].server == report.server || reports[i].at_ms < place->at_ms)
-            place = &reports[i];
-    }
-    json_decref(place->problems);
-    json_decref(place->findings);
-    *place = report;
-    (void)pthread_mutex_unlock(&lock);
+    if (count_kind(json_object_get(root, "problems"), "rule_file") > 0)
+        summary.rule_files = STATUS_RULE_FILES_INVALID;
+    else if (problem_integer(root, "rules") > 0)
+        summary.rule_files = STATUS_RULE_FILES_VALID;
+    bytes_put(&record, &summary, sizeof summary);
+    bytes_put_text(&record, text != NULL ? text : "");
+    if (record.failed)
+        err = err_set(ERR_NO_MEMORY, "no memory for a report on tasks");
+    else
+        report_table_put((struct report_slot){REPORT_NODE, server, now_ms, STATUS_TASKS_VALID_MS},
+                         record.data, record.size);
+    bytes_fini(&record);
+    free(text);
+    return err;
 }
 
 enum err status_tasks_put(uint64_t server, struct slice text, uint64_t now_ms)
 {
     json_t *root =
         text.size > STATUS_TASKS_BYTES_MAX ? NULL : json_loadb(text.data, text.size, 0, NULL);
-    struct task_report report = {server,
-                                 now_ms,
-                                 json_incref(json_object_get(root, "problems")),
-                                 json_integer_value(json_object_get(root, "rules")) > 0
-                                     ? STATUS_RULE_FILES_VALID
-                                     : STATUS_RULE_FILES_NONE,
-                                 json_incref(json_object_get(root, "findings")),
-                                 problem_flag(root, "old_ids")};
-    bool is_valid = json_is_array(report.problems);
+    json_t *problems = json_object_get(root, "problems"), *findings;
+    bool is_valid = json_is_array(problems);
+    enum err err;
 
+    for (size_t i = 0; is_valid && i < json_array_size(problems); i++)
+        is_valid = sign(json_array_get(problems, i), server);
+    if (is_valid && json_object_get(root, "findings") == NULL &&
+        json_object_set_new(root, "findings", json_array()) == 0)
+        problem_flow_add_tasks(json_object_get(root, "findings"), problems);
+    findings = json_object_get(root, "findings");
+    is_valid &= json_is_array(findings);
+    for (size_t i = 0; is_valid && i < json_array_size(findings); i++)
+        is_valid = strlen(problem_string(json_array_get(findings, i), "id")) == PROBLEM_ID_DIGITS;
+    err = is_valid ? store(server, root, now_ms)
+                   : err_set(ERR_INVALID, "a report on tasks of %zu bytes is malformed", text.size);
     json_decref(root);
-    for (size_t i = 0; is_valid && i < json_array_size(report.problems); i++)
-        is_valid = sign(json_array_get(report.problems, i), server);
-    if (report.findings == NULL) {
-        report.findings = json_array();
-        problem_flow_add_tasks(report.findings, report.problems);
-    }
-    is_valid &= json_is_array(report.findings);
-    for (size_t i = 0; is_valid && i < json_array_size(report.findings); i++)
-        is_valid =
-            strlen(problem_string(json_array_get(report.findings, i), "id")) == PROBLEM_ID_DIGITS;
-    if (!is_valid) {
-        json_decref(report.problems);
-        json_decref(report.findings);
-        return err_set(ERR_INVALID, "a report on tasks of %zu bytes is malformed", text.size);
-    }
-    if (count_kind(report.problems, "rule_file") > 0)
-        report.rule_files = STATUS_RULE_FILES_INVALID;
-    store(report);
-    return ERR_OK;
+    return err;
 }
 
-static bool is_current(const struct task_report *report, uint64_t now_ms)
+/* What is read from the reports: the items of a member unless that is NULL, and a summary. */
+struct reading {
+    uint64_t server; /* Its items are left out, and `summary` has its rule files. */
+    const char *member;
+    json_t *list;
+    struct summary summary;
+};
+
+static void read_report(void *ctx, uint64_t server, const void *record, size_t size)
 {
-    return report->problems != NULL && now_ms < report->at_ms + STATUS_TASKS_VALID_MS;
+    const struct summary *summary = record;
+    struct reading *reading = ctx;
+    json_t *root;
+
+    reading->summary.has_old_ids |= summary->has_old_ids;
+    if (server == reading->server)
+        reading->summary.rule_files = summary->rule_files;
+    if (server == reading->server || reading->member == NULL)
+        return;
+    root = json_loadb((const char *)(summary + 1), size - sizeof *summary, 0, NULL);
+    (void)json_array_extend(reading->list, json_object_get(root, reading->member));
+    json_decref(root);
+}
+
+static struct reading read_all(struct reading reading, uint64_t now_ms)
+{
+    (void)report_table_each(REPORT_NODE, now_ms, read_report, &reading);
+    return reading;
 }
 
 json_t *status_tasks_json(uint64_t now_ms)
 {
-    json_t *all = json_array();
-
-    (void)pthread_mutex_lock(&lock);
-    for (const struct task_report *report = reports; report < reports + REPORTS_MAX; report++) {
-        for (size_t i = 0; is_current(report, now_ms) && i < json_array_size(report->problems); i++)
-            (void)json_array_append_new(all, json_deep_copy(json_array_get(report->problems, i)));
-    }
-    (void)pthread_mutex_unlock(&lock);
-    return all;
+    return read_all((struct reading){.member = "problems", .list = json_array()}, now_ms).list;
 }
 
 void status_tasks_add_findings(json_t *list, uint64_t own_server, uint64_t now_ms)
 {
-    (void)pthread_mutex_lock(&lock);
-    for (const struct task_report *report = reports; report < reports + REPORTS_MAX; report++) {
-        json_t *copy = is_current(report, now_ms) && report->server != own_server
-                           ? json_deep_copy(report->findings)
-                           : NULL;
-
-        (void)json_array_extend(list, copy);
-        json_decref(copy);
-    }
-    (void)pthread_mutex_unlock(&lock);
+    (void)read_all((struct reading){own_server, "findings", .list = list}, now_ms);
 }
 
 bool status_tasks_have_old_ids(uint64_t now_ms)
 {
-    bool has_any = false;
-
-    (void)pthread_mutex_lock(&lock);
-    for (const struct task_report *report = reports; report < reports + REPORTS_MAX; report++)
-        has_any |= is_current(report, now_ms) && report->has_old_ids;
-    (void)pthread_mutex_unlock(&lock);
-    return has_any;
+    return read_all((struct reading){0}, now_ms).summary.has_old_ids;
 }
 
 enum status_rule_files status_tasks_rule_files(uint64_t server, uint64_t now_ms)
 {
-    enum status_rule_files files = STATUS_RULE_FILES_NONE;
-
-    (void)pthread_mutex_lock(&lock);
-    for (const struct task_report *report = reports; report < reports + REPORTS_MAX; report++) {
-        if (report->server == server && is_current(report, now_ms))
-            files = report->rule_files;
-    }
-    (void)pthread_mutex_unlock(&lock);
-    return files;
+    return read_all((struct reading){.server = server}, now_ms).summary.rule_files;
 }

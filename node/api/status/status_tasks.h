@@ -8,15 +8,15 @@
  *     {"rules": 12, "findings": [...], "old_ids": false,
  *      "problems": [{"kind": "rule", "database": "d", "name": "", "count": 1, "error": "..."}]}
  *
- * "findings" are as in client/common/monitoring/problem.h. "problems" become "task_problems" in the
- * status, and stand in for the findings of a node before release 0.9.0. "old_ids" is
- * old_ids_are_used() of node/worker/old_ids.h.
+ * "findings" are as in client/common/monitoring/problem.h. "problems" are derived from them. They
+ * become "task_problems" in the status, and stand in for the findings of a node before release
+ * 0.9.0. "old_ids" is old_ids_are_used() of node/worker/old_ids.h.
  *
  * A report counts for STATUS_TASKS_VALID_MS, so the problems of a node that is down, or that has
  * none any more, disappear. Members and kinds that a later release adds are passed on.
  *
  * Memory   At most one report of STATUS_TASKS_BYTES_MAX for each member.
- * Thread   Any: the reports are under a lock.
+ * Thread   Any: the reports are in node/worker/report_table.h.
  */
 #ifndef NODE_API_STATUS_STATUS_TASKS_H
 #define NODE_API_STATUS_STATUS_TASKS_H
@@ -34,12 +34,10 @@ enum {
     STATUS_TASKS_BYTES_MAX = 256 * 1024,
 };
 
-/** Add a problem to an array, unless the array has enough of its kind. This takes ownership of the
- * three JSON strings. */
-void status_tasks_add(json_t *problems, const char *kind, json_t *database, json_t *name,
-                      json_int_t count, json_t *error);
+/** The "problems" for a node's findings. The caller owns the result. */
+json_t *status_tasks_of(const json_t *findings);
 
-/** Replace the report of a node, which may be this one. ERR_INVALID. */
+/** Replace the report of a node, which may be this one. ERR_INVALID, ERR_NO_MEMORY. */
 MUST_CHECK enum err status_tasks_put(uint64_t server, struct slice report, uint64_t now_ms);
 
 /** The problems in all valid reports, each with its "server". The caller owns the result. */

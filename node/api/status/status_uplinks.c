@@ -5,12 +5,11 @@
  * whichever shards it stores. While no uplink is known, it polls only one shard, in turn. A shard
  * that does not respond keeps its last list, until that is too old.
  */
-#include <pthread.h>
-
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/mark_status.h"
 #include "node/api/status/status_internal.h"
 #include "node/cluster/routing/mark_command.h"
+#include "node/worker/report_table.h"
 
 enum {
     SHARDS_MAX = NODE_GROUPS_MAX - 1,
@@ -20,14 +19,8 @@ enum {
     VALID_MS = 60000,
 };
 
-/* Only worker 0 writes these variables. Any worker reads `lists`, so the lock guards it. */
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-/* A list is empty if its shard has no uplinks, or is silent. */
-static struct bytes lists[SHARDS_MAX];
-static struct poll {
-    bool in_flight;
-    uint64_t heard_ms;
-} polls[SHARDS_MAX];
+/* Only worker 0 uses these. A shard's list is a report, unless it has no uplinks. */
+static bool in_flight[SHARDS_MAX];
 static uint64_t polled_ms;
 static uint32_t turn;
 
@@ -35,33 +28,22 @@ static uint32_t turn;
 
 static void listed(void *ctx, enum err err, struct mark_response *response)
 {
-    struct poll *poll = ctx;
+    uint64_t shard = (uint64_t)((bool *)ctx - in_flight);
     struct bytes list = {0};
 
-    poll->in_flight = false;
-    if (err == ERR_OK && reader_left(&response->items) > 0) {
-        mark_request_put_response(response, &list);
-        bytes_put(&list, response->items.at, reader_left(&response->items));
+    in_flight[shard] = false;
+    if (err != ERR_OK)
+        return;
+    if (reader_left(&response->items) == 0) {
+        report_table_remove(REPORT_UPLINKS, shard);
+        return;
     }
-    if (err == ERR_OK && !list.failed) {
-        poll->heard_ms = worker_now_ms();
-    } else {
-        bytes_fini(&list);
-        if (worker_now_ms() - poll->heard_ms < VALID_MS)
-            return;
-    }
-    (void)pthread_mutex_lock(&lock);
-    bytes_fini(&lists[poll - polls]);
-    lists[poll - polls] = list;
-    (void)pthread_mutex_unlock(&lock);
-}
-
-static bool knows_any(const struct node *node)
-{
-    for (uint32_t shard = 0; shard < node->shards; shard++)
-        if (lists[shard].size > 0)
-            return true;
-    return false;
+    mark_request_put_response(response, &list);
+    bytes_put(&list, response->items.at, reader_left(&response->items));
+    if (!list.failed)
+        report_table_put((struct report_slot){REPORT_UPLINKS, shard, worker_now_ms(), VALID_MS},
+                         list.data, list.size);
+    bytes_fini(&list);
 }
 
 void status_uplinks_tick(struct worker *worker, uint64_t now_ms)
@@ -69,7 +51,7 @@ void status_uplinks_tick(struct worker *worker, uint64_t now_ms)
     static bool knew_any;
     const struct node *node = worker->node;
     uint64_t pause_ms = (uint64_t)POLL_MS_PER_NODE * (node->members.count + 1);
-    bool any = knows_any(node), is_new = any && !knew_any;
+    bool any = !report_table_is_empty(REPORT_UPLINKS), is_new = any && !knew_any;
 
     knew_any = any;
     if (worker->phase != WORKER_RUNNING || node->shards == 0 || node_level(node) < LEVEL_MARKS ||
@@ -81,23 +63,30 @@ void status_uplinks_tick(struct worker *worker, uint64_t now_ms)
         struct mark_request request = {
             .shard = shard, .op = MARK_LIST, .mark.key.kind = MARK_UPLINK};
 
-        if (polls[shard].in_flight || (!any && shard != turn))
+        if (in_flight[shard] || (!any && shard != turn))
             continue;
-        polls[shard].in_flight = true;
-        mark_command_send(worker, &request, listed, &polls[shard]);
+        in_flight[shard] = true;
+        mark_command_send(worker, &request, listed, &in_flight[shard]);
     }
 }
 
 /* ---- Reports ------------------------------------------------------------------------------- */
 
+static void copy_list(void *lists, uint64_t shard, const void *list, size_t size)
+{
+    bytes_put((struct bytes *)lists + shard, list, size);
+}
+
 json_t *status_uplinks_json(const struct node *node)
 {
     int64_t now_ns = site_time_now(&node->time);
+    struct bytes lists[SHARDS_MAX] = {0};
     json_t *uplinks;
 
-    (void)pthread_mutex_lock(&lock);
+    (void)report_table_each(REPORT_UPLINKS, worker_now_ms(), copy_list, lists);
     uplinks = mark_status_json(lists, node->shards, now_ns > 0 ? now_ns : clk_wall_ns());
-    (void)pthread_mutex_unlock(&lock);
+    for (uint32_t shard = 0; shard < node->shards; shard++)
+        bytes_fini(&lists[shard]);
     return uplinks;
 }
 

@@ -6,7 +6,7 @@
  * that turn out to be live count afterwards.
  */
 #include "node/cluster/shard/shard_internal.h"
-#include "node/worker/future_rows.h"
+#include "node/worker/report_table.h"
 #include "storage/base/integers.h"
 #include "storage/compaction/reclaim.h"
 #include "storage/store_proof.h"
@@ -15,7 +15,8 @@ enum {
     /* Constant deletes or a failing compaction could suspend a limit forever. After this time, the
      * bytes that do not count are at most as many as the limit. */
     RECLAIM_TIMEOUT_MS = 60 * 60 * 1000,
-    FUTURE_PART = 2, /* Future rows are reported once they take this fraction of a limit. */
+    FUTURE_PART = 2,        /* Future rows are reported once they take this fraction of a limit. */
+    FUTURE_SHOWN_MS = 3500, /* They are reported every second. */
 };
 
 uint64_t shard_size_limit(const struct worker *worker, const struct schema_database *database)
@@ -125,7 +126,9 @@ bool shard_size_limit_tick(struct shard *shard, uint64_t now_ms)
         if (now_ns > SITE_TIME_UNKNOWN &&
             store_bytes_after(shard->store, number, now_ns + SITE_CLOCK_NEAR_NS) >
                 limit / FUTURE_PART)
-            future_rows_report(database->name, now_ms);
+            report_table_put(
+                report_table_name(REPORT_FUTURE_ROWS, database->name, now_ms, FUTURE_SHOWN_MS),
+                database->name, strlen(database->name) + 1);
     }
     reclaims = shard->idle.reclaims;
     if (!reclaims)

@@ -11,6 +11,7 @@
 #include "node/rollups/compute/influxql_survey.h"
 #include "node/rollups/compute/influxql_sweep.h"
 #include "node/rollups/state/rollup_status.h"
+#include "node/worker/report_table.h"
 #include "node/worker/worker.h"
 #include "storage/base/backoff.h"
 #include "storage/base/log_line.h"
@@ -79,7 +80,7 @@ static void stand_by(struct runner *runner)
     cancel_job(runner);
     background_job_cancel(&runner->survey);
     free_list(runner);
-    rollup_status_publish(NULL, 0);
+    report_table_remove(REPORT_ROLLUPS, 0);
 }
 
 static uint32_t count_in_round(const struct runner *runner)
@@ -119,6 +120,12 @@ static uint32_t carry_over(const struct runner *runner, struct runner *next, int
     return kept;
 }
 
+static void publish(const struct runner *runner)
+{
+    report_table_put((struct report_slot){.kind = REPORT_ROLLUPS}, runner->statuses,
+                     runner->count * sizeof *runner->statuses);
+}
+
 /* Without memory, the next tick tries again. */
 static void follow_list(struct runner *runner, struct slice list, int64_t now_ns)
 {
@@ -147,7 +154,7 @@ static void follow_list(struct runner *runner, struct slice list, int64_t now_ns
     runner->count = next.count;
     if (count_in_round(runner) < in_round)
         cancel_job(runner);
-    rollup_status_publish(runner->statuses, runner->count);
+    publish(runner);
 }
 
 /* ---- The end of a job ---------------------------------------------------------------------- */
@@ -253,7 +260,7 @@ static void end_round(struct runner *runner, enum err err, struct slice output)
     if (outcome.fence_lost)
         write_fence_drop(&runner->fence);
     metric_add(METRIC_ROLLUP_ROUNDS, outcome.error.code == ERR_OK);
-    rollup_status_publish(runner->statuses, runner->count);
+    publish(runner);
 }
 
 static void tick(struct part *part, uint64_t now_ms);
@@ -297,7 +304,7 @@ static void survey_done(struct background_job *job, enum err err, struct slice o
 
     for (uint32_t i = 0; i < runner->count && err == ERR_OK; i++)
         take_survey(runner, i, output);
-    rollup_status_publish(runner->statuses, runner->count);
+    publish(runner);
     tick(&runner->part, worker_now_ms());
 }
 

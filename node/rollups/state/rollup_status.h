@@ -2,10 +2,8 @@
  * rollup_status.h - the latest status of the continuous queries that this process runs.
  *
  * The queries run on worker 0, but any thread may serve a status request. The runner therefore
- * publishes a snapshot here. Only the leader of the meta group has one, and its counters start at 0
- * when it becomes the leader.
- *
- * Thread   Any. A lock protects the snapshot.
+ * publishes an array of these as REPORT_ROLLUPS (node/worker/report_table.h). Only the leader of
+ * the meta group has one, and its counters start at 0 when it becomes the leader.
  */
 #ifndef NODE_ROLLUPS_STATE_ROLLUP_STATUS_H
 #define NODE_ROLLUPS_STATE_ROLLUP_STATUS_H
@@ -31,10 +29,5 @@ struct rollup_status {
     char error[ERR_DETAIL_MAX];     /* Why it has failed; "" once it has succeeded. */
     char rejection[ERR_DETAIL_MAX]; /* Why the target last rejected a row. */
 };
-
-/** Replace the snapshot with a copy of `statuses`. If there is no memory, it becomes empty. */
-void rollup_status_publish(const struct rollup_status *statuses, uint32_t count);
-/** Call `visit` for each status while holding the lock. */
-void rollup_status_each(void (*visit)(void *ctx, const struct rollup_status *status), void *ctx);
 
 #endif

@@ -360,28 +360,6 @@ static enum err describe(void *ctx, struct slice request, struct bytes *out)
     return rule_json_describe(&((struct ruler *)ctx)->table, request, out);
 }
 
-static void copy_database(const struct rule_set *set, uint32_t group,
-                          char ret_name[OPTIONS_PATH_MAX])
-{
-    (void)snprintf(ret_name, OPTIONS_PATH_MAX, "%s", rule_set_database(set, group));
-}
-
-static void count_late(const struct ruler *ruler, struct ruler_status *status)
-{
-    const struct rule_set *set = ruler->table.set;
-    int64_t now_ms = now_ms_of(ruler);
-
-    for (uint32_t i = 0; ruler->is_active && i < set->group_count; i++) {
-        if (rule_table_is_late(&ruler->table, i, now_ms) && status->late++ == 0) {
-            copy_database(set, i, status->late_database);
-            (void)snprintf(status->lateness, sizeof status->lateness,
-                           "group %.100s takes longer than its interval of %" PRId64
-                           " ms, so evaluations are skipped",
-                           set->groups[i].name.data, set->groups[i].interval_ms);
-        }
-    }
-}
-
 static void publish(const struct ruler *ruler)
 {
     const struct rule_table *table = &ruler->table;
@@ -397,19 +375,14 @@ static void publish(const struct ruler *ruler)
         status.pending += run->pending;
         status.firing += run->firing;
         if (run->error[0] != '\0' && status.failing++ == 0) {
-            copy_database(table->set, table->set->rules[i].group, status.error_database);
+            (void)snprintf(status.error_database, sizeof status.error_database, "%s",
+                           rule_set_database(table->set, table->set->rules[i].group));
             (void)snprintf(status.error, sizeof status.error, "%.50s: %.200s",
                            table->set->rules[i].name.data, run->error);
-        }
-        if (run->warnings != NULL && status.warned++ == 0) {
-            copy_database(table->set, table->set->rules[i].group, status.warning_database);
-            (void)snprintf(status.warning, sizeof status.warning, "%.50s: %s",
-                           table->set->rules[i].name.data, run->warnings);
         }
     }
     for (uint32_t i = 0; i < ruler->notifier_count; i++)
         status.receivers[i] = *notifier_status(ruler->notifiers[i]);
-    count_late(ruler, &status);
     webhooks_status(&ruler->webhooks, &status);
     ruler_status_publish(&status);
 }

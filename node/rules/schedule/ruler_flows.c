@@ -1,11 +1,11 @@
 #include "node/rules/schedule/ruler_flows.h"
 
 #include <inttypes.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "node/rules/evaluate/rule_table.h"
+#include "node/worker/report_table.h"
 #include "storage/base/clk.h"
 
 struct records {
@@ -15,9 +15,6 @@ struct records {
 };
 
 enum severity { STOPPED, WARNED, HEALTHY };
-
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct records *published; /* Owned; NULL: there are none. */
 
 static void begin_flow(const struct rule_set *set, uint32_t group, struct flow *flow)
 {
@@ -131,26 +128,37 @@ static struct records *make_records(const struct rule_table *table, const struct
 
 void ruler_flows_publish(const struct rule_table *table, const struct ruler_duty *duty)
 {
-    struct records *records = table != NULL ? make_records(table, duty) : NULL, *old;
+    struct records *records = table != NULL ? make_records(table, duty) : NULL;
 
-    if (table != NULL && records == NULL)
-        return;
-    (void)pthread_mutex_lock(&lock);
-    old = published;
-    published = records;
-    (void)pthread_mutex_unlock(&lock);
-    free(old);
+    if (table == NULL)
+        report_table_remove(REPORT_RULE_FLOWS, 0);
+    else if (records != NULL)
+        report_table_put((struct report_slot){.kind = REPORT_RULE_FLOWS}, records,
+                         sizeof *records + records->count * sizeof *records->each);
+    free(records);
 }
 
-void ruler_flows(flow_fn take, void *ctx)
+struct taker {
+    flow_fn take;
+    void *ctx;
+};
+
+static void give(void *ctx, uint64_t key, const void *record, size_t size)
 {
-    (void)pthread_mutex_lock(&lock);
-    for (uint32_t i = 0; published != NULL && i < published->count; i++) {
+    const struct records *published = record;
+    const struct taker *taker = ctx;
+
+    (void)key, (void)size;
+    for (uint32_t i = 0; i < published->count; i++) {
         struct flow flow = published->each[i];
 
         if (flow.state == FLOW_WORKING)
             flow.quiet_ms += clk_coarse_ms() - published->made_ms;
-        take(ctx, &flow);
+        taker->take(taker->ctx, &flow);
     }
-    (void)pthread_mutex_unlock(&lock);
+}
+
+void ruler_flows(flow_fn take, void *ctx)
+{
+    (void)report_table_each(REPORT_RULE_FLOWS, 0, give, &(struct taker){take, ctx});
 }

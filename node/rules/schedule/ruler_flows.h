@@ -7,7 +7,7 @@
  * its own, as a `part` of its group, and does not count against the group's progress.
  *
  * Limits   RULER_FLOWS_GROUPS_MAX and RULER_FLOWS_RULES_MAX records, of which the worst come first.
- * Thread   Any: the records are under a lock.
+ * Thread   Any: the records are a report (node/worker/report_table.h).
  */
 #ifndef NODE_RULES_SCHEDULE_RULER_FLOWS_H
 #define NODE_RULES_SCHEDULE_RULER_FLOWS_H

@@ -1,7 +1,7 @@
 /*
  * ruler_status.h - the rules that this process has loaded, and the status of their evaluation.
  *
- * Thread   Any, because a mutex protects both.
+ * Thread   Any: both are reports (node/worker/report_table.h).
  */
 #ifndef NODE_RULES_SCHEDULE_RULER_STATUS_H
 #define NODE_RULES_SCHEDULE_RULER_STATUS_H
@@ -41,13 +41,7 @@ struct ruler_status {
     uint32_t failing, pending, firing;      /* Failing rules, and pending and firing alerts. */
     uint64_t evaluations, failures, missed; /* As in struct rule_table. */
     char error[ERR_DETAIL_MAX];             /* The first failing rule's name and error. */
-    uint32_t warned;                        /* Rules whose last evaluation had warnings. */
-    char warning[2 * ERR_DETAIL_MAX];       /* The first of those, with the name of its rule. */
-    uint32_t late;                          /* Groups that overrun their interval. */
-    char lateness[ERR_DETAIL_MAX];          /* About the first of them. */
-    /* The databases of the rules and the group that those three texts are about. */
-    char error_database[OPTIONS_PATH_MAX], warning_database[OPTIONS_PATH_MAX];
-    char late_database[OPTIONS_PATH_MAX];
+    char error_database[OPTIONS_PATH_MAX];  /* The database of that rule. */
     uint32_t receiver_count;
     struct ruler_receiver receivers[RULE_RECEIVERS_MAX];
     uint32_t webhook_count;

@@ -460,41 +460,11 @@ void config_gateways_flows(const struct worker *worker, config_gateways_flow_fn 
     bytes_fini(&taker.elsewhere);
 }
 
-struct problem_taker {
-    gateway_flows_problem_fn take;
-    void *ctx;
-};
-
-static void take_own_problem(void *ctx, const struct gateway_problem *problem)
+const char *config_gateways_host(uint64_t process)
 {
-    const struct problem_taker *taker = ctx;
-    struct gateway_problem shown = *problem;
-
-    if (slice_is(shown.name, MONITORING) && shown.database.size > 0) {
-        shown.kind = slice_from_text("monitoring");
-        shown.name = slice_from_text("");
+    for (const struct kept *at = reports; process != 0 && at < reports + REPORTS_MAX; at++) {
+        if (at->process == process && at->records.size > 0)
+            return at->host;
     }
-    taker->take(taker->ctx, &shown);
-}
-
-static void put_record(void *records, const struct flow *flow)
-{
-    gateway_flows_put_record(flow, records);
-}
-
-void config_gateways_problems(const struct worker *worker, gateway_flows_problem_fn take, void *ctx)
-{
-    uint64_t now_ms = worker_now_ms();
-    struct bytes own = {0};
-
-    if (!follow_leader(worker, now_ms))
-        return;
-    for (const struct kept *at = reports; at < reports + REPORTS_MAX; at++)
-        gateway_flows_problems(bytes_text(&at->records), now_ms - at->received_ms, at->host, take,
-                               ctx);
-    give_own(meta_state(worker->node->meta), now_ms, put_record, &own);
-    if (!own.failed)
-        gateway_flows_problems(bytes_text(&own), 0, "", take_own_problem,
-                               &(struct problem_taker){take, ctx});
-    bytes_fini(&own);
+    return NULL;
 }

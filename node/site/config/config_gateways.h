@@ -36,8 +36,7 @@ typedef void (*config_gateways_flow_fn)(void *ctx, uint64_t process, const struc
  * Call it once a second on every node, since it also notices a change of the leader. */
 void config_gateways_flows(const struct worker *worker, config_gateways_flow_fn take, void *ctx);
 
-/** Likewise for the problems among those records, as `task_problems` has them. */
-void config_gateways_problems(const struct worker *worker, gateway_flows_problem_fn take,
-                              void *ctx);
+/** The machine of the gateway with this ID, borrowed until the next report. NULL: there is none. */
+const char *config_gateways_host(uint64_t process);
 
 #endif

@@ -1,6 +1,5 @@
 #include "node/site/config/config_problems.h"
 
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -8,23 +7,24 @@
 #include "node/cluster/replica/replica.h"
 #include "node/site/config/config_ledger.h"
 #include "node/worker/node.h"
+#include "node/worker/report_table.h"
 #include "storage/base/log_line.h"
 
 enum { URGENT_PAUSE_MS = 2000, PAUSE_MS = 300 * 1000, LOG_MS = 600 * 1000 };
 
-/* Only worker 0 changes these. Any worker reads `ledger`, so the lock guards it. */
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+/* Only worker 0 uses these. The others read the ledger from its report. */
 static json_t *ledger, *saved, *last_findings;
 static uint64_t saved_version; /* That of the document. */
 static uint64_t stored_ms;     /* When this node last proposed it; 0: never. */
 static bool is_of_later_release;
 
-static void replace_ledger(json_t *next)
+static void publish(void)
 {
-    (void)pthread_mutex_lock(&lock);
-    json_decref(ledger);
-    ledger = next;
-    (void)pthread_mutex_unlock(&lock);
+    char *text = json_dumps(ledger, JSON_COMPACT);
+
+    if (text != NULL)
+        report_table_put((struct report_slot){.kind = REPORT_LEDGER}, text, strlen(text));
+    free(text);
 }
 
 void config_problems_follow(const struct node *node)
@@ -45,7 +45,9 @@ void config_problems_follow(const struct node *node)
     saved_version = version;
     json_decref(saved);
     saved = stored != NULL ? stored : config_ledger_new();
-    replace_ledger(json_deep_copy(saved));
+    json_decref(ledger);
+    ledger = json_deep_copy(saved);
+    publish();
 }
 
 static enum err store(struct node *node, const json_t *next, struct order_request *request)
@@ -84,9 +86,8 @@ void config_problems_update(struct node *node, json_t *findings, int64_t now_s)
     config_problems_follow(node);
     json_decref(last_findings);
     last_findings = findings;
-    (void)pthread_mutex_lock(&lock);
     config_ledger_update(ledger, findings, now_s);
-    (void)pthread_mutex_unlock(&lock);
+    publish();
     err = is_due(node) ? store(node, ledger, NULL) : ERR_OK;
     if (err != ERR_OK && err != ERR_BUSY && err != ERR_NOT_LEADER)
         log_every(LOG_MS, LOG_WARN, "a restart would forget the site's losses: %s", err_detail());
@@ -114,13 +115,18 @@ enum err config_problems_acknowledge(struct node *node, const struct config_requ
     return err;
 }
 
+static void load(void *ret_ledger, uint64_t key, const void *text, size_t size)
+{
+    (void)key;
+    *(json_t **)ret_ledger = json_loadb(text, size, 0, NULL);
+}
+
 json_t *config_problems_list(const json_t *findings, int64_t now_s)
 {
-    json_t *copy, *list;
+    json_t *copy = NULL, *list;
 
-    (void)pthread_mutex_lock(&lock);
-    copy = ledger != NULL ? json_deep_copy(ledger) : config_ledger_new();
-    (void)pthread_mutex_unlock(&lock);
+    if (report_table_each(REPORT_LEDGER, 0, load, &copy) == 0)
+        copy = config_ledger_new();
     config_ledger_update(copy, findings, now_s);
     list = copy != NULL ? config_ledger_list(copy, findings) : NULL;
     json_decref(copy);

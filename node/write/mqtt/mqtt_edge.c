@@ -13,7 +13,7 @@ static _Atomic uint64_t gaps;
 
 void mqtt_edge_fini(struct mqtt_edge *edge)
 {
-    mqtt_stall_publish(&edge->report, NULL);
+    mqtt_stall_publish(&edge->is_reported, NULL);
 }
 
 /* ---- Order and gaps ------------------------------------------------------------------------ */
@@ -147,5 +147,5 @@ void mqtt_edge_tick(struct mqtt_edge *edge, struct sparkplug *sparkplug, const c
                          .send = send,
                          .ctx = ctx};
     sparkplug_tick(sparkplug, now_ms, (uint64_t)clk_wall_ns() / 1000000, &events, &tick);
-    mqtt_stall_publish(&edge->report, &tick.stalls);
+    mqtt_stall_publish(&edge->is_reported, &tick.stalls);
 }

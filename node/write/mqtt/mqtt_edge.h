@@ -18,10 +18,10 @@
 struct mqtt_edge {
     const struct options_broker *broker; /* Borrowed; NULL at the port. The owner sets it. */
     uint64_t ends[SPARKPLUG_CONTROL];    /* By kind: the number after the last admitted message. */
-    uint64_t followed;                /* The number after the last one that was checked for gaps. */
-    enum sparkplug_order order;       /* Of that message, while it waits for this reason. */
-    uint64_t tick_ms;                 /* When mqtt_edge_tick() acts next. */
-    struct mqtt_stall_report *report; /* Owned; may be NULL. */
+    uint64_t followed;          /* The number after the last one that was checked for gaps. */
+    enum sparkplug_order order; /* Of that message, while it waits for this reason. */
+    uint64_t tick_ms;           /* When mqtt_edge_tick() acts next. */
+    bool is_reported;           /* For mqtt_stall_publish(). */
 };
 
 void mqtt_edge_fini(struct mqtt_edge *edge);

@@ -1,19 +1,10 @@
 #include "node/write/mqtt/mqtt_stall.h"
 
-#include <pthread.h>
-#include <stdlib.h>
-
+#include "node/worker/report_table.h"
+#include "node/worker/worker.h"
 #include "storage/base/log_line.h"
 
 enum { LOG_EVERY_MS = 60000 };
-
-struct mqtt_stall_report {
-    struct mqtt_stall_report *next, **link;
-    struct mqtt_stalls stalls;
-};
-
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct mqtt_stall_report *reports; /* They are written and listed under the lock. */
 
 #define GAP      "its sequence numbers or types show that a birth was missed, and "
 #define OR_TRUST "give its topics a rule with disable: [sequence] and restart it"
@@ -62,54 +53,38 @@ void mqtt_stall_add(struct mqtt_stalls *stalls, const char *source, enum mqtt_st
     entry->since_ms = stall->since_ms;
 }
 
-static void withdraw(struct mqtt_stall_report *report)
+void mqtt_stall_publish(bool *is_reported, const struct mqtt_stalls *stalls)
 {
-    pthread_mutex_lock(&lock);
-    *report->link = report->next;
-    if (report->next != NULL)
-        report->next->link = report->link;
-    pthread_mutex_unlock(&lock);
-    free(report);
-}
+    uint64_t key = key_hash(&is_reported, sizeof is_reported);
+    bool was_reported = *is_reported;
 
-void mqtt_stall_publish(struct mqtt_stall_report **report, const struct mqtt_stalls *stalls)
-{
-    struct mqtt_stall_report *own = *report;
-
-    if (stalls == NULL || stalls->count == 0) {
-        if (own != NULL)
-            withdraw(own);
-        *report = NULL;
+    *is_reported = stalls != NULL && stalls->count > 0;
+    if (!*is_reported) {
+        if (was_reported)
+            report_table_remove(REPORT_MQTT_STALL, key);
         return;
     }
     log_every(LOG_EVERY_MS, LOG_WARN,
               "mqtt: values of Sparkplug edge node \"%s/%s\" from \"%s\" are lost: %s",
               stalls->listed[0].group, stalls->listed[0].node, stalls->listed[0].source,
               stalls->listed[0].problem);
-    if (own == NULL && (own = malloc(sizeof *own)) == NULL)
-        return; /* The next call tries again. */
-    pthread_mutex_lock(&lock);
-    if (*report == NULL) {
-        own->next = reports;
-        own->link = &reports;
-        if (reports != NULL)
-            reports->link = &own->next;
-        reports = *report = own;
-    }
-    own->stalls = *stalls;
-    pthread_mutex_unlock(&lock);
+    report_table_put((struct report_slot){REPORT_MQTT_STALL, key, worker_now_ms(), 0}, stalls,
+                     sizeof *stalls);
+}
+
+static void add_up(void *ctx, uint64_t key, const void *record, size_t size)
+{
+    const struct mqtt_stalls *own = record;
+    struct mqtt_stalls *all = ctx;
+
+    (void)key, (void)size;
+    for (uint32_t i = 0; i < own->count && all->count + i < MQTT_STALLS_MAX; i++)
+        all->listed[all->count + i] = own->listed[i];
+    all->count += own->count;
 }
 
 void mqtt_stall_list(struct mqtt_stalls *ret_stalls)
 {
-    uint32_t listed = 0;
-
     ret_stalls->count = 0;
-    pthread_mutex_lock(&lock);
-    for (const struct mqtt_stall_report *report = reports; report != NULL; report = report->next) {
-        for (uint32_t i = 0; i < report->stalls.count && listed < MQTT_STALLS_MAX; i++)
-            ret_stalls->listed[listed++] = report->stalls.listed[i];
-        ret_stalls->count += report->stalls.count;
-    }
-    pthread_mutex_unlock(&lock);
+    (void)report_table_each(REPORT_MQTT_STALL, 0, add_up, ret_stalls);
 }

@@ -36,10 +36,9 @@ enum mqtt_stall_route { MQTT_STALL_PORT, MQTT_STALL_BROKER, MQTT_STALL_NO_REBIRT
 void mqtt_stall_add(struct mqtt_stalls *stalls, const char *source, enum mqtt_stall_route route,
                     const struct sparkplug_stall *stall, uint64_t now_ms);
 
-struct mqtt_stall_report;
-
-/** Replace a connection's report, which is NULL at first. Without `stalls`, this frees it. */
-void mqtt_stall_publish(struct mqtt_stall_report **report, const struct mqtt_stalls *stalls);
+/** Replace a connection's report, or without `stalls` remove it. `is_reported` is false at first,
+ * and its address identifies the connection. */
+void mqtt_stall_publish(bool *is_reported, const struct mqtt_stalls *stalls);
 
 /** The stalled edge nodes of all connections of this process. */
 void mqtt_stall_list(struct mqtt_stalls *ret_stalls);

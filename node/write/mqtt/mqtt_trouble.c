@@ -1,17 +1,15 @@
 #include "node/write/mqtt/mqtt_trouble.h"
 
 #include <pthread.h>
-#include <stdatomic.h>
 
 #include "client/common/protocol/dead_letter_budget.h"
+#include "node/worker/report_table.h"
+#include "storage/base/check.h"
 #include "storage/base/log_line.h"
 #include "storage/text/quote.h"
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* Of the budgets. */
 static struct dead_letter_budget losses, doubts;
-static struct mqtt_trouble last_discard;
-static struct mqtt_trouble blocked[MQTT_TROUBLE_BLOCKED_MAX]; /* The oldest first. */
-static _Atomic uint32_t blocked_count;                        /* Written under the lock. */
 
 static struct mqtt_trouble trouble_of(const char *source, enum err code, uint64_t now_ms)
 {
@@ -48,76 +46,58 @@ void mqtt_trouble_discard(const char *source, struct slice topic, const char *re
     struct mqtt_trouble trouble = trouble_of(source, code, now_ms);
 
     mqtt_stats_printable(slice_from_text(reason), trouble.reason, sizeof trouble.reason);
-    pthread_mutex_lock(&lock);
-    last_discard = trouble;
-    pthread_mutex_unlock(&lock);
+    report_table_put((struct report_slot){.kind = REPORT_MQTT_DISCARD}, &trouble, sizeof trouble);
     log_every(60000, LOG_WARN, "mqtt: could not keep a message from \"%s\" on topic \"%s\": %s",
               trouble.source, quote(topic).text, trouble.cause);
 }
 
 struct mqtt_trouble mqtt_trouble_last_discard(void)
 {
-    struct mqtt_trouble trouble;
+    struct mqtt_trouble trouble = {0};
 
-    pthread_mutex_lock(&lock);
-    trouble = last_discard;
-    pthread_mutex_unlock(&lock);
+    (void)report_table_get(REPORT_MQTT_DISCARD, 0, 0, sizeof trouble, &trouble);
     return trouble;
 }
 
 /* ---- Blocked routes ------------------------------------------------------------------------ */
 
-/* Under the lock. Remove the routes that have expired, and `*route` unless that is NULL. */
-static uint32_t prune(const uint64_t *route, uint64_t now_ms)
-{
-    uint32_t count = 0;
-
-    for (uint32_t i = 0; i < blocked_count; i++) {
-        uint64_t stay_ms = mqtt_trouble_is_lasting(blocked[i].code) ? MQTT_TROUBLE_LASTING_MS
-                                                                    : MQTT_TROUBLE_TRANSIENT_MS;
-
-        if (blocked[i].at_ms + stay_ms > now_ms && (route == NULL || blocked[i].route != *route))
-            blocked[count++] = blocked[i];
-    }
-    blocked_count = count;
-    return count;
-}
-
 void mqtt_trouble_block(uint64_t route, const char *source, enum err code, uint64_t now_ms)
 {
     struct mqtt_trouble trouble = trouble_of(source, code, now_ms);
-    uint32_t count;
+    uint64_t valid_ms =
+        mqtt_trouble_is_lasting(code) ? MQTT_TROUBLE_LASTING_MS : MQTT_TROUBLE_TRANSIENT_MS;
 
     trouble.route = route;
-    pthread_mutex_lock(&lock);
-    count = prune(&route, now_ms);
-    if (count == MQTT_TROUBLE_BLOCKED_MAX)
-        memmove(blocked, blocked + 1, --count * sizeof *blocked);
-    blocked[count] = trouble;
-    blocked_count = count + 1;
-    pthread_mutex_unlock(&lock);
+    report_table_put((struct report_slot){REPORT_MQTT_BLOCKED, route, now_ms, valid_ms}, &trouble,
+                     sizeof trouble);
 }
 
 bool mqtt_trouble_is_blocked(void)
 {
-    return atomic_load_explicit(&blocked_count, memory_order_relaxed) > 0;
+    return !report_table_is_empty(REPORT_MQTT_BLOCKED);
 }
 
-void mqtt_trouble_unblock(uint64_t route, uint64_t now_ms)
+void mqtt_trouble_unblock(uint64_t route)
 {
-    pthread_mutex_lock(&lock);
-    (void)prune(&route, now_ms);
-    pthread_mutex_unlock(&lock);
+    report_table_remove(REPORT_MQTT_BLOCKED, route);
+}
+
+struct listing {
+    struct mqtt_trouble *all;
+    uint32_t count;
+};
+
+static void append(void *ctx, uint64_t key, const void *record, size_t size)
+{
+    struct listing *listing = ctx;
+
+    (void)key;
+    CHECK(listing->count < MQTT_TROUBLE_BLOCKED_MAX);
+    memcpy(&listing->all[listing->count++], record, size);
 }
 
 uint32_t mqtt_trouble_blocked(uint64_t now_ms,
                               struct mqtt_trouble ret_all[MQTT_TROUBLE_BLOCKED_MAX])
 {
-    uint32_t count;
-
-    pthread_mutex_lock(&lock);
-    count = prune(NULL, now_ms);
-    memcpy(ret_all, blocked, count * sizeof *blocked);
-    pthread_mutex_unlock(&lock);
-    return count;
+    return report_table_each(REPORT_MQTT_BLOCKED, now_ms, append, &(struct listing){ret_all, 0});
 }

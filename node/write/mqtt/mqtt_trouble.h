@@ -8,7 +8,7 @@
  *            each *route*, a client's login with a database. It ends with the route's next commit,
  *            or when nobody has tried for a while, since the device may be at another node now.
  *
- * Owner    There is one set for the process. It has the MQTT_TROUBLE_BLOCKED_MAX latest routes.
+ * Owner    Both are reports (node/worker/report_table.h), which has the latest routes.
  * Thread   Any.
  */
 #ifndef NODE_WRITE_MQTT_MQTT_TROUBLE_H
@@ -18,7 +18,7 @@
 #include "node/write/mqtt/mqtt_stats.h"
 
 enum {
-    MQTT_TROUBLE_BLOCKED_MAX = 8,
+    MQTT_TROUBLE_BLOCKED_MAX = 8,      /* The capacity of REPORT_MQTT_BLOCKED. */
     MQTT_TROUBLE_LASTING_MS = 300000,  /* For a missing permission or database. */
     MQTT_TROUBLE_TRANSIENT_MS = 30000, /* For a cause that passes by itself. */
 };
@@ -53,7 +53,7 @@ void mqtt_trouble_block(uint64_t route, const char *source, enum err code, uint6
 /** Whether any route may be blocked. This takes no lock. */
 bool mqtt_trouble_is_blocked(void);
 /** Rows of a route are committed. */
-void mqtt_trouble_unblock(uint64_t route, uint64_t now_ms);
+void mqtt_trouble_unblock(uint64_t route);
 /** Copy the blocked routes. Returns their number. */
 uint32_t mqtt_trouble_blocked(uint64_t now_ms,
                               struct mqtt_trouble ret_all[MQTT_TROUBLE_BLOCKED_MAX]);

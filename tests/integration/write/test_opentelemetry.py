@@ -213,7 +213,7 @@ def test_a_bad_point_is_reported_and_loses_nothing_else(site, encoding):
     assert node.metric("millrace_otlp_rejected_points_total") == before + len(bad)
     wait_until(lambda: any(each["subject"].endswith("port otlp") and each["database"] == db
                            for each in node.status()["problems"]), lambda: node.status()["problems"])
-    wait_until(lambda: any("rejected data points: " in each["error"] for each in node.status()["task_problems"]),
+    wait_until(lambda: any((each["kind"], each["database"]) == ("otlp", db) for each in node.status()["task_problems"]),
                "the task problems lack it")
     assert "otlp: rejected 1 of " in node.log.read_text()
 

@@ -2,17 +2,21 @@
 #include <criterion/criterion.h>
 
 #include "node/worker/discards.h"
+#include "node/worker/report_table.h"
 
-static void add_up(void *sum, const struct discard *discard)
+enum { DISCARDS_MAX = 32 };
+
+static void add_up(void *sum, uint64_t key, const void *record, size_t size)
 {
-    *(uint64_t *)sum += discard->rows;
+    (void)key, (void)size;
+    *(uint64_t *)sum += ((const struct discard *)record)->rows;
 }
 
 static uint64_t total(void)
 {
     uint64_t sum = 0;
 
-    discards_each(add_up, &sum);
+    (void)report_table_each(REPORT_DISCARD, 0, add_up, &sum);
     return sum;
 }
 

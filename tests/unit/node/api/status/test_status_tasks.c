@@ -1,5 +1,6 @@
 #include <criterion/criterion.h>
 
+#include "client/common/monitoring/problem_flow.h"
 #include "node/api/status/status_tasks.h"
 
 #define PROBLEM(kind) "{\"kind\":\"" kind "\",\"database\":\"d\",\"name\":\"\",\"error\":\"why\"}"
@@ -32,9 +33,9 @@ Test(status_tasks, a_report_counts_until_it_is_replaced_or_too_old)
     cr_assert_eq(status_tasks_rule_files(3, 2000), STATUS_RULE_FILES_NONE);
     cr_assert_eq(servers(1000 + STATUS_TASKS_VALID_MS), 2);
     cr_assert_eq(status_tasks_rule_files(1, 1000 + STATUS_TASKS_VALID_MS), STATUS_RULE_FILES_NONE);
-    cr_assert_eq(put(2, "{\"rules\":0,\"problems\":[]}", 3000), ERR_OK);
-    cr_assert_eq(servers(3000), 1);
-    cr_assert_eq(status_tasks_rule_files(2, 3000), STATUS_RULE_FILES_NONE);
+    cr_assert_eq(put(2, "{\"rules\":0,\"problems\":[]}", 5000), ERR_OK);
+    cr_assert_eq(servers(5000), 0);
+    cr_assert_eq(status_tasks_rule_files(2, 5000), STATUS_RULE_FILES_NONE);
 }
 
 Test(status_tasks, reports_of_former_members_are_replaced)
@@ -56,13 +57,43 @@ Test(status_tasks, a_malformed_report_changes_nothing)
     cr_assert_eq(servers(2), 1);
 }
 
-Test(status_tasks, problems_of_one_kind_do_not_crowd_out_the_others)
+static void add_stop(struct problem_origin *origin, enum flow_kind kind, const char *name,
+                     const char *part)
 {
-    json_t *problems = json_array();
+    struct flow flow;
 
-    for (int i = 0; i <= 100; i++)
-        status_tasks_add(problems, i < 100 ? "continuous_query" : "rule_file", json_string("d"),
-                         json_string(""), 1, json_string("why"));
-    cr_assert_eq(json_array_size(problems), STATUS_TASKS_PER_KIND + 1);
-    json_decref(problems);
+    flow_init(&flow, kind, "d", name);
+    (void)stpcpy(flow.part, part);
+    flow_set_text(flow.cause, "why");
+    flow_set_text(flow.remedy, "how");
+    problem_flow_add(origin, &flow);
+}
+
+Test(status_tasks, tasks_are_derived_from_findings_and_no_kind_crowds_out_another)
+{
+    struct problem_origin origin = {.list = json_array()};
+    json_t *tasks,
+        *expected =
+            json_loads("[{\"kind\":\"scrape\",\"database\":\"d\",\"name\":\"j\",\"count\":2,"
+                       "\"error\":\"a: why; how\"},"
+                       "{\"kind\":\"gateway\",\"database\":\"d\",\"name\":\"gw\",\"count\":1,"
+                       "\"error\":\"bus=hall: why; how\"}]",
+                       0, NULL);
+
+    for (int i = 0; i < 100; i++)
+        add_stop(&origin, FLOW_ROLLUP, "means", "");
+    add_stop(&origin, FLOW_BROKER, "it is no task", "");
+    add_stop(&origin, FLOW_SCRAPE, "j", "a");
+    add_stop(&origin, FLOW_SCRAPE, "j", "b");
+    add_stop(&origin, FLOW_BUS, "hall", "");
+    (void)json_object_set_new(json_array_get(origin.list, 103), "host", json_string("gw"));
+    tasks = status_tasks_of(origin.list);
+    for (int i = 0; i < STATUS_TASKS_PER_KIND; i++) {
+        cr_assert_str_eq(problem_string(json_array_get(tasks, 0), "kind"), "continuous_query");
+        (void)json_array_remove(tasks, 0);
+    }
+    cr_assert(json_equal(tasks, expected), "%s", json_dumps(tasks, 0));
+    json_decref(tasks);
+    json_decref(expected);
+    json_decref(origin.list);
 }

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "node/cluster/shard/shard_internal.h"
-#include "node/worker/future_rows.h"
+#include "node/worker/report_table.h"
 #include "storage/base/clk.h"
 #include "tests/support/store_rig.h"
 
@@ -128,19 +128,16 @@ Test(shard_size_limit, deletes_do_not_suspend_the_limit_forever)
     cr_assert(shard_size_limit_tick(&shard, 1 + 3600 * 1000) && evicts());
 }
 
-static void count_report(void *count, const char *name)
+static void check_report(void *ctx, uint64_t key, const void *name, size_t size)
 {
+    (void)ctx, (void)key, (void)size;
     cr_assert_str_eq(name, "db");
-    ++*(int *)count;
 }
 
-static int reports_at(uint64_t now_ms)
+static uint32_t reports_at(uint64_t now_ms)
 {
-    int count = 0;
-
     (void)shard_size_limit_tick(&shard, now_ms);
-    future_rows_each(now_ms, count_report, &count);
-    return count;
+    return report_table_each(REPORT_FUTURE_ROWS, now_ms, check_report, NULL);
 }
 
 Test(shard_size_limit, future_rows_are_reported_while_they_take_half_of_the_limit)
@@ -155,5 +152,5 @@ Test(shard_size_limit, future_rows_are_reported_while_they_take_half_of_the_limi
     cr_assert_eq(store_rig_prove(&replica, replica.log_count), ERR_OK);
     apply(entries_compact(0, 0, &(struct seal_compaction){3, {9, 10, 11}}, 1));
     cr_assert_eq(store_rig_compact(&replica), ERR_OK);
-    cr_assert_eq(reports_at(3 + FUTURE_ROWS_VALID_MS), 0);
+    cr_assert_eq(reports_at(3 + 3500), 0);
 }

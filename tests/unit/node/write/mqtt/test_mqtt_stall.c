@@ -40,7 +40,7 @@ Test(mqtt_stall, the_remedies_for_gaps_include_the_rule)
 
 Test(mqtt_stall, the_reports_of_all_connections_are_added_up)
 {
-    struct mqtt_stall_report *first = NULL, *second = NULL;
+    bool first = false, second = false;
     struct mqtt_stalls stalls = {0}, all;
 
     mqtt_stall_add(&stalls, "first", MQTT_STALL_NO_REBIRTH, &stall, 1000);
@@ -58,5 +58,5 @@ Test(mqtt_stall, the_reports_of_all_connections_are_added_up)
     cr_assert(all.count == 1 && strcmp(all.listed[0].source, "first") == 0);
     mqtt_stall_publish(&first, NULL);
     mqtt_stall_list(&all);
-    cr_assert(all.count == 0 && first == NULL && second == NULL);
+    cr_assert(all.count == 0 && !first && !second);
 }

@@ -13,9 +13,9 @@ Test(mqtt_trouble, a_route_is_blocked_until_it_commits)
     cr_assert_eq(mqtt_trouble_blocked(13, all), 2);
     cr_assert_str_eq(all[1].cause, "again");
     cr_assert_str_eq(all[1].source, "a\\x0a");
-    mqtt_trouble_unblock(1, 14);
+    mqtt_trouble_unblock(1);
     cr_assert(mqtt_trouble_blocked(15, all) == 1 && all[0].route == 2);
-    mqtt_trouble_unblock(2, 16);
+    mqtt_trouble_unblock(2);
     cr_assert_not(mqtt_trouble_is_blocked());
 }
 
