@@ -94,6 +94,13 @@ static bool takes(struct cli_copy_group *group, const struct log_record *record)
     }
 }
 
+/* Whether a node could start with it. The record of a snapshot may come long after the entries that
+ * it covers, of which the first may be gone. */
+static bool is_whole(const struct cli_copy_group *group)
+{
+    return group->last != 0 && group->last >= group->stored && group->first <= group->snapshot + 1;
+}
+
 static bool has_enough(const struct log_copy *copy)
 {
     const struct cli_acked *need = copy->copy->need;
@@ -101,9 +108,8 @@ static bool has_enough(const struct log_copy *copy)
     for (uint32_t i = copy->first; i <= copy->last; i++) {
         const struct cli_copy_group *group = &copy->groups[i];
 
-        if (is_copied(copy, i) &&
-            (group->last < group->stored || group->last < need->groups[i].index ||
-             group->term < need->groups[i].term))
+        if (is_copied(copy, i) && (!is_whole(group) || group->last < need->groups[i].index ||
+                                   group->term < need->groups[i].term))
             return false;
     }
     return true;
@@ -149,14 +155,12 @@ static enum err ignore(void *arg, const struct log_record *record)
     return ERR_OK;
 }
 
-/* Whether a node could start with it. */
 static enum err check(const struct log_copy *copy)
 {
     for (uint32_t i = copy->first; i <= copy->last; i++) {
         const struct cli_copy_group *group = &copy->groups[i];
 
-        if (is_copied(copy, i) &&
-            (group->last == 0 || group->last < group->stored || group->first > group->snapshot + 1))
+        if (is_copied(copy, i) && !is_whole(group))
             return err_set(ERR_UNAVAILABLE,
                            "the log has entries %" PRIu64 " to %" PRIu64 " of group %" PRIu32
                            ", but the files cover entries up to %" PRIu64,

@@ -12,6 +12,7 @@
 
 #include "replication/log/log.h"
 #include "storage/disk/file.h"
+#include "tests/support/seed.h"
 
 enum { FILE_BYTES = 1 << 20, ENTRIES = 200, FILLER = 1000 };
 
@@ -167,4 +168,100 @@ Test(cli_copy, takes_a_replica_that_was_received_before_its_first_seal)
     end_log(log);
     cr_assert_eq(copy(0, 10, 1, &group), ERR_OK, "%s", err_detail());
     cr_assert_eq(group.snapshot, 1);
+}
+
+/* ---- Any sequence of writes and seals -------------------------------------------------------- */
+
+enum { GROUPS = 2, STEPS = 150, SMALL_FILE_BYTES = 128 << 10, BURST_MAX = 40 };
+
+struct replica {
+    uint64_t last, stored;
+};
+
+static struct log *open_small_log(const char *parent, const char *name)
+{
+    char path[96];
+    const struct log_options options = {.disk = disk_system(),
+                                        .dir = path,
+                                        .node = 1,
+                                        .cluster = 7,
+                                        .groups = GROUPS,
+                                        .file_bytes = SMALL_FILE_BYTES};
+    struct log *log;
+
+    (void)snprintf(path, sizeof path, "%s/%s", parent, name);
+    cr_assert_eq(log_open(&options, ignore, NULL, &log), ERR_OK, "%s", err_detail());
+    return log;
+}
+
+static void write_to(struct log *log, uint32_t group, enum log_kind kind, uint64_t index)
+{
+    struct log_record record = {group, (uint8_t)kind, .index = index, .term = 1,
+                                .payload = buf_new(FILLER)};
+
+    memset(record.payload->bytes, 0, FILLER);
+    record.payload->size = FILLER;
+    cr_assert_eq(log_write(log, (struct log_record *const[]){&record}, 1), ERR_OK);
+    buf_unref(record.payload);
+}
+
+/* As on a node, the store is saved first, and its record then lets the log release old files. */
+static void write_and_seal(struct log *log, uint32_t group, struct replica *replica,
+                           uint64_t *chance)
+{
+    for (uint64_t left = 1 + seed_below(chance, BURST_MAX); left > 0; left--)
+        write_to(log, group, LOG_ENTRY, ++replica->last);
+    if (seed_below(chance, 3) > 0) {
+        replica->stored += 1 + seed_below(chance, replica->last - replica->stored);
+        write_to(log, group, LOG_SNAPSHOT, replica->stored);
+        log_keep_after(log, group, replica->stored);
+    }
+    cr_assert_eq(log_sync(log), ERR_OK);
+    cr_assert_eq(log_prepare(log), ERR_OK, "%s", err_detail());
+}
+
+/* The site has acknowledged all entries, or else the last ones have arrived during the backup. */
+static void check_copy(const struct replica *replicas, unsigned step, bool is_idle)
+{
+    struct cli_copy_group groups[GROUPS] = {0};
+    struct cli_acked need = {0};
+    const struct cli_copy copy = {.group_count = GROUPS, .from = {from, from}, .need = &need};
+    char name[32];
+    struct log *log;
+
+    (void)snprintf(name, sizeof name, "%u-%d", step, is_idle);
+    log = open_small_log(to, name);
+    for (uint32_t g = 0; g < GROUPS; g++) {
+        groups[g].stored = replicas[g].stored;
+        need.groups[g] = (struct cli_acked_group){is_idle ? replicas[g].last : 1, 1};
+    }
+    cr_assert_eq(cli_copy_log(&copy, groups, 0, GROUPS - 1, log), ERR_OK, "step %u: %s", step,
+                 err_detail());
+    log_close(log);
+    for (uint32_t g = 0; g < GROUPS; g++) {
+        cr_assert_geq(groups[g].last, need.groups[g].index);
+        cr_assert_leq(groups[g].first, groups[g].snapshot + 1);
+        cr_assert_leq(groups[g].snapshot, replicas[g].stored);
+    }
+}
+
+Test(cli_copy, succeeds_after_any_sequence_of_writes_and_seals)
+{
+    uint64_t chance = seed_of_run("cli_copy");
+    struct log *log = open_small_log(from, "log");
+    struct replica replicas[GROUPS] = {0};
+    uint32_t oldest, current;
+
+    for (unsigned step = 0; step < STEPS; step++) {
+        uint32_t group = step < GROUPS ? step : (uint32_t)seed_below(&chance, GROUPS);
+
+        write_and_seal(log, group, &replicas[group], &chance);
+        if (step >= GROUPS) {
+            check_copy(replicas, step, true);
+            check_copy(replicas, step, false);
+        }
+    }
+    log_range(log, &oldest, &current);
+    cr_assert_gt(oldest, 1, "no file was released");
+    log_close(log);
 }
