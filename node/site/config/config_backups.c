@@ -8,13 +8,13 @@
 #include "client/common/monitoring/problem.h"
 #include "client/common/net/site_ca.h"
 #include "node/cluster/replica/replica.h"
-#include "node/site/config/config_revocations.h"
+#include "node/site/config/config_clients.h"
 #include "node/worker/node.h"
 #include "storage/base/rand.h"
 
 #define DOCUMENT DOCUMENT_SITE "backups"
 
-static struct revocations revocations; /* Only worker 0 uses this. */
+static struct config_clients clients; /* Only worker 0 uses this. */
 
 /* Only worker 0 changes the view. Any worker reads it, so the lock guards it. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -35,7 +35,7 @@ static struct schedule_facts gather_facts(const struct worker *worker)
         documents_find(&state->documents, slice_from_text(SITE_CA_DOCUMENT));
     int64_t now_ns = site_time_now(&worker->node->time);
 
-    config_revocations_follow(&revocations, &state->access, state->applied);
+    config_clients_follow(&clients, &state->access, state->applied);
     /* A site that does not know the time still needs backups. */
     if (now_ns <= SITE_TIME_UNKNOWN)
         now_ns = clk_wall_ns();
@@ -44,8 +44,8 @@ static struct schedule_facts gather_facts(const struct worker *worker)
                                    .to = options->to,
                                    .index = (int64_t)state->applied,
                                    .ca_version = ca != NULL ? (int64_t)ca->version : 0,
-                                   .clients = (int64_t)(revocations.digest | 1),
-                                   .revoked_index = (int64_t)revocations.index};
+                                   .clients = (int64_t)(clients.digest | 1),
+                                   .clients_index = (int64_t)clients.index};
 }
 
 /* Corrupt records are replaced, which costs one backup on each node. */
@@ -243,7 +243,7 @@ void config_backups_tick(const struct worker *worker, bool disk_is_full, json_t 
     struct config_backups_view next = {0};
 
     if (worker_options(worker)->backup.every_ms == 0) {
-        config_revocations_fini(&revocations);
+        config_clients_fini(&clients);
     } else {
         struct schedule_facts facts = gather_facts(worker);
 
@@ -271,5 +271,5 @@ void config_backups_view(struct config_backups_view *ret_view)
 
 void config_backups_fini(void)
 {
-    config_revocations_fini(&revocations);
+    config_clients_fini(&clients);
 }

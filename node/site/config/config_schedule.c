@@ -156,8 +156,8 @@ enum schedule_due config_schedule_due(const struct schedule_record *record,
         return SCHEDULE_REGULAR;
     if (good->ca_version != facts->ca_version)
         return SCHEDULE_EXTRA;
-    /* The digest spares a backup after each restart, and the index one after each new client. */
-    if (record->clients != facts->clients && good->index < facts->revoked_index &&
+    /* Unlike the index, the digest stays the same after a restart. */
+    if (record->clients != facts->clients && good->index < facts->clients_index &&
         (!good->is_extra || has_passed(facts, good->started_s, SCHEDULE_PAUSE_S)))
         return SCHEDULE_EXTRA;
     return SCHEDULE_NOT_DUE;
@@ -200,8 +200,8 @@ void config_schedule_succeed(struct schedule_record *record, const struct schedu
     record->good = record->last;
     if (!record->good.is_extra)
         record->regular_s = record->good.started_s;
-    /* The backup may or may not have a revocation that was made while it ran. */
-    record->clients = record->good.index < facts->revoked_index ? 0 : facts->clients;
+    /* The backup may or may not have a change that was made while it ran. */
+    record->clients = record->good.index < facts->clients_index ? 0 : facts->clients;
     (void)snprintf(record->path, sizeof record->path, "%s", path);
 }
 
@@ -278,9 +278,10 @@ static int64_t add_node(const struct schedule_record *record, const struct sched
     problem.remedy = "check that the node is up, and that millrace-scheduled-backup.timer or cron "
                      "runs millrace backup --scheduled on it";
     problem_set(problem_add(list, problem, "it is late, and %s%s", good,
-                            record->run_id != 0     ? "; the next one has begun, but not ended"
-                            : due == SCHEDULE_EXTRA ? ", from before a revocation or a new CA"
-                                                    : ""),
+                            record->run_id != 0 ? "; the next one has begun, but not ended"
+                            : due == SCHEDULE_EXTRA
+                                ? ", from before a change of the clients or the CA"
+                                : ""),
                 "grace_s", grace_s);
     return grace_s;
 }

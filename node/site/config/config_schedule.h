@@ -8,8 +8,9 @@
  *                     '--failed, or another run polls--> idle, with an error until one is good
  *
  * WHO      The SCHEDULE_NODES_MAX data nodes with the lowest IDs each take a complete backup.
- * EXTRA    A restore would bring back an old CA or a revoked token, so such a change makes an extra
- *          backup due. It does not move the time of the next regular one.
+ * EXTRA    A restore would bring back an old CA or a revoked token, and lack a new token. So a
+ *          change of the CA or the clients makes an extra backup due. It does not move the time of
+ *          the next regular one.
  * CLOCKS   A regular backup whose time is in the future has an unknown age, so the next one is due.
  * RESTORE  The records belong to one cluster.id. A restored site has another, so it starts without
  *          records, and with new directory names.
@@ -26,7 +27,7 @@
 
 enum {
     SCHEDULE_NODES_MAX = 3,
-    SCHEDULE_PAUSE_S = 600,    /* Before a retry, and between two extra backups for revocations. */
+    SCHEDULE_PAUSE_S = 600,    /* Before a retry, and between two extra backups for clients. */
     SCHEDULE_GRACE_S = 900,    /* The longest that a backup may be due before it is late. */
     SCHEDULE_RUN_S = 6 * 3600, /* The longest that it may run before it is late. */
     SCHEDULE_SLACK_S = 300,    /* The clocks of two meta leaders may differ by this much. */
@@ -40,9 +41,9 @@ struct schedule_facts {
     int64_t index;      /* The applied index of the meta group. */
     int64_t ca_version; /* That of the CA's document; 0: the site has none. */
     int64_t clients;    /* A digest of all clients, with their tokens and permissions. Not 0. */
-    /* No client has lost a token or a permission after this index. It may be later than the last
-     * such change, as it is after a restart. */
-    int64_t revoked_index;
+    /* No client has changed after this index. It may be later than the last
+     * change, as it is after a restart. */
+    int64_t clients_index;
 };
 
 struct schedule_run {

@@ -73,12 +73,12 @@ def test_a_managed_site_is_backed_up_by_one_command_and_restored(tmp_path):
         status, = wait_until(lambda: [each for each in records(node) if "path" in each], "no backup is listed")
         assert pathlib.Path(status["path"]) == (folder / "latest").resolve() and status["on_data_disk"]
 
-        # Only a loss of credentials makes a backup due, and an extra one does not push out a regular one.
+        # A new token makes a backup due, and an extra one does not push out a regular one.
         token = site.new_token("stayer")
-        assert must(poll(node)) == ""
-        site.admin("role", "drop", "leaver")
         must(poll(node))
         assert names(folder) == ["1", "2-extra"]
+        site.admin("role", "drop", "leaver")
+        assert must(poll(node)) == "", "the next one for clients waits for a pause"
         site.admin("ca", "rotate")
         (folder / ".new.partial/log").mkdir(parents=True)  # A power cut has left this.
         runs = [spawn(BIN / "millrace", "backup", "--scheduled", node.dir) for _ in range(2)]

@@ -51,7 +51,7 @@ static enum schedule_due take(struct schedule_record *record)
 
 static void revoke_token(void)
 {
-    facts.revoked_index = ++facts.index;
+    facts.clients_index = ++facts.index;
     facts.clients += 2;
 }
 
@@ -105,14 +105,12 @@ Test(config_schedule, a_backup_is_due_after_its_interval_a_wrong_clock_or_a_new_
     cr_assert_eq(take(first), SCHEDULE_REGULAR);
 }
 
-Test(config_schedule, lost_credentials_make_an_extra_backup_due_that_moves_no_regular_one)
+Test(config_schedule, changed_credentials_make_an_extra_backup_due_that_moves_no_regular_one)
 {
     take(first);
     facts.now_s += HOUR_S;
-    facts.revoked_index = ++facts.index;
+    facts.clients_index = ++facts.index;
     cr_assert_eq(take(first), SCHEDULE_NOT_DUE, "a restart alone");
-    facts = (struct schedule_facts){facts.now_s, DAY_S, "/b", 12, 1, .clients = 3};
-    cr_assert_eq(take(first), SCHEDULE_NOT_DUE, "a new client");
     revoke_token();
     cr_assert_eq(take(first), SCHEDULE_EXTRA);
     revoke_token();
