@@ -38,6 +38,9 @@ struct gateway_config {
     struct scrape_jobs scrape;
     struct uplink_configs uplinks;
     struct gateway_exporter_config metrics;
+    const char *path; /* That of the file. */
+    /* The files that its sources name, each path with its NUL. Those of `site` are left out. */
+    struct slice files;
 };
 
 /** Read a file and those that it names. Errors: those of yaml_config_error(). After an error

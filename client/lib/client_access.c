@@ -25,7 +25,7 @@ enum millrace_code client_access(struct millrace *m, const struct access_order *
 {
     struct call call = {.type = FRAME_ACCESS,
                         /* A repeat would end the newer token too. */
-                        .once = order->op == ACCESS_DROP_TOKEN,
+                        .once = order->op == ACCESS_DROP_TOKEN || order->op == ACCESS_DROP_NEWER,
                         .timeout_ns = m->timeout_ns,
                         .on_answer = on_answer,
                         .ctx = ret_answer};
@@ -35,12 +35,17 @@ enum millrace_code client_access(struct millrace *m, const struct access_order *
     access_put_order(order, &bytes);
     err = io_call_with(m->io, &call, &bytes, "an order");
     /* An older leader rejects the frame as malformed. */
-    if (err == ERR_INVALID && (order->lifetime_s != 0 || order->op == ACCESS_DATES) &&
+    if (err == ERR_INVALID && order->op <= ACCESS_NOTE &&
+        (order->lifetime_s != 0 || order->op == ACCESS_DATES) &&
         strstr(err_detail(), "ACCESS frame") != NULL)
         err = err_set(ERR_VERSION, ACCESS_DATES_RULE);
     if (err == ERR_INVALID && (order->roles & ACCESS_EDITOR) != 0 &&
         strstr(err_detail(), "invalid roles") != NULL)
         err = err_set(ERR_VERSION, ACCESS_EDITOR_RULE);
+    if (err == ERR_INVALID && order->op > ACCESS_NOTE &&
+        strstr(err_detail(), "ACCESS frame") != NULL)
+        err = order->op == ACCESS_DROP_NEWER ? err_set(ERR_VERSION, ACCESS_NEWER_RULE)
+                                             : err_set(ERR_VERSION, ACCESS_REGISTER_RULE);
     return err == ERR_OK ? MILLRACE_OK : client_fail(m, err);
 }
 

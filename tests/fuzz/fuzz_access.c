@@ -31,8 +31,8 @@ static void try_order(const uint8_t *data, size_t size)
     if (access_op_enrolls(order.op))
         CHECK((err == ERR_OK) == (access.count > 0));
     else
-        CHECK((err == ERR_OK) ==
-              (order.op == ACCESS_SET || order.op == ACCESS_NOTE || access_op_reads(order.op)));
+        CHECK((err == ERR_OK) == (order.op == ACCESS_SET || order.op == ACCESS_NOTE ||
+                                  order.op == ACCESS_SET_REVOKED || access_op_reads(order.op)));
     access_fini(&access);
     bytes_fini(&bytes);
 }

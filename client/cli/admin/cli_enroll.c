@@ -8,14 +8,17 @@
 #include "client/cli/common/cli.h"
 #include "client/cli/read/name_list.h"
 #include "client/common/net/token.h"
+#include "client/common/protocol/access_register.h"
 #include "client/lib/client_access.h"
 #include "storage/base/check.h"
 
 #define COMMAND "role"
 
+enum { NAMED_MAX = 50 }; /* The tokens that are named for each reason to leave one out. */
+
 struct device {
     bool is_skipped;
-    uint8_t hash[ACCESS_HASH_SIZE]; /* That of its new token. */
+    uint8_t hash[ACCESS_HASH_SIZE]; /* That of its token. */
 };
 
 struct enrollment {
@@ -24,8 +27,10 @@ struct enrollment {
     enum cli_enroll_existing existing;
     struct name_list names;
     struct device *devices; /* Owned. One for each name. */
-    uint32_t skipped, enrolled;
-    struct err_note conflict; /* The first client that cannot be enrolled. */
+    uint32_t skipped, sent;
+    uint32_t made;                             /* The tokens that are not from the file. */
+    uint32_t results[ACCESS_REGISTER_RESULTS]; /* The number of tokens that have each. */
+    struct err_note conflict;                  /* The first client that cannot be enrolled. */
 };
 
 static int read_names(struct name_list *names, const char *path)
@@ -61,8 +66,11 @@ static void check_client(void *ctx, const struct access_info *client)
         job->skipped++;
         return;
     }
-    err = access_check_same(client, &job->request);
-    if (err == ERR_OK && client->token_count > 0 && job->existing == CLI_ENROLL_FAIL)
+    err = access_op_registers(job->request.op) ? access_register_check(client, &job->request)
+                                               : access_check_same(client, &job->request);
+    /* Only the site can tell whether a token of the file is the one that its client has. */
+    if (err == ERR_OK && client->token_count > 0 && job->existing == CLI_ENROLL_FAIL &&
+        name_list_token(&job->names, at).size == 0)
         err = err_set(ERR_INVALID,
                       "client %s already has a token; --existing skip leaves such clients out, and "
                       "--existing replace revokes their tokens",
@@ -94,14 +102,20 @@ static int print_tokens(struct enrollment *job, FILE *out)
 {
     fputs("name,token\n", out);
     for (uint32_t at = 0; at < job->names.count; at++) {
-        char token[TOKEN_SIZE + 1];
+        struct slice token = name_list_token(&job->names, at);
+        char made[TOKEN_SIZE + 1];
+        enum err err = ERR_OK;
 
         if (job->devices[at].is_skipped)
             continue;
-        if (token_make(token) != ERR_OK ||
-            token_hash(token, TOKEN_SIZE, job->devices[at].hash) != ERR_OK)
+        if (token.size == 0) {
+            err = token_make(made);
+            token = (struct slice){made, TOKEN_SIZE};
+            job->made++;
+        }
+        if (err != ERR_OK || token_hash(token.data, token.size, job->devices[at].hash) != ERR_OK)
             return cli_error(COMMAND, CLI_FAILED, "nothing was changed: %s", err_detail());
-        fprintf(out, "%s,%s\n", job->names.entries[at].name, token);
+        fprintf(out, "%s,%.*s\n", job->names.entries[at].name, (int)token.size, token.data);
     }
     /* A pipe or a terminal cannot be synced. */
     if (fflush(out) != 0 || ferror(out) || (fsync(fileno(out)) != 0 && errno != EINVAL))
@@ -110,13 +124,37 @@ static int print_tokens(struct enrollment *job, FILE *out)
     return CLI_OK;
 }
 
+/* `results` belongs to the clients from `at` on that are not skipped. */
+static void take_results(struct enrollment *job, uint32_t at, struct reader results)
+{
+    static const char *const reasons[ACCESS_REGISTER_RESULTS] = {
+        [ACCESS_REGISTER_EXPIRED] = "it has expired",
+        [ACCESS_REGISTER_REVOKED] = "it was revoked",
+        [ACCESS_REGISTER_TAKEN] = "it belongs to another client",
+        [ACCESS_REGISTER_REPLACED] = "the client has another one. If this one is newer, pass "
+                                     "--existing add, after millrace token drop if it has two"};
+
+    for (; at < job->names.count && reader_left(&results) > 0; at++) {
+        const struct name_list_entry *entry = &job->names.entries[at];
+        uint8_t result;
+
+        if (job->devices[at].is_skipped)
+            continue;
+        result = reader_u8(&results);
+        if (result < ACCESS_REGISTER_RESULTS && ++job->results[result] <= NAMED_MAX &&
+            result != ACCESS_REGISTER_VALID)
+            cli_error(COMMAND, CLI_OK, "line %u: left out the token of %s: %s", entry->line,
+                      entry->name, reasons[result]);
+    }
+}
+
 /* Register the next clients from *at on, of which there is at least one. */
 static int register_batch(struct enrollment *job, uint32_t *at)
 {
     struct access_order request = job->request;
     struct bytes batch = {0}, response = {0};
     enum millrace_code got;
-    uint32_t count = 0;
+    uint32_t count = 0, first = *at;
     int code = CLI_OK;
 
     for (; *at < job->names.count && count < ACCESS_BATCH_MAX; ++*at) {
@@ -132,10 +170,28 @@ static int register_batch(struct enrollment *job, uint32_t *at)
     else if ((got = client_access(job->m, &request, &response)) != MILLRACE_OK)
         code = cli_failed(COMMAND, job->m, got);
     else
-        job->enrolled += count;
+        job->sent += count;
+    take_results(job, first, reader_on(response.data, response.size));
     bytes_fini(&batch);
     bytes_fini(&response);
     return code;
+}
+
+static int report_registered(const struct enrollment *job)
+{
+    const uint32_t *results = job->results;
+    uint32_t valid = results[ACCESS_REGISTER_VALID];
+
+    if (valid == job->sent)
+        return cli_error(COMMAND, CLI_OK, "registered %u tokens of the file, and %u new ones%s",
+                         valid - job->made, job->made,
+                         job->skipped > 0 ? "; the other clients keep their tokens" : "");
+    return cli_error(COMMAND, CLI_FAILED,
+                     "%u of the %u printed tokens are valid; left out: %u revoked, %u expired, %u "
+                     "replaced, %u of other clients",
+                     valid, job->sent, results[ACCESS_REGISTER_REVOKED],
+                     results[ACCESS_REGISTER_EXPIRED], results[ACCESS_REGISTER_REPLACED],
+                     results[ACCESS_REGISTER_TAKEN]);
 }
 
 static int register_tokens(struct enrollment *job)
@@ -143,13 +199,19 @@ static int register_tokens(struct enrollment *job)
     uint32_t total = job->names.count - job->skipped, at = 0;
     int code = CLI_OK;
 
-    while (job->enrolled < total && code == CLI_OK)
+    while (job->sent < total && code == CLI_OK)
         code = register_batch(job, &at);
+    if (access_op_registers(job->request.op))
+        return code == CLI_OK ? report_registered(job)
+                              : cli_error(COMMAND, code,
+                                          "the site has processed only the first %u of the %u "
+                                          "printed tokens; to continue, enroll the printed file",
+                                          job->sent, total);
     if (code != CLI_OK)
         return cli_error(COMMAND, code,
                          "only the first %u of the %u printed tokens are known to be valid; to "
                          "start over, enroll the printed file with --existing replace",
-                         job->enrolled, total);
+                         job->sent, total);
     return cli_error(COMMAND, CLI_OK, "enrolled %u of %u clients%s", total, job->names.count,
                      job->skipped > 0 ? "; the others keep their tokens" : "");
 }
@@ -175,9 +237,14 @@ int cli_enroll(struct millrace *m, const char *path, const struct access_order *
                enum cli_enroll_existing existing, FILE *out)
 {
     struct enrollment job = {.m = m, .request = *permissions, .existing = existing};
-    int code = read_names(&job.names, path);
+    int code;
 
-    job.request.op = existing == CLI_ENROLL_REPLACE ? ACCESS_REENROLL : ACCESS_ENROLL;
+    job.names.reads_tokens = existing != CLI_ENROLL_REPLACE;
+    code = read_names(&job.names, path);
+    job.request.op = existing == CLI_ENROLL_REPLACE ? ACCESS_REENROLL
+                     : existing == CLI_ENROLL_ADD   ? ACCESS_REGISTER_NEXT
+                     : job.names.tokens.size > 0    ? ACCESS_REGISTER
+                                                    : ACCESS_ENROLL;
     if (code == CLI_OK)
         code = enroll_names(&job, out);
     name_list_fini(&job.names);

@@ -7,6 +7,9 @@
  * therefore complete, and synced if it is a file, before the site changes. After an interruption
  * it names exactly the clients that may have changed, and can be the input of the next run.
  *
+ * A token that the file has is registered in place of a new one. The site may leave it out
+ * (client/common/protocol/access_register.h), which fails the command but not the other clients.
+ *
  * Thread   The main thread.
  */
 #ifndef CLIENT_CLI_ADMIN_CLI_ENROLL_H
@@ -18,7 +21,7 @@
 #include "client/millrace.h"
 
 /* What happens if a client in the file has a token already. */
-enum cli_enroll_existing { CLI_ENROLL_FAIL, CLI_ENROLL_SKIP, CLI_ENROLL_REPLACE };
+enum cli_enroll_existing { CLI_ENROLL_FAIL, CLI_ENROLL_SKIP, CLI_ENROLL_ADD, CLI_ENROLL_REPLACE };
 
 /** Enroll the names in `path` ("-": standard input) with the roles, databases and limits of
  * `permissions`, and print their tokens to `out`. Reports errors, and returns an exit code. */

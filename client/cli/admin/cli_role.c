@@ -26,8 +26,8 @@ static const char usage[] =
     "  --bytes-per-second N    set, enroll: rate limit for bytes of blocks or line protocol\n"
     "  --series-per-minute N   set, enroll: rate limit for new series\n"
     "  --connections N         set, enroll: maximum number of open connections\n"
-    "  --existing skip|replace enroll: leave out the clients that have a token, or revoke and\n"
-    "                          replace their tokens (default: fail, and change nothing)\n"
+    "  --existing WHAT         enroll: skip the clients that have a token, add a second one, or\n"
+    "                          replace their tokens with new ones (default: fail)\n"
     "  --expires DURATION      enroll: refuse the tokens after this time, such as 90d\n"
     "  --json                  list: print a JSON object\n"
     "\n"
@@ -43,11 +43,16 @@ static const char usage[] =
     "It prints name,token as CSV, and the tokens are valid once it has succeeded. If it was\n"
     "interrupted, enroll the printed file with --existing replace.\n"
     "\n"
+    "If FILE also has a column \"token\", enroll registers those tokens, as is needed after a\n"
+    "restore. It leaves out those that were revoked or replaced, names them, and exits with 1.\n"
+    "--existing replace ignores that column.\n"
+    "\n"
     "Examples\n"
     "  millrace role set press-7 writer --db plant\n"
     "  millrace token add press-7\n"
     "  millrace role set shift-lead editor --db plant\n"
     "  millrace role enroll meters.txt writer --db plant > tokens.csv\n"
+    "  millrace role enroll tokens.csv writer --db plant > /dev/null\n"
     "  millrace role set ship-7 writer --db fleet --tag site=ship-7\n"
     "\n" CLI_EXIT_HELP;
 
@@ -345,10 +350,12 @@ static int parse_existing(const struct cli_option *option, char *value)
 
     if (strcmp(value, "skip") == 0)
         *existing = CLI_ENROLL_SKIP;
+    else if (strcmp(value, "add") == 0)
+        *existing = CLI_ENROLL_ADD;
     else if (strcmp(value, "replace") == 0)
         *existing = CLI_ENROLL_REPLACE;
     else
-        return cli_option_refuse(option, value, "expected skip or replace");
+        return cli_option_refuse(option, value, "expected skip, add or replace");
     return CLI_OK;
 }
 

@@ -6,6 +6,7 @@
 
 #include "client/cli/admin/cli_admin.h"
 #include "client/cli/admin/cli_site_socket.h"
+#include "client/cli/admin/cli_token_drop.h"
 #include "client/cli/admin/cli_token_list.h"
 #include "client/cli/common/cli.h"
 #include "client/lib/client_access.h"
@@ -13,7 +14,7 @@
 
 static const char usage[] =
     "millrace token add NAME                create and print a new token for the client\n"
-    "millrace token drop NAME               revoke the client's token (the older one of two)\n"
+    "millrace token drop NAME               revoke an expired token, or else the older one\n"
     "millrace token list [NAME] [--json]    list the creation, last use and expiry of tokens\n"
     "\n"
     "  --expires DURATION      add: refuse the token after this time, such as 90d (default: "
@@ -24,7 +25,7 @@ static const char usage[] =
     "A client can have two tokens. To rotate a token, add a new one, deploy it, and drop the old\n"
     "one. A token has the permissions of its client, which millrace role set grants and\n"
     "restricts. A token is printed only once; the site stores only its hash.\n"
-    "To give many devices a token each, use millrace role enroll.\n"
+    "To give many devices a token each, or to register existing ones, use millrace role enroll.\n"
     "\n"
     "For list, NAME may have wildcards. A first use is listed within seconds. Later ones lag by "
     "an\n"
@@ -67,42 +68,20 @@ static int create_client(struct millrace *m, struct slice name, uint8_t roles, b
     return got == MILLRACE_OK ? CLI_OK : cli_failed("token", m, got);
 }
 
-static int add_or_drop(const struct millrace_options *connect, const char *name, bool adds,
-                       uint8_t roles, uint32_t lifetime_s)
+static int add(struct millrace *m, const char *name, uint8_t roles, uint32_t lifetime_s)
 {
-    const struct access_order drop = {.op = ACCESS_DROP_TOKEN, .name = {name, strlen(name)}};
+    int code =
+        roles != 0 ? create_client(m, slice_from_text(name), roles, lifetime_s != 0) : CLI_OK;
     char token[CLIENT_ACCESS_TOKEN];
-    struct bytes answer = {0};
     enum millrace_code got;
-    struct millrace *m;
-    int code = cli_site_socket_open("token", connect, &m);
 
     if (code != CLI_OK)
         return code;
-    if (roles != 0 && (code = create_client(m, drop.name, roles, lifetime_s != 0)) != CLI_OK) {
-        millrace_close(m);
-        return code;
-    }
-    got = adds ? client_access_token(m, name, lifetime_s, token) : client_access(m, &drop, &answer);
+    got = client_access_token(m, name, lifetime_s, token);
     if (got != MILLRACE_OK)
-        code = cli_failed("token", m, got);
-    else if (adds)
-        puts(token);
-    bytes_fini(&answer);
-    millrace_close(m);
-    return code;
-}
-
-static int list(const struct millrace_options *connect, const char *pattern, bool as_json)
-{
-    struct millrace *m;
-    int code = cli_site_socket_open("token", connect, &m);
-
-    if (code != CLI_OK)
-        return code;
-    code = cli_token_list(m, pattern, as_json);
-    millrace_close(m);
-    return code;
+        return cli_failed("token", m, got);
+    puts(token);
+    return CLI_OK;
 }
 
 /* A bare number would mean seconds, but people think of days. */
@@ -122,6 +101,7 @@ int cli_token(int argc, char **argv)
 {
     struct millrace_options connect = {.timeout_ms = 10000};
     const char *role = NULL;
+    struct millrace *m;
     uint8_t roles;
     int64_t lifetime_ns = 0;
     bool adds, lists, as_json = false;
@@ -148,7 +128,15 @@ int cli_token(int argc, char **argv)
         return cli_usage("token", "--expires applies only to add");
     if (as_json && !lists)
         return cli_usage("token", "--json applies only to list");
+    code = cli_site_socket_open("token", &connect, &m);
+    if (code != CLI_OK)
+        return code;
     if (lists)
-        return list(&connect, argc == 2 ? argv[1] : NULL, as_json);
-    return add_or_drop(&connect, argv[1], adds, roles, (uint32_t)(lifetime_ns / NS_PER_S));
+        code = cli_token_list(m, argc == 2 ? argv[1] : NULL, as_json);
+    else if (adds)
+        code = add(m, argv[1], roles, (uint32_t)(lifetime_ns / NS_PER_S));
+    else
+        code = cli_token_drop(m, argv[1]);
+    millrace_close(m);
+    return code;
 }

@@ -4,11 +4,11 @@
 
 #include "client/cli/site/cli_config_settings.h"
 #include "client/common/net/site_ca.h"
+#include "client/common/protocol/access_revoked.h"
 #include "client/common/protocol/config_wire.h"
 #include "client/common/protocol/invitation.h"
 #include "client/common/protocol/level.h"
 #include "client/common/uplink/uplink_document.h"
-#include "storage/base/check.h"
 
 void cli_carry_add_name(struct cli_carry_names *names, const char *name)
 {
@@ -106,24 +106,37 @@ static bool changes(const struct access_order *order, const struct access_client
            memcmp(order->limits, client->limits, sizeof order->limits) != 0;
 }
 
-static bool has_revoked_token(const struct access_client *own, const struct access *later)
+static bool is_revoked(const struct access_client *own, uint32_t at, const struct access *later)
 {
-    for (uint32_t i = 0; own != NULL && i < own->token_count; i++) {
-        const struct access_client *holder = access_by_token(later, own->tokens[i]);
+    const struct access_client *holder = access_by_token(later, own->tokens[at]);
 
-        if (holder == NULL || strcmp(holder->name, own->name) != 0)
-            return true;
-    }
-    return false;
+    return holder == NULL || strcmp(holder->name, own->name) != 0;
+}
+
+/* Below LEVEL_REVOKED, the newer token cannot be dropped without the older one. */
+static enum err carry_tokens(struct cli_carry *carry, struct cli_state *state,
+                             const struct access_client *own, const struct access *later)
+{
+    struct access_order drop = {.name = slice_from_text(own->name)};
+    bool drops_newer = own->token_count > 1 && is_revoked(own, 1, later);
+    bool drops_older = own->token_count > 0 &&
+                       (is_revoked(own, 0, later) || (drops_newer && state->level < LEVEL_REVOKED));
+    enum err err = ERR_OK;
+
+    drop.op = drops_older ? ACCESS_DROP_TOKEN : ACCESS_DROP_NEWER;
+    if (drops_older || drops_newer)
+        cli_carry_add_name(&carry->names[CLI_CARRY_REVOKED], own->name);
+    for (int left = drops_older + drops_newer; left > 0 && err == ERR_OK; left--)
+        err = add_order(carry, state, &drop);
+    return err;
 }
 
 static enum err carry_client(struct cli_carry *carry, struct cli_state *state,
                              const struct access_client *own, const struct access *later)
 {
-    const struct access_order revoke = {.op = ACCESS_DROP_TOKEN,
-                                        .name = slice_from_text(own->name)};
     struct bytes databases = {0};
-    struct access_order order = intersect(own, access_by_name(later, revoke.name), &databases);
+    struct access_order order =
+        intersect(own, access_by_name(later, slice_from_text(own->name)), &databases);
     enum err err = databases.failed ? err_set(ERR_NO_MEMORY, "a list of databases") : ERR_OK;
 
     if (state->level < LEVEL_EDITORS) /* An admin of the backup may have become an editor. */
@@ -134,15 +147,46 @@ static enum err carry_client(struct cli_carry *carry, struct cli_state *state,
             own->name);
         err = add_order(carry, state, &order);
     }
-    for (uint32_t dropped = 0;
-         err == ERR_OK && has_revoked_token(access_by_name(&state->access, revoke.name), later);
-         dropped++) {
-        CHECK(dropped < ACCESS_TOKENS_MAX);
-        if (dropped == 0)
-            cli_carry_add_name(&carry->names[CLI_CARRY_REVOKED], own->name);
-        err = add_order(carry, state, &revoke);
-    }
+    if (err == ERR_OK && order.op != ACCESS_DROP)
+        err = carry_tokens(carry, state, own, later);
     bytes_fini(&databases);
+    return err;
+}
+
+/* Append the tokens of `access` that `later` has revoked, or has seen expire. */
+static void put_ended(const struct access *access, const struct access *later, struct bytes *list)
+{
+    for (const struct access_client *client = access_next(access, NULL); client != NULL;
+         client = access_next(access, client)) {
+        for (uint32_t at = 0; at < client->token_count; at++)
+            if (is_revoked(client, at, later) ||
+                access_has_expired(&client->dates[at], access_now_s(later)))
+                bytes_put(list, client->tokens[at], ACCESS_REVOKED_SIZE);
+    }
+}
+
+/* The list is replaced, because a client whose two states have no permission in common was just
+ * dropped. Its token is remembered as revoked, although the device still depends on it. */
+static enum err carry_revoked(struct cli_carry *carry, struct cli_state *state,
+                              const struct access *before, const struct access *later)
+{
+    const size_t size_max = (size_t)ACCESS_REVOKED_MAX * ACCESS_REVOKED_SIZE;
+    struct access_order request = {.op = ACCESS_SET_REVOKED};
+    struct bytes list = {0};
+    enum err err = ERR_OK;
+
+    access_revoked_put(before, &list);
+    access_revoked_put(later, &list);
+    put_ended(before, later, &list);
+    put_ended(later, later, &list);
+    request.batch = bytes_text(&list);
+    if (list.size > size_max)
+        request.batch = (struct slice){request.batch.data + list.size - size_max, size_max};
+    if (list.failed)
+        err = err_set(ERR_NO_MEMORY, "the revoked tokens");
+    else if (list.size > 0 || state->access.revoked_count > 0)
+        err = add_order(carry, state, &request);
+    bytes_fini(&list);
     return err;
 }
 
@@ -155,8 +199,32 @@ enum err cli_carry_clients(struct cli_carry *carry, struct cli_state *state,
     for (const struct access_client *own = access_next(&before, NULL); own != NULL && err == ERR_OK;
          own = access_next(&before, own))
         err = carry_client(carry, state, own, &later->access);
+    if (err == ERR_OK && state->level >= LEVEL_REVOKED)
+        err = carry_revoked(carry, state, &before, &later->access);
     access_fini(&before);
     return err;
+}
+
+static bool lacks_token(const struct access *access, const struct access_client *client,
+                        uint32_t now_s)
+{
+    for (uint32_t at = 0; at < client->token_count; at++)
+        if (access_by_token(access, client->tokens[at]) == NULL &&
+            !access_has_expired(&client->dates[at], now_s))
+            return true;
+    return false;
+}
+
+void cli_carry_name_missing(struct cli_carry *carry, const struct cli_state *state,
+                            const struct cli_state *later)
+{
+    for (const struct access_client *client = access_next(&later->access, NULL); client != NULL;
+         client = access_next(&later->access, client)) {
+        if (access_by_name(&state->access, slice_from_text(client->name)) == NULL)
+            cli_carry_add_name(&carry->names[CLI_CARRY_MISSING], client->name);
+        else if (lacks_token(&state->access, client, access_now_s(&later->access)))
+            cli_carry_add_name(&carry->names[CLI_CARRY_MISSING_TOKEN], client->name);
+    }
 }
 
 /* ---- Documents ------------------------------------------------------------------------------- */

@@ -2,6 +2,7 @@
  * cli_carry.h - the entries that carry a site's later revocations into the state of its backup.
  *
  *    clients               the tokens, roles, databases and limits that both states allow
+ *    revoked tokens        those that either state knows of
  *    the CA, secrets, uplinks, and the settings of the sections access and tls   the later ones
  *    webhooks              those that still exist
  *    invitations           none
@@ -22,6 +23,8 @@ enum cli_carry_effect {
     CLI_CARRY_REVOKED, /* It has lost a token. */
     CLI_CARRY_RESTRICTED,
     CLI_CARRY_DOCUMENT,
+    CLI_CARRY_MISSING,       /* The restored site lacks this client. */
+    CLI_CARRY_MISSING_TOKEN, /* It has the client, but lacks a token that was valid. */
     CLI_CARRY_EFFECTS,
 };
 
@@ -44,6 +47,9 @@ void cli_carry_fini(struct cli_carry *carry);
 /** Add the entries about clients, and apply them to `state`. */
 MUST_CHECK enum err cli_carry_clients(struct cli_carry *carry, struct cli_state *state,
                                       const struct cli_state *later);
+/** Name the clients and tokens that only `later` has, once the others have been carried. */
+void cli_carry_name_missing(struct cli_carry *carry, const struct cli_state *state,
+                            const struct cli_state *later);
 /** Add the entry about documents, which also stores the record, and apply it to `state`. `later`
  * may be `state`. Below LEVEL_DOCUMENTS, there is none. */
 MUST_CHECK enum err cli_carry_documents(struct cli_carry *carry, struct cli_state *state,

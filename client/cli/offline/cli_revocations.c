@@ -70,6 +70,7 @@ static enum err plan(struct job *job)
     err = later != &job->state ? cli_carry_clients(&job->carry, &job->state, later) : ERR_OK;
     if (err == ERR_OK)
         err = carry_named(job);
+    cli_carry_name_missing(&job->carry, &job->state, later);
     return err == ERR_OK ? cli_carry_documents(&job->carry, &job->state, later, &job->record) : err;
 }
 
@@ -109,7 +110,9 @@ static void print_result(const struct job *job)
         [CLI_CARRY_DROPPED] = "clients that were dropped since",
         [CLI_CARRY_REVOKED] = "clients whose tokens were revoked since",
         [CLI_CARRY_RESTRICTED] = "clients that were restricted since",
-        [CLI_CARRY_DOCUMENT] = "documents that were replaced or dropped since"};
+        [CLI_CARRY_DOCUMENT] = "documents that were replaced or dropped since",
+        [CLI_CARRY_MISSING] = "warning: the restored site lacks these clients",
+        [CLI_CARRY_MISSING_TOKEN] = "warning: it lacks the later tokens of these clients"};
     bool is_carried = job->later.dir[0] != '\0' && !job->options->is_replicated;
     char date[CLI_TIME_SIZE];
 
@@ -121,6 +124,11 @@ static void print_result(const struct job *job)
                   job->later.dir);
     for (size_t i = 0; i < CLI_CARRY_EFFECTS; i++)
         print_names(effects[i], &job->carry.names[i]);
+    if (job->later.dir[0] == '\0' || job->carry.names[CLI_CARRY_MISSING].count > 0 ||
+        job->carry.names[CLI_CARRY_MISSING_TOKEN].count > 0)
+        cli_error("restore", 0,
+                  "tokens that were made after the backup are refused until you register them with "
+                  "millrace role enroll FILE ROLE, where FILE has the columns name and token");
     cli_time_format((int64_t)(is_carried ? job->record.known_s : job->record.backup_s) * NS_PER_S,
                     date);
     cli_error("restore", 0,

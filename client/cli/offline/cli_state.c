@@ -137,6 +137,7 @@ enum err cli_state_apply(struct cli_state *state, enum entry_kind kind, struct s
     uint32_t level = kind == ENTRY_LEVEL ? reader_u32(&reader) : 0;
 
     state->level = level > state->level ? level : state->level;
+    state->access.keeps_revoked = state->level >= LEVEL_REVOKED;
     if (kind == ENTRY_ACCESS)
         return apply_order(&state->access, body, &(bool){false});
     return kind == ENTRY_DOCUMENTS ? apply_documents(state, body) : ERR_OK;

@@ -5,6 +5,7 @@
 #include "client/cli/read/cell.h"
 #include "client/cli/read/csv_cells.h"
 #include "client/cli/read/source.h"
+#include "client/common/net/token.h"
 
 #define SEPARATORS ",;\t|"
 
@@ -21,13 +22,16 @@ struct rows {
 struct column {
     char separator;
     uint32_t at;
-    uint32_t width; /* The number of cells in the header. */
+    uint32_t width;    /* The number of cells in the header. */
+    uint32_t token_at; /* The column of the tokens; `width` if there is none. */
 };
 
 void name_list_fini(struct name_list *list)
 {
     free(list->entries);
+    bytes_fini(&list->tokens);
     key_index_fini(&list->index);
+    key_index_fini(&list->by_token);
     *list = (struct name_list){0};
 }
 
@@ -41,6 +45,18 @@ static struct slice name_at(const void *owner, uint32_t at)
 uint32_t name_list_find(const struct name_list *list, struct slice name)
 {
     return key_index_find(&list->index, list, name_at, name, key_hash(name.data, name.size));
+}
+
+struct slice name_list_token(const struct name_list *list, uint32_t at)
+{
+    const struct name_list_entry *entry = &list->entries[at];
+
+    return (struct slice){bytes_text(&list->tokens).data + entry->token_at, entry->token_size};
+}
+
+static struct slice token_head_at(const void *owner, uint32_t at)
+{
+    return (struct slice){name_list_token(owner, at).data, TOKEN_HEAD_SIZE};
 }
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
@@ -99,6 +115,16 @@ static struct slice cell_at(const struct csv_cells *cells, uint32_t at)
     return cell_trim(csv_cells_at(cells, at));
 }
 
+/* The first column with this title, or the number of columns. */
+static uint32_t find_title(const struct csv_cells *cells, const char *title)
+{
+    uint32_t at = 0;
+
+    while (at < cells->count && !slice_is_any_case(cell_at(cells, at), title))
+        at++;
+    return at;
+}
+
 /* Returns how many columns of the row have the title "name". */
 static uint32_t find_column(struct slice row, struct csv_cells *cells, struct column *ret_column)
 {
@@ -109,7 +135,8 @@ static uint32_t find_column(struct slice row, struct csv_cells *cells, struct co
             continue;
         for (uint32_t at = 0; at < cells->count; at++) {
             if (slice_is_any_case(cell_at(cells, at), "name")) {
-                *ret_column = (struct column){*separator, at, cells->count};
+                *ret_column =
+                    (struct column){*separator, at, cells->count, find_title(cells, "token")};
                 found++;
             }
         }
@@ -151,6 +178,9 @@ static enum err add_name(struct name_list *list, struct slice name, uint32_t lin
     uint32_t earlier = name_list_find(list, name);
     int shown = name.size < SHOWN_MAX ? (int)name.size : SHOWN_MAX;
 
+    if (!access_is_name(name) && slice_contains(name, TOKEN_PREFIX))
+        return err_set(ERR_INVALID,
+                       "expected the columns name and token, with a comma between them");
     if (!access_is_name(name))
         return err_set(ERR_INVALID, "\"%.*s\": " ACCESS_NAME_RULE, shown, name.data);
     if (earlier != KEY_INDEX_NONE)
@@ -169,6 +199,49 @@ static enum err add_name(struct name_list *list, struct slice name, uint32_t lin
     list->entries[list->count] = (struct name_list_entry){.line = line};
     memcpy(list->entries[list->count].name, name.data, name.size);
     key_index_add(&list->index, key_hash(name.data, name.size), list->count++);
+    return ERR_OK;
+}
+
+/* Give the last entry its token. A spreadsheet that fills a column counts up the end of a text, so
+ * only the starts are compared. */
+static enum err add_token(struct name_list *list, struct slice token)
+{
+    struct name_list_entry *entry = &list->entries[list->count - 1];
+    struct slice head = {token.data, TOKEN_HEAD_SIZE};
+    uint64_t hash;
+    uint32_t earlier;
+
+    if (token.size == 0)
+        return ERR_OK;
+    if (token_check(token.data, token.size) != ERR_OK)
+        return err_wrap(ERR_INVALID, "%s", entry->name);
+    hash = key_hash(head.data, head.size);
+    earlier = key_index_find(&list->by_token, list, token_head_at, head, hash);
+    if (earlier != KEY_INDEX_NONE)
+        return err_set(ERR_INVALID,
+                       "the token of %s is like that on line %u; each client needs its own",
+                       entry->name, list->entries[earlier].line);
+    entry->token_at = (uint32_t)list->tokens.size;
+    entry->token_size = (uint32_t)token.size;
+    bytes_put(&list->tokens, token.data, token.size);
+    if (list->tokens.failed || key_index_reserve(&list->by_token, 1) != ERR_OK)
+        return err_set(ERR_NO_MEMORY, "no memory for %u tokens", list->count);
+    key_index_add(&list->by_token, hash, list->count - 1);
+    return ERR_OK;
+}
+
+static enum err check_other_cells(const struct csv_cells *cells, struct column column)
+{
+    for (uint32_t at = 0; at < cells->count; at++) {
+        struct slice cell = cell_at(cells, at);
+
+        if ((at != column.token_at || at == column.width) &&
+            slice_starts_with(cell, TOKEN_PREFIX) && token_check(cell.data, cell.size) == ERR_OK)
+            return err_set(ERR_INVALID,
+                           "column %u has a token; the header must call the column of "
+                           "the clients \"name\", and only that of their tokens \"token\"",
+                           at + 1);
+    }
     return ERR_OK;
 }
 
@@ -206,9 +279,14 @@ static enum err add_row(struct name_list *list, const struct rows *rows, struct 
     if (column.width > 1 && column.at > 0 && cell_at(cells, column.width).size > 0)
         return err_set(ERR_INVALID, "the row has more cells than the header; put quotes around "
                                     "those that contain the separator");
-    return slice_is_any_case(cell_at(cells, column.at), "name")
-               ? ERR_OK
-               : add_name(list, cell_at(cells, column.at), rows->line);
+    if (slice_is_any_case(cell_at(cells, column.at), "name"))
+        return ERR_OK;
+    if (list->reads_tokens && check_other_cells(cells, column) != ERR_OK)
+        return ERR_INVALID;
+    err = add_name(list, cell_at(cells, column.at), rows->line);
+    if (err != ERR_OK || !list->reads_tokens || column.token_at == column.width)
+        return err;
+    return add_token(list, cell_at(cells, column.token_at));
 }
 
 enum err name_list_parse(struct name_list *list, struct slice text)

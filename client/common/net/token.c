@@ -2,10 +2,15 @@
 
 #include <openssl/evp.h>
 #include <pthread.h>
+#include <stdbool.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 
-enum { PREFIX_SIZE = 4, HEX_COUNT = 16 };
+#define HEX    "0123456789abcdefABCDEF"
+#define BASE58 "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
+
+enum { PREFIX_SIZE = 4, HEX_COUNT = 16, DISTINCT_MIN = 8 };
 
 /* Fill `text` with characters of `alphabet`, all of which are equally likely. */
 static enum err fill(char *text, size_t size, const char *alphabet)
@@ -26,14 +31,49 @@ static enum err fill(char *text, size_t size, const char *alphabet)
 
 enum err token_make(char ret_token[TOKEN_SIZE + 1])
 {
-    static const char base58[] = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
     char *secret = ret_token + PREFIX_SIZE;
-    enum err err = fill(secret, HEX_COUNT, "0123456789abcdefABCDEF");
+    enum err err = fill(secret, HEX_COUNT, HEX);
 
-    memcpy(ret_token, "mrt_", PREFIX_SIZE);
+    memcpy(ret_token, TOKEN_PREFIX, PREFIX_SIZE);
     ret_token[TOKEN_SIZE] = '\0';
-    return err == ERR_OK ? fill(secret + HEX_COUNT, TOKEN_SIZE - PREFIX_SIZE - HEX_COUNT, base58)
+    return err == ERR_OK ? fill(secret + HEX_COUNT, TOKEN_SIZE - PREFIX_SIZE - HEX_COUNT, BASE58)
                          : err;
+}
+
+static bool has_form(const char *token, size_t size)
+{
+    bool has = (size == TOKEN_SIZE || size == TOKEN_OLD_SIZE) &&
+               memcmp(token, TOKEN_PREFIX, PREFIX_SIZE) == 0;
+
+    for (size_t at = PREFIX_SIZE; has && at < size; at++)
+        has = token[at] != '\0' &&
+              strchr(size == TOKEN_SIZE && at >= TOKEN_HEAD_SIZE ? BASE58 : HEX, token[at]) != NULL;
+    return has;
+}
+
+/* It has few distinct characters, or three quarters of them repeat or count on from the previous
+ * one. About one random token in 10^12 does. */
+static bool is_weak(const unsigned char *secret, size_t size)
+{
+    size_t distinct = 1, steps = 0;
+
+    for (size_t at = 1; at < size; at++) {
+        distinct += memchr(secret, secret[at], at) == NULL;
+        steps += abs(secret[at] - secret[at - 1]) <= 1;
+    }
+    return distinct < DISTINCT_MIN || 4 * steps >= 3 * size;
+}
+
+enum err token_check(const char *token, size_t size)
+{
+    if (!has_form(token, size))
+        return err_set(ERR_INVALID,
+                       "the token was cut or changed: expected " TOKEN_PREFIX
+                       " and %d characters, as millrace has printed them",
+                       TOKEN_SIZE - PREFIX_SIZE);
+    if (is_weak((const unsigned char *)token + PREFIX_SIZE, size - PREFIX_SIZE))
+        return err_set(ERR_INVALID, "the token is not random; leave it empty to get a new one");
+    return ERR_OK;
 }
 
 static EVP_MD *sha256;

@@ -20,10 +20,21 @@
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
 
-enum { TOKEN_SIZE = 30, TOKEN_HASH_SIZE = 32 };
+#define TOKEN_PREFIX "mrt_"
+
+enum {
+    TOKEN_SIZE = 30,
+    TOKEN_OLD_SIZE = 68,
+    TOKEN_HEAD_SIZE = 20, /* The prefix and 16 digits. No two random tokens share them. */
+    TOKEN_HASH_SIZE = 32,
+};
 
 /** Make a token, with a NUL after it. ERR_IO: the system gives no random bytes. */
 MUST_CHECK enum err token_make(char ret_token[TOKEN_SIZE + 1]);
+
+/** Check a token that was made earlier: it has either form, and does not look typed by a person.
+ * ERR_INVALID, whose text does not quote it. */
+MUST_CHECK enum err token_check(const char *token, size_t size);
 
 /** The SHA-256 of any text that was given as a token. ERR_NO_MEMORY. */
 MUST_CHECK enum err token_hash(const char *token, size_t size, uint8_t ret_hash[TOKEN_HASH_SIZE]);

@@ -12,6 +12,7 @@
  * DATES    From level 10 on, a token has dates. They are in *token time*, seconds since 1970 that a
  *          wrong clock does not move (node/site/tokens/token_clock.h). An expired token stays in
  *          the book until it is dropped, so that its holder can be told why it is refused.
+ * REVOKED  From level 12 on, the tokens that were revoked last are remembered (access_revoked.h).
  * BOUND    From level 6 on, a writer may be bound to a tag, as the uplink of a site is. It then has
  *          ACCESS_BOUND in place of its role, so only code that checks the tag lets it in.
  * EDITOR   From level 11 on, an editor is a reader that may also change the dashboards and alarms
@@ -134,6 +135,7 @@ struct access {
     uint32_t text_bytes; /* The size of all clients' names, databases and tags. */
     uint32_t time_s;     /* The token time of the last change that had one; 0: there was none. */
     uint32_t now_s;      /* In a worker's snapshot, the present token time; else 0. Not stored. */
+    bool keeps_revoked; /* The site has LEVEL_REVOKED. It is set before a change, and not stored. */
 
     /* The remaining members are private. */
     struct trie by_name, by_serial;
@@ -141,6 +143,8 @@ struct access {
     struct trie free_slots;                  /* The slots of dropped clients, oldest first. */
     uint32_t slot_count;                     /* The slots that are in use or free. */
     uint64_t next_serial;
+    struct trie revoked_by_hash, revoked_by_serial;
+    uint32_t revoked_count;
 };
 void access_fini(struct access *access);
 /** Take a snapshot in constant time. It needs access_fini(), and may go to another thread. */
@@ -196,6 +200,13 @@ static inline bool access_has_expired(const struct access_dates *dates, uint32_t
     return dates->has_ended || (dates->expires_s != 0 && dates->expires_s <= now_s);
 }
 
+/** Whether a client has only one valid token, and that is the older one of two. */
+static inline bool access_newer_ends_first(const struct access_dates *dates, uint32_t count,
+                                           uint32_t now_s)
+{
+    return count > 1 && access_has_expired(&dates[1], now_s) && !access_has_expired(dates, now_s);
+}
+
 /** Whether the client has one of these roles, for this database. An empty name stands for what
  * concerns no database. */
 bool access_allows(const struct access_client *client, unsigned roles, struct slice database);
@@ -223,7 +234,21 @@ enum access_op {
     /* Only from a node: record the token time, and a batch of struct access_note. A listed token
      * that was created after that time begins its lifetime anew, since the clock was ahead. */
     ACCESS_NOTE = 11,
+
+    /* From LEVEL_REVOKED. */
+    ACCESS_DROP_NEWER = 12, /* End the second of two tokens. */
+    /* As ACCESS_ENROLL, for tokens that were made earlier (access_register.h). */
+    ACCESS_REGISTER = 13,
+    ACCESS_REGISTER_NEXT = 14, /* The same, but a token may also be the second of its client. */
+    ACCESS_SET_REVOKED = 15,   /* Only from a restore: the batch replaces the revoked tokens. */
 };
+
+#define ACCESS_REGISTER_RULE                                                                       \
+    "registering existing tokens requires feature level 12: upgrade all nodes, then run millrace " \
+    "cluster finalize"
+#define ACCESS_NEWER_RULE                                                                         \
+    "the older token is the only valid one, and dropping the expired one requires feature level " \
+    "12: upgrade all nodes, then run millrace cluster finalize"
 
 #define ACCESS_DATES_RULE                                                                         \
     "the dates of tokens require feature level 10: upgrade all nodes, then run millrace cluster " \
@@ -246,9 +271,14 @@ static inline bool access_op_reads(uint8_t op)
     return op == ACCESS_LIST || op == ACCESS_PAGE || op == ACCESS_FIND || op == ACCESS_DATES;
 }
 
+static inline bool access_op_registers(uint8_t op)
+{
+    return op == ACCESS_REGISTER || op == ACCESS_REGISTER_NEXT;
+}
+
 static inline bool access_op_enrolls(uint8_t op)
 {
-    return op == ACCESS_ENROLL || op == ACCESS_REENROLL;
+    return op == ACCESS_ENROLL || op == ACCESS_REENROLL || access_op_registers(op);
 }
 
 static inline bool access_op_is_dated(uint8_t op)
@@ -265,7 +295,8 @@ struct access_order {
     uint64_t limits[ACCESS_LIMITS]; /* To set or enroll; else 0. */
     struct slice tag;               /* For ACCESS_SET of a writer, "NAME=VALUE" or empty. */
     /* For ACCESS_FIND, 1 to ACCESS_PAGE_MAX names as strings. To enroll, 1 to ACCESS_BATCH_MAX,
-     * each followed by the hash of a token. For ACCESS_NOTE, up to ACCESS_PAGE_MAX notes. */
+     * each followed by the hash of a token. For ACCESS_NOTE, up to ACCESS_PAGE_MAX notes. For
+     * ACCESS_SET_REVOKED, a list of access_revoked.h. */
     struct slice batch;
     uint32_t lifetime_s; /* To add a token or enroll: it expires after this long; 0: never. */
     uint32_t time_s;     /* The meta leader sets its token time, if access_op_is_dated(). */
@@ -291,7 +322,7 @@ MUST_CHECK enum err access_apply(struct access *access, const struct access_orde
 /* ---- The whole book ------------------------------------------------------------------------ */
 
 /** Append all clients, with the hashes and dates of their tokens, in the order of their creation.
- * Without any dates, these are the bytes that older releases read. */
+ * Without dates and revoked tokens, these are the bytes that older releases read. */
 void access_put(const struct access *access, struct bytes *out);
 /** Read what access_put() has written. ERR_CORRUPT, ERR_NO_MEMORY. */
 MUST_CHECK enum err access_get(struct reader *reader, struct access *ret_access);

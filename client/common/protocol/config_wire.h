@@ -13,6 +13,8 @@
  *    CONFIG_ACKNOWLEDGE  an ID --> nothing, once that problem of the site is acknowledged
  *    CONFIG_BACKUP   a report --> whether a node's scheduled backup is due (backup_wire.h)
  *    CONFIG_CENTER   a name and a directory --> nothing, once the site has saved it for that uplink
+ *    CONFIG_SAVE_FILES  a gateway's files --> a u8: 1 if it lacks the files that the site has
+ *    CONFIG_GET_FILES   --> for a gateway, the files that its client has saved last
  *
  * RETRIES  An edit names the version of the document that it replaces. If the document has another
  *          version, the whole change is a conflict, so neither a concurrent editor nor a delayed
@@ -30,6 +32,8 @@
 /* What the uplink NAME has learned of its center is in the document site/center-NAME. The listing
  * of CONFIG_UPLINKS has those only if the request has this prefix. */
 #define CONFIG_CENTERS DOCUMENT_SITE "center-"
+/* The files of the gateway with the client NAME are in the document site/files-NAME. */
+#define CONFIG_FILES DOCUMENT_SITE "files-"
 
 /* The numbers of all enums here are sent. */
 enum config_op {
@@ -45,6 +49,8 @@ enum config_op {
     CONFIG_ACKNOWLEDGE = 10,
     CONFIG_BACKUP = 11,
     CONFIG_CENTER = 12,
+    CONFIG_SAVE_FILES = 13,
+    CONFIG_GET_FILES = 14,
 };
 
 /** Whether a gateway tells the site of itself with this operation. */
@@ -76,7 +82,7 @@ struct config_request {
     struct slice prefix;       /* For CONFIG_READ; or a webhook's name, or a problem's ID. */
     struct config_edit *edits; /* For CONFIG_CHANGE. Their names differ. */
     uint32_t count;
-    struct slice report; /* For CONFIG_REPORT, CONFIG_FLOWS, CONFIG_BACKUP and CONFIG_CENTER. */
+    struct slice report; /* What a gateway or a scheduled backup sends. */
 };
 
 enum config_result { CONFIG_UNCHANGED, CONFIG_CHANGED, CONFIG_CONFLICT };

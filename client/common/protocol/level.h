@@ -113,6 +113,8 @@ enum {
     LEVEL_MIXED = 12,         /* A block may have one section for rows of many tables. */
     LEVEL_SPARSE = 12,        /* A chunk of a segment has columns only for its frequent fields. */
     LEVEL_BROKERS = 12,       /* The site stores the filters of its session at an MQTT broker. */
+    LEVEL_REVOKED = 12,       /* Revoked tokens are remembered, and existing ones registered. */
+    LEVEL_GATEWAY_FILES = 12, /* The site keeps a copy of each gateway's configuration. */
 
     LEVEL = 12, /* The highest level that this program supports. */
 };

@@ -51,6 +51,9 @@ struct slice yaml_config_load(struct yaml_config *yaml, const char *path);
 /** Read the password or token in the file that a value names, with the flags of secret_text.h.
  * NULL: the value is absent. */
 const char *yaml_config_secret(struct yaml_value value, unsigned flags, size_t size_max);
+/** The results of yaml_config_path() so far, each with its NUL. They are borrowed until its next
+ * call. */
+struct slice yaml_config_paths(const struct yaml_config *yaml);
 /** Parse the text of the file `path`, and return its root. Both are copied. */
 struct yaml_value yaml_config_parse(struct yaml_config *yaml, const char *path, struct slice text);
 

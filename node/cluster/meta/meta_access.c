@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "client/common/protocol/access_list.h"
+#include "client/common/protocol/access_register.h"
 #include "client/common/protocol/level.h"
 #include "node/cluster/meta/meta_internal.h"
 #include "node/worker/memory.h"
@@ -21,6 +22,9 @@ enum {
 static enum err check_level(uint32_t level, const struct access *access,
                             const struct access_order *order)
 {
+    if (level < LEVEL_REVOKED && order->op > ACCESS_NOTE)
+        return order->op == ACCESS_DROP_NEWER ? err_set(ERR_VERSION, ACCESS_NEWER_RULE)
+                                              : err_set(ERR_VERSION, ACCESS_REGISTER_RULE);
     if (level < LEVEL_EDITORS && (order->roles & ACCESS_EDITOR) != 0)
         return err_set(ERR_VERSION, ACCESS_EDITOR_RULE);
     if (level < LEVEL_TOKEN_DATES &&
@@ -82,10 +86,27 @@ static enum err list(struct meta *meta, const struct access_order *order, struct
     return err == ERR_OK ? access_list_put(&access, order, ENTRY_SIZE_MAX, out) : err;
 }
 
+/* An older CLI always drops the older token. Only the leader may refuse that, since a logged entry
+ * must have the same effect in every release. */
+static enum err check_request(const struct meta *meta, const struct access_order *order)
+{
+    const struct access_client *client = access_by_name(&meta->state.access, order->name);
+
+    if (order->op == ACCESS_SET_REVOKED)
+        return err_set(ERR_INVALID, "only a restore can replace the list of revoked tokens");
+    if (order->op == ACCESS_DROP_TOKEN && client != NULL &&
+        access_newer_ends_first(client->dates, client->token_count, time_of(meta)))
+        return err_set(ERR_INVALID,
+                       "the older token of client %s is its only valid one; token drop of millrace "
+                       "0.13.0 or later drops the expired one",
+                       client->name);
+    return access_check(&meta->state.access, order);
+}
+
 static enum err propose(struct meta *meta, struct order_request *request,
                         const struct access_order *order)
 {
-    enum err err = access_check(&meta->state.access, order);
+    enum err err = check_request(meta, order);
     struct bytes body = {0};
 
     if (err == ERR_OK)
@@ -137,14 +158,16 @@ enum err meta_access_change(uint32_t level, struct access *access, const struct 
 {
     enum err err = check_level(level, access, order);
 
+    access->keeps_revoked = level >= LEVEL_REVOKED;
     return err == ERR_OK ? access_apply(access, order) : err;
 }
 
 static bool may_revoke(const struct access *access, const struct access_order *order)
 {
-    return order->op == ACCESS_SET ? access_by_name(access, order->name) != NULL
-                                   : order->op != ACCESS_ADD_TOKEN && order->op != ACCESS_ENROLL &&
-                                         order->op != ACCESS_NOTE;
+    return order->op == ACCESS_SET
+               ? access_by_name(access, order->name) != NULL
+               : order->op != ACCESS_ADD_TOKEN && order->op != ACCESS_ENROLL &&
+                     order->op != ACCESS_NOTE && !access_op_registers(order->op);
 }
 
 enum err meta_apply_access(struct meta *meta, uint64_t index, const void *body, size_t size)
@@ -164,6 +187,8 @@ enum err meta_apply_access(struct meta *meta, uint64_t index, const void *body, 
     for (uint32_t i = 0; err == ERR_OK && i < worker->node->worker_count; i++)
         worker_teach_access(worker, &worker->node->workers[i], &meta->state.access);
     request = meta_order_applied(meta, index);
+    if (request != NULL && err == ERR_OK && access_op_registers(order.op))
+        access_register_put_results(&meta->state.access, &order, &request->answer);
     if (request != NULL && err == ERR_OK)
         meta_order_done(meta, request);
     else if (request != NULL)

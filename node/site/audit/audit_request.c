@@ -206,10 +206,15 @@ static void add_batch(struct slice batch, struct audit_action *action)
 
 static bool of_access(struct request request, struct audit_action *action)
 {
-    static const char *const names[] = {
-        [ACCESS_SET] = "set role",          [ACCESS_DROP] = "drop role",
-        [ACCESS_ADD_TOKEN] = "add token",   [ACCESS_DROP_TOKEN] = "drop token",
-        [ACCESS_ENROLL] = "enroll clients", [ACCESS_REENROLL] = "reenroll clients"};
+    static const char *const names[] = {[ACCESS_SET] = "set role",
+                                        [ACCESS_DROP] = "drop role",
+                                        [ACCESS_ADD_TOKEN] = "add token",
+                                        [ACCESS_DROP_TOKEN] = "drop token",
+                                        [ACCESS_ENROLL] = "enroll clients",
+                                        [ACCESS_REENROLL] = "reenroll clients",
+                                        [ACCESS_DROP_NEWER] = "drop token",
+                                        [ACCESS_REGISTER] = "register tokens",
+                                        [ACCESS_REGISTER_NEXT] = "register tokens"};
     struct access_order order;
 
     if (access_get_order(request.payload.data, request.payload.size, &order) != ERR_OK)
@@ -218,6 +223,8 @@ static bool of_access(struct request request, struct audit_action *action)
         return false;
     NAME_OP(action, names, order.op);
     add_object(action, order.name);
+    if (order.op == ACCESS_DROP_NEWER)
+        DETAIL(action, "the newer one");
     if (access_op_enrolls(order.op))
         add_batch(order.batch, action);
     add_permissions(order.roles, order.databases, action);

@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
+#include "client/common/protocol/access_revoked.h"
 #include "client/common/protocol/level.h"
 #include "storage/disk/file.h"
 #include "tests/support/seed.h"
@@ -16,7 +17,8 @@ static const char *const names[] = {"ann", "bob"}, *const databases[] = {"a", "b
 static void change_at_random(struct access *access, uint64_t *chance)
 {
     static const uint8_t ops[] = {ACCESS_SET,       ACCESS_SET,        ACCESS_ADD_TOKEN,
-                                  ACCESS_ADD_TOKEN, ACCESS_DROP_TOKEN, ACCESS_DROP};
+                                  ACCESS_ADD_TOKEN, ACCESS_DROP_TOKEN, ACCESS_DROP_NEWER,
+                                  ACCESS_DROP};
     static const char *const tags[] = {"", "site=x", "site=y"};
     const uint64_t token[ACCESS_HASH_SIZE / 8] = {seed_next(chance)};
     struct access_order order = {.op = ops[seed_below(chance, sizeof ops)],
@@ -69,6 +71,9 @@ static void check_client(const struct access *backup, const struct access *later
                                *left = access_by_name(restored, name);
     uint32_t tokens = 0;
 
+    for (uint32_t i = 0; a != NULL && i < a->token_count; i++)
+        cr_assert_eq(access_revoked_has(restored, a->tokens[i]),
+                     access_by_token(later, a->tokens[i]) == NULL);
     cr_assert_eq(rights_of(left), rights_of(a) & rights_of(b));
     if (left == NULL)
         return;
@@ -87,7 +92,7 @@ Test(cli_carry, a_client_keeps_exactly_what_both_states_allow)
     uint64_t chance = seed_of_run("cli_carry");
 
     for (int round = 0; round < ROUNDS; round++) {
-        struct cli_state later = {0}, restored = {.level = LEVEL};
+        struct cli_state later = {.access.keeps_revoked = true}, restored = {.level = LEVEL};
         struct cli_carry carry = {0};
         struct access backup;
 
@@ -100,6 +105,7 @@ Test(cli_carry, a_client_keeps_exactly_what_both_states_allow)
         cr_assert_eq(cli_carry_clients(&carry, &restored, &later), ERR_OK, "%s", err_detail());
         for (size_t i = 0; i < 2; i++)
             check_client(&backup, &later.access, &restored.access, slice_from_text(names[i]));
+        cr_assert_eq(restored.access.revoked_count, later.access.revoked_count);
         access_fini(&backup);
         cli_carry_fini(&carry);
         cli_state_fini(&restored);

@@ -71,3 +71,46 @@ Test(name_list, names_the_line_that_is_wrong_or_ambiguous)
         name_list_fini(&list);
     }
 }
+
+#define HEAD  "mrt_c3E8a1F70b5D92e4"
+#define TOKEN HEAD "Kp7xW2mZq1"
+
+Test(name_list, reads_tokens_as_spreadsheets_save_them)
+{
+    static const char *const texts[] = {
+        "name,token\nm-1," TOKEN "\n007,\n",
+        "Meters;;\r\n\" Token\";place;NAME\r\n\" " TOKEN " \";hall;m-1\r\n;;\r\n;;007\r\n",
+        "name\ttoken\nm-1\t" TOKEN "\nname\ttoken\n007\n",
+    };
+
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+        struct name_list list = {.reads_tokens = true};
+
+        cr_assert_eq(name_list_parse(&list, slice_from_text(texts[i])), ERR_OK, "%s", err_detail());
+        cr_assert(slice_is(name_list_token(&list, 0), TOKEN) &&
+                  name_list_token(&list, 1).size == 0);
+        expect_both(&list);
+    }
+}
+
+Test(name_list, refuses_a_wrong_or_misplaced_token_without_quoting_it)
+{
+    static const char *const cases[][2] = {
+        {"name,token\na," HEAD "\n", "line 2: a: the token was cut"},
+        {"name,token\na," TOKEN "\nb," HEAD "Kp7xW2mZq2\n", "line 3: the token of b is like"},
+        {"name,password\na," TOKEN "\n", "line 2: column 2 has a token"},
+        {"name,token\n" TOKEN ",\n", "line 2: column 1 has a token"},
+        {"name,token\n" TOKEN ",a\n", "line 2: column 1 has a token"},
+        {"\"name,token\"\n\"a," TOKEN "\"\n", "line 1: \"name,token\""},
+        {"name,token\na;" TOKEN "\n", "line 2: expected the columns"},
+    };
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct name_list list = {.reads_tokens = true};
+
+        cr_assert_eq(name_list_parse(&list, slice_from_text(cases[i][0])), ERR_INVALID, "%zu", i);
+        cr_assert(text_starts_with(err_detail(), cases[i][1]), "%s", err_detail());
+        cr_assert_null(strstr(err_detail(), HEAD));
+        name_list_fini(&list);
+    }
+}

@@ -42,3 +42,23 @@ Test(token, its_hash_is_sha_256)
     cr_assert_eq(token_hash("abc", 3, hash), ERR_OK);
     cr_assert_eq(memcmp(hash, abc, sizeof abc), 0);
 }
+
+Test(token, the_check_passes_what_was_made_and_nothing_that_was_typed_or_cut)
+{
+    static const char *const wrong[] = {"",
+                                        "secret",
+                                        "mrt_0123456789abcdef123456789A",
+                                        "mrt_a0a0a0a0a0a0a0a0a1a1a1a1a1",
+                                        "mrt_c3E8a1F70b5D92e4Kp7xW2mZq",
+                                        "MRT_c3E8a1F70b5D92e4Kp7xW2mZqR",
+                                        "mrt_c3E8a1F70b5D92e4Kp7xW2mZq0"};
+    static const char old[] =
+        "mrt_9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08";
+    char token[TOKEN_SIZE + 1];
+
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
+        cr_assert_eq(token_check(wrong[i], strlen(wrong[i])), ERR_INVALID, "%s", wrong[i]);
+    cr_assert_eq(token_check(old, strlen(old)), ERR_OK);
+    for (int i = 0; i < 1000; i++)
+        cr_assert(token_make(token) == ERR_OK && token_check(token, TOKEN_SIZE) == ERR_OK);
+}

@@ -212,7 +212,7 @@ Test(access, an_order_that_makes_no_sense_is_refused)
          .tag = {0}},
         {ACCESS_DROP, {"a", 1}, 0, {NULL, 0}, {NULL, 0}, {1}, .tag = {0}},
         {0, {"a", 1}, 0, .tag = {0}},
-        {ACCESS_NOTE + 1, {"a", 1}, 0, .tag = {0}},
+        {ACCESS_SET_REVOKED + 1, {"a", 1}, 0, .tag = {0}},
         {ACCESS_SET, {"", 0}, ACCESS_READER, .tag = {0}},
         {ACCESS_SET, {"a b", 3}, ACCESS_READER, .tag = {0}},
         {ACCESS_SET, {"a\0b", 3}, ACCESS_READER, .tag = {0}},

@@ -231,6 +231,45 @@ Test(meta_access, a_token_is_dated_by_the_leader_and_only_from_level_10)
     close_meta();
 }
 
+Test(meta_access, the_only_valid_token_is_not_dropped_for_an_expired_one_unless_that_is_logged)
+{
+    static const char lasting[ACCESS_HASH_SIZE] = "a", brief[ACCESS_HASH_SIZE] = "b";
+    const struct slice name = {"pump", 4};
+    const struct access_order older = {ACCESS_DROP_TOKEN, .name = name};
+    const struct access_order newer = {ACCESS_DROP_NEWER, .name = name};
+    struct access replayed;
+
+    open_meta();
+    meta->state.level = LEVEL_REVOKED - 1;
+    meta->replica->worker->access.now_s = 1800000000;
+    cr_assert_eq(submit_dated((struct access_order){ACCESS_SET, name, .roles = ACCESS_WRITER}),
+                 ERR_OK);
+    cr_assert_eq(submit_dated((struct access_order){ACCESS_ADD_TOKEN, name,
+                                                    .token = {lasting, sizeof lasting}}),
+                 ERR_OK);
+    meta->replica->worker->access.now_s = 1800000000;
+    cr_assert_eq(submit_dated((struct access_order){
+                     ACCESS_ADD_TOKEN, name, .token = {brief, sizeof brief}, .lifetime_s = 9}),
+                 ERR_OK);
+    meta->replica->worker->access.now_s = 1800000009;
+    cr_assert_eq(submit_dated(older), ERR_INVALID);
+    cr_assert_eq(submit_dated(newer), ERR_VERSION);
+
+    replayed = access_share(&meta->state.access);
+    replayed.time_s = 1800000009;
+    cr_assert_eq(meta_access_change(meta->state.level, &replayed, &older), ERR_OK);
+    cr_assert(access_by_token(&replayed, (const uint8_t *)brief) != NULL &&
+              replayed.revoked_count == 0);
+    access_fini(&replayed);
+
+    meta->state.level = LEVEL_REVOKED;
+    cr_assert_eq(submit_dated((struct access_order){.op = ACCESS_SET_REVOKED}), ERR_INVALID);
+    cr_assert_eq(submit_dated(newer), ERR_OK);
+    cr_assert_not_null(access_by_token(&meta->state.access, (const uint8_t *)lasting));
+    cr_assert_eq(meta->state.access.revoked_count, 1);
+    close_meta();
+}
+
 static struct slice read_golden(const char *name, uint8_t **ret_bytes)
 {
     char path[512];
