@@ -1,8 +1,8 @@
 /*
  * discards.h - the unread rows that were dropped with a database or a retention policy.
  *
- * A drop also removes the positions of uplinks, subscriptions and continuous queries, which would
- * otherwise count those rows as lost. So each node remembers what its own replicas have dropped.
+ * A drop also removes the positions of uplinks and subscriptions, which would otherwise count those
+ * rows as lost. So each node remembers what its own replicas have dropped.
  *
  * LIMITS   Each is a REPORT_DISCARD (report_table.h), which has the latest. The log has all.
  * Thread   Any.

@@ -163,17 +163,15 @@ void status_rollups_flows(const struct node *node, uint64_t process, config_gate
 
 static void add_discard(void *list, uint64_t key, const void *record, size_t size)
 {
-    static const char *const kinds[] = {[MARK_POSITION] = "subscription",
-                                        [MARK_UPLINK] = "uplink",
-                                        [MARK_ROLLUP] = "continuous queries"};
+    static const char *const kinds[] = {[MARK_POSITION] = "subscription", [MARK_UPLINK] = "uplink"};
     const struct discard *discard = record;
 
     (void)key, (void)size;
     (void)json_array_append_new(
-        list, json_pack("{s:o, s:s, s:o, s:I, s:I}", "database",
-                        status_text_json(discard->database), "kind", kinds[discard->kind], "name",
-                        status_text_json(discard->kind == MARK_ROLLUP ? "" : discard->name), "rows",
-                        (json_int_t)discard->rows, "oldest_ns", (json_int_t)discard->oldest_ns));
+        list,
+        json_pack("{s:o, s:s, s:o, s:I, s:I}", "database", status_text_json(discard->database),
+                  "kind", kinds[discard->kind], "name", status_text_json(discard->name), "rows",
+                  (json_int_t)discard->rows, "oldest_ns", (json_int_t)discard->oldest_ns));
 }
 
 json_t *status_discards_json(void)

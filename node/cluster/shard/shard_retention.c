@@ -485,11 +485,11 @@ void shard_end_deletes(struct shard *shard, uint64_t index, enum err err)
 
 /* ---- Every replica ------------------------------------------------------------------------- */
 
-/* The marks go with their database, and could no longer show what their owners have missed. */
+/* The marks go with their database, and could no longer show what their owners have missed. A
+ * continuous query misses nothing: the operator has dropped what it derives rows from. */
 static void note_discards(const struct shard *shard, const struct seal_database *database)
 {
-    static const char *const kinds[] = {
-        [MARK_POSITION] = "subscription", [MARK_UPLINK] = "uplink", [MARK_ROLLUP] = "reader"};
+    static const char *const kinds[] = {[MARK_POSITION] = "subscription", [MARK_UPLINK] = "uplink"};
     const struct marks *marks = store_marks(shard->store);
     uint32_t first, count = marks_of(marks, database->name, &first);
 
@@ -500,8 +500,8 @@ static void note_discards(const struct shard *shard, const struct seal_database 
         bool live;
         struct mark_backlog backlog = store_marks_backlog(shard->store, mark, &live);
 
-        if (backlog.rows == 0 || mark->key.kind == MARK_HORIZON ||
-            (mark->key.kind == MARK_ROLLUP && !mark->wants_deletes) ||
+        if (backlog.rows == 0 ||
+            (mark->key.kind != MARK_POSITION && mark->key.kind != MARK_UPLINK) ||
             !discards_add(&mark->key, database->drop, shard->id, &backlog))
             continue;
         log_warn("shard=%u database=\"%.*s\" was dropped with about %" PRIu64
