@@ -91,7 +91,7 @@ static void read_device(struct yaml_value entry, const struct gateway_bus *bus,
 {
     struct yaml_value unit = yaml_config_get(entry, "unit");
 
-    yaml_config_keys(entry, "name, unit, profile, every, tags");
+    yaml_config_keys(entry, "name, unit, profile, every, tags, may_be_off");
     device->name = yaml_config_text(yaml_config_need(entry, "name"), "");
     /* On a serial line, 0 is the broadcast address, to which no device responds. The standard
      * reserves 248 to 255, but devices come with them. */
@@ -99,6 +99,8 @@ static void read_device(struct yaml_value entry, const struct gateway_bus *bus,
         (uint8_t)yaml_config_int(unit, bus->serial || bus->is_transparent ? 1 : 0, UINT8_MAX, 1);
     device->every_ns = yaml_config_duration(yaml_config_get(entry, "every"), 10 * NS_PER_MS,
                                             24 * 3600 * NS_PER_S, NS_PER_S);
+    device->may_be_off =
+        yaml_config_choice(yaml_config_get(entry, "may_be_off"), "false, true", bus->may_be_off);
     device->profile = find_profile(yaml_config_need(entry, "profile"), profiles);
     read_tags(entry, device);
 }
@@ -201,8 +203,8 @@ static void read_bus(struct yaml_value entry, const struct gateway_profiles *pro
     struct gateway_bus *bus = &buses->all[buses->count++];
     struct yaml_value url;
 
-    yaml_config_keys(
-        entry, "bus, devices, database, timeout, pause, settle, machine, baud, parity, stop_bits");
+    yaml_config_keys(entry, "bus, devices, database, timeout, pause, settle, machine, baud, "
+                            "parity, stop_bits, may_be_off");
     url = yaml_config_need(entry, "bus");
     read_url(url, bus);
     read_serial(entry, bus);
@@ -219,6 +221,7 @@ static void read_bus(struct yaml_value entry, const struct gateway_profiles *pro
         yaml_config_duration(yaml_config_get(entry, "timeout"), NS_PER_MS, 30 * NS_PER_S, NS_PER_S);
     bus->pause_ns = yaml_config_duration(yaml_config_get(entry, "pause"), 0, 30 * NS_PER_S, 0);
     bus->settle_ns = yaml_config_duration(yaml_config_get(entry, "settle"), 0, 30 * NS_PER_S, 0);
+    bus->may_be_off = yaml_config_choice(yaml_config_get(entry, "may_be_off"), "false, true", 0);
     read_devices(yaml_config_need(entry, "devices"), profiles, buses);
 }
 

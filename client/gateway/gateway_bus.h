@@ -24,6 +24,7 @@ enum {
 struct gateway_device {
     const char *name; /* It is unique among all devices. */
     uint8_t unit;
+    bool may_be_off; /* It is no problem if it does not respond. */
     int64_t every_ns;
     const struct gateway_profile *profile;
     uint32_t tag_count;
@@ -41,6 +42,7 @@ struct gateway_bus {
     const char *machine; /* The host name of the only machine that polls it, or NULL for any. */
     const char *database;
     int64_t timeout_ns, pause_ns, settle_ns;
+    bool may_be_off;       /* The default of its devices. */
     uint32_t device_count; /* At least 1. */
     struct gateway_device *devices;
 };

@@ -10,6 +10,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "client/common/protocol/gateway_flows.h"
 #include "client/gateway/gateway_frame.h"
 #include "client/gateway/gateway_lag.h"
 #include "storage/base/check.h"
@@ -128,10 +129,12 @@ static enum err explain_connect(const struct gateway_bus *bus, int error)
     if (!bus->serial && error == ECONNREFUSED) {
         status = getaddrinfo(bus->address, NULL, NULL, &found);
         if (status != 0)
-            return err_set(ERR_IO, "cannot resolve %s: %s", bus->address, gai_strerror(status));
+            return err_set(ERR_IO, GATEWAY_FLOWS_UNREACHABLE ": cannot resolve %s: %s",
+                           bus->address, gai_strerror(status));
         freeaddrinfo(found);
     }
-    return err_set(ERR_IO, "cannot connect to %s: %s", bus->name,
+    return err_set(ERR_IO, "%s to %s: %s",
+                   bus->serial ? "cannot connect" : GATEWAY_FLOWS_UNREACHABLE, bus->name,
                    strerror(error == EINPROGRESS ? ETIMEDOUT : error));
 }
 

@@ -50,7 +50,7 @@ struct device {
     uint64_t failing_ms, polled_ms; /* Since when its polls have failed, or 0; and the last one. */
     enum gateway_outcome state;     /* The outcome of its last poll. */
     char cause[ERR_DETAIL_MAX];     /* The cause of `state`; "" if that is GATEWAY_OK. */
-    bool has_worked;                /* A poll has been GATEWAY_OK since the takeover. */
+    bool has_worked;                /* It has been GATEWAY_OK or off since the takeover. */
     uint32_t blank_count;           /* Its fields that have lost their values. */
     struct slice blank;             /* The name of the first of them. */
 
@@ -77,7 +77,7 @@ struct poller {
     uint64_t created_ns;
     uint64_t taken_ns; /* When another gateway was last known to poll it. */
     char label[GATEWAY_BUS_NAME_MAX + 4];
-    _Atomic bool has_values; /* A poll has read some since the takeover. */
+    _Atomic bool has_values; /* A poll has read some, or a device was off, since the takeover. */
     _Atomic bool active;     /* This machine polls the bus. */
     _Atomic uint64_t polls, failed, partial, missed, backed_off;
     _Atomic uint64_t polled_ms; /* When a poll last ended, or else when it was created. */
@@ -178,12 +178,21 @@ static void queue_status(struct poller *poller, uint32_t at, int64_t time_ns)
 
 /* ---- One poll ------------------------------------------------------------------------------ */
 
+/* Whether this outcome means that a device is switched off, as it may be. A serial port that is
+ * missing is a fault of this machine. */
+static bool is_off(const struct poller *poller, uint32_t at, enum gateway_outcome outcome)
+{
+    return poller->bus->devices[at].may_be_off &&
+           (outcome == GATEWAY_TIMEOUT || (outcome == GATEWAY_UNREACHABLE && !poller->bus->serial));
+}
+
 /* Report the outcome of a poll that began at `begin_ns`, by the site's clock. */
 static void report(struct poller *poller, uint32_t at, int64_t begin_ns,
                    enum gateway_outcome outcome, const char *cause)
 {
     struct device *device = &poller->devices[at];
     bool failed = gateway_poll_has_failed(outcome), is_first = device->polls == 0;
+    bool is_healthy = outcome == GATEWAY_OK || is_off(poller, at, outcome);
     bool changed = outcome != device->state || strcmp(cause, device->cause) != 0;
     int64_t every_ns = device->poll.device->every_ns;
     uint32_t patience =
@@ -197,10 +206,14 @@ static void report(struct poller *poller, uint32_t at, int64_t begin_ns,
     pthread_mutex_lock(&poller->mutex);
     device->polled_ms = clk_coarse_ms();
     poller->polled_ms = device->polled_ms;
-    if (outcome == GATEWAY_OK || device->failing_ms == 0)
-        device->failing_ms = outcome == GATEWAY_OK ? 0 : device->polled_ms;
+    /* One timeout among invalid responses does not end a failure. */
+    if (outcome == GATEWAY_OK || (is_healthy && is_off(poller, at, device->state)))
+        device->failing_ms = 0;
+    else if (!is_healthy && device->failing_ms == 0)
+        device->failing_ms = device->polled_ms;
     device->state = outcome;
-    device->has_worked |= outcome == GATEWAY_OK;
+    device->has_worked |= is_healthy;
+    poller->has_values |= is_healthy;
     device->blank_count = gateway_poll_blanks(&device->poll, patience, &blank);
     device->blank = blank != NULL ? blank->name : (struct slice){0};
     memcpy(device->cause, cause, strlen(cause) + 1);
@@ -682,7 +695,7 @@ static void give_blanks(const struct poller *poller, const struct flow *whole, f
 static void give_bus(const struct poller *poller, flow_fn take, void *ctx)
 {
     const struct gateway_bus *bus = poller->bus;
-    const struct device *latest = poller->devices;
+    const struct device *latest = NULL; /* Among those that are not off. */
     int64_t every_ns = INT64_MAX;
     uint64_t polled_ms = poller->polled_ms, now_ms = clk_coarse_ms();
     bool is_holder = true;
@@ -690,7 +703,9 @@ static void give_bus(const struct poller *poller, flow_fn take, void *ctx)
 
     for (uint32_t i = 0; i < bus->device_count; i++) {
         every_ns = bus->devices[i].every_ns < every_ns ? bus->devices[i].every_ns : every_ns;
-        latest = poller->devices[i].polled_ms > latest->polled_ms ? &poller->devices[i] : latest;
+        if (!is_off(poller, i, poller->devices[i].state) &&
+            (latest == NULL || poller->devices[i].polled_ms > latest->polled_ms))
+            latest = &poller->devices[i];
     }
     flow_init(&flow, FLOW_BUS, bus->database, poller->name);
     flow.has_succeeded = has_proof(poller, now_ms);
@@ -700,7 +715,8 @@ static void give_bus(const struct poller *poller, flow_fn take, void *ctx)
         is_holder = gateway_lease_describe(poller->modbus->leases, poller->lease, &flow) ==
                         GATEWAY_LEASE_HELD &&
                     poller->active;
-    if (latest->state == GATEWAY_UNREACHABLE && is_failing(latest, is_holder, now_ms)) {
+    if (latest != NULL && latest->state == GATEWAY_UNREACHABLE &&
+        is_failing(latest, is_holder, now_ms)) {
         flow.state = FLOW_FAILING;
         flow_set_text(flow.cause, "%s", latest->cause);
         /* All machines have the same file, and another one may have the port. */

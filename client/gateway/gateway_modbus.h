@@ -17,6 +17,7 @@
  * RECORDS     A bus has to end polls. A device that has failed for 10 s is a part of it, unless the
  *             bus is unreachable. The lease of a dead bus rotates, so a gateway still reports what
  *             it has found for 20 s after its last poll.
+ *             A device with `may_be_off` does not fail by being silent.
  * RELOAD      A bus and a device that remain keep their lease, schedule and counters.
  * Thread      See gateway_source.h.
  */

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "client/gateway/gateway_lease.h"
 #include "client/gateway/gateway_metrics.h"
@@ -19,6 +20,11 @@ enum {
     RETRY_MAX_MS = 2000,
     REFUSED_MAX_MS = 30000, /* Frequent logins with a wrong password can lock an account. */
     STATUS_MS = 10000,
+    /* A new standby prevents a gap only once the holder has recorded progress since it began. */
+    STANDBY_STATUS_MS = 1000,
+    FAREWELL_MS = 3000, /* A holder that stops waits this long for its last row to be stored. */
+    /* A server that shuts down or boots fails in all sorts of ways for up to this long. */
+    SWITCHING_MS = 10000,
     PATH_SHOWN_MAX = 100, /* The reason has to fit into the status too. */
     READ_AGAIN_MS = 5000, /* After the last status could not be read. */
     YIELD_MS = 1000,      /* The time between releases of a lease that is left to another. */
@@ -44,6 +50,7 @@ enum role { ROLE_NONE, ROLE_STANDBY, ROLE_HOLDER };
 /* What the records of a server say, besides its status. */
 struct proof {
     uint64_t success_ms; /* When the server last responded, or another gateway had its lease. */
+    uint64_t error_ms;   /* Since when it has had errors other than being unreachable, or 0. */
     uint64_t patience_ms;
     int64_t since_ns;   /* The site's time when it got its role, or last failed. */
     bool has_succeeded; /* As the holder, it has received all samples until after that. */
@@ -64,19 +71,19 @@ struct source {
     uint32_t lease; /* The number of its lease. That of the standby follows. */
     enum role role;
     bool is_ending;        /* Its thread closes the session when it stops. Guarded by the mutex. */
-    bool has_read;         /* It knows where the last holder has stopped, or cannot find out. */
     bool is_ready;         /* The last step succeeded. */
     bool lacks_reader;     /* The site has denied it the last holder's status. */
     bool has_lost_session; /* The server has ended a session since it last collected. */
     uint64_t role_ms, failing_ms; /* Since when it has had its role, and has failed; or 0. */
     uint64_t step_ms, read_ms, yield_ms, status_ms; /* When each of these is due again. */
     uint64_t pause_ms;
-    uint64_t mark;     /* A position in the writer's queue. */
-    int64_t marked_ns; /* The rows before `mark` have all samples until this time. */
+    int64_t recorded_ns; /* As the standby: until when the holder is known to have collected. */
+    uint64_t mark;       /* A position in the writer's queue. */
+    int64_t marked_ns;   /* The rows before `mark` have all samples until this time. */
     struct gateway_opcua_status status;
     struct gateway_opcua_status shown; /* A copy for other threads. Guarded by the mutex. */
     struct proof proof, shown_proof;   /* Likewise. */
-    uint64_t lost;                     /* The losses of the collector that the feed knows of. */
+    uint64_t lost, unfilled;           /* The counts of the collector that have been passed on. */
 };
 
 struct gateway_opcua {
@@ -140,6 +147,7 @@ static void set_state(struct source *source, const char *state, const char *erro
         strncmp(status->error, error, sizeof status->error - 1) == 0)
         return;
     status->state = state;
+    status->is_unreachable = false;
     source->proof.is_part = false;
     (void)snprintf(status->error, sizeof status->error, "%.*s", (int)sizeof status->error - 1,
                    error);
@@ -153,7 +161,7 @@ static void set_state(struct source *source, const char *state, const char *erro
 static void follow_writer(struct source *source)
 {
     struct gateway_opcua_status *status = &source->status;
-    int64_t queued_ns = source->has_read ? opcua_collector_collected(source->collector) : 0;
+    int64_t queued_ns = status->has_read ? opcua_collector_collected(source->collector) : 0;
 
     source->marked_ns = min_i64(source->marked_ns, queued_ns);
     status->collected_ns = min_i64(status->collected_ns, queued_ns);
@@ -166,13 +174,58 @@ static void follow_writer(struct source *source)
     source->mark = gateway_writer_mark(source->feed);
 }
 
+/* The gap of an outage is a part of its own, so that the outage's acknowledgment can cover it. */
 static void follow_losses(struct source *source)
 {
     const struct opcua_series *series = &source->collector->series;
+    enum gateway_opcua_pause pause = source->status.pause;
+    uint64_t explained = pause == GATEWAY_OPCUA_RESTART || pause == GATEWAY_OPCUA_OUTAGE
+                             ? series->unfilled - source->unfilled
+                             : 0;
+    uint64_t others = series->lost - source->lost - explained;
 
-    if (series->lost > source->lost)
-        gateway_writer_lose(source->feed, series->lost - source->lost, "%s", series->loss);
+    if (explained > 0 && pause == GATEWAY_OPCUA_OUTAGE && !server_of(source)->may_be_off) {
+        struct gateway_feed *part = gateway_writer_part(source->feed, GATEWAY_FLOWS_OUTAGE);
+
+        gateway_writer_lose(part != NULL ? part : source->feed, explained, "%s", series->loss);
+    }
+    if (others > 0)
+        gateway_writer_lose(source->feed, others, "%s", series->loss);
     source->lost = series->lost;
+    source->unfilled = series->unfilled;
+}
+
+static void set_pause(struct source *source, enum gateway_opcua_pause pause)
+{
+    if (source->status.pause != pause)
+        source->status_ms = 0;
+    source->status.pause = pause;
+}
+
+/* Whether it collects, and has filled or counted any gap. */
+static bool has_caught_up(const struct source *source)
+{
+    return source->proof.has_succeeded && source->collector->history.since_ns == 0;
+}
+
+static bool is_switching(const struct proof *proof)
+{
+    return proof->error_ms == 0 || clk_coarse_ms() - proof->error_ms < SWITCHING_MS;
+}
+
+/* After each step, keep track of why nothing is collected. */
+static void follow_pause(struct source *source)
+{
+    const struct gateway_opcua_status *status = &source->status;
+
+    if (status->error[0] == '\0' || status->is_unreachable)
+        source->proof.error_ms = 0;
+    else if (source->proof.error_ms == 0)
+        source->proof.error_ms = clk_coarse_ms();
+    if (has_caught_up(source))
+        set_pause(source, GATEWAY_OPCUA_UNEXPLAINED);
+    else if (!is_switching(&source->proof) && (!source->is_ready || status->variables == 0))
+        set_pause(source, GATEWAY_OPCUA_FAULT);
 }
 
 /* A healthy server may take this long to respond. */
@@ -202,7 +255,8 @@ static void report(struct source *source)
     const struct opcua_collector *collector = source->collector;
     struct gateway_opcua_status *status = &source->status;
     bool is_subscribed = source->is_ready && collector->began_ns != 0;
-    bool is_standby = is_subscribed && source->role == ROLE_STANDBY;
+    bool is_standby =
+        is_subscribed && source->role == ROLE_STANDBY && source->recorded_ns >= collector->began_ns;
 
     if (is_standby && !status->is_standby)
         log_info("server=%s is ready as the standby", server_of(source)->name);
@@ -219,7 +273,9 @@ static void report(struct source *source)
         status->counters[i] = collector->series.counters[i];
     show(source);
     if (status->is_holder && status->state != NULL && clk_coarse_ms() >= source->status_ms) {
-        source->status_ms = clk_coarse_ms() + STATUS_MS;
+        source->status_ms =
+            clk_coarse_ms() +
+            (status->server->has_standby && status->is_collecting ? STANDBY_STATUS_MS : STATUS_MS);
         gateway_opcua_status_write(source->feed, status, site_ns(source));
     }
 }
@@ -366,9 +422,15 @@ static void note_success(struct source *source)
 static void note_failure(struct source *source, enum err err)
 {
     bool is_refusal = err != ERR_UNAVAILABLE && err != ERR_NOT_FOUND;
+    bool is_unreachable =
+        err == ERR_UNAVAILABLE && source->collector->session.contact == OPCUA_CONTACT_NONE;
     bool is_first = (source->is_ready && source->failing_ms == 0) ||
                     (err == ERR_NOT_FOUND && !source->has_lost_session);
 
+    if (is_unreachable && source->status.pause != GATEWAY_OPCUA_FAULT)
+        set_pause(source, GATEWAY_OPCUA_OUTAGE);
+    if (is_unreachable && server_of(source)->may_be_off)
+        source->proof.success_ms = clk_coarse_ms();
     source->has_lost_session |= err == ERR_NOT_FOUND;
     source->collector->series.counters[OPCUA_FAILURES]++;
     source->is_ready = source->proof.has_succeeded = false;
@@ -384,13 +446,15 @@ static void note_failure(struct source *source, enum err err)
         backoff_next(source->pause_ms, RETRY_MS, is_refusal ? REFUSED_MAX_MS : RETRY_MAX_MS);
     /* The code of a dead link varies from one attempt to the next, which is no news. */
     if (err == ERR_UNAVAILABLE && source->status.state != NULL &&
-        strcmp(source->status.state, "unreachable") == 0)
+        strcmp(source->status.state, "unreachable") == 0 &&
+        source->status.is_unreachable == is_unreachable)
         return;
     if (err == ERR_DENIED)
         set_state(source, source->collector->session.is_untrusted ? "untrusted" : "denied",
                   err_detail());
     else
         set_state(source, err == ERR_UNAVAILABLE ? "unreachable" : "error", err_detail());
+    source->status.is_unreachable = is_unreachable;
 }
 
 /* ---- Rows ---------------------------------------------------------------------------------- */
@@ -409,6 +473,7 @@ static void put_row(void *ctx, const struct line *row, bool may_be_old)
         set_state(source, "blocked",
                   "site.buffer is full, so samples wait on the server; the gateway's log says why "
                   "the site does not store them");
+        follow_pause(source);
         report(source);
     }
     if (gateway_writer_put(source->feed, row, may_be_old ? GATEWAY_ROW_OLD : GATEWAY_ROW_VALUES) !=
@@ -487,13 +552,17 @@ static void change_role(struct source *source, enum role role)
     if (source->role == ROLE_NONE && clk_coarse_ms() - source->role_ms > FORGET_MS) {
         source->status.state = NULL;
         source->status.error[0] = '\0';
+        source->status.is_unreachable = false;
+        source->proof.error_ms = 0;
     }
     source->role = role;
     source->role_ms = clk_coarse_ms();
     source->failing_ms = source->read_ms = source->status_ms = 0;
-    source->has_read = source->lacks_reader = false;
-    source->proof =
-        (struct proof){.success_ms = source->proof.success_ms, .since_ns = site_ns(source)};
+    source->status.has_read = source->lacks_reader = false;
+    source->status.pause = GATEWAY_OPCUA_UNEXPLAINED;
+    source->proof = (struct proof){.success_ms = source->proof.success_ms,
+                                   .error_ms = source->proof.error_ms,
+                                   .since_ns = site_ns(source)};
     source->collector->is_active = role == ROLE_HOLDER;
     /* The next step may wait for a frozen server. Meanwhile no gateway would seem to hold it. */
     show(source);
@@ -521,22 +590,49 @@ static void recall_rows(struct source *source, bool is_readable)
 static void read_predecessor(struct source *source)
 {
     struct gateway_opcua_status last = {.server = server_of(source)};
-    enum err err = gateway_opcua_status_read(source->opcua->site, &last);
+    enum err err = gateway_opcua_status_read(source->opcua->site, site_ns(source), &last);
     bool is_first = source->read_ms == 0;
 
     if (err == ERR_OK || err == ERR_DENIED) {
-        source->has_read = true;
+        source->status.has_read = true;
         source->lacks_reader = err == ERR_DENIED;
     }
     source->read_ms = clk_coarse_ms() + READ_AGAIN_MS;
     if (err == ERR_OK && last.collected_ns != 0)
         opcua_collector_succeed(source->collector, last.collected_ns, last.offset_s);
-    if (!source->has_read)
+    if (err == ERR_OK && last.pause != GATEWAY_OPCUA_UNEXPLAINED)
+        set_pause(source, last.pause);
+    if (!source->status.has_read)
         log_every(60000, LOG_WARN,
                   "server=%s cannot read opcua_servers, and so cannot fill or count a gap: %s",
                   last.server->name, err_detail());
     if (is_first)
         recall_rows(source, err == ERR_OK);
+}
+
+/* Without the role reader, a takeover counts no gap, so there is nothing to wait for. */
+static void read_holder(struct source *source)
+{
+    struct gateway_opcua_status last = {.server = server_of(source)};
+    enum err err = gateway_opcua_status_read(source->opcua->site, site_ns(source), &last);
+
+    source->recorded_ns = err == ERR_DENIED ? INT64_MAX : last.collected_ns;
+    source->read_ms = clk_coarse_ms() + STANDBY_STATUS_MS;
+}
+
+/* The next holder reads the last row as soon as the lease is released. */
+static void hand_over(struct source *source)
+{
+    uint64_t end_ms = clk_coarse_ms() + FAREWELL_MS, mark;
+
+    if (has_caught_up(source))
+        set_pause(source, GATEWAY_OPCUA_RESTART);
+    source->status_ms = 0;
+    report(source);
+    mark = gateway_writer_mark(source->feed);
+    opcua_collector_close(source->collector);
+    while (!gateway_writer_has_passed(source->feed, mark) && clk_coarse_ms() < end_ms)
+        (void)nanosleep(&(struct timespec){.tv_nsec = 10 * NS_PER_MS}, NULL);
 }
 
 /* ---- The thread of a server ---------------------------------------------------------------- */
@@ -545,14 +641,19 @@ static void collect(struct source *source)
 {
     enum err err;
 
-    if (source->role == ROLE_HOLDER && (!source->has_read || source->lacks_reader) &&
+    if (source->role == ROLE_HOLDER && (!source->status.has_read || source->lacks_reader) &&
         clk_coarse_ms() >= source->read_ms)
         read_predecessor(source);
+    if (source->role == ROLE_STANDBY && source->recorded_ns < source->collector->began_ns &&
+        clk_coarse_ms() >= source->read_ms)
+        read_holder(source);
     err = opcua_collector_step(source->collector);
     if (err == ERR_OK || err == ERR_END)
         note_success(source);
     else if (!is_canceled(source))
         note_failure(source, err);
+    follow_losses(source);
+    follow_pause(source);
     source->step_ms = clk_coarse_ms() + (err == ERR_END ? IDLE_MS : source->pause_ms);
 }
 
@@ -578,11 +679,8 @@ static void run_source(void *arg)
         offer_lease(source);
         report(source);
     }
-    if (source->is_ending) {
-        source->status_ms = 0;
-        report(source);
-        opcua_collector_close(source->collector);
-    }
+    if (source->is_ending)
+        hand_over(source);
 }
 
 /* ---- Start and stop ------------------------------------------------------------------------ */
@@ -773,7 +871,11 @@ static void give_flow(const struct gateway_opcua_status *status, const struct pr
         flow_set_text(flow.cause, "no gateway holds its lease");
     } else if (has_stopped && proof->stopped == status->variables) {
         blame_variables(&flow, proof);
-    } else if (status->error[0] != '\0' && !proof->is_part) {
+    } else if (status->server->may_be_off && status->is_unreachable &&
+               flow.quiet_ms <= flow.patience_ms) {
+        flow.state = FLOW_IDLE;
+    } else if (status->error[0] != '\0' && !proof->is_part &&
+               !(status->server->may_be_off && is_switching(proof))) {
         flow.state = FLOW_FAILING;
         flow.failing = is_partial ? status->refused : 0;
         flow_set_text(flow.cause, "%s", status->error);

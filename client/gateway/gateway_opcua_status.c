@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 #include "storage/base/log_line.h"
 
 #define TABLE "opcua_servers"
@@ -51,6 +52,10 @@ void gateway_opcua_status_write(struct gateway_feed *feed,
     add_count(&row, "clock_offset", (uint64_t)status->offset_s);
     if (status->collected_ns != 0)
         add_count(&row, "collected", (uint64_t)status->collected_ns);
+    if (status->has_read) {
+        add_count(&row, "stopped", status->pause == GATEWAY_OPCUA_RESTART ? (uint64_t)now_ns : 0);
+        add_count(&row, "off", status->pause == GATEWAY_OPCUA_OUTAGE ? (uint64_t)now_ns : 0);
+    }
     if (gateway_writer_put(feed, &row, GATEWAY_ROW_STATUS) != ERR_OK)
         log_every(10000, LOG_ERROR, "server=%s dropped a status row: %s", server->name,
                   err_detail());
@@ -76,28 +81,41 @@ static enum err query_rows(const struct local_site *site, const struct opcua_ser
     return err_restore(&outcome);
 }
 
-static void take_result(const struct millrace_result *result, struct gateway_opcua_status *status)
+/* The last integer of a field, or else `missing`. `result` may be NULL. */
+static int64_t field_of(const struct millrace_result *result, const char *name, int64_t missing)
 {
-    for (size_t row = 0; row < millrace_result_rows(result); row++) {
+    for (size_t row = 0; result != NULL && row < millrace_result_rows(result); row++) {
         for (size_t column = 0; column < millrace_result_columns(result); column++) {
             struct millrace_value value;
 
-            if (!millrace_result_get(result, row, column, &value) ||
-                value.type != MILLRACE_INT_TYPE)
-                continue;
-            if (strcmp(value.name, "collected") == 0 && value.as.i > 0)
-                status->collected_ns = value.as.i;
-            if (strcmp(value.name, "clock_offset") == 0 && value.as.i > -OFFSET_MAX_S &&
-                value.as.i < OFFSET_MAX_S)
-                status->offset_s = value.as.i;
+            if (millrace_result_get(result, row, column, &value) &&
+                value.type == MILLRACE_INT_TYPE && strcmp(value.name, name) == 0)
+                return value.as.i;
         }
     }
+    return missing;
 }
 
-enum err gateway_opcua_status_read(const struct local_site *site,
+/* A release before 0.13.0 does not record that it stops. If it has just collected, it is being
+ * upgraded. */
+static enum gateway_opcua_pause pause_of(const struct millrace_result *result, int64_t collected_ns,
+                                         int64_t now_ns)
+{
+    int64_t recent_ns = now_ns - GATEWAY_OPCUA_RESTART_MAX_S * NS_PER_S;
+    bool is_older = field_of(result, "stopped", -1) < 0;
+
+    if (field_of(result, "off", 0) > recent_ns)
+        return GATEWAY_OPCUA_OUTAGE;
+    if (field_of(result, "stopped", collected_ns) > recent_ns)
+        return GATEWAY_OPCUA_RESTART;
+    return is_older || collected_ns == 0 || collected_ns > recent_ns ? GATEWAY_OPCUA_UNEXPLAINED
+                                                                     : GATEWAY_OPCUA_FAULT;
+}
+
+enum err gateway_opcua_status_read(const struct local_site *site, int64_t now_ns,
                                    struct gateway_opcua_status *status)
 {
-    static const char *const fields[] = {"collected", "clock_offset"};
+    static const char *const fields[] = {"collected", "clock_offset", "stopped", "off"};
     struct millrace_query query = {.table = TABLE,
                                    .fields = fields,
                                    .field_count = sizeof fields / sizeof *fields,
@@ -105,10 +123,11 @@ enum err gateway_opcua_status_read(const struct local_site *site,
                                    .timeout_ms = TIMEOUT_MS};
     struct millrace_result *result;
     enum err err = query_rows(site, status->server, query, &result);
+    int64_t offset_s = field_of(result, "clock_offset", 0);
 
-    status->collected_ns = status->offset_s = 0;
-    if (result != NULL)
-        take_result(result, status);
+    status->collected_ns = max_i64(field_of(result, "collected", 0), 0);
+    status->offset_s = offset_s > -OFFSET_MAX_S && offset_s < OFFSET_MAX_S ? offset_s : 0;
+    status->pause = pause_of(result, status->collected_ns, now_ns);
     millrace_result_free(result);
     return err;
 }

@@ -32,8 +32,9 @@ struct job_target {
     int64_t delay_ns; /* From a slot to its turn. */
     /* When it was last scraped, and last had no problem; or else added. Guarded by the mutex. */
     uint64_t ended_ms, whole_ms;
-    bool has_ended; /* A scrape has ended since this gateway got the job. Guarded by the mutex. */
-    bool has_begun; /* It was scraped since the job was changed or taken over. */
+    bool has_ended;  /* A scrape has ended since this gateway got the job. Guarded by the mutex. */
+    bool is_excused; /* Its problem may only mean that it is switched off. Guarded by the mutex. */
+    bool has_begun;  /* It was scraped since the job was changed or taken over. */
     _Atomic bool has_skipped; /* A stall has cost a scrape, and no two have followed in a row. */
     int64_t slot_ns, done_ns; /* The last slot whose scrape has begun, and has ended. */
     struct scrape_outcome outcome; /* That of the last scrape. Guarded by the mutex. */
@@ -77,7 +78,8 @@ static void put_sample(void *ctx, const struct key_parts *series, int64_t time_n
         log_every(LOG_EVERY_MS, LOG_ERROR, "dropped a scraped sample: %s", err_detail());
 }
 
-static void note_outcome(struct job_target *target, const struct scrape_outcome *outcome)
+static void note_outcome(struct job_target *target, const struct scrape_response *response,
+                         const struct scrape_outcome *outcome)
 {
     struct gateway_scraper_counts *counts = &target->job->counts;
     bool had_problem = target->outcome.problem[0] != '\0';
@@ -87,10 +89,13 @@ static void note_outcome(struct job_target *target, const struct scrape_outcome 
     else if (outcome->problem[0] == '\0' && had_problem)
         log_info("job=%s target=%s is scraped in full again", counts->job, target->config->address);
     pthread_mutex_lock(&target->scraper->mutex);
+    /* A machine that is being switched off breaks one request in any way. */
+    target->is_excused = target->job->config->may_be_off && response->result.code != ERR_OK &&
+                         (response->is_unreachable || target->outcome.is_up);
     target->outcome = *outcome;
     target->ended_ms = clk_coarse_ms();
     target->has_ended = true;
-    if (!had_problem)
+    if (!had_problem || target->is_excused)
         target->whole_ms = target->ended_ms;
     counts->scrapes++;
     counts->failures += !outcome->is_up;
@@ -131,7 +136,7 @@ static void on_response(void *ctx, struct scrape_response *response)
         part = gateway_writer_part(feed, target->config->address);
         gateway_writer_lose(part != NULL ? part : feed, outcome.left_out, "%s", outcome.problem);
     }
-    note_outcome(target, &outcome);
+    note_outcome(target, response, &outcome);
 }
 
 static void scrape_gateway(struct job_target *target)
@@ -312,6 +317,7 @@ static enum err add_job(struct gateway_scraper *scraper, const struct scrape_job
                 continue;
             target->series = same->series;
             target->outcome = same->outcome;
+            target->is_excused = same->is_excused && config->may_be_off;
             target->slot_ns = target->done_ns = same->done_ns;
             same->series = (struct scrape_series){0};
         }
@@ -498,7 +504,7 @@ static void give_job(const struct gateway_scraper *scraper, uint32_t at, flow_fn
     for (uint32_t i = 0; job->counts.is_active && i < set->target_count; i++) {
         const struct job_target *target = &set->targets[i];
 
-        if (target->job != job || target->outcome.problem[0] == '\0')
+        if (target->job != job || target->outcome.problem[0] == '\0' || target->is_excused)
             continue;
         (void)snprintf(flow.part, sizeof flow.part, "%s", target->config->address);
         flow.quiet_ms = now_ms - target->whole_ms;

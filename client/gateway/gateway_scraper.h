@@ -49,7 +49,7 @@ struct gateway_scraper_counts {
 bool gateway_scraper_counts(struct gateway_scraper *scraper, uint32_t at,
                             struct gateway_scraper_counts *ret_counts);
 
-/** Pass on the record of each job, and of each of its targets that fails. */
+/** Pass on the record of each job, and of each of its targets that fails and is not off. */
 void gateway_scraper_flows(struct gateway_scraper *scraper, flow_fn take, void *ctx);
 
 #endif

@@ -16,6 +16,8 @@
  *          takeover until the first success after it. Healthy parts have no records, so it also
  *          stays false until each device or target has either worked or been reported. Work that
  *          has not been tried is never FLOW_IDLE.
+ * OFF      While a machine with `may_be_off` is unreachable, its source has nothing to do and loses
+ *          nothing. Any other failure of it is reported, once it has outlasted a shutdown or boot.
  * ORDER    Each operation runs for the sources in the order of gateway_run.c's list. Only `free`
  *          runs in reverse order. The writer outlives all sources.
  * Thread   `create`, `change`, `log` and `free` run on the main one. The others run on any, but

@@ -6,7 +6,6 @@
 import bisect
 import contextlib
 import pathlib
-import time
 from typing import Any, Iterable
 
 from harness import opcua, wait_until
@@ -49,15 +48,6 @@ class Plcs:
             newest = max(self.changes(name).values())
             wait_until(lambda: list(self.site.rows(name, f"--from {newest + 1}")), f"{name} has no new rows", PATIENCE,
                        pause_max=2)
-
-    def wait_recorded(self) -> None:
-        """A collector records its progress only every 10 s. If it dies before that has passed the time at which the
-        standby subscribed, the standby cannot prove that nothing is missing, and reports a gap."""
-        self.standby()
-        ready = time.time_ns()
-        wait_until(lambda: any(row.tags["server"] == "presses" and row.fields.get("collected", 0) > ready
-                               for row in self.site.rows("opcua_servers", f"--from {ready}")),
-                   "the collector of presses records no progress", PATIENCE, pause_max=2)
 
     def changes(self, name: str) -> dict[int, int]:
         return dict(self.servers[name].ledger("tick" if name == "line" else "round"))

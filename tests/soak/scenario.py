@@ -72,7 +72,6 @@ class Scenario:
     def run(self) -> None:
         self.timeline.sleep_until(self.seconds / 9)
         self.upgrade()
-        self.plcs.wait_recorded()
         self.alarms.watch(BURST)
         self.backups = Backups(self.site, self.timeline, every=max(60, int(self.seconds / 15)))
 
@@ -82,7 +81,6 @@ class Scenario:
             self.timeline.sleep_until(self.seconds * (1 / 6 + share * (3 / 5 - 1 / 6)))
             with self.timeline.surviving(fault.__name__):
                 fault()
-                self.plcs.wait_recorded()
 
         self.timeline.sleep_until(self.seconds * 3 / 5)
         self.timeline.say("the quiet stretch begins")

@@ -375,6 +375,7 @@ static void finish(struct http_transfer *transfer, CURLcode code)
                                               .head = bytes_text(&transfer->head),
                                               .body = bytes_text(&transfer->body)};
     char *redirect = NULL;
+    curl_off_t connect_us = 0;
     enum err err = explain(transfer, code, &response);
 
     if (response.report == NULL) {
@@ -386,6 +387,8 @@ static void finish(struct http_transfer *transfer, CURLcode code)
                                         http_headers_has(response.head, "Transfer-Encoding"));
     (void)CALL(easy_getinfo)(transfer->easy, CURLINFO_REDIRECT_URL, &redirect);
     response.redirect = redirect;
+    (void)CALL(easy_getinfo)(transfer->easy, CURLINFO_CONNECT_TIME_T, &connect_us);
+    response.has_connected = connect_us > 0 || number_of(transfer, CURLINFO_REQUEST_SIZE) > 0;
     transfer->ops->done(transfer->ctx, err, &response);
     http_transfer_cancel(transfer);
 }

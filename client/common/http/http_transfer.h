@@ -46,6 +46,7 @@ struct http_transfer_response {
     bool is_cut;       /* The server has sent less than it announced. */
     const char *redirect; /* The absolute URL of its Location, or NULL. */
     enum http_transfer_fault fault;
+    bool has_connected; /* A connection was made or reused. */
     const char *report; /* libcurl's own words on an ERR_IO, with host names and durations. */
 };
 

@@ -311,7 +311,8 @@ static void translate(void *ctx, const struct flow *flow)
             translation->first = *flow;
         translation->parts += count;
     }
-    if (is_whole && flow->lost > 0 && flow->loss_age_ms < GATEWAY_FLOWS_LOSS_SHOWN_MS)
+    if ((is_whole || strcmp(flow->part, GATEWAY_FLOWS_OUTAGE) == 0) && flow->lost > 0 &&
+        flow->loss_age_ms < GATEWAY_FLOWS_LOSS_SHOWN_MS)
         give(translation, flow, 1, flow->loss, "");
 }
 

@@ -29,6 +29,13 @@ enum {
  * `machine`. The record stands for the whole flow, but only if no other gateway reports that. */
 #define GATEWAY_FLOWS_ELSEWHERE "(elsewhere)"
 
+/** The beginning of a cause that says that nothing responds at a machine's address. The rest varies
+ * with the state of the network, so an acknowledgment treats all such causes as one. */
+#define GATEWAY_FLOWS_UNREACHABLE "no connection"
+
+/** The part that has the losses of the times at which a flow's machine was unreachable. */
+#define GATEWAY_FLOWS_OUTAGE "outage"
+
 /** Append one record. */
 void gateway_flows_put_record(const struct flow *flow, struct bytes *out);
 

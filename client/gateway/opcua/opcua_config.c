@@ -211,7 +211,7 @@ static void read_server(struct yaml_value entry, struct opcua_config *config)
 
     yaml_config_keys(entry, "name, url, server_sha256, security, user, password_file, paths, "
                             "exclude, database, table, tags, every, deadband, repeat, history, "
-                            "time, timeout, standby, max_series");
+                            "time, timeout, standby, max_series, may_be_off");
     name = yaml_config_need(entry, "name");
     url = yaml_config_need(entry, "url");
     table = yaml_config_get(entry, "table");
@@ -235,6 +235,7 @@ static void read_server(struct yaml_value entry, struct opcua_config *config)
         yaml_config_fail(entry, "paths needs at least one pattern, such as \"Plant/#\"");
     server->exclude = read_patterns(yaml_config_get(entry, "exclude"), server);
     read_sampling(entry, server);
+    server->may_be_off = yaml_config_choice(yaml_config_get(entry, "may_be_off"), "false, true", 0);
     config->count++;
 }
 
@@ -306,5 +307,5 @@ bool opcua_config_equal(const struct opcua_server *a, const struct opcua_server 
            a->every_ns == b->every_ns && a->timeout_ns == b->timeout_ns &&
            a->repeat_ns == b->repeat_ns && a->history_ns == b->history_ns &&
            a->deadband == b->deadband && a->has_standby == b->has_standby && a->time == b->time &&
-           a->series_max == b->series_max;
+           a->series_max == b->series_max && a->may_be_off == b->may_be_off;
 }

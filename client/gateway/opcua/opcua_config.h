@@ -46,6 +46,7 @@ struct opcua_server {
     double deadband;               /* Likewise. */
     enum opcua_time time;
     bool has_standby;
+    bool may_be_off; /* It is no problem if it is unreachable, and the gap is no loss. */
     uint32_t series_max;
 };
 

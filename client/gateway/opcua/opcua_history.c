@@ -44,6 +44,7 @@ static void count_gap(struct opcua_history *history, struct opcua_series *series
         return;
     history->is_counted = true;
     series->counters[OPCUA_GAPS]++;
+    series->unfilled++;
     opcua_series_lose(series, history->since_ns, path, cause, remedy);
 }
 

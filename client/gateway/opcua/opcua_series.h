@@ -96,7 +96,8 @@ struct opcua_series {
     uint64_t counters[OPCUA_COUNTERS];
     struct log_line_limit gap_log; /* Servers often have a gap together, and each must be named. */
     uint64_t lost;                 /* Gaps, overflows and samples that were left out. */
-    char loss[OPCUA_LOSS_MAX];     /* The last of them, with its cause and remedy. */
+    uint64_t unfilled;             /* Those of them that are gaps which no history has filled. */
+    char loss[OPCUA_LOSS_MAX];     /* The last loss, with its cause and remedy. */
     uint32_t size_max;             /* The largest `size` that a variable has had, or may have. */
     bool has_suspects;             /* Some variable may have `is_suspect`. */
     uint32_t probe_max;            /* The most suspects for the next Read, or 0 for any number. */

@@ -5,6 +5,7 @@
 #include <open62541/plugin/securitypolicy_default.h>
 #include <stdio.h>
 
+#include "client/common/protocol/gateway_flows.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
@@ -64,10 +65,17 @@ static enum err classify(UA_StatusCode status)
 
 static enum err unreachable(const struct opcua_session *session)
 {
+    const char *url = session->server->url, *code = UA_StatusCode_name(session->status);
+
+    if (session->contact == OPCUA_CONTACT_FAILED)
+        return err_set(ERR_UNAVAILABLE,
+                       "%s accepts connections, but opens no OPC UA channel (%s); check the port, "
+                       "and the server's log",
+                       url, code);
     return err_set(ERR_UNAVAILABLE,
-                   "no connection to %s (%s); check the url, the network, and "
-                   "that the OPC UA server is enabled",
-                   session->server->url, UA_StatusCode_name(session->status));
+                   GATEWAY_FLOWS_UNREACHABLE " to %s (%s); check the url, the network, and that "
+                                             "the OPC UA server is enabled",
+                   url, code);
 }
 
 /* Servers reject an unknown certificate with many different codes, or just hang up. */
@@ -351,6 +359,18 @@ static bool is_ready(struct opcua_session *session, bool has_session)
            (!has_session || state == UA_SESSIONSTATE_ACTIVATED);
 }
 
+static enum opcua_contact contact_of(struct opcua_session *session)
+{
+    UA_SecureChannelState channel;
+
+    UA_Client_getState(session->client, &channel, NULL, NULL);
+    if (session->status == UA_STATUSCODE_GOOD)
+        return OPCUA_CONTACT_MADE;
+    if (session->status == UA_STATUSCODE_BADTIMEOUT && channel == UA_SECURECHANNELSTATE_HEL_SENT)
+        return OPCUA_CONTACT_FAILED;
+    return classify(session->status) == ERR_UNAVAILABLE ? OPCUA_CONTACT_NONE : OPCUA_CONTACT_FAILED;
+}
+
 /* Wait for the handshake that has begun with `status`. */
 static bool await_ready(struct opcua_session *session, UA_StatusCode status, bool has_session)
 {
@@ -360,6 +380,8 @@ static bool await_ready(struct opcua_session *session, UA_StatusCode status, boo
         status = iterate(session, deadline_ms);
     session->status = status;
     session->is_connected = status == UA_STATUSCODE_GOOD;
+    if (!has_session)
+        session->contact = contact_of(session);
     if (!session->is_connected)
         disconnect(session);
     return session->is_connected;

@@ -50,6 +50,13 @@ struct opcua_host {
     void (*put)(void *ctx, const struct line *row, bool may_be_old);
 };
 
+/** How the last attempt to open a channel has ended. */
+enum opcua_contact {
+    OPCUA_CONTACT_MADE,
+    OPCUA_CONTACT_FAILED, /* What took the connection sent nothing, an error or garbage. */
+    OPCUA_CONTACT_NONE,   /* Nothing took the connection, or kept it. */
+};
+
 /** The caller sets the first two members, and zeroes the others. It must not move while open. */
 struct opcua_session {
     const struct opcua_server *server; /* Borrowed. An equal one may replace it between calls. */
@@ -60,8 +67,9 @@ struct opcua_session {
     UA_ByteString nonce;
     bool is_nonce_in_doubt; /* The last activation got no response. */
     bool is_replaced; /* The subscriptions are still in an earlier session. The caller resets it. */
-    bool is_connected;    /* The session has a channel, as far as is known. */
-    bool is_untrusted;    /* The last attempt to open it found no pinned certificate. */
+    bool is_connected; /* The session has a channel, as far as is known. */
+    bool is_untrusted; /* The last attempt to open it found no pinned certificate. */
+    enum opcua_contact contact;
     UA_StatusCode status; /* The outcome of the last request. */
     uint32_t batch;       /* The most operations for one request, from 1 to OPCUA_BATCH_MAX. */
 };

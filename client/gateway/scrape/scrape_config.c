@@ -235,7 +235,7 @@ static void read_job(struct yaml_value entry, struct scrape_job *job)
     *job = scrape_config_default();
     yaml_config_keys(entry, "job, targets, labels, database, every, timeout, scheme, path, tls_ca, "
                             "tls_cert, tls_key, token_file, drop, body_max, samples_max, "
-                            "series_max, names_max");
+                            "series_max, names_max, may_be_off");
     name = yaml_config_need(entry, "job");
     job->name = yaml_config_text(name, "");
     if (strlen(job->name) > SCRAPE_NAME_MAX)
@@ -253,6 +253,7 @@ static void read_job(struct yaml_value entry, struct scrape_job *job)
     job->samples_max = read_count(entry, "samples_max", job->samples_max);
     job->series_max = read_count(entry, "series_max", job->series_max);
     job->names_max = read_count(entry, "names_max", job->names_max);
+    job->may_be_off = yaml_config_choice(yaml_config_get(entry, "may_be_off"), "false, true", 0);
     read_request(entry, job);
 }
 

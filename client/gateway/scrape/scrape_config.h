@@ -45,6 +45,7 @@ struct scrape_job {
     const char *machine; /* NULL, or what identifies this machine if each runs the job itself. */
     int64_t every_ns, timeout_ns;
     bool has_tls;
+    bool may_be_off; /* It is no problem if a target is unreachable. */
     const char *tls_ca, *tls_cert, *tls_key, *token; /* Each may be NULL. */
     const char *token_file;                          /* NULL, or where a newer `token` may be. */
     const char *drop;                                /* A regular expression, or NULL. */

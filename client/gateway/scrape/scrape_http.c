@@ -6,6 +6,7 @@
 #include <zlib.h>
 
 #include "client/common/http/http_transfer.h"
+#include "client/common/protocol/gateway_flows.h"
 #include "storage/base/bytes.h"
 #include "storage/base/clk.h"
 #include "storage/text/quote.h"
@@ -221,14 +222,23 @@ static bool header_has(const struct http_transfer_response *response, const char
     return false;
 }
 
+/* A target that accepts the connection and then hangs is not switched off. */
+static bool is_unreachable(enum err err, const struct http_transfer_response *response)
+{
+    return err == ERR_IO &&
+           (response->fault == HTTP_TRANSFER_ADDRESS ||
+            (response->fault == HTTP_TRANSFER_TIMEOUT && !response->has_connected));
+}
+
 static enum err check_response(struct request *request, enum err err,
                                const struct http_transfer_response *response)
 {
     int status = response->status;
 
     if (err == ERR_IO)
-        return err_set(err, "%.170s%s", response->report,
-                       remedy_for(request->job, response->fault));
+        return err_set(err, "%s%.155s%s",
+                       is_unreachable(err, response) ? GATEWAY_FLOWS_UNREACHABLE ": " : "",
+                       response->report, remedy_for(request->job, response->fault));
     if (err != ERR_OK)
         return err == ERR_TOO_LARGE ? too_large(request->job) : err;
     if (status / 100 == 3 && response->redirect != NULL)
@@ -249,7 +259,8 @@ static enum err check_response(struct request *request, enum err err,
 static void transferred(void *ctx, enum err err, const struct http_transfer_response *response)
 {
     struct request *request = ctx;
-    struct scrape_response scraped = {.body = response->body};
+    struct scrape_response scraped = {.is_unreachable = is_unreachable(err, response),
+                                      .body = response->body};
     struct bytes plain = {0};
 
     request->http->bytes -= request->received;

@@ -48,6 +48,7 @@ struct scrape_response {
     int64_t time_ns; /* The timestamp of its samples. It differs from the previous one. */
     uint64_t duration_ns;
     struct err_note result; /* Whether the request has succeeded. */
+    bool is_unreachable;    /* It has failed because nothing took the connection. */
     struct slice body;
 };
 

@@ -125,8 +125,6 @@ def test_the_standby_takes_over_from_a_holder_that_is_cut_off(site, tmp_path):
         standby = stack.enter_context(line.gateway("standby"))
         standby.wait_said("is ready as the standby")
         third = stack.enter_context(line.gateway("third"))
-        for _ in range(3):  # The holder has to get past the time at which the standby subscribed.
-            line.wait_next_tick()
         link.cut()
         standby.wait_said("is collected by this gateway")
         third.wait_said("is ready as the standby")
@@ -142,8 +140,6 @@ def restart_before_the_standby_notices(line):
             first = line.wait_next_tick()
             standby = stack.enter_context(line.gateway("standby"))
             standby.wait_said("is ready as the standby")
-            for _ in range(3):  # The holder has to get past the time at which the standby subscribed.
-                line.wait_next_tick()
             paused = time.monotonic()
             standby.process.send_signal(signal.SIGSTOP)
         restarted = stack.enter_context(line.gateway("restarted"))
