@@ -97,6 +97,16 @@ json_t *problem_add(json_t *list, struct problem problem, const char *format, ..
     return json_array_append_new(list, json) == 0 ? json : NULL;
 }
 
+void problem_id_of_whole(const json_t *problem, enum problem_kind kind,
+                         char ret_id[PROBLEM_ID_DIGITS + 1])
+{
+    struct problem whole = {.kind = kind, .database = problem_string(problem, "database")};
+
+    CHECK(kind < PROBLEM_KINDS);
+    (void)snprintf(ret_id, PROBLEM_ID_DIGITS + 1, "%08" PRIx32,
+                   hash_identity(&whole, problem_string(problem, "subject")));
+}
+
 json_t *problem_find(const json_t *list, const char *id)
 {
     for (size_t at = 0; at < json_array_size(list); at++) {

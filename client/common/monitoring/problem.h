@@ -67,6 +67,10 @@ struct problem {
 json_t *problem_add(json_t *list, struct problem problem, const char *format, ...)
     PRINTF_LIKE(3, 4);
 
+/** The ID of the problem of another kind that has the same subject and database, and no part. */
+void problem_id_of_whole(const json_t *problem, enum problem_kind kind,
+                         char ret_id[PROBLEM_ID_DIGITS + 1]);
+
 /** The problem of a list with this ID, borrowed; NULL: there is none. */
 json_t *problem_find(const json_t *list, const char *id);
 

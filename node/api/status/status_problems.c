@@ -378,28 +378,37 @@ json_t *status_problems_json(struct worker *worker, const struct access_key *key
     return list;
 }
 
-void status_problems_metrics(struct worker *worker, struct bytes *out)
+static void put_gauge(const json_t *list, bool is_acknowledged, const char *name, const char *help,
+                      struct bytes *out)
 {
     static const char *const labels[][2] = {{"{id=", "id"},
                                             {",kind=", "kind"},
                                             {",severity=", "severity"},
                                             {",subject=", "subject"},
                                             {",database=", "database"}};
-    json_t *list = list_problems(worker, NULL);
 
-    out->failed |= list == NULL;
-    metric_put_header(out, "millrace_problem", "gauge",
-                      "1 for each problem of the site that is not acknowledged");
+    metric_put_header(out, name, "gauge", help);
     for (size_t at = 0; at < json_array_size(list); at++) {
         const json_t *problem = json_array_get(list, at);
 
-        if (problem_flag(problem, "acknowledged"))
+        if (problem_flag(problem, "acknowledged") != is_acknowledged)
             continue;
-        bytes_put_text(out, "millrace_problem");
+        bytes_put_text(out, name);
         for (size_t i = 0; i < sizeof labels / sizeof *labels; i++)
             metric_put_label(out, labels[i][0],
                              slice_from_text(problem_string(problem, labels[i][1])));
         bytes_put_text(out, "} 1\n");
     }
+}
+
+void status_problems_metrics(struct worker *worker, struct bytes *out)
+{
+    json_t *list = list_problems(worker, NULL);
+
+    out->failed |= list == NULL;
+    put_gauge(list, false, "millrace_problem",
+              "1 for each problem of the site that is not acknowledged", out);
+    put_gauge(list, true, "millrace_problem_acknowledged",
+              "1 for each problem of the site that is acknowledged", out);
     json_decref(list);
 }

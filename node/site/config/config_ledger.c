@@ -1,9 +1,16 @@
 #include "node/site/config/config_ledger.h"
 
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
+
+#include "client/common/protocol/gateway_flows.h"
 
 /* A flow has more entries than this only while that many processes report it. */
 enum { PROCESSES_KEPT = 8 };
+/* A fault may alternate between a few causes, which the operator acknowledges one by one. */
+enum { CAUSES_KEPT = 8 };
 
 json_t *config_ledger_new(void)
 {
@@ -37,6 +44,85 @@ enum err config_ledger_get(struct slice bytes, json_t **ret_ledger)
     if (version > LEDGER_VERSION)
         return err_set(ERR_VERSION, "a later release has stored the site's losses; upgrade");
     return err_set(ERR_CORRUPT, "the site's record of losses is malformed");
+}
+
+/* ---- Causes -------------------------------------------------------------------------------- */
+
+struct cause {
+    char key[sizeof "12345678"];
+};
+
+static bool is_unreachable(const json_t *finding)
+{
+    return text_starts_with(problem_string(finding, "cause"), GATEWAY_FLOWS_UNREACHABLE);
+}
+
+/* The size of the detail with which a text begins, or 0. The word after a number changes with it,
+ * as in "1 row" or "2 min". */
+static size_t detail_size(const char *text)
+{
+    size_t size = strcspn(text, " ");
+
+    if (*text == '"' || *text == '(') {
+        const char *end = strchr(text + 1, *text == '(' ? ')' : '"');
+
+        return end != NULL ? (size_t)(end + 1 - text) : strlen(text);
+    }
+    if (strcspn(text, "0123456789") >= size)
+        return 0;
+    if (isdigit((unsigned char)text[size - 1]) && text[size] == ' ')
+        size += 1 + strspn(text + size + 1, "abcdefghijklmnopqrstuvwxyz");
+    return size;
+}
+
+static struct cause hash_cause(const char *text)
+{
+    uint32_t hash = 0;
+    struct cause cause;
+
+    for (text += strspn(text, " "); *text != '\0'; text += strspn(text, " ")) {
+        size_t size = detail_size(text);
+
+        if (size == 0) {
+            size = strcspn(text, " \"(");
+            hash = hash * 31 + (uint32_t)key_hash(text, size);
+        }
+        text += size;
+    }
+    (void)snprintf(cause.key, sizeof cause.key, "%08" PRIx32, hash);
+    return cause;
+}
+
+static struct cause cause_of(const json_t *finding)
+{
+    if (!problem_is_of_flow(finding)) /* Its ID already tells its causes apart. */
+        return hash_cause("");
+    return hash_cause(is_unreachable(finding) ? GATEWAY_FLOWS_UNREACHABLE
+                                              : problem_string(finding, "cause"));
+}
+
+static bool covers_cause(const json_t *acknowledgment, struct cause cause)
+{
+    const json_t *causes = json_object_get(acknowledgment, "causes");
+
+    return acknowledgment != NULL && (causes == NULL || json_object_get(causes, cause.key) != NULL);
+}
+
+static bool covers(const json_t *acknowledgment, const json_t *finding)
+{
+    return acknowledgment != NULL && covers_cause(acknowledgment, cause_of(finding)) &&
+           problem_integer(finding, "count") <= problem_integer(acknowledgment, "count");
+}
+
+static bool is_gap_of_acknowledged(const json_t *ledger, const json_t *loss)
+{
+    char id[PROBLEM_ID_DIGITS + 1];
+
+    if (strcmp(problem_string(loss, "part"), GATEWAY_FLOWS_OUTAGE) != 0)
+        return false;
+    problem_id_of_whole(loss, PROBLEM_FLOW_STOPPED, id);
+    return covers_cause(json_object_get(json_object_get(ledger, "acknowledged"), id),
+                        hash_cause(GATEWAY_FLOWS_UNREACHABLE));
 }
 
 /* ---- Updates ------------------------------------------------------------------------------- */
@@ -85,8 +171,9 @@ static json_t *copy_loss(const json_t *from)
     return copy;
 }
 
-static void add_loss(json_t *losses, const json_t *findings, const json_t *finding, int64_t now_s)
+static void add_loss(json_t *ledger, const json_t *findings, const json_t *finding, int64_t now_s)
 {
+    json_t *losses = json_object_get(ledger, "losses");
     const char *id = problem_string(finding, "id"), *process = problem_string(finding, "process");
     const json_t *old = json_object_get(losses, id);
     json_t *seen = json_object_get(old, "seen"), *entry;
@@ -110,7 +197,8 @@ static void add_loss(json_t *losses, const json_t *findings, const json_t *findi
     (void)json_object_del(entry, "age_s");
     if (count > 0)
         problem_set(entry, "since_unix_s", problem_integer(old, "since_unix_s"));
-    if (__builtin_add_overflow(count, total > before ? total - before : total, &count))
+    if (!is_gap_of_acknowledged(ledger, finding) &&
+        __builtin_add_overflow(count, total > before ? total - before : total, &count))
         count = INT64_MAX;
     problem_set(entry, "count", count);
     problem_set(entry, "last_s", age_s >= 0 && now_s > age_s ? now_s - age_s : 0);
@@ -149,6 +237,20 @@ static void expire_losses(json_t *losses, const json_t *findings, int64_t now_s)
     }
 }
 
+/* A finding with this ID whose cause an acknowledgment covers, or NULL. */
+static const json_t *find_covered(const json_t *findings, const char *id,
+                                  const json_t *acknowledgment)
+{
+    for (size_t at = 0; at < json_array_size(findings); at++) {
+        const json_t *finding = json_array_get(findings, at);
+
+        if (strcmp(problem_string(finding, "id"), id) == 0 &&
+            covers_cause(acknowledgment, cause_of(finding)))
+            return finding;
+    }
+    return NULL;
+}
+
 static void expire_acknowledgments(json_t *acknowledged, const json_t *findings, int64_t now_s)
 {
     const char *id;
@@ -157,7 +259,13 @@ static void expire_acknowledgments(json_t *acknowledged, const json_t *findings,
 
     json_object_foreach_safe(acknowledged, next, id, entry)
     {
-        if (reported(findings, id, NULL) > 0)
+        const json_t *finding = find_covered(findings, id, entry);
+
+        /* Any other text may still change with the upgrade of its gateway. */
+        if (is_unreachable(finding) && json_object_get(entry, "causes") == NULL)
+            (void)json_object_set_new(entry, "causes",
+                                      json_pack("{s:b}", cause_of(finding).key, true));
+        if (finding != NULL)
             (void)json_object_del(entry, "absent_s");
         else if (age_of(entry, "absent_s", now_s) >= LEDGER_ABSENT_S)
             (void)json_object_del(acknowledged, id);
@@ -170,12 +278,29 @@ void config_ledger_update(json_t *ledger, const json_t *findings, int64_t now_s)
 
     for (size_t at = 0; at < json_array_size(findings); at++) {
         if (is_counter(json_array_get(findings, at)))
-            add_loss(losses, findings, json_array_get(findings, at), now_s);
+            add_loss(ledger, findings, json_array_get(findings, at), now_s);
     }
     if (now_s <= 0)
         return;
     expire_losses(losses, findings, now_s);
     expire_acknowledgments(json_object_get(ledger, "acknowledged"), findings, now_s);
+}
+
+/* The causes of an earlier acknowledgment, and those that are reported now. NULL: no memory. */
+static json_t *list_causes(const json_t *earlier, const json_t *findings, const char *id)
+{
+    const json_t *kept = json_object_get(earlier, "causes");
+    json_t *causes = json_is_object(kept) && json_object_size(kept) < CAUSES_KEPT
+                         ? json_deep_copy(kept)
+                         : json_object();
+
+    for (size_t at = 0; at < json_array_size(findings); at++) {
+        const json_t *finding = json_array_get(findings, at);
+
+        if (strcmp(problem_string(finding, "id"), id) == 0)
+            (void)json_object_set_new(causes, cause_of(finding).key, json_true());
+    }
+    return causes;
 }
 
 enum err config_ledger_acknowledge(json_t *ledger, const json_t *findings, const char *id,
@@ -184,6 +309,7 @@ enum err config_ledger_acknowledge(json_t *ledger, const json_t *findings, const
     json_t *loss = json_object_get(json_object_get(ledger, "losses"), id);
     json_t *acknowledged = json_object_get(ledger, "acknowledged");
     int64_t count = reported(findings, id, NULL);
+    json_t *entry;
 
     if (undo) {
         (void)json_object_del(acknowledged, id);
@@ -199,8 +325,9 @@ enum err config_ledger_acknowledge(json_t *ledger, const json_t *findings, const
         json_object_size(acknowledged) >= LEDGER_ENTRIES_MAX)
         return err_set(ERR_LIMIT, "%d problems are already acknowledged; solve some of them",
                        LEDGER_ENTRIES_MAX);
-    return json_object_set_new(acknowledged, id, json_pack("{s:I}", "count", (json_int_t)count)) ==
-                   0
+    entry = json_pack("{s:I, s:o}", "count", (json_int_t)count, "causes",
+                      list_causes(json_object_get(acknowledged, id), findings, id));
+    return json_object_set_new(acknowledged, id, entry) == 0
                ? ERR_OK
                : err_set(ERR_NO_MEMORY, "no memory for an acknowledgment");
 }
@@ -236,19 +363,19 @@ json_t *config_ledger_list(const json_t *ledger, const json_t *findings)
         if (problem_integer(entry, "count") > 0)
             failed |= json_array_append_new(list, copy_loss(entry)) != 0;
     }
-    for (size_t at = 0; at < json_array_size(findings); at++) {
-        const json_t *finding = json_array_get(findings, at);
-        int64_t covered;
+    /* Several gateways may report one problem, and an acknowledged cause must not hide another. */
+    for (int pass = 0; pass < 2; pass++) {
+        for (size_t at = 0; at < json_array_size(findings); at++) {
+            const json_t *finding = json_array_get(findings, at);
 
-        id = problem_string(finding, "id");
-        if (json_object_get(losses, id) != NULL || problem_find(list, id) != NULL)
-            continue;
-        covered = problem_integer(json_object_get(acknowledged, id), "count");
-        entry = json_deep_copy(finding);
-        (void)json_object_set_new(
-            entry, "acknowledged",
-            json_boolean(covered > 0 && reported(findings, id, NULL) <= covered));
-        failed |= json_array_append_new(list, entry) != 0;
+            id = problem_string(finding, "id");
+            if (json_object_get(losses, id) != NULL || problem_find(list, id) != NULL ||
+                covers(json_object_get(acknowledged, id), finding) != (pass == 1))
+                continue;
+            entry = json_deep_copy(finding);
+            (void)json_object_set_new(entry, "acknowledged", json_boolean(pass == 1));
+            failed |= json_array_append_new(list, entry) != 0;
+        }
     }
     problem_sort(list);
     if (!failed)

@@ -10,7 +10,12 @@
  * So an update may be repeated, and every node can apply it to its own copy.
  *
  * ACKNOWLEDGING  A loss leaves the list, and the next one begins anew. Any other problem stays in
- *                it, marked, until more things fail or it has been gone for LEDGER_ABSENT_S.
+ *                it, marked, until more things fail or its cause has been gone for LEDGER_ABSENT_S.
+ *                The gap that an acknowledged outage leaves is acknowledged with it.
+ * CAUSES         A flow has one ID for all causes, so an acknowledgment also names the cause. That
+ *                is a hash of the text without its details: numbers and their units, and whatever
+ *                is in quotes or parentheses. An acknowledgment from before 0.13.0 names none, and
+ *                covers any until its machine is found unreachable.
  * TIME           `now_s` is 0 while it is unknown, and then nothing expires.
  * LIMITS         Beyond LEDGER_ENTRIES_MAX, a loss is listed only while it is reported.
  * BYTES          See "Problems" in docs/internals/formats.md.

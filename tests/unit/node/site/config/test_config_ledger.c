@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "client/common/monitoring/problem_flow.h"
+#include "client/common/protocol/gateway_flows.h"
 #include "node/site/config/config_ledger.h"
 
 enum { START_S = 1798500000, WEEK_S = PROBLEM_LOSS_SHOWN_S };
@@ -60,6 +61,35 @@ static int64_t fail(uint32_t count)
 {
     json_array_clear(findings);
     report("press", 1, 0, count);
+    return update();
+}
+
+static void report_cause(const char *cause)
+{
+    struct flow flow;
+
+    flow_init(&flow, FLOW_OPCUA, "plant", "press");
+    flow_set_text(flow.cause, "%s", cause);
+    problem_flow_add(&(struct problem_origin){findings, now_s, .process = 1}, &flow);
+}
+
+static int64_t fail_with(const char *cause)
+{
+    json_array_clear(findings);
+    report_cause(cause);
+    return update();
+}
+
+static int64_t lose_in_outage(const char *name, uint64_t total)
+{
+    struct flow flow;
+
+    flow_init(&flow, FLOW_OPCUA, "plant", name);
+    (void)snprintf(flow.part, sizeof flow.part, GATEWAY_FLOWS_OUTAGE);
+    flow.state = FLOW_IDLE;
+    flow.lost = total;
+    json_array_clear(findings);
+    problem_flow_add(&(struct problem_origin){findings, now_s, .process = 1}, &flow);
     return update();
 }
 
@@ -166,6 +196,69 @@ Test(config_ledger, an_acknowledgment_ends_when_the_problem_grows_or_stays_away)
     cr_assert_eq(fail(0), 0);
     cr_assert_eq(fail(1), 1);
     cr_assert_eq(config_ledger_acknowledge(ledger, findings, "00000000", false), ERR_NOT_FOUND);
+}
+
+Test(config_ledger, a_cause_stays_the_same_while_its_details_change)
+{
+    static const char *const causes[][2] = {
+        {"no connection to opc.tcp://a (BadTimeout)", "no connection: cannot resolve a"},
+        {"it has made no progress for 59 s", "it has made no progress for 10 min"},
+        {"1 window since 2027-01-02T03:04:05Z", "12 windows since 2027-11-12T13:14:15.5Z"},
+        {"topic \"a b\" is refused (BadX)", "topic \"c\" is refused (BadY, and a text that is cu"},
+        {"HTTP status 401; check the token", "HTTP status 403; check the token"},
+        {"HTTP status 404; check path", "HTTP status 404; check path"},
+    };
+
+    for (size_t i = 0; i < sizeof causes / sizeof *causes; i++) {
+        cr_assert_eq(fail_with(causes[i][0]), 1, "%s", causes[i][0]);
+        cr_assert_eq(acknowledge(false), ERR_OK);
+        restart();
+        cr_assert_eq(fail_with(causes[i][1]), 0, "%s", causes[i][1]);
+    }
+}
+
+Test(config_ledger, an_acknowledged_cause_hides_no_other_and_expires_beside_it)
+{
+    cr_assert_eq(fail_with("no connection"), 1);
+    cr_assert_eq(acknowledge(false), ERR_OK);
+    report_cause("the login is denied");
+    cr_assert_eq(update(), 1);
+    cr_assert_eq(json_array_size(list), 1);
+    cr_assert_str_eq(problem_string(json_array_get(list, 0), "cause"), "the login is denied");
+    cr_assert_eq(fail_with("the login is denied"), 1);
+    now_s += LEDGER_ABSENT_S;
+    cr_assert_eq(fail_with("the login is denied"), 1);
+    cr_assert_eq(fail_with("no connection"), 1);
+}
+
+Test(config_ledger, an_acknowledged_outage_covers_its_own_gap_alone)
+{
+    cr_assert_eq(fail_with("no connection"), 1);
+    cr_assert_eq(acknowledge(false), ERR_OK);
+    cr_assert_eq(lose_in_outage("press", 1), 0);
+    restart();
+    cr_assert_eq(lose_in_outage("oven", 1), 1);
+    cr_assert_eq(acknowledge(false), ERR_OK);
+    cr_assert_eq(lose(1, 3), 3);
+    cr_assert_eq(acknowledge(false), ERR_OK);
+    now_s += LEDGER_ABSENT_S;
+    cr_assert_eq(lose_in_outage("press", 1), 0);
+    cr_assert_eq(fail_with("the login is denied"), 1);
+    cr_assert_eq(acknowledge(false), ERR_OK);
+    cr_assert_eq(lose_in_outage("press", 2), 1);
+}
+
+Test(config_ledger, an_acknowledgment_without_a_cause_holds_and_adopts_an_outage)
+{
+    cr_assert_eq(fail_with("cannot connect to it"), 1);
+    json_object_set_new(json_object_get(ledger, "acknowledged"),
+                        problem_string(json_array_get(list, 0), "id"),
+                        json_pack("{s:i}", "count", 1));
+    restart();
+    cr_assert_eq(fail_with("cannot connect to it"), 0);
+    cr_assert_eq(fail_with("no connection to it"), 0);
+    cr_assert_eq(lose_in_outage("press", 1), 0);
+    cr_assert_eq(fail_with("the login is denied"), 1);
 }
 
 Test(config_ledger, a_steady_loss_is_stored_only_when_it_has_doubled)
