@@ -12,6 +12,7 @@
 #include "client/gateway/gateway_lease.h"
 #include "client/gateway/gateway_metrics.h"
 #include "client/gateway/gateway_schedule.h"
+#include "client/gateway/gateway_share.h"
 #include "client/gateway/gateway_thread.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
@@ -30,7 +31,6 @@
 #define START_NS (5 * NS_PER_S)
 
 enum {
-    FAILING_MS = 10000, /* Shorter failures are routine, or end with the move to another machine. */
     REMEMBER_MS = 20000,
     FORGET_MS = 120000, /* A failure after this long on standby is a new one. */
     BACKOFF_MS = 15000, /* Adds to the patience, since failing devices are polled less often. */
@@ -47,12 +47,13 @@ static const char *const state_names[] = {
 struct device {
     struct gateway_poll poll;
     /* The poller's mutex guards the changes of this paragraph. */
-    uint64_t failing_ms, polled_ms; /* Since when its polls have failed, or 0; and the last one. */
-    enum gateway_outcome state;     /* The outcome of its last poll. */
-    char cause[ERR_DETAIL_MAX];     /* The cause of `state`; "" if that is GATEWAY_OK. */
-    bool has_worked;                /* It has been GATEWAY_OK or off since the takeover. */
-    uint32_t blank_count;           /* Its fields that have lost their values. */
-    struct slice blank;             /* The name of the first of them. */
+    struct gateway_share share;
+    uint64_t polled_ms;         /* When its last poll ended. */
+    enum gateway_outcome state; /* The outcome of its last poll. */
+    char cause[ERR_DETAIL_MAX]; /* The cause of `state`; "" if that is GATEWAY_OK. */
+    bool has_worked;            /* It has been GATEWAY_OK or off since the takeover. */
+    uint32_t blank_count;       /* Its fields that have lost their values. */
+    struct slice blank;         /* The name of the first of them. */
 
     /* The time of its last status row, or 0 if it has had none since the takeover. */
     int64_t status_ns;
@@ -206,11 +207,12 @@ static void report(struct poller *poller, uint32_t at, int64_t begin_ns,
     pthread_mutex_lock(&poller->mutex);
     device->polled_ms = clk_coarse_ms();
     poller->polled_ms = device->polled_ms;
-    /* One timeout among invalid responses does not end a failure. */
-    if (outcome == GATEWAY_OK || (is_healthy && is_off(poller, at, device->state)))
-        device->failing_ms = 0;
-    else if (!is_healthy && device->failing_ms == 0)
-        device->failing_ms = device->polled_ms;
+    if (outcome == GATEWAY_OK)
+        gateway_share_fill(&device->share, every_ns, begin_ns);
+    else if (is_healthy)
+        gateway_share_excuse(&device->share);
+    else
+        gateway_share_fail(&device->share, every_ns, device->polled_ms, cause);
     device->state = outcome;
     device->has_worked |= is_healthy;
     poller->has_values |= is_healthy;
@@ -370,7 +372,7 @@ static void take_over(struct poller *poller, int64_t now_ns)
         device->is_known = device->has_worked = false;
         if (poller->taken_ns > poller->created_ns &&
             clk_coarse_ms() - device->polled_ms > FORGET_MS)
-            device->failing_ms = 0;
+            device->share = (struct gateway_share){0};
     }
     pthread_mutex_unlock(&poller->mutex);
     poller->has_values = false;
@@ -383,6 +385,10 @@ static void stand_by(struct poller *poller)
     LOG_LINE(handover_level(poller),
              "bus=%s polling stopped: this machine no longer holds the lease", poller->bus->name);
     poller->active = false;
+    pthread_mutex_lock(&poller->mutex);
+    for (uint32_t i = 0; i < poller->bus->device_count; i++)
+        gateway_share_hand_over(&poller->devices[i].share);
+    pthread_mutex_unlock(&poller->mutex);
 }
 
 /* Poll a device if one is due. Returns how long to wait before the next step. */
@@ -655,11 +661,9 @@ bool gateway_modbus_counts(struct gateway_modbus *modbus, uint32_t at,
 /* A gateway that does not poll the bus knows only for how long it has seen the device fail. */
 static bool is_failing(const struct device *device, bool is_holder, uint64_t now_ms)
 {
-    if (device->failing_ms == 0)
-        return false;
     if (is_holder)
-        return now_ms - device->failing_ms > FAILING_MS;
-    return device->polled_ms - device->failing_ms > FAILING_MS &&
+        return gateway_share_is_low(&device->share, now_ms);
+    return gateway_share_is_low(&device->share, device->polled_ms) &&
            now_ms - device->polled_ms < REMEMBER_MS;
 }
 
@@ -716,7 +720,7 @@ static void give_bus(const struct poller *poller, flow_fn take, void *ctx)
                         GATEWAY_LEASE_HELD &&
                     poller->active;
     if (latest != NULL && latest->state == GATEWAY_UNREACHABLE &&
-        is_failing(latest, is_holder, now_ms)) {
+        is_failing(latest, is_holder, now_ms) && gateway_share_is_down(&latest->share, now_ms)) {
         flow.state = FLOW_FAILING;
         flow_set_text(flow.cause, "%s", latest->cause);
         /* All machines have the same file, and another one may have the port. */
@@ -727,13 +731,15 @@ static void give_bus(const struct poller *poller, flow_fn take, void *ctx)
     }
     take(ctx, &flow);
     give_blanks(poller, &flow, take, ctx);
-    flow.state = FLOW_FAILING;
     for (uint32_t i = 0; i < bus->device_count; i++) {
         if (!is_failing(&poller->devices[i], is_holder, now_ms))
             continue;
         (void)snprintf(flow.part, sizeof flow.part, "%s", bus->devices[i].name);
-        flow.quiet_ms = now_ms - poller->devices[i].failing_ms;
-        flow_set_text(flow.cause, "%s", poller->devices[i].cause);
+        gateway_share_describe(&poller->devices[i].share, now_ms,
+                               "the bus is too slow to poll all of its devices in time",
+                               "check the converter and the devices that time out, raise every, "
+                               "or divide the devices among more buses",
+                               &flow);
         take(ctx, &flow);
     }
 }

@@ -14,9 +14,9 @@
  * STATUS      A device gets a row in modbus_status when its state changes, after a takeover, with
  *             the first poll after a minute, and after five minutes without a poll. If its first
  *             slot is not imminent, it is polled for its status alone, so a fault shows at once.
- * RECORDS     A bus has to end polls. A device that has failed for 10 s is a part of it, unless the
- *             bus is unreachable. The lease of a dead bus rotates, so a gateway still reports what
- *             it has found for 20 s after its last poll.
+ * RECORDS     A bus has to end polls. A device that fills too few slots (gateway_share.h) is a part
+ *             of it, unless the bus is unreachable. The lease of a dead bus rotates, so a gateway
+ *             still reports what it has found for 20 s after its last poll.
  *             A device with `may_be_off` does not fail by being silent.
  * RELOAD      A bus and a device that remain keep their lease, schedule and counters.
  * Thread      See gateway_source.h.

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/gateway/gateway_lease.h"
+#include "client/gateway/gateway_share.h"
 #include "client/gateway/gateway_source.h"
 #include "client/gateway/scrape/scrape_http.h"
 #include "storage/base/clk.h"
@@ -32,11 +33,9 @@ struct job_target {
     int64_t delay_ns; /* From a slot to its turn. */
     /* When it was last scraped, and last had no problem; or else added. Guarded by the mutex. */
     uint64_t ended_ms, whole_ms;
-    bool has_ended;  /* A scrape has ended since this gateway got the job. Guarded by the mutex. */
-    bool is_excused; /* Its problem may only mean that it is switched off. Guarded by the mutex. */
-    bool has_begun;  /* It was scraped since the job was changed or taken over. */
-    _Atomic bool has_skipped; /* A stall has cost a scrape, and no two have followed in a row. */
-    int64_t slot_ns, done_ns; /* The last slot whose scrape has begun, and has ended. */
+    bool has_ended; /* A scrape has ended since this gateway got the job. Guarded by the mutex. */
+    struct gateway_share share;    /* Guarded by the mutex. */
+    int64_t slot_ns, done_ns;      /* The last slot whose scrape has begun, and has ended. */
     struct scrape_outcome outcome; /* That of the last scrape. Guarded by the mutex. */
 };
 
@@ -82,20 +81,27 @@ static void note_outcome(struct job_target *target, const struct scrape_response
                          const struct scrape_outcome *outcome)
 {
     struct gateway_scraper_counts *counts = &target->job->counts;
+    int64_t every_ns = target->job->config->every_ns;
     bool had_problem = target->outcome.problem[0] != '\0';
+    /* A machine that is being switched off breaks one request in any way. */
+    bool is_off = target->job->config->may_be_off && response->result.code != ERR_OK &&
+                  (response->is_unreachable || target->outcome.is_up);
 
     if (outcome->problem[0] != '\0' && (!had_problem || outcome->is_up != target->outcome.is_up))
         log_warn("job=%s target=%s %s", counts->job, target->config->address, outcome->problem);
     else if (outcome->problem[0] == '\0' && had_problem)
         log_info("job=%s target=%s is scraped in full again", counts->job, target->config->address);
     pthread_mutex_lock(&target->scraper->mutex);
-    /* A machine that is being switched off breaks one request in any way. */
-    target->is_excused = target->job->config->may_be_off && response->result.code != ERR_OK &&
-                         (response->is_unreachable || target->outcome.is_up);
     target->outcome = *outcome;
     target->ended_ms = clk_coarse_ms();
     target->has_ended = true;
-    if (!had_problem || target->is_excused)
+    if (outcome->is_up)
+        gateway_share_fill(&target->share, every_ns, target->done_ns);
+    else if (is_off)
+        gateway_share_excuse(&target->share);
+    else
+        gateway_share_fail(&target->share, every_ns, target->ended_ms, outcome->problem);
+    if (!had_problem)
         target->whole_ms = target->ended_ms;
     counts->scrapes++;
     counts->failures += !outcome->is_up;
@@ -182,8 +188,6 @@ static int64_t start_if_due(struct job_target *target, int64_t now_ns)
     int64_t late_ns = now_ns % job->every_ns, left_ns = job->every_ns - late_ns;
     int64_t back_ns = target->slot_ns - (now_ns - late_ns);
 
-    if (target->has_begun && back_ns < 0 && late_ns > LATE_MAX_NS)
-        target->has_skipped = true;
     /* After the clock was set back, a scrape would overwrite the samples of its slot. But waiting
      * for a clock that was far ahead would leave the target unwatched. */
     if (target->slot_ns != target->done_ns || (back_ns >= 0 && back_ns <= PAUSE_MAX_NS) ||
@@ -197,9 +201,6 @@ static int64_t start_if_due(struct job_target *target, int64_t now_ns)
                   "have the same timestamps; check the clocks of the nodes",
                   job->name, (long long)(back_ns / NS_PER_S));
     target->slot_ns = now_ns - late_ns;
-    target->has_begun = true;
-    if (back_ns == -job->every_ns)
-        target->has_skipped = false;
     if (target->config->source == SCRAPE_HTTP)
         scrape_http_start(target->scraper->http, job, target->config,
                           job->timeout_ns < left_ns ? job->timeout_ns : left_ns, on_response,
@@ -226,8 +227,7 @@ static void follow_leases(struct gateway_scraper *scraper)
             if (target->job != &scraper->set.jobs[i])
                 continue;
             target->outcome = (struct scrape_outcome){0};
-            target->has_begun = false;
-            target->has_skipped = false;
+            target->share = (struct gateway_share){0};
             /* A process that was frozen has to wait for the next slot. But a lease that comes and
              * goes without any scrape must not renew the patience. */
             if (!is_active)
@@ -317,7 +317,7 @@ static enum err add_job(struct gateway_scraper *scraper, const struct scrape_job
                 continue;
             target->series = same->series;
             target->outcome = same->outcome;
-            target->is_excused = same->is_excused && config->may_be_off;
+            target->share = same->share;
             target->slot_ns = target->done_ns = same->done_ns;
             same->series = (struct scrape_series){0};
         }
@@ -473,6 +473,13 @@ static void give_stalled(const struct set *set, const struct job *job, const str
     }
 }
 
+/* Whether a target has neither worked nor failed for long enough to be listed. */
+static bool is_undecided(const struct job_target *target, uint64_t now_ms)
+{
+    return !target->has_ended ||
+           (target->share.failing_ms != 0 && !gateway_share_is_low(&target->share, now_ms));
+}
+
 static void give_job(const struct gateway_scraper *scraper, uint32_t at, flow_fn take, void *ctx)
 {
     const struct set *set = &scraper->set;
@@ -486,12 +493,9 @@ static void give_job(const struct gateway_scraper *scraper, uint32_t at, flow_fn
     flow.has_succeeded = job->counts.is_active;
     for (const struct job_target *target = set->targets; target < set->targets + set->target_count;
          target++) {
-        flow.has_succeeded &= target->job != job || target->has_ended;
+        flow.has_succeeded &= target->job != job || !is_undecided(target, now_ms);
         if (target->job == job && now_ms - target->ended_ms > flow.quiet_ms)
             flow.quiet_ms = now_ms - target->ended_ms;
-        if (target->job == job && target->has_skipped)
-            flow_set_text(flow.warning, "the gateway is too slow, and skips scrapes; raise every, "
-                                        "or divide the targets among more gateways");
     }
     if (gateway_lease_describe(scraper->leases, at, &flow) != GATEWAY_LEASE_IDLE)
         flow_set_text(flow.cause, "the gateway does not get to all scrapes");
@@ -500,15 +504,20 @@ static void give_job(const struct gateway_scraper *scraper, uint32_t at, flow_fn
     take(ctx, &flow);
     give_stalled(set, job, &flow, take, ctx);
     flow.state = FLOW_FAILING;
-    flow.warning[0] = flow.remedy[0] = '\0';
     for (uint32_t i = 0; job->counts.is_active && i < set->target_count; i++) {
         const struct job_target *target = &set->targets[i];
+        bool is_low = gateway_share_is_low(&target->share, now_ms);
 
-        if (target->job != job || target->outcome.problem[0] == '\0' || target->is_excused)
+        if (target->job != job || (!is_low && target->outcome.left_out == 0))
             continue;
         (void)snprintf(flow.part, sizeof flow.part, "%s", target->config->address);
         flow.quiet_ms = now_ms - target->whole_ms;
         flow_set_text(flow.cause, "%s", target->outcome.problem);
+        flow.remedy[0] = '\0';
+        if (is_low)
+            gateway_share_describe(&target->share, now_ms,
+                                   "the gateway is too slow, and skips scrapes",
+                                   "raise every, or divide the targets among more gateways", &flow);
         take(ctx, &flow);
     }
 }

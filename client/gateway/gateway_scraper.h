@@ -6,7 +6,7 @@
  * SPREAD   Each target is scraped 50 ms after the one before it, or sooner if they would not all
  *          fit into the interval. Its turn is its slot, delayed by that much. A scrape begins in
  *          the first half of its turn and within 5 s, or not at all, and it ends with the turn.
- *          Skipping one after such a stall is a warning.
+ * RECORDS  A target is listed if it fills too few slots (gateway_share.h), or leaves out samples.
  * LEASES   Each job has one. While the site is unreachable, its last holder keeps scraping, but
  *          stores no failures. It may be the one that is cut off, and would later overwrite the
  *          samples of its successor with staleness markers.
