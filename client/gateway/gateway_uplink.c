@@ -109,8 +109,9 @@ static void end_trouble(struct gateway_uplink *uplink, struct trouble *trouble, 
     trouble->text[0] = '\0';
 }
 
-/* The lease of a failing uplink rotates, so its errors are one series across several turns. */
-static void note_progress(struct gateway_uplink_state *shown, bool fails)
+/* The lease of a failing uplink rotates, so its errors are one series across several turns. While
+ * pages wait for the center, the lack of an error proves nothing, and only on_progress() counts. */
+static void note_progress(struct gateway_uplink_state *shown, bool fails, bool waits)
 {
     uint64_t now_ms = clk_coarse_ms();
 
@@ -119,7 +120,7 @@ static void note_progress(struct gateway_uplink_state *shown, bool fails)
             shown->failing_ms = now_ms;
         shown->failed_ms = now_ms;
     } else if (shown->sending) {
-        shown->worked_ms = now_ms;
+        shown->worked_ms = waits ? shown->worked_ms : now_ms;
         shown->failing_ms = shown->failed_ms = 0;
     }
 }
@@ -155,11 +156,22 @@ static void publish(struct gateway_uplink *uplink, const struct uplink_status *s
         .worked_ms = shown->worked_ms,
         .failing_ms = shown->failing_ms,
         .failed_ms = shown->failed_ms};
-    note_progress(shown, error[0] != '\0');
+    note_progress(shown, error[0] != '\0', target->claimed && target->settled < target->written);
     for (int i = 0; i < TARGET_REASONS; i++)
         shown->refused += target->values_refused[i];
     (void)snprintf(shown->error, sizeof shown->error, "%s", error);
     (void)snprintf(shown->notice, sizeof shown->notice, "%.*s", MARK_TEXT_MAX, notice);
+    pthread_mutex_unlock(&uplink->mutex);
+}
+
+/* A retry also moves bytes, so after an error only a settled page ends the problem. */
+static void on_progress(void *ctx)
+{
+    struct gateway_uplink *uplink = ctx;
+
+    pthread_mutex_lock(&uplink->mutex);
+    if (uplink->shown.error[0] == '\0')
+        uplink->shown.worked_ms = clk_coarse_ms();
     pthread_mutex_unlock(&uplink->mutex);
 }
 
@@ -547,6 +559,7 @@ static enum err new_target(const struct uplink_config *config, struct gateway_up
 
     options.on_refusal = on_refusal;
     options.on_rename = on_rename;
+    options.on_progress = on_progress;
     options.ctx = uplink;
     err = config->is_http ? target_http_new(&options, ret_target)
                           : target_site_new(&options, ret_target);

@@ -16,7 +16,8 @@
 enum {
     LOOK_MS = 500,
     REPORT_TIMEOUT_MS = 2000,
-    FAILING_MS = 20000, /* An election at either end causes errors for less than this. */
+    RECONNECT_MS = 10000, /* After a timeout, another node of the center gets this long. */
+    FAILING_MS = 20000,   /* An election at either end causes errors for less than this. */
 };
 
 static_assert((int)UPLINKS_MAX <= (int)GATEWAY_LEASES_MAX, "each uplink has a lease");
@@ -145,7 +146,7 @@ void gateway_uplinks_flows(struct gateway_uplinks *uplinks, flow_fn take, void *
         now_ms = clk_coarse_ms();
         flow.has_succeeded = state.has_succeeded;
         flow.quiet_ms = now_ms - state.worked_ms;
-        flow.patience_ms = GATEWAY_SOURCE_PATIENCE_MS + FAILING_MS;
+        flow.patience_ms = GATEWAY_SOURCE_PATIENCE_MS + RECONNECT_MS;
         is_failing = state.failing_ms != 0 && now_ms - state.failed_ms < FAILING_MS;
         if (is_failing || state.sending)
             flow_set_text(flow.cause, "%s", state.error);

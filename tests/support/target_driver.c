@@ -6,7 +6,7 @@
  *
  *     claim | drain | wait MS | tables | digest TABLE
  *     write COUNT                    a page of the next COUNT lines of line protocol; -999 is NaN,
- *                                    and a vertical tab is a newline
+ *                                    -998 is a staleness marker, and a vertical tab is a newline
  *     delete TABLE TAG VALUE         of all times
  *     erase TABLE TAG VALUE FIELD    the same as a wide tombstone, for one field
  *     walk SERIES ROWS               a backlog of random walks, paced by target_capacity()
@@ -30,6 +30,7 @@
 #include "storage/block/entry.h"
 #include "storage/block/series_selector.h"
 #include "storage/block/tombstone.h"
+#include "storage/query/marker.h"
 
 #define OK(call)    CHECK((call) == ERR_OK)
 #define TEXT(slice) (int)(slice).size, (slice).data
@@ -102,10 +103,13 @@ static enum err write_lines(struct target *target, uint64_t count)
             set(&columns, tag->name, COLUMN_TAG, FIELD_STRING, 0, tag->value);
         for (const struct line_field *field = line.fields; field < line.fields + line.field_count;
              field++) {
-            bool is_nan = field->type == FIELD_FLOAT && field->bits == float_to_bits(-999);
+            uint64_t bits = field->bits;
 
-            set(&columns, field->name, COLUMN_FIELD, field->type,
-                is_nan ? float_to_bits(NAN) : field->bits, field->text);
+            if (field->type == FIELD_FLOAT && bits == float_to_bits(-999))
+                bits = float_to_bits(NAN);
+            if (field->type == FIELD_FLOAT && bits == float_to_bits(-998))
+                bits = MARKER_BITS;
+            set(&columns, field->name, COLUMN_FIELD, field->type, bits, field->text);
         }
     }
     line_parser_fini(&parser);

@@ -316,7 +316,8 @@ static void take_value(struct fill *fill, const struct piece *piece, const struc
         return;
     window->column->present[low] = 0;
     if (window->sum.count != 1 || window->sum.hash != hash_at(fill, piece, window->column, low))
-        target_page_skip(&fill->reader, TARGET_DIFFERENT, low, 1,
+        target_page_skip(&fill->reader, TARGET_DIFFERENT, low, window->column->type,
+                         window->column->values[low],
                          "values differ at the center, and this site has lost history, so they "
                          "were not overwritten: see millrace uplink verify, and its --repair");
 }

@@ -14,6 +14,7 @@
 #include "storage/base/backoff.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 
 #define MS_NS          UINT64_C(1000000)
 #define RETRY_FIRST_NS (20 * MS_NS)
@@ -62,6 +63,11 @@ struct remote_connection {
     size_t queue_at; /* How much of the queue was handed to the session. */
     /* The bytes sent minus those that TCP has not confirmed. It grows while TCP makes progress. */
     int64_t confirmed;
+    /* The bytes whose delivery is progress: how many of them are still in the queue, and what
+     * `confirmed` will be once the others have arrived. */
+    uint64_t oldest_queued;
+    int64_t oldest_end;
+    bool has_heard;       /* A byte was received since those were chosen. */
     uint64_t heard_ns;    /* When a byte was last received. */
     uint64_t progress_ns; /* When there was last progress, or nothing to wait for. */
     bool pinged;          /* Nothing was received since a ping was queued. */
@@ -262,6 +268,8 @@ static enum err run_once(struct remote_connection *conn, uint64_t until_ns)
         conn->target->state.bytes_received += session_received(conn->session) - received;
         conn->heard_ns = conn->progress_ns = clk_now_ns();
         conn->pinged = false;
+        conn->has_heard = true;
+        target_note_progress(conn->target);
     }
     if (conn->failure.code != ERR_OK)
         return err_restore(&conn->failure);
@@ -301,6 +309,9 @@ static enum err send_piece(struct remote_connection *conn, uint64_t now_ns)
         size + (conn->tls ? (size + TLS_RECORD_SIZE - 1) / TLS_RECORD_SIZE * TLS_RECORD_COST : 0);
     pace_spend(conn->pace, cost, now_ns);
     conn->target->state.bytes_sent += cost;
+    if (conn->oldest_queued > 0)
+        conn->oldest_end = (int64_t)conn->target->state.bytes_sent;
+    conn->oldest_queued -= min_u64(size, conn->oldest_queued);
     conn->queue_at += (size_t)size;
     if (conn->queue_at > conn->queue.size / 2) {
         conn->queue.size -= conn->queue_at;
@@ -367,6 +378,14 @@ static void ping(struct remote_connection *conn, bool awaits, uint64_t *wake_ns)
     conn->pinged = true;
 }
 
+/* Once the requests that are queued now have arrived, the center has to respond. */
+static void choose_oldest(struct remote_connection *conn)
+{
+    conn->oldest_queued = conn->queue.size - conn->queue_at;
+    conn->oldest_end = (int64_t)conn->target->state.bytes_sent;
+    conn->has_heard = false;
+}
+
 static enum err check_progress(struct remote_connection *conn)
 {
     uint64_t now_ns = clk_now_ns(), timeout_ns = conn->target->options.timeout_ns;
@@ -375,8 +394,10 @@ static enum err check_progress(struct remote_connection *conn)
     if (!session_is_ready(conn->session))
         return err_set(ERR_UNAVAILABLE, "%s", session_why(conn->session));
     confirmed = (int64_t)(conn->target->state.bytes_sent - session_unconfirmed(conn->session));
-    if (confirmed > conn->confirmed)
+    if (confirmed > conn->confirmed && conn->confirmed < conn->oldest_end) {
         conn->progress_ns = now_ns;
+        target_note_progress(conn->target);
+    }
     conn->confirmed = confirmed;
     if (!conn->awaited || now_ns - conn->progress_ns < timeout_ns)
         return ERR_OK;
@@ -399,6 +420,8 @@ enum err remote_connection_turn(struct remote_connection *conn, uint64_t until_n
     ping(conn, awaits, &until_ns);
     if (!conn->awaited)
         conn->progress_ns = clk_now_ns();
+    if (!conn->awaited || conn->has_heard)
+        choose_oldest(conn);
     conn->awaited = awaits || conn->pinged;
     if (conn->awaited) /* TCP's progress raises no event, so it is polled. */
         lower(&until_ns, clk_now_ns() + conn->target->options.timeout_ns / 16);

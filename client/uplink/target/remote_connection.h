@@ -6,8 +6,10 @@
  *
  *     remote_connection_send() --> queue --the cap (pace.h)--> session --> any node
  *
- * Timeout  While a response is awaited, the connection fails after options.timeout_ns in which no
- *          byte was received and none was acknowledged by TCP.
+ * Timeout  While a response is awaited, the connection fails after options.timeout_ns without
+ *          progress. A byte that is received is progress. The kernel of a center that hangs still
+ *          acknowledges each new request, so TCP's acknowledgments count only for the bytes that
+ *          were queued when the wait began, or when a byte was last received.
  * Pings    An idle connection pings after a silence of almost twice that timeout. By default, that
  *          is just before the node's kernel would send a keepalive probe, which is then not needed.
  * Members  A stored uplink requests the center's directory once for each connection, and the node

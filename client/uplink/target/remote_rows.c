@@ -365,7 +365,9 @@ static enum err add_row(struct writer *writer, struct series *series, uint32_t r
         err = rows_queue(remote->rows, series, writer->table, time_ns, writer->fields, count, 0,
                          NULL);
     if (has_text && (err == ERR_TOO_LARGE || err == ERR_LIMIT)) {
-        target_page_skip(&writer->reader, TARGET_TOO_LARGE, row, count, err_detail());
+        for (uint32_t i = 0; i < count; i++)
+            target_page_skip(&writer->reader, TARGET_TOO_LARGE, row, writer->fields[i].type,
+                             writer->fields[i].bits, err_detail());
         return ERR_OK;
     }
     remote->collected_values += count;
@@ -384,8 +386,8 @@ static void skip_value(struct writer *writer, const struct mapping *mapping, uin
                        quote(slice_from_text(mapping->column->name)).text,
                        field_type_name(mapping->column->type),
                        field_type_name(mapping->column->type));
-    target_page_skip(&writer->reader, TARGET_REJECTED, row, 1,
-                     mapping->over_quota ? writer->quota_error : why);
+    target_page_skip(&writer->reader, TARGET_REJECTED, row, mapping->column->type,
+                     mapping->column->values[row], mapping->over_quota ? writer->quota_error : why);
 }
 
 /* Add one row. If it is too wide or too large for a block, it is sent in parts, which the center

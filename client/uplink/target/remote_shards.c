@@ -253,7 +253,8 @@ static enum err refuse_section(struct remote *remote, struct block *block, uint3
          field < section->fields && present && times_ns && flags && err == ERR_OK; field++) {
         err = block_read_field(block, at, field, present, values, &strings);
         for (uint32_t row = 0; row < section->rows && err == ERR_OK; row++)
-            if (present[row] && flags[row])
+            if (present[row] && flags[row] &&
+                target_page_is_value(block_field(block, at, field)->type, values[row]))
                 target_page_widen(&refusal, times_ns[row], 1);
     }
     (void)reader_slice(&key, NAME_SIZE_MAX);

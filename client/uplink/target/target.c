@@ -131,6 +131,12 @@ static enum err conclude(struct target *target, uint64_t settled, enum err err)
     return err_restore(&note);
 }
 
+void target_note_progress(const struct target *target)
+{
+    if (target->options.on_progress != NULL)
+        target->options.on_progress(target->options.ctx);
+}
+
 void target_refuse(struct target *target, const struct target_refusal *refusal)
 {
     target->state.values_refused[refusal->reason] += refusal->values;

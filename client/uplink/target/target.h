@@ -59,8 +59,8 @@ enum target_reason {
     TARGET_REASONS
 };
 
-/** Values that were skipped. A page that is repeated reports them again. The struct is borrowed
- * during the callback. */
+/** Values that were skipped. Staleness markers are no values, and are skipped without a report. A
+ * page that is repeated reports them again. The struct is borrowed during the callback. */
 struct target_refusal {
     enum target_reason reason;
     struct slice table;
@@ -94,6 +94,8 @@ struct target_options {
     /* Called for each page with a field that has another type at the center, and is therefore
      * stored under the name `as`. */
     void (*on_rename)(void *ctx, struct slice table, struct slice field, struct slice as);
+    /* Called whenever bytes of an awaited exchange have moved, also during a call that blocks. */
+    void (*on_progress)(void *ctx);
     void *ctx;
 };
 
@@ -247,6 +249,9 @@ enum { TARGET_TOKEN_SIZE = 4096 };
  * ERR_IO, ERR_INVALID. */
 MUST_CHECK enum err target_read_token(const struct target_options *options,
                                       char ret_token[TARGET_TOKEN_SIZE]);
+
+/** Report that the center has responded, or has received more of a request that it still lacks. */
+void target_note_progress(const struct target *target);
 
 /** Count and report values that are skipped. */
 void target_refuse(struct target *target, const struct target_refusal *refusal);

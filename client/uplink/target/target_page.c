@@ -121,21 +121,22 @@ void target_page_widen(struct target_refusal *refusal, int64_t time_ns, uint64_t
 }
 
 void target_page_skip(struct target_page_reader *reader, enum target_reason reason, uint32_t row,
-                      uint64_t values, const char *why)
+                      enum field_type type, uint64_t bits, const char *why)
 {
-    if (values == 0)
+    if (!target_page_is_value(type, bits))
         return;
     if (reader->skipped[reason].values == 0)
         (void)snprintf(reader->why[reason], sizeof reader->why[reason], "%s", why);
-    target_page_widen(&reader->skipped[reason], (int64_t)reader->times[row], values);
+    target_page_widen(&reader->skipped[reason], (int64_t)reader->times[row], 1);
 }
 
 void target_page_skip_row(struct target_page_reader *reader, enum target_reason reason,
                           uint32_t row, const char *why)
 {
-    uint64_t values = 0;
+    for (uint32_t i = 0; i < reader->field_count; i++) {
+        const struct column *column = reader->fields[i];
 
-    for (uint32_t i = 0; i < reader->field_count; i++)
-        values += reader->fields[i]->present[row];
-    target_page_skip(reader, reason, row, values, why);
+        if (column->present[row])
+            target_page_skip(reader, reason, row, column->type, column->values[row], why);
+    }
 }

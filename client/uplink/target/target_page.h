@@ -14,6 +14,7 @@
 
 #include "client/uplink/target/target.h"
 #include "storage/query/columns.h"
+#include "storage/query/marker.h"
 
 struct target_page_tag {
     const struct column *column;
@@ -46,9 +47,15 @@ bool target_page_begins_series(const struct target_page_reader *reader, uint32_t
 MUST_CHECK enum err target_page_tags(const struct target_page_reader *reader, uint32_t row,
                                      struct tag ret_tags[TAG_COUNT_MAX], size_t *ret_count);
 
-/** Note that some values of a row are skipped. Only the first `why` of each reason is kept. */
+/** Whether a field's bits are a value. A staleness marker is none, so skipping it is no loss. */
+static inline bool target_page_is_value(enum field_type type, uint64_t bits)
+{
+    return type != FIELD_FLOAT || !marker_is(bits);
+}
+
+/** Note that one field of a row is skipped. Only the first `why` of each reason is kept. */
 void target_page_skip(struct target_page_reader *reader, enum target_reason reason, uint32_t row,
-                      uint64_t values, const char *why);
+                      enum field_type type, uint64_t bits, const char *why);
 /** Note that all values of a row are skipped. */
 void target_page_skip_row(struct target_page_reader *reader, enum target_reason reason,
                           uint32_t row, const char *why);

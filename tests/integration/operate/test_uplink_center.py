@@ -1,6 +1,7 @@
 """A site as the center of uplinks: names, refusals, bound tags, the fence, and a bad link."""
 import json
 import pathlib
+import random
 import socket
 import struct
 import time
@@ -114,15 +115,15 @@ def test_rows_that_can_never_be_stored_are_skipped_without_their_neighbors(cente
         many = ",".join(f"t{i}=x" for i in range(64))
         long = f"a={'x' * 16360}"
         reply = target.store([f"big,id=1 v=1 {now}", f"big,{many} v=2,w=2 {now}", f"big,{long} v=3 {now + 1}",
-                              f"big,id=2 v=4 {now}"])
+                              f"big,{long} v=-998 {now + 2}", f"big,id=2 v=4 {now}"])
         assert reply.lines == [f"too_large big {now} {now + 1} 3"]
         assert len(center.rows("big", "short")) == 2
         reply = target.store([f'log a=1,b="{"x" * 9_000_000}",c=3 {now}'])
         assert reply.lines == [f"too_large log {now} {now} 1"]
         assert center.rows("log", "short") == [f"log,site=ship-7 a=1,c=3 {now}"]
 
-        def is_refused():
-            return target.store(["old,id=1 v=1,w=1 5", "old,id=1 v=2 6", f"old,id=1 v=3 {now}"],
+        def is_refused():  # The staleness marker, -998, is no value.
+            return target.store(["old,id=1 v=1,w=1 5", "old,id=1 v=2,w=-998 6", f"old,id=1 v=3 {now}"],
                                 [f"new,id=1 v=4 {now}"]).lines
 
         assert is_refused() == ["too_old old 5 6 3"]
@@ -287,6 +288,35 @@ def test_a_silent_or_cut_link_ends_the_claim_and_settles_nothing(center):
         wait_until(is_stored, "the link does not work")
         link.black_hole()
         assert target.run("wait 60000").code == "timeout"  # An idle connection detects it with a ping.
+
+
+def test_new_rounds_do_not_hide_a_center_that_hangs(center):
+    with center.target("ship-7", patience_ms=400) as target:
+        def is_stored():
+            target.claim()
+            return target.send(["hung v=1 1"]).code == "ok"
+
+        wait_until(is_stored, "the center does not store")
+        center.node.freeze()
+        try:
+            for turn in range(40):  # Its kernel acknowledges each of them.
+                reply = target.run(f"write 1\nhung v=1 {turn}")
+                reply = target.run("wait 100") if reply.code == "ok" else reply
+                if reply.code != "ok":
+                    break
+        finally:
+            center.node.thaw()
+        assert reply.code == "timeout"
+
+
+def test_a_request_that_takes_several_timeouts_to_arrive_is_progress(center):
+    text = random.Random(1).randbytes(40_000).hex()
+    with center.target("ship-7", patience_ms=500 * TIME_SCALE, bytes_per_second=40_000 // TIME_SCALE) as target:
+        def is_stored():
+            target.claim()
+            return target.send([f'slow v="{text}" 1']).code == "ok"
+
+        wait_until(is_stored, "the request times out")
 
 
 def test_a_backlog_keeps_to_the_cap_and_survives_the_loss_of_a_node(center):

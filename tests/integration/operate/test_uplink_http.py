@@ -86,6 +86,11 @@ def test_lines_have_the_tag_and_only_what_line_protocol_can_say(mock, tmp_path):
     assert (reply.lines, reply.stored) == (["unwritable pump 1 2 2"], 4)
 
 
+def test_a_staleness_marker_is_skipped_without_a_loss(mock, target):
+    reply = target.store(["pump a=-998,b=1 1", "pump a=-998 2"], ["pump,id=x\x01y a=-998 3"])
+    assert (reply.lines, reply.stored, mock.stored) == ([], 1, ["pump b=1 1"])
+
+
 def test_a_request_is_sent_again_in_full_if_a_reused_connection_closes(mock, target):
     statuses = iter([204, None, 204])
     mock.respond = lambda lines: next(statuses)

@@ -54,6 +54,7 @@ static void charge(struct http_post *post, uint64_t size)
     post->progress_ns = clk_now_ns();
     pace_spend(post->pace, size, post->progress_ns);
     post->target->state.bytes_sent += size;
+    target_note_progress(post->target);
 }
 
 static size_t pace_body(void *ctx, size_t size)
@@ -75,6 +76,7 @@ static enum err receive(void *ctx, size_t size, bool is_body)
     (void)is_body;
     post->progress_ns = clk_now_ns();
     post->target->state.bytes_received += size;
+    target_note_progress(post->target);
     return ERR_OK;
 }
 

@@ -52,7 +52,7 @@ static void skip_value(struct target_page_reader *reader, const struct column *c
                        "the server's line protocol cannot express the name or a value of field "
                        "\"%s\", such as NaN, infinity or a newline",
                        quote(slice_from_text(column->name)).text);
-    target_page_skip(reader, TARGET_UNWRITABLE, row, 1, why);
+    target_page_skip(reader, TARGET_UNWRITABLE, row, column->type, column->values[row], why);
 }
 
 static bool put_field(struct http *http, const struct column *column, uint32_t row, bool first)
@@ -80,7 +80,7 @@ static enum err put_line(struct http *http, struct target_page_reader *reader, u
         const struct column *column = reader->fields[i];
         enum err err;
 
-        if (!column->present[row])
+        if (!column->present[row] || !target_page_is_value(column->type, column->values[row]))
             continue;
         *groups |= (unsigned)group_of(column, row);
         if (group_of(column, row) != group)
