@@ -219,6 +219,24 @@ bool log_is_overdue(struct log *log, uint64_t position)
 
 /* ---- Making files -------------------------------------------------------------------------- */
 
+enum err log_files_make_dir(const struct log *log)
+{
+    const struct disk *disk = log->options.disk;
+    char parent[PATH_MAX];
+    char *slash;
+    enum err err = disk->make_dir(disk->ctx, log->dir);
+
+    if (err != ERR_OK)
+        return err;
+    (void)snprintf(parent, sizeof parent, "%s", log->dir);
+    slash = strrchr(parent, '/');
+    if (slash == NULL)
+        (void)snprintf(parent, sizeof parent, ".");
+    else
+        slash[slash == parent ? 1 : 0] = '\0';
+    return disk->sync_dir(disk->ctx, parent);
+}
+
 /* Write the header of an open file, rename it to NNNNNNNN.log, and add it to the table. Takes the
  * file over, on failure too. */
 static enum err put_in_place(struct log *log, struct file *file, const char *path, uint32_t number,
@@ -369,6 +387,9 @@ enum err log_files_ensure_next(struct log *log)
     (void)pthread_mutex_unlock(&log->lock);
 
     err = spare.number != 0 ? recycle(log, spare, number) : log_files_create(log, number, bytes);
+    /* Another program has removed the spare or the directory. */
+    if (err == ERR_NOT_FOUND && (err = log_files_make_dir(log)) == ERR_OK)
+        err = log_files_create(log, number, bytes);
 
     (void)pthread_mutex_lock(&log->lock);
     CHECK(log->preparing);

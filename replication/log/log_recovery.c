@@ -201,31 +201,12 @@ static enum err open_listed(struct recovery *recovery, struct listing *listing)
     return err;
 }
 
-/* Make the directory, and sync its parent: the directory's name has to survive a crash as well. */
-static enum err make_dir(const struct log *log)
-{
-    const struct disk *disk = log->options.disk;
-    char parent[PATH_MAX];
-    char *slash;
-    enum err err = disk->make_dir(disk->ctx, log->dir);
-
-    if (err != ERR_OK)
-        return err;
-    (void)snprintf(parent, sizeof parent, "%s", log->dir);
-    slash = strrchr(parent, '/');
-    if (slash == NULL)
-        (void)snprintf(parent, sizeof parent, ".");
-    else
-        slash[slash == parent ? 1 : 0] = '\0';
-    return disk->sync_dir(disk->ctx, parent);
-}
-
 static enum err open_files(struct recovery *recovery)
 {
     struct log *log = recovery->log;
     const struct disk *disk = log->options.disk;
     struct listing listing = {0};
-    enum err err = make_dir(log);
+    enum err err = log_files_make_dir(log);
 
     if (err == ERR_OK)
         err = disk->list(disk->ctx, log->dir, listing_each, &listing);

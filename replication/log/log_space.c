@@ -64,8 +64,10 @@ void log_room_find_ballast(struct log *log)
 
         log_files_path_of(log, ballast_names[i], path);
         if (log->options.ballast_bytes[i] == 0 ||
-            disk->open(disk->ctx, path, FILE_READ, &file) != ERR_OK)
+            disk->open(disk->ctx, path, FILE_READ, &file) != ERR_OK) {
+            atomic_store(&log->has_ballast[i], false);
             continue;
+        }
         atomic_store(&log->has_ballast[i],
                      disk->size(file, &size) == ERR_OK && size == log->options.ballast_bytes[i]);
         disk->close(file);

@@ -105,8 +105,7 @@ void log_range(struct log *log, uint32_t *ret_first, uint32_t *ret_current)
     (void)pthread_mutex_unlock(&log->lock);
 }
 
-/* The offset up to which the file was synced. */
-static uint64_t end_of(struct log *log, const struct log_file *file)
+uint64_t log_verify_end(struct log *log, const struct log_file *file)
 {
     uint64_t end;
 
@@ -128,7 +127,7 @@ enum err log_verify(struct log *log, const struct disk *disk, uint32_t number)
     if (file == NULL)
         return err_set(ERR_NOT_FOUND, "log %s: file %" PRIu32 " no longer exists", log->dir,
                        number);
-    err = check_file(log, disk, &file->part, end_of(log, file));
+    err = check_file(log, disk, &file->part, log_verify_end(log, file));
     log_files_unpin(log, file);
     return err;
 }
