@@ -10,7 +10,8 @@ enum {
     DISK_FREE_PERCENT_MIN = 5,
     CERTIFICATE_DAYS_MIN = 14,
     RETENTION_LATE_MAX_S = 600,
-    REPAIR_MAX_S = 60, /* By then, an intact replica has replaced a corrupt file. */
+    REPAIR_MAX_S = 60,       /* By then, an intact replica has replaced a corrupt file. */
+    REMOVED_SHOWN_S = 86400, /* A nightly cleanup job stays listed until it is corrected. */
     TEXT_SIZE = 200,
 };
 
@@ -100,6 +101,20 @@ static void add_corrupt_file(json_t *list, const json_t *status, const json_t *f
     problem.is_critical = since_s > (double)REPAIR_MAX_S;
     (void)problem_add(list, problem, "%s, since %.0f s: %s; %s", path, since_s,
                       problem_string(file, "damage"), problem_string(file, "state"));
+}
+
+static void add_removed(json_t *list, const json_t *status)
+{
+    const json_t *removed = json_object_get(status, "removed");
+
+    if (removed != NULL && problem_integer(removed, "since_s") < REMOVED_SHOWN_S)
+        (void)problem_add(list,
+                          about(status, PROBLEM_DISK, "disk", "removed",
+                                "exclude the data directory from cleanup jobs and log rotation; "
+                                "a file that the node cannot restore is listed as corrupt"),
+                          "another program has removed or replaced %" PRId64
+                          " of the node's files, most recently %s",
+                          problem_integer(removed, "files"), problem_string(removed, "last"));
 }
 
 /* ---- Clocks and certificates --------------------------------------------------------------- */
@@ -339,6 +354,7 @@ void problem_status_add_node(json_t *list, const json_t *status)
                           "not ready: %s", problem_string(status, "ready_detail"));
     add_address(list, status);
     add_disk(list, status);
+    add_removed(list, status);
     for (size_t at = 0; at < json_array_size(corrupt); at++)
         add_corrupt_file(list, status, json_array_get(corrupt, at));
     add_clock(list, status);

@@ -20,6 +20,7 @@ enum {
     FIRST_PASS_MS = 60000, /* Pause after the start, when the node has more urgent work. */
     LOOK_MS = 100,         /* How often to look for a retry, while any file is corrupt. */
     IDLE_MS = 5000,        /* How often to look whether a pass is due. */
+    LIST_MS = 4500,        /* How often to check for removed files: a little less than IDLE_MS. */
     SLEEP_MS = 50,         /* How soon the thread notices that the node stops. */
 };
 
@@ -213,7 +214,7 @@ static void count_mended(struct scrub *scrub)
     metric_add(METRIC_DAMAGE_MENDED, 1);
 }
 
-static void check_manifest(struct scrub *scrub, uint32_t shard)
+bool scrub_check_manifest(struct scrub *scrub, uint32_t shard)
 {
     enum err err;
 
@@ -230,6 +231,7 @@ static void check_manifest(struct scrub *scrub, uint32_t shard)
         log_error("shard=%u the manifest is corrupt and could not be rewritten: %s", shard,
                   err_detail());
     }
+    return err == ERR_CORRUPT;
 }
 
 static void check_meta(struct scrub *scrub)
@@ -249,6 +251,25 @@ static void check_meta(struct scrub *scrub)
     count_mended(scrub);
 }
 
+/* It may interrupt a pass between two files. */
+static void check_removed(struct scrub *scrub)
+{
+    const struct scrub_shard *interrupted = scrub->reading;
+
+    if (scrub->listed_ms != 0 && worker_now_ms() - scrub->listed_ms < LIST_MS)
+        return;
+    scrub->listed_ms = worker_now_ms();
+    scrub_removed_check_node(scrub);
+    for (uint32_t i = 0; i < scrub->node->shards; i++) {
+        if (!hold(scrub, i))
+            continue;
+        if (!scrub->sources[i].waits)
+            scrub_removed_check_shard(scrub, i);
+        let_go(scrub, i);
+    }
+    scrub->reading = interrupted;
+}
+
 /* ---- Verifying on request ------------------------------------------------------------------ */
 
 static enum err verify_shard(struct scrub *scrub, uint32_t shard)
@@ -257,7 +278,7 @@ static enum err verify_shard(struct scrub *scrub, uint32_t shard)
     uint32_t count = 0;
     enum err err = store_files(scrub->sources[shard].store, &files, &count);
 
-    check_manifest(scrub, shard);
+    (void)scrub_check_manifest(scrub, shard);
     for (uint32_t i = 0; i < count && err == ERR_OK; i++) {
         err = check_file(scrub, shard, &files[i]);
         if (err == ERR_OK)
@@ -322,7 +343,7 @@ static enum err check_shard(struct scrub *scrub, uint32_t shard, bool catalog_on
     uint32_t count = 0;
     enum err err;
 
-    check_manifest(scrub, shard);
+    (void)scrub_check_manifest(scrub, shard);
     err = store_files(scrub->sources[shard].store, &files, &count);
     if (err != ERR_OK) {
         log_warn("shard=%u failed to list the files to scrub: %s", shard, err_detail());
@@ -333,8 +354,10 @@ static enum err check_shard(struct scrub *scrub, uint32_t shard, bool catalog_on
             continue;
         /* After another error, the next pass tries again. */
         err = check_file(scrub, shard, &files[i]) == ERR_CANCELED ? ERR_CANCELED : ERR_OK;
-        if (err == ERR_OK && !catalog_only)
+        if (err == ERR_OK && !catalog_only) {
+            check_removed(scrub);
             verify_wanted(scrub);
+        }
         while (err == ERR_OK && !catalog_only && !atomic_load(&scrub->stopping) &&
                !is_leaving(scrub) && repair_due_item(scrub))
             continue;
@@ -465,6 +488,7 @@ static void run(void *arg)
 
     while (!atomic_load(&scrub->stopping)) {
         look_at_suspects(scrub);
+        check_removed(scrub);
         scrub_look_at_log(scrub);
         if (has_urgent_work(scrub)) {
             verify_wanted(scrub);

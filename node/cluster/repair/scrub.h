@@ -12,6 +12,7 @@
  *
  * REQUESTS  Before another replica of a shard is deleted, scrub_want() has the log and that shard
  *           read at full speed. This interrupts a pass between two files.
+ * REMOVED   Every 5 s, or between two files of a pass, it checks that no file is missing.
  * QUIET     The thread is nice 10, reads past the page cache at storage.scrub_rate, and asks for
  *           one piece of at most 256 KiB at a time, so the others' own work comes first. It does
  *           not wait for its rate while there is something to mend.
@@ -50,6 +51,9 @@ struct scrub_status {
     uint64_t found;           /* Damaged files since the start. */
     uint64_t mended;          /* Mended files since the start. */
     uint64_t damaged;         /* Files that are damaged now. */
+    uint64_t removed;         /* Files that another program has taken away since the start. */
+    uint64_t removed_ms;      /* When the last of them was noticed, by worker_now_ms(). */
+    char removed_file[64];    /* Its path in the data directory. */
 };
 void scrub_status(struct scrub *scrub, struct scrub_status *ret_status);
 

@@ -1,6 +1,7 @@
 /*
  * scrub_internal.h - what the parts of the scrub share: scrub.c has the thread and the pass,
- * scrub_mend.c gets a good file for a damaged one, scrub_log.c looks after the log's files.
+ * scrub_mend.c gets a good file for a damaged one, scrub_log.c looks after the log's files, and
+ * scrub_removed.c finds the files that are missing.
  */
 #ifndef NODE_CLUSTER_REPAIR_SCRUB_INTERNAL_H
 #define NODE_CLUSTER_REPAIR_SCRUB_INTERNAL_H
@@ -39,6 +40,9 @@ struct scrub {
     bool hurry;
     struct scrub_source *sources;      /* Owned: one for each shard. */
     const struct scrub_shard *reading; /* The shard whose files are read; NULL: none. */
+    uint64_t listed_ms;                /* When it last checked for removed files; 0: never. */
+    uint32_t log_restored;             /* The last result of log_restore_count(). */
+    uint32_t own_files; /* A bit for each of the node's own files that was there then. */
 
     /* ---- Under the lock of the list ---- */
     bool asked; /* A pass is to begin now. */
@@ -52,6 +56,18 @@ struct scrub {
  * scrub's thread. */
 void scrub_mend(struct scrub *scrub, struct scrub_item *item);
 
+/** Verify the manifest of a shard that is held. Returns true if it was corrupt, and is rewritten. The
+ * scrub's thread. */
+bool scrub_check_manifest(struct scrub *scrub, uint32_t shard);
+
+/** Report and repair what is missing of the log and the node's own files, or of a shard that is
+ * held. The scrub's thread. */
+void scrub_removed_check_node(struct scrub *scrub);
+void scrub_removed_check_shard(struct scrub *scrub, uint32_t shard);
+
+/** List a log file as corrupt. Returns false if it is listed already, or memory is short. The
+ * scrub's thread. */
+bool scrub_add_log_file(struct scrub *scrub, uint32_t number, const char *what);
 /** Read all files of the log. ERR_CANCELED: the node stops. The scrub's thread. */
 MUST_CHECK enum err scrub_check_log(struct scrub *scrub);
 /** Take damaged files of the log off the list, if they were removed meanwhile. The scrub's

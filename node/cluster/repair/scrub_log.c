@@ -23,12 +23,12 @@ static bool is_known(const struct scrub *scrub, uint32_t number)
     return file != NULL;
 }
 
-static void add(struct scrub *scrub, uint32_t number, const char *what)
+bool scrub_add_log_file(struct scrub *scrub, uint32_t number, const char *what)
 {
     struct scrub_log_file *file = is_known(scrub, number) ? NULL : calloc(1, sizeof *file);
 
     if (file == NULL) /* There is no memory to note it. The next pass finds the damage again. */
-        return;
+        return false;
     file->number = number;
     file->found_ms = worker_now_ms();
     (void)snprintf(file->what, sizeof file->what, "%s", what);
@@ -42,6 +42,7 @@ static void add(struct scrub *scrub, uint32_t number, const char *what)
         atomic_store(&scrub->list.log_damaged, number);
     metric_add(METRIC_DAMAGE_FOUND, 1);
     log_error("a log file is corrupt; it will be removed once its entries are sealed: %s", what);
+    return true;
 }
 
 enum err scrub_check_log(struct scrub *scrub)
@@ -60,7 +61,7 @@ enum err scrub_check_log(struct scrub *scrub)
         if (err == ERR_CANCELED || atomic_load(&scrub->stopping))
             return ERR_CANCELED;
         if (err == ERR_CORRUPT || err == ERR_IO)
-            add(scrub, number, err_detail());
+            (void)scrub_add_log_file(scrub, number, err_detail());
         else if (err != ERR_OK && err != ERR_NOT_FOUND)
             log_warn("failed to verify log file %" PRIu32 ": %s", number, err_detail());
         (void)pthread_mutex_lock(&scrub->list.lock);

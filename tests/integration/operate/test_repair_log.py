@@ -1,11 +1,13 @@
 """The log of a node is damaged on its disk while it runs: the scrub finds it, what stands in that file
 is sealed, the file goes away, and a restart has all rows."""
 import random
+import shutil
 import time
 
 from harness import SEED, TIME_SCALE, repetitions, wait_until
 from harness.faults import flip, logs
-from harness.rows import read, write_rows
+from harness.problems import wait_problem
+from harness.rows import fill, read, write_rows
 
 COUNT = repetitions("DAMAGES", 6)
 
@@ -64,6 +66,48 @@ def test_a_damaged_log_is_sealed_out(make_cluster):
 
 def test_a_damaged_log_of_a_node_that_is_alone(make_cluster):
     damage_often(make_cluster, 1, max(COUNT // 3, 2))
+
+
+def test_a_single_node_survives_a_cleanup_job(make_cluster):
+    cluster = make_cluster(nodes=1, shards=1, workers=1).start()
+    node = cluster.nodes[0]
+    write_rows(node, 0)
+    shutil.rmtree(node.dir / "log")
+    for path in node.dir / "epoch", *node.dir.glob("shard-0/manifest.*"):
+        path.unlink()
+    write_rows(node, 1)
+    assert "cleanup jobs" in wait_problem(node, "disk", "most recently")["remedy"]
+    wait_until(lambda: "the node restored it" in node.tail(50) and (node.dir / "epoch").exists() and
+               (node.dir / "shard-0/manifest.mrm.copy").exists(), node.tail)
+    write_rows(node, 2)
+    node.kill()
+    cluster.start()
+    assert len(read(cluster, node)) == 3 * 500 + 1 and (node.dir / "epoch").read_text() == "2\n"
+
+    for path in node.dir.glob("log/*.log"):  # A stop does not wait for the next check.
+        path.unlink()
+    assert node.stop() == 0
+    cluster.start()
+    assert len(read(cluster, node)) == 3 * 500 + 1
+
+
+def test_a_truncated_log_and_a_removed_shard_are_repaired_without_a_scrub(make_cluster):
+    cluster = make_cluster(shards=1, workers=1, settings="storage: {seal_bytes: 64KiB}\n").start()
+    first, second = cluster.nodes[:2]
+    whole = fill(cluster, turns=2)
+    path, _ = logs(first)[-1]
+    path.write_bytes(b"")
+    shutil.rmtree(second.dir / "shard-0")
+    wait_problem(first, "disk", "most recently log/")
+    wait_problem(second, "disk", "most recently shard-0/")
+    wait_mended(first, path)
+    wait_until(lambda: not second.status()["damaged"] and list(second.dir.glob("shard-0/*.mrs")), second.tail)
+    for node in first, second:
+        node.kill()
+        node.start()
+        cluster.wait_ready()
+        cluster.wait_equal()
+        assert read(cluster, node, "any") == whole and not list(node.dir.glob("log.damaged*"))
 
 
 def test_who_lacks_what_is_damaged_gets_it_from_another_leader(make_cluster):
