@@ -56,7 +56,7 @@ struct scrub {
  * scrub's thread. */
 void scrub_mend(struct scrub *scrub, struct scrub_item *item);
 
-/** Verify the manifest of a shard that is held. Returns true if it was corrupt, and is rewritten. The
+/** Verify the manifest of a shard that is held. Returns true if it had to be rewritten. The
  * scrub's thread. */
 bool scrub_check_manifest(struct scrub *scrub, uint32_t shard);
 
