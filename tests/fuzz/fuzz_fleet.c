@@ -21,8 +21,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (fleet_table_start(&table, bytes, 1) != ERR_OK)
         CHECK(table.count == 0);
-    CHECK(fleet_table_follow(&table, &(struct registry){.entries = &entry, .count = 1}, 1) ==
-          ERR_OK);
+    CHECK(fleet_table_follow(&table, &(struct registry){.entries = &entry, .count = 1},
+                             &(struct access){0}, 1) == ERR_OK);
     if (fleet_wire_get_report(bytes, &contact.report) == ERR_OK)
         fleet_table_note(&table, &contact, 2, 1);
     while (reader_left(&reader) > 0 && fleet_wire_get_contact(&reader, &contact) == ERR_OK)

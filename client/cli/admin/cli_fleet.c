@@ -24,6 +24,7 @@ static const char usage[] =
     "problems of its site. A gateway before release 0.11.0 reports only its version.\n"
     "A site is silent once it has had no contact for fleet.patience. If it is gone for good,\n"
     "remove it with millrace uplink dismiss ID.\n"
+    "A client with the tag site=NAME that has never used its token is listed as never heard.\n"
     "\n"
     "The command needs an admin. It exits with 1 if a site is silent or refused, or has a "
     "critical\n"
@@ -147,6 +148,7 @@ static void put_site(struct cli_table *table, const json_t *site, int64_t now_s)
     const json_t *problems = json_object_get(site, "problems");
     int64_t contact_s = cli_json_integer(site, "last_contact_unix_s");
     int64_t omitted = cli_json_integer(site, "problems_omitted");
+    const char *expected = cli_json_string(site, "expected_client");
     enum rank rank = rank_of(site);
 
     cli_table_row(table);
@@ -154,7 +156,10 @@ static void put_site(struct cli_table *table, const json_t *site, int64_t now_s)
     cli_table_cell(table, "%s", cli_json_string(site, "state"));
     if (rank == LOST)
         cli_table_colour(table, CLI_TABLE_RED);
-    put_duration(table, contact_s > 0, now_s - contact_s, " ago");
+    if (expected[0] != '\0')
+        cli_table_cell(table, "never");
+    else
+        put_duration(table, contact_s > 0, now_s - contact_s, " ago");
     put_duration(table, json_is_integer(json_object_get(site, "lag_s")),
                  cli_json_integer(site, "lag_s"), "");
     cli_table_cell(table, "%s", cli_json_shown(site, "version"));
@@ -167,6 +172,8 @@ static void put_site(struct cli_table *table, const json_t *site, int64_t now_s)
     cli_table_cell(table, "%s", cli_json_string(site, "uplink"));
     cli_table_cell(table, "%s", cli_json_string(site, "database"));
     cli_table_cell(table, "%s", cli_json_string(site, "id"));
+    if (expected[0] != '\0')
+        cli_table_note(table, "    never heard: its client %s has not connected\n", expected);
     if (strcmp(cli_json_string(site, "state"), "refused") == 0)
         cli_table_note(table,
                        "    this site refuses the uplink; millrace uplink status says why\n");

@@ -54,7 +54,7 @@ static bool follow(struct fleet_service *service, uint64_t now_ms)
     service->term = group.term;
     if (service->applied == state->applied)
         return true;
-    if (fleet_table_follow(&service->table, &state->registry, now_ms) == ERR_OK)
+    if (fleet_table_follow(&service->table, &state->registry, &state->access, now_ms) == ERR_OK)
         service->applied = state->applied;
     else
         log_every(LOG_MS, LOG_WARN, "some sites are not watched: %s", err_detail());

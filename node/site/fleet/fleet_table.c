@@ -19,16 +19,18 @@ void fleet_table_fini(struct fleet_table *table)
     for (uint32_t i = 0; i < table->count; i++)
         bytes_fini(&table->sites[i].summary);
     free(table->sites);
+    access_fini(&table->clients);
     *table = (struct fleet_table){0};
 }
 
 struct slice fleet_table_name(const struct fleet_site *site)
 {
-    struct slice tag = site->source->tag;
+    struct slice tag =
+        site->source != NULL ? site->source->tag : slice_from_text(site->client->tag);
     const char *equals = tag.size > 0 ? memchr(tag.data, '=', tag.size) : NULL;
 
     if (equals == NULL)
-        return site->source->host;
+        return site->source != NULL ? site->source->host : tag;
     return (struct slice){equals + 1, tag.size - (size_t)(equals + 1 - tag.data)};
 }
 
@@ -134,44 +136,127 @@ static void hear(struct fleet_site *site, uint64_t now_ms, int64_t contact_s)
         site->contact_s = contact_s;
 }
 
-enum err fleet_table_follow(struct fleet_table *table, const struct registry *registry,
-                            uint64_t now_ms)
+/* One pass of fleet_table_follow(). */
+struct update {
+    struct fleet_table *table;
+    uint32_t sorted;   /* The rows from before. New ones follow them. */
+    uint32_t wanted;   /* The rows that have a source or a client. */
+    struct bytes tags; /* Owned: the sorted hashes of the sources' tags. */
+    uint64_t now_ms;
+    enum err err;
+};
+
+/* Find a row, or add one whose silence begins now. NULL: there is no memory. */
+static struct fleet_site *keep_row(struct update *update, uint64_t id)
 {
-    uint32_t sorted = table->count, kept = 0;
-    enum err err = ERR_OK;
+    struct fleet_table *table = update->table;
+    struct fleet_site *site = find(table, update->sorted, id);
+
+    if (site != NULL)
+        return site;
+    if (!ARRAY_GROW(table->sites, table->capacity, table->count, 16)) {
+        update->err = err_set(ERR_NO_MEMORY, "no memory for the sites of the fleet");
+        return NULL;
+    }
+    table->sites[table->count] = (struct fleet_site){.id = id, .heard_ms = (int64_t)update->now_ms};
+    return &table->sites[table->count++];
+}
+
+static void keep_source(struct update *update, const struct registry_source *source)
+{
+    uint32_t count = update->table->count;
+    struct fleet_site *site = keep_row(update, source->id);
+
+    if (site == NULL)
+        return;
+    if (update->table->count > count || site->counter != source->counter)
+        hear(site, update->now_ms, source->seen_ns / NS_PER_S);
+    site->counter = source->counter;
+    site->source = source;
+    update->wanted++;
+}
+
+/* A token without a creation time may have been used before uses were recorded. */
+static bool is_expected(const struct update *update, const struct access_client *client)
+{
+    bool is_unused = client->token_count > 0 && text_starts_with(client->tag, "site=");
+    uint64_t tag;
+
+    for (uint32_t at = 0; at < client->token_count; at++)
+        is_unused &= client->dates[at].created_s != 0 && client->dates[at].used_s == 0;
+    if (!is_unused || update->tags.failed)
+        return false;
+    tag = key_hash(client->tag, strlen(client->tag));
+    return update->tags.size == 0 ||
+           bsearch(&tag, update->tags.data, update->tags.size / sizeof tag, sizeof tag,
+                   array_compare_u64) == NULL;
+}
+
+static void keep_client(void *ctx, const void *item)
+{
+    struct update *update = ctx;
+    const struct access_client *client = item;
+    struct fleet_site *site;
+
+    if (update->wanted >= REGISTRY_SOURCES_MAX || !is_expected(update, client))
+        return;
+    site = keep_row(update, key_hash(client->name, strlen(client->name)) | 1);
+    if (site != NULL && site->source == NULL) {
+        site->client = client;
+        update->wanted++;
+    }
+}
+
+/* A site may have a million clients, so only those of the rows and the changed ones are visited. */
+static void keep_clients(struct update *update, const struct access *clients)
+{
+    struct fleet_table *table = update->table;
+
+    if (update->tags.failed)
+        update->err = err_set(ERR_NO_MEMORY, "no memory for the sites of the fleet");
+    else if (update->tags.size > 0)
+        qsort(update->tags.data, update->tags.size / sizeof(uint64_t), sizeof(uint64_t),
+              array_compare_u64);
+    for (uint32_t i = 0; i < update->sorted; i++) {
+        const struct access_client *client = table->sites[i].client;
+
+        table->sites[i].client = NULL;
+        if (client != NULL && access_by_name(clients, slice_from_text(client->name)) == client)
+            keep_client(update, client);
+    }
+    access_each_changed(clients, &table->clients, keep_client, update);
+    access_fini(&table->clients);
+    table->clients = access_share(clients);
+}
+
+enum err fleet_table_follow(struct fleet_table *table, const struct registry *registry,
+                            const struct access *clients, uint64_t now_ms)
+{
+    struct update update = {table, table->count, .now_ms = now_ms};
+    uint32_t kept = 0;
 
     for (uint32_t i = 0; i < table->count; i++)
         table->sites[i].source = NULL;
     for (uint32_t i = 0; i < registry->count; i++) {
         const struct registry_source *source = &registry->entries[i].source;
-        struct fleet_site *site = find(table, sorted, source->id);
-        bool is_new = site == NULL;
 
-        if (source->state == REGISTRY_SUPERSEDED)
-            continue;
-        if (is_new && !ARRAY_GROW(table->sites, table->capacity, table->count, 16)) {
-            err = err_set(ERR_NO_MEMORY, "no memory for the sites of the fleet");
-            continue;
-        }
-        if (is_new) {
-            site = &table->sites[table->count++];
-            *site = (struct fleet_site){.id = source->id};
-        }
-        if (is_new || site->counter != source->counter)
-            hear(site, now_ms, source->seen_ns / NS_PER_S);
-        site->counter = source->counter;
-        site->source = source;
+        if (source->tag.size > 0)
+            bytes_put_u64(&update.tags, key_hash(source->tag.data, source->tag.size));
+        if (source->state != REGISTRY_SUPERSEDED)
+            keep_source(&update, source);
     }
-    if (table->count > sorted)
+    keep_clients(&update, clients);
+    bytes_fini(&update.tags);
+    if (table->count > update.sorted)
         qsort(table->sites, table->count, sizeof *table->sites, array_compare_u64);
     for (uint32_t i = 0; i < table->count; i++) {
-        if (table->sites[i].source != NULL)
+        if (table->sites[i].source != NULL || table->sites[i].client != NULL)
             table->sites[kept++] = table->sites[i];
         else
             bytes_fini(&table->sites[i].summary);
     }
     table->count = kept;
-    return err;
+    return update.err;
 }
 
 static void take_report(struct fleet_site *site, const struct fleet_report *report)
@@ -197,7 +282,7 @@ void fleet_table_note(struct fleet_table *table, const struct fleet_contact *con
     struct fleet_site *site = find(table, table->count, contact->id);
 
     /* A connection that its gateway has replaced may look alive for another minute. */
-    if (site == NULL || site->source->nonce != contact->nonce)
+    if (site == NULL || site->source == NULL || site->source->nonce != contact->nonce)
         return;
     hear(site, now_ms, time_s - contact->quiet_s);
     site->connected_until_ms = now_ms + FLEET_TABLE_CONNECTED_MS;
@@ -221,7 +306,7 @@ static void check_site(struct fleet_site *site, const struct options_fleet *opti
 
     /* A connected site needs no patience, and matching its name is most of the work. */
     site->patience_ms = 0;
-    if (!fleet_table_is_connected(site, now_ms) && site->source->state == REGISTRY_ACTIVE) {
+    if (!fleet_table_is_connected(site, now_ms) && !fleet_table_is_refused(site)) {
         (void)snprintf(text, sizeof text, "%.*s", (int)name.size, name.data);
         site->patience_ms = fleet_patience_of(options, text);
     }

@@ -4,6 +4,9 @@
  * There is a row for each source in the registry, unless that is superseded. Reports are only in
  * memory. What a new leader needs in order to miss a site is also in a *record*, which is stored.
  *
+ * EXPECTED A site that has never connected has no source. So there is also a row for each client
+ *          that is bound to the tag `site`, whose value no source has, and none of whose tokens was
+ *          ever used. Other bound clients, and those of dismissed sites, have used theirs.
  * SILENCE  It is measured with the leader's steady clock, and the record has its length so far. So
  *          neither a wrong clock nor the time in which the center was down counts. A new leader
  *          goes on reporting the silent sites, and waits before it reports another, since uplinks
@@ -18,6 +21,7 @@
 #ifndef NODE_SITE_FLEET_FLEET_TABLE_H
 #define NODE_SITE_FLEET_FLEET_TABLE_H
 
+#include "client/common/protocol/access.h"
 #include "client/common/protocol/fleet_wire.h"
 #include "client/common/protocol/registry.h"
 #include "node/settings/options.h"
@@ -31,9 +35,11 @@ enum {
 
 struct fleet_site {
     uint64_t id;
-    const struct registry_source *source; /* Borrowed until the registry changes. */
-    uint64_t counter;                     /* That of the source's last claim. */
-    int64_t contact_s;                    /* The site's time at its last frame; 0: unknown. */
+    /* Borrowed until the registry changes. It is NULL for an expected site. */
+    const struct registry_source *source;
+    const struct access_client *client; /* Borrowed from the table's clients; else NULL. */
+    uint64_t counter;                   /* That of the source's last claim. */
+    int64_t contact_s;                  /* The site's time at its last frame; 0: unknown. */
     int64_t heard_ms; /* The steady time at which its silence began, which may be negative. */
     uint64_t connected_until_ms;
     uint64_t patience_ms;
@@ -54,6 +60,7 @@ struct fleet_table {
     struct fleet_site *sites; /* Owned, and sorted by ID. */
     uint32_t count, capacity;
     uint64_t started_ms, stored_ms;
+    struct access clients; /* Owned: the snapshot that the table has followed. */
 };
 
 void fleet_table_fini(struct fleet_table *table);
@@ -63,10 +70,10 @@ void fleet_table_fini(struct fleet_table *table);
 MUST_CHECK enum err fleet_table_start(struct fleet_table *table, struct slice record,
                                       uint64_t now_ms);
 
-/** Add and remove rows, after the registry may have changed. A new claim counts as a contact. After
- * ERR_NO_MEMORY, some rows are missing. */
+/** Add and remove rows, after the registry or the clients may have changed. A new claim counts as a
+ * contact. After ERR_NO_MEMORY, some rows are missing. */
 MUST_CHECK enum err fleet_table_follow(struct fleet_table *table, const struct registry *registry,
-                                       uint64_t now_ms);
+                                       const struct access *clients, uint64_t now_ms);
 
 /** Take a contact, unless its source has no row. `time_s` is the site's time, or 0. */
 void fleet_table_note(struct fleet_table *table, const struct fleet_contact *contact,
@@ -82,6 +89,11 @@ void fleet_table_stored(struct fleet_table *table, uint64_t now_ms);
 
 /** The name of a site: the value of its tag, or else its gateway's host. It is borrowed. */
 struct slice fleet_table_name(const struct fleet_site *site);
+
+static inline bool fleet_table_is_refused(const struct fleet_site *site)
+{
+    return site->source != NULL && site->source->state != REGISTRY_ACTIVE;
+}
 
 static inline bool fleet_table_is_connected(const struct fleet_site *site, uint64_t now_ms)
 {

@@ -81,7 +81,7 @@ static json_t *problems_json(const struct fleet_summary *summary)
 
 static const char *state_of(const struct fleet_site *site, uint64_t now_ms)
 {
-    if (site->source->state != REGISTRY_ACTIVE)
+    if (fleet_table_is_refused(site))
         return "refused";
     if (site->is_silent)
         return "silent";
@@ -90,13 +90,14 @@ static const char *state_of(const struct fleet_site *site, uint64_t now_ms)
 
 static json_t *site_json(const struct fleet_site *site, uint64_t now_ms)
 {
-    const struct registry_source *source = site->source;
+    static const struct registry_source none;
+    const struct registry_source *source = site->source != NULL ? site->source : &none;
     struct slice version = {site->version, site->version_size};
     struct fleet_summary summary;
     bool has_summary = site->summary.size > 0 &&
                        fleet_wire_get_summary(bytes_text(&site->summary), &summary) == ERR_OK;
 
-    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:I}", "id",
+    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:s, s:o, s:o, s:o, s:o, s:o, s:I, s:s*}", "id",
                      json_sprintf(ID, site->id), "site", text_json(fleet_table_name(site)),
                      "uplink", text_json(source->name), "database", text_json(source->storage),
                      "sender", text_json(source->host), "state", state_of(site, now_ms), "version",
@@ -105,7 +106,8 @@ static json_t *site_json(const struct fleet_site *site, uint64_t now_ms)
                      number_json(site->has_lag, site->lag_s), "backlog_rows",
                      number_json(site->has_lag, site->backlog_rows), "problems",
                      has_summary ? problems_json(&summary) : json_null(), "problems_omitted",
-                     (json_int_t)(has_summary ? summary.omitted : 0));
+                     (json_int_t)(has_summary ? summary.omitted : 0), "expected_client",
+                     site->client != NULL ? site->client->name : NULL);
 }
 
 static int put_piece(const char *text, size_t size, void *out)
@@ -138,6 +140,25 @@ void fleet_view_put_page(const struct fleet_table *table, uint64_t after, uint64
 }
 
 /* ---- Problems ------------------------------------------------------------------------------ */
+
+static void add_never_heard(json_t *list, const struct fleet_site *site)
+{
+    char subject[sizeof "source 0123456789abcdef"];
+
+    (void)snprintf(subject, sizeof subject, "source " ID, site->id);
+    (void)problem_add(
+        list,
+        (struct problem){.kind = PROBLEM_SITE_SILENT,
+                         .subject = subject,
+                         .is_critical = true,
+                         .is_private = true,
+                         .remedy =
+                             "check millrace status at the site, and the firewall here; if it "
+                             "is not installed yet, raise fleet.patience_by_site; if it is "
+                             "not needed, remove its client with millrace role drop"},
+        "site %s was never heard: its client %s has not connected",
+        printable(fleet_table_name(site)).text, site->client->name);
+}
 
 static void add_silent(json_t *list, const struct fleet_site *site)
 {
@@ -180,7 +201,7 @@ void fleet_view_add_findings(const struct fleet_table *table, json_t *list)
             others++;
     }
     for (uint32_t i = 0; i < count; i++)
-        add_silent(list, latest[i]);
+        (latest[i]->source != NULL ? add_silent : add_never_heard)(list, latest[i]);
     if (others > 0)
         (void)problem_add(
             list,

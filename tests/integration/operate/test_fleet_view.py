@@ -26,7 +26,7 @@ def test_a_site_reports_its_problems_and_is_missed_across_failovers(make_cluster
     site = Site(edge, center)
     lose_a_row(edge.nodes[0])
     loss = wait_problem(edge.nodes[0], "flow_loss")
-    assert "No site sends" in center.admin("fleet")
+    assert "never heard" in center.admin("fleet")
     with site.gateway():
         shown = wait_site(center, "ship-7", lambda each: each["problems"] and len(each["problems"]) == 1)
         assert (shown["state"], shown["version"]) == ("connected", edge.nodes[0].status()["version"])
@@ -137,3 +137,17 @@ def test_either_end_may_run_an_older_release(make_cluster):
         wait_site(center, "newer", lambda each: each["problems"] == [])
         older.write("pump v=2 2")
         older.wait_equal()
+
+
+def test_a_site_that_was_never_heard_is_listed_and_missed_until_its_client_is_dropped(make_cluster):
+    center = Center(make_cluster(nodes=1, shards=1), tls=True)
+    center.admin("config", "set", "fleet.patience=1s")
+    for name, tag in ("uplink-7", "site=ship-7"), ("press", "line=3"):
+        center.admin("role", "set", name, "writer", "--tag", tag)
+        center.admin("token", "add", name)
+    wait_problem(center.cluster.nodes[0], "site_silent", "site ship-7 was never heard")
+    assert [(name, each["expected_client"]) for name, each in fleet(center).items()] == [("ship-7", "uplink-7")]
+    table = center.run("fleet")
+    assert table.returncode == 1 and "never heard" in table.stdout
+    center.admin("role", "drop", "uplink-7")
+    wait_healthy(center.cluster.nodes[0])

@@ -26,6 +26,7 @@ async function readFleet(signal) {
 
 function siteProblems(site) {
   if (site.state == 'refused') return detail('This site refuses the uplink. millrace uplink status says why.');
+  if (site.expected_client) return detail(`Never heard: its client ${site.expected_client} has not connected.`);
   if (!site.problems) return 'not reported';
   if (!site.problems.length) return 'none';
   const line = ({kind, subject, cause, remedy, severity, acknowledged}) => make('p', {},

@@ -13,6 +13,7 @@
 enum { START_S = 1800000000, MINUTE_S = 60, HOUR_S = 3600, DAY_S = 86400 };
 
 static struct registry registry;
+static struct access clients;
 static struct fleet_table table;
 static struct options_fleet options = {.patience_ms = 15 * MINUTE_S * 1000};
 static struct bytes record;
@@ -23,12 +24,13 @@ static inline void finish(void)
 {
     fleet_table_fini(&table);
     registry_fini(&registry);
+    access_fini(&clients);
     bytes_fini(&record);
 }
 
 static inline void follow(void)
 {
-    cr_assert_eq(fleet_table_follow(&table, &registry, now_ms), ERR_OK);
+    cr_assert_eq(fleet_table_follow(&table, &registry, &clients, now_ms), ERR_OK);
 }
 
 static inline void add_source(uint64_t id)

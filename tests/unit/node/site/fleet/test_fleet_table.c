@@ -138,3 +138,46 @@ Test(fleet_table, writes_and_reads_the_golden_record)
     cr_assert_eq(table.count, 0);
     free(golden);
 }
+
+/* The hash of its token is its name. */
+static void add_client(const char *name, const char *tag, bool is_used)
+{
+    uint8_t hash[ACCESS_HASH_SIZE] = {0};
+    struct access_order request = {ACCESS_SET, slice_from_text(name), ACCESS_WRITER,
+                                   .tag = slice_from_text(tag)};
+    struct bytes note = {0};
+
+    memcpy(hash, name, strlen(name) + 1);
+    cr_assert_eq(access_apply(&clients, &request), ERR_OK);
+    request = (struct access_order){ACCESS_ADD_TOKEN, request.name,
+                                    .token = {(const char *)hash, sizeof hash}, .time_s = START_S};
+    cr_assert_eq(access_apply(&clients, &request), ERR_OK);
+    access_put_note(&(struct access_note){hash, .used_s = is_used ? START_S : 0}, &note);
+    request = (struct access_order){ACCESS_NOTE, .batch = bytes_text(&note), .time_s = START_S};
+    cr_assert_eq(access_apply(&clients, &request), ERR_OK);
+    bytes_fini(&note);
+    follow();
+}
+
+Test(fleet_table, a_site_that_never_connects_is_missed_but_no_other_client)
+{
+    add_source(1);
+    fail_over();
+    add_client("spare", "site=ship-1", false);
+    add_client("dismissed", "site=ship-9", true);
+    add_client("press", "line=3", false);
+    add_client("meter", "", false);
+    cr_assert_eq(table.count, 1);
+    add_client("uplink-2", "site=ship-2", false);
+    run(10 * MINUTE_S, 5, 1);
+    fail_over();
+    cr_assert(table.count == 2 && slice_is(fleet_table_name(&table.sites[1]), "ship-2"));
+    add_client("uplink-2", "site=ship-2", false);
+    run(4 * MINUTE_S, 5, 1);
+    cr_assert(!table.sites[1].is_silent);
+    run(5 * MINUTE_S, 5, 1);
+    cr_assert(table.count == 2 && table.sites[1].is_silent);
+    add_source(2);
+    follow();
+    cr_assert(table.count == 2 && table.sites[1].id == 2 && !table.sites[1].is_silent);
+}
