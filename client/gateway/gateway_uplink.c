@@ -149,6 +149,7 @@ static void publish(struct gateway_uplink *uplink, const struct uplink_status *s
         .has_succeeded = status != NULL && uplink->has_succeeded && error[0] == '\0',
         .storage = uplink->site.storage,
         .lag_ms = status != NULL ? status->lag_ns / MS(1) : 0,
+        .hours_different = status != NULL ? status->hours_different : 0,
         .rows = uplink->rows + (status != NULL ? status->rows : 0),
         .deletes = uplink->deletes + (status != NULL ? status->deletes : 0),
         .bytes = target->bytes_sent,

@@ -29,6 +29,7 @@ struct gateway_uplink_state {
     struct policy_storage storage;
     char error[MARK_TEXT_MAX + 1], notice[MARK_TEXT_MAX + 1];
     uint64_t lag_ms;
+    uint64_t hours_different; /* Those that the last verification could not repair. */
     /* By clk_coarse_ms(): when it last ran without an error, or else started; and the first and
      * the last of the errors since, or 0. */
     uint64_t worked_ms, failing_ms, failed_ms;

@@ -132,6 +132,26 @@ void gateway_uplinks_set_clashes(struct gateway_uplinks *uplinks, uint64_t clash
                               memory_order_relaxed);
 }
 
+/* It is a part of its own, so that acknowledging it hides no other warning of the uplink. */
+static void give_differences(const struct target_options *target, uint64_t hours, flow_fn take,
+                             void *ctx)
+{
+    struct flow flow;
+
+    flow_init(&flow, FLOW_UPLINK, target->database, target->name);
+    (void)snprintf(flow.part, sizeof flow.part, "differences");
+    flow.state = FLOW_IDLE;
+    flow_set_text(flow.warning,
+                  "the center differs in %" PRIu64 " hour%s. It may have rows that were deleted "
+                  "here, as after its restore, or that this site has lost",
+                  hours, hours == 1 ? "" : "s");
+    flow_set_text(flow.remedy,
+                  "run millrace uplink verify %s, which lists them and names the repair. If the "
+                  "center is right, acknowledge this",
+                  target->name);
+    take(ctx, &flow);
+}
+
 void gateway_uplinks_flows(struct gateway_uplinks *uplinks, flow_fn take, void *ctx)
 {
     for (uint32_t i = 0; uplinks != NULL && i < uplinks->configs->count; i++) {
@@ -154,6 +174,8 @@ void gateway_uplinks_flows(struct gateway_uplinks *uplinks, flow_fn take, void *
             is_failing && state.failed_ms - state.failing_ms > FAILING_MS)
             flow.state = FLOW_FAILING;
         take(ctx, &flow);
+        if (state.hours_different > 0)
+            give_differences(target, state.hours_different, take, ctx);
     }
 }
 

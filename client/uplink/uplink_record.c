@@ -122,10 +122,16 @@ enum err uplink_record_call(struct millrace *m, const struct registry_request *r
     return err;
 }
 
-/* Take the last response, and try to save the exemption by compare-and-set. Returns ERR_END if it
- * is saved already, or if the uplink has no record. */
-static enum err try_repair(struct millrace *m, struct registry_request *request, int64_t from_ns,
-                           int64_t to_ns, struct bytes *response, struct uplink_guard *ret_guard)
+struct edit {
+    int64_t from_ns, to_ns;     /* The range to exempt from the guard; empty: none. */
+    uint64_t hours_max;         /* The number of different hours is lowered to this. */
+    struct uplink_record found; /* The record before the edit. */
+};
+
+/* Take the last response, and try to save the edit by compare-and-set. Returns ERR_END if it is
+ * saved already, changes nothing, or the uplink has no record. */
+static enum err try_edit(struct millrace *m, struct registry_request *request, struct edit *edit,
+                         struct bytes *response)
 {
     struct uplink_record record;
     struct registry_view view;
@@ -139,10 +145,13 @@ static enum err try_repair(struct millrace *m, struct registry_request *request,
     err = uplink_record_read(view.state, &record);
     if (err != ERR_OK)
         return err;
-    *ret_guard = record.guard;
-    uplink_record_exempt(&record.guard, from_ns, to_ns);
-    if (from_ns == INT64_MIN && to_ns == INT64_MAX)
-        record.hours_different = 0;
+    edit->found = record;
+    if (edit->from_ns < edit->to_ns)
+        uplink_record_exempt(&record.guard, edit->from_ns, edit->to_ns);
+    else if (record.hours_different > edit->hours_max)
+        record.hours_different = edit->hours_max;
+    else
+        return ERR_END;
     uplink_record_write(&record, &state);
     request->op = REGISTRY_SET;
     request->version = view.version;
@@ -153,22 +162,44 @@ static enum err try_repair(struct millrace *m, struct registry_request *request,
     return err;
 }
 
-enum err uplink_record_repair(struct millrace *m, struct mark_key key, int64_t from_ns,
-                              int64_t to_ns, struct uplink_guard *ret_guard)
+static enum err apply_edit(struct millrace *m, struct mark_key key, struct edit *edit)
 {
     struct registry_request request = {
         .op = REGISTRY_GET, .database = key.database, .name = key.name};
-    struct uplink_guard guard = {.end_ns = INT64_MIN};
     struct bytes response = {0};
     enum err err = uplink_record_call(m, &request, &response);
 
+    edit->found.guard.end_ns = INT64_MIN;
     for (uint32_t i = 0; err == ERR_OK && response.size > 0; i++)
         err = i < REPAIR_ATTEMPTS
-                  ? try_repair(m, &request, from_ns, to_ns, &response, &guard)
+                  ? try_edit(m, &request, edit, &response)
                   : err_set(ERR_BUSY, "the gateway keeps changing the uplink's record; retry");
     bytes_fini(&response);
-    if (err != ERR_OK && err != ERR_END)
-        return err;
-    *ret_guard = guard;
-    return ERR_OK;
+    return err == ERR_END ? ERR_OK : err;
+}
+
+enum err uplink_record_repair(struct millrace *m, struct mark_key key, int64_t from_ns,
+                              int64_t to_ns, struct uplink_guard *ret_guard)
+{
+    struct edit edit = {from_ns, to_ns, .hours_max = UINT64_MAX};
+    enum err err = apply_edit(m, key, &edit);
+
+    if (err == ERR_OK)
+        *ret_guard = edit.found.guard;
+    return err;
+}
+
+enum err uplink_record_lost_before(struct millrace *m, struct mark_key key, int64_t *ret_ns)
+{
+    struct edit edit = {.hours_max = UINT64_MAX};
+    enum err err = apply_edit(m, key, &edit);
+
+    if (err == ERR_OK)
+        *ret_ns = edit.found.guard_due == UPLINK_GUARD_DUE ? INT64_MAX : edit.found.guard.end_ns;
+    return err;
+}
+
+enum err uplink_record_lower(struct millrace *m, struct mark_key key, uint64_t hours_different)
+{
+    return apply_edit(m, key, &(struct edit){.hours_max = hours_different});
 }

@@ -56,7 +56,7 @@ struct uplink_record {
     uint64_t refills; /* How often the center has turned out to lack rows. */
     enum uplink_guard_due guard_due;
     struct uplink_guard guard;
-    /* The hours that the last weekly verification found different and did not repair. */
+    /* The hours that the last verification found different and did not repair. */
     uint64_t hours_different;
     /* The tag with which rows were sent, as "NAME=VALUE"; empty if there is none. */
     char tag[REGISTRY_TAG_MAX + 1];
@@ -83,5 +83,12 @@ MUST_CHECK enum err uplink_record_call(struct millrace *m, const struct registry
  * ERR_BUSY. */
 MUST_CHECK enum err uplink_record_repair(struct millrace *m, struct mark_key key, int64_t from_ns,
                                          int64_t to_ns, struct uplink_guard *ret_guard);
+/** Get the time before which the center may have the only copy of rows, whatever was exempted. It
+ * is INT64_MIN if the site has lost no history. Errors as above. */
+MUST_CHECK enum err uplink_record_lost_before(struct millrace *m, struct mark_key key,
+                                              int64_t *ret_ns);
+/** Record that at most so many hours still differ. Errors as above. */
+MUST_CHECK enum err uplink_record_lower(struct millrace *m, struct mark_key key,
+                                        uint64_t hours_different);
 
 #endif

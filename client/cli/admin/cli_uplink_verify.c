@@ -35,7 +35,8 @@ static const char usage[] =
     "  --repair                have the gateway send the hours that differ again, and overwrite\n"
     "                          the center's values, even if this site has lost history\n"
     "  --exact                 with --repair: first delete those hours at the center, including\n"
-    "                          rows that only the center has; asks for confirmation\n"
+    "                          rows that only the center has; asks for confirmation. Times of\n"
+    "                          which a restored site may have lost rows need --from and --to\n"
     "  --yes                   with --exact: do not ask\n"
     "  --json                  print JSON\n" CLI_SITE_HELP "\n"
     "For a stored uplink, run it with sudo on a machine that has a gateway.\n"
@@ -77,6 +78,7 @@ struct verification {
     uint32_t found_count, found_capacity;
     uint64_t *overflows;       /* Owned: by shard, the skipped deletes that --exact makes up for. */
     int64_t horizon_ns;        /* The latest cutoff that the site has had. */
+    int64_t lost_ns;           /* Before this time, the center may have the only copy of rows. */
     int64_t spared_ns;         /* --exact deletes nothing before this time. */
     bool has_spared;           /* That limit has left a difference after the horizon in place. */
     struct uplink_guard guard; /* As it was before the repair. */
@@ -277,16 +279,43 @@ static bool has_rows_to_replace(const struct uplink_difference *found)
     return found->verdict == UPLINK_DIFFERENT && found->center_values > 0;
 }
 
+static bool has_surplus(const struct uplink_difference *found)
+{
+    return found->verdict == UPLINK_DIFFERENT && found->center_values > found->site_values;
+}
+
+/* Nothing tells the rows that a restored site has lost from those that it has deleted. So the
+ * operator has to name their time. */
+static void spare_lost(struct verification *v)
+{
+    bool is_named = v->verify.from_ns != INT64_MIN && v->verify.to_ns != INT64_MAX;
+    bool has_lost = false;
+    char lost[CLI_TIME_SIZE];
+
+    for (uint32_t i = 0; i < v->found_count; i++)
+        has_lost |= has_rows_to_replace(&v->found[i]) && v->found[i].from_ns < v->lost_ns &&
+                    v->found[i].to_ns > v->spared_ns;
+    if (!has_lost || v->lost_ns <= v->spared_ns)
+        return;
+    cli_time_format(v->lost_ns, lost);
+    fprintf(stderr,
+            "This site may have lost rows before %s, of which the center has the only copy. %s\n",
+            lost,
+            is_named ? "This deletes them." : "It keeps them, unless you pass --from and --to.");
+    if (!is_named) {
+        v->spared_ns = v->lost_ns;
+        v->has_spared = true;
+    }
+}
+
 static bool is_to_delete(const struct verification *v, const struct uplink_difference *found)
 {
     return has_rows_to_replace(found) && found->to_ns > v->spared_ns;
 }
 
-static int confirm(struct verification *v)
+static void note_expiring(struct verification *v)
 {
-    const struct target_tag *tag = &v->verify.target->state.tag;
     char spared[CLI_TIME_SIZE];
-    uint64_t center = 0, site = 0;
     bool has_expired = false;
 
     for (uint32_t i = 0; i < v->found_count; i++) {
@@ -295,14 +324,7 @@ static int confirm(struct verification *v)
         has_expired |= has_rows_to_replace(found) && found->from_ns < v->horizon_ns;
         v->has_spared |= has_rows_to_replace(found) && found->from_ns < v->spared_ns &&
                          found->to_ns > v->horizon_ns && v->spared_ns > v->horizon_ns;
-        if (!is_to_delete(v, found))
-            continue;
-        center += found->center_values;
-        site += found->site_values;
-        if (v->json)
-            print_difference(stderr, found);
     }
-    (void)fflush(stdout);
     cli_time_format(v->spared_ns, spared);
     if (v->has_spared)
         fprintf(stderr, "Rows before %s are about to expire here, so the center keeps them.\n",
@@ -310,6 +332,26 @@ static int confirm(struct verification *v)
     cli_time_format(v->horizon_ns, spared);
     if (has_expired)
         fprintf(stderr, "Rows before %s have expired here, so the center keeps them.\n", spared);
+}
+
+static int confirm(struct verification *v)
+{
+    const struct target_tag *tag = &v->verify.target->state.tag;
+    uint64_t center = 0, site = 0;
+
+    (void)fflush(stdout);
+    note_expiring(v);
+    spare_lost(v);
+    for (uint32_t i = 0; i < v->found_count; i++) {
+        const struct uplink_difference *found = &v->found[i];
+
+        if (!is_to_delete(v, found))
+            continue;
+        center += found->center_values;
+        site += found->site_values;
+        if (v->json)
+            print_difference(stderr, found);
+    }
     if (center == 0)
         return CLI_OK;
     fprintf(stderr,
@@ -446,14 +488,37 @@ static int repair(struct verification *v)
 
 static void advise(const struct verification *v)
 {
-    for (uint32_t i = 0; i < v->found_count && !v->exact && !v->json; i++) {
-        const struct uplink_difference *found = &v->found[i];
+    bool may_be_deleted = false, may_be_lost = false;
+    char lost[CLI_TIME_SIZE];
 
-        if (found->verdict == UPLINK_DIFFERENT && found->center_values > found->site_values) {
-            puts("The center has values that this site lacks. Only --repair --exact removes them.");
-            return;
-        }
+    for (uint32_t i = 0; i < v->found_count; i++) {
+        may_be_deleted |= has_surplus(&v->found[i]) && v->found[i].to_ns > v->lost_ns;
+        may_be_lost |= has_surplus(&v->found[i]) && v->found[i].from_ns < v->lost_ns;
     }
+    cli_time_format(v->lost_ns, lost);
+    if (may_be_lost)
+        printf("This site was restored, reinstalled or invited again, so the center may have the\n"
+               "only copy of its additional values before %s. --exact keeps them,\n"
+               "unless both --from and --to name their time.\n",
+               lost);
+    if (may_be_deleted)
+        printf("The center has %svalues that this site lacks. If they were deleted here,\n"
+               "--repair --exact removes them.\n",
+               may_be_lost ? "later " : "");
+}
+
+/* The site's warning would otherwise stay until the gateway's next verification. A repair is not
+ * enough to end it, since it may leave values that only the center has. */
+static void update_warning(const struct verification *v)
+{
+    uint64_t hours = v->totals.hours[UPLINK_DIFFERENT];
+
+    for (uint32_t i = 0; i < v->found_count; i++)
+        hours += v->found[i].verdict == UPLINK_PENDING &&
+                 v->found[i].center_values > v->found[i].site_values;
+    /* A reader may verify, but cannot change the record. */
+    if (v->verify.from_ns == INT64_MIN && v->verify.to_ns == INT64_MAX)
+        (void)(uplink_record_lower(v->verify.m, key_of(v), hours) == ERR_OK);
 }
 
 static int compare(struct verification *v)
@@ -465,6 +530,8 @@ static int compare(struct verification *v)
         err = read_marks(v);
     if (err == ERR_OK)
         err = uplink_verify_run(&v->verify, &v->totals);
+    if (err == ERR_OK && v->totals.hours[UPLINK_DIFFERENT] > 0)
+        err = uplink_record_lost_before(v->verify.m, key_of(v), &v->lost_ns);
     if (err != ERR_OK)
         return fail(v, err);
     if (!v->json)
@@ -473,7 +540,9 @@ static int compare(struct verification *v)
         v->verify.to_ns == INT64_MAX)
         fprintf(stderr, "Neither end has rows in %u of the uplink's %u tables: check `tables`.\n",
                 v->config.table_count - v->totals.tables, v->config.table_count);
-    advise(v);
+    if (!v->exact && !v->json)
+        advise(v);
+    update_warning(v);
     if (v->repair)
         code = repair(v);
     if (v->json && !print_json(v))
@@ -553,7 +622,7 @@ static int load(struct verification *v, const char *name)
 
 int cli_uplink_verify(int argc, char **argv)
 {
-    struct verification v = {.path = UPLINK_CONFIG_PATH};
+    struct verification v = {.path = UPLINK_CONFIG_PATH, .lost_ns = INT64_MIN};
     const char *from = NULL, *to = NULL;
     const struct cli_option options[] = {
         CLI_SITE_OPTIONS(&v.connect, "the uplink's configuration names the database"),

@@ -73,6 +73,12 @@ static enum err on_difference(void *ctx, const struct uplink_difference *differe
         verified->hours_left += difference->verdict == UPLINK_DIFFERENT ? hours : 0;
         return ERR_OK;
     }
+    /* Sending cannot remove the rows that a restored center has again. They show only if they
+     * outnumber those that it lacks, so the next verification follows soon. */
+    if (difference->verdict == UPLINK_DIFFERENT &&
+        difference->center_values > difference->site_values)
+        verified->hours_left += hours;
+    verified->is_unsure |= verified->doubt == UPLINK_DOUBT_TARGET && difference->center_values > 0;
     result->hours_resent += hours;
     verified->ranges[verified->range_count++] =
         (struct uplink_range){difference->from_ns, difference->to_ns};
@@ -128,7 +134,7 @@ enum err uplink_audit_start(const struct local_site *site, const struct uplink_c
                                            .on_difference = on_difference,
                                            .ctx = audit};
     audit->result.verified =
-        (struct uplink_verified){status->target, status->doubt, site_ns, audit->ranges, 0, 0};
+        (struct uplink_verified){status->target, status->doubt, site_ns, .ranges = audit->ranges};
     err = target_site_new(&config->target, &audit->verify.target);
     if (err == ERR_OK)
         err = thread_start(&audit->thread, "uplink-verify", 0, run, audit);

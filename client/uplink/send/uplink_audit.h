@@ -10,7 +10,8 @@
  * Age      None, since the differences were made at the center on purpose. But a center without a
  *          token cannot report its losses, so it gets the hours in which it has fewer values.
  *
- * The other hours that differ are only counted. Nothing is ever deleted.
+ * Nothing is ever deleted. So the other hours that differ are counted as left, and so are those in
+ * which the center has more values.
  *
  * Thread   The sender's.
  */

@@ -755,6 +755,7 @@ void uplink_sender_status(struct uplink_sender *sender, struct uplink_status *re
         ret_status->is_idle &= is_idle(slot);
     }
     ret_status->lag_ns = now_ns - oldest_ns;
+    ret_status->hours_different = sender->identity.record.hours_different;
     ret_status->has_token = sender->identity.record.token != 0;
     uplink_identity_describe(&sender->identity, ret_status->error, ret_status->notice);
 }
@@ -774,6 +775,8 @@ bool uplink_sender_verified(struct uplink_sender *sender, const struct uplink_ve
                                 verified->ranges[k].to_ns);
         shard->spans.suspect &= verified->doubt != UPLINK_DOUBT_TARGET;
         shard->spans.verified_ns = verified->began_ns;
+        if (verified->is_unsure && verified->began_ns > UPLINK_VERIFY_EVERY_NS)
+            shard->spans.verified_ns -= UPLINK_VERIFY_EVERY_NS - UPLINK_VERIFY_AGAIN_NS;
         shard->changed = shard->urgent = true;
     }
     return true;

@@ -27,6 +27,7 @@
 #include "storage/base/clk.h"
 
 #define UPLINK_VERIFY_EVERY_NS (NS_PER_S * 3600 * 24 * 7)
+#define UPLINK_VERIFY_AGAIN_NS (NS_PER_S * 3600) /* After one that was unsure. */
 
 struct uplink_sender;
 
@@ -72,10 +73,11 @@ struct uplink_status {
     bool is_idle;               /* The marks count everything that was found as sent. */
     uint64_t lag_ns; /* How long ago the oldest live rows were found that no mark counts as sent. */
     uint64_t rows;   /* The total number of rows written to the target. */
-    uint64_t deletes;        /* The total number of deletes forwarded. */
-    uint64_t target;         /* Changes with the center's identity. */
-    enum uplink_doubt doubt; /* Why the center should be verified now. */
-    bool has_token;          /* The center reports it when it has lost rows (uplink_identity.h). */
+    uint64_t deletes;         /* The total number of deletes forwarded. */
+    uint64_t target;          /* Changes with the center's identity. */
+    enum uplink_doubt doubt;  /* Why the center should be verified now. */
+    bool has_token;           /* The center reports it when it has lost rows (uplink_identity.h). */
+    uint64_t hours_different; /* Those that the last verification could not repair. */
     char error[MARK_TEXT_MAX + 1], notice[MARK_TEXT_MAX + 1]; /* From uplink_identity_describe(). */
 };
 
@@ -90,7 +92,8 @@ struct uplink_verified {
         int64_t from_ns, to_ns;
     } * ranges; /* The ranges to send again. */
     uint32_t range_count;
-    uint64_t hours_left; /* The hours that differ but are not to be sent again. */
+    uint64_t hours_left; /* The hours that differ, and will also after the ranges are sent. */
+    bool is_unsure; /* The center has values in those ranges, so more hours may go on differing. */
 };
 
 /** Rewind the ranges of a verification, and record that it was done. Returns false if some marks

@@ -1,10 +1,12 @@
 """`millrace uplink verify` between sites with different numbers of shards. The unit tests cover the comparison."""
 import json
+import shutil
 import time
 
 import pytest
 
 from harness import BIN, millrace, must, wait_until
+from harness.problems import listed, wait_problem
 from harness.terminal import run_on_terminal
 from harness.uplink import Center, Site
 
@@ -58,6 +60,46 @@ def test_verify_finds_and_repairs_what_differs_and_leaves_other_sites_alone(make
     site.gateway(deletes="ignore")
     refused = site.run("uplink", "verify", "hq", "--config", config, "--repair", "--exact", "--yes")
     assert refused.returncode == 2 and "archive" in refused.stderr
+
+
+def test_rows_that_a_center_has_again_are_a_warning_whose_repair_keeps_what_the_site_has_lost(make_cluster, tmp_path):
+    center = Center(make_cluster(nodes=1, shards=1), tls=True)
+    site = Site(make_cluster(nodes=1, shards=1), center)
+    node, gateway = center.cluster.nodes[0], site.gateway()
+
+    def verify(*options):
+        done = site.run("uplink", "verify", "hq", "--config", gateway.path, *options)
+        return done.stdout + done.stderr
+
+    def people():
+        return sorted(row.split("person=")[1].split(",")[0] for row in center.export())
+
+    center.write(f"badge,person=lost,site=ship-7 seen=1 {START}")  # An earlier installation has sent it.
+    site.write("".join(f"badge,person={name} seen=1 {START + HOUR}\n" for name in ("kept", "erased")))
+    with gateway:
+        wait_until(lambda: people() == ["erased", "kept", "lost"], people)
+        assert node.stop() == 0
+        shutil.copytree(node.dir, tmp_path / "monday", ignore=shutil.ignore_patterns("admin.sock"))
+        center.start()
+        site.delete("--table", "badge", "--where", "person=erased")
+        wait_until(lambda: people() == ["kept", "lost"], people)
+        site.wait_sent()
+        assert node.stop() == 0
+        shutil.rmtree(node.dir)
+        (tmp_path / "monday").rename(node.dir)
+        center.start()
+        assert "uplink verify hq" in wait_problem(site.cluster.nodes[0], "flow_warning", "differs in 2 hours")["remedy"]
+        site.wait_sent()
+        assert "may have the\nonly copy" in verify() and "--repair --exact removes them" in verify()
+        verify("--repair")  # It lifts the guard, but must not expose the lost row.
+        site.wait_sent()
+        assert "It keeps them" in verify("--repair", "--exact", "--yes")
+        wait_until(lambda: people() == ["kept", "lost"], people)
+        site.wait_sent()
+        day = "--from", "2023-11-14", "--to", "2023-11-15"
+        assert "This deletes them" in verify("--repair", "--exact", "--yes", *day)
+        wait_until(lambda: people() == ["kept"] and ": equal" in verify(), verify)
+        wait_until(lambda: "differs" not in str(listed(site.cluster.nodes[0])[1]), "the warning stays")
 
 
 @pytest.mark.long

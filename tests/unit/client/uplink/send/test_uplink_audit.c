@@ -66,6 +66,7 @@ Test(uplink_audit, the_weekly_one_leaves_the_corrections_and_deletes_of_the_cent
     cr_assert(result.verified.range_count == 0 && result.verified.hours_left == 3);
     result = audit(UPLINK_DOUBT_AGE, false);
     cr_assert(result.verified.range_count == 1 && result.verified.hours_left == 2);
+    cr_assert(!result.verified.is_unsure);
 }
 
 Test(uplink_audit, a_center_that_lost_rows_gets_what_differs_or_else_everything)
@@ -73,6 +74,7 @@ Test(uplink_audit, a_center_that_lost_rows_gets_what_differs_or_else_everything)
     struct uplink_audit_result result = audit(UPLINK_DOUBT_TARGET, true);
 
     cr_assert(result.verified.range_count == 4 && !result.resends_all);
+    cr_assert(result.verified.hours_left == 1 && result.verified.is_unsure);
     outcome = ERR_DENIED;
     result = audit(UPLINK_DOUBT_TARGET, true);
     cr_assert(result.error.code == ERR_OK && result.resends_all);
