@@ -20,6 +20,7 @@ static enum err read_config(struct gateway_config *config, const char *path,
                             const struct slice *text)
 {
     struct yaml_value root;
+    size_t named_size;
     enum err err;
 
     *config = (struct gateway_config){.yaml = yaml_config_new()};
@@ -31,8 +32,11 @@ static enum err read_config(struct gateway_config *config, const char *path,
                              text != NULL ? *text : yaml_config_load(config->yaml, path));
     read_sections(config, root);
     opcua_config_read(root, path, &config->opcua);
+    named_size = yaml_config_paths(config->yaml).size;
     if (text == NULL)
         local_site_load_joined(config->yaml, path, &config->site);
+    config->files = (struct slice){yaml_config_paths(config->yaml).data, named_size};
+    config->path = root.file != NULL ? root.file->name : "";
     err = yaml_config_error(config->yaml);
     if (err == ERR_OK)
         err = gateway_coap_config_rules(&config->coap, yaml_config_get(root, "coap"));
@@ -49,6 +53,12 @@ enum err gateway_config_load(struct gateway_config *config, const char *path)
 enum err gateway_config_parse(struct gateway_config *config, const char *path, struct slice text)
 {
     return read_config(config, path, &text);
+}
+
+bool gateway_config_has_sources(const struct gateway_config *config)
+{
+    return config->buses.count > 0 || config->opcua.count > 0 || config->scrape.count > 0 ||
+           config->uplinks.count > 0 || config->coap.port != 0;
 }
 
 void gateway_config_fini(struct gateway_config *config)

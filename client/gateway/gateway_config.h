@@ -39,7 +39,7 @@ struct gateway_config {
     struct uplink_configs uplinks;
     struct gateway_exporter_config metrics;
     const char *path; /* That of the file. */
-    /* The files that its sources name, each path with its NUL. Those of `site` are left out. */
+    /* The files that it names, each path with its NUL. */
     struct slice files;
 };
 
@@ -49,6 +49,8 @@ MUST_CHECK enum err gateway_config_load(struct gateway_config *config, const cha
 /** Likewise, with the text of the file given. No file is opened, so naming one is an error. */
 MUST_CHECK enum err gateway_config_parse(struct gateway_config *config, const char *path,
                                          struct slice text);
+/** Whether it has anything to collect or to send. */
+bool gateway_config_has_sources(const struct gateway_config *config);
 void gateway_config_fini(struct gateway_config *config);
 
 #endif

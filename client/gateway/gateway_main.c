@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "client/common/net/service.h"
+#include "client/gateway/gateway_backup.h"
 #include "client/gateway/gateway_run.h"
 #include "client/gateway/gateway_try.h"
 #include "client/gateway/opcua/opcua_command.h"
@@ -32,6 +33,9 @@ static const char usage[] =
     "  millrace-gateway browse SERVER\n"
     "                                print all variables of a configured OPC UA server\n"
     "  millrace-gateway identity     create the gateway's OPC UA certificate, unless it exists\n"
+    "  millrace-gateway restore [CLIENT]\n"
+    "                                put back the configuration and the files that it names, from\n"
+    "                                the site's copy; CLIENT is a former gateway without a token\n"
     "\n"
     "  -c, --config FILE   the configuration (default " CONFIG_PATH ")\n"
     "  --check             validate the configuration and exit\n"
@@ -67,14 +71,15 @@ static int parse_command(char **words, struct arguments *arguments)
 {
     const char *first = *words != NULL && !arguments->check ? *words : "";
     bool is_try = strcmp(first, "try") == 0, has_operand = is_try || strcmp(first, "browse") == 0;
+    bool is_restore = strcmp(first, "restore") == 0;
 
-    if (has_operand || strcmp(first, "identity") == 0)
+    if (has_operand || is_restore || strcmp(first, "identity") == 0)
         arguments->command = *words++;
     if (has_operand && *words == NULL)
         return wrong(is_try ? "try requires the name of a device"
                             : "browse requires a URL or the name of a server",
                      "");
-    if (has_operand)
+    if (has_operand || (is_restore && *words != NULL))
         arguments->operand = *words++;
     return *words != NULL ? wrong("unexpected argument ", *words) : -1;
 }
@@ -223,6 +228,12 @@ int main(int argc, char **argv)
 
     if (code >= 0)
         return code;
+    if (arguments.command != NULL && strcmp(arguments.command, "restore") == 0)
+        return conclude(gateway_backup_restore(arguments.config, arguments.operand != NULL
+                                                                     ? arguments.operand
+                                                                     : "") == ERR_OK
+                            ? ERR_OK
+                            : ERR_IO);
     if (arguments.operand != NULL && strcmp(arguments.command, "browse") == 0 &&
         opcua_config_is_url(arguments.operand))
         return conclude(opcua_command_browse_url(arguments.operand) == ERR_OK ? ERR_OK : ERR_IO);

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "client/gateway/gateway_backup.h"
 #include "client/gateway/gateway_directory.h"
 #include "client/gateway/gateway_lease.h"
 #include "client/gateway/gateway_metrics.h"
@@ -19,8 +20,8 @@
 /* The directory comes first, because the clients of the others use its file. CoAP is next, because
  * its port is what fails. The monitor comes last, because it reads the metrics of all others. */
 static const struct gateway_source_ops *const kinds[] = {
-    &gateway_directory_ops, &gateway_coap_ops,   &gateway_modbus_ops,
-    &gateway_opcua_ops,     &gateway_stored_ops, &gateway_monitor_ops};
+    &gateway_directory_ops, &gateway_coap_ops,   &gateway_modbus_ops, &gateway_opcua_ops,
+    &gateway_stored_ops,    &gateway_backup_ops, &gateway_monitor_ops};
 
 enum { KINDS = sizeof kinds / sizeof *kinds };
 

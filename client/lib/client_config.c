@@ -117,6 +117,13 @@ enum err client_config_report(struct millrace *m, enum config_op op, struct slic
     return send_request(m, &(struct config_request){.op = (uint8_t)op, .report = report}, plan);
 }
 
+enum err client_config_get_files(struct millrace *m, const char *client, struct bytes *files)
+{
+    return send_request(
+        m, &(struct config_request){.op = CONFIG_GET_FILES, .prefix = slice_from_text(client)},
+        files);
+}
+
 enum err client_config_acknowledge(struct millrace *m, const char *id, bool undo)
 {
     struct config_request request = {

@@ -30,9 +30,14 @@ MUST_CHECK enum err client_config_center(struct millrace *m, const char *uplink,
 /** Find out whether a gateway is polling for stored uplinks. */
 MUST_CHECK enum err client_config_has_gateway(struct millrace *m, bool *ret_runs);
 
-/** For a gateway: send CONFIG_REPORT or CONFIG_FLOWS, and append the response to `plan`. */
+/** For a gateway: send CONFIG_REPORT, CONFIG_FLOWS or CONFIG_SAVE_FILES, and append the response
+ * to `plan`. */
 MUST_CHECK enum err client_config_report(struct millrace *m, enum config_op op, struct slice report,
                                          struct bytes *plan);
+
+/** For a gateway: append the files that a client has saved; with "", its own. */
+MUST_CHECK enum err client_config_get_files(struct millrace *m, const char *client,
+                                            struct bytes *files);
 
 /** Put and drop documents, all or none. `flags` are of enum config_flag. A conflict is an outcome,
  * not an error. */

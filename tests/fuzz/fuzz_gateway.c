@@ -1,11 +1,13 @@
 /*
  * Fuzzes the gateway's configuration and its polls. The input is a configuration, a NUL, and the
  * responses of the devices. Each device is polled. Its requests must stay within the limits of the
- * protocol, and its rows must be valid. The configuration is also read as a stored uplink.
+ * protocol, and its rows must be valid. The configuration is also read as a stored uplink, and
+ * the whole input as saved files.
  */
 #include "client/common/formats/line_write.h"
 #include "client/common/uplink/uplink_document.h"
 #include "client/gateway/gateway_config.h"
+#include "client/gateway/gateway_files.h"
 #include "client/gateway/gateway_poll.h"
 #include "storage/base/check.h"
 
@@ -69,6 +71,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct reader responses;
 
     log_line_set_level(LOG_ERROR);
+    if (gateway_files_check((struct slice){text.data, size}) == ERR_OK)
+        CHECK(size > 3); /* A version, and a file with a path. */
     text.size = strnlen(text.data, size);
     if (uplink_document_check(UPLINK_DOCUMENT_PREFIX "fuzz", text) == ERR_OK)
         return 0;

@@ -237,6 +237,7 @@ static const struct rule {
     {UPLINK_DOCUMENT_PREFIX, true, true},
     {CONFIG_CENTERS, true, true},    /* The CA that an uplink has learned. */
     {DOCUMENT_SECRETS, true, false}, /* The backup's settings may need a dropped one. */
+    {CONFIG_FILES, true, false}, /* They have secrets too, and only an operator puts them back. */
     {CONFIG_WEBHOOKS, false, true},
 };
 

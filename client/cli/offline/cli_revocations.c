@@ -7,6 +7,7 @@
 #include "client/cli/offline/cli_carry.h"
 #include "client/cli/offline/cli_later.h"
 #include "client/common/net/site_ca.h"
+#include "client/common/protocol/config_wire.h"
 #include "storage/base/clk.h"
 
 struct job {
@@ -104,6 +105,22 @@ static void print_backup(const struct cli_state *state, uint64_t written_s)
     bytes_fini(&admins.text);
 }
 
+static void print_gateways(const struct cli_state *state)
+{
+    struct cli_carry_names names = {0};
+    uint32_t count;
+    const struct document *files = documents_with_prefix(&state->documents, CONFIG_FILES, &count);
+
+    for (uint32_t i = 0; i < count; i++)
+        cli_carry_add_name(&names, files[i].name + strlen(CONFIG_FILES));
+    print_names("after init or join, millrace-gateway restore puts back the gateway.yaml of",
+                &names);
+    if (count == 0)
+        cli_error("restore", 0,
+                  "it has no gateway.yaml; if the site had one, put your own copy back");
+    bytes_fini(&names.text);
+}
+
 static void print_result(const struct job *job)
 {
     static const char *const effects[CLI_CARRY_EFFECTS] = {
@@ -157,6 +174,8 @@ enum err cli_revocations_apply(const struct cli_revocations *revocations, const 
                                   bytes_slice(&job.carry.entries));
     if (err == ERR_OK && has_meta && (had_credentials || job.carry.entries.size > 0))
         print_result(&job);
+    if (err == ERR_OK && has_meta)
+        print_gateways(&job.state);
     cli_carry_fini(&job.carry);
     cli_state_fini(&job.later.state);
     cli_state_fini(&job.state);

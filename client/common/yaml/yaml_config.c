@@ -29,6 +29,7 @@ struct allocation {
 struct yaml_config {
     struct yaml_file *files;        /* Their trees are owned. */
     struct allocation *allocations; /* Owned. */
+    struct bytes paths;             /* Owned. See yaml_config_paths(). */
     struct err_note error;
     bool files_denied;
 };
@@ -52,6 +53,7 @@ void yaml_config_free(struct yaml_config *yaml)
         yaml->allocations = first->next;
         free(first);
     }
+    bytes_fini(&yaml->paths);
     free(yaml);
 }
 
@@ -397,7 +399,16 @@ const char *yaml_config_path(struct yaml_value value, const char *otherwise)
     slash = strrchr(base, '/');
     if (*path != '/' && slash != NULL)
         path = join(value.yaml, (struct slice){base, (size_t)(slash + 1 - base)}, path);
+    if (path != NULL)
+        bytes_put(&value.yaml->paths, path, strlen(path) + 1);
+    if (value.yaml->paths.failed)
+        keep_error(value.yaml, no_memory());
     return path != NULL ? path : otherwise;
+}
+
+struct slice yaml_config_paths(const struct yaml_config *yaml)
+{
+    return bytes_text(&yaml->paths);
 }
 
 unsigned yaml_config_choice(struct yaml_value value, const char *choices, unsigned otherwise)

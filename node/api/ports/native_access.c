@@ -359,7 +359,8 @@ enum err native_access_sign_call(const struct native_conn *conn, const struct bu
 /* A gateway may be only a writer. The meta leader checks the rest. */
 static enum err check_config(const struct native_conn *conn, const struct buf *payload)
 {
-    bool is_report = payload->size > 0 && config_wire_is_report(payload->bytes[0]);
+    unsigned op = payload->size > 0 ? payload->bytes[0] : 0;
+    bool is_report = config_wire_is_report(op) || op == CONFIG_SAVE_FILES || op == CONFIG_GET_FILES;
 
     return native_access_judge(conn, is_report ? ACCESS_WRITER : ACCESS_READER, no_database);
 }

@@ -399,12 +399,13 @@ static bool of_config(struct request request, struct audit_action *action)
                                         [CONFIG_TEST_FIRING] = "test webhook",
                                         [CONFIG_TEST_RESOLVED] = "test webhook",
                                         [CONFIG_DISMISS] = "dismiss webhook",
-                                        [CONFIG_ACKNOWLEDGE] = "acknowledge problem"};
+                                        [CONFIG_ACKNOWLEDGE] = "acknowledge problem",
+                                        [CONFIG_GET_FILES] = "get gateway files"};
     uint8_t op = request.payload.size > 0 ? (uint8_t)request.payload.data[0] : 0;
     struct config_request config;
 
     if (op == CONFIG_READ || op == CONFIG_UPLINKS || op == CONFIG_GATEWAY || op == CONFIG_CENTER ||
-        op == CONFIG_BACKUP || config_wire_is_report(op))
+        op == CONFIG_BACKUP || op == CONFIG_SAVE_FILES || config_wire_is_report(op))
         return false;
     if (config_wire_get_request(request.payload, &config) != ERR_OK)
         return true;

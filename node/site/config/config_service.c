@@ -8,6 +8,7 @@
 #include "node/site/config/config_centers.h"
 #include "node/site/config/config_change.h"
 #include "node/site/config/config_editor.h"
+#include "node/site/config/config_files.h"
 #include "node/site/config/config_gateways.h"
 #include "node/site/config/config_kind.h"
 #include "node/site/config/config_problems.h"
@@ -76,6 +77,7 @@ static enum err check_permission(const struct config_service *service,
                                  const struct config_request *config)
 {
     if (call->is_privileged || config->op == CONFIG_UPLINKS || config->op == CONFIG_CENTER ||
+        config->op == CONFIG_SAVE_FILES || config->op == CONFIG_GET_FILES ||
         config_wire_is_report(config->op) ||
         (config->op == CONFIG_READ && config->flags == 0 &&
          (config->prefix.size == 0 || may_read(call, config->prefix))))
@@ -133,6 +135,8 @@ static enum err serve(struct meta_service *service, const struct service_call *c
         err = ruler_serve_webhook(&config, request);
     } else if (err == ERR_OK && config.op == CONFIG_CENTER) {
         err = config_centers_save(node->meta, call->client, &config, request);
+    } else if (err == ERR_OK && (config.op == CONFIG_SAVE_FILES || config.op == CONFIG_GET_FILES)) {
+        err = config_files_serve(node, call->client, &config, request);
     } else if (err == ERR_OK && config.op == CONFIG_ACKNOWLEDGE) {
         err = config_problems_acknowledge(node, &config, request);
     } else if (err == ERR_OK && config.op == CONFIG_BACKUP) {
