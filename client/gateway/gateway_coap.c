@@ -16,6 +16,7 @@
 #include "client/common/payload/payload_build.h"
 #include "client/common/protocol/dead_letter_budget.h"
 #include "client/gateway/gateway_coap_recent.h"
+#include "client/gateway/gateway_coap_senders.h"
 #include "client/gateway/gateway_lease.h"
 #include "client/gateway/gateway_metrics.h"
 #include "client/gateway/gateway_ties.h"
@@ -115,6 +116,7 @@ struct gateway_coap {
     /* The thread changes these under the mutex. The first is that of the default database. */
     struct route routes[GATEWAY_WRITER_DATABASES_MAX + 1];
     uint32_t route_count;
+    struct gateway_coap_senders senders;
     _Atomic uint64_t progress_ms; /* When the thread last had no request, or finished one. */
 
     /* For the thread alone. */
@@ -156,18 +158,18 @@ static struct route *find_route(struct gateway_coap *coap, struct slice database
     return route;
 }
 
-static struct in6_addr address_of(const coap_session_t *session)
+static void note_sender(const struct request *request, const char *refusal)
 {
-    const coap_address_t *peer = coap_session_get_addr_remote(session);
-    struct sockaddr_storage storage = {0};
+    struct in6_addr address = gateway_coap_port_peer(request->session);
 
-    memcpy(&storage, &peer->addr, sizeof peer->addr);
-    return networks_address(&storage);
+    pthread_mutex_lock(&request->coap->mutex);
+    gateway_coap_senders_note(&request->coap->senders, &address, refusal, clk_coarse_ms());
+    pthread_mutex_unlock(&request->coap->mutex);
 }
 
 static void warn(const struct request *request, const char *what, const char *why)
 {
-    struct in6_addr address = address_of(request->session);
+    struct in6_addr address = gateway_coap_port_peer(request->session);
     char from[INET6_ADDRSTRLEN];
 
     pthread_mutex_lock(&request->coap->mutex);
@@ -201,40 +203,34 @@ static struct outcome unavailable(const char *reason)
     return outcome_of(COAP_RESPONSE_CODE_SERVICE_UNAVAILABLE, reason);
 }
 
-static void add_number(coap_pdu_t *pdu, coap_option_num_t option, unsigned value)
-{
-    uint8_t bytes[4];
-
-    (void)coap_add_option(pdu, option, coap_encode_var_safe(bytes, sizeof bytes, value), bytes);
-}
-
 static void fill_response(coap_pdu_t *response, const struct outcome *outcome)
 {
     coap_pdu_set_code(response, outcome->code);
     if (outcome->code == COAP_RESPONSE_CODE_SERVICE_UNAVAILABLE)
-        add_number(response, COAP_OPTION_MAXAGE, RETRY_AFTER_S);
+        gateway_coap_port_add_number(response, COAP_OPTION_MAXAGE, RETRY_AFTER_S);
     if (outcome->code == COAP_RESPONSE_CODE_REQUEST_TOO_LARGE)
-        add_number(response, COAP_OPTION_SIZE1, BODY_MAX);
+        gateway_coap_port_add_number(response, COAP_OPTION_SIZE1, BODY_MAX);
     (void)coap_add_data(response, strlen(outcome->reason), (const uint8_t *)outcome->reason);
 }
 
 static void count_failure(const struct request *request, const struct outcome *outcome)
 {
     bool may_pass = outcome->code == COAP_RESPONSE_CODE_SERVICE_UNAVAILABLE;
-    struct in6_addr address = address_of(request->session);
+    struct in6_addr address = gateway_coap_port_peer(request->session);
     char from[INET6_ADDRSTRLEN];
 
     request->coap->counts[may_pass ? UNAVAILABLE : REJECTED]++;
-    if (!may_pass)
+    if (!may_pass) {
+        note_sender(request, outcome->reason);
         warn(request, "was rejected", outcome->reason);
-    else if (!request->is_confirmable || (request->unwanted & NO_SERVER_ERRORS) != 0)
-        lose(request, 1, "that awaits no response was not stored", outcome->reason);
-    if (may_pass)
-        log_every(LOG_EVERY_MS, LOG_WARN, "coap: cannot store requests now: %s", outcome->reason);
-    else
         log_every(LOG_EVERY_MS, LOG_WARN, "coap: rejected \"%s\" from %s: %s",
                   quote((struct slice){request->topic, request->topic_size}).text,
                   networks_format(&address, from), outcome->reason);
+        return;
+    }
+    if (!request->is_confirmable || (request->unwanted & NO_SERVER_ERRORS) != 0)
+        lose(request, 1, "that awaits no response was not stored", outcome->reason);
+    log_every(LOG_EVERY_MS, LOG_WARN, "coap: cannot store requests now: %s", outcome->reason);
 }
 
 static bool may_confirm(struct gateway_coap *coap)
@@ -323,6 +319,8 @@ static void finish(struct request *request)
     request->coap->progress_ms = clk_coarse_ms();
     request->exchange->is_pending = false;
     request->exchange->is_stored = code == COAP_RESPONSE_CODE_CHANGED;
+    if (request->exchange->is_stored && request->has_rows)
+        note_sender(request, NULL);
     if (request->exchange->is_stored)
         request->coap->counts[request->has_rows ? STORED : EMPTY]++;
     else
@@ -446,7 +444,7 @@ static enum err put_letter(struct request *request, const struct dead_letter *le
  * dead letter is stored. */
 static bool keep(struct request *request)
 {
-    struct in6_addr address = address_of(request->session);
+    struct in6_addr address = gateway_coap_port_peer(request->session);
     char from[INET6_ADDRSTRLEN];
     struct dead_letter letter = {.origin = slice_from_text(request->coap->origin),
                                  .arrival_ns = request->exchange->arrival_ns,
@@ -678,7 +676,7 @@ static struct gateway_coap_exchange *find_exchange(const struct request *request
                         key_hash(request->client, request->client_size),
                         key_hash(body.data, body.size)};
     struct gateway_coap_key key = {
-        .address = address_of(request->session),
+        .address = gateway_coap_port_peer(request->session),
         .content = key_hash(parts, sizeof parts),
         .port = coap_address_get_port(coap_session_get_addr_remote(request->session)),
         .message_id = (uint32_t)request->message_id};
@@ -742,13 +740,14 @@ static void handle(coap_resource_t *resource, coap_session_t *session, const coa
                               .session = session,
                               .message_id = coap_pdu_get_mid(pdu),
                               .is_confirmable = coap_pdu_get_type(pdu) == COAP_MESSAGE_CON};
-    struct in6_addr address = address_of(session);
+    struct in6_addr address = gateway_coap_port_peer(session);
     char from[INET6_ADDRSTRLEN];
     struct outcome outcome;
 
     (void)query;
     if (!networks_have(&coap->config->allow, &address)) {
         coap->counts[DENIED]++;
+        note_sender(&request, "its address is not in coap.allow");
         warn(&request, "was denied", "its sender is not in coap.allow");
         log_every(LOG_EVERY_MS, LOG_WARN, "coap: denied a request: %s is not in coap.allow",
                   networks_format(&address, from));
@@ -952,6 +951,7 @@ static void give_flows(void *arg, flow_fn take, void *ctx)
             memcpy(flow.warning, at->warning, sizeof flow.warning);
         take(ctx, &flow);
     }
+    gateway_coap_senders_flows(&coap->senders, coap->origin, clk_coarse_ms(), take, ctx);
     pthread_mutex_unlock(&coap->mutex);
 }
 

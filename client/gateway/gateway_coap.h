@@ -18,6 +18,7 @@
  * RECORDS    There is one for each database. A request that is refused or kept is a warning for ten
  *            minutes, as on a node's port. Losses are the rows that the site rejects, values that
  *            are left out and not kept, and a request that fails although it is not confirmable.
+ *            A device that has stopped has its own (gateway_coap_senders.h).
  * RELOAD     If the address is unchanged, the socket and the record of recent requests are kept.
  * Thread     See gateway_source.h. One thread of its own makes all other calls to libcoap.
  */

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "client/common/net/networks.h"
 #include "storage/base/log_line.h"
 
 enum {
@@ -69,4 +70,20 @@ enum err gateway_coap_port_open(const struct gateway_coap_config *config,
     coap_resource_set_userdata(resource, ctx);
     coap_add_resource(context, resource);
     return ERR_OK;
+}
+
+struct in6_addr gateway_coap_port_peer(const coap_session_t *session)
+{
+    const coap_address_t *peer = coap_session_get_addr_remote(session);
+    struct sockaddr_storage storage = {0};
+
+    memcpy(&storage, &peer->addr, sizeof peer->addr);
+    return networks_address(&storage);
+}
+
+void gateway_coap_port_add_number(coap_pdu_t *pdu, coap_option_num_t option, unsigned value)
+{
+    uint8_t bytes[4];
+
+    (void)coap_add_option(pdu, option, coap_encode_var_safe(bytes, sizeof bytes, value), bytes);
 }

@@ -20,4 +20,9 @@ MUST_CHECK enum err gateway_coap_port_open(const struct gateway_coap_config *con
                                            coap_method_handler_t handle, void *ctx,
                                            coap_context_t **ret_context);
 
+/** The address of a session's other side. */
+struct in6_addr gateway_coap_port_peer(const coap_session_t *session);
+/** Add an option whose value is a number. */
+void gateway_coap_port_add_number(coap_pdu_t *pdu, coap_option_num_t option, unsigned value);
+
 #endif

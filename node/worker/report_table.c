@@ -46,6 +46,17 @@ static struct kind {
         KIND(.what = "writers without a login or TLS", .count_max = 32, .is_sample = true),
     [REPORT_PORT_WARNING] = KIND(.what = "warnings of ports", .count_max = 64),
     [REPORT_PORT_LOSS] = KIND(.what = "losses of ports", .count_max = 256),
+    [REPORT_SENDER] = KIND(.what = "senders", .count_max = 32768, .is_sample = true),
+    [REPORT_SENDER_ALIAS] =
+        KIND(.what = "tokens and addresses", .count_max = 65536, .is_sample = true),
+    [REPORT_SENDER_REFUSED] = KIND(.what = "refused senders", .count_max = 1024),
+    [REPORT_SENDER_WANTED] =
+        KIND(.what = "senders to look up", .count_max = 256, .is_sample = true),
+    [REPORT_SENDER_REQUESTED] =
+        KIND(.what = "senders to share", .count_max = 256, .is_sample = true),
+    [REPORT_UNKNOWN] = KIND(.what = "addresses of unknown senders", .count_max = 32),
+    [REPORT_UNKNOWN_ATTEMPT] = KIND(.what = "refused logins", .count_max = 256, .is_sample = true),
+    [REPORT_CLONE] = KIND(.what = "replaced MQTT sessions", .count_max = 256, .is_sample = true),
     [REPORT_MQTT_BLOCKED] = KIND(.what = "blocked MQTT clients", .count_max = 8, .is_sample = true),
     [REPORT_MQTT_DISCARD] = KIND(.what = "discarded MQTT messages", .count_max = 1),
     [REPORT_MQTT_STALL] = KIND(.what = "stalled Sparkplug connections", .count_max = 1024),

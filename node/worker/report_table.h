@@ -28,7 +28,15 @@ enum report_kind {
     REPORT_OPEN_WRITER,  /* open_writers.h */
     REPORT_PORT_WARNING, /* port_flows.h */
     REPORT_PORT_LOSS,
-    REPORT_MQTT_BLOCKED, /* node/write/mqtt/mqtt_trouble.h */
+    REPORT_SENDER,           /* senders.h: one that has delivered. */
+    REPORT_SENDER_ALIAS,     /* The same, by a credential, an address or a client. */
+    REPORT_SENDER_REFUSED,   /* The refusals of a known sender. */
+    REPORT_SENDER_WANTED,    /* A key whose history this node wants from the others. */
+    REPORT_SENDER_REQUESTED, /* A key whose history any node wants. */
+    REPORT_UNKNOWN,          /* The refusals of the unknown senders at an address. */
+    REPORT_UNKNOWN_ATTEMPT,  /* Those among them that are alike. */
+    REPORT_CLONE,            /* The takeovers of an MQTT client identifier. */
+    REPORT_MQTT_BLOCKED,     /* node/write/mqtt/mqtt_trouble.h */
     REPORT_MQTT_DISCARD,
     REPORT_MQTT_STALL, /* node/write/mqtt/mqtt_stall.h */
     REPORT_RULER,      /* node/rules/schedule/ruler_status.h */

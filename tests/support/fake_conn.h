@@ -8,6 +8,7 @@
 #define TESTS_SUPPORT_FAKE_CONN_H
 
 #include "client/common/net/conn.h"
+#include "client/common/net/conn_tls.h"
 #include "storage/base/check.h"
 
 struct fake_peer {
@@ -74,6 +75,12 @@ const struct identity *conn_identity(const struct conn *conn)
 bool conn_is_encrypted(const struct conn *conn)
 {
     return fake_peer_of(conn)->identity != NULL;
+}
+
+bool conn_tls_has_failed(const struct conn_tls *of)
+{
+    (void)of;
+    return false;
 }
 
 uint64_t conn_delay_ms(const struct conn *conn)

@@ -232,6 +232,11 @@ static void end(struct conn_tls *of, enum err err)
         conn->events->end(conn, err);
 }
 
+bool conn_tls_has_failed(const struct conn_tls *of)
+{
+    return of->sm.now == OVER && of->is_counted;
+}
+
 /* ---- Certificates -------------------------------------------------------------------------- */
 
 /* If our files have changed, check the other side with what they say now. Time passes in any

@@ -72,6 +72,9 @@ void conn_tls_finish(struct conn_tls *of);
 /** Whether a few bytes may be written as they are. */
 bool conn_tls_takes_plain(const struct conn_tls *of);
 
+/** Whether its handshake has begun, and has ended without success. */
+bool conn_tls_has_failed(const struct conn_tls *of);
+
 /** See the functions of conn.h with these names. */
 bool conn_tls_is_in_handshake(const struct conn_tls *of);
 uint64_t conn_tls_delay_ms(const struct conn_tls *of);

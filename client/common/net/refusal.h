@@ -8,6 +8,7 @@
 #define CLIENT_COMMON_NET_REFUSAL_H
 
 #include "client/common/net/conn.h"
+#include "client/common/net/conn_tls.h"
 
 /** Send this thread's error detail as FRAME_ERROR, if the socket takes it at once. To be called
  * from end(), for ERR_VERSION. */
@@ -21,5 +22,10 @@ typedef void (*refusal_cb)(const void *ctx, const struct conn *conn, uint16_t po
 void refusal_watch(refusal_cb watcher, const void *ctx);
 /** The TLS handshake of an accepted connection has failed. */
 void refusal_note(const struct conn *conn);
+/** For end(): whether that is why the connection ends, or the client has left during it. */
+static inline bool refusal_is_of_handshake(const struct conn *conn)
+{
+    return conn->tls != NULL && conn_tls_has_failed(conn->tls);
+}
 
 #endif

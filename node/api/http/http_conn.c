@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/common/net/conn.h"
+#include "client/common/net/networks.h"
 #include "node/api/http/http_cors.h"
 #include "node/api/http/http_internal.h"
 #include "node/api/http/http_otlp.h"
@@ -176,20 +177,30 @@ static void read_bytes(struct conn *of, const uint8_t *bytes, size_t size)
     /* In state LINGERING the bytes are dropped. */
 }
 
+#define TLS_DEMAND                                                                      \
+    "Connection: close\r\nContent-Type: application/json\r\nContent-Length: 46\r\n\r\n" \
+    "{\"error\":\"this port requires TLS: use https\"}\n"
+
+/* Prometheus, Telegraf and the Collector drop a batch after status 403, but keep it after 503. */
+static void refuse_plaintext(struct http_conn *conn)
+{
+    char redirect[HTTP_REDIRECT_MAX];
+    size_t size = http_redirect_format(conn->conn.refused, redirect);
+    const char *demand = http_report_plaintext(conn, conn->conn.refused)
+                             ? "HTTP/1.1 503 Service Unavailable\r\n" TLS_DEMAND
+                             : "HTTP/1.1 403 Forbidden\r\n" TLS_DEMAND;
+
+    conn_try_write(&conn->conn, size > 0 ? redirect : demand, size > 0 ? size : strlen(demand));
+}
+
 static void end(struct conn *of, enum err err)
 {
-    static const char demand[] = "HTTP/1.1 403 Forbidden\r\nConnection: close\r\n"
-                                 "Content-Type: application/json\r\nContent-Length: 46\r\n\r\n"
-                                 "{\"error\":\"this port requires TLS: use https\"}\n";
     struct http_conn *conn = CONTAINER_OF(of, struct http_conn, conn);
 
-    if (err == ERR_VERSION) {
-        char redirect[HTTP_REDIRECT_MAX];
-        size_t size = http_redirect_format(of->refused, redirect);
-
-        http_otlp_note_plaintext(of->refused);
-        conn_try_write(of, size > 0 ? redirect : demand, size > 0 ? size : sizeof demand - 1);
-    }
+    if (err == ERR_VERSION && of->refused.size > 0)
+        refuse_plaintext(conn);
+    else
+        http_report_end(conn);
     if (err == ERR_INVALID && owes_answer(conn)) {
         conn->request.keep_alive = false; /* First the answer. */
         return;
@@ -430,6 +441,7 @@ void http_conn_accept(struct http_server *server)
         .room = room, .read = read_bytes, .end = end, .closed = closed};
     struct http_conn *conn = calloc(1, sizeof *conn);
     unsigned max = server->options.connections_max;
+    struct sockaddr_storage from;
     unsigned open;
 
     /* Clients that were refused count until they are closed, so a flood of them passes any sum. */
@@ -453,9 +465,13 @@ void http_conn_accept(struct http_server *server)
     metric_add(METRIC_CONN_OPEN, 1);
 
     conn_init(&conn->conn, server->loop, &events);
-    if (conn_accept(&conn->conn, &server->listener) != ERR_OK)
+    if (conn_accept(&conn->conn, &server->listener) != ERR_OK) {
         http_conn_close(conn);
-    else if (open >= max)
+        return;
+    }
+    from = conn_remote(&conn->conn);
+    conn->address = networks_address(&from);
+    if (open >= max)
         refuse_connection(conn);
     else
         conn_read(&conn->conn, true);

@@ -176,12 +176,12 @@ void http_query_reset(struct http_conn *conn);
 
 /** What the headers of the current request say. */
 struct http_prometheus {
-    bool is_snappy;       /* By Content-Encoding. */
-    bool is_second;       /* By Content-Type: remote write 2.0. */
-    bool other_type;      /* Content-Type names no protobuf message that is known. */
-    bool is_json;         /* By Content-Type. */
-    bool is_old, is_otlp; /* By User-Agent: Prometheus 2 (classic names only); an OTLP SDK. */
-    bool takes_utf8;      /* By Accept: a scraper that reads quoted names. */
+    bool is_snappy, is_zstd; /* By Content-Encoding. */
+    bool is_second;          /* By Content-Type: remote write 2.0. */
+    bool other_type;         /* Content-Type names no protobuf message that is known. */
+    bool is_json;            /* By Content-Type. */
+    bool is_old, is_otlp;    /* By User-Agent: Prometheus 2 (classic names only); an OTLP SDK. */
+    bool takes_utf8;         /* By Accept: a scraper that reads quoted names. */
 };
 
 /** Note what a header says, if it matters here. */
@@ -254,6 +254,7 @@ struct http_request {
     bool in_body, complete;
     bool keep_alive, latin1; /* The latter by the charset of its Content-Type. */
     bool held;               /* Its route is called again when the server is woken. */
+    bool has_stored;         /* It is a write, and at least one of its rows is stored. */
     bool expects;            /* The sender waits for "100 Continue". */
     /* Headers with values that are not supported. */
     bool other_coding, other_transfer, other_expectation;
@@ -287,9 +288,11 @@ struct http_conn {
     struct conn_write out_write;
     /* When the current state began; while idle, when the last answer was written. */
     uint64_t since_ms;
-    uint64_t known_ms;      /* When it was accepted, or last had a seat. */
-    struct allowance *seat; /* Of the client that it is counted for; NULL: none. */
-    uint64_t note_ms;       /* From when on the handler `writes` is called again. */
+    uint64_t known_ms;       /* When it was accepted, or last had a seat. */
+    struct allowance *seat;  /* Of the client that it is counted for; NULL: none. */
+    uint64_t note_ms;        /* From when on the handler `writes` is called again. */
+    uint64_t report_ms;      /* From when on a delivery is reported again; 0: none was. */
+    struct in6_addr address; /* Of the client. The socket forgets it after a reset. */
     struct writer_timing writer;
     struct http_request request;
     struct http_write write;

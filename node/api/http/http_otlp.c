@@ -99,19 +99,6 @@ static void respond_http2(struct http_conn *conn)
     http_conn_end_stream(conn);
 }
 
-void http_otlp_note_plaintext(struct slice start)
-{
-    const char *end = start.size > 0 ? memchr(start.data, '\n', start.size) : NULL;
-    struct slice line = {start.data, end != NULL ? (size_t)(end - start.data) : start.size};
-
-    if (!slice_starts_with(line, "POST ") || !slice_contains(line, "/v1/metrics") ||
-        slice_contains(line, TRY_PATH))
-        return;
-    metric_add(METRIC_OTLP_FAILED, 1);
-    log_every(LOG_MS, LOG_WARN,
-              "otlp: refused a request without TLS: begin the exporter's endpoint with https://");
-}
-
 /* Some settings of an endpoint get /v1/metrics appended and others do not, so it is often missing
  * or repeated. */
 static bool has_wrong_path(const struct http_conn *conn, unsigned status)
@@ -229,6 +216,7 @@ static void written(void *ctx, const struct ingest_result *result)
     unsigned status = http_status_of(result->code);
     char retry[32] = "";
 
+    conn->request.has_stored = result->accepted > 0;
     conn->write.ingest = NULL;
     if (result->code == ERR_OK) {
         (http_otlp_is_try(conn->request.route) ? respond_tried : respond_stored)(conn, result);

@@ -24,9 +24,6 @@ const struct http_route *http_otlp_route(const char *url);
 bool http_otlp_error(struct http_conn *conn, unsigned status, const char *headers,
                      const char *text);
 
-/** A port that requires TLS has refused these bytes. Report that, if they are from an exporter. */
-void http_otlp_note_plaintext(struct slice start);
-
 /** Call this regularly while a complete request waits for its response. It ends a slow request for
  * these routes if its client has left, or if the node cannot acknowledge writes. */
 void http_otlp_check_wait(struct http_conn *conn, uint64_t waited_ms);

@@ -39,8 +39,10 @@ void http_prometheus_header(struct http_prometheus *said, const char *field, con
 {
     const char *message;
 
-    if (strcasecmp(field, "Content-Encoding") == 0)
+    if (strcasecmp(field, "Content-Encoding") == 0) {
         said->is_snappy = strcasecmp(value, "snappy") == 0;
+        said->is_zstd = strcasecmp(value, "zstd") == 0;
+    }
     if (strcasecmp(field, "User-Agent") == 0) {
         said->is_old = strncmp(value, "Prometheus/2.", 13) == 0;
         said->is_otlp = strstr(value, "OTLP") != NULL;
@@ -141,6 +143,7 @@ static void written(void *ctx, const struct ingest_result *result)
     uint64_t histograms =
         result->code == ERR_OK ? result->points.count - result->points.rejected : 0;
 
+    conn->request.has_stored = result->accepted > 0;
     conn->write.ingest = NULL;
     if (result->code != ERR_OK) {
         response.status = http_status_of(result->code);

@@ -1,10 +1,10 @@
 /*
- * http_report.h - reports the writes that were not stored as they came (node/worker/port_flows.h).
+ * http_report.h - reports the senders of writes (node/worker/senders.h), and the writes that were
+ * not stored as they came (node/worker/port_flows.h).
  *
  * Every response to a write passes through http_answer(), which calls this module. So a new way to
- * refuse a write is reported without further code. The sender gets a response, so each report is
- * a warning. Two kinds of responses are left out: those that the sender retries, and those to
- * unauthenticated clients, who must not be able to write into the status.
+ * refuse a write is reported without further code. Responses that the sender retries are left out,
+ * and no text of an unauthenticated client reaches the status.
  *
  * Thread   The worker's.
  */
@@ -13,10 +13,14 @@
 
 #include "node/api/http/http_internal.h"
 
-/** Report a response to the current request, if that is a write and the response is an error or has
- * a `problem`. */
-void http_report_response(const struct http_conn *conn, const struct http_answer *response);
+/** Report a response to the current request, if that is a write. */
+void http_report_response(struct http_conn *conn, const struct http_answer *response);
 /** Report an OTLP exporter that no such response covers: it has reached no route, or has left. */
 void http_report_exporter(const struct http_conn *conn, const char *problem);
+/** A port that requires TLS has refused these bytes. Report that and return true, if they begin a
+ * write. */
+bool http_report_plaintext(const struct http_conn *conn, struct slice start);
+/** The connection ends, for the cause in err_detail(). Report that if its handshake has failed. */
+void http_report_end(const struct http_conn *conn);
 
 #endif

@@ -59,6 +59,7 @@ struct http_options {
 /** What the server needs from the node. */
 struct http_handlers {
     void *ctx;
+    const struct access *access; /* Borrowed: the clients, to name a sender. May be NULL. */
     /* ERR_OK: writes can be acknowledged now, and `why` may have a note. After an error it says
      * what is missing. */
     enum err (*ready)(void *ctx, char *why, size_t room);

@@ -165,6 +165,7 @@ static void done_cb(void *ctx, const struct ingest_result *result)
 {
     struct http_conn *conn = ctx;
 
+    conn->request.has_stored = result->accepted > 0;
     conn->write.ingest = NULL;
     answer_result(conn, result);
 }

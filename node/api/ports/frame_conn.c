@@ -144,6 +144,8 @@ static void read_bytes(struct conn *conn, const uint8_t *bytes, size_t size)
 
 static void end(struct conn *conn, enum err err)
 {
+    if (frames_of(conn)->events.ends != NULL)
+        frames_of(conn)->events.ends(frames_of(conn), err);
     if (err == ERR_VERSION)
         refusal_send(conn);
     frame_conn_close(frames_of(conn), err == ERR_END ? NULL : err_detail());

@@ -40,6 +40,8 @@ struct frame_conn_events {
      * gets it. */
     bool (*in_place)(struct frame_conn *frames, const struct frame_header *header,
                      const uint8_t *payload);
+    /* No more bytes will come, as in end() of conn.h. The connection is closed next. */
+    void (*ends)(struct frame_conn *frames, enum err err);
     /* All frames of one read were handed out. */
     void (*read_ends)(struct frame_conn *frames);
     /* The first frame since the last frame_conn_flush() was queued. */

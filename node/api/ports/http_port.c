@@ -143,6 +143,7 @@ static struct http_handlers handlers_for(struct worker *worker, bool admin)
 {
     return (struct http_handlers){
         .ctx = worker,
+        .access = &worker->access,
         .ready = http_ready,
         .judge = worker_options(worker)->access.required ? http_check_access : NULL,
         .denied = admin ? admin_denied : http_denied,

@@ -125,6 +125,8 @@ static void done_cb(void *ctx, const struct ingest_result *result)
         line_source_report(&piece->source, is_stray(queue, result) ? 0 : result->rejected,
                            "refused=%" PRIu64 " '%s': %s", result->rejected,
                            result->errors[0].original, result->errors[0].text);
+    if (result->code == ERR_OK && result->accepted > 0)
+        line_source_deliver(&piece->source);
     end_piece(piece, result->code);
     try_waiting(queue);
 }

@@ -17,6 +17,7 @@
 #include "node/api/ports/native_audit.h"
 #include "node/api/ports/native_internal.h"
 #include "node/api/ports/native_lease.h"
+#include "node/api/ports/native_report.h"
 #include "node/site/audit/audit_request.h"
 #include "node/worker/gate.h"
 #include "node/worker/open_writers.h"
@@ -122,10 +123,13 @@ enum err native_access_token(struct native_conn *conn, const struct buf *payload
         return err;
     /* All nodes have to find the same name, or a batch that is sent again has another producer. */
     client = access_find(&worker->access, &key);
-    if (client == NULL)
-        return trusted && worker->access_current
-                   ? ERR_OK
-                   : gate_check(worker, &key, ACCESS_ANY, no_database);
+    if (client == NULL) {
+        if (!trusted || !worker->access_current)
+            err = gate_check(worker, &key, ACCESS_ANY, no_database);
+        if (err == ERR_DENIED)
+            native_report_login(conn, &key);
+        return err;
+    }
     memcpy(conn->name, client->name, sizeof conn->name);
     conn->credential = key;
     conn->key = key_of(conn);
@@ -151,13 +155,17 @@ bool native_access_may_act(uint16_t type)
     return true;
 }
 
+static bool is_write(uint16_t type)
+{
+    return type == FRAME_WRITE || type == FRAME_WRITE_VIA || type == FRAME_ROW ||
+           type == FRAME_ROWS;
+}
+
 static void note_writer(struct native_conn *conn, uint16_t type)
 {
     const struct worker *worker = conn->server->worker;
 
-    if ((type == FRAME_WRITE || type == FRAME_WRITE_VIA || type == FRAME_ROW ||
-         type == FRAME_ROWS) &&
-        !conn->admin && open_writers_is_due(worker, &conn->note_ms))
+    if (is_write(type) && !conn->admin && open_writers_is_due(worker, &conn->note_ms))
         open_writers_note(worker, "native", &conn->frames.conn, &conn->credential);
 }
 
@@ -184,6 +192,10 @@ static bool admits(struct native_conn *conn, const struct frame_header *header,
         err = check_type(conn, header->type);
     if (err == ERR_DENIED)
         native_audit_deny(conn, header->type, payload);
+    /* A writer that has lost its role is already denied the topology. */
+    if (err == ERR_DENIED &&
+        (is_write(header->type) || header->type == FRAME_DECLARE || header->type == FRAME_TOPOLOGY))
+        native_report_rows(conn, err, err_detail());
     if (err == ERR_OK)
         note_writer(conn, header->type);
     if (err != ERR_OK)

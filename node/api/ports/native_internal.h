@@ -76,10 +76,12 @@ struct native_conn {
     struct native_audited *audited; /* Owned: the audit entry of the request being handled. */
     struct native_influxql influxql;
     struct native_conn *next_due, **due_at; /* In the server's list `due`; due_at NULL: not. */
-    char *database;         /* Owned: where its messages go; NULL: none was named. */
-    int64_t time_unit_ns;   /* Of the times in its messages. */
-    struct native_run *run; /* That the next message may join; NULL between reads. */
-    uint64_t warn_ms;       /* From when on a row that begins no run is reported again. */
+    char *database;                   /* Owned: where its messages go; NULL: none was named. */
+    int64_t time_unit_ns;             /* Of the times in its messages. */
+    struct native_run *run;           /* That the next message may join; NULL between reads. */
+    uint64_t warn_ms;                 /* From when on a row that begins no run is reported again. */
+    struct in6_addr address;          /* Of the client. The socket forgets it after a reset. */
+    uint64_t delivery_ms, refusal_ms; /* From when on native_report.h reports each again. */
     struct writer_timing writer;
     struct native_source *source;     /* Owned: the uplink that it has claimed; NULL: none. */
     char release[FLEET_WORD_MAX + 1]; /* That of the client's library; "": unknown. */

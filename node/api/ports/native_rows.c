@@ -27,6 +27,7 @@
 #include "client/common/protocol/sender.h"
 #include "node/api/ports/native_internal.h"
 #include "node/api/ports/native_keep.h"
+#include "node/api/ports/native_report.h"
 #include "node/query/executor/database_list.h"
 #include "node/write/decode/decode_messages.h"
 #include "storage/base/check.h"
@@ -69,6 +70,7 @@ static struct slice database_of(const struct native_conn *conn)
 /* Refuse USE, or a row that is in no run. Each of the client's rows may come here. */
 static void refuse_early(struct native_conn *conn, uint64_t number, enum err code)
 {
+    native_report_rows(conn, code, err_detail());
     if (native_is_lasting(code) && worker_now_ms() >= conn->warn_ms) {
         conn->warn_ms = worker_now_ms() + WARN_EVERY_MS;
         native_warn(code == ERR_DENIED ? (struct slice){"", 0} : database_of(conn),
@@ -81,6 +83,7 @@ static void row_refused(struct decode_messages *rows, uint32_t at, enum err code
 {
     struct native_run *run = CONTAINER_OF(rows, struct native_run, rows);
 
+    native_report_rows(run->conn, code, err_detail());
     if (run->keep != NULL && native_keep_erases(code)) {
         native_keep_reject(run->keep, at, code);
         return;
@@ -123,6 +126,7 @@ static void run_done(void *ctx, const struct ingest_result *result)
             at++;
         if (at == from)
             continue;
+        native_report_delivery(run->conn);
         bytes_put_u32(&bytes, at - from);
         frame_conn_send_bytes(&run->conn->frames, FRAME_ROW_OK, run->first + from, &bytes);
     }

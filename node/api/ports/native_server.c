@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "client/common/formats/line_text.h"
+#include "client/common/net/networks.h"
 #include "client/common/protocol/forgotten_ids.h"
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
@@ -16,6 +17,7 @@
 #include "node/api/ports/native_audit.h"
 #include "node/api/ports/native_copy.h"
 #include "node/api/ports/native_internal.h"
+#include "node/api/ports/native_report.h"
 #include "node/api/ports/ports.h"
 #include "node/api/status/status.h"
 #include "node/cluster/health/clock_watch.h"
@@ -75,8 +77,9 @@ void native_warn(struct slice database, const char *format, ...)
 }
 
 /* A block may have rows of several databases, so the warning names none. */
-static void warn_of_write(enum err code, const char *text)
+static void warn_of_write(struct native_conn *conn, enum err code, const char *text)
 {
+    native_report_rows(conn, code, text);
     if (native_is_lasting(code))
         native_warn((struct slice){"", 0}, "a client's rows were rejected: %s", text);
 }
@@ -316,13 +319,14 @@ static void write_done(struct route *route)
 
         outflow_add(&route->origin->node->outflow, size);
         metric_add(METRIC_INGEST_ROWS, request->rows);
+        native_report_delivery(conn);
         message_put_write_ok(&message, &bytes);
         frame_conn_send_bytes(&conn->frames, FRAME_WRITE_OK, write->number, &bytes);
     } else if (!conn->gone) {
         send_error(conn, write->number, &route->answer, request);
         if (!can_forget_ids(conn) ||
             !forgotten_ids_are_listed(route->answer.code, route->answer.reason))
-            warn_of_write(route->answer.code, route->answer.text);
+            warn_of_write(conn, route->answer.code, route->answer.text);
     }
     router_free_write(request);
     native_request_ends(conn, size);
@@ -350,7 +354,7 @@ static void serve_write(struct native_conn *conn, const struct frame_header *hea
     if (err != ERR_OK) {
         uint32_t wait_ms = outflow_wait_ms(&node->outflow, NATIVE_RETRY_MS, NATIVE_RETRY_MS_MAX);
 
-        warn_of_write(err, err_detail());
+        warn_of_write(conn, err, err_detail());
         native_refuse(conn, header->request, err, err == ERR_INVALID ? 0 : wait_ms);
         return;
     }
@@ -397,7 +401,7 @@ static void declare_done(struct route *route)
         frame_conn_send_bytes(&conn->frames, FRAME_DECLARE_OK, declare->number, &bytes);
     } else if (!conn->gone) {
         send_error(conn, declare->number, &route->answer, NULL);
-        warn_of_write(route->answer.code, route->answer.text);
+        warn_of_write(conn, route->answer.code, route->answer.text);
     }
     router_free_declare(&declare->request);
     native_request_ends(conn, size);
@@ -435,7 +439,7 @@ static void serve_declare(struct native_conn *conn, const struct frame_header *h
     if (err == ERR_OK && declare == NULL)
         err = err_set(ERR_NO_MEMORY, "a declaration");
     if (err != ERR_OK) {
-        warn_of_write(err, err_detail());
+        warn_of_write(conn, err, err_detail());
         native_refuse(conn, header->request, err, err == ERR_NO_MEMORY ? NATIVE_RETRY_MS : 0);
         return;
     }
@@ -761,6 +765,7 @@ static void accept_one(struct native_port *port)
     static const struct frame_conn_events events = {.frame = conn_frame,
                                                     .closed = conn_closed,
                                                     .in_place = native_rows_take,
+                                                    .ends = native_report_end,
                                                     .read_ends = native_rows_end,
                                                     .queued = conn_queued};
     struct native_server *server = port->server;
@@ -782,6 +787,11 @@ static void accept_one(struct native_port *port)
     server->handles++;
     metric_add(METRIC_CONN_OPEN, 1);
     err = frame_conn_accept(&conn->frames, &port->listener, &events);
+    if (err == ERR_OK && !conn->admin) {
+        struct sockaddr_storage from = conn_remote(&conn->frames.conn);
+
+        conn->address = networks_address(&from);
+    }
     conn->frames.reader.payload_max = NATIVE_STRANGER_PAYLOAD;
     conn->frames.reader.wants = native_rows_wants;
     /* An administrator gets in, however many clients there are. */

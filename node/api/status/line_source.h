@@ -38,12 +38,14 @@ const char *line_source_transport(enum line_transport transport);
 struct line_source line_source_of(enum line_transport transport, const struct in6_addr *address,
                                   const char *database);
 void line_source_add(const struct line_source *source, enum line_count count, uint64_t amount);
+/** Report that rows of a source are stored (node/worker/senders.h). */
+void line_source_deliver(const struct line_source *source);
 /** Log and report a loss of `lost_count` lines or pieces of text, or a warning if that is 0. */
 void line_source_report(const struct line_source *source, uint64_t lost_count, const char *format,
                         ...) PRINTF_LIKE(3, 4);
 /** Count text that was dropped, in whole or in part, and report it as one loss. */
 void line_source_drop(const struct line_source *source, size_t size, const char *why);
-/** Count and log a datagram or connection from an address that may not send. */
+/** Count, log and report a datagram or connection from an address that may not send. */
 void line_source_forbid(enum line_transport transport, const struct in6_addr *address);
 /** Count and report datagrams that the kernel has dropped. */
 void line_source_lose(const char *database, uint32_t datagrams);

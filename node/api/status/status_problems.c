@@ -29,6 +29,7 @@
 #include "node/site/tokens/token_watch.h"
 #include "node/worker/port_flows.h"
 #include "node/worker/report_table.h"
+#include "node/worker/senders.h"
 #include "node/write/mqtt/mqtt_flows.h"
 #include "storage/base/metric.h"
 #include "storage/base/rand.h"
@@ -122,6 +123,16 @@ static void add_own_flow(void *node, const struct flow *flow)
     origin.server = flow->kind == FLOW_PORT || flow->kind == FLOW_AUDIT ? origin.server : 0;
     status_hold_note(&hold, flow);
     problem_flow_add(&origin, flow);
+}
+
+/* A sender is the same problem on whichever node it is refused. */
+static void add_sender(void *site, const struct flow *flow)
+{
+    const struct problem_origin *origin = site;
+
+    problem_flow_add(site, flow);
+    problem_set(json_array_get(origin->list, json_array_size(origin->list) - 1), "grace_s",
+                SENDERS_GRACE_S);
 }
 
 static bool has_marks(const json_t *uplinks, const char *name)
@@ -227,6 +238,7 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
     (void)report_table_each(REPORT_FUTURE_ROWS, worker_now_ms(), add_future_rows, site.list);
     add_lost_reports(&own);
     status_limits_add(worker->node, site.list);
+    senders_each(worker_now_ms(), add_sender, &site);
     return site.list;
 }
 

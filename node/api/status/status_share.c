@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/api/status/status_internal.h"
+#include "node/api/status/status_senders.h"
 #include "node/api/status/status_tasks.h"
 #include "node/cluster/health/peer_reports.h"
 #include "node/cluster/meta/meta_old_ids.h"
@@ -51,6 +52,7 @@ void status_share_send(struct worker *worker, uint64_t now_ms)
     has_news = rules > 0 || has_old_ids || json_array_size(findings) > 0;
     report = json_pack("{s:I, s:o, s:o, s:b}", "rules", (json_int_t)rules, "problems", problems,
                        "findings", findings, "old_ids", has_old_ids);
+    has_news |= status_senders_put(report, now_ms);
     if (has_news || had_news)
         dumped = json_dumps(report, JSON_COMPACT);
     had_news = has_news;

@@ -6,6 +6,7 @@
 
 #include "client/common/monitoring/problem_flow.h"
 #include "client/common/protocol/gateway_flows.h"
+#include "node/api/status/status_senders.h"
 #include "node/worker/report_table.h"
 
 /* A REPORT_NODE is these, followed by the JSON with "problems" and "findings". */
@@ -188,6 +189,8 @@ enum err status_tasks_put(uint64_t server, struct slice text, uint64_t now_ms)
     is_valid &= json_is_array(findings);
     for (size_t i = 0; is_valid && i < json_array_size(findings); i++)
         is_valid = strlen(problem_string(json_array_get(findings, i), "id")) == PROBLEM_ID_DIGITS;
+    if (is_valid)
+        status_senders_take(root, now_ms);
     err = is_valid ? store(server, root, now_ms)
                    : err_set(ERR_INVALID, "a report on tasks of %zu bytes is malformed", text.size);
     json_decref(root);

@@ -74,13 +74,16 @@ struct mqtt_inbox {
     const char *database;       /* Borrowed: the database for rules that name none. */
     struct access_key key;      /* The client whose permissions and rate limits apply. */
     char name[MQTT_SOURCE_MAX]; /* The source's name, for rejections and the log. */
-    struct slice client;        /* Owned: see mqtt_inbox_set_client(). */
-    bool follows_database;      /* `database` is mqtt.database, and the inbox sets it. */
-    bool from_broker;           /* A retained message is old, so its rows need timestamps. */
-    bool is_will;               /* It has arrived at `next_ns`, and no client waits for it. */
-    int64_t next_ns;            /* The first timestamp after those of all its messages. */
-    struct mqtt_edge edge;      /* The owner sets only its `broker`. */
-    uint64_t finished;          /* For the owner to read: messages that have left in order. */
+    /* Borrowed: what a device at the port has shown. NULL: the source is a broker or a will. */
+    const struct access_key *credential;
+    struct in6_addr address; /* Of that device. */
+    struct slice client;     /* Owned: see mqtt_inbox_set_client(). */
+    bool follows_database;   /* `database` is mqtt.database, and the inbox sets it. */
+    bool from_broker;        /* A retained message is old, so its rows need timestamps. */
+    bool is_will;            /* It has arrived at `next_ns`, and no client waits for it. */
+    int64_t next_ns;         /* The first timestamp after those of all its messages. */
+    struct mqtt_edge edge;   /* The owner sets only its `broker`. */
+    uint64_t finished;       /* For the owner to read: messages that have left in order. */
     /* For the owner to read: a message with a QoS has got its arrival time. */
     bool has_undated;
     uint64_t end; /* For the owner to read: messages that were added. */
@@ -110,6 +113,7 @@ struct mqtt_inbox {
     char *fault_text;    /* Owned; may be NULL. */
     bool has_failed;
     struct sparkplug *sparkplug; /* Owned; NULL until the first Sparkplug message. */
+    uint64_t report_ms;          /* From when on mqtt_refusal_deliver() reports again. */
     struct writer_timing writer;
 };
 

@@ -2,37 +2,80 @@
 
 #include <string.h>
 
+#include "client/common/net/networks.h"
+#include "client/common/net/refusal.h"
 #include "node/site/audit/audit_tally.h"
-#include "node/worker/port_flows.h"
+#include "node/worker/senders.h"
 
-static const char *remedy_for(const struct mqtt_session *session, enum mqtt_reason reason)
+static struct senders_peer sender_of(const struct mqtt_inbox *inbox)
 {
-    if (session->conn.refused.size > 0)
-        return "Turn on TLS in the device, and give it the site's CA certificate";
-    if (reason == MQTT_BAD_PASSWORD || reason == MQTT_NOT_AUTHORIZED)
-        return "Give the device a valid token or certificate of a client with the role writer";
-    if (reason == MQTT_QUOTA_EXCEEDED)
-        return "Raise that limit, or connect fewer devices";
-    return "Correct the device's MQTT settings";
+    char address[INET6_ADDRSTRLEN];
+    bool is_named = strcmp(inbox->name, networks_format(&inbox->address, address)) != 0 &&
+                    !text_starts_with(inbox->name, MQTT_REFUSAL_ASSIGNED) &&
+                    strstr(inbox->name, "mrt_") == NULL;
+
+    return (struct senders_peer){PORT_FLOWS_MQTT, inbox->address, &inbox->context->worker->access,
+                                 inbox->credential, is_named ? inbox->name : NULL};
 }
 
-void mqtt_refusal_warn(const struct mqtt_session *session, enum mqtt_reason reason)
+static void refuse(const struct mqtt_inbox *inbox, enum senders_reason reason, const char *cause,
+                   const char *remedy)
 {
-    struct sockaddr_storage from = conn_remote(&session->conn);
-    char address[INET6_ADDRSTRLEN] = "", cause[ERR_DETAIL_MAX], text[FLOW_TEXT_MAX + 1];
-    const char *name = session->inbox.name;
-    bool is_named;
+    struct senders_peer sender;
 
-    if (reason == MQTT_UNAVAILABLE)
+    if (inbox->credential == NULL)
         return;
-    if (reason == MQTT_BAD_PASSWORD || reason == MQTT_NOT_AUTHORIZED)
+    sender = sender_of(inbox);
+    senders_refuse(&sender, reason, cause, remedy, worker_now_ms());
+}
+
+void mqtt_refusal_of_login(const struct mqtt_session *session, enum mqtt_reason reason)
+{
+    bool is_denied = reason == MQTT_BAD_PASSWORD || reason == MQTT_NOT_AUTHORIZED;
+
+    if (is_denied && session->version == 0)
         audit_tally_refuse(&session->conn, "mqtt");
-    (void)uv_ip_name((struct sockaddr *)&from, address, sizeof address);
-    is_named = strcmp(name, address) != 0 && strstr(name, "mrt_") == NULL;
-    mqtt_stats_printable(slice_from_text(err_detail()), cause, sizeof cause);
-    flow_set_text(text, "the device %s%s%sat %s cannot connect: %s. %s", is_named ? "\"" : "",
-                  is_named ? name : "", is_named ? "\" " : "",
-                  address[0] != '\0' ? address : "an unknown address", cause,
-                  remedy_for(session, reason));
-    port_flows_warn(PORT_FLOWS_MQTT, (struct slice){"", 0}, text);
+    if (reason != MQTT_UNAVAILABLE)
+        refuse(&session->inbox, SENDERS_LOGIN, err_detail(),
+               is_denied                       ? NULL
+               : reason == MQTT_QUOTA_EXCEEDED ? "raise that limit, or connect fewer devices"
+                                               : "correct the device's MQTT settings");
+}
+
+void mqtt_refusal_of_end(const struct mqtt_session *session, enum err err)
+{
+    struct slice plaintext = session->conn.refused;
+
+    if (err == ERR_VERSION && plaintext.size > 0 && plaintext.data[0] == MQTT_CONNECT << 4) {
+        audit_tally_refuse(&session->conn, "mqtt");
+        refuse(&session->inbox, SENDERS_PLAINTEXT, err_detail(), NULL);
+    } else if (refusal_is_of_handshake(&session->conn)) {
+        refuse(&session->inbox, SENDERS_HANDSHAKE, err_detail(), NULL);
+    } else if (err == ERR_INVALID && session->version != 0) {
+        refuse(&session->inbox, SENDERS_LOGIN, err_detail(), NULL);
+    }
+}
+
+void mqtt_refusal_of_rows(const struct mqtt_inbox *inbox, const char *cause)
+{
+    refuse(inbox, SENDERS_ROWS, cause,
+           "correct the device, its rule or its permission; see millrace mqtt status");
+}
+
+void mqtt_refusal_take_over(const struct mqtt_inbox *inbox)
+{
+    struct senders_peer sender = sender_of(inbox);
+
+    senders_take_over(&sender, worker_now_ms());
+}
+
+void mqtt_refusal_deliver(struct mqtt_inbox *inbox)
+{
+    uint64_t loop_ms = uv_now(&inbox->context->worker->loop);
+    struct senders_peer sender;
+
+    if (inbox->credential == NULL || loop_ms < inbox->report_ms)
+        return;
+    sender = sender_of(inbox);
+    inbox->report_ms = loop_ms + senders_deliver(&sender, worker_now_ms());
 }

@@ -1,20 +1,31 @@
 /*
- * mqtt_refusal.h - the warning (node/worker/port_flows.h) of a device that the MQTT port refuses.
+ * mqtt_refusal.h - tells node/worker/senders.h which devices the MQTT port serves and refuses.
  *
- * Only a connection that has sent CONNECT counts as a device, so that port scans and health checks
- * raise nothing. Neither does a node that cannot check logins yet, as after each start.
+ * Only a connection that has sent CONNECT or begun a TLS handshake counts, so that port scans and
+ * health checks raise nothing. Neither does a node that cannot check logins yet, as after each
+ * start. The inbox of a broker or a will is ignored.
  *
- * Secrets  The warning is for admins. It has the address and the client identifier, unless that
+ * Secrets  A report is for admins. It has the address and the client identifier, unless that
  *          contains a token. It never has the user name or the password.
- * Thread   The session's.
+ * Thread   The session's. err_detail() stays as it is.
  */
 #ifndef NODE_WRITE_MQTT_MQTT_REFUSAL_H
 #define NODE_WRITE_MQTT_MQTT_REFUSAL_H
 
 #include "node/write/mqtt/mqtt_session.h"
 
-/** The session's CONNECT is refused, for the cause in err_detail(), which stays as it is. While
- * `conn.refused` is set, that cause is the lack of TLS. */
-void mqtt_refusal_warn(const struct mqtt_session *session, enum mqtt_reason reason);
+/** The start of an identifier that the port has assigned, and which therefore names no device. */
+#define MQTT_REFUSAL_ASSIGNED "auto-"
+
+/** The session's CONNECT is refused, or its login has ended, for the cause in err_detail(). */
+void mqtt_refusal_of_login(const struct mqtt_session *session, enum mqtt_reason reason);
+/** Its connection ends with `err`, which is a refusal if TLS is the cause. */
+void mqtt_refusal_of_end(const struct mqtt_session *session, enum err err);
+/** A message has got no row. */
+void mqtt_refusal_of_rows(const struct mqtt_inbox *inbox, const char *cause);
+/** A newer session replaces a young one. */
+void mqtt_refusal_take_over(const struct mqtt_inbox *inbox);
+/** Rows are stored, which ends the device's refusals. */
+void mqtt_refusal_deliver(struct mqtt_inbox *inbox);
 
 #endif

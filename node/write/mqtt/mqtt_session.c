@@ -160,8 +160,7 @@ static void peer_ended(struct conn *conn, enum err err)
     struct mqtt_session *session = session_of(conn);
     bool is_orderly = err == ERR_END && !session->events->is_subscriber;
 
-    if (conn->refused.size > 0 && conn->refused.data[0] == MQTT_CONNECT << 4 && err == ERR_VERSION)
-        mqtt_refusal_warn(session, MQTT_NOT_AUTHORIZED);
+    mqtt_refusal_of_end(session, err);
     session->peer_is_done = true;
     mqtt_session_end(session, err == ERR_INVALID ? MQTT_NOT_AUTHORIZED : MQTT_SUCCESS,
                      is_orderly ? NULL : err_detail());

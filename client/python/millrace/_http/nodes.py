@@ -149,9 +149,10 @@ class Nodes:
         version = raw.getheader(_VERSION_HEADER, "")
         if not version.startswith(_VERSION_START):
             raw.close()
-            if raw.status == 403 and not self.settings.tls:  # A node that demands TLS sends this without its header.
-                raise Failure(f"{self._name()}: the port refuses plain HTTP (403): if the site requires TLS, use "
-                              "https:// and pass its CA as tls_ca", is_lasting=True)
+            # A node that demands TLS sends these without its header. A write gets 503, as from a busy proxy.
+            if raw.status in (403, 503) and not self.settings.tls:
+                raise Failure(f"{self._name()}: the port refuses plain HTTP ({raw.status}): if the site requires TLS, "
+                              "use https:// and pass its CA as tls_ca", is_lasting=raw.status == 403)
             raise Failure(f"{self._name()}: the response ({raw.status}, {raw.headers.get_content_type()}) is not from "
                           "a Millrace node: check the address, and whether a proxy or a login page is in between",
                           is_lasting=raw.status < 500 and raw.status not in (408, 429))

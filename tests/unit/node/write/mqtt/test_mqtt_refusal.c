@@ -1,7 +1,7 @@
 /*
  * Which connections that the port refuses are a warning, and what it says.
  */
-#include "node/worker/port_flows.h"
+#include "node/worker/senders.h"
 #include "tests/unit/node/write/mqtt/port_rig.h"
 
 static void take_flow(void *ctx, const struct flow *flow)
@@ -13,8 +13,9 @@ static bool warning_has(const char *text)
 {
     struct flow flow = {0};
 
-    port_flows_each(take_flow, &flow);
-    return flow.warning[0] != '\0' && strstr(flow.warning, text) != NULL;
+    senders_each(worker_now_ms(), take_flow, &flow);
+    return flow.warning[0] != '\0' &&
+           (strstr(flow.warning, text) != NULL || strstr(flow.remedy, text) != NULL);
 }
 
 static void connect_without_tls(struct slice first)
@@ -47,13 +48,13 @@ Test(mqtt_refusal, a_refused_device_is_a_warning_and_a_probe_is_none, .init = st
     cr_assert_not(warning_has(""));
 
     cr_assert_eq(connect_with(connect), MQTT_BAD_PASSWORD);
-    cr_expect(warning_has("\"dev\" at 0.0.0.0") && warning_has("does not recognize this token"));
+    cr_expect(warning_has("device \"dev\"") && warning_has("does not recognize this token"));
     cr_expect(warning_has("role writer") && !warning_has("secret"));
     connect.client_id = connect.password;
     cr_assert_eq(connect_with(connect), MQTT_BAD_PASSWORD);
-    cr_expect(warning_has("the device at 0.0.0.0") && !warning_has("secret"));
+    cr_expect(warning_has("refusals: 2; the last: ") && !warning_has("secret"));
     connect_without_tls(S("\x10"));
-    cr_expect(warning_has("this port requires TLS. Turn on TLS"));
+    cr_expect(warning_has("this port requires TLS") && warning_has("turn on TLS"));
 
     fake_peer_connect(&peer);
     bytes_put(&out, "\x10\x0c\0\4MQTT\4\x42\0\0\0\0", 14);

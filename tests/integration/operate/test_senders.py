@@ -1,0 +1,118 @@
+"""Senders that have delivered and are now refused, on the ports of a site. Unit tests have the rules."""
+import contextlib
+import http.client
+import socket
+import ssl
+import threading
+
+from harness import mqtt, prometheus_wire as wire, wait_until
+from harness.messages import Device
+from harness.problems import listed
+
+from .test_access import SecuredSite
+
+ROW = "pump v=1i"
+
+
+@contextlib.contextmanager
+def repeating(senders):
+    """Call each function of a dictionary twice a second."""
+    done = threading.Event()
+
+    def run():
+        while not done.wait(0.5):
+            for send in list(senders.values()):
+                with contextlib.suppress(OSError, AssertionError, http.client.HTTPException):
+                    send()
+
+    thread = threading.Thread(target=run)
+    thread.start()
+    try:
+        yield
+    finally:
+        done.set()
+        thread.join()
+
+
+def post(node, context, token, path="/write?db=plant", body=ROW, **headers):
+    port = (http.client.HTTPSConnection("127.0.0.1", node.http, context=context) if context else
+            http.client.HTTPConnection("127.0.0.1", node.http))
+    with contextlib.closing(port):
+        port.request("POST", path, body, {"Authorization": f"Bearer {token}", **headers})
+        return port.getresponse().status
+
+
+def publish(node, context, token, name):
+    with mqtt.Client(node.native + 4, context=context, client_id=name, user="x", password=token) as device:
+        return device.reason or device.publish("cold/" + name, '{"temp": 1.5}')
+
+
+def write_native(node, context, token):
+    with Device(node, context, token) as device:
+        return device.use("plant").code or device.write(ROW + "\n")[0].code
+
+
+def parts(node, severity):
+    return {f"{each['subject']}: {each['part']}" for each in listed(node)[1] or [] if each["severity"] == severity}
+
+
+def test_each_refused_sender_stops_alone_until_it_delivers_to_any_node(make_cluster):
+    site = SecuredSite(make_cluster(shards=1, workers=1))
+    first, second, third = site.cluster.nodes
+    tls, other_ca = site.pki.context(), ssl.create_default_context()
+    site.add("fleet", "writer")
+    good, fleet = site.tokens["writer"], site.tokens["fleet"]
+    samples = wire.pack(wire.write_message([(wire.labels("up"), [(1700000000000, wire.bits(1.0))])]))
+
+    def remote_write(node, context, encoding="snappy"):
+        return post(node, context, good, "/prometheus/plant/api/v1/write", samples, **{"Content-Encoding": encoding})
+
+    def deliver(node, token):
+        assert [publish(node, tls, token, "a"), publish(node, tls, token, "b"), publish(node, tls, good, "meter"),
+                write_native(node, tls, token), post(node, tls, token), post(node, tls, good),
+                remote_write(node, tls)] == [0, 0, 0, 0, 204, 204, 204]
+
+    assert remote_write(first, tls, "zstd") == 415
+    for _ in range(3):
+        deliver(first, fleet)
+    site.admin("token", "drop", "fleet")
+    site.wait_known()
+    assert remote_write(first, None) == 503, "Prometheus keeps its batch"
+    stopped = {'port mqtt: device "a" of client fleet', 'port mqtt: device "b" of client fleet',
+               'port mqtt: device "meter" of client writer', "port native: client fleet at 127.0.0.1",
+               "port http: client fleet at 127.0.0.1", "port remote write: client writer at 127.0.0.1"}
+    with repeating({"shared token": lambda: publish(first, tls, fleet, "a"),
+                    "at a node that never had it": lambda: publish(second, tls, fleet, "b"),
+                    "wrong CA": lambda: publish(first, other_ca, good, "meter"),
+                    "stray": lambda: publish(first, tls, "mrt_forgotten", "display\n"),
+                    "native": lambda: write_native(first, tls, fleet),
+                    "http": lambda: post(first, tls, fleet),
+                    "healthy": lambda: post(first, tls, good),
+                    "plain": lambda: remote_write(first, None)}):
+        wait_until(lambda: parts(third, "critical") == stopped, lambda: listed(third), timeout=90)
+        assert parts(third, "warning") == {f"port {port}: unknown senders at 127.0.0.1" for port in ("mqtt", "http")}
+        one = next(each for each in listed(third)[1] if each["part"].startswith('device "a"'))
+        site.admin("acknowledge", one["id"])
+        wait_until(lambda: [each["id"] for each in listed(third)[1] if each["acknowledged"]] == [one["id"]],
+                   lambda: listed(third))
+    site.add("fleet", "writer")
+    deliver(third, site.tokens["fleet"])
+    wait_until(lambda: not parts(second, "critical"), lambda: listed(second))
+
+
+def test_clones_and_a_sender_of_bad_rows_are_listed(make_cluster):
+    cluster = make_cluster(nodes=1, shards=1, workers=1)
+    node = cluster.nodes[0]
+    port = node.native + 4
+    with node.config.open("a") as file:
+        file.write(f"udp: {{port: {port}, allow: [127.0.0.0/8], database: plant}}\nmqtt: {{port: {port}}}\n")
+    cluster.start()
+    node.write("/write?db=plant", ROW)
+    with socket.socket(type=socket.SOCK_DGRAM) as device, contextlib.ExitStack() as clones:
+        device.sendto(ROW.encode(), ("127.0.0.1", port))
+        with repeating({"udp": lambda: device.sendto(b"junk", ("127.0.0.1", port)),
+                        "http": lambda: node.post("/write?db=plant", b"pump v=true"),
+                        "clone": lambda: clones.enter_context(mqtt.Client(port, client_id="twin"))}):
+            wait_until(lambda: parts(node, "critical") == {f"port {each}: the sender at 127.0.0.1"
+                                                           for each in ("udp", "http")}, lambda: listed(node))
+            assert 'port mqtt: device "twin"' in parts(node, "warning")
