@@ -46,6 +46,14 @@ Test(problem_status, a_healthy_status_has_none)
     json_decref(list);
 }
 
+Test(problem_status, removed_files_are_listed_for_a_day)
+{
+    json_t *list = find("{'removed': {'files': 1, 'since_s': 86400}}");
+
+    cr_assert_eq(json_array_size(list), 0);
+    json_decref(list);
+}
+
 Test(problem_status, each_condition_gives_one_problem_with_a_remedy)
 {
     static const struct {
@@ -65,6 +73,7 @@ Test(problem_status, each_condition_gives_one_problem_with_a_remedy)
         {"{'disk': {'compactions_failing': 1}}", PROBLEM_DISK, false},
         {"{'disk': {'seals_failing': 1}}", PROBLEM_DISK, false},
         {"{'site': {'lacks_space': true, 'under_replicated': 1}}", PROBLEM_DISK, true},
+        {"{'removed': {'files': 1, 'since_s': 86399}}", PROBLEM_DISK, false},
         {"{'damaged': [{'since_s': 60}]}", PROBLEM_CORRUPT_FILE, false},
         {"{'damaged': [{'since_s': 61}]}", PROBLEM_CORRUPT_FILE, true},
         {"{'clock': {'trusted': false}}", PROBLEM_CLOCK, false},
