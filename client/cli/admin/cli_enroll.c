@@ -131,8 +131,7 @@ static void take_results(struct enrollment *job, uint32_t at, struct reader resu
         [ACCESS_REGISTER_EXPIRED] = "it has expired",
         [ACCESS_REGISTER_REVOKED] = "it was revoked",
         [ACCESS_REGISTER_TAKEN] = "it belongs to another client",
-        [ACCESS_REGISTER_REPLACED] = "the client has another one. If this one is newer, pass "
-                                     "--existing add, after millrace token drop if it has two"};
+        [ACCESS_REGISTER_REPLACED] = "the client has another one; --existing add allows a second"};
 
     for (; at < job->names.count && reader_left(&results) > 0; at++) {
         const struct name_list_entry *entry = &job->names.entries[at];

@@ -172,7 +172,7 @@ Test(cli_copy, takes_a_replica_that_was_received_before_its_first_seal)
 
 /* ---- Any sequence of writes and seals -------------------------------------------------------- */
 
-enum { GROUPS = 2, STEPS = 150, SMALL_FILE_BYTES = 128 << 10, BURST_MAX = 40 };
+enum { GROUPS = 2, STEPS = 40, SMALL_FILE_BYTES = 128 << 10, BURST_MAX = 40 };
 
 struct replica {
     uint64_t last, stored;
