@@ -257,6 +257,7 @@ void store_close(struct store *store)
     bytes_fini(&store->cutoffs);
     store_retired_fini(store);
     store_quota_fini(store);
+    store_alerts_fini(store);
     store_mixed_free(store->mixed);
     free(store->retiring.ids);
     store_sweep_fini(store);

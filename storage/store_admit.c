@@ -401,6 +401,9 @@ static enum err check_sections(struct store *store, const struct block_view *vie
 struct quota {
     struct slice database; /* Borrowed from the entry. */
     uint64_t max, used;    /* Series allowed and used in this shard; `max` 0: no limit. */
+    uint64_t exempt; /* Of `used` (store_alerts.h). UINT64_MAX: they have yet to be counted. */
+    uint32_t shards;
+    bool is_of_rules; /* The entry's producer is that of rules. */
 };
 
 static struct catalog_label widest(const struct store *store, struct slice database)
@@ -435,12 +438,33 @@ static enum err check_capacity(struct store *store, struct slice database)
         options->shard, options->series_max, label.name, label.values);
 }
 
+static enum err refuse_checkpoint(struct store *store, struct slice key)
+{
+    struct slice database = database_map_name(key);
+
+    store->limit.group = quota_groups_of_series(key).of[QUOTA_TIERS - 1];
+    return err_set(
+        ERR_LIMIT,
+        "database \"%.*s\" has --series-max, so only its own rules add series with just the "
+        "tags alert and rule to ALERTS_CHECKPOINT: add a tag, or leave that table out",
+        (int)database.size, database.data);
+}
+
+/* Whether a key fits into a database that is full only with the series of its own alerts. */
+static bool fits_beside_alerts(struct store *store, struct quota *quota)
+{
+    if (quota->exempt == UINT64_MAX)
+        quota->exempt = store_alerts_exempt(store, quota->database, quota->shards);
+    return quota->used <= quota->max + quota->exempt;
+}
+
 /* Nodes that speak level 1 read the name of the database from the text, which begins with it. */
 static enum err check_quota(struct store *store, struct quota *quota, struct slice key)
 {
     const struct store_options *options = &store->options;
     struct slice database = database_map_name(key);
     struct catalog_label label;
+    enum store_alerts_kind kind;
     enum err err = check_capacity(store, database);
 
     if (err != ERR_OK)
@@ -448,10 +472,22 @@ static enum err check_quota(struct store *store, struct quota *quota, struct sli
     if (options->database_series_max == NULL)
         return ERR_OK;
     if (!slice_equal(quota->database, database))
-        *quota = (struct quota){
-            database, options->database_series_max(options->database_ctx, database),
-            catalog_database_series(store->catalog, database) - store_retired_of(store, database)};
-    if (quota->max == 0 || quota->used++ < quota->max)
+        *quota = (struct quota){database,
+                                options->database_series_max(options->database_ctx, database),
+                                catalog_database_series(store->catalog, database) -
+                                    store_retired_of(store, database),
+                                UINT64_MAX,
+                                quota->shards,
+                                quota->is_of_rules};
+    if (quota->max == 0)
+        return ERR_OK;
+    kind = store_alerts_kind_of(key);
+    if (kind != STORE_ALERTS_NONE && quota->is_of_rules)
+        return ERR_OK;
+    if (kind == STORE_ALERTS_CHECKPOINT)
+        return refuse_checkpoint(store, key);
+    if (quota->used++ < quota->max ||
+        (kind == STORE_ALERTS_NONE && fits_beside_alerts(store, quota)))
         return ERR_OK;
     store->limit.database = key_hash(database.data, database.size);
     label = widest(store, database);
@@ -502,10 +538,12 @@ static enum err give_id(struct store *store, struct store_keys *keys, uint32_t a
 }
 
 static enum err stamp(struct store *store, struct buf *entry, struct block_view *view,
-                      uint32_t shards)
+                      uint32_t shards, uint64_t producer)
 {
     uint32_t *ids = malloc((view->header.fresh + 1) * sizeof *ids);
-    struct quota quota = {.database = {"", 0}};
+    struct quota quota = {.database = {"", 0},
+                          .shards = shards,
+                          .is_of_rules = producer != 0 && producer == store->alerts.producer};
     struct store_keys keys;
     size_t at = 0;
     uint32_t count = 0;
@@ -562,7 +600,7 @@ static enum err admit(struct store *store, struct buf *entry, const struct entry
         err = tentative_reserve(&store->tentative);
     store->limit = (struct store_limit){.tentative = series > catalog_count(store->catalog)};
     if (err == ERR_OK && view->header.fresh > 0)
-        err = stamp(store, entry, view, shards);
+        err = stamp(store, entry, view, shards, header->producer);
     if (err == ERR_OK)
         err = check_sections(store, view, block);
     if (err != ERR_OK) {

@@ -21,6 +21,7 @@
 #include "storage/snapshot/retired.h"
 #include "storage/snapshot/timeline.h"
 #include "storage/store.h"
+#include "storage/store_alerts.h"
 #include "storage/store_marks.h"
 #include "storage/store_quota.h"
 #include "storage/tentative.h"
@@ -152,6 +153,7 @@ struct store {
     struct bytes tombstones;   /* Deletes that hide rows in segments: tombstone.h. */
     struct store_retired retired;
     struct store_quota quota;
+    struct store_alerts alerts;
     struct store_retiring retiring;
     struct store_sweep sweep;
     struct store_forgetting forgetting;

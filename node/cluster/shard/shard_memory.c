@@ -3,10 +3,12 @@
 #include <inttypes.h>
 
 #include "client/common/protocol/level.h"
+#include "node/cluster/health/fence_producer.h"
 #include "node/worker/memory.h"
 #include "node/worker/quota_status.h"
 #include "storage/segment/segment.h"
 #include "storage/store.h"
+#include "storage/store_alerts.h"
 #include "storage/store_history.h"
 #include "storage/store_orders.h"
 #include "storage/store_quota.h"
@@ -154,6 +156,8 @@ bool shard_memory_tick(const struct shard *shard, const struct board_group *stat
     bool applies;
 
     set_series_limits(shard);
+    store_alerts_set_producer(shard->store,
+                              fence_producer_of(shard->worker->node, FENCE_PRODUCER_RULES));
     quota_status_publish(group_of_shard(shard->id), store_quota_tick(shard->store));
     store_set_head_limits(shard->store, shard_head_bytes_max(shard),
                           shard_memory_seal_bytes(shard->worker->node));

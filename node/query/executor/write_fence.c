@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "client/common/protocol/sender.h"
-#include "node/cluster/health/trust.h"
+#include "node/cluster/health/fence_producer.h"
 #include "node/cluster/routing/router.h"
 #include "node/worker/worker.h"
 #include "node/write/ingest/ingest.h"
@@ -59,17 +59,6 @@ static enum err open_shard(struct write_fence *fence, uint32_t shard)
 
 /* ---- Claiming ------------------------------------------------------------------------------ */
 
-/* The producer changes with a recovery, and with a restore, which renames the cluster. After
- * either, the meta group's log may be behind the epochs that the shards know. */
-static uint64_t producer_of(const struct write_fence *fence)
-{
-    const struct node *node = fence->worker->node;
-    uint64_t words[] = {key_hash(fence->name, strlen(fence->name)), node->cluster,
-                        trust_generation(node)};
-
-    return key_hash(words, sizeof words) | 1;
-}
-
 static void claimed(struct route *route)
 {
     struct fence_claim *claim = (struct fence_claim *)route;
@@ -84,7 +73,7 @@ static void claimed(struct route *route)
                                        "result can be written: export the data into a new site"));
     router_free_order(&claim->request);
     fence->state = WRITE_FENCE_OPENING;
-    fence->held.producer = producer_of(fence);
+    fence->held.producer = fence_producer_of(fence->worker->node, fence->name);
     fence->held.epoch = (uint32_t)index;
     for (uint32_t i = 0; i < fence->worker->node->shards && fence->error.code == ERR_OK; i++)
         fail(fence, open_shard(fence, i));

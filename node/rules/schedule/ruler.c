@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/common/protocol/level.h"
+#include "node/cluster/health/fence_producer.h"
 #include "node/cluster/meta/meta.h"
 #include "node/query/executor/background_job.h"
 #include "node/query/executor/write_fence.h"
@@ -553,7 +554,7 @@ enum err ruler_open(struct worker *worker)
         err = ERR_OK;
     }
     if (err == ERR_OK)
-        err = write_fence_open(&ruler->fence, worker, "rules");
+        err = write_fence_open(&ruler->fence, worker, FENCE_PRODUCER_RULES);
     if (err != ERR_OK) {
         free_ruler(&ruler->part);
         return err;
