@@ -391,6 +391,9 @@ static enum err serve_request(struct query_rig *rig, struct job_env *env,
     CHECK(received.query.from_ns < received.query.to_ns);
     must(query_check_tail(&received.query));
     err = scan_shards(rig, &received.query, request);
+    if (received.query.changes.on)
+        request->state.applied_index =
+            store_applied_index(rig->shards[received.query.page.shard].store);
     message_query_fini(&received);
     bytes_fini(&sent);
     if (err == ERR_OK)

@@ -115,6 +115,7 @@ enum {
     LEVEL_BROKERS = 12,       /* The site stores the filters of its session at an MQTT broker. */
     LEVEL_REVOKED = 12,       /* Revoked tokens are remembered, and existing ones registered. */
     LEVEL_GATEWAY_FILES = 12, /* The site keeps a copy of each gateway's configuration. */
+    LEVEL_DEADBANDS = 12,     /* A stored alarm may have a deadband. */
 
     LEVEL = 12, /* The highest level that this program supports. */
 };

@@ -127,6 +127,8 @@ static enum err read_member(struct alarm_json *form, struct json_text *json, str
         return read_condition(json, &alarm->condition);
     if (slice_is(name, "limit"))
         return read_limit(json, &alarm->limit);
+    if (slice_is(name, "deadband"))
+        return read_limit(json, &alarm->deadband);
     if (slice_is(name, "duration_ms"))
         return read_ms(json, &document->for_ms);
     if (slice_is(name, "dismissed"))
@@ -200,6 +202,10 @@ void alarm_json_put(const struct alarm_document *document, struct bytes *out)
     } else if (alarm->limit.kind != ALARM_LIMIT_NONE) {
         bytes_put_text(out, ",\"limit\":");
         alarm_put_number(&alarm->limit, out);
+    }
+    if (alarm->deadband.kind != ALARM_LIMIT_NONE) {
+        bytes_put_text(out, ",\"deadband\":");
+        alarm_put_number(&alarm->deadband, out);
     }
     template_value_put(out, ",\"duration_ms\":%" PRId64 ",\"dismissed\":[", document->for_ms);
     separator = "";

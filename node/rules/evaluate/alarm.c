@@ -1,10 +1,12 @@
 #include "node/rules/evaluate/alarm.h"
 
+#include <float.h>
 #include <inttypes.h>
 #include <math.h>
 
 #include "client/common/formats/field_fit.h"
 #include "client/common/payload/payload_placeholder.h"
+#include "node/query/promql/series/promql_labels.h"
 #include "node/rules/template/template_value.h"
 #include "storage/base/check.h"
 #include "storage/query/points.h"
@@ -18,6 +20,11 @@ const char *alarm_condition_name(enum alarm_condition condition)
     static const char *const names[] = {"", "above", "below", "equal", "silent"};
 
     return names[condition];
+}
+
+bool alarm_is_late(struct slice labels)
+{
+    return promql_labels_get(labels, ALARM_LATE_LABEL).size > 0;
 }
 
 /* ---- Numbers in text ----------------------------------------------------------------------- */
@@ -126,6 +133,12 @@ static enum err check_condition(const struct alarm *alarm, int64_t for_ms)
         return err_set(ERR_INVALID, "condition: expected one of above, below, equal and silent");
     if (for_ms < 0 || for_ms > ALARM_MS_MAX)
         return err_set(ERR_INVALID, "the duration is out of range");
+    if (alarm->deadband.kind != ALARM_LIMIT_NONE &&
+        (alarm->deadband.kind != ALARM_LIMIT_NUMBER || alarm->deadband.number < 0))
+        return err_set(ERR_INVALID, "deadband: expected a number, 0 or more");
+    if (alarm->deadband.kind != ALARM_LIMIT_NONE && alarm->condition != ALARM_ABOVE &&
+        alarm->condition != ALARM_BELOW)
+        return err_set(ERR_INVALID, "deadband: only the conditions above and below can have one");
     if (alarm->condition == ALARM_SILENT && alarm->limit.kind != ALARM_LIMIT_NONE)
         return err_set(ERR_INVALID, "limit: an alarm for silence has only a duration");
     if (alarm->condition == ALARM_SILENT)
@@ -192,6 +205,16 @@ static int compare(const struct alarm_limit *a, const struct alarm_limit *b)
     return (a->number > b->number) - (a->number < b->number);
 }
 
+/* `sign` is 1 for an upper limit, and -1 for a lower one. The edge of the deadband is outside it,
+ * although 0.3 - 0.1 is a little less than 0.2 in binary. */
+static bool is_near(const struct alarm *alarm, double number, int sign)
+{
+    double width = alarm->deadband.number, limit = alarm->limit.number;
+
+    return alarm->deadband.kind == ALARM_LIMIT_NUMBER && width > 0 &&
+           sign * (limit - number) < width - DBL_EPSILON * (fabs(limit) + width);
+}
+
 /* What MQTT wills say. These are no placeholders, because they rightly make a field one of text. */
 static const char *const wills[] = {"offline", "disconnected", "lost", "connection lost"};
 
@@ -234,7 +257,9 @@ enum alarm_reading alarm_classify(const struct alarm *alarm, struct scan_value v
     /* A word is another state in a field of text, but a complaint in place of a number. */
     if (isnan(own.number))
         return is_equal && is_own ? ALARM_GOOD : ALARM_UNKNOWN;
-    return compare(&own, limit) == wanted ? ALARM_BAD : ALARM_GOOD;
+    if (compare(&own, limit) == wanted)
+        return ALARM_BAD;
+    return is_near(alarm, own.number, wanted) ? ALARM_NEAR : ALARM_GOOD;
 }
 
 /* ---- Text ---------------------------------------------------------------------------------- */

@@ -19,11 +19,14 @@ enum { ALARM_SILENCE_MS_MIN = 1000, ALARM_SERIES_MAX = 10000 };
 /* No time or duration is larger, so each fits 63 bits in nanoseconds. */
 #define ALARM_MS_MAX INT64_C(9000000000000)
 
+/* The label of the second alert of a series, which its late rows raise (alarm_late.h). */
+#define ALARM_LATE_LABEL slice_from_text("rule_late")
+
 /* The numbers are part of the IDs of rules. */
 enum alarm_condition { ALARM_NONE, ALARM_ABOVE, ALARM_BELOW, ALARM_EQUAL, ALARM_SILENT };
 
-/** What one value says about the condition. */
-enum alarm_reading { ALARM_GOOD, ALARM_BAD, ALARM_UNKNOWN };
+/** What one value says about the condition. ALARM_NEAR is a good one within the deadband. */
+enum alarm_reading { ALARM_GOOD, ALARM_BAD, ALARM_UNKNOWN, ALARM_NEAR };
 
 struct alarm_limit {
     enum { ALARM_LIMIT_NONE, ALARM_LIMIT_NUMBER, ALARM_LIMIT_BOOL, ALARM_LIMIT_TEXT } kind;
@@ -36,6 +39,8 @@ struct alarm_limit {
 struct alarm {
     enum alarm_condition condition; /* ALARM_NONE: the rule is not an alarm. */
     struct alarm_limit limit;
+    /* How far a value must be from the limit to end the firing. Its kind is none or a number. */
+    struct alarm_limit deadband;
     struct slice policy; /* Empty: the default policy. */
     struct slice table, field;
     struct slice tags; /* See alarm_put_tag(). */
@@ -51,6 +56,9 @@ const char *alarm_condition_name(enum alarm_condition condition);
 /** Interpret the text of a limit. One that was in quotes is always text. */
 struct alarm_limit alarm_limit_of(struct slice text, bool is_quoted);
 
+/** Whether an alert with these labels (promql_labels.h) is one for late rows. */
+bool alarm_is_late(struct slice labels);
+
 /** Append a condition on a tag to a list. An empty value selects the series without that tag. */
 void alarm_put_tag(struct bytes *tags, struct tag tag);
 /** Take the next entry off a list. These return false at its end. */
@@ -61,7 +69,7 @@ bool alarm_next_dismissed(struct slice *dismissed, struct slice *ret_labels, int
 MUST_CHECK enum err alarm_check(const struct alarm *alarm, int64_t for_ms);
 
 /** A hash of what the alarm watches, which is equal on all machines and must never change. It
- * leaves out the limit and the dismissals, so that editing those keeps the alerts. */
+ * leaves out the limit, the deadband and the dismissals, so that editing those keeps the alerts. */
 uint64_t alarm_identity(const struct alarm *alarm);
 
 /** Classify a value that is not null. `is_own`: it is in the watched field itself (alarm_fields.h).

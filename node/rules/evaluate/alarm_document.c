@@ -118,6 +118,10 @@ static void put_alarm(const struct alarm *alarm, struct bytes *out)
         put_quoted(out, "", alarm->limit.text);
     else
         alarm_put_number(&alarm->limit, out);
+    if (alarm->deadband.kind != ALARM_LIMIT_NONE) {
+        bytes_put_text(out, MEMBER "deadband: ");
+        alarm_put_number(&alarm->deadband, out);
+    }
     template_value_put(out, MEMBER "created: %" PRId64, alarm->created_ms);
     if (alarm->dismissed.size > 0)
         bytes_put_text(out, MEMBER "dismissed:");
@@ -244,15 +248,18 @@ void alarm_document_fini(struct alarm_document *document)
     *document = (struct alarm_document){.set = NULL};
 }
 
-/* Whether a valid rule file has an alarm. */
-static enum err find_alarm(const char *name, struct slice text, bool *ret_has_alarm)
+/* Whether a valid rule file has an alarm, and whether one has a deadband. */
+static enum err find_alarm(const char *name, struct slice text, bool *ret_has_alarm,
+                           bool *ret_has_deadband)
 {
     struct rule_set *set = NULL;
     enum err err = read_set(name, text, &set);
 
-    *ret_has_alarm = false;
-    for (uint32_t i = 0; set != NULL && i < set->rule_count; i++)
+    *ret_has_alarm = *ret_has_deadband = false;
+    for (uint32_t i = 0; set != NULL && i < set->rule_count; i++) {
         *ret_has_alarm |= rule_set_is_alarm(&set->rules[i]);
+        *ret_has_deadband |= set->rules[i].alarm.deadband.kind != ALARM_LIMIT_NONE;
+    }
     rule_set_unref(set);
     return err;
 }
@@ -260,22 +267,28 @@ static enum err find_alarm(const char *name, struct slice text, bool *ret_has_al
 /* What cannot be read counts as an alarm, which has fewer rights than other files. */
 bool alarm_document_is_alarm(const struct document *stored)
 {
-    bool has_alarm;
+    bool has_alarm, has_deadband;
 
     return alarm_document_is_name(slice_from_text(stored->name)) &&
-           (find_alarm(stored->name, document_body(stored), &has_alarm) != ERR_OK || has_alarm);
+           (find_alarm(stored->name, document_body(stored), &has_alarm, &has_deadband) != ERR_OK ||
+            has_alarm);
 }
 
 /* ---- Storing ------------------------------------------------------------------------------- */
 
-enum err alarm_document_check_level(uint32_t level)
+static enum err check_level(const char *what, uint32_t needed, uint32_t level)
 {
-    if (level >= LEVEL_ALARMS)
+    if (level >= needed)
         return ERR_OK;
     return err_set(ERR_VERSION,
-                   "alarms need feature level %d, but the site is at level %" PRIu32
+                   "%s need feature level %" PRIu32 ", but the site is at level %" PRIu32
                    "; upgrade all nodes, then run millrace cluster finalize",
-                   (int)LEVEL_ALARMS, level);
+                   what, needed, level);
+}
+
+enum err alarm_document_check_level(uint32_t level)
+{
+    return check_level("alarms", LEVEL_ALARMS, level);
 }
 
 static enum err check_space(const struct documents *stored, const char *name, size_t size)
@@ -303,14 +316,18 @@ enum err alarm_document_check(const struct documents *stored, uint32_t level, co
                               struct slice text)
 {
     struct alarm_document document;
-    bool has_name = alarm_document_is_name(slice_from_text(name)), has_alarm = false;
-    enum err err = has_name || level < LEVEL_ALARMS ? find_alarm(name, text, &has_alarm) : ERR_OK;
+    bool has_name = alarm_document_is_name(slice_from_text(name)), has_alarm = false,
+         has_deadband = false;
+    enum err err = has_name || level < LEVEL_DEADBANDS
+                       ? find_alarm(name, text, &has_alarm, &has_deadband)
+                       : ERR_OK;
 
     if (err != ERR_OK || !has_alarm)
         return err;
     /* An older node would reject the whole file. */
-    if ((err = alarm_document_check_level(level)) != ERR_OK || !has_name ||
-        (err = alarm_document_read(name, text, &document)) != ERR_OK)
+    if ((err = alarm_document_check_level(level)) != ERR_OK ||
+        (has_deadband && (err = check_level("deadbands", LEVEL_DEADBANDS, level)) != ERR_OK) ||
+        !has_name || (err = alarm_document_read(name, text, &document)) != ERR_OK)
         return err;
     alarm_document_fini(&document);
     return check_space(stored, name, text.size);

@@ -1,10 +1,15 @@
 #include "node/rules/evaluate/alarm_rows.h"
 
+#include "node/rules/evaluate/rule_rows.h"
 #include "storage/base/check.h"
+#include "storage/base/clk.h"
+#include "storage/base/integers.h"
 #include "storage/block/series_selector.h"
 #include "storage/text/quote.h"
 
 enum { RUN_ROWS_MAX = 512 };
+
+static_assert((int)RULE_ROWS_ALARM_FIELDS <= (int)ALARM_ROWS_FIELDS_MAX, "one read has them all");
 
 enum err alarm_rows_look_up(struct alarm_rows *rows, struct job_env *env, const char *database)
 {
@@ -81,6 +86,46 @@ enum err alarm_rows_open(struct alarm_rows *rows, struct job_env *env,
     return err != ERR_OK ? err
                          : row_reader_select(rows->reader, env, columns, field_count,
                                              only_last ? 1 : RUN_ROWS_MAX);
+}
+
+enum err alarm_rows_look_up_checkpoints(struct alarm_rows *rows, struct job_env *env,
+                                        const char *database, const char *id)
+{
+    rows->query.table = RULE_ROWS_CHECKPOINTS;
+    rows->query.where[0] = (struct query_match){"rule", id, QUERY_EQUAL};
+    rows->query.where_count = 1;
+    return alarm_rows_look_up(rows, env, database);
+}
+
+enum err alarm_rows_open_checkpoints(struct alarm_rows *rows, struct job_env *env,
+                                     const char *database, int64_t from_ms, int64_t to_ms,
+                                     bool only_last)
+{
+    struct job_field fields[RULE_ROWS_ALARM_FIELDS];
+    const struct job_table *table = NULL;
+    enum err err = alarm_rows_find(rows, env, database, (struct slice){"", 0}, &table);
+
+    if (err != ERR_OK || table == NULL)
+        return err;
+    for (uint32_t i = 0; i < RULE_ROWS_ALARM_FIELDS; i++)
+        fields[i] = (struct job_field){rule_rows_field(i), FIELD_FLOAT};
+    return alarm_rows_open(rows, env, fields, RULE_ROWS_ALARM_FIELDS, from_ms * NS_PER_MS,
+                           min_i64(to_ms, ALARM_MS_MAX) * NS_PER_MS + 1, only_last);
+}
+
+bool alarm_rows_checkpoint(struct alarm_rows *rows, const struct row_run *run, uint32_t row,
+                           struct bytes *labels, struct rule_alert *ret_alert)
+{
+    const struct order_tags *tags = row_reader_series_tags(rows->reader, row);
+    double values[RULE_ROWS_ALARM_FIELDS];
+
+    for (uint32_t i = 0; i < RULE_ROWS_ALARM_FIELDS; i++)
+        values[i] =
+            run->columns[i].present[row] != 0 ? float_from_bits(run->columns[i].bits[row]) : 0;
+    return tags->count == 2 &&
+           values[RULE_EVALUATED] == (double)(int64_t)(run->times_ns[row] / NS_PER_MS) &&
+           rule_rows_read_alarm(order_key_tag(tags, slice_from_text("alert")), values, labels,
+                                ret_alert);
 }
 
 void alarm_rows_fini(struct alarm_rows *rows, struct job_env *env)

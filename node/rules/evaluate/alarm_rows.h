@@ -10,8 +10,9 @@
 
 #include "client/common/protocol/policy.h"
 #include "node/query/core/row_reader.h"
+#include "node/rules/evaluate/rule_state.h"
 
-enum { ALARM_ROWS_FIELDS_MAX = 10 };
+enum { ALARM_ROWS_FIELDS_MAX = 12 };
 
 /** Zero it before the first use. It must not move while it is open. */
 struct alarm_rows {
@@ -40,6 +41,19 @@ MUST_CHECK enum err alarm_rows_find(struct alarm_rows *rows, const struct job_en
 MUST_CHECK enum err alarm_rows_open(struct alarm_rows *rows, struct job_env *env,
                                     const struct job_field *fields, uint32_t field_count,
                                     int64_t from_ns, int64_t to_ns, bool only_last);
+
+/** As alarm_rows_look_up(), for the checkpoints with this borrowed `id` (rule_rows_id()). */
+MUST_CHECK enum err alarm_rows_look_up_checkpoints(struct alarm_rows *rows, struct job_env *env,
+                                                   const char *database, const char *id);
+/** After that lookup, begin to read those between two times, both inclusive. If the database has
+ * none, `reader` stays NULL. The errors are those of alarm_rows_find() and alarm_rows_open(). */
+MUST_CHECK enum err alarm_rows_open_checkpoints(struct alarm_rows *rows, struct job_env *env,
+                                                const char *database, int64_t from_ms,
+                                                int64_t to_ms, bool only_last);
+/** Decode a row of the current run, as rule_rows_read_alarm() does. Anyone who may write to the
+ * database can add rows, so this returns false for those that no rule has written. */
+bool alarm_rows_checkpoint(struct alarm_rows *rows, const struct row_run *run, uint32_t row,
+                           struct bytes *labels, struct rule_alert *ret_alert);
 
 void alarm_rows_fini(struct alarm_rows *rows, struct job_env *env);
 

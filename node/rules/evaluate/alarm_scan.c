@@ -6,8 +6,8 @@
 #include "client/common/protocol/level.h"
 #include "node/query/promql/promql_json.h"
 #include "node/query/promql/series/promql_labels.h"
-#include "node/rules/evaluate/alarm_fields.h"
-#include "node/rules/evaluate/alarm_rows.h"
+#include "node/rules/evaluate/alarm_late.h"
+#include "node/rules/evaluate/alarm_scan_internal.h"
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
 #include "storage/codec/column_string.h"
@@ -18,48 +18,18 @@
 #include "storage/text/quote.h"
 
 enum {
-    STEP_WORK = 1 << 16,                        /* A step takes about this many values. */
-    SERIES_WORK = 128,                          /* Finding a series costs as much as this many. */
     BACKLOG_READ_WORK = ALARM_BACKLOG_MAX / 32, /* Beginning a read costs as much as this many. */
     KEY_BYTES = 96, /* What a key_map takes for each key, besides its bytes. */
 };
-
-enum stage { STARTING, PLANNING, NEWEST, PRESENT, SEEDS, BACKLOG, ROWS, FINISHED };
 
 static_assert((int)ALARM_FIELDS_MAX <= (int)ALARM_ROWS_FIELDS_MAX, "one read has them all");
 
 static const char WHAT[] = "the series of an alarm";
 
-struct alarm_scan {
-    struct alarm_task task;
-    struct alarm_timer timer;
-    struct alarm_result result;
-    uint32_t capacity; /* Of result.series. */
-    enum stage stage;
-    struct job_memory *memory;
-
-    struct alarm_rows rows;
-    struct alarm_fields fields;
-    struct bytes filter;         /* Of rows.query. */
-    int64_t floor_ns, end_ns;    /* The time range of the task. The end is exclusive. */
-    int64_t resume_ns;           /* The earliest time that a track which is behind has not seen. */
-    uint32_t stored, unreadable; /* Series with a value, and those whose text is not a number. */
-    uint32_t matched, ahead;     /* Series that the first read has found, and those `is_ahead`. */
-    int64_t future_ns;           /* From here on, a timestamp comes from a wrong clock. */
-    int64_t backlog_ns;    /* The backlog has been read up to this time, which is exclusive. */
-    uint32_t backlog_work; /* What that has cost, in values. */
-
-    struct key_map map; /* The positions of the series, by their labels. */
-    struct block_arena map_arena;
-    uint64_t map_charged;
-    uint32_t current;    /* The series of the current run, or KEY_MAP_NONE. */
-    struct bytes labels; /* Scratch space. */
-};
-
 /* ---- Series -------------------------------------------------------------------------------- */
 
 /* An active alert has checkpoints of its own, which may be later than that of the progress. */
-static void pause_track(const struct alarm_scan *scan, struct rule_alert *alert)
+void alarm_scan_pause(const struct alarm_scan *scan, struct rule_alert *alert)
 {
     int64_t watched_ms = max_i64(scan->result.progress.watched_ms, alert->ms[RULE_EVALUATED]);
 
@@ -89,11 +59,11 @@ static enum err add_series(struct alarm_scan *scan, struct slice labels)
         return err_set(ERR_NO_MEMORY, "no memory for %s", WHAT);
     scan->current = result->count++;
     result->series[scan->current].alert.labels = scan->map.keys[scan->current];
+    result->series[scan->current].is_late_alert = alarm_is_late(labels);
     return ERR_OK;
 }
 
-/* Make the series with the labels in the scratch space the current one. */
-static enum err find_series(struct alarm_scan *scan, bool may_add)
+enum err alarm_scan_find(struct alarm_scan *scan, bool may_add)
 {
     struct slice labels = bytes_text(&scan->labels);
 
@@ -180,7 +150,7 @@ static enum err dismiss(struct alarm_scan *scan)
     for (uint32_t i = 0; i < scan->result.count && err == ERR_OK; i++)
         err = dismiss_by_json(scan, &scan->result.series[i].alert);
     while (err == ERR_OK && next_dismissal(scan, &rest, &time_ms)) {
-        if ((err = find_series(scan, true)) == ERR_OK)
+        if ((err = alarm_scan_find(scan, true)) == ERR_OK)
             dismiss_track(&scan->result.series[scan->current].alert.track, time_ms);
     }
     return err;
@@ -191,28 +161,29 @@ static enum err dismiss(struct alarm_scan *scan)
 static bool is_taken(const struct bytes *labels, struct slice name)
 {
     return promql_labels_get(bytes_text(labels), name).size > 0 || slice_is(name, "alertstate") ||
-           slice_equal(name, PROMQL_NAME_LABEL) || slice_equal(name, RULE_DATABASE_LABEL);
+           slice_equal(name, PROMQL_NAME_LABEL) || slice_equal(name, RULE_DATABASE_LABEL) ||
+           slice_equal(name, ALARM_LATE_LABEL);
 }
 
-static enum err enter_series(struct alarm_scan *scan)
+enum err alarm_scan_enter(struct alarm_scan *scan, const struct tag *tags, uint32_t count,
+                          bool may_add)
 {
-    const struct order_tags *tags = row_reader_series_tags(scan->rows.reader, 0);
     uint32_t known = scan->result.count;
     char text[2 * NAME_SIZE_MAX];
     enum err err;
 
     bytes_clear(&scan->labels);
     set_rule_labels(scan);
-    for (uint32_t i = 0; i < tags->count && !scan->labels.failed; i++) {
-        struct slice name = {text, range_labels_put_classic(text, 0, tags->tags[i].name, false)};
+    for (uint32_t i = 0; i < count && !scan->labels.failed; i++) {
+        struct slice name = {text, range_labels_put_classic(text, 0, tags[i].name, false)};
 
         while (name.size < sizeof text && is_taken(&scan->labels, name))
             text[name.size++] = '_';
-        rule_set_label(&scan->labels, name, tags->tags[i].value);
+        rule_set_label(&scan->labels, name, tags[i].value);
     }
-    if ((err = find_series(scan, scan->stage == NEWEST)) != ERR_OK || scan->result.count == known)
+    if ((err = alarm_scan_find(scan, may_add)) != ERR_OK || scan->result.count == known)
         return err;
-    pause_track(scan, &scan->result.series[scan->current].alert);
+    alarm_scan_pause(scan, &scan->result.series[scan->current].alert);
     return dismiss_by_json(scan, &scan->result.series[scan->current].alert);
 }
 
@@ -224,14 +195,17 @@ static enum err add_known(struct alarm_scan *scan)
     while (rule_state_next(&rest, &alert)) {
         enum err err;
 
+        scan->repeats |= alert.ms[RULE_EVALUATED] >= scan->task.now_ms;
         if (alarm_progress_is_entry(&alert)) {
             alarm_progress_take(&scan->result.progress, &alert);
             continue;
         }
         if ((err = add_series(scan, alert.labels)) != ERR_OK)
             return err;
-        scan->result.series[scan->current].alert = alert;
         scan->result.series[scan->current].before = alert.track;
+        if (alert.track.phase != ALARM_FIRING) /* Its checkpoint has those times. */
+            alert.track.began_ms = alert.track.ended_ms = 0;
+        scan->result.series[scan->current].alert = alert;
     }
     return ERR_OK;
 }
@@ -243,7 +217,7 @@ static void note_outage(struct alarm_scan *scan)
     if (scan->task.resumed_ms == 0)
         return;
     for (uint32_t i = 0; i < scan->result.count; i++)
-        pause_track(scan, &scan->result.series[i].alert);
+        alarm_scan_pause(scan, &scan->result.series[i].alert);
     if (progress->watched_ms == 0)
         return;
     progress->due_ms = scan->task.resumed_ms + ALARM_RESUMED_MS;
@@ -293,8 +267,8 @@ static const struct points *column_of(const struct alarm_scan *scan, const struc
     return NULL;
 }
 
-static struct alarm_value read_value(const struct alarm_scan *scan, const struct row_run *run,
-                                     uint32_t row)
+struct alarm_value alarm_scan_value(const struct alarm_scan *scan, const struct row_run *run,
+                                    uint32_t row)
 {
     struct alarm_value value = {run->times_ns[row], ALARM_UNKNOWN, NAN};
     const struct points *column = column_of(scan, run, row);
@@ -316,13 +290,6 @@ static void take(struct alarm_scan *scan, struct alarm_series *series, struct al
         series->alert.value = isnan(value.number) ? 1 : value.number;
 }
 
-/* Whether the previous state knows how far the track has come. Otherwise, a predecessor may have
- * reported what the older rows say. */
-static bool was_followed(const struct alarm_series *series)
-{
-    return series->before.seen_ns > ALARM_SEEN_LOST;
-}
-
 /* The value that a track has already taken is classified again, since the limit may have
  * changed, or the row may have been overwritten. */
 static void take_present(struct alarm_scan *scan, struct alarm_series *series,
@@ -330,7 +297,7 @@ static void take_present(struct alarm_scan *scan, struct alarm_series *series,
 {
     struct alarm_track *track = &series->alert.track;
     const struct points *column = column_of(scan, run, 0);
-    struct alarm_value value = read_value(scan, run, 0);
+    struct alarm_value value = alarm_scan_value(scan, run, 0);
 
     scan->stored++;
     series->is_found = true;
@@ -349,8 +316,8 @@ static void take_present(struct alarm_scan *scan, struct alarm_series *series,
         track->is_unknown = value.reading == ALARM_UNKNOWN;
         return;
     }
-    track->is_late =
-        was_followed(series) && value.time_ns / NS_PER_MS < scan->task.from_ms - ALARM_RECENT_MS;
+    track->is_late = alarm_scan_was_followed(series) &&
+                     value.time_ns / NS_PER_MS < scan->task.from_ms - ALARM_RECENT_MS;
     if (value.time_ns < scan->floor_ns) {
         series->seed = value;
     } else {
@@ -382,7 +349,8 @@ static int64_t backlog_of(const struct alarm_scan *scan, const struct alarm_seri
 {
     int64_t seen_ns = series->alert.track.seen_ns;
 
-    if (scan->timer.is_silence || !was_followed(series) || series->seed.time_ns <= seen_ns)
+    if (scan->timer.is_silence || !alarm_scan_was_followed(series) ||
+        series->seed.time_ns <= seen_ns)
         return INT64_MAX;
     return max_i64(seen_ns + 1, series->seed.time_ns - ALARM_RECENT_MS * NS_PER_MS);
 }
@@ -394,7 +362,7 @@ static void take_backlog(struct alarm_scan *scan, struct alarm_series *series,
         int64_t from_ns = backlog_of(scan, series);
 
         if (run->times_ns[row] >= from_ns)
-            take(scan, series, read_value(scan, run, row),
+            take(scan, series, alarm_scan_value(scan, run, row),
                  from_ns > series->alert.track.seen_ns + 1);
     }
 }
@@ -406,29 +374,30 @@ static enum err take_run(struct alarm_scan *scan, const struct row_run *run)
     if (scan->current == KEY_MAP_NONE) /* It has appeared since the first read. */
         return ERR_OK;
     series = &scan->result.series[scan->current];
-    if (scan->stage == NEWEST)
+    if (scan->stage == ALARM_NEWEST)
         return take_newest(scan, series, run);
-    if (scan->stage == PRESENT && series->is_ahead && !series->is_found)
+    if (scan->stage == ALARM_PRESENT && series->is_ahead && !series->is_found)
         take_present(scan, series, run);
-    if (scan->stage == SEEDS && series->is_behind)
-        series->seed = read_value(scan, run, 0);
-    if (scan->stage == BACKLOG)
+    if (scan->stage == ALARM_SEEDS && series->is_behind)
+        series->seed = alarm_scan_value(scan, run, 0);
+    if (scan->stage == ALARM_BACKLOG)
         take_backlog(scan, series, run);
-    for (uint32_t row = 0; scan->stage == ROWS && series->is_behind && row < run->count; row++) {
+    for (uint32_t row = 0; scan->stage == ALARM_ROWS && series->is_behind && row < run->count;
+         row++) {
         if (run->times_ns[row] > series->alert.track.seen_ns)
-            take(scan, series, read_value(scan, run, row), false);
+            take(scan, series, alarm_scan_value(scan, run, row), false);
     }
     return ERR_OK;
 }
 
 /* ---- Stages -------------------------------------------------------------------------------- */
 
-static enum err begin_read(struct alarm_scan *scan, struct job_env *env, enum stage stage,
+static enum err begin_read(struct alarm_scan *scan, struct job_env *env, enum alarm_stage stage,
                            int64_t from_ns, int64_t to_ns)
 {
     scan->stage = stage;
     return alarm_rows_open(&scan->rows, env, scan->fields.all, scan->fields.count, from_ns, to_ns,
-                           stage != BACKLOG && stage != ROWS);
+                           stage != ALARM_BACKLOG && stage != ALARM_ROWS);
 }
 
 static int64_t oldest_ns(const struct alarm_scan *scan)
@@ -485,13 +454,15 @@ static void finish(struct alarm_scan *scan)
     for (uint32_t i = 0; i < scan->result.count; i++) {
         struct alarm_series *series = &scan->result.series[i];
 
+        if (series->is_late_alert && scan->late != NULL)
+            continue;
         if (!series->is_found && !is_kept(scan, &series->alert.track)) {
             alarm_track_lose(&series->alert.track, &scan->timer);
             series->alert.track.is_gone = true;
         }
         alarm_track_wait(&series->alert.track, &scan->timer, scan->task.to_ms);
     }
-    scan->stage = FINISHED;
+    scan->stage = scan->late != NULL ? ALARM_CHECKING : ALARM_FINISHED;
 }
 
 /* Finish with the reason in err_detail(). Alerts that fire keep firing. */
@@ -528,10 +499,15 @@ static enum err plan(struct alarm_scan *scan, struct job_env *env)
 
     if (err != ERR_OK)
         return err;
+    if (table != NULL)
+        alarm_fields_find(&scan->fields, alarm, table, env->level >= LEVEL_MARKERS);
+    /* Whatever the field will have is new. */
+    for (uint32_t i = 0; scan->fields.count == 0 && i < env->shards; i++)
+        scan->result.progress.positions[i].after =
+            max_u64(scan->result.progress.positions[i].after, 1);
     if (table == NULL)
         return finish_without_data(
             scan, err_set(ERR_NOT_FOUND, "there is no table \"%s\"", quote(alarm->table).text));
-    alarm_fields_find(&scan->fields, alarm, table, env->level >= LEVEL_MARKERS);
     if (scan->fields.count == 0)
         return finish_without_data(scan, lacks_field(table, alarm->field));
     if (!scan->fields.has_text && isnan(alarm->limit.number))
@@ -545,7 +521,21 @@ static enum err plan(struct alarm_scan *scan, struct job_env *env)
         return err_set(ERR_NO_MEMORY, "no memory for an alarm");
     scan->rows.query.filter = bytes_text(&scan->filter);
     scan->future_ns = max_i64(env->now_ns, scan->end_ns) + ALARM_AHEAD_MS * NS_PER_MS;
-    return begin_read(scan, env, NEWEST, oldest_ns(scan), INT64_MAX);
+    scan->stage = ALARM_COLLECTING;
+    return ERR_OK;
+}
+
+/* What was decided for an evaluation time stands, so a repetition leaves late rows alone. */
+static enum err collect(struct alarm_scan *scan, struct job_env *env, enum job_next *next)
+{
+    if (scan->late != NULL && !scan->repeats) {
+        enum err err = alarm_late_collect(scan->late, env, next);
+
+        if (err != ERR_OK || *next != JOB_DONE)
+            return err;
+        *next = JOB_MORE;
+    }
+    return begin_read(scan, env, ALARM_NEWEST, oldest_ns(scan), INT64_MAX);
 }
 
 static enum err end_read(struct alarm_scan *scan, struct job_env *env)
@@ -553,19 +543,21 @@ static enum err end_read(struct alarm_scan *scan, struct job_env *env)
     const struct alarm *alarm = &scan->task.rule->alarm;
     int64_t from_ns = max_i64(scan->resume_ns, oldest_ns(scan));
 
-    if (scan->stage == NEWEST && scan->ahead > 0)
-        return begin_read(scan, env, PRESENT, oldest_ns(scan), scan->end_ns);
-    if (scan->stage < SEEDS && from_ns < scan->floor_ns)
-        return begin_read(scan, env, SEEDS, from_ns, scan->floor_ns);
-    if (scan->stage < ROWS && !scan->result.has_skipped && find_backlog(scan, &from_ns))
-        return begin_read(scan, env, BACKLOG, from_ns, scan->backlog_ns);
+    if (scan->stage == ALARM_NEWEST && scan->ahead > 0)
+        return begin_read(scan, env, ALARM_PRESENT, oldest_ns(scan), scan->end_ns);
+    if (scan->stage < ALARM_SEEDS && from_ns < scan->floor_ns)
+        return begin_read(scan, env, ALARM_SEEDS, from_ns, scan->floor_ns);
+    if (scan->stage < ALARM_ROWS && !scan->result.has_skipped && find_backlog(scan, &from_ns))
+        return begin_read(scan, env, ALARM_BACKLOG, from_ns, scan->backlog_ns);
     take_seeds(scan);
-    if (scan->stage != ROWS && scan->resume_ns < scan->end_ns)
-        return begin_read(scan, env, ROWS, max_i64(scan->resume_ns, scan->floor_ns), scan->end_ns);
+    if (scan->stage != ALARM_ROWS && scan->resume_ns < scan->end_ns)
+        return begin_read(scan, env, ALARM_ROWS, max_i64(scan->resume_ns, scan->floor_ns),
+                          scan->end_ns);
     for (uint32_t i = 0; i < scan->result.count; i++) {
         const struct alarm_series *series = &scan->result.series[i];
 
-        scan->stored += !series->is_found && is_kept(scan, &series->alert.track);
+        scan->stored += !series->is_found && !series->is_late_alert &&
+                        series->alert.track.seen_ns != 0 && is_kept(scan, &series->alert.track);
     }
     if (scan->stored == 0)
         return finish_without_data(
@@ -586,7 +578,7 @@ static enum err read_more(struct alarm_scan *scan, struct job_env *env, enum job
 {
     enum err err = ERR_OK;
 
-    for (uint32_t work = 0; work < STEP_WORK && err == ERR_OK;) {
+    for (uint32_t work = 0; work < ALARM_STEP_WORK && err == ERR_OK;) {
         enum row_next found;
         struct row_run run;
 
@@ -598,14 +590,19 @@ static enum err read_more(struct alarm_scan *scan, struct job_env *env, enum job
             *next = JOB_REQUEST;
             break;
         }
-        if (found == ROW_FIRST)
-            err = enter_series(scan);
+        if (found == ROW_FIRST) {
+            const struct order_tags *tags = row_reader_series_tags(scan->rows.reader, 0);
+
+            err = alarm_scan_enter(scan, tags->tags, tags->count, scan->stage == ALARM_NEWEST);
+        }
         if (err == ERR_OK)
             err = take_run(scan, &run);
-        work += SERIES_WORK + run.count;
-        if (scan->stage == BACKLOG)
-            scan->backlog_work += run.count + (found == ROW_FIRST ? (uint32_t)SERIES_WORK : 0);
-        if (err == ERR_OK && scan->stage == BACKLOG && scan->backlog_work > ALARM_BACKLOG_MAX) {
+        work += ALARM_SERIES_WORK + run.count;
+        if (scan->stage == ALARM_BACKLOG)
+            scan->backlog_work +=
+                run.count + (found == ROW_FIRST ? (uint32_t)ALARM_SERIES_WORK : 0);
+        if (err == ERR_OK && scan->stage == ALARM_BACKLOG &&
+            scan->backlog_work > ALARM_BACKLOG_MAX) {
             scan->result.has_skipped = true;
             return end_read(scan, env);
         }
@@ -618,24 +615,33 @@ enum err alarm_scan_step(struct alarm_scan *scan, struct job_env *env, enum job_
     enum err err;
 
     *ret_next = JOB_MORE;
-    if (scan->stage == STARTING) {
-        scan->stage = PLANNING;
+    if (scan->stage == ALARM_STARTING) {
+        scan->stage = ALARM_PLANNING;
         *ret_next = JOB_LOOKUP;
         if ((err = add_known(scan)) != ERR_OK || (err = dismiss(scan)) != ERR_OK)
             return err;
         note_outage(scan);
+        /* A late row cannot cause a silence. */
+        if (scan->task.now_ms != 0 && !scan->timer.is_silence &&
+            (err = alarm_late_new(scan, env, &scan->late)) != ERR_OK)
+            return err;
         return alarm_rows_look_up(&scan->rows, env, scan->task.database);
     }
-    CHECK(scan->stage != FINISHED);
-    err = scan->stage == PLANNING ? plan(scan, env) : read_more(scan, env, ret_next);
-    if (scan->stage == FINISHED)
+    CHECK(scan->stage != ALARM_FINISHED);
+    err = scan->stage == ALARM_PLANNING     ? plan(scan, env)
+          : scan->stage == ALARM_COLLECTING ? collect(scan, env, ret_next)
+          : scan->stage == ALARM_CHECKING   ? alarm_late_check(scan->late, env, ret_next)
+                                            : read_more(scan, env, ret_next);
+    if (scan->stage == ALARM_FINISHED || *ret_next == JOB_DONE) {
+        scan->stage = ALARM_FINISHED;
         *ret_next = JOB_DONE;
+    }
     return err;
 }
 
 const struct alarm_result *alarm_scan_result(const struct alarm_scan *scan)
 {
-    CHECK(scan->stage == FINISHED);
+    CHECK(scan->stage == ALARM_FINISHED);
     return &scan->result;
 }
 
@@ -679,6 +685,7 @@ void alarm_scan_free(struct alarm_scan *scan, struct job_env *env)
     if (scan == NULL)
         return;
     alarm_rows_fini(&scan->rows, env);
+    alarm_late_free(scan->late, env);
     bytes_fini(&scan->filter);
     bytes_fini(&scan->labels);
     block_arena_fini(&scan->map_arena);

@@ -11,8 +11,8 @@
  *     rows     all values from the track that is furthest behind, but none before `from_ms`
  *
  * Each track continues after the last value that it has taken, so rows may arrive late. A row that
- * arrives after a newer one of its series is ignored. A row from the future waits for its time,
- * since it would hide all rows until then. The result names such a series.
+ * arrives after a newer one of its series is left to alarm_late.h. A row from the future waits for
+ * its time, since it would hide all rows until then. The result names such a series.
  *
  * LABELS   An alert has the labels of its rule, and the tags of its series under their converted
  *          names (metric_name.h). A name that is taken gets an underscore appended.
@@ -54,7 +54,11 @@ struct alarm_series {
     bool is_ahead;             /* It has a later one. */
     bool is_future;            /* That is over ALARM_AHEAD_MS after the site's time. */
     bool is_behind;            /* Its rows have to be read. */
-    uint32_t user;             /* Zero at first, and free for `changed`. */
+    bool is_late_alert;        /* It is not a series, but the late alert of one (alarm_late.h). */
+    bool is_renewed;       /* That alert has new excursions, so it fires anew if it still does. */
+    bool needs_checkpoint; /* Otherwise, a successor would take those for its own. */
+    uint32_t late;         /* 1 + its number in alarm_late.c; 0: it has none. */
+    uint32_t user;         /* Zero at first, and free for `changed`. */
 };
 
 /** Everything is borrowed until the scan is freed. */
@@ -64,12 +68,16 @@ struct alarm_task {
     struct slice state;     /* The previous one (rule_state.h). */
     struct slice dismissed; /* As in struct alarm. */
     int64_t from_ms, to_ms; /* Both are inclusive, and between 0 and ALARM_MS_MAX. */
+    /* The evaluation time, its group's interval, and the hash of cluster.id. Without the first,
+     * late rows are not looked for. */
+    int64_t now_ms, interval_ms;
+    uint64_t site;
     /* No older value is read, and the tracks that have one keep it. 0: there is no such limit. */
     int64_t oldest_ms;
     /* The time of an evaluation that the state has missed, and that evaluation's `to_ms`. It has
      * reported whatever had ended by then. 0: there is none. */
     int64_t missed_ms, reported_ms;
-    /* The site may have been off from the state's last evaluation until this time; 0: it was not. */
+    /* The site may have been off from the state's last evaluation until this time, or 0. */
     int64_t resumed_ms;
     /* Unless it is NULL, this is called whenever a track begins or ceases to fire. */
     void (*changed)(void *ctx, struct alarm_series *series, int64_t time_ms);

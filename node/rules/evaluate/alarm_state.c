@@ -5,6 +5,7 @@
 
 #include "node/query/promql/series/promql_labels.h"
 #include "node/query/promql/series/promql_notes.h"
+#include "node/rules/evaluate/alarm_late.h"
 #include "node/rules/evaluate/alarm_rows.h"
 #include "node/rules/evaluate/rule_rows.h"
 #include "storage/base/clk.h"
@@ -13,8 +14,7 @@
 #include "storage/text/quote.h"
 
 enum { RESTORED_PER_STEP = 256 };
-
-static_assert((int)RULE_ROWS_ALARM_FIELDS <= (int)ALARM_ROWS_FIELDS_MAX, "one read has them all");
+enum { UNCHECKED_WARNING_MS = 60 * 60 * 1000 }; /* How long rows that were left out are reported. */
 
 /* ---- Annotations --------------------------------------------------------------------------- */
 
@@ -46,11 +46,13 @@ static void put_series(const struct rule *rule, struct slice labels, struct byte
     alarm_state_series_labels(rule, labels, &own);
     out->failed |= own.failed;
     for (labels = bytes_text(&own); !own.failed && promql_labels_next(&labels, &label);) {
+        if (slice_equal(label.name, ALARM_LATE_LABEL))
+            continue;
         put_part(out, separator, label.name);
         put_part(out, "=", label.value);
         separator = ", ";
     }
-    bytes_put_text(out, own.size > 0 ? ")" : "");
+    bytes_put_text(out, separator[0] == ',' ? ")" : "");
     bytes_fini(&own);
 }
 
@@ -83,6 +85,22 @@ static bool is_silent(const struct rule *rule, const struct alarm_track *track, 
            (track->is_unknown || time_ms - track->seen_ns / NS_PER_MS > ALARM_QUIET_MS);
 }
 
+/* The track of a late alert is clear, unless it follows a clock that has stepped back. */
+static void put_lateness(const struct alarm_track *track, struct bytes *out)
+{
+    char began[NUMBER_TEXT_SIZE], ended[NUMBER_TEXT_SIZE];
+
+    number_text_utc(track->began_ms / 1000, 0, began);
+    number_text_utc(track->ended_ms / 1000, 0, ended);
+    if (track->phase != ALARM_CLEAR)
+        bytes_put_text(out, " Its sensor's clock has stepped back.");
+    else if (strcmp(began, ended) == 0)
+        template_value_put(out, " This happened at %s, and its rows came late.", began);
+    else
+        template_value_put(out, " This happened between %s and %s, and its rows came late.", began,
+                           ended);
+}
+
 /* The database is always named, so that an alarm cannot pose as an alert of another one. */
 static void annotate(const struct rule_set *set, const struct rule *rule,
                      const struct rule_alert *alert, struct bytes *out)
@@ -96,7 +114,12 @@ static void annotate(const struct rule_set *set, const struct rule *rule,
     bytes_put_text(&summary, " of ");
     put_series(rule, alert->labels, &summary);
     put_condition(rule, alert->value, &summary);
-    if (is_silent(rule, &alert->track, time_ms)) {
+    if (alarm_is_late(alert->labels)) {
+        put_lateness(&alert->track, &summary);
+        if (alert->track.phase == ALARM_FIRING && alert->track.arrived_ms != 0 &&
+            alert->ms[RULE_EVALUATED] - alert->track.arrived_ms > ALARM_QUIET_MS)
+            rule_set_label(out, ALARM_SENSOR_ANNOTATION, slice_from_text("silent"));
+    } else if (is_silent(rule, &alert->track, time_ms)) {
         number_text_utc(alert->track.seen_ns / NS_PER_MS / 1000, 0, seen);
         if (alert->track.seen_ns > ALARM_SEEN_LOST)
             template_value_put(&summary, " Its sensor has been silent since %s.", seen);
@@ -146,10 +169,12 @@ static void warn_of(const struct rule *rule, const struct alarm_series *series, 
     bytes_fini(&subject);
 }
 
-void alarm_state_warn(const struct rule *rule, const struct alarm_result *result,
+void alarm_state_warn(const struct rule *rule, const struct alarm_result *result, int64_t now_ms,
                       struct promql_notes *warnings)
 {
     const struct alarm_series *future = NULL, *late = NULL;
+    int64_t unchecked_ms = result->progress.unchecked_ms;
+    char time[NUMBER_TEXT_SIZE];
 
     for (uint32_t i = result->count; i-- > 0;) {
         const struct alarm_series *series = &result->series[i];
@@ -168,6 +193,13 @@ void alarm_state_warn(const struct rule *rule, const struct alarm_result *result
     if (result->has_skipped)
         promql_notes_add(warnings, "too many rows came late, so only the newest of them counted: "
                                    "see the alarm's preview for that time");
+    if (unchecked_ms == 0 || now_ms - unchecked_ms > UNCHECKED_WARNING_MS)
+        return;
+    number_text_utc(unchecked_ms / 1000, 0, time);
+    promql_notes_add(warnings,
+                     "rows that came late at %s were not checked, because they were over %d days "
+                     "old or too many: see the alarm's preview for their time",
+                     time, ALARM_HORIZON_DAYS);
 }
 
 /* ---- Decisions ----------------------------------------------------------------------------- */
@@ -202,6 +234,8 @@ struct alarm_task alarm_state_task(const struct rule_set *set, const struct rule
         .dismissed = rule->alarm.dismissed,
         .from_ms = min_i64(from_ms, to_ms),
         .to_ms = to_ms,
+        .now_ms = now_ms,
+        .interval_ms = group->interval_ms,
         .missed_ms = missed_ms,
         .reported_ms = max_i64(missed_ms - group->offset_ms, 0),
         .oldest_ms = searches ? 0 : max_i64(min_i64(from_ms, to_ms) - ALARM_RECENT_MS, 0)};
@@ -217,8 +251,10 @@ static void follow(const struct rule *rule, const struct alarm_series *series, i
     int64_t *ms = alert->ms;
 
     ms[RULE_EVALUATED] = now_ms;
-    if (fires && !has_fired) {
-        ms[RULE_ACTIVE] = track->phase == ALARM_FIRING ? max_i64(track->since_ms, 1) : now_ms;
+    if (fires && (!has_fired || series->is_renewed)) {
+        ms[RULE_ACTIVE] = track->phase == ALARM_FIRING ? max_i64(track->since_ms, 1)
+                          : series->is_renewed         ? track->began_ms
+                                                       : now_ms;
         ms[RULE_FIRED] = now_ms;
         ms[RULE_RESOLVED] = 0;
     } else if (!fires) {
@@ -231,7 +267,8 @@ static void follow(const struct rule *rule, const struct alarm_series *series, i
 
 static bool has_moved(const struct alarm_track *a, const struct alarm_track *b)
 {
-    return a->phase != b->phase || a->since_ms != b->since_ms || a->is_unknown != b->is_unknown;
+    return a->phase != b->phase || a->since_ms != b->since_ms || a->is_unknown != b->is_unknown ||
+           a->began_ms != b->began_ms;
 }
 
 static bool is_paused(const struct alarm_track *track)
@@ -239,11 +276,24 @@ static bool is_paused(const struct alarm_track *track)
     return track->phase == ALARM_HOLDING && track->paused_ms > 0 && !track->is_gone;
 }
 
+/* A successor must not read the rows from before a clock stepped back as if they followed. */
+static bool is_progress_due(const struct alarm_result *result, int64_t now_ms)
+{
+    for (uint32_t i = 0; i < result->count; i++) {
+        const struct alarm_series *each = &result->series[i];
+
+        if (each->is_late_alert && each->before.phase == ALARM_CLEAR &&
+            each->alert.track.phase != ALARM_CLEAR)
+            return true;
+    }
+    return now_ms >= result->progress.due_ms;
+}
+
 struct alarm_changes alarm_state_advance(const struct rule_set *set, const struct rule *rule,
                                          const struct alarm_result *result, int64_t now_ms,
                                          bool can_store, struct bytes *out)
 {
-    bool is_due = can_store && now_ms >= result->progress.due_ms;
+    bool is_due = can_store && is_progress_due(result, now_ms);
     struct alarm_changes changes = {.must_store = is_due};
 
     alarm_progress_put(&result->progress, now_ms, is_due, out);
@@ -261,9 +311,10 @@ struct alarm_changes alarm_state_advance(const struct rule_set *set, const struc
         alert.left = is != was ? was : RULE_INACTIVE;
         /* Make up for a missing checkpoint, which a later resolution would conceal. Likewise, the
          * stored progress would conceal the outage that has paused a silence. */
-        alert.is_saved = series->was_reported || (is_due && is_paused(&alert.track));
-        changes.has_transition |= (is == RULE_FIRING) != (was == RULE_FIRING);
-        changes.must_store |= is != was || series->was_reported ||
+        alert.is_saved =
+            series->was_reported || series->needs_checkpoint || (is_due && is_paused(&alert.track));
+        changes.has_transition |= (is == RULE_FIRING) != (was == RULE_FIRING) || series->is_renewed;
+        changes.must_store |= is != was || alert.is_saved ||
                               (is != RULE_INACTIVE && has_moved(&series->before, &alert.track));
         changes.active += is != RULE_INACTIVE;
         if (!alert.track.is_gone || alert.track.phase != ALARM_CLEAR ||
@@ -297,9 +348,6 @@ enum err alarm_state_restore_new(struct job_env *env, const struct rule_set *set
     restore->rule = rule;
     restore->from_ms = from_ms;
     rule_rows_id(rule, site, restore->id);
-    restore->rows.query.table = RULE_ROWS_CHECKPOINTS;
-    restore->rows.query.where[0] = (struct query_match){"rule", restore->id, QUERY_EQUAL};
-    restore->rows.query.where_count = 1;
     *ret_restore = restore;
     return ERR_OK;
 }
@@ -309,21 +357,12 @@ static enum err open_checkpoints(struct alarm_restore *restore, struct job_env *
 {
     int64_t last_ms =
         now_ms + restore->set->groups[restore->rule->group].interval_ms + RULE_AHEAD_MS;
-    struct job_field fields[RULE_ROWS_ALARM_FIELDS];
-    const struct job_table *table;
-    enum err err = alarm_rows_find(&restore->rows, env, database, (struct slice){"", 0}, &table);
+    enum err err =
+        alarm_rows_open_checkpoints(&restore->rows, env, database, restore->from_ms, last_ms, true);
 
-    if (err != ERR_OK)
-        return err;
-    if (table == NULL) {
+    if (restore->rows.reader == NULL)
         *next = JOB_DONE;
-        return ERR_OK;
-    }
-    for (uint32_t i = 0; i < RULE_ROWS_ALARM_FIELDS; i++)
-        fields[i] = (struct job_field){rule_rows_field(i), FIELD_FLOAT};
-    return alarm_rows_open(&restore->rows, env, fields, RULE_ROWS_ALARM_FIELDS,
-                           restore->from_ms * NS_PER_MS,
-                           min_i64(last_ms, ALARM_MS_MAX) * NS_PER_MS + 1, true);
+    return err;
 }
 
 /* An alert that ended long ago has no rows left to be read again. Where series come and go, such
@@ -345,18 +384,10 @@ static bool is_obsolete(const struct alarm_restore *restore, const struct rule_a
 static void take_checkpoint(struct alarm_restore *restore, const struct row_run *run,
                             int64_t *now_ms, struct bytes *out)
 {
-    const struct order_tags *tags = row_reader_series_tags(restore->rows.reader, 0);
-    double values[RULE_ROWS_ALARM_FIELDS];
     struct bytes labels = {0};
     struct rule_alert alert;
 
-    for (uint32_t i = 0; i < RULE_ROWS_ALARM_FIELDS; i++)
-        values[i] = run->columns[i].present[0] != 0 ? float_from_bits(run->columns[i].bits[0]) : 0;
-    /* Anyone who may write to the database can add rows, which must not fail the rule. */
-    if (tags->count == 2 &&
-        rule_rows_read_alarm(order_key_tag(tags, slice_from_text("alert")), values, &labels,
-                             &alert) &&
-        alert.ms[RULE_EVALUATED] == run->times_ns[0] / NS_PER_MS &&
+    if (alarm_rows_checkpoint(&restore->rows, run, 0, &labels, &alert) &&
         !is_obsolete(restore, &alert, *now_ms)) {
         *now_ms = max_i64(*now_ms, alert.ms[RULE_EVALUATED]);
         if (alarm_progress_is_entry(&alert))
@@ -374,7 +405,7 @@ enum err alarm_state_restore_step(struct alarm_restore *restore, struct job_env 
 
     *ret_next = JOB_MORE;
     if (!restore->has_looked_up) {
-        enum err err = alarm_rows_look_up(&restore->rows, env, database);
+        enum err err = alarm_rows_look_up_checkpoints(&restore->rows, env, database, restore->id);
 
         restore->has_looked_up = true;
         *ret_next = JOB_LOOKUP;

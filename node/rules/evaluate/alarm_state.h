@@ -51,7 +51,7 @@ struct alarm_changes alarm_state_advance(const struct rule_set *set, const struc
                                          bool can_store, struct bytes *out);
 
 /** Add a warning for each reason why the scan may have missed an alert. */
-void alarm_state_warn(const struct rule *rule, const struct alarm_result *result,
+void alarm_state_warn(const struct rule *rule, const struct alarm_result *result, int64_t now_ms,
                       struct promql_notes *warnings);
 
 /** Append the labels of an alert that come from the tags of its series. */

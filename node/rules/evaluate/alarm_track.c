@@ -10,6 +10,13 @@ static void clear(struct alarm_track *track)
     track->since_ms = 0;
 }
 
+static void note_firing(struct alarm_track *track)
+{
+    if (track->began_ms == 0)
+        track->began_ms = max_i64(min_i64(track->since_ms, track->seen_ns / NS_PER_MS), 1);
+    track->ended_ms = track->seen_ns / NS_PER_MS;
+}
+
 void alarm_track_wait(struct alarm_track *track, struct alarm_timer *timer, int64_t time_ms)
 {
     int64_t due_ms = track->since_ms + (timer->for_ms > 0 ? timer->for_ms + track->paused_ms : 0);
@@ -17,6 +24,7 @@ void alarm_track_wait(struct alarm_track *track, struct alarm_timer *timer, int6
     if (track->phase != ALARM_HOLDING || time_ms < due_ms)
         return;
     track->phase = ALARM_FIRING;
+    note_firing(track);
     timer->changed(timer, track, due_ms);
 }
 
@@ -61,6 +69,10 @@ void alarm_track_take(struct alarm_track *track, struct alarm_timer *timer, int6
     }
     track->seen_ns = time_ns;
     track->is_unknown = false;
+    if (reading == ALARM_NEAR)
+        reading = track->phase == ALARM_FIRING ? ALARM_BAD : ALARM_GOOD;
+    if (reading == ALARM_BAD && track->phase == ALARM_FIRING)
+        note_firing(track);
     if (reading == ALARM_UNKNOWN)
         alarm_track_lose(track, timer);
     if (reading == ALARM_GOOD) {

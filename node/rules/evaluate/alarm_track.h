@@ -5,7 +5,8 @@
  *       ^--good or unknown------'
  *
  * A value holds until the next one. Only a good value ends the firing, so a sensor that dies does
- * not resolve its alarm. In an alarm for silence, each value starts the holding anew.
+ * not resolve its alarm. In an alarm for silence, each value starts the holding anew. A value
+ * within the deadband ends the holding, but not the firing.
  *
  * Times are those of the rows, not of evaluations. So it does not matter how the values are divided
  * among evaluations, and a preview that reads them all at once finds the same changes.
@@ -34,6 +35,9 @@ struct alarm_track {
     /* The length of its pauses, and when the last one ended. A checkpoint adds the length to
      * `since_ms` instead. */
     int64_t paused_ms, resumed_ms;
+    /* The first and the last bad row of what has fired since the owner zeroed these. */
+    int64_t began_ms, ended_ms;
+    int64_t arrived_ms; /* For a late alert: when its last value was found. Not stored. */
     enum alarm_phase phase;
     bool is_unknown; /* The last value was unknown, or is no longer stored. */
     bool is_gone;    /* The series had no value when it was last looked for. It is not stored. */

@@ -328,22 +328,44 @@ static enum err read_condition(struct file *file, const struct yaml_node *const 
     return ERR_OK;
 }
 
+static enum err read_deadband(struct file *file, const struct yaml_node *node,
+                              struct alarm_limit *deadband)
+{
+    struct slice text = {"", 0};
+    enum err err = node != NULL ? read_text(file, node, &text) : ERR_OK;
+
+    if (node != NULL && err == ERR_OK)
+        *deadband = alarm_limit_of(text, !node->is_plain);
+    return err;
+}
+
 /* The rule must have its duration already. */
 static enum err read_alarm(struct file *file, const struct yaml_node *node, struct rule *rule)
 {
-    enum { TAGS, POLICY = ALARM_SILENT + 1, TABLE, FIELD, CREATED, DISMISSED, ALARM_KEYS };
+    enum {
+        TAGS,
+        POLICY = ALARM_SILENT + 1,
+        TABLE,
+        FIELD,
+        CREATED,
+        DISMISSED,
+        DEADBAND,
+        ALARM_KEYS
+    };
     const struct yaml_node *keys[ALARM_KEYS] = {0};
     struct alarm *alarm = &rule->alarm;
     struct slice *names[] = {&alarm->policy, &alarm->table, &alarm->field};
     struct bytes query = {0};
     enum err err = read_keys(
-        file, node, "tags, above, below, equal, silent, policy, table, field, created, dismissed",
+        file, node,
+        "tags, above, below, equal, silent, policy, table, field, created, dismissed, deadband",
         keys);
 
     for (int i = POLICY; i <= FIELD && err == ERR_OK; i++)
         err = keys[i] != NULL ? read_text(file, keys[i], names[i - POLICY]) : ERR_OK;
     if (err != ERR_OK || (err = read_tags(file, keys[TAGS], &alarm->tags)) != ERR_OK ||
         (err = read_condition(file, keys, alarm)) != ERR_OK ||
+        (err = read_deadband(file, keys[DEADBAND], &alarm->deadband)) != ERR_OK ||
         (err = read_time(file, keys[CREATED], &alarm->created_ms)) != ERR_OK ||
         (err = read_dismissed(file, keys[DISMISSED], &alarm->dismissed)) != ERR_OK ||
         (err = at(file, node, alarm_check(alarm, rule->for_ms))) != ERR_OK)
@@ -446,7 +468,8 @@ static enum err check_keys(const struct yaml_node *const keys[RULE_KEYS])
     if ((keys[RECORD] == NULL) == (keys[ALERT] == NULL))
         return err_set(ERR_INVALID, "a rule needs either record or alert");
     if (keys[ALARM] != NULL && (keys[RECORD] != NULL || keys[EXPR] != NULL || keys[KEEP] != NULL))
-        return err_set(ERR_INVALID, "an alarm cannot have record, expr or keep_firing_for");
+        return err_set(ERR_INVALID, "an alarm cannot have record, expr or keep_firing_for; against "
+                                    "flapping, give it a deadband");
     if (keys[EXPR] == NULL && keys[ALARM] == NULL)
         return err_set(ERR_INVALID, "the rule has no expr");
     if (keys[RECORD] != NULL &&

@@ -133,6 +133,7 @@ static enum err begin_scan(struct rule_job *self, struct job_env *env)
         alarm_state_task(self->request.set, self->rule, bytes_slice(&self->state),
                          self->outcome.now_ms, self->request.searches, self->request.resolved_ms);
 
+    task.site = self->request.site;
     /* The evaluation time can be up to an interval before the site has returned. */
     if (self->request.follows_outage)
         task.resumed_ms = max_i64(self->outcome.now_ms, env->now_ns / NS_PER_MS);
@@ -432,7 +433,7 @@ static enum err decide_alarm(struct rule_job *self, struct job_env *env, enum jo
     enum err err;
 
     memcpy(self->outcome.no_data, result->no_data, sizeof self->outcome.no_data);
-    alarm_state_warn(self->rule, result, &self->warnings);
+    alarm_state_warn(self->rule, result, self->outcome.now_ms, &self->warnings);
     end_query(self, env);
     if ((err = check_limit(self, changes.active)) != ERR_OK ||
         (err = rule_state_sort(&self->result)) != ERR_OK)

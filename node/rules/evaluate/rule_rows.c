@@ -13,12 +13,12 @@
 
 #define TIME_MAX_MS 9e12 /* In nanoseconds, it fits 63 bits. */
 
-enum { SAMPLE = RULE_TIMES, SEEN, NANOS, SINCE, STATUS };
+enum { SAMPLE = RULE_TIMES, SEEN, NANOS, SINCE, STATUS, BEGAN, ENDED };
 enum { STATUS_UNKNOWN = 4 };
 
 static const char *const fields[RULE_ROWS_ALARM_FIELDS] = {
-    "evaluated", "active", "fired", "resolved", "missing",
-    "sample",    "seen",   "nanos", "since",    "status"};
+    "evaluated", "active", "fired", "resolved", "missing", "sample",
+    "seen",      "nanos",  "since", "status",   "began",   "ended"};
 
 const char *rule_rows_field(uint32_t at)
 {
@@ -208,12 +208,15 @@ static void put_sample(struct job_rows *rows, struct slice metric, struct slice 
 
 static void put_track(struct job_rows *rows, const struct alarm_track *track)
 {
-    const int64_t values[] = {track->seen_ns / NS_PER_MS, track->seen_ns % NS_PER_MS,
+    const int64_t values[] = {track->seen_ns / NS_PER_MS,
+                              track->seen_ns % NS_PER_MS,
                               track->since_ms +
                                   (track->phase == ALARM_HOLDING ? track->paused_ms : 0),
-                              (int)track->phase + (track->is_unknown ? STATUS_UNKNOWN : 0)};
+                              (int)track->phase + (track->is_unknown ? STATUS_UNKNOWN : 0),
+                              track->began_ms,
+                              track->ended_ms};
 
-    for (int i = SEEN; i <= STATUS; i++)
+    for (int i = SEEN; i <= ENDED; i++)
         put_float(rows, fields[i], float_to_bits((double)values[i - SEEN]));
 }
 
@@ -366,6 +369,8 @@ bool rule_rows_read_alarm(struct slice text, const double values[RULE_ROWS_ALARM
     alert.labels = bytes_slice(labels);
     alert.track = (struct alarm_track){.seen_ns = whole[SEEN] * NS_PER_MS + whole[NANOS],
                                        .since_ms = whole[SINCE],
+                                       .began_ms = whole[BEGAN],
+                                       .ended_ms = whole[ENDED],
                                        .phase = (enum alarm_phase)(whole[STATUS] & ~STATUS_UNKNOWN),
                                        .is_unknown = (whole[STATUS] & STATUS_UNKNOWN) != 0};
     *ret_alert = alert;

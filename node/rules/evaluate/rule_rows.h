@@ -14,7 +14,7 @@
  *
  * The checkpoint of an alarm also has its track (alarm_track.h): `seen` in milliseconds with the
  * remaining `nanos`, `since` in milliseconds, and `status`, which is its phase, plus 4 if its value
- * is unknown.
+ * is unknown. `began` and `ended` are the times of the first and last bad row that it has reported.
  *
  * Thread   Any.
  */
@@ -34,7 +34,7 @@ enum { RULE_OUTAGE_MS = 60 * 60 * 1000, RULE_AHEAD_MS = 60 * 1000 };
 
 #define RULE_ROWS_CHECKPOINTS "ALERTS_CHECKPOINT"
 
-enum { RULE_ROWS_ID_SIZE = 17, RULE_ROWS_ALARM_FIELDS = RULE_TIMES + 5 };
+enum { RULE_ROWS_ID_SIZE = 17, RULE_ROWS_ALARM_FIELDS = RULE_TIMES + 7 };
 
 /* Bytes of the previous state that one evaluation searches for alerts whose labels have failed. */
 enum { RULE_SEARCH_BYTES_MAX = 64 << 20 };

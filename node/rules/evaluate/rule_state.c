@@ -31,6 +31,9 @@ void rule_state_put(struct bytes *out, const struct rule_alert *alert)
     bytes_put_varint(out, (uint64_t)alert->track.since_ms);
     bytes_put_varint(out, (uint64_t)alert->track.paused_ms);
     bytes_put_varint(out, (uint64_t)alert->track.resumed_ms);
+    bytes_put_varint(out, (uint64_t)alert->track.began_ms);
+    bytes_put_varint(out, (uint64_t)alert->track.ended_ms);
+    bytes_put_varint(out, (uint64_t)alert->track.arrived_ms);
     bytes_put_u8(out, (uint8_t)alert->track.phase);
     bytes_put_u8(out, alert->track.is_unknown);
     bytes_put_u8(out, alert->track.is_gone);
@@ -58,6 +61,9 @@ bool rule_state_next(struct slice *state, struct rule_alert *ret_alert)
         ret_alert->track.since_ms = (int64_t)reader_varint(&reader);
         ret_alert->track.paused_ms = (int64_t)reader_varint(&reader);
         ret_alert->track.resumed_ms = (int64_t)reader_varint(&reader);
+        ret_alert->track.began_ms = (int64_t)reader_varint(&reader);
+        ret_alert->track.ended_ms = (int64_t)reader_varint(&reader);
+        ret_alert->track.arrived_ms = (int64_t)reader_varint(&reader);
         ret_alert->track.phase = (enum alarm_phase)reader_u8(&reader);
         ret_alert->track.is_unknown = reader_bool(&reader);
         ret_alert->track.is_gone = reader_bool(&reader);

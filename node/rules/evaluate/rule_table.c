@@ -50,7 +50,7 @@ static bool has_moved(const struct rule_set *old, uint32_t from, const struct ru
 static bool compares_alike(const struct alarm *a, const struct alarm *b)
 {
     return a->limit.kind == b->limit.kind && slice_equal(a->limit.text, b->limit.text) &&
-           slice_equal(a->dismissed, b->dismissed);
+           a->deadband.number == b->deadband.number && slice_equal(a->dismissed, b->dismissed);
 }
 
 /* Move the states from `old` to the same groups and rules in `table`. */

@@ -163,7 +163,7 @@ static void drop(struct webhook_queue *queue, const struct webhook_episode *epis
                   episode->resolved_ms == 0
                       ? "too many of its alerts fire at once, so aggregate that rule"
                       : "its alerts ended before the receiver took them, so check the receiver, or "
-                        "give that rule keep_firing_for");
+                        "give that rule keep_firing_for or a deadband");
     webhook_queue_lose(queue, WEBHOOK_FINISHED - episode->stage);
 }
 

@@ -371,3 +371,53 @@ def test_alarms_wait_for_the_feature_level(make_cluster):
     assert "feature level 11" in node.run("config", "put", "rules/a.yml", "-", data=rules).stderr
     cluster.finalize()
     put(node, "rules/a.yml", rules)
+
+
+def test_alerts_take_nothing_of_a_series_limit_and_give_nothing(page):
+    def offer(*lines):
+        return page.node.post("/write?db=meters", "\n".join(lines).encode())[0]
+
+    must(page.node.run("db", "create", "meters", "--series-max", 200))
+    assert offer(*(f"meter,id={n} volts=0" for n in range(120))) == 204
+    assert offer("ALERTS_CHECKPOINT,alert=a,rule=b evaluated=1", "meter,id=beside volts=230") == 400
+    assert offer("ALERTS_CHECKPOINT,alert=a,rule=b,site=c evaluated=1", "meter,id=beside volts=230") == 204
+    page.store("outage", {**HOT, "database": "meters", "table": "meter", "field": "volts", "condition": "below",
+                          "limit": 200})
+    page.hurry("outage")
+    wait_until(lambda: len(page.ok("/api/v1/query?db=meters&query=ALERTS")["data"]["result"]) == 120, page.node.tail)
+    assert offer("ALERTS,id=mine value=1") == 400
+    assert sum(offer(f"meter,id=new{n} volts=230") == 204 for n in range(200)) == 200 - 122
+    assert "error" not in page.find("outage")
+    page.ok(f"/page/alarms?id=outage&base={page.find('outage')['version']}&drop=true", "")
+
+
+def test_a_late_excursion_notifies_once_across_a_restart_and_a_resend(tmp_path):
+    with Hook() as hook, Cluster(tmp_path, nodes=1, shards=2, workers=1) as cluster:
+        node, now = cluster.start().nodes[0], int(time.time())
+        client = Client(node)
+
+        def write_backlog(name, hot):
+            # It takes several pages, of which the first has only rows that are too old.
+            ages = [*range(400 * DAY, 40 * DAY, -300), *range(80000, 0, -1)] if name == "a" else [hot, hot - 1]
+            node.write("/write?db=plant&precision=s", "".join(
+                f"oven,id={name} temp={300 if age in (hot, 50 * DAY) else 20} {now - age}\n" for age in ages))
+
+        put(node, "webhooks/phone", {"url": hook.url})
+        client.write("oven,id=a temp=20", "oven,id=b temp=20", "oven,id=c temp=20")
+        client.store("hot", HOT)
+        client.hurry("hot")
+        client.wait_alerts("hot", {})
+        write_backlog("a", 90)
+        wait_until(lambda: hook.told("a") == BOTH, node.tail)
+        alert = hook.messages()[0]["alerts"][0]
+        assert alert["labels"]["rule_late"] == "true"
+        assert time.strftime("at %Y-%m-%dT%H:%M:%SZ", time.gmtime(now - 90)) in alert["annotations"]["summary"]
+        assert "were not checked" in client.find("hot")["warning"]
+        node.kill()
+        cluster.start()
+        write_backlog("a", 90)
+        for name in "bc":  # By the second of these, an alert for the resend would have been delivered.
+            write_backlog(name, 7200)
+            wait_until(lambda name=name: hook.told(name)[-1:] == ["resolved"], node.tail)
+        assert [alert["startsAt"] for message in hook.messages() for alert in message["alerts"]
+                if alert["labels"]["id"] == "a" and alert["status"] == "firing"] == [alert["startsAt"]]

@@ -176,6 +176,20 @@ Test(alarm_document, storing_needs_the_level_and_leaves_space_for_other_document
     cr_assert_eq(alarm_document_check(&stored, LEVEL_ALARMS - 1, "rules/a.yml",
                                       slice_from_text(ONE("expr: up"))),
                  ERR_OK);
+    for (uint32_t level = LEVEL_DEADBANDS - 1; level <= LEVEL_DEADBANDS; level++)
+        cr_assert_eq(
+            alarm_document_check(
+                &stored, level, "rules/a.yml",
+                slice_from_text(ONE("alarm: {table: t, field: f, above: 5, deadband: 1}"))),
+            level < LEVEL_DEADBANDS ? ERR_VERSION : ERR_OK);
+    cr_assert_eq(alarm_document_check(
+                     &stored, LEVEL_ALARMS, "rules/a.yml",
+                     slice_from_text(ONE("alarm: {table: t, field: f, above: 5, deadband: -1}"))),
+                 ERR_INVALID);
+    cr_assert_eq(alarm_document_check(
+                     &stored, LEVEL_ALARMS, "rules/a.yml",
+                     slice_from_text(ONE("alarm: {table: t, field: f, equal: 5, deadband: 1}"))),
+                 ERR_INVALID);
     for (int i = 0; i < ALARM_DOCUMENTS_COUNT_MAX; i++) {
         struct document_edit edit = {.body = text};
 

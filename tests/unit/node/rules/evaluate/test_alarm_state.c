@@ -1,224 +1,9 @@
-/* Evaluates alarms with the real job against real stores, with failovers, outages and late rows. */
-#include <criterion/criterion.h>
-#include <inttypes.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include "node/api/http/alarm_json.h"
+/* Evaluates alarms with the real job against real stores, with failovers and outages. */
 #include "node/api/http/alarm_preview.h"
-#include "node/query/promql/series/promql_labels.h"
-#include "node/rules/evaluate/alarm_state.h"
-#include "node/rules/evaluate/rule_job.h"
-#include "storage/base/clk.h"
-#include "storage/query/marker.h"
-#include "tests/support/query_rig.h"
 #include "tests/support/seed.h"
-
-#define START  INT64_C(1767000000000)
-#define SECOND INT64_C(1000)
-#define MINUTE (60 * SECOND)
-#define DAY    (1440 * MINUTE)
-#define HOT    "\"field\":\"temp\",\"condition\":\"above\",\"limit\":250"
-#define SILENT "\"field\":\"temp\",\"condition\":\"silent\",\"duration_ms\":60000"
-
-/* All times of the tests are relative to START, when the alarm was created. */
-static struct site {
-    struct query_rig *rig;
-    char json[512];
-    struct alarm_document document;
-    struct bytes state;
-    int64_t known_ms;
-    uint64_t name;       /* The hash of cluster.id, which a restore changes. */
-    int64_t resolved_ms; /* The last resolution that webhooks have queued. */
-    struct rule_outcome outcome;
-    uint32_t requests, writes;
-    int64_t oldest_ns; /* The earliest time that the last evaluation has read. */
-    bool is_settled, restores, searches, fails_writes, is_full, was_off;
-} site;
-
-static void set_up(void)
-{
-    site = (struct site){.rig = query_rig_new(2), .name = 7};
-    query_rig_write(site.rig, "plant", slice_from_text("other v=1 1"));
-}
-
-static void tear_down(void)
-{
-    alarm_document_fini(&site.document);
-    bytes_fini(&site.state);
-    query_rig_free(site.rig);
-}
+#include "tests/unit/node/rules/evaluate/alarm_rig.h"
 
 TestSuite(alarm_state, .init = set_up, .fini = tear_down);
-
-static void PRINTF_LIKE(1, 2) store_alarm(const char *format, ...)
-{
-    struct alarm_json form = {.document.alarm.created_ms = START};
-    struct bytes text = {0};
-    char members[400];
-    va_list arguments;
-
-    va_start(arguments, format);
-    (void)vsnprintf(members, sizeof members, format, arguments);
-    va_end(arguments);
-    (void)snprintf(site.json, sizeof site.json,
-                   "{\"name\":\"A {{ 1 }}\",\"database\":\"plant\",\"table\":\"oven\",%s}",
-                   members);
-    alarm_document_fini(&site.document);
-    cr_assert(alarm_json_read(&form, slice_from_text(site.json), ALARM_MS_MAX) == ERR_OK &&
-                  alarm_document_put("rules/a.alarm", &form.document, &text) == ERR_OK &&
-                  alarm_document_read("rules/a.alarm", bytes_text(&text), &site.document) == ERR_OK,
-              "%s", err_detail());
-    site.is_settled = false;
-    alarm_json_fini(&form);
-    bytes_fini(&text);
-}
-
-static void write_ns(const char *id, int64_t time_ns, const char *fields)
-{
-    char line[200];
-
-    (void)snprintf(line, sizeof line, "oven,id=%s %s %" PRId64, id, fields,
-                   START * NS_PER_MS + time_ns);
-    query_rig_write(site.rig, "plant", slice_from_text(line));
-}
-
-static void write_at(const char *id, int64_t time_ms, const char *fields)
-{
-    write_ns(id, time_ms * NS_PER_MS, fields);
-}
-
-/* Line protocol has no markers, so a job writes them. */
-struct marker_job {
-    struct job job;
-    const char *id, *field;
-    int64_t time_ms;
-    bool has_written;
-};
-
-static enum err step_marker(struct job *job, struct job_env *env, enum job_next *ret_next)
-{
-    struct marker_job *self = (struct marker_job *)job;
-
-    *ret_next = self->has_written ? JOB_DONE : JOB_WRITE;
-    if (self->has_written)
-        return ERR_OK;
-    self->has_written = true;
-    env->write.database = "plant";
-    job_rows_series(&env->write.rows, slice_from_text("oven"),
-                    &(struct tag){slice_from_text("id"), slice_from_text(self->id)}, 1);
-    job_rows_row(&env->write.rows, (START + self->time_ms) * NS_PER_MS);
-    job_rows_value(&env->write.rows, &(struct line_field){.name = slice_from_text(self->field),
-                                                          .type = FIELD_FLOAT,
-                                                          .bits = MARKER_BITS});
-    return ERR_OK;
-}
-
-static void free_marker(struct job *job, struct job_env *env)
-{
-    (void)job;
-    (void)env;
-}
-
-static void write_marker(const char *id, int64_t time_ms, const char *field)
-{
-    struct marker_job job = {{.step = step_marker, .free = free_marker}, id, field, time_ms, false};
-    struct bytes out = {0};
-
-    cr_assert_eq(query_rig_run(site.rig, &job.job, START * NS_PER_MS, &out), ERR_OK);
-    bytes_fini(&out);
-}
-
-static enum err watch(void *ctx, struct job_env *env, enum job_next request)
-{
-    (void)ctx;
-    site.requests += request == JOB_REQUEST ? env->request_count : 0;
-    if (request == JOB_REQUEST && env->requests[0].query.from_ns < site.oldest_ns)
-        site.oldest_ns = env->requests[0].query.from_ns;
-    site.writes += request == JOB_WRITE;
-    return request == JOB_WRITE && site.fails_writes ? err_set(ERR_NOT_LEADER, "fenced") : ERR_OK;
-}
-
-static void fail_over(void)
-{
-    bytes_fini(&site.state);
-    site.known_ms = 0;
-    site.is_settled = false;
-}
-
-static void evaluate(int64_t time_ms)
-{
-    struct rule_request request = {.set = site.document.set,
-                                   .site = site.name,
-                                   .resolved_ms = site.is_settled ? 0 : site.resolved_ms,
-                                   .now_ms = START + time_ms,
-                                   .state = bytes_slice(&site.state),
-                                   .known_ms = site.known_ms,
-                                   .restores = site.known_ms == 0 || site.restores,
-                                   .is_settled = site.is_settled,
-                                   .follows_outage = site.was_off,
-                                   .searches = !site.is_settled || site.searches,
-                                   .state_bytes_max = 1 << 20,
-                                   .plain_tables = "",
-                                   .lookback_ms = 5 * MINUTE};
-    struct bytes out = {0};
-    struct job *job;
-
-    if (site.is_full)
-        err_save(&request.dry, err_set(ERR_DISK_FULL, "the disk is full"));
-    site.oldest_ns = INT64_MAX;
-    cr_assert_eq(rule_job_new(&request, &job), ERR_OK);
-    cr_assert_eq(query_rig_run_with(site.rig, job, request.now_ms * NS_PER_MS, watch, NULL, &out),
-                 ERR_OK);
-    memcpy(&site.outcome, out.data, sizeof site.outcome);
-    if (site.outcome.is_decided) {
-        bytes_clear(&site.state);
-        bytes_put(&site.state, out.data + sizeof site.outcome, out.size - sizeof site.outcome);
-        site.known_ms = site.outcome.now_ms;
-        site.is_settled = !site.outcome.only_restored;
-    }
-    site.was_off = false;
-    bytes_fini(&out);
-}
-
-static void cut_power(void)
-{
-    fail_over();
-    site.was_off = true;
-}
-
-static struct rule_alert alert_of(const char *id)
-{
-    struct slice rest = bytes_slice(&site.state);
-    struct rule_alert alert;
-
-    while (rule_state_next(&rest, &alert)) {
-        if (slice_is(promql_labels_get(alert.labels, slice_from_text("id")), id))
-            return alert;
-    }
-    return (struct rule_alert){.value = 0};
-}
-
-/* Evaluate, and return the phase of the series "a". */
-static enum rule_phase phase_at(int64_t time_ms)
-{
-    struct rule_alert alert;
-
-    evaluate(time_ms);
-    cr_assert_eq(site.outcome.error.code, ERR_OK, "%s", site.outcome.error.detail);
-    alert = alert_of("a");
-    return rule_state_phase(&alert);
-}
-
-static const char *annotation(const char *name)
-{
-    struct slice value = promql_labels_get(alert_of("a").annotations, slice_from_text(name));
-    static char text[512];
-
-    (void)snprintf(text, sizeof text, "%.*s", (int)value.size, value.size > 0 ? value.data : "");
-    return text;
-}
 
 /* ---- Cases --------------------------------------------------------------------------------- */
 
@@ -236,7 +21,7 @@ Test(alarm_state, a_value_holds_for_months_and_is_seldom_searched_for)
         cr_assert_str_eq(site.outcome.no_data, "");
         cr_assert_gt(site.oldest_ns, (START - 2 * DAY) * NS_PER_MS);
     }
-    cr_assert_eq(site.requests, 2 * 120); /* One for each shard. */
+    cr_assert_eq(site.requests, 2 * 2 * 120); /* For each shard, its changes and newest values. */
     write_at("new", 20 * MINUTE, "state=\"OK\"");
     site.restores = true;
     cr_assert_eq(phase_at(21 * MINUTE), RULE_FIRING);
@@ -715,6 +500,30 @@ Test(alarm_state, tags_cannot_replace_the_labels_of_the_rule)
                      "id=\"a\", if_name=\"{{z}}\", rule_database_=\"w\"}");
     cr_assert_str_eq(annotation("rule_database"), "plant");
     bytes_fini(&text);
+}
+
+Test(alarm_state, a_deadband_keeps_an_alert_firing_but_raises_none)
+{
+    static const struct {
+        double tenths; /* Beyond the limit. */
+        enum rule_phase phase;
+    } steps[] = {{-0.5, RULE_INACTIVE}, {1, RULE_FIRING},    {0, RULE_FIRING},
+                 {-0.9, RULE_FIRING},   {-1, RULE_INACTIVE}, {0, RULE_INACTIVE}};
+
+    for (int sign = -1; sign <= 1; sign += 2) {
+        tear_down();
+        set_up();
+        store_alarm("\"field\":\"temp\",\"condition\":\"%s\",\"limit\":0.3,\"deadband\":0.1",
+                    sign > 0 ? "above" : "below");
+        for (int i = 0; i < 6; i++) {
+            char field[32];
+
+            (void)snprintf(field, sizeof field, "temp=%.2f", 0.3 + sign * steps[i].tenths / 10);
+            write_at("a", i * MINUTE, field);
+            fail_over();
+            cr_assert_eq(phase_at(i * MINUTE), steps[i].phase, "%s", field);
+        }
+    }
 }
 
 /* ---- Outages ------------------------------------------------------------------------------- */
