@@ -216,10 +216,10 @@ def test_zones(browser, node, plant):
     browser.see("#result td", "mill")
     browser.run(f"SELECT count(v) FROM hours WHERE {IN_RANGE} GROUP BY time(1d)")
     browser.click("#earlier")
-    assert browser.texts("#result td") == ["2024-10-27 00:00:00", "25"], browser.texts("#result td")
+    assert browser.texts("#result td") == ["2024-10-27 00:00:00+02:00", "25"], browser.texts("#result td")
     browser.run(f"SELECT v FROM hours WHERE {IN_RANGE}")
     cells = browser.texts("#result time")
-    assert cells[2:4] == ["2024-10-27 02:00:00", "2024-10-27 02:00:00+01:00"], cells
+    assert cells[2:4] == ["2024-10-27 02:00:00+02:00", "2024-10-27 02:00:00+01:00"], cells
     browser.shoot("clock-change")
     browser.select("zone", "Asia/Kolkata")
     browser.see("#result td", "2024-10-27 03:30:00")
@@ -230,11 +230,12 @@ def test_zones(browser, node, plant):
     browser.open(node, "/#db=mill&language=promql&from=2024-02-01&to=2024-12-01&q=count_over_time(hours_v[$interval])")
     browser.see("#result td", "2024-10-28 00:00:00")
     cells = browser.texts("#result td")
-    days = [cells[cells.index(f"2024-10-{day} 00:00:00") + 1] for day in (27, 28, 29)]
+    midnights = "2024-10-27 00:00:00+02:00", "2024-10-28 00:00:00+01:00", "2024-10-29 00:00:00+01:00"
+    days = [cells[cells.index(midnight) + 1] for midnight in midnights]
     assert days == ["24", "25", "24"], cells
     browser.run("count_over_time(hours_v[$interval]) + count_over_time(hours_v[60d] @ end())")
     cells = browser.texts("#result td")
-    assert [cells[cells.index(f"2024-10-{day} 00:00:00") + 1] for day in (27, 28, 29)] == ["224", "225", "224"], cells
+    assert [cells[cells.index(midnight) + 1] for midnight in midnights] == ["224", "225", "224"], cells
     browser.run("count_over_time(hours_v[1d])")
     browser.see("#result p", "[1d] keeps its length")
 
@@ -292,12 +293,17 @@ def test_alerts(browser, node, plant):
 
 @pytest.mark.sweep
 def test_alert_history(browser, node, plant):
-    """A rule is evaluated less often than the history has steps. Its alert fires twice in the hour that is repeated."""
+    """An alert fires twice in the hour that is repeated, two seconds apart. Another site's alert is left out."""
     change = 1729990800  # At this moment, the clocks of Berlin go from 03:00 back to 02:00.
-    node.write("/write?db=mill&precision=s", "".join(
-        f"ALERTS,alertname=Slow,alertstate=firing value=1 {change + 60 * minute}\n"
-        for minute in (*range(-10, 6), *range(7, 21))) +
-        f"ALERTS,alertname=Slow,alertstate=firing value=1 {int(time.time()) - 1}\n")
+    rows = [(-600, -600, -600, 0), (-300, -600, -600, 0), (301, None, -600, 301), (303, 303, 303, 0),
+            (1200, None, 303, 1200), (1300, 1300, None, 0), (1360, None, None, 0)]
+
+    def line(tags: str, *seconds: int | None) -> str:
+        evaluated, active, fired, resolved = ((change + each) * 1000 if each else 0 for each in seconds)
+        return (f"ALERTS_CHECKPOINT,alert=9:alertname\\,4:Slow\\,4:hall\\,4:ä\\,b\\,,rule=1{tags} "
+                f"evaluated={evaluated},active={active},fired={fired},resolved={resolved} {evaluated}\n")
+
+    node.write("/write?db=mill&precision=ms", "".join(line("", *row) for row in rows) + line(",site=b", 9, 9, 9, 0))
     must(node.run("config", "put", "rules/slow.yml", "-", data=json.dumps({"groups": [
         {"name": "slow", "database": "mill", "interval": "1m", "rules": [{"alert": "Slow", "expr": "nothing > 1"}]},
         {"name": "fast", "database": "mill", "interval": "1s", "rules": [
@@ -310,8 +316,11 @@ def test_alert_history(browser, node, plant):
                              browser.find(".rule", "Slow"))
 
     times = [text[11:] for text in history("from=2024-10-27T00:30Z&to=2024-10-27T01:30Z")]
-    assert times == ["02:06:50+01:00", "02:20:00+01:00", "02:49:50", "02:05:00+01:00"], times
+    assert times == ["02:21:40+01:00", "02:22:40+01:00", "02:05:03+01:00", "02:20:00+01:00", "02:50:00+02:00",
+                     "02:05:01+01:00"], times
+    browser.see(".rule td", "hall=ä,b")
+    browser.shoot("alert-history")
     times = [text[11:] for text in history("from=2024-10-27T00:52Z&to=2024-10-27T00:58Z")]
-    assert times == ["02:51:59 or earlier", "02:58:00 or later"], times
-    assert history("last=30d")[1].startswith("20"), "an alert that has ended is shown as ongoing"
+    assert times == ["02:50:00+02:00", "02:55:00+02:00 or later"], times
+    browser.open(node, "/#alerts=1&last=30d")
     browser.see(".rule[open]", "ongoing")

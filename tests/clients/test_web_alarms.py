@@ -244,3 +244,40 @@ def test_only_those_who_may_edit_are_offered_it(browser, make_cluster):
     browser.click(".rule summary", "too high")
     browser.see(".rule", "It fires when")
     assert not browser.texts(".rule button")
+
+
+def test_a_deadband_and_a_late_excursion_in_another_zone(tmp_path):
+    with Cluster(tmp_path, nodes=1, shards=2, workers=1) as cluster, contextlib.closing(Browser()) as browser:
+        node, now = cluster.start().nodes[0], int(time.time())
+
+        def india(second: int, separator: str = " ", fraction: str = "") -> str:
+            return time.strftime(f"%Y-%m-%d{separator}%H:%M:%S{fraction}+05:30", time.gmtime(second + 19800))
+
+        def write(*rows: tuple[int, float]) -> None:
+            node.write("/write?db=default", "".join(f"oven temp={temp} {now - ago}000000007\n" for ago, temp in rows))
+
+        write(*((900 - 60 * at, temp) for at, temp in enumerate((240, 250.3, 249.8, 250.1, 249.9, 250.4, 240))))
+        browser.open(node, "/#db=default&zone=Asia/Kolkata")
+        browser.click("#schema .item", "temp")
+        assert browser.download(tmp_path / "csv", "#download-readings").read_text().splitlines()[1] == (
+            india(now - 900, "T", ".000000007") + ",240")
+        browser.click("#add-alarm")
+        enter(browser, "limit", "250")
+        browser.see("#preview-text", "fired 3 times")
+        enter(browser, "deadband", "2")
+        browser.see("#preview-text", f"fired once, at {india(now - 840)}")
+        shoot(browser, "alarm-deadband")
+        browser.click("#alarm-form .primary")
+        browser.see("#alarm-saved", "is saved")
+        name = "rules/oven-temp-too-high.alarm"
+        must(node.run("config", "put", name, "-", data=must(node.run("config", "get", name)).replace("10s", "1s")))
+        wait_until(lambda: "__shard__" in must(node.run("query", "SELECT * FROM ALERTS_CHECKPOINT")), node.tail)
+        write((3000, 300), (2900, 249), (2800, 240))
+        resolved = "SELECT * FROM ALERTS_CHECKPOINT WHERE resolved > 0"
+        wait_until(lambda: "rule_late" in must(node.run("query", resolved)), node.tail)
+        browser.open(node, "/#alerts=1&zone=Asia/Kolkata")
+        browser.click(".rule summary", "ok")
+        browser.see(".rule p", "with a deadband of 2")
+        browser.see(".rule td", india(now - 3000))
+        browser.see(".rule td", india(now - 2900))
+        shoot(browser, "alarm-late")

@@ -1,6 +1,6 @@
 // alarmform.js - the dialog in which the user sets or changes an alarm.
 
-const ALARMS_LEVEL = 11;
+const ALARMS_LEVEL = 11, DEADBANDS_LEVEL = 12;
 const STATES_READ = 1000, STATES_SHOWN = 24, SERIES_TAGS_MAX = 16, SILENT_DEFAULT_MS = 10 * MINUTE;
 
 const alarmForm = $('alarm-form').elements;
@@ -54,6 +54,14 @@ function readLimit() {
   return draftType() == 'boolean' ? /true/i.test(text) : stateOfText(text);
 }
 
+const hasDeadband = () => /above|below/.test(alarmForm.condition.value) && statusBefore.level >= DEADBANDS_LEVEL;
+
+function readDeadband() {
+  const text = alarmForm.deadband.value.trim(), width = hasDeadband() && text ? parseDecimal(text, 'deadband') : 0;
+  if (width < 0) throw Error('The deadband cannot be negative.');
+  return width || undefined;
+}
+
 const readWatched = () => ({...draft.alarm, field: alarmForm.field.value, tags: JSON.parse(alarmForm.series.value)});
 
 // Throws an error that says what is missing or wrong.
@@ -66,7 +74,8 @@ function readAlarm() {
   // The node sends this character in place of bytes that are not UTF-8, so the alarm would never match them.
   if ([watched.table, watched.field, ...Object.entries(watched.tags).flat(), limit].join().includes('\ufffd'))
     throw Error('An alarm cannot name text that is not UTF-8. Choose all series, or let the device send UTF-8.');
-  return {...watched, name: alarmForm.name.value.trim() || undefined, condition, limit, duration_ms: ms};
+  return {...watched, name: alarmForm.name.value.trim() || undefined, condition, limit, deadband: readDeadband(),
+    duration_ms: ms};
 }
 
 // ---- Filling it ----
@@ -129,10 +138,12 @@ function defaultName(alarm) {
 function showDraft() {
   const isSilent = alarmForm.condition.value == 'silent';
   $('alarm-limit').hidden = isSilent;
+  $('alarm-deadband').hidden = !hasDeadband();
   setText($('alarm-limit').firstChild, isStateWanted() ? 'State' : 'Limit');
   for (const radio of alarmForm.condition) radio.disabled = draftType() == 'boolean' && /above|below/.test(radio.value);
   setText($('alarm-hint'), isSilent ? 'It fires for each series that has sent nothing for this long.'
-    : 'With 0, it fires at once. If the sensor falls silent while it fires, it keeps firing.');
+    : 'With 0, it fires at once. If the sensor falls silent while it fires, it keeps firing.' +
+      (hasDeadband() ? ' With a deadband, it ends only once the value is back from the limit by that much.' : ''));
   showStates();
   let alarm, trouble;
   try {
@@ -141,7 +152,8 @@ function showDraft() {
   } catch (error) {
     trouble = error.message;
   }
-  const boxes = [...isSilent || isStateWanted() ? [] : [alarmForm.limit], alarmForm.duration];
+  const boxes = [...isSilent || isStateWanted() ? [] : [alarmForm.limit], ...hasDeadband() ? [alarmForm.deadband] : [],
+    alarmForm.duration];
   setText($('alarm-decimal'), alarm ? boxes.map(decimalRemark).join(' ').trim() : '');
   showPreview(draft.source, readWatched(), draftType(), alarm, trouble);
 }
@@ -174,6 +186,7 @@ async function openAlarm({heading, alarm, range, warning = ''}, save) {
   alarmForm.series.replaceChildren(...options);
   alarmForm.condition.value = alarm.condition ?? defaultCondition(field, types.get(field));
   alarmForm.limit.value = boxText(alarm.limit ?? '');
+  alarmForm.deadband.value = boxText(alarm.deadband ?? '');
   alarmForm.name.value = alarm.name ?? '';
   showDuration(alarm.duration_ms ?? 0);
   put('alarm-heading', heading);

@@ -1,7 +1,7 @@
 // alarms.js - the alarms that the user may read, and which of them belong to a line or a value.
 //
-// An alarm is {name, database, policy, table, field, tags, condition, limit, duration_ms, dismissed}, and the node
-// turns it into a rule. An entry of the list has it as `alarm`, with its `id`, `version`, `state` and `alerts`.
+// An alarm is {name, database, policy, table, field, tags, condition, limit, deadband, duration_ms, dismissed}, and
+// the node turns it into a rule. A listed entry has it as `alarm`, with its `id`, `version`, `state` and `alerts`.
 
 // The list is read every ten seconds. Once it has missed two turns, the states in it are unknown.
 const ALARMS_AGE_MAX_MS = 25000;
@@ -66,7 +66,8 @@ const limitText = ({condition, limit}) =>
   condition == 'silent' ? condition : `${condition == 'equal' ? 'equal to' : condition} ${limit}`;
 
 const describeAlarm = alarm => `${alarm.field} of ${`${alarm.table} ${pairsOf(alarm.tags)}`.trim()} is ` +
-  limitText(alarm) + (alarm.duration_ms ? ` for ${exactAge(alarm.duration_ms)}` : '');
+  limitText(alarm) + (alarm.duration_ms ? ` for ${exactAge(alarm.duration_ms)}` : '') +
+  (alarm.deadband ? `, with a deadband of ${alarm.deadband}` : '');
 
 // The labels of an alarm's alert that name its series. The list of alarms has them without those that its rule adds.
 function seriesLabelsOf({alertname, alarm: id, rule_database: database, ...labels}) {
@@ -97,7 +98,7 @@ const mayHaveTags = (selection, item, tags = {}) => Object.entries(tags).every((
 });
 
 // An alert has all tags of its series, so that lacks the others.
-const mayHaveSeries = (selection, item, labels) => mayHaveTags(selection, item, labels) &&
+const mayHaveSeries = (selection, item, {rule_late: isLate, ...labels}) => mayHaveTags(selection, item, labels) &&
   Object.entries(item.tags).every(([tag, value]) => !value || valuesAt(Object.entries(labels), tag).length);
 
 // Whether a condition that the page does not understand, such as "line" != 'a', may leave out the alarm's series.

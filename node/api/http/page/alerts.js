@@ -11,48 +11,75 @@ let alertsLoad;
 
 // ---- History ----
 
-// The series of ALERTS: {labels, state, times}. Each step covers the time since the one before, so no short alert is
-// missed. If there are too many series, their labels are left out.
-async function readAlertSeries(db, span, signal) {
-  const all = 'max_over_time(ALERTS[$interval])', {step} = span;
-  let result = await promqlRange({db, signal}, all, span, PANEL_CELLS_MAX);
-  if (result.isCut) {
-    result = await promqlRange({db, signal}, `max by (alertname, alertstate) (${all})`,
-      {...span, to: span.to + step - 1}, CELLS_SHOWN);
+// The rows of ALERTS_CHECKPOINT (node/rules/evaluate/rule_rows.h) at which an alert has changed its state. An alarm is
+// pending since the time of a row, and not of an evaluation, so its start is found by the status.
+const TRANSITIONS = '"fired" = "evaluated" OR "resolved" = "evaluated" OR "active" = "evaluated" OR "active" = 0 OR ' +
+  '"status" = 1';
+const CHECKPOINT_FIELDS = ['evaluated', 'active', 'fired', 'resolved', 'began', 'ended', 'status'];
+const HISTORY_CELLS_MAX = 500000;
+
+// Each name and value is SIZE:BYTES and a comma. The size is too small where the node has replaced invalid UTF-8.
+function labelsOfCheckpoint(text) {
+  const bytes = new TextEncoder().encode(text), parts = [], decode = (from, to) =>
+    new TextDecoder().decode(bytes.subarray(from, to));
+  for (let at = 0, end; at < bytes.length; at = end + 1) {
+    const start = bytes.indexOf(':'.charCodeAt(), at) + 1;
+    end = bytes.indexOf(','.charCodeAt(), start + +decode(at, start - 1));
+    if (!start || end < start) break;
+    parts.push(decode(start, end));
   }
-  if (result.isCut) throw Error('The history is too large. Choose a shorter range.');
-  return result.series.map(({tags: {alertstate: state, ...labels}, values}) =>
-    ({labels, state, times: values.map(row => Date.parse(row[0]))}));
+  return Object.fromEntries(parts.flatMap((name, at) => at % 2 ? [] : [[name, parts[at + 1] ?? '']]));
 }
 
-// An alert has one sample for each evaluation, but that of an alarm only one a minute. If steps are shorter than that,
-// most are empty while it fires.
-const resolutionOf = ({interval = 0, alarm: isAlarm}, {step}) =>
-  step * Math.max(1, Math.ceil((interval * SECOND + (isAlarm ? MINUTE : 0)) / step));
-
-// The periods in which the alerts of a rule were pending or firing: {labels, state, from, to}.
-const episodesOf = (rule, series, span) => series.filter(one => isOfRule(rule, one.labels))
-  .flatMap(({labels, state, times}) => {
-    const episodes = [];
-    for (const time of times) {
-      if (time - episodes.at(-1)?.to <= resolutionOf(rule, span)) episodes.at(-1).to = time;
-      else episodes.push({labels, state, from: time - span.step, to: time});
-    }
-    return episodes;
-  });
-
-// The texts for the start and the end of an episode. One that reaches an edge of the span may continue beyond it.
-// `readAt` is the site's time at which the history was read.
-function edgesOf({labels, state, from, to}, rule, {span, readAt}) {
-  const resolution = resolutionOf(rule, span), end = Math.min(span.to, readAt);
-  const isAtStart = from + span.step - resolution < span.from, isAtEnd = to + resolution > end && end < readAt;
-  const isActive = rule.alerts?.some(alert => alert.state == state &&
-    Object.entries(labels).every(([name, value]) => (alert.labels[name] ?? value) == value));
-  // An evaluation may have been under way, and its sample is then missing.
-  const isOngoing = isActive && to + 2 * resolution > readAt;
-  return [localSecond(from) + (isAtStart ? ' or earlier' : ''),
-    isOngoing ? 'ongoing' : localSecond(Math.min(to, end)) + (isAtEnd ? ' or later' : '')];
+// The periods in which one alert was pending or firing: {labels, state, from, to, isOpen}. One is open if its end is
+// not among the rows, and `to` is then the last time at which it was stored.
+function episodesOf(labels, rows) {
+  const episodes = new Map();
+  const extend = (state, from, to, isOpen, key = from) =>
+    episodes.set(state + key, {labels, state, from, to, isOpen}).get(state + key);
+  let pending;
+  for (const [, evaluated, active, fired, resolved, began, ended, status] of rows.sort((a, b) => a[1] - b[1])) {
+    const isFiring = active && fired && !resolved;
+    if (pending) Object.assign(pending, {to: isFiring ? fired : evaluated, isOpen: false});
+    // A late alert fires when its rows arrive, but is listed with their times.
+    if (isFiring && labels.rule_late && !status) extend('firing', began, ended, false, fired);
+    else if (isFiring) extend('firing', fired, evaluated, true);
+    else if (resolved == evaluated && episodes.get('firing' + fired)?.isOpen !== false)
+      extend('firing', fired, resolved, false);
+    // An outage moves the start of a pending alert, which is still the same period.
+    pending = !active || isFiring ? undefined
+      : Object.assign(pending ?? extend('pending', active), {to: evaluated, isOpen: true});
+  }
+  return [...episodes.values()];
 }
+
+// The last row of each alert adds the period that has no transition within the span. An uplink adds a tag to the
+// checkpoints of other sites.
+async function readEpisodes(db, {from, to}, signal) {
+  const select = `SELECT ${CHECKPOINT_FIELDS.map(quote).join(', ')} FROM "ALERTS_CHECKPOINT" ` +
+    'WHERE time >= $from AND time <= $to AND "alert" !~ /^9:__shard__,/';
+  const results = await influxql({db, signal},
+    `${select} AND (${TRANSITIONS}) GROUP BY *; ${select} GROUP BY * ORDER BY time DESC LIMIT 1`,
+    {from: iso(from), to: iso(to)}, HISTORY_CELLS_MAX);
+  if (results.some(result => result.isCut)) throw Error('The history is too large. Choose a shorter range.');
+  const alerts = new Map();
+  for (const {tags: {alert = '', rule, ...others} = {}, values} of results.flatMap(result => result.series)) {
+    const key = JSON.stringify([alert, rule]);
+    if (!Object.values(others).some(Boolean)) alerts.set(key, [...alerts.get(key) ?? [], ...values]);
+  }
+  return [...alerts].flatMap(([key, rows]) => episodesOf(labelsOfCheckpoint(JSON.parse(key)[0]), rows));
+}
+
+// An open period lasts until now if its alert is still in that state, unless the span ends earlier.
+function withPresent(episodes, {alerts = []}, {span, isLive}) {
+  const keyOf = (state, {rule_database: database, ...labels}) => JSON.stringify([state, Object.entries(labels).sort()]);
+  const active = new Set(alerts.map(one => keyOf(one.state, one.labels)));
+  return episodes.sort((a, b) => b.from - a.from).map(one =>
+    one.isOpen && isLive && active.delete(keyOf(one.state, one.labels)) ? {...one, to: span.to, isOngoing: true} : one);
+}
+
+const edgesOf = ({from, to, isOpen, isOngoing}) =>
+  [localSecond(from), isOngoing ? 'ongoing' : localSecond(to) + (isOpen ? ' or later' : '')];
 
 // Rules can share a name, and then differ in their labels. An alarm keeps its history if it is renamed.
 const isOfRule = (rule, labels) => rule.entry && labels.alarm ? labels.alarm == rule.entry.id
@@ -91,7 +118,8 @@ function chartAddress({query, db, alarm: isAlarm, entry}, range) {
 // Only a web address becomes a link, and it shows where it leads.
 const annotationsOf = annotations => Object.entries(annotations ?? {}).map(([name, text]) =>
   make('div', {}, make('span', {}, name + ' '),
-    /^https?:\/\/\S+$/.test(text) ? make('a', {href: text, target: '_blank', rel: 'noreferrer'}, text) : text));
+    /^https?:\/\/\S+$/.test(text) ? make('a', {href: text, target: '_blank', rel: 'noreferrer'}, text)
+      : inZone(text)));
 
 // ---- An alarm ----
 
@@ -138,7 +166,8 @@ async function withAlarms(rules, db, entries) {
 // ---- The list ----
 
 function ruleElement(rule, history, range) {
-  const {span} = history, episodes = episodesOf(rule, history.series, span);
+  const {span} = history, own = history.episodes.filter(one => isOfRule(rule, one.labels));
+  const episodes = withPresent(own, rule, history);
   const state = stateOfRule(rule), key = JSON.stringify([rule.db, rule.file, rule.group, rule.name, rule.labels]);
   const {entry, alerts = []} = rule, isSilent = alerts.some(isSensorSilent);
   const otherLabels = ({alertname, ...labels}) =>
@@ -147,18 +176,18 @@ function ruleElement(rule, history, range) {
     make('div', {}, badge(RULE_STATES[one.state], one.state),
       ...isSensorSilent(one) ? silenceOf(entry, seriesLabelsOf(one.labels)) : []),
     localSecond(Date.parse(one.activeAt)),
-    ...entry && !entry.customized ? [detail(one.annotations?.summary ?? '')]
+    ...entry && !entry.customized ? [detail(inZone(one.annotations?.summary ?? ''))]
       : [Number.isFinite(+one.value) ? rounded(+one.value) : one.value,
         make('div', {class: 'detail'}, ...annotationsOf(one.annotations))]]);
   const past = episodes.sort((a, b) => b.to - a.to).slice(0, ALERTS_SHOWN).map(one => [otherLabels(one.labels),
-    badge(RULE_STATES[one.state], one.state), ...edgesOf(one, rule, history)]);
+    badge(RULE_STATES[one.state], one.state), ...edgesOf(one)]);
   const part = (title, names, rows, count) => !count ? []
     : [make('h3', {}, title, count > rows.length ? `: ${rows.length} of ${count}` : ''), cardTable(names, rows)];
   const summary = alerts[0]?.annotations?.summary ?? rule.noData ?? (entry ? describeAlarm(entry.alarm) : '');
   const element = make('details', {class: 'card rule'},
     make('summary', {onclick: () => void openRules.set(key, !element.open)}, badge(RULE_STATES[state], state),
       make('div', {}, make('b', {}, rule.name), ' ', ...isSilent ? [badge('warn', 'sensor silent'), ' '] : [],
-        make('span', {}, summary, alerts.length > 1 ? ` (and ${alerts.length - 1} more)` : '')),
+        make('span', {}, inZone(summary), alerts.length > 1 ? ` (and ${alerts.length - 1} more)` : '')),
       rule.type == 'alerting' ? stripOf(episodes, span) : make('span', {}, 'recording rule')),
     make('p', {class: 'error'}, rule.lastError ?? ''),
     make('p', {}, ...entry ? [`It fires when ${describeAlarm(entry.alarm)}. `]
@@ -168,8 +197,7 @@ function ruleElement(rule, history, range) {
     ...alerts.length || entry ? [] : annotationsOf(rule.annotations),
     ...part('Active', ['labels', 'state', 'since',
       ...entry && !entry.customized ? ['summary'] : ['value', 'annotations']], active, alerts.length),
-    ...part(`History, to the nearest ${age(resolutionOf(rule, span) / SECOND)}`, ['labels', 'state', 'from', 'to'],
-      past, episodes.length),
+    ...part('History', ['labels', 'state', 'from', 'to'], past, episodes.length),
     note(`${entry ? 'Stored' : `Group ${rule.group}`} in ${rule.file}, database ${rule.db}`));
   element.open = openRules.get(key) ?? /firing|failing/.test(state);
   return element;
@@ -177,13 +205,13 @@ function ruleElement(rule, history, range) {
 
 // ---- The view ----
 
-// A history changes only once in a step, unless an alert changes its state.
+// Unless an alert has changed its state, a history can only lack one that came and went between two reads.
 async function historyOf(own, db, rules, signal) {
   const span = spanOf(own.range), states = rules.map(rule => rule.alerts?.map(one => one.state + one.activeAt).sort());
   const known = own.histories.get(db);
-  if (since(known?.at) < span.step && isSame(known.states, states)) return known;
-  const readAt = own.range.last ? Math.min(span.to, now()) : now();
-  const history = {span, states, readAt, at: moment(), series: await readAlertSeries(db, span, signal)};
+  if (since(known?.at) < Math.min(span.step, MINUTE) && isSame(known.states, states)) return known;
+  const isLive = span.to > now() - MINUTE;
+  const history = {span, states, isLive, at: moment(), episodes: await readEpisodes(db, span, signal)};
   own.histories.set(db, history);
   return history;
 }
@@ -194,12 +222,12 @@ async function readAllRules(own, signal) {
   const {alarms, receivers} = await readAlarms(signal);
   for (const db of new Set([...ruleDatabases(statusBefore), ...alarms.map(({alarm}) => alarm.database)])) {
     const {groups} = await readRules(db, 'rules', signal) ?? {};
-    const rules = await withAlarms(groups?.flatMap(({name, file, interval, rules}) =>
-      rules.map(rule => ({...rule, db, file, interval, group: name}))) ?? [], db, alarms);
+    const rules = await withAlarms(groups?.flatMap(({name, file, rules}) =>
+      rules.map(rule => ({...rule, db, file, group: name}))) ?? [], db, alarms);
     isRestricted ||= !groups;
     const history = rules.length && await historyOf(own, db, rules, signal).catch(error => {
       remarks.push(make('p', {class: 'error'}, `The history of ${db} is missing: ${error.message}`));
-      return {span: spanOf(own.range), series: []};
+      return {span: spanOf(own.range), episodes: []};
     });
     all.push(...rules.map(rule => ({rule, history})));
   }

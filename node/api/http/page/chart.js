@@ -174,7 +174,7 @@ class Chart {
         y: {range: (plot, low, high) => rangeOf(plot, low, high, this)}},
       cursor: {y: false, drag: {setScale: false}, hover: {skip: [undefined]}, ...this.isPanel && {sync}},
       legend: {mount, markers: {fill: (plot, line) => colorOf(line - 1)}},
-      series: [{label: 'Time', value: (plot, ms) => ms == null ? '' : uniqueTime(ms)}, ...names.map((label, at) => ({
+      series: [{label: 'Time', value: (plot, ms) => ms == null ? '' : localTime(ms)}, ...names.map((label, at) => ({
         label, show: !this.hidden.has(label), width: 1.6, stroke: color(at),
         value: (plot, value) => value == null ? '' : this.rounded(value),
         ...this.lines[at].isStepped && {paths: uPlot.paths.stepped({align: 1})},
@@ -198,7 +198,7 @@ class Chart {
     const name = make('div', {}, plot.series[line].label), width = plot.over.clientWidth, isLeft = left > width / 2;
     const time = plot.data[0][idxs[line]], bar = this.lines[line - 1].bars.find(bar => bar.time == time);
     name.style.color = colorOf(line - 1, 'var(--light)');
-    tooltip.replaceChildren(make('span', {}, uniqueTime(time)), name,
+    tooltip.replaceChildren(make('span', {}, localTime(time)), name,
       make('b', {}, `${this.rounded(plot.data[line][idxs[line]])} ${this.unit}`.trim()),
       bar ? ` (${this.rounded(bar.min)} to ${this.rounded(bar.max)})` : '');
     Object.assign(tooltip.style, {top: `${Math.max(0, top - 70)}px`,

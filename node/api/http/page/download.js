@@ -23,7 +23,11 @@ function csvOf(results) {
   for (const {series} of results.filter(result => result.series.length)) {
     const {names, rows} = gridOf(series);
     lines.push((lines.length ? '\n' : '') + csvLine(names, false));
-    for (const row of rows) lines.push(csvLine(row, names[0] == 'time'));
+    const hasTime = names[0] == 'time';
+    for (const row of rows) {
+      if (hasTime && typeof row[0] == 'string' && zone != 'UTC') row[0] = exactTime(row[0]);
+      lines.push(csvLine(row, hasTime));
+    }
   }
   return new Blob(['\ufeff', lines.join('')], {type: 'text/csv;charset=utf-8'});
 }
@@ -52,7 +56,8 @@ async function download(state, span, stem, signal) {
   }
   const count = results.reduce((sum, {series}) => sum + gridOf(series).count, 0);
   if (!count) return 'Nothing was saved, because the time range has no rows.';
-  save(`${stem}-${iso(span.to).slice(0, 19).replaceAll(':', '')}${isLocal ? '-incomplete' : ''}.csv`, csvOf(results));
+  const time = exactTime(iso(span.to).replace(/\.\d+/, '')).replaceAll(':', '');
+  save(`${stem}-${time}${isLocal ? '-incomplete' : ''}.csv`, csvOf(results));
   return [isLocal ? 'This node is not ready, so the file may lack recent rows.' : `Saved ${plural(count, 'row')}.`,
     ...results.flatMap(result => result.messages)].join(' ');
 }

@@ -14,12 +14,12 @@ const KIND_TEXTS = {settings: 'some are not in effect', limit: 'it is nearly or 
 function problemText({kind, subject, part, cause}) {
   const [, who] = HIDDEN_TEXT.exec(cause) ?? [];
   return who ? `${subject}: ${KIND_TEXTS[kind] ?? kind}. Only ${who} can see the details`
-    : [subject, part, cause].filter(Boolean).join(': ');
+    : inZone([subject, part, cause].filter(Boolean).join(': '));
 }
 
 // The node decides what is a problem. Acknowledged ones are shown, but not counted.
 const problemsOf = status => status.problems.map(({remedy, severity, acknowledged, ...one}) => ({
-  text: `${problemText(one)}.${HIDDEN_TEXT.test(remedy) ? '' : ` Remedy: ${remedy}.`} (${[
+  text: `${problemText(one)}.${HIDDEN_TEXT.test(remedy) ? '' : ` Remedy: ${inZone(remedy)}.`} (${[
     acknowledged ? 'acknowledged' : severity, one.database && `database ${one.database}`,
     one.count > 1 && `count ${one.count}`, `since ${localSecond(one.since_unix_s * 1000)}`, `ID ${one.id}`,
   ].filter(Boolean).join(', ')})`,

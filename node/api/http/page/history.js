@@ -21,5 +21,5 @@ function showHistory(choose) {
   const entries = readHistory();
   $('history-card').hidden = !entries.length;
   put('history', ...entries.map(({time, ...entry}) =>
-    item(() => choose(entry), make('code', {}, entry.q), `${entry.db} · ${localTime(time).slice(0, 16)}`)));
+    item(() => choose(entry), make('code', {}, entry.q), `${entry.db} · ${localSecond(time)}`)));
 }

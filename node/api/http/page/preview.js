@@ -73,6 +73,10 @@ function showPreview(source, watched, type, alarm, trouble) {
   own.controller?.abort();
   clearTimeout(own.timer);
   own.marks = isNumber(alarm?.limit) ? [{value: Number(alarm.limit), text: limitText(alarm)}] : [];
+  if (alarm?.deadband) {
+    const value = Number(alarm.limit) + (alarm.condition == 'above' ? -alarm.deadband : alarm.deadband);
+    own.marks.push({value, text: `ends at ${+value.toPrecision(12)}`});
+  }
   own.chart?.showMarks();
   put('preview-strip');
   setText($('preview-text'), trouble ?? 'Checking…');

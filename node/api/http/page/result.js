@@ -24,7 +24,7 @@ function gridOf(series) {
 function tableOf(series, rowsMax) {
   const {names, rows, count} = gridOf(series), first = [];
   const shownCell = (cell, at) => at == 0 && names[0] == 'time' && cell
-    ? make('time', {title: cell}, uniqueTime(Date.parse(cell)))
+    ? make('time', {title: exactTime(cell)}, localTime(Date.parse(cell)))
     : typeof cell == 'number' && +rounded(cell) != cell ? make('data', {title: cell}, rounded(cell)) : cell;
   for (const row of rows) {
     if (first.push(row) == rowsMax) break;

@@ -20,8 +20,8 @@ function readRange() {
 function showRange(range) {
   const {from, to} = spanOf(range), seconds = ms => range.last ? ms - ms % SECOND : ms;
   $('range').value = range.last ?? '';
-  $('from').value = uniqueTime(seconds(from));
-  $('to').value = uniqueTime(seconds(to));
+  $('from').value = editableTime(seconds(from));
+  $('to').value = editableTime(seconds(to));
   $('fixed').hidden = $('later').disabled = !!range.last;
   put('time-error');
 }

@@ -46,16 +46,26 @@ function fromWall(wall) {
 
 const midnightOf = (ms, daysLater = 0) => fromWall((Math.floor(wallOf(ms) / DAY) + daysLater) * DAY);
 
-const localTime = ms => iso(wallOf(ms)).replace('T', ' ').replace(/(\.000)?Z/, '');
+const wallText = ms => iso(wallOf(ms)).replace('T', ' ').replace(/(\.000)?Z/, '');
+const offsetText = ms => (offsetAt(ms) < 0 ? '-' : '+') + iso(Math.abs(offsetAt(ms))).slice(11, 16);
+const localTime = ms => wallText(ms) + offsetText(ms);
+const localSecond = ms => localTime(Math.floor(ms / SECOND) * SECOND);
 
-// The hour that occurs twice in autumn gets its offset the second time, so that the text names one moment.
-function uniqueTime(ms) {
-  const offset = offsetAt(ms);
-  return localTime(ms) +
-    (fromWall(ms + offset) == ms ? '' : (offset < 0 ? '-' : '+') + iso(Math.abs(offset)).slice(11, 16));
+// The text for a box in which the user edits a time. An offset would be wrong once the date is changed, so only the
+// hour that occurs twice in autumn gets one, the second time.
+const editableTime = ms => fromWall(wallOf(ms)) == ms ? wallText(ms) : localTime(ms);
+
+// The same moment as a text of RFC 3339, which keeps the nanoseconds that a Date would lose. Before standard time, an
+// offset has seconds, which that format cannot express.
+function exactTime(text) {
+  const ms = Date.parse(text.replace(/\.\d+/, '')), offset = Number.isNaN(ms) ? NaN : offsetAt(ms);
+  return offset % MINUTE != 0 ? text
+    : iso(ms + offset).slice(0, 19) + (/\.\d+/.exec(text) ?? '') + (zone == 'UTC' ? 'Z' : offsetText(ms));
 }
 
-const localSecond = ms => uniqueTime(Math.floor(ms / SECOND) * SECOND);
+// The node writes the times in its messages in UTC.
+const inZone = text => text.replace(/\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z\b/g,
+  time => Number.isNaN(Date.parse(time)) ? time : localTime(Date.parse(time)));
 
 setZone('');
 put('zone', new Option(`Local (${zone})`, ''),
