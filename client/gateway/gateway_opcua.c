@@ -22,7 +22,8 @@ enum {
     STATUS_MS = 10000,
     /* A new standby prevents a gap only once the holder has recorded progress since it began. */
     STANDBY_STATUS_MS = 1000,
-    FAREWELL_MS = 3000, /* A holder that stops waits this long for its last row to be stored. */
+    /* A holder that stops waits this long for its last row. A reboot also causes an election. */
+    FAREWELL_MS = 10000,
     /* A server that shuts down or boots fails in all sorts of ways for up to this long. */
     SWITCHING_MS = 10000,
     PATH_SHOWN_MAX = 100, /* The reason has to fit into the status too. */
@@ -631,7 +632,8 @@ static void hand_over(struct source *source)
     report(source);
     mark = gateway_writer_mark(source->feed);
     opcua_collector_close(source->collector);
-    while (!gateway_writer_has_passed(source->feed, mark) && clk_coarse_ms() < end_ms)
+    while (source->status.pause == GATEWAY_OPCUA_RESTART &&
+           !gateway_writer_has_passed(source->feed, mark) && clk_coarse_ms() < end_ms)
         (void)nanosleep(&(struct timespec){.tv_nsec = 10 * NS_PER_MS}, NULL);
 }
 
