@@ -44,7 +44,7 @@ static const struct task_kind {
     {"scrape", PROBLEM_FLOW_STOPPED, "scrape", ANY, false},
     {"scrape", PROBLEM_FLOW_LOSS, "scrape", WHOLE, false},
     {"opcua", PROBLEM_FLOW_STOPPED, "opcua", ANY, false},
-    {"opcua", PROBLEM_FLOW_LOSS, "opcua", WHOLE, false},
+    {"opcua", PROBLEM_FLOW_LOSS, "opcua", ANY, false},
 };
 
 /* Whether a row fits, and if so the rest of the subject. */
@@ -121,8 +121,10 @@ static void add_finding(json_t *tasks, const json_t *finding)
         add_task(tasks, finding, row->kind, row->is_nameless ? "" : name, prefix);
         return;
     }
-    /* A gateway's other sources have no kind, so they are problems of the gateway. */
-    if (host == NULL || subject[word] == '\0' || !problem_fails(finding))
+    /* A gateway's other sources have no kind, so they are problems of the gateway. The losses of a
+     * part are not listed beside its failure. */
+    if (host == NULL || subject[word] == '\0' || !problem_fails(finding) ||
+        (problem_is(finding, PROBLEM_FLOW_LOSS) && problem_string(finding, "part")[0] != '\0'))
         return;
     (void)snprintf(prefix, sizeof prefix, "%.*s=%s: ", word, subject, subject + word + 1);
     add_task(tasks, finding, "gateway", host, prefix);
