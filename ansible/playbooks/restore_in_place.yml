@@ -93,3 +93,6 @@
   gather_facts: false
   force_handlers: true
   roles: [members, gateway]
+  post_tasks:
+    - name: Report the tokens that the site refuses
+      ansible.builtin.import_tasks: tasks/tokens.yml

@@ -34,7 +34,7 @@
   become: true
   gather_facts: false
   ignore_unreachable: true
-  vars:
+  vars: &waves
     waves: "{{ groups | select('match', 'rolling_wave_') | sort | map('extract', groups) | list }}"
   tasks:
     - name: Next node
@@ -44,11 +44,12 @@
       when: rolling_failures | length == 0
 
 - name: Sites that failed go back as a whole
-  hosts: "{{ groups | select('match', 'rolling_wave_') | list or '!all' }}"
+  hosts: "{{ waves | flatten or '!all' }}"
+  serial: "{{ waves | map('length') | list or [1] }}"
   become: true
   gather_facts: false
   ignore_unreachable: true
-  serial: 1
+  vars: *waves
   tasks:
     - name: Back
       ansible.builtin.include_tasks: tasks/node.yml

@@ -90,3 +90,12 @@
 - name: Prometheus
   ansible.builtin.import_playbook: observe.yml
   tags: observe
+
+# This comes last, since a token that is refused must not keep a site from getting its nodes and gateways.
+- name: Tokens
+  hosts: "{{ site_hosts | default('millrace') }}"
+  gather_facts: false
+  tags: clients
+  tasks:
+    - name: Report those that a site refuses
+      ansible.builtin.import_tasks: tasks/tokens.yml

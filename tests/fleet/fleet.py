@@ -22,6 +22,7 @@ from releases import ROOT, TODAY
 LOGS = ROOT / "build/fleet/logs"
 PASSPHRASE = "seven-herons-at-the-weir"
 LOAD_SECONDS_MAX = 3600  # The test ends the load. This only bounds one that is left behind.
+COMMANDS_MAX = 13  # On each host, in a run without changes.
 DEVICE = {"name": "device", "roles": ["reader", "writer"]}
 
 
@@ -74,7 +75,7 @@ class Fleet:
         """Runs a playbook, and returns what it printed, with single blanks between the words. A name with dots is one
         of the installed collection."""
         self._write_inventory()
-        log = LOGS / f"{len(os.listdir(LOGS)) + 1:02}-{name}.log"
+        log = LOGS / f"{len(os.listdir(LOGS)) + 1:02}-{os.path.basename(name)}.log"
         started = time.monotonic()
         with open(log, "w", encoding="utf-8") as output:
             code = subprocess.run(
@@ -101,6 +102,17 @@ class Fleet:
                              "millrace_clients": [DEVICE]}},
             "millrace": {"children": sites},
             "prometheus": {"hosts": {name: {} for name in self.watchers}}}))
+
+    def play_firewall(self, *options: str, fails: bool = False, **variables: object) -> str:
+        """Only that role, from the installed collection."""
+        path = self.lab.folder / "firewall.json"
+        path.write_text(json.dumps([{"hosts": "millrace", "become": True, "gather_facts": False,
+                                     "roles": ["millrace.edge.firewall"]}]))
+        return self.play(str(path), *options, fails=fails, **variables)
+
+    def commands(self, output: str, host: str) -> int:
+        """How many remote commands a run with -vvv has needed."""
+        return output.count(f"<{self.lab.addresses()[host]}> SSH: EXEC ")
 
     def file(self, host: str, path: str) -> pathlib.Path:
         return self.lab.folder / host / "root" / path.lstrip("/")

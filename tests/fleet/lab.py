@@ -242,6 +242,10 @@ class Lab:
         """Cuts the power: every process of the host is gone at once. What it wrote stays in the machine's cache."""
         kill_group(groups_of(f"{self.folder.name}/{host}")[-1])
 
+    def set_link(self, host: str, is_up: bool) -> None:
+        """Plugs or pulls the cable of a host. No connection is reset."""
+        run("ip", "link", "set", host, "up" if is_up else "down")
+
     def wipe(self, host: str) -> None:
         """Puts a new machine in the place of one that is off: same name and address, bare disk, other ssh key."""
         run("umount", self.folder / host / "root")

@@ -18,7 +18,7 @@ class ActionModule(ActionBase):
 """
 MACHINE = {"installed": "", "system": "debian 12", "arch": "amd64", "memory_mib": 1000, "free_mib": 10000,
            "has_data": False, "lead_s": 0, "addresses": ["192.0.2.1"], "admits_clients": False, "flash": "",
-           "edited": []}
+           "edited": [], "is_provisioned": False, "has_given_tokens": False}
 DEVICE = {"name": "device", "roles": ["writer"]}
 RUNNING = {"server": 1, "state": "serving", "nodes": [{"server": 1, "host": "192.0.2.1"}]}
 UPLINK = {"name": "hq", "database": "plant"}
@@ -45,6 +45,9 @@ CASES = {
     "managed_with_lost_disk": (look(is_managed=True), "Run the playbook replace_node"),
     "managed_and_edited": (look(**MEMBER, edited=["/etc/millrace/millraced.yaml"]), "was edited by hand"),
     "managed_with_own_gateway": (look(**MEMBER, edited=["/etc/millrace/gateway.yaml"]), None),
+    "provisioned_without_a_record": (look(**MEMBER, is_provisioned=True), "clients.json is missing"),
+    "clients_without_a_record": (look(**MEMBER, has_given_tokens=True), "clients.json is missing"),
+    "record_is_lost": ({**look(**MEMBER, is_provisioned=True), "millrace_pki_lost": True}, None),
     "ubuntu": (look(system="ubuntu 24.04"), None),
     "old_ubuntu": (look(system="ubuntu 22.04"), "needs Debian 12, Ubuntu 24.04 or later"),
     "other_system": (look(system="fedora 40"), "needs Debian 12, Ubuntu 24.04 or later"),

@@ -31,11 +31,16 @@ def socket_of(end):
 
 def apply(end, folder, *clients):
     """As the role does it. Returns whether anything has changed, and what the run says."""
-    record = folder / "clients.json"
-    job = access.Access(socket_of(end), [path.stem for path in folder.glob("*.token")],
-                        json.loads(record.read_text()) if record.exists() else {})
+    def record(name):
+        return json.loads((folder / name).read_text()) if (folder / name).exists() else {}
+
+    access.ETC = folder / "etc"
+    (access.ETC / "tls").mkdir(parents=True, exist_ok=True)
+    (access.ETC / "tls/ca.crt").write_text(end.admin("ca", "show"))
+    job = access.Access(socket_of(end), {path.stem: path.read_text() for path in folder.glob("*.token")},
+                        record("clients.json"), record("tokens.json"))
     errors = job.run(list(clients))
-    return keeper.save(folder, job.files, False) or job.changed, " ".join(job.warnings + errors)
+    return keeper.save(folder, job.files, False) or job.changed, " ".join(job.warnings + job.refused + errors)
 
 
 def grants(end):
@@ -93,6 +98,22 @@ def test_a_run_keeps_what_an_admin_has_taken_away(site, tmp_path, command):
         assert not changed and name in said and grants(site) == before
     assert apply(site, tmp_path, {**client, "roles": []}) == apply(site, tmp_path, client) == (True, "")
     assert grants(site)[name] == (access.grant_of(client), 1) and (tmp_path / f"{name}.token").read_text() != token
+
+
+def test_a_token_is_checked_without_counting_as_used_and_an_unlisted_client_is_named(site, tmp_path, monkeypatch):
+    client, file = {"name": "press", "roles": ["writer"], "databases": ["a"]}, tmp_path / "press.token"
+    with monkeypatch.context() as patch:
+        patch.delattr(access.Access, "logs_in")
+        assert apply(site, tmp_path, client) == (True, "") and apply(site, tmp_path, client) == (False, "")
+    file.write_text(site.admin("token", "add", "press"))
+    assert apply(site, tmp_path, client) == (False, "")
+    for wrong in ("", "mrt_" + "0" * (len(file.read_text().strip()) - 4)):
+        file.write_text(wrong)
+        changed, said = apply(site, tmp_path, client)
+        assert not changed and "not accept the token in press.token" in said and "enroll FILE writer --db a" in said
+    assert "no longer has the client press" in apply(site, tmp_path)[1]
+    apply(site, tmp_path, {**client, "roles": []})
+    assert apply(site, tmp_path) == (False, "")
 
 
 def test_the_inventory_changes_its_own_grants_and_limits_the_gateways(site, tmp_path):

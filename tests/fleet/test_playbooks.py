@@ -11,7 +11,7 @@ import urllib.request
 
 import pytest
 
-from fleet import DEVICE, LOGS, PASSPHRASE, Fleet, changes, warnings
+from fleet import COMMANDS_MAX, DEVICE, LOGS, PASSPHRASE, Fleet, changes, warnings
 from harness.releases import programs
 from lab import NETWORK
 from releases import BROKEN, FIRST, NEXT, ROOT, TODAY
@@ -97,9 +97,25 @@ def test_lines_over_udp_and_tcp_pass_firewall_and_unit(fleet):
 
 def test_a_second_run_changes_nothing(fleet):
     before = fleet.starts()
-    output = fleet.play("millrace.edge.site")
+    output = fleet.play("millrace.edge.site", "-vvv")
     assert changes(output) == 0 and not warnings(output)
     assert fleet.starts() == before
+    assert all(0 < fleet.commands(output, host) <= COMMANDS_MAX for host in ("s1n2", "s1n3"))  # s1n1 has Prometheus.
+
+
+def test_a_host_returns_to_its_former_rules_if_the_new_ones_lock_ansible_out(fleet):
+    def rules():
+        return fleet.lab.ssh("s1n2", "sudo nft list ruleset && sudo cat /etc/nftables-millrace.conf")
+
+    before = rules()
+    # Any package may reload systemd meanwhile, which then reads the timer and its service back from their files.
+    fleet.lab.ssh("s1n2", "sudo systemd-run sh -c 'until nft list ruleset | grep -F 192.0.2.77; do sleep 0.3; done; "
+                          "systemctl daemon-reload; touch /var/tmp/locked-out'")
+    output = fleet.play_firewall("--limit=s1n2", fails=True, millrace_firewall_admins=["192.0.2.77"],
+                                 millrace_firewall_trial_s=5)
+    assert "returns to its former rules" in output
+    fleet.lab.wait("s1n2", "test -e /var/tmp/locked-out")
+    assert rules() == before
 
 
 def test_the_site_is_secured_and_watched(fleet):

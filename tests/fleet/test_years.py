@@ -144,9 +144,11 @@ class TestFleet:
         admin(fleet, "s13n1", "role drop stolen")
         admin(fleet, "s13n1", "role set narrow reader --db plant")
         before = clients(fleet, "s13n1")
-        assert len(warnings(fleet.play("site", only(SMALL)))) == 2
+        output = fleet.play("site", only(SMALL), fails=True)
+        assert "does not accept the token in stolen.token" in output and "The client narrow may do less" in output
         assert {name: (client["roles"], client["databases"]) for name, client in clients(fleet, "s13n1").items()} == {
             name: (client["roles"], client["databases"]) for name, client in before.items()}
+        fleet.sites[SMALL]["millrace_clients"][1]["roles"] = []
 
     def test_a_site_is_restored_from_its_scheduled_backup(self, ledger):
         fleet = ledger.fleet

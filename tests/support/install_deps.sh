@@ -79,6 +79,14 @@ install_ntfy() {
     fi
 }
 
+# The playbooks also run with the Ansible of Debian 13. It goes into build/ansible, where micromamba is available.
+install_ansible() {
+    folder=$(realpath "$(dirname "$0")/../..")/build/ansible
+    if [ ! -x "$folder/bin/ansible-playbook" ] && command -v micromamba >/dev/null; then
+        micromamba create -q -y -p "$folder" -c conda-forge ansible=12 ansible-core=2.19 python=3.13
+    fi
+}
+
 # Superset goes into build/superset. It does not start with the latest releases of three of its dependencies.
 install_superset() {
     folder=$(realpath "$(dirname "$0")/../..")/build/superset
@@ -154,6 +162,8 @@ for purpose in "$@"; do
     embedded) more="gcc-arm-none-eabi nodejs qemu-system-arm" ;;
     fleet) more="ansible iproute2 mmdebstrap mosquitto-clients openssh-client prometheus python3-cryptography
         python3-pytest systemd-container" ;;
+    new-ansible) more=
+        install_ansible ;;
     soak) more=python3-psycopg2 ;;
     arrow) more=
         install_arrow ;;
@@ -167,7 +177,7 @@ for purpose in "$@"; do
         install_asyncua ;;
     kubernetes) more="iproute2 libcoap3-bin openssl python3-pytest python3-yaml"
         install_kubernetes ;;
-    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, inspect, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, embedded, fleet, soak, arrow, spark, superset, node-opcua, asyncua, kubernetes" >&2
+    *) echo "$purpose: unknown; known are build, quickstart, style, quick, package, wheel, extension, arm64, armhf, test, lint, inspect, trees, debian, clients, drivers, devices, python, prometheus, webhooks, targets, browser, embedded, fleet, new-ansible, soak, arrow, spark, superset, node-opcua, asyncua, kubernetes" >&2
         exit 2 ;;
     esac
     packages="$packages $more"

@@ -8,8 +8,10 @@
       failed_when: false
 
     - name: Show it
-      ansible.builtin.debug:
-        msg: "{{ rolling_log.stdout | default('The host cannot be reached.') }}"
+      ansible.builtin.assert:
+        that: rolling_log is reachable
+        success_msg: "{{ rolling_log.stdout | default('') }}"
+        fail_msg: "{{ inventory_hostname }} cannot be reached."
 
     - name: Configuration that it ran with
       ansible.builtin.command:
@@ -30,3 +32,4 @@
       ansible.builtin.command: millrace node undrain
       changed_when: true
       failed_when: false
+      when: rolling_log is reachable

@@ -1,5 +1,6 @@
 ---
 # Parameter: change_to, a release whose package is on the machine. Fails if the node does not get ready with it.
+# Each further task for a host that has fallen silent would make the other sites wait for another timeout.
 - name: Install it
   ansible.builtin.include_role:
     name: install
@@ -13,15 +14,17 @@
   ansible.builtin.shell: systemctl reset-failed millraced; systemctl restart millraced  # noqa: command-instead-of-module
   register: rolling_restart
   changed_when: true
+  when: millrace_install_done | default({}) is reachable
 
 - name: Wait for it
   ansible.builtin.include_role:
     name: cluster
   vars:
     millrace_cluster_version: "{{ change_to }}"
+  when: rolling_restart is changed
 
 - name: The host answered all the time
   ansible.builtin.assert:
-    that: "[rolling_restart, millrace_cluster_wait, millrace_cluster_status] | select('unreachable') | list | length == 0"
+    that: rolling_restart is changed and millrace_cluster_wait is reachable and millrace_cluster_status is reachable
     fail_msg: "{{ inventory_hostname }} cannot be reached."
     quiet: true

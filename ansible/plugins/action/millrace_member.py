@@ -14,6 +14,7 @@ from typing import Any
 from ansible.plugins.action import ActionBase  # type: ignore
 
 SITE_KEY = "site.key"
+CACHE = "tokens.json"  # It only saves logins, so writing it is no change.
 
 
 def sync(folder: pathlib.Path) -> None:
@@ -54,7 +55,7 @@ def save(folder: pathlib.Path, files: dict[str, str | None], check_mode: bool) -
         if name == SITE_KEY and present is not None:
             raise ValueError(f"{path} is the key of another site, whose backups need it. Move {folder} to a safe "
                              "place, and run the playbook again.")
-        changed = True
+        changed |= name != CACHE
         if check_mode:
             continue
         if text is None:
@@ -81,7 +82,8 @@ class ActionModule(ActionBase):  # type: ignore
                 owner.no_log = no_log
             self._remove_tmp_path(self._connection._shell.tmpdir)
         # Output that Ansible could not parse is in module_stdout, and may have secrets too.
-        result = {key: raw[key] for key in ("changed", "failed", "msg", "exception", "warnings") if key in raw}
+        result = {key: raw[key] for key in ("changed", "failed", "msg", "exception", "warnings", "refused")
+                  if key in raw}
         try:
             result["changed"] = save(folder, raw.get("files", {}), self._task.check_mode) or raw.get("changed", False)
         except (OSError, ValueError) as error:

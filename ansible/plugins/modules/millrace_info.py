@@ -1,5 +1,6 @@
 #!/usr/bin/python
 """What the roles need to know of a machine and its node, in one round trip."""
+import contextlib
 import hashlib
 import http.client
 import json
@@ -8,6 +9,7 @@ import pathlib
 import platform
 import re
 import shutil
+import stat
 import subprocess
 import time
 from typing import Any
@@ -26,6 +28,10 @@ options:
     default: 0
   data_device:
     description: The block device that holds or will hold the data. By default, the one below /var/lib/millrace.
+    type: str
+    default: ""
+  folder:
+    description: A folder that C(files) also describes.
     type: str
     default: ""
   whole_within:
@@ -51,6 +57,21 @@ machine:
     device, and otherwise an empty string; whether its configuration names a setting of the write budget. For a managed
     site, C(site_key) is the SHA-256 of its key, C(member) is the node's keys/member.json, and C(restoring) says that
     a restore is unfinished. C(edited) lists the configuration files that are neither the package's nor Ansible's.
+    C(has_given_tokens) says that a controller has set up the site's clients through this machine.
+  returned: success
+  type: dict
+files:
+  description: >-
+    For each file that the roles write in every run, its owner, group, mode and SHA-256, separated by blanks. Tokens and
+    passwords are left out.
+  returned: success
+  type: dict
+packages:
+  description: The version of each package that the roles install, if it is installed.
+  returned: success
+  type: dict
+units:
+  description: The units of the roles that are C(enabled), and those of them that are also active, as C(running).
   returned: success
   type: dict
 stored:
@@ -77,6 +98,16 @@ GATEWAY_CONFIG = "/etc/millrace/gateway.yaml"
 MEMBER = "/etc/millrace/member.yaml"
 FIREWALL = "/etc/nftables-millrace.conf"
 SOCKET = "/run/millrace/admin.sock"
+GIVEN_TOKENS = "/etc/millrace/clients-by-ansible"
+FILES = (CONFIG, GATEWAY_CONFIG, FIREWALL, "/etc/millrace/client.conf", "/etc/millrace/tls/ca.crt",
+         "/etc/millrace/tls/deny", "/etc/chrony/chrony.conf", "/etc/sysctl.d/60-millrace.conf",
+         "/etc/tmpfiles.d/millrace-memory.conf", "/etc/systemd/system/millrace-firewall.service",
+         "/etc/systemd/system/millraced.service.d", "/etc/systemd/system/millraced.service.d/site.conf",
+         "/usr/local/sbin/millrace-backup", "/etc/systemd/system/millrace-backup.service",
+         "/etc/systemd/system/millrace-backup.timer")
+PACKAGES = ("millrace*", "postgresql-*-millrace", "chrony", "nftables", "openssl")
+UNITS = ("millraced.service", "millrace-gateway.service", "millrace-firewall.service", "millrace-backup.timer",
+         "chrony.service")
 ADMIN_PORT = 7403
 LEVEL_SITE_MAP = 6
 # Rule keys such as `name` and `value` are left out, since a tag or a broker may have them too.
@@ -130,6 +161,29 @@ def edited_files() -> list[str]:
             and f"{path} {hashlib.md5(text.encode(), usedforsecurity=False).hexdigest()}" not in packaged]
 
 
+def describe_files(paths: list[str]) -> dict[str, str]:
+    files = {}
+    for path in map(pathlib.Path, paths):
+        with contextlib.suppress(OSError, KeyError):  # It is missing, or its owner has no name.
+            digest = [] if path.is_dir() else [hashlib.sha256(path.read_bytes()).hexdigest()]
+            files[str(path)] = " ".join([path.owner(), path.group(), f"{stat.S_IMODE(path.stat().st_mode):04o}",
+                                         *digest])
+    return files
+
+
+def look_at_packages() -> dict[str, str]:
+    lines = output("dpkg-query", "-Wf", "${db:Status-Status} ${Package} ${Version}\n", *PACKAGES).splitlines()
+    return {words[1]: words[2] for words in map(str.split, lines) if words[0] == "installed"}
+
+
+def look_at_units() -> dict[str, list[str]]:
+    blocks = output("systemctl", "show", "--property=Id,UnitFileState,ActiveState", *UNITS).split("\n\n")
+    units = [dict(re.findall(r"(\w+)=(.*)", block)) for block in blocks]
+    enabled = [unit for unit in units if unit.get("UnitFileState") == "enabled"]
+    return {"enabled": [unit["Id"] for unit in enabled],
+            "running": [unit["Id"] for unit in enabled if unit["ActiveState"] == "active"]}
+
+
 def look_at_keys(data: str) -> dict[str, Any]:
     key = read(f"{data}/keys/site.key")
     try:
@@ -140,12 +194,11 @@ def look_at_keys(data: str) -> dict[str, Any]:
             "founding": os.path.exists(f"{data}/keys/founder"), "restoring": os.path.exists(f"{data}/.restoring")}
 
 
-def look_at_machine(controller_time: int, data_device: str) -> dict[str, Any]:
+def look_at_machine(controller_time: int, data_device: str, version: str) -> dict[str, Any]:
     data = DATA if os.path.isdir(DATA) else "/var/lib"
     system = platform.freedesktop_os_release()
-    state, _, version = output("dpkg-query", "-Wf", "${db:Status-Status} ${Version}", "millrace").partition(" ")
     return {
-        "installed": version.partition("-")[0] if state == "installed" else "",
+        "installed": version.partition("-")[0],
         "system": f"{system['ID']} {system.get('VERSION_ID', 0)}",
         "arch": output("dpkg", "--print-architecture"),
         "container": output("systemd-detect-virt", "--container") not in ("", "none"),
@@ -164,6 +217,7 @@ def look_at_machine(controller_time: int, data_device: str) -> dict[str, Any]:
         "has_limits": os.path.exists("/etc/systemd/system/millraced.service.d/site.conf"),
         "edited": edited_files(),
         "is_provisioned": read(CONFIG).startswith("# Written by Ansible"),
+        "has_given_tokens": os.path.exists(GIVEN_TOKENS),
         "restart_noted": os.path.exists("/run/millrace/restart"),
         "lead_s": int(time.time()) - controller_time,
         "addresses": output("hostname", "--all-ip-addresses").split(),
@@ -256,10 +310,12 @@ def troubles_of(node: dict[str, Any], site: dict[str, Any]) -> list[str]:
 
 def main() -> None:
     module = AnsibleModule({"controller_time": {"type": "int", "default": 0}, "whole_within": {"type": "int"},
-                            "map_within": {"type": "int"}, "data_device": {"type": "str", "default": ""}},
+                            "map_within": {"type": "int"}, "data_device": {"type": "str", "default": ""},
+                            "folder": {"type": "str", "default": ""}},
                            supports_check_mode=True, mutually_exclusive=[("whole_within", "map_within")])
     given = module.params
-    machine = look_at_machine(given["controller_time"], given["data_device"])
+    packages = look_at_packages()
+    machine = look_at_machine(given["controller_time"], given["data_device"], packages.get("millrace", ""))
     deadline = time.monotonic() + (given["whole_within"] or given["map_within"] or 0)
     while True:
         node = look_at_node()
@@ -274,7 +330,9 @@ def main() -> None:
         if time.monotonic() > deadline:
             module.fail_json(msg=fault)
         time.sleep(0.2)
-    module.exit_json(changed=False, machine=machine, node=node, site=site, stored=look_at_files(DATA, CONFIG))
+    module.exit_json(changed=False, machine=machine, node=node, site=site, stored=look_at_files(DATA, CONFIG),
+                     files=describe_files([*FILES, *filter(None, [given["folder"]])]), packages=packages,
+                     units=look_at_units())
 
 
 if __name__ == "__main__":

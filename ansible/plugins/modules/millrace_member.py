@@ -249,15 +249,19 @@ def main() -> None:
         required_if=[("step", "found", ["name", "host"]), ("step", "invite", ["node_id"]),
                      ("step", "join", ["host"]), ("step", "refresh", ["host"])], supports_check_mode=True)
     member, step = Member(module.params), module.params["step"]
-    result = {"files": member.files, "warnings": member.warnings}
+    failure = ""
     try:
         if not module.check_mode or step == "export":
             getattr(member, step)()
         else:
             member.changed = step != "refresh" or bool(member.reasons_to_join(node_status()))
     except (Refusal, OSError) as error:
-        module.fail_json(msg=str(error), changed=member.changed, **result)
-    module.exit_json(changed=member.changed, **result)
+        failure = str(error)
+    for warning in member.warnings:
+        module.warn(warning)
+    if failure:
+        module.fail_json(msg=failure, changed=member.changed, files=member.files)
+    module.exit_json(changed=member.changed, files=member.files)
 
 
 if __name__ == "__main__":

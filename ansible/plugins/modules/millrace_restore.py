@@ -438,8 +438,9 @@ def main() -> None:
                 managed.finish()
     except (Refusal, OSError) as error:
         module.fail_json(msg=str(error))
-    module.exit_json(changed=True, unpack_to=list(map(str, restore.parts())), cluster=cluster,
-                     warnings=managed.warnings if restore is managed else managed.warnings + restore.warnings)
+    for warning in managed.warnings if restore is managed else managed.warnings + restore.warnings:
+        module.warn(warning)
+    module.exit_json(changed=True, unpack_to=list(map(str, restore.parts())), cluster=cluster)
 
 
 if __name__ == "__main__":

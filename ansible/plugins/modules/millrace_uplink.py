@@ -177,7 +177,9 @@ def main() -> None:
                    else uplink.store(given["settings"], given["center"], given["token"]))
     except (Refusal, OSError) as error:
         module.fail_json(msg=str(error))
-    module.exit_json(changed=changed, files=uplink.files, warnings=uplink.warnings)
+    for warning in uplink.warnings:
+        module.warn(warning)
+    module.exit_json(changed=changed, files=uplink.files)
 
 
 if __name__ == "__main__":

@@ -4,7 +4,8 @@ argument_specs:
     short_description: Gives clients their roles, limits and tokens
     description: >-
       A token is written to C(site_NAME/CLIENT.token) in C(millrace_pki_dir), and nowhere else. Clients that the
-      inventory does not name stay as they are. Roles need level 2, so this ends an upgrade from the first release.
+      inventory does not name stay as they are. It warns of each token that the site does not accept, and the playbooks
+      then fail at their end. Roles need level 2, so this ends an upgrade from the first release.
       It leaves an upgrade from a later one open. In a managed site, it undoes nothing that an admin has revoked or
       restricted.
     options:

@@ -1,4 +1,7 @@
 ---
+- name: The controller has the folder of the site
+  ansible.builtin.import_role: {name: pki, tasks_from: issuer, rolespec_validate: false}
+
 # Finalizing ends the chance of a rollback, so the level of a node that this play has started is read first.
 - name: Read the feature level
   millrace_info:
@@ -54,5 +57,16 @@
   loop_control:
     label: "{{ item.name }}"
   when:
-    - item.roles | length > 0 and item.token | default(true) and not ansible_check_mode
-    - millrace_access_now.tokens == 0 or millrace_access_file is not file
+    - item.roles | length > 0 and item.token | default(true) | bool and not ansible_check_mode
+    - millrace_access_file is not file
+
+- name: Forget the tokens of removed clients
+  ansible.builtin.file:
+    path: "{{ millrace_access_file }}"
+    state: absent
+  loop: "{{ millrace_access_wanted }}"
+  loop_control:
+    label: "{{ item.name }}"
+  delegate_to: localhost
+  become: false
+  when: item.roles | length == 0 and millrace_access_file is file

@@ -2,7 +2,9 @@
 - name: There is room for a token
   ansible.builtin.assert:
     that: millrace_access_now.tokens < 2
-    fail_msg: "{{ item.name }} has two tokens. End the older one first: millrace token drop {{ item.name }}"
+    fail_msg: >-
+      {{ item.name }} has two tokens, and the controller has neither. Put the one that its devices use into
+      {{ millrace_access_file }}. If none uses the older one, you can end it instead: millrace token drop {{ item.name }}
     quiet: true
 
 - name: New token

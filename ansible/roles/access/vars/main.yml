@@ -18,21 +18,7 @@ millrace_access_devices: >-
      + ([{'name': 'gateway', 'roles': ['reader', 'writer'] if scrapes_site or has_opcua or has_uplinks else ['writer']}]
         if (has_uplinks or gateways) and not millrace_is_managed | default(false) else []) }}
 # A client for each site whose uplinks name this site as their center, with the databases and policies that they fill.
-millrace_access_sites: >-
-  {%- set clients = [] -%}
-  {%- for group in groups | select('match', '^site_') -%}
-  {%- set targets = [] -%}
-  {%- for uplink in groups[group] | map('extract', hostvars) | map(attribute='millrace_uplinks', default=[]) | flatten
-      if uplink.center | default('') == millrace_site_group and uplink.database is defined
-      and uplink.state | default('') != 'absent' -%}
-  {%- set _ = targets.append(uplink.into | default(uplink.database) | string) -%}
-  {%- endfor -%}
-  {%- set label = group[5:] | replace('_', '-') -%}
-  {%- set databases = targets | map('regex_replace', '/.*', '') | unique | list -%}
-  {%- set _ = targets and clients.append({'name': 'uplink-' ~ label, 'roles': ['writer'], 'tag': 'site=' ~ label,
-                                         'databases': databases, 'targets': databases + targets}) -%}
-  {%- endfor -%}
-  {{ clients }}
+millrace_access_sites: "{{ millrace_access_centers[millrace_site_group] | default([]) }}"
 millrace_access_no_limits: {rows_per_second: 0, bytes_per_second: 0, series_per_minute: 0, connections: 0}
 # The client `item` as the site has it.
 millrace_access_now: >-

@@ -7,4 +7,4 @@
   ansible.builtin.command:  # noqa: command-instead-of-module
     cmd: systemctl disable --now millrace-backup.timer
     removes: /etc/systemd/system/timers.target.wants/millrace-backup.timer
-  when: millrace_backup_schedule == '' or millrace_arbiter | bool
+  when: (millrace_backup_schedule == '' or millrace_arbiter | bool) and 'millrace-backup.timer' in millrace_units.enabled

@@ -1,15 +1,15 @@
 ---
 - name: Script
-  ansible.builtin.copy:
-    src: millrace-backup.sh
+  millrace_copy:
+    content: "{{ lookup('ansible.builtin.file', 'millrace-backup.sh', rstrip=false) }}"
     dest: /usr/local/sbin/millrace-backup
     owner: root
     group: root
     mode: "0755"
 
 - name: Units
-  ansible.builtin.template:
-    src: "{{ item }}.j2"
+  millrace_copy:
+    content: "{{ lookup('ansible.builtin.template', item ~ '.j2') }}"
     dest: /etc/systemd/system/{{ item }}
     owner: root
     group: root
@@ -23,4 +23,4 @@
     enabled: true
     state: "{{ 'restarted' if millrace_backup_units.changed else 'started' }}"
     daemon_reload: "{{ millrace_backup_units.changed }}"
-  when: not (ansible_check_mode and millrace_backup_units is changed)
+  when: not ansible_check_mode if millrace_backup_units is changed else 'millrace-backup.timer' not in millrace_units.running

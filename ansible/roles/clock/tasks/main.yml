@@ -1,7 +1,7 @@
 ---
 - name: Time servers, and the other nodes
-  ansible.builtin.template:
-    src: chrony.conf.j2
+  millrace_copy:
+    content: "{{ lookup('ansible.builtin.template', 'chrony.conf.j2') }}"
     dest: /etc/chrony/chrony.conf
     owner: root
     group: root
@@ -16,4 +16,4 @@
     state: started
   when:
     - not millrace_machine.container
-    - not millrace_blank
+    - not millrace_blank and 'chrony.service' not in millrace_units.running

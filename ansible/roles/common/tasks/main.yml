@@ -1,13 +1,19 @@
 ---
-- name: Check the names of variables
-  ansible.builtin.import_tasks: variables.yml
+- name: Once in a run
+  ansible.builtin.include_tasks:
+    file: first.yml
+    apply: {tags: always}
+  when: millrace_common_keepalive is not defined
 
 - name: Leave out an absent host that cannot be reached
   ansible.builtin.include_tasks: absent.yml
   when: millrace_state == 'absent'
 
-- name: Look at the site
-  ansible.builtin.import_tasks: look.yml
+- name: Look at the machine
+  ansible.builtin.import_tasks: machine.yml
+
+- name: Plan
+  ansible.builtin.import_tasks: plan.yml
 
 - name: Leave out a host that was removed
   ansible.builtin.meta: end_host

@@ -36,8 +36,8 @@
   when: millrace_config_explained.rc | default(0) != 0
 
 - name: Configuration
-  ansible.builtin.template:
-    src: millraced.yaml.j2
+  millrace_copy:
+    content: "{{ lookup('ansible.builtin.template', 'millraced.yaml.j2') }}"
     dest: /etc/millrace/millraced.yaml
     owner: root
     group: millrace
@@ -47,7 +47,7 @@
   when: millrace_config_explained.rc | default(0) == 0
 
 - name: Where the command finds the node
-  ansible.builtin.copy:
+  millrace_copy:
     content: |
       # Written by Ansible (millrace.edge.config).
       {% if millrace_has_tls %}

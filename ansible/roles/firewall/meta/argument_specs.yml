@@ -5,7 +5,7 @@ argument_specs:
     description: >-
       An nftables table of its own; others stay as they are. What no rule accepts is dropped, on all ports of the
       machine. If Ansible cannot log in again after new rules were loaded, the machine takes the former ones back after
-      3 minutes. The ports C(udp) and C(tcp) of C(millrace_settings) are open to the networks that they allow, and so
+      3 minutes, or when it reboots. The ports C(udp) and C(tcp) of C(millrace_settings) are open to the networks that they allow, and so
       is the CoAP port of C(millrace_gateway). The MQTT port, also that of C(millrace_stored_settings), and
       C(millrace_gateway_metrics_port) are open to the clients.
     options: &options

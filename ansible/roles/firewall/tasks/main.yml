@@ -3,31 +3,25 @@
   ansible.builtin.import_tasks: check.yml
 
 - name: Service that loads the rules
-  ansible.builtin.copy:
-    src: millrace-firewall.service
+  millrace_copy:
+    content: "{{ lookup('ansible.builtin.file', 'millrace-firewall.service', rstrip=false) }}"
     dest: /etc/systemd/system/millrace-firewall.service
     owner: root
     group: root
     mode: "0644"
 
-- name: Rules
-  ansible.builtin.template:
-    src: firewall.nft.j2
+- name: Compare the rules
+  millrace_copy:
+    content: "{{ millrace_firewall_text }}"
     dest: /etc/nftables-millrace.conf
     owner: root
     group: root
     mode: "0600"
-    validate: /usr/sbin/nft --check --file %s
-    backup: true
+  check_mode: true
   register: millrace_firewall_file
 
-- name: Load them, with a way back
-  ansible.builtin.include_tasks: load.yml
-  when: millrace_firewall_file is changed and not ansible_check_mode
-
-- name: Load them at each start
-  ansible.builtin.systemd:
-    name: millrace-firewall
-    enabled: true
-    state: started
-  when: not millrace_blank
+- name: Load them, and keep them if Ansible can log in again
+  millrace_firewall:
+    rules: "{{ millrace_firewall_text }}"
+    seconds: "{{ millrace_firewall_trial_s }}"
+  when: millrace_firewall_file is changed or 'millrace-firewall.service' not in millrace_units.running

@@ -8,4 +8,6 @@
 
     - name: Do without it
       ansible.builtin.import_tasks: stop.yml
-      when: not millrace_gateway_is_wanted or not millrace_gateway_supported
+      when:
+        - not millrace_gateway_is_wanted or not millrace_gateway_supported
+        - "'millrace-gateway' in millrace_common_look.packages"

@@ -25,20 +25,15 @@
         mode: "0700"
       delegate_to: localhost
       become: false
-      throttle: 1
 
-    # Hosts take turns, so that both files come from the same one.
+    # The hosts of a site take turns, so that both files come from the same one.
     - &fetch
-      name: Keep the identity of a host
-      ansible.builtin.fetch:
-        src: /etc/millrace/{{ item }}
-        dest: "{{ millrace_site_dir }}/{{ item }}"
-        flat: true
-        fail_on_missing: false
-      loop: [opcua.key, opcua.der]
+      name: Take a turn
+      ansible.builtin.include_tasks: identity.yml
+      loop: ["{{ millrace_turn }}"]
+      loop_control:
+        loop_var: turn
       when: (millrace_site_dir ~ '/opcua.der') is not file
-      throttle: 1
-      no_log: true
 
     - name: Make an identity
       ansible.builtin.shell: |
@@ -58,7 +53,6 @@
         mode: "0600"
       delegate_to: localhost
       become: false
-      throttle: 1
 
     - name: Certificate and key for OPC UA servers
       ansible.builtin.copy:

@@ -9,7 +9,7 @@
 
 - name: Set it up
   # In check mode, neither the package's group nor the token may exist yet.
-  when: not ansible_check_mode or millrace_install_missing.stdout | default('') | length == 0
+  when: not ansible_check_mode or 'millrace-gateway' in millrace_common_look.packages
   block:
     - name: Token of the gateway
       ansible.builtin.copy:
@@ -30,8 +30,8 @@
       when: millrace_gateway_opcua | length > 0
 
     - name: Configuration of the gateway
-      ansible.builtin.template:
-        src: gateway.yaml.j2
+      millrace_copy:
+        content: "{{ lookup('ansible.builtin.template', 'gateway.yaml.j2') }}"
         dest: /etc/millrace/gateway.yaml
         owner: root
         group: root

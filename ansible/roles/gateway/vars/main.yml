@@ -82,3 +82,9 @@ millrace_gateway_uplinks: >-
   {%- set _ = all.append(one) -%}
   {%- endfor -%}
   {{ all }}
+# The beginning of a script: $now describes what the gateway would start with, and the file $saved what it runs with.
+millrace_gateway_state: |
+  set -e
+  saved=/var/cache/millrace/gateway.started
+  program="{{ millrace_site }} $(dpkg-query --show millrace-gateway)"
+  now="$program $(cd /etc/millrace; sha256sum gateway.yaml gateway.token tls/ca.crt $(ls opcua* uplink-*.crt 2>/dev/null) 2>&1 || true)"

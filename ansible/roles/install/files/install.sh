@@ -1,10 +1,10 @@
 #!/bin/sh
-# install.sh PACKAGE VERSION install|check [EXTRA...]: installs a package of /var/cache/millrace, and the extra ones.
+# install.sh PACKAGE VERSION [EXTRA...]: installs a package of /var/cache/millrace, and the extra ones.
 #
 # It prints nothing if all is there. Debian's packages come from debian.tar where the machine has that, and else from
 # its own sources. Of the package's files this one and that of the release before stay.
 set -eu
-package=$1 version=$2 mode=$3
+package=$1 version=$2
 cache=/var/cache/millrace
 
 version_of() {
@@ -12,7 +12,7 @@ version_of() {
 }
 
 former=$(version_of "$package")
-shift 3
+shift 2
 extras=$*
 set --
 [ "$former" = "$version" ] || set -- "$cache/${package}_$version.deb"
@@ -21,7 +21,6 @@ for name in $extras; do
 done
 [ $# -gt 0 ] || exit 0
 echo "missing: $*"
-[ "$mode" = install ] || exit 0
 
 work=$(mktemp -d "$cache/apt.XXXXXX")
 trap 'rm -rf "$work"' EXIT

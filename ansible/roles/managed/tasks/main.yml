@@ -13,7 +13,9 @@
         owner: millrace
         group: millrace
         mode: "0700"
-      when: millrace_backup_every is defined and not millrace_blank
+      when:
+        - millrace_backup_every is defined and not millrace_blank
+        - millrace_common_look.files[millrace_backup_scheduled_dir] | default('') != 'millrace millrace 0700'
 
     - name: Found the site, or bring the node up to date
       millrace_member:

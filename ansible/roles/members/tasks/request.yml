@@ -33,4 +33,4 @@
   vars:
     outcomes: "{{ millrace_members_requested.results | select('changed') | map(attribute='stdout') | map('from_json') | list }}"
   # Growing to three nodes passes through two, so only the last request tells what the site becomes.
-  when: outcomes | length > 0 and outcomes[-1].warning
+  when: outcomes | length > 0 and outcomes[-1].warning | default('', true) != ''

@@ -1,4 +1,7 @@
 ---
+- name: Notice a silent host
+  ansible.builtin.import_tasks: ../../common/tasks/keepalive.yml
+
 - name: See whether Prometheus is there
   ansible.builtin.stat:
     path: /etc/prometheus/prometheus.yml

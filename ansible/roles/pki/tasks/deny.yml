@@ -1,6 +1,6 @@
 ---
 - name: Certificates that the node refuses
-  ansible.builtin.copy:
+  millrace_copy:
     content: "{{ (millrace_pki_deny + (lookup('ansible.builtin.file', file).split() if file is file else [])) | join('\n') }}\n"
     dest: /etc/millrace/tls/deny
     owner: root

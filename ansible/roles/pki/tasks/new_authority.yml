@@ -1,5 +1,6 @@
 ---
 # Parameter: folder, on the controller.
+# Runs for other sites may do this at the same time. Each makes files of its own, and the first to link one decides.
 - name: Authority
   delegate_to: localhost
   become: false
@@ -12,7 +13,7 @@
 
     - name: Key of the authority
       community.crypto.openssl_privatekey:
-        path: "{{ folder }}/ca.key"
+        path: "{{ folder }}/ca.key.{{ inventory_hostname }}"
         type: ECC
         curve: secp256r1
         regenerate: never  # By default, a key that the passphrase does not open is overwritten.
@@ -20,6 +21,13 @@
         cipher: "{{ 'auto' if millrace_pki_passphrase else omit }}"
         mode: "0600"
       no_log: true
+
+    - name: Publish the key
+      ansible.builtin.shell:
+        cmd: ln "$own" ca.key; rm "$own" && test -e ca.key
+        chdir: "{{ folder }}"
+      environment: {own: "ca.key.{{ inventory_hostname }}"}
+      changed_when: true
 
     - name: What the authority says of itself
       community.crypto.openssl_csr_pipe:
@@ -37,7 +45,7 @@
 
     - name: Certificate of the authority
       community.crypto.x509_certificate:
-        path: "{{ folder }}/ca.crt"
+        path: "{{ folder }}/ca.crt.{{ inventory_hostname }}"
         csr_content: "{{ millrace_pki_request.csr }}"
         privatekey_path: "{{ folder }}/ca.key"
         privatekey_passphrase: "{{ millrace_pki_passphrase or omit }}"
@@ -46,3 +54,10 @@
         selfsigned_not_after: +7300d
         mode: "0644"
       no_log: true
+
+    - name: Publish the certificate
+      ansible.builtin.shell:
+        cmd: ln "$own" ca.crt; rm "$own" && test -e ca.crt
+        chdir: "{{ folder }}"
+      environment: {own: "ca.crt.{{ inventory_hostname }}"}
+      changed_when: true

@@ -29,8 +29,8 @@
   check_mode: false
 
 - name: Authorities that the node trusts
-  ansible.builtin.copy:
-    src: "{{ millrace_pki_dir }}/trusted.crt"
+  millrace_copy:
+    content: "{{ lookup('ansible.builtin.file', millrace_pki_dir ~ '/trusted.crt', rstrip=false) }}"
     dest: /etc/millrace/tls/ca.crt
     owner: root
     group: root

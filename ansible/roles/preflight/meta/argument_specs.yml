@@ -25,3 +25,9 @@ argument_specs:
         type: bool
         default: false
         description: A backup will replace the data of the site, so the inventory need not match that data. C(restore) sets it.
+      millrace_pki_lost:
+        type: bool
+        default: false
+        description: >-
+          The site's folder in C(millrace_pki_dir) is lost. Each client of the inventory then gets a new token beside
+          the one that it has, even if the site has revoked it. Pass it with C(-e) for one run.

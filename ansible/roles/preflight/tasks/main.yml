@@ -125,6 +125,19 @@
     states: "{{ millrace_looks | selectattr('machine.has_data') | map(attribute='node.state', default='down') | list }}"
   when: not millrace_preflight_may_be_empty
 
+# Without clients.json, a run would take each client for a new one, and admit those that the site has revoked.
+- name: The controller has its record of a site that was provisioned
+  ansible.builtin.assert:
+    that: millrace_pki_lost | bool or millrace_restore_without_key | default(false) | bool
+    fail_msg: >-
+      Ansible has provisioned site {{ millrace_site }}, but {{ millrace_site_dir }}/clients.json is missing, so this run
+      would admit revoked clients again and issue new tokens. Copy that folder from the controller that has it. If it is
+      lost, remove the revoked clients from the inventory, and add -e millrace_pki_lost=true once.
+    quiet: true
+  when:
+    - millrace_is_managed and millrace_machine.site_key | default('') != '' and (millrace_site_dir ~ '/clients.json') is not file
+    - millrace_machine.has_given_tokens or millrace_machine.is_provisioned
+
 - name: The site goes on as a whole
   ansible.builtin.import_role:
     name: common

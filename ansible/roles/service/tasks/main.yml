@@ -6,10 +6,12 @@
     owner: root
     group: root
     mode: "0755"
-  when: not millrace_blank and (not millrace_is_managed or millrace_service_limits | length > 0)
+  when:
+    - not millrace_blank and (not millrace_is_managed or millrace_service_limits | length > 0)
+    - millrace_common_look.files['/etc/systemd/system/millraced.service.d'] | default('') != 'root root 0755'
 
 - name: Limits
-  ansible.builtin.copy:
+  millrace_copy:
     dest: /etc/systemd/system/millraced.service.d/site.conf
     content: |
       # Written by Ansible (millrace.edge.service).
@@ -47,5 +49,7 @@
     state: started
     daemon_reload: "{{ millrace_service_file.changed }}"
     no_block: true
-  # Without its keys, a managed node would found a site of its own.
-  when: not millrace_blank and (not millrace_is_managed or millrace_machine.is_managed and millrace_machine.site_key != '')
+  when:
+    - not millrace_blank and (millrace_service_file.changed or 'millraced.service' not in millrace_units.running)
+    # Without its keys, a managed node would found a site of its own.
+    - not millrace_is_managed or millrace_machine.is_managed and millrace_machine.site_key != ''

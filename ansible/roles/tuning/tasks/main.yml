@@ -1,6 +1,6 @@
 ---
 - name: Kernel settings
-  ansible.builtin.copy:
+  millrace_copy:
     dest: /etc/sysctl.d/60-millrace.conf
     content: |
       # Written by Ansible (millrace.edge.tuning).
@@ -14,7 +14,7 @@
 
 # Where every program gets huge pages, a node's memory grows by what it has long given back.
 - name: Huge pages for programs that ask for them
-  ansible.builtin.copy:
+  millrace_copy:
     dest: /etc/tmpfiles.d/millrace-memory.conf
     content: |
       # Written by Ansible (millrace.edge.tuning).

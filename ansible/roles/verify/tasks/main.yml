@@ -34,10 +34,20 @@
   failed_when: false
   check_mode: false
 
+# The doctor only warns of a source or an uplink that has stopped, so that other playbooks can run meanwhile.
+- name: Problems of the site
+  ansible.builtin.command: millrace status --json --node {{ millrace_socket }}
+  register: millrace_verify_status
+  changed_when: false
+  failed_when: false
+  check_mode: false
+  when: millrace_running.version | default('0') is version('0.2', '>=')
+
 - name: Findings
   ansible.builtin.set_fact:
     millrace_verify_faults: >-
       {{ millrace_common_unknown + others | select | list + millrace_verify_machine.stdout_lines
+         + (critical or ['millrace status fails. ' ~ millrace_verify_status.stderr] if millrace_verify_status.rc | default(0) != 0 else [])
          + fails | map(attribute='check') | zip(fails | map(attribute='detail')) | map('join', ': ') | list }}
     millrace_verify_warnings: >-
       {{ warns | map(attribute='check') | zip(warns | map(attribute='detail')) | map('join', ': ') | list
@@ -45,8 +55,18 @@
          + (['The controller lacks site.key, which a restore needs. Run the playbook backup.'] if lacks_key else []) }}
   vars:
     doctor: "{{ millrace_verify_doctor.stdout | default('[]', true) | from_json }}"
-    fails: "{{ doctor | selectattr('result', 'eq', 'fail') | list }}"
-    warns: "{{ doctor | selectattr('result', 'eq', 'warn') | list }}"
+    problems: >-
+      {{ (millrace_verify_status.stdout | default('{}', true) | from_json).problems | default([])
+         | rejectattr('severity', 'eq', 'warning') | list }}
+    critical: >-
+      {%- set texts = [] -%}
+      {%- for problem in problems if not problem.acknowledged | default(false) -%}
+      {%- set _ = texts.append([problem.subject, problem.part | default(''), problem.cause] | select | join(': ') ~ '; ' ~ problem.remedy) -%}
+      {%- endfor -%}
+      {{ texts }}
+    # The doctor describes a problem in the same words.
+    fails: "{{ doctor | selectattr('result', 'eq', 'fail') | rejectattr('detail', 'in', critical) | list }}"
+    warns: "{{ doctor | selectattr('result', 'eq', 'warn') | rejectattr('detail', 'in', critical) | list }}"
     pending: "{{ millrace_plan.updates + millrace_plan.additions + millrace_plan.removals + millrace_plan.arbiters }}"
     runs: "{{ millrace_running.version | default('nothing') }}"
     expires: "{{ millrace_running.tls.expires_unix_s is defined and not millrace_is_managed }}"

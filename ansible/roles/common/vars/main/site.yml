@@ -30,9 +30,12 @@ millrace_has_tls: "{{ millrace_tls_mode != 'none' and millrace_version is versio
 millrace_machine: "{{ millrace_common_look.machine }}"
 millrace_running: "{{ millrace_common_look.node }}"
 millrace_stored: "{{ millrace_common_look.stored }}"
+millrace_units: "{{ millrace_common_look.units }}"
 millrace_looks: >-
   {{ millrace_mates | select('in', ansible_play_hosts) | map('extract', hostvars, 'millrace_common_look') | list }}
 millrace_installed: "{{ millrace_machine.installed }}"
+# Hosts with the same number belong to different sites. What a site does on one host at a time, it does in this order.
+millrace_turn: "{{ (millrace_nodes | map(attribute='name') | list).index(inventory_hostname) }}"
 # In check mode, an empty machine stays without the packages, users and services that later tasks name.
 millrace_blank: "{{ ansible_check_mode and millrace_installed == '' }}"
 

@@ -9,3 +9,11 @@
     quiet: true
   # The playbook verify lists them among its faults.
   when: not millrace_common_reports | default(false)
+
+# Most tasks use the list, and would each compute it from the whole inventory.
+- name: List the hosts of the site
+  ansible.builtin.set_fact:
+    millrace_nodes: "{{ millrace_nodes }}"
+
+- name: Notice a silent host
+  ansible.builtin.import_tasks: keepalive.yml
