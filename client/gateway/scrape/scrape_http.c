@@ -306,7 +306,9 @@ void scrape_http_free(struct scrape_http *http)
     if (http == NULL)
         return;
     http_transfer_pool_free(http->pool);
-    while (http->requests != NULL)
-        free_request(http->requests);
+    for (struct request *request = http->requests, *next; request != NULL; request = next) {
+        next = request->next;
+        free_request(request);
+    }
     free(http);
 }
