@@ -108,7 +108,10 @@ static void add_finding(json_t *tasks, const json_t *finding)
     int word = (int)strcspn(subject, " ");
     char prefix[2 * FLOW_NAME_MAX] = "";
 
-    if (host != NULL && problem_integer(finding, "age_s") * 1000 >= GATEWAY_FLOWS_LOSS_SHOWN_MS)
+    /* Of a gateway's losses, only the recent ones of whole sources are tasks. */
+    if (host != NULL && problem_is(finding, PROBLEM_FLOW_LOSS) &&
+        (problem_string(finding, "part")[0] != '\0' ||
+         problem_integer(finding, "age_s") >= GATEWAY_FLOWS_LOSS_SHOWN_MS / 1000))
         return;
     for (size_t i = 0; i < sizeof task_kinds / sizeof *task_kinds; i++) {
         const struct task_kind *row = &task_kinds[i];
