@@ -17,6 +17,7 @@ enum {
     INFERRED_MS = 20000,
     SOON_MS = 60000,     /* Within this time, one event may be the result of another. */
     ATTEMPT_MS = 300000, /* Clients back off for up to a few minutes. */
+    SLOW_MS = 900000,    /* A sender with longer intervals may be a person. */
     WANTED_MS = 2500,
     CLONE_COUNT = 3,
     DEVICE_MAX = 63,
@@ -38,7 +39,7 @@ struct known {
 /* Refusals without a delivery between them. */
 struct streak {
     uint64_t key, first_ms, last_ms;
-    uint64_t gap_ms; /* Between the last two. */
+    uint64_t gap_ms; /* Between the last two, or else the expected time until the second. */
     uint64_t count;
     uint64_t credential; /* 0: it has shown none. */
     uint64_t attempt;    /* The key of the attempts from which it is inferred; 0: it is not. */
@@ -209,8 +210,8 @@ static void extend(void *ctx, void *record)
     struct streak next = *(const struct streak *)ctx, *streak = record;
     bool goes_on = streak->count > 0 && streak->first_ms > next.first_ms;
 
-    next.gap_ms =
-        streak->count > 0 && next.last_ms > streak->last_ms ? next.last_ms - streak->last_ms : 0;
+    if (streak->count > 0)
+        next.gap_ms = next.last_ms > streak->last_ms ? next.last_ms - streak->last_ms : 0;
     /* A client that backs off doubles its pauses. A much longer one ends its attempts. */
     if (next.attempt != 0 && next.gap_ms > 4 * streak->gap_ms + INFERRED_MS)
         goes_on = false;
@@ -266,6 +267,8 @@ static bool count_known(const struct senders_peer *sender, struct streak refusal
         refusal.place.device[0] = '\0'; /* It may choose a new identifier for each attempt. */
     }
     refusal.first_ms = history.delivered_ms;
+    if (history.count >= REGULAR_COUNT && history.interval_ms <= SLOW_MS)
+        refusal.gap_ms = history.interval_ms;
     count(REPORT_SENDER_REFUSED, sender_key(&refusal.place, refusal.client), DAY_MS, refusal);
     return true;
 }
@@ -463,7 +466,7 @@ static bool is_unknown_shown(const struct streak *streak, uint64_t now_ms)
         return false; /* Another node has known it. */
     if (senders_find(streak->key, now_ms, &history) && history.delivered_ms > streak->last_ms)
         return false; /* It has been corrected. */
-    return streak->last_ms >= streak->first_ms + NOTE_MS ||
+    return (streak->count >= REGULAR_COUNT && streak->last_ms >= streak->first_ms + NOTE_MS) ||
            (streak->reason != SENDERS_HANDSHAKE && streak->reason != SENDERS_PROBE &&
             (port == PORT_FLOWS_HTTP || port == PORT_FLOWS_MQTT));
 }

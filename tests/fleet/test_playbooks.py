@@ -123,7 +123,7 @@ def test_the_site_is_secured_and_watched(fleet):
     assert post(fleet, "s1n2", press) == 204
     assert post(fleet, "s1n2", press, database="other") == 403
     assert post(fleet, "s1n2", "") == 401
-    assert post(fleet, "s1n2", press, scheme="http") == 403
+    assert post(fleet, "s1n2", press, scheme="http") == 503
     assert ("URI", "spiffe://example.org/site/s1/node/2") in fleet.certificate("s1n2")["subjectAltName"]
     assert 730 < (ssl.cert_time_to_seconds(fleet.certificate("s1n2")["notAfter"]) - time.time()) / 86400 < 824
     with pytest.raises(TimeoutError):  # The firewall keeps clients from the port for peers.
@@ -234,7 +234,7 @@ def test_a_site_is_not_cut_off_from_its_clients_and_check_mode_finds_nothing_at_
 
 @long
 def test_a_running_site_changes_over_to_tls(fleet):
-    for mode, plain in (("accept", 204), ("demand", 403)):
+    for mode, plain in (("accept", 204), ("demand", 503)):
         fleet.sites["s2"]["millrace_tls_mode"] = mode
         with fleet.load("s2"):
             fleet.play("site", S2, "--tags=node,clients")

@@ -193,8 +193,8 @@ static bool admits(struct native_conn *conn, const struct frame_header *header,
     if (err == ERR_DENIED)
         native_audit_deny(conn, header->type, payload);
     /* A writer that has lost its role is already denied the topology. */
-    if (err == ERR_DENIED &&
-        (is_write(header->type) || header->type == FRAME_DECLARE || header->type == FRAME_TOPOLOGY))
+    if (err == ERR_DENIED && (is_write(header->type) || header->type == FRAME_DECLARE ||
+                              (header->type == FRAME_TOPOLOGY && !conn->uplink)))
         native_report_rows(conn, err, err_detail());
     if (err == ERR_OK)
         note_writer(conn, header->type);

@@ -158,6 +158,17 @@ Test(senders, typos_and_bad_batches_between_good_ones_stop_nobody)
     cr_assert_str_empty(stopped, "it no longer tries");
 }
 
+Test(senders, a_slow_sender_stops_after_three_refused_batches)
+{
+    for (int i = 0; i < 3; i++, pass(300))
+        deliver(sender_at(1, NULL, NULL));
+    for (int i = 0; i < 3; i++, pass(300)) {
+        cr_assert_str_empty(stopped);
+        refuse(sender_at(1, NULL, NULL), SENDERS_ROWS);
+    }
+    cr_assert_str_eq(stopped, "the sender at 100::1;");
+}
+
 Test(senders, a_probe_is_a_warning_only_if_no_delivery_follows)
 {
     struct access_key key = token(1);
