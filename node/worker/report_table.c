@@ -150,6 +150,7 @@ static struct entry *add(struct kind *kind, struct report_slot slot, size_t size
         return NULL;
     }
     if (old == NULL && kind->count == kind->count_max) {
+        CHECK(!list_is_empty(&kind->by_age));
         old = CONTAINER_OF(kind->by_age.next, struct entry, age);
         if (slot.now_ms < old->until_ms)
             note_loss(kind, slot.now_ms);
