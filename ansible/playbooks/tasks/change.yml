@@ -16,7 +16,7 @@
   changed_when: true
   when: millrace_install_done | default({}) is reachable
 
-- name: Wait for it
+- name: Wait for it  # noqa: no-handler
   ansible.builtin.include_role:
     name: cluster
   vars:

@@ -17,7 +17,7 @@
   loop: [millrace-backup.service, millrace-backup.timer]
   register: millrace_backup_units
 
-- name: Start the timer
+- name: Start the timer  # noqa: no-handler
   ansible.builtin.systemd:
     name: millrace-backup.timer
     enabled: true

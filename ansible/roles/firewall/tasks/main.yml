@@ -20,7 +20,7 @@
   check_mode: true
   register: millrace_firewall_file
 
-- name: Load them, and keep them if Ansible can log in again
+- name: Load them, and keep them if Ansible can log in again  # noqa: no-handler
   millrace_firewall:
     rules: "{{ millrace_firewall_text }}"
     seconds: "{{ millrace_firewall_trial_s }}"

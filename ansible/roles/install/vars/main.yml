@@ -7,5 +7,6 @@ millrace_install_bundle: >-
 # What the roles need. An upgrade must not replace the time service of a machine that was set up by hand.
 millrace_install_extras: "{{ 'chrony nftables openssl' if millrace_install_package == 'millrace' and rolling_to is not defined else '' }}"
 millrace_install_missing: >-
-  {{ ([millrace_install_package] if millrace_common_look.packages[millrace_install_package] | default('') != millrace_install_version else [])
+  {{ ([millrace_install_package]
+      if millrace_common_look.packages[millrace_install_package] | default('') != millrace_install_version else [])
      + millrace_install_extras.split() | reject('in', millrace_common_look.packages) | list }}

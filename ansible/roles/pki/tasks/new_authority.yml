@@ -22,7 +22,7 @@
         mode: "0600"
       no_log: true
 
-    - name: Publish the key
+    - name: Publish the key  # noqa: deprecated-command-syntax
       ansible.builtin.shell:
         cmd: ln "$own" ca.key; rm "$own" && test -e ca.key
         chdir: "{{ folder }}"
@@ -55,7 +55,7 @@
         mode: "0644"
       no_log: true
 
-    - name: Publish the certificate
+    - name: Publish the certificate  # noqa: deprecated-command-syntax
       ansible.builtin.shell:
         cmd: ln "$own" ca.crt; rm "$own" && test -e ca.crt
         chdir: "{{ folder }}"

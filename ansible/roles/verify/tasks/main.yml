@@ -61,7 +61,8 @@
     critical: >-
       {%- set texts = [] -%}
       {%- for problem in problems if not problem.acknowledged | default(false) -%}
-      {%- set _ = texts.append([problem.subject, problem.part | default(''), problem.cause] | select | join(': ') ~ '; ' ~ problem.remedy) -%}
+      {%- set _ = texts.append([problem.subject, problem.part | default(''), problem.cause] | select | join(': ')
+                               ~ '; ' ~ problem.remedy) -%}
       {%- endfor -%}
       {{ texts }}
     # The doctor describes a problem in the same words.
