@@ -30,3 +30,10 @@ def chart(title: str, table: str, field: str, **more: Any) -> dict[str, Any]:
 def settle(browser: Browser) -> None:
     wait_until(lambda: browser.texts(".panel") and not browser.texts(".loading, #panels[aria-busy=true]"),
                lambda: "the panels do not load: " + browser.value("document.body.innerText"))
+
+
+def past_alert(fired: int, resolved: int, **labels: str) -> str:
+    """The last checkpoint of an alert that fired between two times in seconds, as line protocol."""
+    text = "".join(f"{len(part)}:{part}\\," for label in sorted(labels.items()) for part in label)
+    return (f"ALERTS_CHECKPOINT,alert={text},rule=1 evaluated={resolved}000,active=0,fired={fired}000,"
+            f"resolved={resolved}000 {resolved}000000000\n")

@@ -13,7 +13,7 @@ import pytest
 from harness import SEED, mqtt, must, wait_until
 from harness.tls import configure
 from .browser import MARKUP, Browser
-from .panels import IN_RANGE, chart, settle, store, stored, value
+from .panels import IN_RANGE, chart, past_alert, settle, store, stored, value
 
 
 @pytest.fixture
@@ -265,9 +265,7 @@ def test_silent_devices(browser, node, plant):
 
 def test_alerts(browser, node, plant):
     now = int(time.time())
-    node.write("/write?db=mill&precision=s", "".join(
-        f"ALERTS,alertname=OvenCold,alertstate=firing,line=north value=1 {now - age}\n"
-        for age in range(1900, 2300, 30)))
+    node.write("/write?db=mill", past_alert(now - 2300, now - 1900, alertname="OvenCold", line="north"))
     must(node.run("config", "put", "rules/mill.yml", "-", data=json.dumps({"groups": [
         {"name": "bakery", "database": "mill", "interval": "1s", "rules": [
             {"alert": "OvenCold", "expr": "oven_temp < 205", "for": "1m"},

@@ -11,7 +11,7 @@ from harness.machines import Machines
 from harness.managed import strict_context
 from harness.webhooks import Hook
 from .browser import MARKUP, Browser
-from .panels import chart, settle, store, value
+from .panels import chart, past_alert, settle, store, value
 
 
 def enter(browser: Browser, name: str, text: str) -> None:
@@ -188,11 +188,10 @@ def test_a_text_state_fires_on_while_its_sensor_is_silent(browser, node):
 
 @pytest.mark.sweep
 def test_an_alarm_that_fires_for_minutes_has_one_period(browser, node):
-    """The node stores an unchanged alert only once a minute."""
+    """It keeps that period although it has had another name."""
     now = int(time.time())
-    node.write("/write?db=doors&precision=s", f"door open=false {now}\n" + "".join(
-        f"ALERTS,alertname=Earlier,alarm=door-open-is-true,alertstate=firing value=1 {now - age}\n"
-        for age in range(600, 1300, 70)))
+    node.write("/write?db=doors", f"door open=false {now}000000000\n" +
+               past_alert(now - 1300, now - 600, alertname="Earlier", alarm="door-open-is-true"))
     browser.open(node, "/#db=doors")
     browser.click("#schema .item", "open")
     browser.click("#add-alarm")
