@@ -82,7 +82,8 @@ class Fleet:
                 ["ansible-playbook", "-i", self.inventory, name if "." in name else f"playbooks/{name}.yml", *options,
                  "-e", json.dumps(variables)],
                 env={**os.environ, "ANSIBLE_HOME": str(self.lab.folder / "ansible"), "LC_ALL": "C.UTF-8",
-                     "ANSIBLE_SSH_CONTROL_PATH_DIR": "/run/ansible", "ANSIBLE_PIPELINING": "1"},
+                     "ANSIBLE_SSH_CONTROL_PATH_DIR": "/run/ansible", "ANSIBLE_PIPELINING": "1",
+                     "ANSIBLE_WORKER_SHUTDOWN_POLL_COUNT": "100"},  # See docs/operate/ansible.md.
                 cwd=self.lab.folder if "." in name else ROOT / "ansible",
                 stdin=subprocess.DEVNULL, stdout=output, stderr=output, timeout=10 * TIMEOUT, check=False).returncode
         print(f"\n  {log.name} {' '.join(options)}: {time.monotonic() - started:.0f} s", end=" ")

@@ -58,6 +58,7 @@ def is_boolean(node):
 
 
 def is_condition(value):
+    jinja2.Environment().parse("{%% if %s %%}{%% endif %%}" % value)  # As in 2.14, where an inline if needs brackets.
     return isinstance(value, bool) or "{{" not in value and is_boolean_template("{{ %s }}" % value)
 
 
@@ -69,7 +70,7 @@ def test_each_condition_is_a_boolean():
 
 
 @pytest.mark.parametrize("text", ["a | length > 0 and a[-1].warning", "millrace_site", "millrace_plan.down or true",
-                                  "a | default([])", "'{{ a }}' == 'b'", "true if a else ''"])
+                                  "a | default([])", "'{{ a }}' == 'b'", "(true if a else '')"])
 def test_other_values_are_noticed(text):
     assert not is_condition(text)
 

@@ -23,4 +23,6 @@
     enabled: true
     state: "{{ 'restarted' if millrace_backup_units.changed else 'started' }}"
     daemon_reload: "{{ millrace_backup_units.changed }}"
-  when: not ansible_check_mode if millrace_backup_units is changed else 'millrace-backup.timer' not in millrace_units.running
+  when:
+    - millrace_backup_units is changed or 'millrace-backup.timer' not in millrace_units.running
+    - not (ansible_check_mode and millrace_backup_units is changed)
