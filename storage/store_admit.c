@@ -438,18 +438,6 @@ static enum err check_capacity(struct store *store, struct slice database)
         options->shard, options->series_max, label.name, label.values);
 }
 
-static enum err refuse_checkpoint(struct store *store, struct slice key)
-{
-    struct slice database = database_map_name(key);
-
-    store->limit.group = quota_groups_of_series(key).of[QUOTA_TIERS - 1];
-    return err_set(
-        ERR_LIMIT,
-        "database \"%.*s\" has --series-max, so only its own rules add series with just the "
-        "tags alert and rule to ALERTS_CHECKPOINT: add a tag, or leave that table out",
-        (int)database.size, database.data);
-}
-
 /* Whether a key fits into a database that is full only with the series of its own alerts. */
 static bool fits_beside_alerts(struct store *store, struct quota *quota)
 {
@@ -484,8 +472,6 @@ static enum err check_quota(struct store *store, struct quota *quota, struct sli
     kind = store_alerts_kind_of(key);
     if (kind != STORE_ALERTS_NONE && quota->is_of_rules)
         return ERR_OK;
-    if (kind == STORE_ALERTS_CHECKPOINT)
-        return refuse_checkpoint(store, key);
     if (quota->used++ < quota->max ||
         (kind == STORE_ALERTS_NONE && fits_beside_alerts(store, quota)))
         return ERR_OK;

@@ -5,10 +5,10 @@
  * In an outage, those would displace the measurements. But Prometheus and uplinks write to these
  * tables too, and the catalog does not know who has made a series. So:
  *
- *   - A series of ALERTS_CHECKPOINT with only the tags `alert` and `rule` is *own*. In a database
- *     with a limit, only the producer of rules may add one.
+ *   - A series of ALERTS_CHECKPOINT with only the tags `alert` and `rule` is *own*.
  *   - Own checkpoints do not count, nor do three series of the other two tables for each of them.
- *   - Any other producer adds series to these tables only while all series together fit.
+ *   - Rules can always add such series. Any other producer, such as the import of an export, adds
+ *     them only while all series together fit. So it can at most double the limit with them.
  *
  * storage.series_max counts all series, because it protects the memory.
  *

@@ -379,13 +379,13 @@ def test_alerts_take_nothing_of_a_series_limit_and_give_nothing(page):
 
     must(page.node.run("db", "create", "meters", "--series-max", 200))
     assert offer(*(f"meter,id={n} volts=0" for n in range(120))) == 204
-    assert offer("ALERTS_CHECKPOINT,alert=a,rule=b evaluated=1", "meter,id=beside volts=230") == 400
+    assert offer("ALERTS_CHECKPOINT,alert=a,rule=b evaluated=1") == 204  # As the import of an export does.
     assert offer("ALERTS_CHECKPOINT,alert=a,rule=b,site=c evaluated=1", "meter,id=beside volts=230") == 204
     page.store("outage", {**HOT, "database": "meters", "table": "meter", "field": "volts", "condition": "below",
                           "limit": 200})
     page.hurry("outage")
     wait_until(lambda: len(page.ok("/api/v1/query?db=meters&query=ALERTS")["data"]["result"]) == 120, page.node.tail)
-    assert offer("ALERTS,id=mine value=1") == 400
+    assert offer("ALERTS,id=mine value=1") == offer("ALERTS_CHECKPOINT,alert=mine,rule=b evaluated=1") == 400
     assert sum(offer(f"meter,id=new{n} volts=230") == 204 for n in range(200)) == 200 - 122
     assert "error" not in page.find("outage")
     page.ok(f"/page/alarms?id=outage&base={page.find('outage')['version']}&drop=true", "")
