@@ -42,6 +42,11 @@ options:
     description: The tokens in the folder, by the name of their client.
     type: dict
     default: {}
+  issued:
+    description: Further clients whose tokens are in the folder. Those tokens are not checked.
+    type: list
+    elements: str
+    default: []
   proofs:
     description: The contents of C(tokens.json) in the folder.
     type: dict
@@ -108,8 +113,8 @@ def refusal_of(client: dict[str, Any]) -> str:
 
 
 class Access:
-    def __init__(self, socket: str, tokens: dict[str, str], applied: dict[str, Grant], proofs: dict[str, str],
-                 check_mode: bool = False) -> None:
+    def __init__(self, socket: str, tokens: dict[str, str | None], applied: dict[str, Grant],
+                 proofs: dict[str, str], check_mode: bool = False) -> None:
         self.socket, self.tokens, self.applied, self.check_mode = socket, tokens, dict(applied), check_mode
         self.proofs = proofs
         self.issued: dict[str, str] = {}
@@ -157,7 +162,7 @@ class Access:
         # A token's file is deleted to rotate it, so its absence does not show that the client is new.
         was_provided = name in self.applied or has_token and name in self.tokens
         if was_provided and (not tokens if has_token else name not in self.known):
-            if not (has_token and name in self.tokens):  # Otherwise check() reports its token.
+            if not has_token or self.tokens.get(name) is None:  # Otherwise check() reports its token.
                 self.warnings.append(f"The site has revoked the client {name}, or was restored without it. To admit it "
                                      "again, run the playbook once with 'roles: []' for it, and then with its roles.")
             return
@@ -213,12 +218,13 @@ class Access:
         proofs = {name: proof_of(token, max(created[name])) for name, token in self.issued.items() if name in created}
         for client in clients:
             name = client["name"]
-            if not client["roles"] or client.get("token") is False or name not in self.tokens:
+            token = self.tokens.get(name)
+            if not client["roles"] or client.get("token") is False or token is None:
                 continue
-            possible = [proof_of(self.tokens[name], time) for time in created.get(name, [])]
+            possible = [proof_of(token, time) for time in created.get(name, [])]
             if self.proofs.get(name) in possible:
                 proofs[name] = self.proofs[name]
-            elif name not in self.known or not self.logs_in(self.tokens[name], node):
+            elif name not in self.known or not self.logs_in(token, node):
                 self.refused.append(refusal_of(client))
             elif len(possible) == 1:
                 proofs[name] = possible[0]
@@ -241,12 +247,14 @@ def main() -> None:
     # The action plugin hides the tokens.
     module = AnsibleModule({"clients": {"type": "list", "elements": "dict", "required": True},
                             "tokens": {"type": "dict", "default": {}, "no_log": False},
+                            "issued": {"type": "list", "elements": "str", "default": []},
                             "applied": {"type": "dict", "default": {}}, "proofs": {"type": "dict", "default": {}},
                             "only_checks": {"type": "bool", "default": False},
                             "socket": {"type": "path", "default": "/run/millrace/admin.sock"}},
                            supports_check_mode=True)
     given = module.params
-    access = Access(given["socket"], given["tokens"], given["applied"], given["proofs"], module.check_mode)
+    tokens = dict.fromkeys(given["issued"]) | given["tokens"]
+    access = Access(given["socket"], tokens, given["applied"], given["proofs"], module.check_mode)
     try:
         errors = access.run(given["clients"], given["only_checks"])
     except (Refusal, OSError, ValueError) as error:
