@@ -161,9 +161,10 @@ static struct route *find_route(struct gateway_coap *coap, struct slice database
 static void note_sender(const struct request *request, const char *refusal)
 {
     struct in6_addr address = gateway_coap_port_peer(request->session);
+    const char *into = gateway_writer_database(request->route->feed);
 
     pthread_mutex_lock(&request->coap->mutex);
-    gateway_coap_senders_note(&request->coap->senders, &address, refusal, clk_coarse_ms());
+    gateway_coap_senders_note(&request->coap->senders, &address, into, refusal, clk_coarse_ms());
     pthread_mutex_unlock(&request->coap->mutex);
 }
 
@@ -939,9 +940,7 @@ static void give_flows(void *arg, flow_fn take, void *ctx)
     for (const struct route *at = coap->routes; at < coap->routes + coap->route_count; at++) {
         uint64_t progress_ms = coap->progress_ms, now_ms = clk_coarse_ms();
 
-        flow_init(&flow, FLOW_COAP, "", coap->origin);
-        (void)snprintf(flow.database, sizeof flow.database, "%.*s", (int)at->database.size,
-                       at->database.data);
+        flow_init(&flow, FLOW_COAP, gateway_writer_database(at->feed), coap->origin);
         flow.quiet_ms = now_ms - progress_ms;
         flow.patience_ms = GATEWAY_SOURCE_PATIENCE_MS;
         flow.state = flow.quiet_ms <= 2 * POLL_MS ? FLOW_IDLE : FLOW_WORKING;

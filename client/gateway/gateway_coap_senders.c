@@ -7,7 +7,7 @@
 enum { REFUSALS_MIN = 3, REPEATED_MS = 10000, CEASED_MS = 60000 };
 
 void gateway_coap_senders_note(struct gateway_coap_senders *senders, const struct in6_addr *address,
-                               const char *cause, uint64_t now_ms)
+                               const char *database, const char *cause, uint64_t now_ms)
 {
     struct gateway_coap_sender *set =
         senders->all[key_hash(address, sizeof *address) % GATEWAY_COAP_SENDERS_SETS];
@@ -19,13 +19,16 @@ void gateway_coap_senders_note(struct gateway_coap_senders *senders, const struc
         oldest = at->delivered_ms < oldest->delivered_ms ? at : oldest;
     }
     if (own == NULL && cause == NULL) {
-        *oldest = (struct gateway_coap_sender){*address, .delivered_ms = now_ms};
-    } else if (cause == NULL) {
+        own = oldest;
+        *own = (struct gateway_coap_sender){*address, .delivered_ms = now_ms};
+    }
+    if (cause == NULL) {
         uint64_t gap_ms = now_ms - own->delivered_ms;
 
         own->interval_ms = gap_ms > own->interval_ms / 2 ? gap_ms : own->interval_ms / 2;
         own->delivered_ms = now_ms;
         own->refusals = 0;
+        own->database = database;
     } else if (own != NULL) {
         own->first_ms = own->refusals++ == 0 ? now_ms : own->first_ms;
         own->last_ms = now_ms;
@@ -53,7 +56,7 @@ void gateway_coap_senders_flows(const struct gateway_coap_senders *senders, cons
 
         if (!has_stopped(sender, now_ms))
             continue;
-        flow_init(&flow, FLOW_COAP, "", name);
+        flow_init(&flow, FLOW_COAP, sender->database, name);
         (void)snprintf(flow.part, sizeof flow.part, "the sender at %s",
                        networks_format(&sender->address, address));
         flow.state = FLOW_FAILING;

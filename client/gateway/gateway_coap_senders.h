@@ -27,12 +27,14 @@ struct gateway_coap_senders {
         uint64_t first_ms, last_ms; /* Of its refusals since then. */
         uint32_t refusals;
         char cause[160];
+        const char *database; /* Borrowed: that of its last delivery, since a record needs one. */
     } all[GATEWAY_COAP_SENDERS_SETS][GATEWAY_COAP_SENDERS_WAYS];
 };
 
-/** A request is refused for `cause`. If that is NULL, its rows are stored. */
+/** A request is refused for `cause`. If that is NULL, its rows are stored in `database`, a name
+ * that must outlast `senders`. */
 void gateway_coap_senders_note(struct gateway_coap_senders *senders, const struct in6_addr *address,
-                               const char *cause, uint64_t now_ms);
+                               const char *database, const char *cause, uint64_t now_ms);
 
 /** Pass a record with this name to `take` for each device that has stopped. */
 void gateway_coap_senders_flows(const struct gateway_coap_senders *senders, const char *name,

@@ -866,6 +866,11 @@ struct gateway_feed *gateway_writer_feed(struct gateway_writer *writer, enum flo
     return get_feed(writer, kind, database, name, "");
 }
 
+const char *gateway_writer_database(const struct gateway_feed *feed)
+{
+    return feed->database;
+}
+
 struct gateway_feed *gateway_writer_part(struct gateway_feed *feed, const char *part)
 {
     return get_feed(feed->writer, feed->kind, slice_from_text(feed->database), feed->name, part);

@@ -57,6 +57,8 @@ void gateway_writer_free(struct gateway_writer *writer);
  * outlasts a reload. Returns NULL if memory is short. */
 struct gateway_feed *gateway_writer_feed(struct gateway_writer *writer, enum flow_kind kind,
                                          struct slice database, const char *name);
+/** The name of a feed's database, which lives as long as the feed. */
+const char *gateway_writer_database(const struct gateway_feed *feed);
 
 /** Likewise for a part of a feed's flow. It has no rows, but losses of its own. */
 struct gateway_feed *gateway_writer_part(struct gateway_feed *feed, const char *part);

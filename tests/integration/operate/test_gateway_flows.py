@@ -55,17 +55,20 @@ def test_each_source_fails_alone_and_recovers(make_cluster, tmp_path, closed):
         faulty = healthy | {"scrape": [{"job": "j", "targets": [target], "every": "1s"}], "modbus": [
             bus(url, ("good", 1), ("bad", 2)), bus(f"tcp://{target}", ("far", 1)), bus("rtu:/dev/none", ("wired", 1))]}
         with Gateway(tmp_path / "first.yaml", faulty) as first:
-            wait_until(lambda: post(closed + 1, b"t", b'{"a": ') == "4.00", first.said)
+            wait_until(lambda: post(closed + 1, b"t", b'{"a": 1}') == "2.04", first.said)
             first.path.write_text("log_level: loud")
             first.process.send_signal(signal.SIGHUP)
             wanted = {("flow_stopped", "bus", "bad"), ("flow_stopped", "bus", ""), ("flow_stopped", "scrape", target),
-                      ("flow_stopped", "gateway", "reload"), ("flow_warning", "coap", "")}
-            wait_until(lambda: flows(node) == wanted, lambda: listed(node), pause_max=1)
+                      ("flow_stopped", "gateway", "reload"), ("flow_warning", "coap", ""),
+                      ("flow_stopped", "coap", "the sender at 127.0.0.1")}
+            wait_until(lambda: post(closed + 1, b"t", b'{"a": ') == "4.00" and flows(node) == wanted,
+                       lambda: listed(node), pause_max=1)
             wait_problem(node, "flow_stopped", f"bus tcp://{target}")
             wait_problem(node, "flow_stopped", "bus rtu:/dev/none")
             assert listed(node)[0] == 1
 
             reload(first, healthy)
+            assert post(closed + 1, b"t", b'{"a": 1}') == "2.04"
             wait_until(lambda: not flows(node), lambda: listed(node), pause_max=1)
 
 
