@@ -167,7 +167,7 @@ static void end_for(struct broker *broker, const char *what, uint8_t reason, str
                              ? "; if another site uses this broker, set client_id"
                          : reason == MQTT_BAD_CLIENT_ID ? "; set client_id"
                          : reason == MQTT_BAD_PASSWORD || reason == MQTT_NOT_AUTHORIZED
-                             ? "; check user, password_file and the broker's access rules"
+                             ? "; check user, the password and the broker's access rules"
                              : "";
 
     (void)err_set(ERR_IO, "the broker %s: %s%s%.*s%s", what, mqtt_packet_reason_name(reason),
