@@ -32,7 +32,7 @@ enum report_kind {
     REPORT_SENDER_ALIAS,     /* The same, by a credential, an address or a client. */
     REPORT_SENDER_REFUSED,   /* The refusals of a known sender. */
     REPORT_SENDER_WANTED,    /* A key whose history this node wants from the others. */
-    REPORT_SENDER_REQUESTED, /* A key whose history any node wants. */
+    REPORT_SENDER_REQUESTED, /* A key whose history this node tells the others. */
     REPORT_UNKNOWN,          /* The refusals of the unknown senders at an address. */
     REPORT_UNKNOWN_ATTEMPT,  /* Those among them that are alike. */
     REPORT_CLONE,            /* The takeovers of an MQTT client identifier. */

@@ -19,6 +19,7 @@ enum {
     ATTEMPT_MS = 300000, /* Clients back off for up to a few minutes. */
     SLOW_MS = 900000,    /* A sender with longer intervals may be a person. */
     WANTED_MS = 2500,
+    SHARE_MS = 3600 * 1000, /* A credential that is in use is told to the other nodes this often. */
     CLONE_COUNT = 3,
     DEVICE_MAX = 63,
 };
@@ -182,6 +183,28 @@ static void add_delivery(void *ctx, void *record)
     *known = *next;
 }
 
+/* A node that restarts forgets a credential, and only the others can know it. So they are told,
+ * and again now and then, since they restart too. The key spreads those times over the period. */
+static void note_credential(uint64_t key, const struct senders_history *history)
+{
+    uint64_t now_ms = history->delivered_ms, phase_ms = key % SHARE_MS;
+    struct senders_history last;
+
+    if (!senders_find(key, now_ms, &last) ||
+        (last.delivered_ms + phase_ms) / SHARE_MS != (now_ms + phase_ms) / SHARE_MS)
+        report_table_put((struct report_slot){REPORT_SENDER_REQUESTED, key, now_ms, WANTED_MS},
+                         NULL, 0);
+    report_table_put(history_slot(key, now_ms), history, sizeof *history);
+}
+
+static void keep_first(void *history, void *record)
+{
+    struct senders_history *first = record;
+
+    if (first->count == 0)
+        *first = *(const struct senders_history *)history;
+}
+
 uint32_t senders_deliver(const struct senders_peer *sender, uint64_t now_ms)
 {
     const struct access_client *client = client_of(sender);
@@ -193,11 +216,14 @@ uint32_t senders_deliver(const struct senders_peer *sender, uint64_t now_ms)
     report_table_update(history_slot(sender_key(&known.place, history->client), now_ms),
                         sizeof known, add_delivery, &known);
     if (credential != 0)
-        report_table_put(history_slot(credential, now_ms), history, sizeof *history);
+        note_credential(credential, history);
     if (history->count == 1) { /* These two have the latest new sender. */
         report_table_put(history_slot(address_key(&known.place), now_ms), history, sizeof *history);
         report_table_put(history_slot(client_key(&known.place, history->client), now_ms), history,
                          sizeof *history);
+    } else { /* Other nodes find it by its address, so that must not expire. */
+        report_table_update(history_slot(address_key(&known.place), now_ms), sizeof *history,
+                            keep_first, &known.history);
     }
     return history->count < REGULAR_COUNT ? 0 : NOTE_MS;
 }
@@ -393,6 +419,24 @@ static void infer_stop(void *ctx, uint64_t key, const void *record, size_t size)
     }
 }
 
+/* The sender may have delivered only to other nodes, which can name the newest at an address. */
+static void infer_stop_elsewhere(struct inference *inference, const struct streak *attempts)
+{
+    struct senders_history there = want(address_key(&attempts->place), inference->now_ms);
+    struct known known = {.place = attempts->place};
+
+    for (int i = 0; there.count > 0 && i < PORT_FLOWS_PROTOCOLS; i++) {
+        uint64_t key;
+
+        known.place.protocol = (enum port_flows_protocol)i;
+        if (!may_be_of(attempts, &known.place))
+            continue;
+        key = sender_key(&known.place, there.client);
+        known.history = want(key, inference->now_ms);
+        infer_stop(inference, key, &known, sizeof known);
+    }
+}
+
 /* What a credential has proven stays. */
 static void put_inferred(void *ctx, void *record)
 {
@@ -410,6 +454,8 @@ static void infer_stops(uint64_t now_ms)
     (void)report_table_each(REPORT_UNKNOWN_ATTEMPT, now_ms, add_if_persistent, &inference);
     if (inference.attempts.size > 0)
         (void)report_table_each(REPORT_SENDER, now_ms, infer_stop, &inference);
+    EACH_STREAK (attempts, inference.attempts)
+        infer_stop_elsewhere(&inference, attempts);
     EACH_STREAK (stop, inference.stops)
         report_table_update((struct report_slot){REPORT_SENDER_REFUSED, stop->key, now_ms, DAY_MS},
                             sizeof *stop, put_inferred, &stop);

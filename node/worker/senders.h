@@ -14,7 +14,8 @@
  * neither fail the status nor displace a known sender.
  *
  * NODES    A sender may deliver to one node and be refused by another. So a node publishes the keys
- *          that it wants to know about, and learns their history from the others.
+ *          that it wants to know about, and learns their history from the others. It also tells
+ *          them of the credentials that deliver to it, so that those outlast its own restart.
  * LIMITS   All is in report_table.h, so a site forgets its senders when all its nodes restart. Then
  *          only an expired token is still known to have been used.
  * Memory   A sender takes about 450 bytes. Nothing that is passed in is retained, but a remedy.

@@ -100,6 +100,25 @@ def test_each_refused_sender_stops_alone_until_it_delivers_to_any_node(make_clus
     wait_until(lambda: not parts(second, "critical"), lambda: listed(second))
 
 
+def test_a_sender_is_known_after_its_node_restarts_and_at_a_node_that_it_never_used(make_cluster):
+    site = SecuredSite(make_cluster(shards=1, workers=1))
+    first, second, third = site.cluster.nodes
+    tls, other_ca = site.pki.context(), ssl.create_default_context()
+    site.add("fleet", "writer")
+    good, fleet = site.tokens["writer"], site.tokens["fleet"]
+    for _ in range(3):
+        assert [write_native(third, tls, fleet), post(first, tls, good)] == [0, 204]
+    senders = {"moved, with a wrong CA": lambda: post(second, other_ca, good)}
+    with repeating(senders):
+        wait_until(lambda: parts(first, "warning"), lambda: listed(first))  # By then, the token has been shared.
+        third.stop()
+        site.admin("token", "drop", "fleet")
+        third.start()
+        senders["revoked"] = lambda: write_native(third, tls, fleet)
+        stopped = {"port http: client writer at 127.0.0.1", "port native: client fleet at 127.0.0.1"}
+        wait_until(lambda: parts(first, "critical") == stopped, lambda: listed(first), timeout=90)
+
+
 def test_clones_and_a_sender_of_bad_rows_are_listed(make_cluster):
     cluster = make_cluster(nodes=1, shards=1, workers=1)
     node = cluster.nodes[0]

@@ -197,3 +197,23 @@ Test(senders, clones_are_listed_while_they_keep_replacing_each_other)
     pass(60);
     cr_assert_str_empty(warned);
 }
+
+static void count_shared(void *count, uint64_t key, const void *record, size_t size)
+{
+    struct senders_history history;
+
+    (void)record, (void)size;
+    *(int *)count += senders_find(key, now_ms, &history);
+}
+
+Test(senders, a_token_is_told_to_the_other_nodes_at_first_and_then_once_an_hour)
+{
+    struct access_key key = token(1);
+    int shared = 0;
+
+    for (int minute = 0; minute <= 180; minute++, pass(60)) {
+        deliver(sender_at(1, &key, NULL));
+        (void)report_table_each(REPORT_SENDER_REQUESTED, now_ms, count_shared, &shared);
+    }
+    cr_assert_eq(shared, 1 + 3);
+}
