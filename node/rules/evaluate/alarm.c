@@ -183,6 +183,11 @@ uint64_t alarm_identity(const struct alarm *alarm)
     return hash;
 }
 
+uint32_t alarm_condition_hash(const struct alarm *alarm, int64_t for_ms)
+{
+    return (uint32_t)mix(mix((uint64_t)for_ms, alarm->limit.text), alarm->deadband.text);
+}
+
 /* ---- Values -------------------------------------------------------------------------------- */
 
 static struct alarm_limit number_of(struct scan_value value)

@@ -71,6 +71,8 @@ MUST_CHECK enum err alarm_check(const struct alarm *alarm, int64_t for_ms);
 /** A hash of what the alarm watches, which is equal on all machines and must never change. It
  * leaves out the limit, the deadband and the dismissals, so that editing those keeps the alerts. */
 uint64_t alarm_identity(const struct alarm *alarm);
+/** A hash of what an edit can change without changing the identity, except for dismissals. */
+uint32_t alarm_condition_hash(const struct alarm *alarm, int64_t for_ms);
 
 /** Classify a value that is not null. `is_own`: it is in the watched field itself (alarm_fields.h).
  * A text such as "offline" or "N/A" is unknown, unless it is the limit. *ret_number is the value as

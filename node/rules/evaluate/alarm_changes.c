@@ -13,7 +13,8 @@ enum { PAGE_BYTES = 1 << 20, PAGE_BYTES_MIN = 16 << 10 };
 static void make_query(const struct alarm_changes_reader *reader, uint32_t shard,
                        uint32_t page_bytes, struct query *query)
 {
-    uint64_t before = reader->positions[shard].before;
+    uint64_t before = reader->positions[shard].before, since = before != 0 ? before - 1 : 0;
+    bool has_rows = reader->only_straddling ? since != 0 : before != 0;
 
     query->database = reader->query->database;
     query->table = reader->query->table;
@@ -24,11 +25,13 @@ static void make_query(const struct alarm_changes_reader *reader, uint32_t shard
             query->fields[query->field_count++] = reader->fields->all[i].name;
     }
     /* Without a position, the query only fetches the shard's log index. */
-    query->from_ns = before != 0 ? 1 : INT64_MAX - 1;
-    query->to_ns = before != 0 ? max_i64(reader->to_ns, 2) : INT64_MAX;
+    query->from_ns = has_rows ? 1 : INT64_MAX - 1;
+    query->to_ns = has_rows ? max_i64(reader->to_ns, 2) : INT64_MAX;
     query->page = (struct query_page){.on = true, .shard = shard, .series_last = UINT32_MAX};
-    query->changes = (struct query_changes){
-        .on = true, .since = before != 0 ? before - 1 : 0, .page_bytes = page_bytes};
+    query->changes = (struct query_changes){.on = true,
+                                            .since = since,
+                                            .upto = reader->only_straddling ? max_u64(since, 1) : 0,
+                                            .page_bytes = page_bytes};
 }
 
 /* The first page is nearly always the only one, so all shards are queried at once. */

@@ -26,6 +26,8 @@ struct alarm_changes_reader {
     struct alarm_position *positions;
     int64_t to_ns;      /* Later rows are of no interest. It is exclusive. */
     int64_t horizon_ns; /* Once earlier rows have filled a page, the others of them are skipped. */
+    /* Read only the blocks and segments that reach across `before`, and leave `after` alone. */
+    bool only_straddling;
     /* Rows come series by series, and by time within each. A series may be entered again. */
     enum err (*enter)(void *ctx, const struct tag *tags, uint32_t count, int64_t first_ns);
     /* `field` is the index in `fields` of the one that has the value. */

@@ -25,9 +25,11 @@ struct late_series {
     uint32_t own, second;      /* The series itself and its late alert, in the scan's result. */
     int64_t first_ns, last_ns; /* Of its late rows; 0: there are none. */
     int64_t bad_first_ms, bad_last_ms; /* Of those that are bad; 0: there is nothing to replay. */
-    struct alarm_track alone;          /* The late alert's track, if it follows these rows. */
-    double value;                      /* The last bad one of them. */
-    struct alarm_value seed;           /* The last value before the replay. */
+    int64_t watched_first_ms;          /* The first bad one since the alarm began, or 0. */
+    uint32_t past, straddling; /* The bad ones before that, and those of them in old segments. */
+    struct alarm_track alone;  /* The late alert's track, if it follows these rows. */
+    double value;              /* The last bad one of them, or NaN. */
+    struct alarm_value seed;   /* The last value before the replay. */
     uint32_t excursion_at, excursion_count;
 };
 
@@ -48,7 +50,7 @@ struct alarm_late {
     int64_t late_ns;             /* Its rows before this time are late. */
     struct bytes tags;           /* Its tags (alarm_put_tag()). */
     struct bytes common;         /* The tags that all series with bad rows share. */
-    bool has_bad;
+    bool has_bad, has_past;
 
     int64_t from_ms, to_ms; /* The replay. Both are inclusive. */
     uint64_t work;          /* What the reads have cost, in values. */
@@ -115,7 +117,8 @@ static enum err add_pair(struct alarm_late *late, uint32_t at)
     if ((err = alarm_scan_find(scan, true)) != ERR_OK)
         return err;
     pair = (struct late_series){.own = is_late_alert ? scan->current : at,
-                                .second = is_late_alert ? at : scan->current};
+                                .second = is_late_alert ? at : scan->current,
+                                .value = NAN};
     pair.alone = series_at(late, pair.second)->alert.track;
     late->series[late->count++] = pair;
     series_at(late, pair.own)->late = series_at(late, pair.second)->late = late->count;
@@ -211,17 +214,44 @@ static void take_changed(void *ctx, int64_t time_ns, struct scan_value value, ui
         narrow_common(late);
     }
     series->bad_last_ms = time_ns / NS_PER_MS;
+    if (series->bad_last_ms < scan->result.progress.began_ms) {
+        series->past++;
+        late->has_past = true;
+    } else if (series->watched_first_ms == 0) {
+        series->watched_first_ms = series->bad_last_ms;
+    }
+}
+
+static void take_straddling(void *ctx, int64_t time_ns, struct scan_value value, uint32_t field)
+{
+    struct alarm_late *late = ctx;
+    const struct alarm_scan *scan = late->scan;
+    double number;
+
+    if (late->current != NULL && time_ns < late->late_ns && time_ns >= late->changes.horizon_ns &&
+        alarm_classify(&scan->task.rule->alarm, value, scan->fields.has_own && field == 0,
+                       &number) == ALARM_BAD)
+        late->current->straddling++;
 }
 
 enum err alarm_late_collect(struct alarm_late *late, struct job_env *env, enum job_next *ret_next)
 {
-    enum err err = alarm_changes_step(&late->changes, env, ret_next);
+    struct alarm_changes_reader *changes = &late->changes;
+    enum err err = alarm_changes_step(changes, env, ret_next);
 
     if (err != ERR_OK || *ret_next != JOB_DONE)
         return err;
-    if (late->changes.has_skipped)
+    if (changes->has_skipped)
         leave_unchecked(late);
-    alarm_changes_fini(&late->changes, env);
+    alarm_changes_fini(changes, env);
+    if (late->has_past && late->scan->task.resumed_ms != 0 && !changes->only_straddling) {
+        changes->to_ns = min_i64(changes->to_ns, late->scan->result.progress.began_ms * NS_PER_MS);
+        changes->only_straddling = true;
+        changes->take = take_straddling;
+        changes->shard = 0;
+        changes->rows = 0;
+        *ret_next = JOB_MORE;
+    }
     return ERR_OK;
 }
 
@@ -270,7 +300,7 @@ static void decide(struct alarm_late *late, struct late_series *series)
             *track = (struct alarm_track){.seen_ns = ALARM_SEEN_LOST, .is_gone = true};
     } else if (!has_newer && series->last_ns < own->alert.track.seen_ns &&
                keeps_pace(late, series)) {
-        if (series->bad_first_ms != 0)
+        if (!isnan(series->value))
             second->alert.value = series->value;
         series->bad_first_ms = 0;
         *track = series->alone;
@@ -312,6 +342,8 @@ static enum err decide_all(struct alarm_late *late, struct job_env *env)
     for (uint32_t at = 0; at < late->count; at++) {
         struct late_series *series = &late->series[at];
 
+        if (series->past > 0 && series->past == series->straddling)
+            series->bad_first_ms = series->watched_first_ms;
         decide(late, series);
         if (series->bad_first_ms != 0) {
             first_ms = min_i64(first_ms, series->bad_first_ms);

@@ -14,6 +14,9 @@
  * ONCE     An excursion is new unless it overlaps one in a checkpoint. So rows can be read again,
  *          after a resend or a failover, without a second notification. All new ones of a series
  *          make its late alert fire once, for one interval.
+ * PAST     No checkpoint has the excursions from before the alarm had its condition. A successor
+ *          gets their rows if a compaction has joined them with rows after its stored position. So
+ *          it ignores the bad rows of that time if they all are in segments that straddle it.
  * CLOCKS   The rows of a clock that has stepped back lie between older ones, so a replay would
  *          chop their excursion up. If a series gets only late rows, and their timestamps advance
  *          at the pace of the site's clock, the track of its late alert follows them alone. It

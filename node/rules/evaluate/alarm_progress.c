@@ -33,6 +33,22 @@ void alarm_progress_take(struct alarm_progress *progress, const struct rule_aler
     progress->due_ms = max_i64(progress->due_ms, entry->ms[RULE_MISSING]);
     if (entry->value > 0 && entry->value < (double)ALARM_MS_MAX)
         progress->unchecked_ms = max_i64(progress->unchecked_ms, (int64_t)entry->value);
+    if (entry->track.began_ms > progress->began_ms) {
+        progress->began_ms = entry->track.began_ms;
+        progress->condition = (uint32_t)entry->track.ended_ms;
+    }
+}
+
+void alarm_progress_begin(struct alarm_progress *progress, const struct alarm *alarm,
+                          int64_t for_ms, int64_t now_ms)
+{
+    uint32_t condition = alarm_condition_hash(alarm, for_ms);
+
+    if (progress->began_ms != 0 && progress->condition == condition)
+        return;
+    progress->began_ms = now_ms;
+    progress->condition = condition;
+    progress->due_ms = 0;
 }
 
 /* Anyone who may write to the database can add rows, which must not become active alerts. */
@@ -55,7 +71,9 @@ void alarm_progress_put(const struct alarm_progress *progress, int64_t now_ms, b
                    [RULE_MISSING] = stores ? now_ms + ALARM_PROGRESS_MS : progress->due_ms},
             .is_saved = stores,
             .track = {.seen_ns = (int64_t)progress->positions[shard].after,
-                      .since_ms = (int64_t)progress->positions[shard].before}};
+                      .since_ms = (int64_t)progress->positions[shard].before,
+                      .began_ms = progress->began_ms,
+                      .ended_ms = progress->condition}};
         char digits[16];
 
         (void)snprintf(digits, sizeof digits, "%" PRIu32, shard);

@@ -621,6 +621,8 @@ enum err alarm_scan_step(struct alarm_scan *scan, struct job_env *env, enum job_
         if ((err = add_known(scan)) != ERR_OK || (err = dismiss(scan)) != ERR_OK)
             return err;
         note_outage(scan);
+        alarm_progress_begin(&scan->result.progress, &scan->task.rule->alarm, scan->timer.for_ms,
+                             scan->task.now_ms);
         /* A late row cannot cause a silence. */
         if (scan->task.now_ms != 0 && !scan->timer.is_silence &&
             (err = alarm_late_new(scan, env, &scan->late)) != ERR_OK)

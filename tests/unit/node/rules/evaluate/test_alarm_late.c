@@ -103,6 +103,57 @@ Test(alarm_late, a_clock_that_steps_back_fires_once_until_a_good_value)
     }
 }
 
+Test(alarm_late, a_clock_that_steps_back_by_years_fires_with_its_value)
+{
+    store_alarm(HOT);
+    write_at("a", 0, "temp=20");
+    cr_assert_eq(phase_at(0), RULE_INACTIVE);
+    write_at("a", 10 * SECOND - 9000 * DAY, "temp=20");
+    cr_assert_str_eq(late_news_at(10 * SECOND), "");
+    write_at("a", 20 * SECOND - 9000 * DAY, "temp=300");
+    cr_assert_not_null(strstr(late_news_at(20 * SECOND), "is 300, above 250"));
+}
+
+/* The seal has no cuts, so its segment has rows on both sides of the stored position. */
+Test(alarm_late, a_successor_does_not_report_the_past_of_a_new_or_edited_alarm)
+{
+    for (int is_edited = 0; is_edited < 2; is_edited++) {
+        tear_down();
+        set_up();
+        store_alarm("\"field\":\"temp\",\"condition\":\"above\",\"limit\":%d",
+                    is_edited ? 400 : 250);
+        if (is_edited)
+            cr_assert_eq(phase_at(0), RULE_INACTIVE);
+        write_backlog(1, 20, 5, 6);
+        cr_assert_eq(phase_at(20 * MINUTE), RULE_INACTIVE);
+        cr_assert_eq(phase_at(21 * MINUTE), RULE_INACTIVE);
+        store_alarm(HOT);
+        cr_assert_eq(phase_at(22 * MINUTE), RULE_INACTIVE);
+        write_backlog(23, 23, 0, 0);
+        cr_assert_eq(phase_at(23 * MINUTE), RULE_INACTIVE);
+        query_rig_seal(site.rig);
+        cut_power();
+        cr_assert_str_eq(late_news_at(24 * MINUTE), "");
+
+        /* Rows of that time that do come late count, even if they come during an outage. */
+        write_backlog(12, 12, 12, 12);
+        cut_power();
+        cr_assert_not_null(strstr(late_news_at(25 * MINUTE), "2025-12-29T09:32:00Z"));
+    }
+}
+
+/* An uplink can deliver its backlog, and a seal can follow, before a successor evaluates. */
+Test(alarm_late, a_successor_reports_unread_rows_in_a_segment_that_has_the_past)
+{
+    store_alarm(HOT);
+    write_backlog(1, 20, 5, 6);
+    cr_assert_eq(phase_at(20 * MINUTE), RULE_INACTIVE);
+    write_backlog(21, 60, 40, 40);
+    query_rig_seal(site.rig);
+    cut_power();
+    cr_assert_not_null(strstr(late_news_at(60 * MINUTE), "happened at 2025-12-29T10:00:00Z"));
+}
+
 /* Each hour has one excursion, and its rows arrive in any order and any number of times. */
 Test(alarm_late, hours_in_any_order_fire_once_each)
 {
