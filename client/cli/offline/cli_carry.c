@@ -190,11 +190,26 @@ static enum err carry_revoked(struct cli_carry *carry, struct cli_state *state,
     return err;
 }
 
+/* A backup from before an upgrade cannot remember revoked tokens, so the file of an enrollment
+ * would admit them again. Raising its level ends a rollback to the older release, but there is none
+ * if the site had finalized the upgrade, or if it is managed, since `init` finalizes it. */
+static enum err carry_level(struct cli_carry *carry, struct cli_state *state,
+                            const struct cli_state *later)
+{
+    bool is_managed = documents_find(&state->documents, slice_from_text(SITE_CA_DOCUMENT)) != NULL;
+    struct bytes body = {0};
+
+    if (state->level >= LEVEL_REVOKED || (later->level < LEVEL_REVOKED && !is_managed))
+        return ERR_OK;
+    bytes_put_u32(&body, LEVEL_REVOKED);
+    return add_entry(carry, state, ENTRY_LEVEL, &body);
+}
+
 enum err cli_carry_clients(struct cli_carry *carry, struct cli_state *state,
                            const struct cli_state *later)
 {
     struct access before = access_share(&state->access);
-    enum err err = ERR_OK;
+    enum err err = carry_level(carry, state, later);
 
     for (const struct access_client *own = access_next(&before, NULL); own != NULL && err == ERR_OK;
          own = access_next(&before, own))

@@ -3,6 +3,7 @@
  *
  *    clients               the tokens, roles, databases and limits that both states allow
  *    revoked tokens        those that either state knows of
+ *    the feature level     one that remembers them, unless that would prevent a rollback
  *    the CA, secrets, uplinks, gateways' files, and the settings of access and tls   the later ones
  *    webhooks              those that still exist
  *    invitations           none

@@ -92,7 +92,9 @@ Test(cli_carry, a_client_keeps_exactly_what_both_states_allow)
     uint64_t chance = seed_of_run("cli_carry");
 
     for (int round = 0; round < ROUNDS; round++) {
-        struct cli_state later = {.access.keeps_revoked = true}, restored = {.level = LEVEL};
+        /* Every other backup is from before the upgrade that began to remember revoked tokens. */
+        struct cli_state later = {.level = LEVEL, .access.keeps_revoked = true},
+                         restored = {.level = round % 2 == 0 ? LEVEL : LEVEL_REVOKED - 1};
         struct cli_carry carry = {0};
         struct access backup;
 
@@ -170,6 +172,20 @@ Test(cli_carry, only_documents_that_grant_or_restrict_are_carried)
     cli_carry_fini(&carry);
     cli_state_fini(&state);
     cli_state_fini(&later);
+}
+
+Test(cli_carry, the_level_stays_while_a_rollback_is_possible)
+{
+    struct cli_state state = {.level = LEVEL_REVOKED - 1}, later = {.level = LEVEL_REVOKED - 1};
+    struct cli_carry carry = {0};
+
+    cr_assert_eq(cli_carry_clients(&carry, &state, &later), ERR_OK);
+    cr_assert_eq(state.level, LEVEL_REVOKED - 1);
+    put(&state, "site/ca", "managed");
+    cr_assert_eq(cli_carry_clients(&carry, &state, &later), ERR_OK);
+    cr_assert_eq(state.level, LEVEL_REVOKED);
+    cli_carry_fini(&carry);
+    cli_state_fini(&state);
 }
 
 Test(cli_carry, a_site_that_became_managed_later_gets_only_the_golden_record)
