@@ -45,12 +45,20 @@ enum err cli_later_take(struct cli_later *later, const char *dir)
 
 /* ---- Searching ------------------------------------------------------------------------------- */
 
+static bool is_owner(uid_t user, const char *dir)
+{
+    struct stat status;
+
+    return stat(dir, &status) == 0 && status.st_uid == user;
+}
+
 static bool is_trusted(const struct cli_later *later, const char *dir)
 {
-    struct stat own, backup;
+    struct stat own;
 
-    return stat(dir, &own) == 0 && stat(later->part->dir, &backup) == 0 &&
-           (own.st_uid == 0 || own.st_uid == geteuid() || own.st_uid == backup.st_uid);
+    return stat(dir, &own) == 0 &&
+           (own.st_uid == 0 || own.st_uid == geteuid() || is_owner(own.st_uid, later->part->dir) ||
+            is_owner(own.st_uid, later->to));
 }
 
 static void consider(struct cli_later *later, const char *dir)

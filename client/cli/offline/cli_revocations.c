@@ -30,7 +30,8 @@ static enum err find_later(struct job *job)
     const struct cli_revocations *options = job->options;
     enum err err = ERR_OK;
 
-    job->later = (struct cli_later){.part = options->backup, .backup = &job->state};
+    job->later =
+        (struct cli_later){.part = options->backup, .backup = &job->state, .to = options->to};
     if (!options->ignores && options->backup->map.version != 0) {
         cli_later_search(&job->later, options->backup->dir);
         cli_later_search(&job->later, options->to);
@@ -47,7 +48,8 @@ static enum err carry_named(struct job *job)
     enum err err = ERR_OK;
 
     for (size_t i = 0; i < job->options->from_count && err == ERR_OK; i++) {
-        struct cli_later named = {.part = job->options->backup, .backup = &job->state};
+        struct cli_later named = {
+            .part = job->options->backup, .backup = &job->state, .to = job->options->to};
 
         err = cli_later_take(&named, job->options->from[i]);
         if (err == ERR_OK && named.dir[0] != '\0')

@@ -1,6 +1,7 @@
 """Devices keep their tokens through a restore, and revoked ones stay out."""
 import csv
 import json
+import os
 import re
 
 import pytest
@@ -71,3 +72,22 @@ def test_a_backup_from_before_the_upgrade_keeps_revoked_devices_out(release, tmp
         assert result.returncode == 1 and "stolen: it was revoked" in result.stderr, result
         clients = must(new.sudo("role", "list"))
         assert "meter" in clients and "stolen" not in clients
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root gives files away")
+def test_root_finds_the_revocations_in_the_old_directory_of_the_node_s_user(tmp_path):
+    """As with the package: root takes the backup and restores it, but the data belongs to the service."""
+    with Machines(tmp_path) as site:
+        old = site.add()
+        old.complete("init", "--name", "p", "--shards", 1)
+        must(old.sudo("token", "add", "stolen", "--role", "writer"))
+        must(old.sudo("backup", old.dir, tmp_path / "monday"))
+        must(old.sudo("role", "drop", "stolen"))
+        assert old.stop() == 0
+    os.chown(old.dir, 1234, 1234)
+    for user, expected in (1234, "dropped since: stolen"), (4321, "belongs to another user"):
+        new = tmp_path / f"of-{user}"
+        new.mkdir()
+        os.chown(new, user, user)
+        result = millrace("restore", "--id", 1, "--cluster", "q", "--nodes", 1, tmp_path / "monday", new)
+        assert must(result) and expected in result.stderr, result
