@@ -323,6 +323,25 @@ static void give(flow_fn take, void *ctx, const char *database, const char *name
     take(ctx, &flow);
 }
 
+/* A new leader goes on listing what the last one has missed, until a record proves otherwise. */
+static void give_heard(const struct meta_state *state, uint64_t now_ms, flow_fn take, void *ctx)
+{
+    uint32_t count;
+    const struct document *marks =
+        documents_with_prefix(&state->documents, GATEWAY_MARK_PREFIX, &count);
+    struct flow flow;
+
+    for (uint32_t i = 0; i < count; i++) {
+        struct slice client = gateway_mark_client(&marks[i]);
+
+        if (!is_heard(client, now_ms))
+            continue;
+        flow_init(&flow, FLOW_GATEWAY, "", client.data); /* It ends the name of its mark. */
+        flow.state = FLOW_IDLE;
+        take(ctx, &flow);
+    }
+}
+
 static void give_stopped(const struct meta_state *state, uint64_t now_ms, flow_fn take, void *ctx)
 {
     char text[FLOW_TEXT_MAX + 1];
@@ -362,6 +381,7 @@ static void give_own(const struct meta_state *state, uint64_t now_ms, flow_fn ta
         give(take, ctx, "", "reports", "",
              "more gateways report than the site can follow, so some problems are not shown",
              "stop the gateways that are not needed");
+    give_heard(state, now_ms, take, ctx);
     if (is_new_leader(now_ms))
         return;
     give_stopped(state, now_ms, take, ctx);

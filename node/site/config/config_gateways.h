@@ -32,8 +32,8 @@ typedef void (*config_gateways_flow_fn)(void *ctx, uint64_t process, const struc
 
 /** On the meta leader, pass each record of each gateway that reports to `take`, with its ages as of
  * now. Several gateways may report the same flow, and one of release 0.8.1 may do so twice. Further
- * records of the kind FLOW_GATEWAY tell of stopped gateways, denied clients and broken monitoring.
- * Call it once a second on every node, since it also notices a change of the leader. */
+ * records of the kind FLOW_GATEWAY tell of running and stopped gateways, denied clients and broken
+ * monitoring. Call it once a second on every node, since it also notices a new leader. */
 void config_gateways_flows(const struct worker *worker, config_gateways_flow_fn take, void *ctx);
 
 /** The machine of the gateway with this ID, borrowed until the next report. NULL: there is none. */
