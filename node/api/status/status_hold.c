@@ -6,15 +6,15 @@ enum { KEY_SIZE = 1024 };
 
 void status_hold_fini(struct status_hold *hold)
 {
-    json_decref(hold->stopped);
+    json_decref(hold->listed);
     json_decref(hold->proofs);
     *hold = (struct status_hold){0};
 }
 
 void status_hold_begin(struct status_hold *hold, uint64_t term, uint64_t now_ms)
 {
-    if (hold->stopped == NULL)
-        hold->stopped = json_object();
+    if (hold->listed == NULL)
+        hold->listed = json_object();
     json_decref(hold->proofs);
     hold->proofs = json_object();
     if (term != hold->term || term == 0)
@@ -28,7 +28,7 @@ void status_hold_note(struct status_hold *hold, const struct flow *flow)
                   (flow->state == FLOW_WORKING && flow->has_succeeded && !flow_has_stopped(flow));
     char key[KEY_SIZE];
 
-    if (flow->part[0] != '\0' || json_object_size(hold->stopped) == 0)
+    if (flow->part[0] != '\0' || json_object_size(hold->listed) == 0)
         return;
     (void)snprintf(key, sizeof key, "%s %s\n%s", flow_kind_name(flow->kind), flow->name,
                    flow->database);
@@ -43,24 +43,33 @@ static bool awaits_leader(const struct status_hold *hold, const json_t *entry, u
            (uint64_t)problem_integer(entry, "term") != hold->term;
 }
 
+/* Whether a problem has lasted since the time of an earlier leader. */
+static bool is_inherited(const struct status_hold *hold, const json_t *entry, uint64_t now_ms)
+{
+    return awaits_leader(hold, entry, now_ms) || problem_flag(entry, "inherited");
+}
+
 void status_hold_add(struct status_hold *hold, json_t *findings, uint64_t now_ms)
 {
     const char *id;
     json_t *entry;
     void *next;
 
-    json_object_foreach_safe(hold->stopped, next, id, entry)
+    json_object_foreach_safe(hold->listed, next, id, entry)
     {
         const json_t *finding = json_object_get(entry, "finding"), *proof;
+        json_t *found = problem_find(findings, id);
         char key[KEY_SIZE];
 
         (void)snprintf(key, sizeof key, "%s\n%s", problem_string(finding, "subject"),
                        problem_string(finding, "database"));
         proof = json_object_get(hold->proofs, key);
-        if (problem_find(findings, id) != NULL)
+        if (found != NULL && is_inherited(hold, entry, now_ms))
+            (void)json_object_del(found, "grace_s");
+        if (found != NULL || !problem_is(finding, PROBLEM_FLOW_STOPPED))
             continue;
         if (json_is_true(proof))
-            (void)json_object_del(hold->stopped, id);
+            (void)json_object_del(hold->listed, id);
         else if (proof != NULL || awaits_leader(hold, entry, now_ms))
             (void)json_array_append_new(findings, json_deep_copy(finding));
     }
@@ -70,16 +79,28 @@ static void remember(struct status_hold *hold, const json_t *finding, uint64_t n
 {
     const char *id = problem_string(finding, "id");
     json_t *copy = json_deep_copy(finding);
-    const json_t *old = json_object_get(hold->stopped, id);
+    const json_t *old = json_object_get(hold->listed, id);
     /* The last report of a former leader is still valid for some seconds of the next term. */
     bool keeps_term = old != NULL && awaits_leader(hold, old, now_ms);
 
     (void)json_object_set_new(copy, "held", json_true());
     (void)json_object_del(copy, "grace_s");
     (void)json_object_set_new(
-        hold->stopped, id,
-        json_pack("{s:o, s:I, s:I}", "finding", copy, "ms", (json_int_t)now_ms, "term",
-                  (json_int_t)(keeps_term ? (uint64_t)problem_integer(old, "term") : hold->term)));
+        hold->listed, id,
+        json_pack("{s:o, s:I, s:I, s:b}", "finding", copy, "ms", (json_int_t)now_ms, "term",
+                  (json_int_t)(keeps_term ? (uint64_t)problem_integer(old, "term") : hold->term),
+                  "inherited", old != NULL && is_inherited(hold, old, now_ms)));
+}
+
+/* The ledger remembers the losses, and each node finds its own problems. */
+static bool needs_leader(const json_t *finding)
+{
+    if (problem_is(finding, PROBLEM_BACKUP))
+        return true;
+    return problem_integer(finding, "server") == 0 &&
+           (problem_is(finding, PROBLEM_FLOW_STOPPED) ||
+            problem_is(finding, PROBLEM_FLOW_WARNING) || problem_is(finding, PROBLEM_TOKEN) ||
+            problem_is(finding, PROBLEM_SITE_SILENT));
 }
 
 void status_hold_end(struct status_hold *hold, const json_t *findings, uint64_t now_ms)
@@ -91,14 +112,39 @@ void status_hold_end(struct status_hold *hold, const json_t *findings, uint64_t 
     for (size_t at = 0; at < json_array_size(findings); at++) {
         const json_t *finding = json_array_get(findings, at);
 
-        if (problem_is(finding, PROBLEM_FLOW_STOPPED) && problem_integer(finding, "server") == 0 &&
-            !problem_flag(finding, "held"))
+        if (needs_leader(finding) && !problem_flag(finding, "held"))
             remember(hold, finding, now_ms);
     }
-    json_object_foreach_safe(hold->stopped, next, id, entry)
+    json_object_foreach_safe(hold->listed, next, id, entry)
     {
         if (now_ms >= (uint64_t)problem_integer(entry, "ms") + STATUS_HOLD_MS ||
             (problem_find(findings, id) == NULL && !awaits_leader(hold, entry, now_ms)))
-            (void)json_object_del(hold->stopped, id);
+            (void)json_object_del(hold->listed, id);
+    }
+}
+
+json_t *status_hold_save(const struct status_hold *hold)
+{
+    return json_pack("{s:O, s:I, s:I}", "listed", hold->listed, "term", (json_int_t)hold->term,
+                     "term_ms", (json_int_t)hold->term_ms);
+}
+
+void status_hold_bridge(const json_t *saved, uint64_t term, json_t *findings, uint64_t now_ms)
+{
+    bool is_same_term = term != 0 && term == (uint64_t)problem_integer(saved, "term");
+    uint64_t term_ms = is_same_term ? (uint64_t)problem_integer(saved, "term_ms") : now_ms;
+    const char *id;
+    json_t *entry;
+
+    json_object_foreach(json_object_get(saved, "listed"), id, entry)
+    {
+        json_t *finding = json_object_get(entry, "finding");
+        uint64_t wait_ms = problem_is(finding, PROBLEM_FLOW_STOPPED) ? STATUS_HOLD_REPORT_MS
+                                                                     : STATUS_HOLD_LEARN_MS;
+
+        if ((uint64_t)problem_integer(entry, "term") != term && now_ms < term_ms + wait_ms &&
+            now_ms < (uint64_t)problem_integer(entry, "ms") + STATUS_HOLD_ELECTION_MS &&
+            problem_find(findings, id) == NULL)
+            (void)json_array_append_new(findings, json_deep_copy(finding));
     }
 }

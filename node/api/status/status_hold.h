@@ -1,5 +1,5 @@
 /*
- * status_hold.h - keeps a stopped flow in the list of problems while its work changes hands.
+ * status_hold.h - keeps a problem in the list while its work, or the meta leader, changes hands.
  *
  * A gateway that takes a lease, or a new meta leader, begins with fresh patience. So a dead PLC
  * would look healthy after each handover, and an alert for it might never fire. A problem must end
@@ -9,8 +9,13 @@
  *    while its flow has records, and none is idle or has succeeded; or
  *    while it has no record yet, because the leader has changed within STATUS_HOLD_ELECTION_MS.
  *
- * LIMITS   That ends STATUS_HOLD_MS after it was last found, since its holder may be of a release
- *          that reports no progress.
+ * Only the meta leader finds the problems of gateways, rules, tokens, backups and other sites. So
+ * every node remembers those too, and lists them itself until the next leader has had time to find
+ * them. They are not routine for that leader, so their "grace_s" does not begin again.
+ *
+ * LIMITS   The leader's hold ends STATUS_HOLD_MS after a flow was last found, since its holder may
+ *          be of a release that reports no progress. Without a leader, a node lists a problem for
+ *          STATUS_HOLD_ELECTION_MS. One that ends during an election is listed up to that long too.
  * Memory   A zeroed struct is valid. It has at most the findings of that time.
  * Thread   One at a time. It reads no clock.
  */
@@ -19,12 +24,17 @@
 
 #include "client/common/monitoring/problem_flow.h"
 
-enum { STATUS_HOLD_MS = 120 * 1000, STATUS_HOLD_ELECTION_MS = 15 * 1000 };
+enum {
+    STATUS_HOLD_MS = 120 * 1000,
+    STATUS_HOLD_ELECTION_MS = 15 * 1000,
+    STATUS_HOLD_REPORT_MS = 3000, /* A new leader has sent the stopped flows that it holds. */
+    STATUS_HOLD_LEARN_MS = 10000, /* It has heard from the gateways, and so knows their warnings. */
+};
 
 struct status_hold {
-    json_t *stopped; /* Owned. By ID: the last finding, and when it was made. */
-    json_t *proofs;  /* Owned. By flow: whether one of this round's records proves progress. */
-    uint64_t term;   /* Of the meta group; 0 while it has no leader. */
+    json_t *listed; /* Owned. By ID: the last finding, and when it was made. */
+    json_t *proofs; /* Owned. By flow: whether one of this round's records proves progress. */
+    uint64_t term;  /* Of the meta group; 0 while it has no leader. */
     uint64_t term_ms;
 };
 
@@ -38,5 +48,11 @@ void status_hold_note(struct status_hold *hold, const struct flow *flow);
 void status_hold_add(struct status_hold *hold, json_t *findings, uint64_t now_ms);
 /** End a round, with the findings of the whole site. */
 void status_hold_end(struct status_hold *hold, const json_t *findings, uint64_t now_ms);
+
+/** The state after a round, for status_hold_bridge(). The caller owns it. NULL: no memory. */
+json_t *status_hold_save(const struct status_hold *hold);
+/** On any node and thread, add the problems that `findings` may lack because of an election.
+ * `saved` may be NULL. `term` is the present one, which may have begun since that round. */
+void status_hold_bridge(const json_t *saved, uint64_t term, json_t *findings, uint64_t now_ms);
 
 #endif

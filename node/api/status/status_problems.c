@@ -45,6 +45,7 @@ enum {
 enum kept {
     KEPT_OF_FLOWS, /* The findings of this node's flows. */
     KEPT_STARTS,   /* For each ID: when it was first found, on both clocks. */
+    KEPT_HOLD,     /* See status_hold_save(). */
 };
 
 static struct status_hold hold; /* Only worker 0 uses this. */
@@ -86,6 +87,14 @@ static json_t *load(enum kept key)
 static int64_t time_of(const json_t *facts)
 {
     return problem_integer(json_object_get(facts, "clock"), "unix_ms") / 1000;
+}
+
+/* It is 0 while no meta leader is known. */
+static uint64_t term_of(const json_t *facts)
+{
+    return problem_integer(facts, "meta_leader") != 0
+               ? (uint64_t)problem_integer(facts, "meta_term")
+               : 0;
 }
 
 /* A clock that jumps ahead must not make losses expire, so they go by the time of retention. */
@@ -212,11 +221,7 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
         rand_entropy(&process, sizeof process);
     own.server = (int64_t)worker->node->server;
     own.process = process;
-    status_hold_begin(&hold,
-                      problem_integer(facts, "meta_leader") != 0
-                          ? (uint64_t)problem_integer(facts, "meta_term")
-                          : 0,
-                      worker_now_ms());
+    status_hold_begin(&hold, term_of(facts), worker_now_ms());
     port_flows_each(add_own_flow, &own);
     audit_flows(worker, add_own_flow, &own);
     mqtt_flows(worker, add_own_flow, &own);
@@ -227,13 +232,13 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
     status_rollups_flows(worker->node, process + (uint64_t)problem_integer(facts, "meta_term"),
                          add_counted_flow, &site);
     config_gateways_flows(worker, add_counted_flow, &site);
+    config_backups_tick(worker, problem_flag(json_object_get(facts, "disk"), "full"), site.list);
     if (replica_leads(replica_of(worker->node, META_GROUP))) {
         add_unmarked_uplinks(worker->node, facts, site);
         fleet_service_add_findings(worker, site.list);
         token_watch_add_findings(worker, site.list);
         status_hold_add(&hold, site.list, worker_now_ms());
     }
-    config_backups_tick(worker, problem_flag(json_object_get(facts, "disk"), "full"), site.list);
     status_credentials_add(worker->node, site.now_s, site.list);
     (void)report_table_each(REPORT_FUTURE_ROWS, worker_now_ms(), add_future_rows, site.list);
     add_lost_reports(&own);
@@ -336,6 +341,7 @@ static json_t *find_own(const json_t *facts, json_t *next_starts)
 static void add_others(json_t *list, const json_t *facts, json_t *next_starts)
 {
     struct problem_origin origin = {.list = list, .now_s = time_of(facts)};
+    json_t *held = load(KEPT_HOLD);
     size_t first;
 
     status_tasks_add_findings(list, (uint64_t)problem_integer(facts, "server"), worker_now_ms());
@@ -344,6 +350,8 @@ static void add_others(json_t *list, const json_t *facts, json_t *next_starts)
     problem_status_add_site(list, facts);
     problem_flow_add_uplinks(origin, json_object_get(facts, "uplinks"));
     date(list, first, origin.now_s, next_starts);
+    status_hold_bridge(held, term_of(facts), list, worker_now_ms());
+    json_decref(held);
 }
 
 json_t *status_problems_tick(struct worker *worker)
@@ -356,6 +364,7 @@ json_t *status_problems_tick(struct worker *worker)
     add_others(all, facts, next_starts);
     keep(KEPT_STARTS, next_starts);
     status_hold_end(&hold, all, worker_now_ms());
+    keep(KEPT_HOLD, status_hold_save(&hold));
     config_problems_update(worker->node, all, guarded_time_of(facts));
     json_decref(facts);
     return own;

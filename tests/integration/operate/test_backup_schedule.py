@@ -166,6 +166,21 @@ def test_a_backup_is_late_if_its_timer_never_runs_or_its_node_is_down(make_clust
     cluster.retired.append(cluster.nodes.pop(2))
 
 
+def test_a_late_backup_stays_listed_through_an_election(make_cluster, tmp_path):
+    cluster = make_cluster(shards=1, workers=1).start()
+    must(cluster.nodes[0].run("config", "set", "backup.every=2s", f"backup.to={tmp_path}"))
+    late = [("backups", "critical")] + [(f"node {number} backup", "warning") for number in (1, 2, 3)]
+    for node in cluster.nodes:
+        wait_backup_problems(node, late)
+    leader = cluster.node(wait_until(lambda: cluster.nodes[0].status()["meta_leader"], "no leader"))
+    observer = next(node for node in cluster.nodes if node is not leader)
+    leader.kill()
+    end = time.monotonic() + 5  # The dead leader's last report has expired by then.
+    while time.monotonic() < end:
+        assert "backups" in {each["subject"] for each in observer.status()["problems"]}
+        time.sleep(0.2)
+
+
 def test_root_takes_the_backup_as_the_nodes_user_and_never_fills_the_disk():
     if os.geteuid() != 0:
         cannot_run("only root can mount a disk and change its user")

@@ -84,3 +84,59 @@ Test(status_hold, a_holder_that_reports_no_progress_does_not_keep_it_forever)
         cr_assert(run_round(1, true, STANDBY));
     cr_assert_not(run_round(1, true, STANDBY));
 }
+
+/* One second, in which a late backup is found or not. Returns the listed problem's grace, or -1. */
+static int64_t run_backup_round(uint64_t term, bool leads, bool is_found)
+{
+    json_t *list = json_array(), *saved = status_hold_save(&hold);
+    struct problem late = {.kind = PROBLEM_BACKUP, .server = 2, .remedy = "take one"};
+    int64_t grace_s;
+
+    now_ms += 1000;
+    status_hold_begin(&hold, term, now_ms);
+    if (is_found)
+        problem_set(problem_add(list, late, "it is late"), "grace_s", 900);
+    if (leads)
+        status_hold_add(&hold, list, now_ms);
+    status_hold_bridge(saved, term, list, now_ms);
+    status_hold_end(&hold, list, now_ms);
+    cr_assert_leq(json_array_size(list), 1);
+    grace_s = json_array_size(list) > 0 ? problem_integer(json_array_get(list, 0), "grace_s") : -1;
+    json_decref(saved);
+    json_decref(list);
+    return grace_s;
+}
+
+Test(status_hold, every_node_lists_the_last_leaders_problems_during_an_election)
+{
+    cr_assert_eq(run_backup_round(1, false, true), 900);
+    cr_assert_eq(run_backup_round(0, false, false), 0);
+    for (int second = 0; second < STATUS_HOLD_LEARN_MS / 1000; second++)
+        cr_assert_eq(run_backup_round(2, false, false), 0);
+    cr_assert_eq(run_backup_round(2, false, false), -1);
+}
+
+Test(status_hold, a_site_without_a_leader_does_not_list_them_for_long)
+{
+    cr_assert_eq(run_backup_round(1, false, true), 900);
+    for (int second = 1; second < STATUS_HOLD_ELECTION_MS / 1000; second++)
+        cr_assert_eq(run_backup_round(0, false, false), 0);
+    cr_assert_eq(run_backup_round(0, false, false), -1);
+}
+
+Test(status_hold, without_an_election_a_problem_ends_at_once)
+{
+    cr_assert_eq(run_backup_round(1, true, true), 900);
+    cr_assert_eq(run_backup_round(1, true, true), 900);
+    cr_assert_eq(run_backup_round(1, true, false), -1);
+    cr_assert_eq(run_backup_round(2, true, false), -1);
+}
+
+Test(status_hold, a_listed_problem_is_not_routine_again_for_a_new_leader)
+{
+    cr_assert_eq(run_backup_round(1, false, true), 900);
+    for (int second = 0; second < 2 * STATUS_HOLD_ELECTION_MS / 1000; second++)
+        cr_assert_eq(run_backup_round(2, true, true), 0);
+    cr_assert_eq(run_backup_round(2, true, false), -1);
+    cr_assert_eq(run_backup_round(2, true, true), 900);
+}
