@@ -47,6 +47,7 @@ class Plant:
             with node.config.open("a") as file:
                 file.write(f"mqtt: {{host: 127.0.0.1, port: {node.native + 4}}}\n")
         self.token = site.new_token("freezer", "writer")
+        wait_success(lambda: site.nodes[0].run("db", "create", "default"))  # An alarm fails without its database.
         put(site.nodes[0], "webhooks/phone", {"url": self.hook.url})
         put(site.nodes[0], "rules/freezer.yml", ALARM)
         self.gateways = [self.add_gateway("first", old)]  # Its release does not know may_be_off.
