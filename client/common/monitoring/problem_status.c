@@ -107,7 +107,7 @@ static void add_removed(json_t *list, const json_t *status)
 {
     const json_t *removed = json_object_get(status, "removed");
 
-    if (removed != NULL && problem_integer(removed, "since_s") < REMOVED_SHOWN_S)
+    if (json_is_object(removed) && problem_integer(removed, "since_s") < REMOVED_SHOWN_S)
         (void)problem_add(list,
                           about(status, PROBLEM_DISK, "disk", "removed",
                                 "exclude the data directory from cleanup jobs and log rotation; "

@@ -242,12 +242,12 @@ static void add_scrub(struct node *node, json_t *root)
                   json_number(scrub.passes), "files", json_number(scrub.files), "bytes",
                   json_number(scrub.bytes), "complete_unix_s", json_number(scrub.complete_unix_s),
                   "found", json_number(scrub.found), "mended", json_number(scrub.mended)));
-    if (scrub.removed > 0)
-        (void)json_object_set_new(
-            root, "removed",
-            json_pack("{s:o, s:s, s:o}", "files", json_number(scrub.removed), "last",
-                      scrub.removed_file, "since_s",
-                      json_number((worker_now_ms() - scrub.removed_ms) / 1000)));
+    (void)json_object_set_new(
+        root, "removed",
+        scrub.removed == 0 ? json_null()
+                           : json_pack("{s:o, s:s, s:o}", "files", json_number(scrub.removed),
+                                       "last", scrub.removed_file, "since_s",
+                                       json_number((worker_now_ms() - scrub.removed_ms) / 1000)));
 }
 
 static void add_group(void *arg, const struct rejoin_progress *progress)
