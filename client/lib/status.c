@@ -92,20 +92,37 @@ static enum err ask_missing(struct millrace *m, const struct message_topology *t
     return err;
 }
 
+/* Whether the first status that has arrived says that its node refuses clients without TLS. */
+static bool demands_tls(const struct message_topology *topology, char *texts[])
+{
+    json_t *status = NULL;
+    const char *mode;
+    bool demands;
+
+    for (uint32_t i = 0; i < topology->nodes && status == NULL; i++)
+        status = texts[i] ? json_loads(texts[i], 0, NULL) : NULL;
+    mode = json_string_value(json_object_get(json_object_get(status, "tls"), "mode"));
+    demands = mode != NULL && strcmp(mode, "demand") == 0;
+    json_decref(status);
+    return demands;
+}
+
 static enum err status_of_all(struct millrace *m, char **ret_json)
 {
     struct message_topology *topology = malloc(sizeof *topology);
     char *texts[TOPOLOGY_NODES_MAX] = {NULL};
     bool answered = false;
     char *json = NULL;
-    enum err err;
+    enum err err = ERR_OK;
 
     if (!topology)
         return err_set(ERR_NO_MEMORY, "a status");
     io_topology(m->io, topology);
     if (io_is_local(&m->io->options))
         (void)ask_missing(m, topology, true, texts); /* Nodes of level 1 answer only directly. */
-    err = ask_missing(m, topology, false, texts);
+    /* A node that is slow would list these attempts as those of a sender without TLS. */
+    if (m->io->options.tls != NULL || !demands_tls(topology, texts))
+        err = ask_missing(m, topology, false, texts);
     for (uint32_t i = 0; i < topology->nodes; i++)
         answered = answered || texts[i] != NULL;
     if (answered || err != ERR_DENIED) { /* Which nodes did not answer, the status shows. */

@@ -108,6 +108,18 @@ def test_one_command_monitors_a_site_and_another_undoes_it(monitored):
     assert node_status(node)["rules"]["loaded"] == 0
 
 
+def test_the_status_does_not_try_a_hanging_node_without_tls(monitored):
+    """That node would list the attempts as those of a refused sender."""
+    first, _, third = monitored(3).site.nodes
+    third.freeze()
+    try:
+        assert third.number in json.loads(first.run("status", "--json").stdout)["unreachable"]
+    finally:
+        third.thaw()
+    wait_until(lambda: first.run("status").returncode == 0, lambda: first.run("status").stdout, pause_max=0.5)
+    assert "this port requires TLS" not in third.tail(1000)
+
+
 def test_another_site_is_told_what_to_do_instead(make_cluster):
     node = make_cluster(nodes=1, shards=1, workers=1).start().nodes[0]
     result = node.run("monitor", "on")
