@@ -76,8 +76,8 @@ static void verify(struct model_gateway *gateway)
     uplink_sender_status(gateway->sender, &status);
     if (status.doubt == UPLINK_NO_DOUBT)
         return;
-    *verified = (struct uplink_verified){
-        status.target, status.doubt, (int64_t)model.now_ns, gateway->ranges, 0, 0};
+    *verified = (struct uplink_verified){status.target, status.doubt, (int64_t)model.now_ns,
+                                         .ranges = gateway->ranges};
     model_site_rows(&site);
     for (uint32_t second = 0; second < MODEL_SECONDS; second++) {
         bool differs = false;
