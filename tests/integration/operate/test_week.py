@@ -172,8 +172,8 @@ class Plant:
         self.night()
         self.try_a_rollup()
         self.night()
-        self.gateways.append(self.add_gateway("second", may_be_off=True))
-        with self.maintenance():
+        with self.maintenance():  # A gateway is also absent between its join and its first start.
+            self.gateways.append(self.add_gateway("second", may_be_off=True))
             self.restart(nodes[0], self.gateways[0])
         self.night(scrapes=9)  # The weekend outlasts the 14 s for which any source may fail, and the leases rotate.
 

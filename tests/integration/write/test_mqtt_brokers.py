@@ -128,7 +128,7 @@ def test_tls_checks_the_name_and_the_password_stays_secret(make_cluster, tmp_pat
 
         secret.write_text(f"not {PASSWORD}\n")
         cluster.start()
-        wait_problem(node, "good", "check user, password_file")
+        wait_problem(node, "good", "check user, the password")
         secret.write_text(f"{PASSWORD}\r\n")
         wait_subscriber(cluster, "good")
         with mqtt.Client(broker.port) as client:
