@@ -137,13 +137,11 @@ def test_dashboard_and_alerts_ask_for_what_nodes_tell(fleet):
     queries = [target["expr"] for panel in panels for target in panel.get("targets", [])]
     told = fleet.lab.ssh("s1n1", "promtool query labels http://localhost:9090 __name__").split()
     asked = re.findall(r"millrace_\w+", " ".join(queries) + (files / "alerts.yml").read_text())
-    # These have samples only with a gateway, an uplink, a problem, a broker, a webhook or an Alertmanager.
+    # These have samples only with a gateway, an uplink or a problem.
     asked = [name for name in asked if not name.startswith(("millrace_uplink_", "millrace_gateway"))]
     asked = set(asked) - {"millrace_rollup_overdue_seconds", "millrace_rollup_lost_windows"}  # Or a continuous query.
     asked -= {"millrace_problem"}  # The refused writes of an earlier test are a warning, which a scrape may have seen.
-    assert queries and set(asked) - set(told) == {
-        "millrace_tls_problem", "millrace_setting_differs", "millrace_mqtt_broker_up", "millrace_alertmanager_failing",
-        "millrace_webhook_failing", "millrace_webhook_lost"}
+    assert queries and set(asked) - set(told) == {"millrace_problem_acknowledged"}
     query = " or ".join(f"({query})" for query in queries).replace("$__rate_interval", "1m").replace("$site", "s1")
     assert "=>" in fleet.lab.ssh("s1n1", f"promtool query instant http://localhost:9090 '{query}'")
 
