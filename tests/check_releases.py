@@ -4,6 +4,8 @@
 The upgrade tests take the last line of that list as the previous release. If the version is raised and the list is not
 extended, they still pass, although nothing tests the upgrade that most users make.
 
+A heading of CHANGELOG.md may cover several releases. The changelog of the packages has each one but the first.
+
     check_releases.py ROOT BUILD       prints one line a fault; exits 1 if there was any
     check_releases.py --self-test      shows that each kind of fault is found
 """
@@ -16,6 +18,7 @@ import sys
 from support import checks
 
 LIST, CHANGELOG, PROJECT = "tests/releases.txt", "CHANGELOG.md", "CMakeLists.txt"
+PACKAGES = "node/package/debian/changelog"
 LINE = re.compile(r"(\d+\.\d+\.\d+) +([0-9a-f]{40}) +(\d+)")
 
 
@@ -41,6 +44,7 @@ def check(root: pathlib.Path, _build: pathlib.Path) -> tuple[int, list[str]]:
         return 0, []
     current = version_of((root / PROJECT).read_text())
     released = re.findall(r"^## (\d+\.\d+\.\d+)", (root / CHANGELOG).read_text(), re.M)
+    released += re.findall(r"^millrace \((\d+\.\d+\.\d+)\)", (root / PACKAGES).read_text(), re.M)
     earlier = [version for version in dict.fromkeys(released) if version != current]
     listed: list[tuple[str, int]] = []
     faults = []
@@ -80,7 +84,8 @@ def self_test() -> int:
         return 77
     first, previous = "0.9.0 KNOWN 1\n", "0.10.0 ABSENT 2 # A comment.\n"
     good = {PROJECT: "project(millrace VERSION 0.10.1 LANGUAGES C)\n", LIST: "# A comment.\n\n" + first + previous,
-            CHANGELOG: "## 0.10.1 (2026-01-03)\n## 0.10.0 (2026-01-02)\n## 0.9.0\n"}
+            CHANGELOG: "## 0.9.0 to 0.10.1 (2026-01-03)\n",
+            PACKAGES: "millrace (0.10.1) stable; urgency=medium\nmillrace (0.10.0) stable; urgency=medium\n"}
     return int(checks.self_test(check, good, [
         ("no previous release", {LIST: first}, "release 0.10.0 is missing"),
         ("no first release", {LIST: previous}, "release 0.9.0 is missing"),
