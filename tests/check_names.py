@@ -7,8 +7,8 @@ the file has to be in the tree, under that path or the end of it, and some code 
 Headers and functions of libraries exist if some file includes or calls them; LIBRARIES has the few that are only spoken
 of. In capitals, or as a lone x, a part of a name stands for any: test_x.c, cli_NAME.c, message_put_X().
 
-A reader also searches the troubleshooting page for a message. So each `quotation` in the first column of its tables
-headed "Message" has to be part of one string in the product's C code, with ... for anything that varies.
+A reader also searches the troubleshooting page for a message. So each `quotation` before the colon of one of its list
+items has to be part of one string in the product's C code, with ... for anything that varies.
 
     check_names.py ROOT BUILD       prints one line a fault; exits 1 if there was any
     check_names.py --self-test      shows that each kind of fault is found
@@ -104,12 +104,10 @@ def strings_of(code: str) -> list[str]:
 
 
 def quoted_messages(page: str) -> Iterator[tuple[int, str]]:
-    """(line number, message) for the first column of each table that is headed "Message"."""
-    in_table = False
-    for number, line in enumerate(page.splitlines(), 1):
-        in_table = line.startswith("| Message |") or (in_table and line.startswith("|"))
-        if in_table:
-            yield from ((number, message) for message in re.findall(r"`([^`]+)`", line.split("|")[1]))
+    """(line number, message) for each list item that begins with quotations and a colon."""
+    for item in re.finditer(r"^- ((?:`[^`]+`,\s+)*`[^`]+`):", page, re.MULTILINE):
+        number = page.count("\n", 0, item.start()) + 1
+        yield from ((number, " ".join(message.split())) for message in re.findall(r"`([^`]+)`", item[1]))
 
 
 def unknown_messages(root: pathlib.Path, files: list[pathlib.Path]) -> list[str]:
@@ -146,7 +144,7 @@ def self_test() -> int:
         "docs/page.md": "`storage/base/ring.h`, [page](page.md), `ring_push()`\n",
         "node/disk.c": 'f("disk %" PRIu32 " is "\n  "full", "retry"); /* "is slow" */\n',
         "tests/unit/test_disk.c": 'f("is slow");\n',
-        TROUBLESHOOTING: "| Message | Solution |\n|---|---|\n| `disk ... is full` | `df` |\n\n| `du` |\n",
+        TROUBLESHOOTING: "# Disks\n\n- `disk ... is full`: Run `df`.\n- `du` shows more.\n",
     }
     return checks.self_test(check, good, [
         ("a file in a comment", {"node/a.c": "/* See gone.c. */\n"}, "node/a.c:1: there is no file gone.c"),
@@ -161,8 +159,8 @@ def self_test() -> int:
         ("a design note", {"docs/adr/ring.md": "`ring_pop()`\n"}, "adr/ring.md:1: there is no function ring_pop()"),
         ("a README", {"node/README.md": "`ring_pop()`\n"}, "node/README.md:1: there is no function ring_pop()"),
         ("a reworded message", {"node/disk.c": 'f("disk %u has no space");\n'}, "md:3: there is no message `disk"),
-        ("a message of comments and tests", {TROUBLESHOOTING: "| Message |\n| `is slow` |\n"}, "no message `is slow`"),
-        ("parts of two messages", {TROUBLESHOOTING: "| Message |\n| `full ... retry` |\n"}, "no message `full"),
+        ("a message outside the code", {TROUBLESHOOTING: "- `retry`,\n  `is slow`: Go.\n"}, "no message `is slow`"),
+        ("parts of two messages", {TROUBLESHOOTING: "- `full ... retry`: Wait.\n"}, "no message `full"),
     ])
 
 
