@@ -1,22 +1,154 @@
 #include "client/cli/offline/cli_revocations.h"
 
+#include <dirent.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "client/cli/common/cli.h"
 #include "client/cli/common/cli_time.h"
 #include "client/cli/offline/cli_carry.h"
-#include "client/cli/offline/cli_later.h"
+#include "client/cli/offline/cli_state.h"
 #include "client/common/net/site_ca.h"
 #include "client/common/protocol/config_wire.h"
+#include "client/common/protocol/set_aside.h"
 #include "storage/base/clk.h"
+
+/* The newest state of the site that is at hand. It may be a newer backup, or the data directory of
+ * a node, which may have been set aside or may even be running. Two states are compared by their
+ * logs, never by a clock. */
+struct later {
+    const struct cli_part *part;    /* Borrowed: the backup, and its state. */
+    const struct cli_state *backup; /* Borrowed. */
+    const char *to;                 /* Borrowed: the new data directory, which need not exist. */
+    char dir[PATH_MAX];             /* Where the newest state is; empty: it is the backup's. */
+    struct cli_state state;         /* Owned. It starts zeroed. */
+};
 
 struct job {
     const struct cli_revocations *options;
     struct cli_state state; /* The backup's, and then that of the restored site. */
-    struct cli_later later;
+    struct later later;
     struct cli_carry carry;
     struct restore_record record;
 };
+
+/* ---- Finding the newest state ---------------------------------------------------------------- */
+
+static enum err check_site(const struct later *later, const char *dir)
+{
+    struct cli_part *part = malloc(sizeof *part);
+    enum err err = part == NULL ? err_set(ERR_NO_MEMORY, "no memory to read %s", dir)
+                                : cli_part_open(dir, part);
+
+    if (err == ERR_OK && part->cluster == later->part->cluster)
+        err = cli_part_find_map(part);
+    if (err == ERR_OK &&
+        (part->cluster != later->part->cluster || part->map.site != later->part->map.site))
+        err = err_set(ERR_INVALID, "%s is not of the same site as %s", dir, later->part->dir);
+    free(part);
+    return err;
+}
+
+/* Consider a directory, whoever owns it. ERR_INVALID: it is of another site; the errors of
+ * cli_part_open() and cli_state_load(). */
+static enum err take_dir(struct later *later, const char *dir)
+{
+    struct cli_state state;
+    enum err err = check_site(later, dir);
+
+    if (err == ERR_OK)
+        err = cli_state_load(dir, true, &state);
+    if (err != ERR_OK)
+        return err;
+    if (!cli_state_is_later(&state, later->dir[0] != '\0' ? &later->state : later->backup)) {
+        cli_state_fini(&state);
+        return ERR_OK;
+    }
+    cli_state_fini(&later->state);
+    later->state = state;
+    (void)snprintf(later->dir, sizeof later->dir, "%s", dir);
+    return ERR_OK;
+}
+
+static bool is_owner(uid_t user, const char *dir)
+{
+    struct stat status;
+
+    return stat(dir, &status) == 0 && status.st_uid == user;
+}
+
+/* Anyone may put a directory beside a backup in a shared folder. So one that was not named counts
+ * only if root, this user, or the owner of the backup or of the new data directory owns it. The
+ * last of these gets the restored files anyway. */
+static bool is_trusted(const struct later *later, const char *dir)
+{
+    struct stat own;
+
+    return stat(dir, &own) == 0 &&
+           (own.st_uid == 0 || own.st_uid == geteuid() || is_owner(own.st_uid, later->part->dir) ||
+            is_owner(own.st_uid, later->to));
+}
+
+static void consider(struct later *later, const char *dir)
+{
+    if (!cli_part_has_name(dir, "log") || check_site(later, dir) != ERR_OK)
+        return;
+    if (!is_trusted(later, dir))
+        cli_error("restore", 0,
+                  "warning: %s is of this site, but belongs to another user; to use its "
+                  "revocations, restore again with --revocations-from",
+                  dir);
+    else if (take_dir(later, dir) != ERR_OK)
+        cli_error("restore", 0, "warning: cannot look for later revocations in %s", err_detail());
+}
+
+static void each_child(struct later *later, const char *parent,
+                       void (*visit)(struct later *later, const char *dir, const char *name))
+{
+    DIR *dir = opendir(parent);
+    char path[PATH_MAX];
+
+    if (dir == NULL)
+        return;
+    for (const struct dirent *entry; (entry = readdir(dir)) != NULL;)
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
+            snprintf(path, sizeof path, "%s/%s", parent, entry->d_name) < (int)sizeof path)
+            visit(later, path, entry->d_name);
+    (void)closedir(dir);
+}
+
+static void visit_inner(struct later *later, const char *dir, const char *name)
+{
+    if (text_starts_with(name, SET_ASIDE "-") || text_starts_with(name, "set-aside-"))
+        consider(later, dir);
+}
+
+/* Only a node's directory, which has a lock, can have others inside. */
+static void visit_neighbor(struct later *later, const char *dir, const char *name)
+{
+    if (text_has_suffix(name, "partial"))
+        return;
+    consider(later, dir);
+    if (cli_part_has_name(dir, "lock"))
+        each_child(later, dir, visit_inner);
+}
+
+/* Consider the directories beside `path`, which need not exist, and those that a node has set aside
+ * in them. One of this site that cannot be read is skipped, with a warning. */
+static void search_beside(struct later *later, const char *path)
+{
+    char whole[PATH_MAX];
+
+    if (realpath(path, whole) == NULL)
+        (void)snprintf(whole, sizeof whole, "%s", path);
+    each_child(later, dirname(whole), visit_neighbor);
+}
+
+/* ---- Planning -------------------------------------------------------------------------------- */
 
 static bool has_credentials(const struct cli_state *state)
 {
@@ -30,14 +162,13 @@ static enum err find_later(struct job *job)
     const struct cli_revocations *options = job->options;
     enum err err = ERR_OK;
 
-    job->later =
-        (struct cli_later){.part = options->backup, .backup = &job->state, .to = options->to};
+    job->later = (struct later){.part = options->backup, .backup = &job->state, .to = options->to};
     if (!options->ignores && options->backup->map.version != 0) {
-        cli_later_search(&job->later, options->backup->dir);
-        cli_later_search(&job->later, options->to);
+        search_beside(&job->later, options->backup->dir);
+        search_beside(&job->later, options->to);
     }
     for (size_t i = 0; i < options->from_count && err == ERR_OK; i++)
-        err = cli_later_take(&job->later, options->from[i]);
+        err = take_dir(&job->later, options->from[i]);
     return err;
 }
 
@@ -48,10 +179,10 @@ static enum err carry_named(struct job *job)
     enum err err = ERR_OK;
 
     for (size_t i = 0; i < job->options->from_count && err == ERR_OK; i++) {
-        struct cli_later named = {
+        struct later named = {
             .part = job->options->backup, .backup = &job->state, .to = job->options->to};
 
-        err = cli_later_take(&named, job->options->from[i]);
+        err = take_dir(&named, job->options->from[i]);
         if (err == ERR_OK && named.dir[0] != '\0')
             err = cli_carry_clients(&job->carry, &job->state, &named.state);
         cli_state_fini(&named.state);

@@ -1,7 +1,7 @@
 /*
  * cli_revocations.h - keeps `millrace restore` from reviving what was revoked after the backup.
  *
- *    the newest state at hand (cli_later.h) --> entries (cli_carry.h) --> the end of the new log
+ *    the newest state at hand --> entries (cli_carry.h) --> the end of the new log
  *
  * The restored node applies these entries with the rest of its log. Replicas must have the same
  * log, so they are added only where the meta group has no other replica.
@@ -28,7 +28,8 @@ struct cli_revocations {
 };
 
 /** Complete the finished copy in `dir`. Print the backup's date, what was carried forward, and the
- * admins to standard error. The errors of cli_later_take(), cli_carry.h and the log. */
+ * admins to standard error. ERR_INVALID: a directory of `from` is of another site; the errors of
+ * cli_part_open(), cli_state_load(), cli_carry.h and the log. */
 MUST_CHECK enum err cli_revocations_apply(const struct cli_revocations *revocations,
                                           const char *dir);
 
