@@ -118,17 +118,6 @@ static void give_flows(void *arg, flow_fn take, void *ctx)
         take(ctx, &flow);
 }
 
-static void write_no_metrics(void *arg, struct bytes *out)
-{
-    (void)arg;
-    (void)out;
-}
-
-static void log_nothing(void *arg)
-{
-    (void)arg;
-}
-
 static void free_backup(void *arg)
 {
     struct gateway_backup *self = arg;
@@ -138,12 +127,8 @@ static void free_backup(void *arg)
     free(self);
 }
 
-const struct gateway_source_ops gateway_backup_ops = {.create = create,
-                                                      .change = change,
-                                                      .flows = give_flows,
-                                                      .metrics = write_no_metrics,
-                                                      .log = log_nothing,
-                                                      .free = free_backup};
+const struct gateway_source_ops gateway_backup_ops = {
+    .create = create, .change = change, .flows = give_flows, .free = free_backup};
 
 /* ---- Restoring ----------------------------------------------------------------------------- */
 

@@ -144,17 +144,6 @@ static void give_flows(void *arg, flow_fn take, void *ctx)
         take(ctx, &flow);
 }
 
-static void write_no_metrics(void *arg, struct bytes *out)
-{
-    (void)arg;
-    (void)out;
-}
-
-static void log_nothing(void *arg)
-{
-    (void)arg;
-}
-
 static void free_directory(void *arg)
 {
     struct gateway_directory *self = arg;
@@ -164,9 +153,5 @@ static void free_directory(void *arg)
     free(self);
 }
 
-const struct gateway_source_ops gateway_directory_ops = {.create = create,
-                                                         .change = change,
-                                                         .flows = give_flows,
-                                                         .metrics = write_no_metrics,
-                                                         .log = log_nothing,
-                                                         .free = free_directory};
+const struct gateway_source_ops gateway_directory_ops = {
+    .create = create, .change = change, .flows = give_flows, .free = free_directory};

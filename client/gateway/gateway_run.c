@@ -68,7 +68,8 @@ static void write_metrics(void *ctx, struct bytes *out)
     pthread_mutex_lock(&run->mutex);
     gateway_metrics_write(run->host.writer, run->reload.code != ERR_OK, out);
     for (size_t i = 0; i < KINDS; i++)
-        kinds[i]->metrics(run->sources[i], out);
+        if (kinds[i]->metrics != NULL)
+            kinds[i]->metrics(run->sources[i], out);
     pthread_mutex_unlock(&run->mutex);
 }
 
@@ -195,7 +196,7 @@ static enum err create_sources(struct gateway_run *run)
     for (size_t i = 0; i < KINDS; i++) {
         const struct gateway_source_ops *ops = kinds[i];
 
-        CHECK(ops->change && ops->flows && ops->metrics && ops->log && ops->free);
+        CHECK(ops->change && ops->flows && ops->free);
         if (run->host.writer == NULL || (run->sources[i] = ops->create(&run->host)) == NULL)
             return err_set(ERR_NO_MEMORY, "no memory to start");
     }
@@ -310,5 +311,6 @@ void gateway_run_log(struct gateway_run *run)
                    " dropped=%" PRIu64,
                    rows.stored, rows.waiting, rows.rejected, rows.dropped);
     for (size_t i = 0; i < KINDS; i++)
-        kinds[i]->log(run->sources[i]);
+        if (kinds[i]->log != NULL)
+            kinds[i]->log(run->sources[i]);
 }

@@ -71,7 +71,7 @@ struct gateway_host {
     void *ctx;                   /* For `metrics`. */
 };
 
-/** All operations but `follow` are required. `source` is the result of `create`. */
+/** `metrics`, `log` and `follow` may be NULL. `source` is the result of `create`. */
 struct gateway_source_ops {
     /* Create it without any work. Returns NULL if memory is short. */
     void *(*create)(const struct gateway_host *host);
