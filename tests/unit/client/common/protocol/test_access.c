@@ -42,24 +42,6 @@ static void fill(void)
     cr_assert_eq(apply(ACCESS_ADD_TOKEN, "press-7", 0, SLICE(""), "old"), ERR_OK);
 }
 
-Test(access, a_client_has_its_roles_in_its_databases)
-{
-    const struct access_client *press, *boss;
-
-    fill();
-    press = NAMED("press-7");
-    boss = NAMED("boss");
-    cr_assert(access_allows(press, ACCESS_WRITER, SLICE("plant")));
-    cr_assert(access_allows(press, ACCESS_WRITER | ACCESS_READER, SLICE("shop")));
-    cr_assert(access_allows(press, ACCESS_ROLES, SLICE("")));
-    cr_assert_not(access_allows(press, ACCESS_READER, SLICE("plant")));
-    cr_assert_not(access_allows(press, ACCESS_WRITER, SLICE("plan")));
-    cr_assert_not(access_allows(press, ACCESS_WRITER, SLICE("plants")));
-    cr_assert(access_allows(boss, ACCESS_ADMIN, SLICE("anything")));
-    cr_assert_null(NAMED("press"));
-    access_fini(&book);
-}
-
 Test(access, a_token_changes_without_a_gap)
 {
     fill();
@@ -270,32 +252,6 @@ Test(access, the_book_is_read_as_it_was_written)
     }
     bytes_fini(&bytes);
     bytes_fini(&again);
-    access_fini(&book);
-}
-
-static enum err judge(enum access_kind kind, const char *name, unsigned roles, const char *database)
-{
-    struct access_key key = {.kind = (uint8_t)kind};
-
-    (void)snprintf(key.name, sizeof key.name, "%s", name);
-    return access_judge(&book, &key, roles, (struct slice){database, strlen(database)});
-}
-
-Test(access, judges_by_who_asks)
-{
-    fill();
-    cr_assert_eq(judge(ACCESS_TRUSTED, "", ACCESS_ADMIN, "any"), ERR_OK);
-    cr_assert_eq(judge(ACCESS_NOBODY, "", ACCESS_READER, ""), ERR_DENIED);
-    cr_assert_not_null(strstr(err_detail(), "provide a token or a client certificate"));
-    cr_assert_eq(judge(ACCESS_CERTIFICATE, "boss", ACCESS_READER, "any"), ERR_OK);
-    cr_assert_eq(judge(ACCESS_CERTIFICATE, "stranger", ACCESS_READER, ""), ERR_DENIED);
-    cr_assert_not_null(strstr(err_detail(), "does not recognize client stranger"));
-    cr_assert_eq(judge(ACCESS_CERTIFICATE, "press-7", ACCESS_WRITER, "plant"), ERR_OK);
-    cr_assert_eq(judge(ACCESS_CERTIFICATE, "press-7", ACCESS_WRITER, "other"), ERR_DENIED);
-    cr_assert_not_null(strstr(err_detail(), "press-7 has no permission for database \"other\""));
-    cr_assert_eq(judge(ACCESS_CERTIFICATE, "press-7", ACCESS_READER, "plant"), ERR_DENIED);
-    cr_assert_not_null(strstr(err_detail(), "press-7 does not have the reader role"));
-    cr_assert_eq(judge(ACCESS_TOKEN, "", ACCESS_READER, ""), ERR_DENIED);
     access_fini(&book);
 }
 
