@@ -9,7 +9,7 @@ import subprocess
 
 import pytest
 
-from harness import BIN, ROOT, TIMEOUT, must, output_of, run, wait_until
+from harness import BIN, ROOT, TIMEOUT, millrace, must, output_of, releases, run, wait_until
 from harness.machines import Machines
 from harness.managed import strict_context, wait_serving
 from harness.problems import listed, wait_problem
@@ -119,6 +119,37 @@ def test_browsers_get_a_narrow_certificate_and_all_stay_across_a_restart(node):
     must(node.run("config", "set", "tls.browser_names=198.51.100.0/24", "tls.names="))
     assert "ca show --browser" in wait_problem(node, "certificate", f"do not trust this node at {HOST}")["remedy"]
     assert served(node.http, node.ca) and not served(node.http, browser_ca)
+
+
+@releases.needs(releases.PREVIOUS)
+def test_what_the_previous_release_has_handed_out_outlasts_an_upgrade_a_join_and_a_restore(tmp_path, monkeypatch):
+    """A browser's exception is tied to the bytes of a certificate, which a node never stores, but signs again."""
+    def cas(machine):
+        return [must(machine.sudo("ca", "show", *options)) for options in ((), ("--browser",))]
+
+    def certificates(machine):
+        return [served(machine.native, ca), served(machine.http, ca, "localhost"), served(machine.http, browser_ca)]
+
+    with Machines(tmp_path) as site:
+        first, joined, restored = site.add(), site.add(), site.add()
+        with monkeypatch.context() as previous:
+            first.bin = releases.programs(releases.PREVIOUS)
+            previous.setattr("harness.programs.BIN", first.bin)
+            first.complete("init", "--name", "p", "--shards", 1)
+            must(first.sudo("config", "set", "tls.browser_names=127.0.0.0/24"))
+            ca, browser_ca = cas(first)
+            wait_until(lambda: all(certificates(first)), first.tail)
+            before, invitation = certificates(first), first.invite()
+            must(first.sudo("backup", first.dir, tmp_path / "backup"))
+
+        first.bin = BIN
+        restart(first)
+        joined.complete("join", invitation)
+        must(millrace("restore", "--id", 1, "--cluster", "q", "--nodes", 1, tmp_path / "backup", restored.dir))
+        restored.complete("init", "--name", "q", "--site-key", first.dir / "keys/site.key")
+        assert all(certificates(joined) + certificates(restored))
+        assert certificates(first) == before
+        assert cas(first) == cas(joined) == cas(restored) == [ca, browser_ca]
 
 
 class Company(Pki):
