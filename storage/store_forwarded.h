@@ -1,5 +1,6 @@
 /*
- * store_forwarded.h - a center's handling of a delete that an uplink forwards (ADR 102).
+ * store_forwarded.h - a center's handling of a delete that an uplink forwards
+ * (docs/adr/uplinks.md).
  *
  * A center may have rows in the same series that the site has never seen, or no longer has. It
  * therefore deletes only the spans in which it has exactly the values that the site deleted:

@@ -1,5 +1,6 @@
 /*
- * store_removal.h - finds out what a delete has removed, for the marks of its database (ADR 101).
+ * store_removal.h - finds out what a delete has removed, for the marks of its database
+ * (docs/adr/marks.md).
  *
  *     store_removal_prepare()   every replica keeps a snapshot from just before the delete
  *     store_apply()             the rows are gone, and a removal is pending in each mark

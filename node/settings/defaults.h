@@ -1,5 +1,5 @@
 /*
- * defaults.h - the defaults that follow the size of the machine (ADR 157).
+ * defaults.h - the defaults that follow the size of the machine (docs/adr/resource-limits.md).
  *
  * Cores count through `workers`, and memory through memory.limit, so those two settings confine a
  * node that shares its machine. budget_apply() lowers the results like configured values, which is

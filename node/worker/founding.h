@@ -1,5 +1,5 @@
 /*
- * founding.h - distinguishes a new site from an upgraded one (ADR 68).
+ * founding.h - distinguishes a new site from an upgraded one (docs/adr/feature-levels.md).
  *
  * After an upgrade, the feature level waits for a day, so that the site can be rolled back. A new
  * site has no earlier release, and skips that wait. A node is *founding* while both of these hold:

@@ -8,7 +8,7 @@
  *
  * A step cannot be interrupted, and one that sorts a large result takes a long time. Steps that are
  * known to be short therefore have a fourth queue, without threads of its own. They run on a thread
- * for steps if one is idle, and otherwise on the express thread (ADR 129).
+ * for steps if one is idle, and otherwise on the express thread (docs/adr/query-execution.md).
  *
  * The scans of a small query take less time than waking a thread for each. So those of one query
  * may queue together, and a brief one leaves it to the next to wake the worker.

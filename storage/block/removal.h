@@ -1,5 +1,5 @@
 /*
- * removal.h - the record of what one delete removed from one shard (ADR 101).
+ * removal.h - the record of what one delete removed from one shard (docs/adr/marks.md).
  *
  *     pump,id=1    x x x x x x              x            x: a row that was removed
  *                  '--span---'             span

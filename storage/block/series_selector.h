@@ -9,7 +9,7 @@
  *
  * A series without the tag has the value "". The tag "" stands for the name of the table. There are
  * no regular expressions, because replicas have to agree forever, whichever library they run with
- * (ADR 51).
+ * (docs/adr/deletes.md).
  *
  * Untrusted bytes must be validated before any other use.
  *

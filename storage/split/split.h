@@ -1,5 +1,6 @@
 /*
- * split.h - rewrites the files of one shard into those of the shards that replace it (ADR 178).
+ * split.h - rewrites the files of one shard into those of the shards that replace it
+ * (docs/adr/backup.md).
  *
  *     shard 1 of 4 --+--> shard 2 of 8     key_shard() cuts the hash into ranges, so with `factor`
  *                    '--> shard 3 of 8     times the shards, a *parent* has that many *children*

@@ -1,6 +1,6 @@
 /*
  * cli_split.h - `millrace restore --split`: fills a data directory with more shards than its backup
- * has (ADR 178).
+ * has (docs/adr/backup.md).
  *
  *     backup --links--> parents/shard-S --its log--> sealed --storage/split--> shard-N, ...
  *     backup --> the meta group, with the new number of shards (cli_split_meta.h)

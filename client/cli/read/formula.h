@@ -9,7 +9,7 @@
  *
  * Other files may contain '=1+1 and mean it literally. So an escaped cell is always quoted, and its
  * row has a quoted timestamp, below a header whose first title is not quoted. The reader removes
- * the apostrophe only there (ADR 63).
+ * the apostrophe only there (docs/adr/files.md).
  *
  * Thread    Any.
  */

@@ -2,7 +2,8 @@
  * libcurl.h - loads libcurl when it is first needed.
  *
  * With the thirty libraries that it links, libcurl adds 7 MB to the resident memory of a process.
- * A node without webhooks and Alertmanagers should not pay that (ADR 155). It is never unloaded.
+ * A node without webhooks and Alertmanagers should not pay that (docs/adr/rules.md). It is never
+ * unloaded.
  *
  * Thread   Any.
  */

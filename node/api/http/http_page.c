@@ -3,13 +3,13 @@
  *
  * It has no data, so it needs no permission. Its script requests /page/status, /query and /api/v1
  * by GET, for which a browser sends no `Origin` to the page's own node. So the rules of http_cors.c
- * have no exception for it, and it can change no data (ADR 54). It saves documents through
- * routes of its own.
+ * have no exception for it, and it can change no data (docs/adr/web-ui.md). It saves documents
+ * through routes of its own.
  *
  * A page from another origin must not change those through its visitor's browser. So a change needs
  * the header X-Requested-With, which such a page can send only after a preflight request that is
  * never granted. A page whose own name is made to point at the node needs no preflight request. It
- * has no token, and without authentication it is told by that name (ADR 145).
+ * has no token, and without authentication it is told by that name.
  */
 #include <stdio.h>
 #include <string.h>

@@ -5,9 +5,9 @@ overwrites and deletes go on during the faults. Seals are small, so the logs are
 replaced at each end, which moves its shards. A later overwrite or delete could hide a difference, so the ends are also
 compared after each quarter.
 
-A center keeps a deleted row if it has a version that the site has overwritten since it last saved its position (ADR
-102). The position is certain to be saved only at the end of a quarter, so no delete takes a row that its quarter has
-written twice.
+A center keeps a deleted row if it has a version that the site has overwritten since it last saved its position
+(docs/adr/uplinks.md). The position is certain to be saved only at the end of a quarter, so no delete takes a row
+that its quarter has written twice.
 """
 import collections
 import concurrent.futures

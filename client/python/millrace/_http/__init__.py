@@ -1,4 +1,4 @@
-"""The functions of the extension module, over HTTP and with the standard library alone (ADR 147).
+"""The functions of the extension module, over HTTP and with the standard library alone (docs/adr/python.md).
 
     settings   the connection string, the environment and client.conf
     nodes      requests, their retries, and the check that a node has responded

@@ -1,7 +1,7 @@
 """Columns in Arrow's layout as lists of values, and results as Arrow streams.
 
 The stream of another library is read through ctypes, which only calls that library. Offering a stream would need
-callbacks on foreign threads (ADR 98), so pyarrow does that.
+callbacks on foreign threads (docs/adr/python.md), so pyarrow does that.
 """
 import ctypes
 import itertools

@@ -4,7 +4,7 @@
 
 const CELLS_DOWNLOADED = 5000000;
 
-// Text that a spreadsheet would evaluate gets an apostrophe, and the timestamp of its row gets quotes (ADR 63).
+// Text that a spreadsheet would evaluate gets an apostrophe, and the timestamp of its row gets quotes (formula.h).
 const isFormula = cell => typeof cell == 'string' && /^'* *[-=+@\t\r\n＝＋－＠]/.test(cell);
 const csvQuoted = text => `"${text.replaceAll('"', '""')}"`;
 

@@ -1,4 +1,4 @@
-// request.js - requests to the node. It refuses every statement of this page that would change data (ADR 145).
+// request.js - requests to the node. It refuses every statement of this page that would change data.
 //
 // Both languages return a list of results, one for each statement, in the shape that InfluxQL has:
 //   {series: [{name, tags, columns, values}], messages: [text], isCut, step}

@@ -12,7 +12,7 @@
  *
  * A start also puts groups on the list, if the log is corrupt or gone, or a state cannot be read.
  * If the log is empty, the thread first finds out from the peers whether this node is new or has
- * lost its disk. docs/adr/0027 and 0082 explain why no promise is forgotten on the way.
+ * lost its disk. docs/adr/rejoining.md explains why no promise is forgotten on the way.
  *
  * Thread   Each section says which.
  */

@@ -1,5 +1,6 @@
 /*
- * influxql_delete.c - runs DELETE, DROP SERIES and DROP MEASUREMENT as wide tombstones (ADR 51).
+ * influxql_delete.c - runs DELETE, DROP SERIES and DROP MEASUREMENT as wide tombstones
+ * (docs/adr/deletes.md).
  *
  *     checks --> some tables of one database --> the values of their patterns --> deletes --.
  *                 ^-------------------------------------------------------------------------'

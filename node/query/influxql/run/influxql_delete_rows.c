@@ -1,5 +1,5 @@
 /*
- * influxql_delete_rows.c - a DELETE with a condition on fields (ADR 62).
+ * influxql_delete_rows.c - a DELETE with a condition on fields (docs/adr/deletes.md).
  *
  *     for each table and shard:  find the matching rows --> delete exactly those --.
  *                                 ^------------------- next page ------------------'
