@@ -60,6 +60,7 @@ static struct kind {
     [REPORT_MQTT_BLOCKED] = KIND(.what = "blocked MQTT clients", .count_max = 8, .is_sample = true),
     [REPORT_MQTT_DISCARD] = KIND(.what = "discarded MQTT messages", .count_max = 1),
     [REPORT_MQTT_STALL] = KIND(.what = "stalled Sparkplug connections", .count_max = 1024),
+    [REPORT_BROKER] = KIND(.what = "MQTT brokers", .count_max = OPTIONS_BROKERS_MAX),
     [REPORT_RULER] = KIND(.what = "rules", .count_max = 2),
     [REPORT_RULE_FLOWS] = KIND(.what = "rule groups", .count_max = 1),
     [REPORT_ROLLUPS] = KIND(.what = "continuous queries", .count_max = 1),
@@ -67,6 +68,7 @@ static struct kind {
     [REPORT_FINDINGS] = KIND(.what = "flows", .count_max = 3),
     [REPORT_NODE] = KIND(.what = "other nodes", .count_max = SITE_NODES_MAX + 1),
     [REPORT_LEDGER] = KIND(.what = "earlier losses", .count_max = 1),
+    [REPORT_BACKUPS] = KIND(.what = "scheduled backups", .count_max = 1),
 };
 
 static struct kind *lock_kind(enum report_kind number)

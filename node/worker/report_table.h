@@ -39,6 +39,7 @@ enum report_kind {
     REPORT_MQTT_BLOCKED,     /* node/write/mqtt/mqtt_trouble.h */
     REPORT_MQTT_DISCARD,
     REPORT_MQTT_STALL, /* node/write/mqtt/mqtt_stall.h */
+    REPORT_BROKER,     /* node/write/mqtt/mqtt_subscriber.h */
     REPORT_RULER,      /* node/rules/schedule/ruler_status.h */
     REPORT_RULE_FLOWS, /* node/rules/schedule/ruler_flows.h */
     REPORT_ROLLUPS,    /* node/rollups/state/rollup_status.h */
@@ -46,6 +47,7 @@ enum report_kind {
     REPORT_FINDINGS,   /* node/api/status/status_problems.c */
     REPORT_NODE,       /* node/api/status/status_tasks.h */
     REPORT_LEDGER,     /* node/site/config/config_problems.h */
+    REPORT_BACKUPS,    /* node/site/config/config_backups.h */
     REPORT_KINDS
 };
 

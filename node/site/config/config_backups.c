@@ -1,7 +1,6 @@
 #include "node/site/config/config_backups.h"
 
 #include <inttypes.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,15 +9,12 @@
 #include "node/cluster/replica/replica.h"
 #include "node/site/config/config_clients.h"
 #include "node/worker/node.h"
+#include "node/worker/report_table.h"
 #include "storage/base/rand.h"
 
 #define DOCUMENT DOCUMENT_SITE "backups"
 
 static struct config_clients clients; /* Only worker 0 uses this. */
-
-/* Only worker 0 changes the view. Any worker reads it, so the lock guards it. */
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct config_backups_view view;
 
 /* ---- The site's state ---------------------------------------------------------------------- */
 
@@ -257,16 +253,13 @@ void config_backups_tick(const struct worker *worker, bool disk_is_full, json_t 
         if (disk_is_full)
             add_linked_files(config_schedule_find(&next.schedule, (int64_t)node->server), list);
     }
-    (void)pthread_mutex_lock(&lock);
-    view = next;
-    (void)pthread_mutex_unlock(&lock);
+    report_table_put((struct report_slot){.kind = REPORT_BACKUPS}, &next, sizeof next);
 }
 
 void config_backups_view(struct config_backups_view *ret_view)
 {
-    (void)pthread_mutex_lock(&lock);
-    *ret_view = view;
-    (void)pthread_mutex_unlock(&lock);
+    if (!report_table_get(REPORT_BACKUPS, 0, 0, sizeof *ret_view, ret_view))
+        *ret_view = (struct config_backups_view){0};
 }
 
 void config_backups_fini(void)

@@ -1,6 +1,5 @@
 #include "node/write/mqtt/mqtt_subscriber.h"
 
-#include <pthread.h>
 #include <stdlib.h>
 
 #include "client/common/net/resolve.h"
@@ -8,6 +7,7 @@
 #include "node/settings/options_mqtt.h"
 #include "node/settings/stored_settings.h"
 #include "node/worker/open_writers.h"
+#include "node/worker/report_table.h"
 #include "node/write/mqtt/mqtt_backlog.h"
 #include "node/write/mqtt/mqtt_login.h"
 #include "node/write/mqtt/mqtt_record.h"
@@ -86,9 +86,11 @@ struct subscriber {
     uint64_t prune_ms;  /* When to look for the records of removed brokers next. */
 };
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct mqtt_subscriber_status published[OPTIONS_BROKERS_MAX]; /* Under the lock. */
-static uint64_t published_ms[OPTIONS_BROKERS_MAX];                   /* Likewise; 0: never. */
+/* The record of REPORT_BROKER, whose key is the broker's index. */
+struct broker_report {
+    struct mqtt_subscriber_status status;
+    uint64_t published_ms;
+};
 
 static const struct access_key subscriber_key = {.kind = ACCESS_CERTIFICATE, .name = "mqtt"};
 
@@ -631,22 +633,18 @@ static void publish(struct broker *broker, uint32_t at, bool is_active)
         broker->session.heard_ms > status->proven_ms)
         status->proven_ms = broker->session.heard_ms;
     status->version = status->is_connected ? broker->session.version : 0;
-    pthread_mutex_lock(&lock);
-    published[at] = *status;
-    published_ms[at] = now_ms;
-    pthread_mutex_unlock(&lock);
+    report_table_put((struct report_slot){.kind = REPORT_BROKER, .key = at},
+                     &(struct broker_report){*status, now_ms}, sizeof(struct broker_report));
 }
 
 struct mqtt_subscriber_status mqtt_subscriber_status(uint32_t at)
 {
-    struct mqtt_subscriber_status status;
+    struct broker_report report = {0};
 
-    pthread_mutex_lock(&lock);
-    status = published[at];
+    (void)report_table_get(REPORT_BROKER, at, 0, sizeof report, &report);
     /* After a pause, the worker may look for problems before it gets to the next tick. */
-    skip_pause(&status, published_ms[at], worker_now_ms());
-    pthread_mutex_unlock(&lock);
-    return status;
+    skip_pause(&report.status, report.published_ms, worker_now_ms());
+    return report.status;
 }
 
 /* ---- Following the settings ---------------------------------------------------------------- */
@@ -845,10 +843,8 @@ static void free_subscriber(struct part *part)
         free_broker(broker);
     }
     free(subscriber);
-    pthread_mutex_lock(&lock);
-    memset(published, 0, sizeof published);
-    memset(published_ms, 0, sizeof published_ms);
-    pthread_mutex_unlock(&lock);
+    for (uint32_t at = 0; at < OPTIONS_BROKERS_MAX; at++)
+        report_table_remove(REPORT_BROKER, at);
 }
 
 enum err mqtt_subscriber_open(struct worker *worker)
