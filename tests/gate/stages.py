@@ -93,8 +93,8 @@ ASAN_CLUSTERS = [clusters(f"asan-clusters-{number}", "asan", f"tests/integration
                  for number, part in parts(5)]
 ASAN_SIMULATORS = ctest("asan-sim", build("asan", "simulators"), "-L sim")
 STRESS = ctest("tsan-stress", build("tsan", "stress"), "-L stress")
-TSAN_CLUSTERS = pytest("tsan-clusters", "tsan", " ".join([*QUICK_FILES, "tests/integration/write/test_workers.py"]),
-                       CORES)
+TSAN_CLUSTERS = pytest("tsan-clusters", "tsan",
+                       " ".join([*QUICK_FILES, "tests/integration/write/test_workers.py", "tests/stress"]), CORES)
 
 # ---- The sweep search ----
 

@@ -2,16 +2,16 @@
  * Caches of several workers come, overflow and go. None may get more than the budget, and afterward
  * a single cache must find all of it free again.
  */
-#include <pthread.h>
-
 #include "node/worker/memory.h"
 #include "node/write/ingest/cache_share.h"
 #include "storage/base/check.h"
+#include "tests/support/threads.h"
 
-enum { THREADS = 4, CACHES = 500, TURNS = 100 };
+enum { CACHES = 500, TURNS = 100 };
 
-static void *run(void *arg)
+static void run(uint32_t number)
 {
+    (void)number;
     for (int i = 0; i < CACHES; i++) {
         struct cache_share share;
         uint64_t bytes = cache_share_init(&share);
@@ -23,12 +23,10 @@ static void *run(void *arg)
         }
         cache_share_fini(&share);
     }
-    return arg;
 }
 
 int main(void)
 {
-    pthread_t threads[THREADS];
     struct cache_share share;
     uint64_t first_limit;
 
@@ -36,10 +34,7 @@ int main(void)
     memory_set_pressure(MEMORY_TIGHT);
     first_limit = cache_share_init(&share);
     cache_share_fini(&share);
-    for (int i = 0; i < THREADS; i++)
-        CHECK(pthread_create(&threads[i], NULL, run, NULL) == 0);
-    for (int i = 0; i < THREADS; i++)
-        (void)pthread_join(threads[i], NULL);
+    threads_run(run);
     CHECK(cache_share_init(&share) == first_limit);
     cache_share_fini(&share);
     return 0;

@@ -2,12 +2,11 @@
  * Workers take each other's sessions over while the roster grows. Exactly one session of each
  * identifier must stay current, and every place must be returned.
  */
-#include <pthread.h>
-
 #include "node/write/mqtt/mqtt_roster.h"
 #include "storage/base/check.h"
+#include "tests/support/threads.h"
 
-enum { THREADS = 4, DEVICES = 10000 };
+enum { DEVICES = 10000 };
 
 static struct node node;
 static struct worker workers[THREADS];
@@ -38,11 +37,12 @@ static void count(struct mqtt_roster_entry *entry, uint64_t since_ms)
     atomic_fetch_add(&replaced, 1);
 }
 
-static void *run(void *arg)
+static void run(uint32_t number)
 {
-    struct worker *worker = arg;
-    struct mqtt_roster_entry *own = entries[worker - workers];
+    struct worker *worker = &workers[number];
+    struct mqtt_roster_entry *own = entries[number];
 
+    worker->node = &node;
     for (uint32_t i = 0; i < DEVICES; i++) {
         CHECK(join(&own[i], worker, i, DEVICES) == ERR_OK);
         CHECK(mqtt_roster_reseat(&own[i / 2], &key) == ERR_OK);
@@ -51,21 +51,14 @@ static void *run(void *arg)
     mqtt_roster_each_replaced(worker, count);
     for (uint32_t i = 0; i < DEVICES; i++)
         mqtt_roster_leave(&own[i]);
-    return NULL;
 }
 
 int main(void)
 {
     struct mqtt_roster_entry last[2] = {0};
-    pthread_t threads[THREADS];
 
     CHECK(pthread_barrier_init(&joined, NULL, THREADS) == 0);
-    for (int i = 0; i < THREADS; i++) {
-        workers[i].node = &node;
-        CHECK(pthread_create(&threads[i], NULL, run, &workers[i]) == 0);
-    }
-    for (int i = 0; i < THREADS; i++)
-        (void)pthread_join(threads[i], NULL);
+    threads_run(run);
     CHECK(replaced == (THREADS - 1) * DEVICES);
     CHECK(join(&last[0], workers, 0, 1) == ERR_OK);
     CHECK(join(&last[1], workers, 1, 1) == ERR_LIMIT);

@@ -2,18 +2,18 @@
  * Workers count and sample MQTT messages while another thread reads the status. No count may be
  * lost, and no sample may be torn.
  */
-#include <pthread.h>
-
 #include "node/write/mqtt/mqtt_stats.h"
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
+#include "tests/support/threads.h"
 
-enum { THREADS = 4, TURNS = 2000 };
+enum { TURNS = 2000 };
 
 static const struct payload_rule rule = {.name = "rule 1", .topic = "a/#"};
 
-static void *run(void *name)
+static void run(uint32_t number)
 {
+    const char name[] = {(char)('a' + number), '\0'};
     struct mqtt_rejection samples[MQTT_REJECTIONS_MAX];
 
     for (int i = 0; i < TURNS; i++) {
@@ -23,20 +23,14 @@ static void *run(void *name)
         for (uint32_t left = mqtt_stats_rejections(samples); left-- > 0;)
             CHECK(strcmp(samples[left].source, samples[left].reason) == 0);
     }
-    return NULL;
 }
 
 int main(void)
 {
-    static char names[THREADS][2] = {"a", "b", "c", "d"};
     const struct payload_rule reloaded = {.name = "rule 1", .topic = "b/#"};
-    pthread_t threads[THREADS];
 
     log_line_set_level(LOG_ERROR);
-    for (int i = 0; i < THREADS; i++)
-        CHECK(pthread_create(&threads[i], NULL, run, names[i]) == 0);
-    for (int i = 0; i < THREADS; i++)
-        (void)pthread_join(threads[i], NULL);
+    threads_run(run);
     CHECK(mqtt_stats_get(&rule).of[MQTT_COUNT_ROWS] == THREADS * TURNS);
     CHECK(mqtt_stats_get(&reloaded).of[MQTT_COUNT_ROWS] == 0);
     mqtt_stats_add(&reloaded, &(struct mqtt_counts){.of[MQTT_COUNT_ROWS] = 1});

@@ -2,7 +2,6 @@
  * Workers place different values at the same timestamps of the same series, while the table grows
  * and evicts. No two of them may get one microsecond.
  */
-#include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
@@ -10,18 +9,20 @@
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/base/types.h"
+#include "tests/support/threads.h"
 
-enum { THREADS = 4, ROWS = 40000, BUSY_SERIES = 8, SERIES = 8001 };
+enum { ROWS = 40000, BUSY_SERIES = 8, SERIES = 8001 };
 
 static struct payload_ties *ties;
 static atomic_uint next;
 static atomic_uint taken[ROWS]; /* A bit for each microsecond after the row's timestamp. */
 
-static void *run(void *unused)
+static void run(uint32_t number)
 {
     struct payload_ties_source source = payload_ties_begin(ties, 0);
     struct line *row = calloc(1, sizeof *row);
 
+    (void)number;
     CHECK(row != NULL);
     row->field_count = 1;
     for (unsigned value;
@@ -39,22 +40,17 @@ static void *run(void *unused)
         CHECK((atomic_fetch_or_explicit(&taken[at], bit, memory_order_relaxed) & bit) == 0);
     }
     free(row);
-    return unused;
 }
 
 int main(void)
 {
     for (size_t bytes_max = 1 << 17; bytes_max <= 1 << 25; bytes_max <<= 4) {
-        pthread_t threads[THREADS];
         unsigned pairs = 0;
 
         ties = payload_ties_new(bytes_max);
         CHECK(ties != NULL);
         next = 0;
-        for (int i = 0; i < THREADS; i++)
-            CHECK(pthread_create(&threads[i], NULL, run, NULL) == 0);
-        for (int i = 0; i < THREADS; i++)
-            (void)pthread_join(threads[i], NULL);
+        threads_run(run);
         for (unsigned at = 0; at < ROWS; at++)
             pairs += atomic_exchange(&taken[at], 0) == 3;
         CHECK(pairs > ROWS / 2); /* Only a thread that falls behind finds its row forgotten. */

@@ -2,13 +2,12 @@
  * Threads write, remove and read reports of all kinds at once, and flood each. No update may be
  * lost, and no record may be torn.
  */
-#include <pthread.h>
-
 #include "node/worker/report_table.h"
 #include "storage/base/check.h"
 #include "storage/base/log_line.h"
+#include "tests/support/threads.h"
 
-enum { THREADS = 4, TURNS = 20000, KEYS = 100, RECORD_MAX = 64, COUNTED = REPORT_QUOTA };
+enum { TURNS = 20000, KEYS = 100, RECORD_MAX = 64, COUNTED = REPORT_QUOTA };
 
 static void check_record(void *ctx, uint64_t key, const void *record, size_t size)
 {
@@ -23,10 +22,10 @@ static void increment(void *ctx, void *record)
     ++*(uint64_t *)record;
 }
 
-static void *run(void *seed)
+static void run(uint32_t number)
 {
     for (uint64_t turn = 0; turn < TURNS; turn++) {
-        uint64_t random = key_hash(&(uint64_t){turn * THREADS + *(uint64_t *)seed}, sizeof random);
+        uint64_t random = key_hash(&(uint64_t){turn * THREADS + number}, sizeof random);
         enum report_kind kind = (enum report_kind)(random % REPORT_KINDS);
         uint64_t key = (random >> 16) % KEYS;
         size_t size = 1 + (size_t)(random >> 32) % RECORD_MAX;
@@ -45,19 +44,14 @@ static void *run(void *seed)
         if (turn % 4 == 0 && report_table_lost(kind, turn) != NULL)
             report_table_remove(kind, key);
     }
-    return NULL;
 }
 
 int main(void)
 {
-    uint64_t seeds[THREADS] = {0, 1, 2, 3}, count;
-    pthread_t threads[THREADS];
+    uint64_t count;
 
     log_line_set_level(LOG_ERROR);
-    for (int i = 0; i < THREADS; i++)
-        CHECK(pthread_create(&threads[i], NULL, run, &seeds[i]) == 0);
-    for (int i = 0; i < THREADS; i++)
-        (void)pthread_join(threads[i], NULL);
+    threads_run(run);
     CHECK(report_table_get(REPORT_QUOTA, 0, 0, sizeof count, &count));
     CHECK(count == (uint64_t)THREADS * TURNS);
     return 0;

@@ -2,14 +2,14 @@
  * Threads spill entries to files and free each other's entries, while the files are cleaned up. No
  * byte may change, and no file may remain at the end.
  */
-#include <pthread.h>
 #include <string.h>
 
 #include "node/worker/spill.h"
 #include "storage/base/check.h"
 #include "storage/base/metric.h"
+#include "tests/support/threads.h"
 
-enum { THREADS = 4, TURNS = 500, SLOTS = 16, SIZE = 20000 };
+enum { TURNS = 500, SLOTS = 16, SIZE = 20000 };
 
 static struct buf *_Atomic slots[SLOTS];
 
@@ -19,8 +19,9 @@ static void drop(struct buf *entry)
     buf_unref(entry);
 }
 
-static void *run(void *arg)
+static void run(uint32_t number)
 {
+    (void)number;
     for (uint32_t i = 0; i < TURNS; i++) {
         struct buf *entry = buf_new(SIZE + i);
 
@@ -30,17 +31,11 @@ static void *run(void *arg)
         drop(atomic_exchange(&slots[i % SLOTS], spill_take("/tmp", entry, 0)));
         spill_tidy(i % SLOTS == 0);
     }
-    return arg;
 }
 
 int main(void)
 {
-    pthread_t threads[THREADS];
-
-    for (int i = 0; i < THREADS; i++)
-        CHECK(pthread_create(&threads[i], NULL, run, NULL) == 0);
-    for (int i = 0; i < THREADS; i++)
-        (void)pthread_join(threads[i], NULL);
+    threads_run(run);
     CHECK(metric_sum(METRIC_MEMORY_SPILLED) > 0);
     for (int i = 0; i < SLOTS; i++)
         drop(slots[i]);
