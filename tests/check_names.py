@@ -10,6 +10,9 @@ of. In capitals, or as a lone x, a part of a name stands for any: test_x.c, cli_
 A reader also searches the troubleshooting page for a message. So each `quotation` before the colon of one of its list
 items has to be part of one string in the product's C code, with ... for anything that varies.
 
+The page on threads promises a stress test for each shared structure. So its table has to name each module of the
+product that declares a lock, by its header or its source, and each row has to name a file in tests/stress.
+
     check_names.py ROOT BUILD       prints one line a fault; exits 1 if there was any
     check_names.py --self-test      shows that each kind of fault is found
 """
@@ -36,6 +39,9 @@ ANY = re.compile(r"(?<![A-Za-z0-9])(?:[A-Z]+|x)(?![A-Za-z0-9])")  # A part of a 
 TROUBLESHOOTING = "docs/operate/troubleshooting.md"
 PRODUCT = {"client", "node", "replication", "storage"}
 BETWEEN_LITERALS = re.compile(r"(?:\s|PRI\w+)*")  # The compiler joins literals with only this between them.
+
+THREADS = "docs/internals/threads.md"
+LOCK = re.compile(r"\b(?:(?:pthread_|uv_)?(?:mutex|rwlock|spinlock|cond|barrier|sem|mtx|cnd)_t|atomic_flag)\s+\w")
 
 
 def files_of(root: pathlib.Path) -> list[pathlib.Path]:
@@ -121,6 +127,34 @@ def unknown_messages(root: pathlib.Path, files: list[pathlib.Path]) -> list[str]
             if not re.search(".*".join(re.escape(part.strip()) for part in message.split("...")), strings)]
 
 
+def shared_structures(page: str) -> Iterator[tuple[int, list[str], list[str]]]:
+    """(line number, files of the code, stress tests) for each row of the table that is headed "Structure"."""
+    in_table = False
+    for number, line in enumerate(page.splitlines(), 1):
+        if in_table and line.startswith("| "):
+            *_, code, tests, _ = line.split("|")
+            yield number, FILE.findall(code), FILE.findall(tests)
+        in_table = line.startswith("| Structure |") or (in_table and line.startswith("|"))
+
+
+def untested_locks(root: pathlib.Path) -> list[str]:
+    sources = {name: path for path, name in checks.c_files(root)}
+    page = root / THREADS
+    faults = []
+    listed: set[pathlib.Path] = set()
+    for number, code, tests in shared_structures(page.read_text() if page.exists() else ""):
+        if not tests or not all((root / "tests/stress" / test).is_file() for test in tests):
+            faults.append(f"{THREADS}:{number}: the row needs a test that exists in tests/stress")
+        for named in code:
+            found = [path for name, path in sources.items() if f"/{name}".endswith(f"/{named}")]
+            if len(found) > 1:
+                faults.append(f"{THREADS}:{number}: {named} fits several files; add its folder")
+            listed.update(path.with_suffix("") for path in found)
+    return faults + [f"{name}:1: it declares a lock, so it needs a stress test and a row in {THREADS}"
+                     for name, path in sources.items() if path.with_suffix("") not in listed
+                     and LOCK.search(text := path.read_text()) and LOCK.search(code_only(text))]
+
+
 def check(root: pathlib.Path, _build: pathlib.Path) -> tuple[int, list[str]]:
     files = files_of(root)
     tree, faults, looked_at = Tree(root, files), [], 0
@@ -131,10 +165,11 @@ def check(root: pathlib.Path, _build: pathlib.Path) -> tuple[int, list[str]]:
                        for found in FILE.findall(line) if not tree.has(found, tree.paths)]
             faults += [f"{name}:{number}: there is no function {found}()"
                        for found in FUNCTION.findall(line) if not tree.has(found, tree.functions)]
-    return looked_at, faults + unknown_messages(root, files)
+    return looked_at, faults + unknown_messages(root, files) + untested_locks(root)
 
 
 def self_test() -> int:
+    table = "| Structure | Code | Stress test |\n|---|---|---|\n| a queue | `queue.h` | {} |\n"
     good = {
         "storage/base/ring.h": "/* ring.h - see base/ring.h, <uv.h>, ring_push(), free(), message_put_X(). */\n"
                                "#include <uv.h>\nvoid ring_push(void);\nvoid message_put_hello(void);\n",
@@ -145,6 +180,11 @@ def self_test() -> int:
         "node/disk.c": 'f("disk %" PRIu32 " is "\n  "full", "retry"); /* "is slow" */\n',
         "tests/unit/test_disk.c": 'f("is slow");\n',
         TROUBLESHOOTING: "# Disks\n\n- `disk ... is full`: Run `df`.\n- `du` shows more.\n",
+        THREADS: table.format("`queue_stress.c`"),
+        "node/queue.h": "",
+        "node/queue.c": "static pthread_mutex_t lock;\n",
+        "node/wait.c": "void wait(pthread_cond_t *cond); /* Not a pthread_cond_t of its own. */\n",
+        "tests/stress/queue_stress.c": "pthread_barrier_t started;\n",
     }
     return checks.self_test(check, good, [
         ("a file in a comment", {"node/a.c": "/* See gone.c. */\n"}, "node/a.c:1: there is no file gone.c"),
@@ -161,6 +201,12 @@ def self_test() -> int:
         ("a reworded message", {"node/disk.c": 'f("disk %u has no space");\n'}, "md:3: there is no message `disk"),
         ("a message outside the code", {TROUBLESHOOTING: "- `retry`,\n  `is slow`: Go.\n"}, "no message `is slow`"),
         ("parts of two messages", {TROUBLESHOOTING: "- `full ... retry`: Wait.\n"}, "no message `full"),
+        ("a new mutex", {"node/a.c": "pthread_mutex_t lock;\n"}, "node/a.c:1: it declares a lock"),
+        ("a lock of libuv", {"loadgen/a.h": "struct a { uv_rwlock_t lock; };\n"}, "loadgen/a.h:1: it declares a lock"),
+        ("a lock outside the table", {THREADS: "| `queue.h` | `queue_stress.c` |\n"}, "queue.c:1: it declares a lock"),
+        ("a row without a test", {THREADS: table.format("none")}, "threads.md:3: the row needs a test"),
+        ("a test that is no stress test", {THREADS: table.format("`test_ring.c`")}, "md:3: the row needs a test"),
+        ("a name of two modules", {"client/queue.h": ""}, "queue.h fits several files"),
     ])
 
 
