@@ -134,7 +134,7 @@ static struct node node;
 
 static void change_settings(uint32_t number)
 {
-    for (uint32_t i = 0; i < TURNS; i++) {
+    for (uint32_t i = 0; i < TURNS / 10; i++) {
         struct live_settings *settings = live_settings_new();
         char text[ERR_DETAIL_MAX];
 

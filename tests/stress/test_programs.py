@@ -8,10 +8,11 @@ import contextlib
 import itertools
 import json
 import signal
+import subprocess
 import threading
 import urllib.request
 
-from harness import TIMEOUT, mqtt, must, release_ports, reserve_ports, wait_until
+from harness import TIMEOUT, mqtt, must, release_ports, reserve_ports, spawn, wait_until
 from harness.managed import ManagedSite, strict_context
 from harness.modbus import Devices
 from harness.mosquitto import Mosquitto
@@ -145,5 +146,7 @@ def test_the_tools_count_what_their_threads_have_written(make_cluster, tmp_path)
     (tmp_path / "rows").write_text("\n".join(line.replace("i ", ".5 ") for line in lines))
     assert site.load(*replay).summary(1)["errors"]
     must(site.run("db", "create", "recent", "--retention", "1d"))
-    result = site.run("write", "--db", "recent", tmp_path / "rows")
-    assert result.returncode == 1 and "2000 rows were not stored" in result.stderr, result
+    slowly = ["sh", "-c", 'for _ in $(seq 20); do cat "$0"; echo; sleep 0.05; done', tmp_path / "rows"]
+    with spawn(*slowly, stdout=subprocess.PIPE) as source:  # Refusals arrive while the command is reading.
+        result = site.run("write", "--db", "recent", "-", stdin=source.stdout)
+    assert result.returncode == 1 and "40000 rows were not stored" in result.stderr, result
