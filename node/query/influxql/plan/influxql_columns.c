@@ -6,11 +6,13 @@
 #include "client/common/protocol/level.h"
 #include "node/query/core/series_set.h"
 #include "node/query/influxql/plan/influxql_call.h"
+#include "storage/base/check.h"
 #include "storage/base/clk.h"
 #include "storage/catalog/pattern.h"
 #include "storage/query/marker.h"
 
-enum { KEYS_MAX = 131072, GROUPS_MAX = 1024, MATCHING_MS_MAX = 250, KEYS_PER_CHECK = 16 };
+enum { KEYS_MAX = 131072, GROUPS_MAX = 1024 };
+enum { VISITS_MAX = 2000000, MATCHING_MS_MAX = 250, KEYS_PER_CHECK = 16 };
 
 #define FEWER_COLUMNS ": name the fields, or select fewer series or less time in WHERE"
 
@@ -251,46 +253,69 @@ enum err influxql_keys_keep_tags(const struct influxql_keys *keys)
 
 typedef enum err (*key_cb)(void *ctx, const struct influxql_key *key);
 
-/* Keys to match against, and the deadline for that, which all happens in one step. */
+/* The keys that the wildcards of one clause stand for. All of them are expanded in one step, which
+ * must be short, so the visits and the CPU time of the patterns are limited. The time that the
+ * callbacks take does not count: the limit on columns bounds it, and a slow machine would otherwise
+ * refuse a wide table. */
 struct matcher {
     const struct influxql_key *keys;
     uint32_t count;
-    int64_t until_ms;
+    uint32_t visits;
+    int64_t patterns_ms;
 };
 
-/* The thread's clock costs a system call, and few keys never consult it. */
-static struct matcher matcher_of(const struct influxql_key *keys, uint32_t count)
+/* Set the bit of each key whose name matches. */
+static enum err match_pattern(struct matcher *matcher, const char *text, uint8_t *bits)
 {
-    return (struct matcher){keys, count,
-                            count < KEYS_PER_CHECK ? 0 : clk_thread_ms() + MATCHING_MS_MAX};
-}
-
-/* Call back for each key that a wildcard or a pattern stands for, until the first error. */
-static enum err each_key(const struct matcher *matcher, const struct influxql_expr *wild,
-                         key_cb tell, void *ctx)
-{
+    int64_t start_ms = clk_thread_ms() - matcher->patterns_ms;
     struct pattern *pattern = NULL;
-    enum err err = ERR_OK;
+    enum err err =
+        pattern_new(slice_from_text(text), PATTERN_ANYWHERE, "fields and tags", &pattern);
 
-    if (wild->kind == INFLUXQL_PATTERN)
-        err =
-            pattern_new(slice_from_text(wild->text), PATTERN_ANYWHERE, "fields and tags", &pattern);
+    memset(bits, 0, (matcher->count + 7) / 8);
     for (uint32_t i = 0; i < matcher->count && err == ERR_OK; i++) {
-        const struct influxql_key *key = &matcher->keys[i];
-        bool fits = wild->cast !=
-                    (key->type == INFLUXQL_CAST_TAG ? INFLUXQL_CAST_FIELD : INFLUXQL_CAST_TAG);
+        bool fits = false;
 
-        if (i % KEYS_PER_CHECK == KEYS_PER_CHECK - 1 && clk_thread_ms() > matcher->until_ms)
+        if (i % KEYS_PER_CHECK == KEYS_PER_CHECK - 1 &&
+            clk_thread_ms() - start_ms > MATCHING_MS_MAX)
             err = err_set(ERR_LIMIT,
                           "matching fields and tags exceeded the limit of %d ms: use fewer or "
                           "simpler regular expressions",
                           MATCHING_MS_MAX);
-        else if (pattern != NULL)
-            err = pattern_test(pattern, slice_from_text(key->name), &fits);
-        if (err == ERR_OK && fits)
-            err = tell(ctx, key);
+        else
+            err = pattern_test(pattern, slice_from_text(matcher->keys[i].name), &fits);
+        bits[i / 8] |= (uint8_t)(fits << i % 8);
     }
     pattern_free(pattern);
+    matcher->patterns_ms = clk_thread_ms() - start_ms;
+    return err;
+}
+
+/* Call back for each key that a wildcard or a pattern stands for, until the first error. */
+static enum err each_key(struct matcher *matcher, const struct influxql_expr *wild, key_cb tell,
+                         void *ctx)
+{
+    bool is_pattern = wild->kind == INFLUXQL_PATTERN;
+    uint8_t bits[KEYS_MAX / 8];
+    enum err err = ERR_OK;
+
+    CHECK(matcher->count <= KEYS_MAX);
+    if (is_pattern)
+        err = match_pattern(matcher, wild->text, bits);
+    for (uint32_t i = 0; i < matcher->count && err == ERR_OK; i++) {
+        const struct influxql_key *key = &matcher->keys[i];
+        unsigned other = key->type == INFLUXQL_CAST_TAG ? INFLUXQL_CAST_FIELD : INFLUXQL_CAST_TAG;
+
+        if (is_pattern && (bits[i / 8] >> i % 8 & 1) == 0)
+            continue;
+        if (++matcher->visits > VISITS_MAX)
+            err = err_set(ERR_LIMIT,
+                          "the wildcards together match more than %d fields and tags: use fewer, "
+                          "or name the fields",
+                          VISITS_MAX);
+        else if (is_pattern || wild->cast != other)
+            err = tell(ctx, key);
+    }
     return err;
 }
 
@@ -320,7 +345,7 @@ enum err influxql_keys_group(struct influxql_keys *keys)
 {
     static const struct influxql_expr all = {.kind = INFLUXQL_WILDCARD};
     struct influxql_plan *plan = keys->plan;
-    struct matcher matcher = matcher_of(keys->keys, keys->count);
+    struct matcher matcher = {.keys = keys->keys, .count = keys->count};
     const struct influxql_expr *at;
     enum err err;
 
@@ -801,7 +826,8 @@ enum err influxql_columns_plan_some(const struct influxql_keys *keys,
                                     const struct influxql_key *some, uint32_t count,
                                     bool with_named)
 {
-    struct planner planner = {.keys = keys, .plan = keys->plan, .matcher = matcher_of(some, count)};
+    struct planner planner = {
+        .keys = keys, .plan = keys->plan, .matcher = {.keys = some, .count = count}};
     const char *time = "time";
     enum err err = ERR_OK;
 
@@ -843,7 +869,7 @@ static enum err count_key(void *ctx, const struct influxql_key *key)
 enum err influxql_columns_match(const struct influxql_keys *keys, bool *is_matched,
                                 uint64_t *ret_count)
 {
-    struct matcher matcher = matcher_of(keys->keys, keys->count);
+    struct matcher matcher = {.keys = keys->keys, .count = keys->count};
     struct tally tally = {.keys = keys};
     enum err err = ERR_OK;
 
