@@ -1,8 +1,13 @@
 #include "node/api/status/status_hold.h"
 
+#include <assert.h>
 #include <stdio.h>
 
+#include "node/api/status/status_tasks.h"
+
 enum { KEY_SIZE = 1024 };
+
+static_assert((int)STATUS_HOLD_FORMER_MS > (int)STATUS_TASKS_VALID_MS, "a report has expired");
 
 void status_hold_fini(struct status_hold *hold)
 {
@@ -19,6 +24,8 @@ void status_hold_begin(struct status_hold *hold, uint64_t term, uint64_t now_ms)
     hold->proofs = json_object();
     if (term != hold->term || term == 0)
         hold->term_ms = now_ms;
+    if (term != hold->term && hold->term != 0)
+        hold->former_term = hold->term;
     hold->term = term;
 }
 
@@ -75,21 +82,31 @@ void status_hold_add(struct status_hold *hold, json_t *findings, uint64_t now_ms
     }
 }
 
+/* The last report of a former leader is still valid for some seconds of the next term. It may even
+ * be the first to show a problem, if that leader failed right after finding it. */
+static uint64_t term_of_finding(const struct status_hold *hold, const json_t *old, uint64_t now_ms)
+{
+    if (old != NULL)
+        return awaits_leader(hold, old, now_ms) ? (uint64_t)problem_integer(old, "term")
+                                                : hold->term;
+    return hold->former_term != 0 && now_ms < hold->term_ms + STATUS_HOLD_FORMER_MS
+               ? hold->former_term
+               : hold->term;
+}
+
 static void remember(struct status_hold *hold, const json_t *finding, uint64_t now_ms)
 {
     const char *id = problem_string(finding, "id");
     json_t *copy = json_deep_copy(finding);
     const json_t *old = json_object_get(hold->listed, id);
-    /* The last report of a former leader is still valid for some seconds of the next term. */
-    bool keeps_term = old != NULL && awaits_leader(hold, old, now_ms);
 
     (void)json_object_set_new(copy, "held", json_true());
     (void)json_object_del(copy, "grace_s");
-    (void)json_object_set_new(
-        hold->listed, id,
-        json_pack("{s:o, s:I, s:I, s:b}", "finding", copy, "ms", (json_int_t)now_ms, "term",
-                  (json_int_t)(keeps_term ? (uint64_t)problem_integer(old, "term") : hold->term),
-                  "inherited", old != NULL && is_inherited(hold, old, now_ms)));
+    (void)json_object_set_new(hold->listed, id,
+                              json_pack("{s:o, s:I, s:I, s:b}", "finding", copy, "ms",
+                                        (json_int_t)now_ms, "term",
+                                        (json_int_t)term_of_finding(hold, old, now_ms), "inherited",
+                                        old != NULL && is_inherited(hold, old, now_ms)));
 }
 
 /* The ledger remembers the losses, and each node finds its own problems. */

@@ -27,6 +27,7 @@
 enum {
     STATUS_HOLD_MS = 120 * 1000,
     STATUS_HOLD_ELECTION_MS = 15 * 1000,
+    STATUS_HOLD_FORMER_MS = 4000, /* The last report of a former leader has expired. */
     STATUS_HOLD_REPORT_MS = 3000, /* A new leader has sent the stopped flows that it holds. */
     STATUS_HOLD_LEARN_MS = 10000, /* It has heard from the gateways, and so knows their warnings. */
 };
@@ -36,6 +37,7 @@ struct status_hold {
     json_t *proofs; /* Owned. By flow: whether one of this round's records proves progress. */
     uint64_t term;  /* Of the meta group; 0 while it has no leader. */
     uint64_t term_ms;
+    uint64_t former_term; /* The last one with a leader before that; 0: none. */
 };
 
 void status_hold_fini(struct status_hold *hold);

@@ -140,3 +140,11 @@ Test(status_hold, a_listed_problem_is_not_routine_again_for_a_new_leader)
     cr_assert_eq(run_backup_round(2, true, false), -1);
     cr_assert_eq(run_backup_round(2, true, true), 900);
 }
+
+Test(status_hold, a_problem_from_the_last_report_of_a_failed_leader_stays_listed)
+{
+    cr_assert_eq(run_backup_round(1, false, false), -1);
+    cr_assert_eq(run_backup_round(2, false, true), 900);
+    cr_assert_eq(run_backup_round(2, false, false), 0);
+    cr_assert_eq(run_backup_round(2, true, true), 0);
+}
