@@ -159,7 +159,8 @@ void options_mqtt_print(const struct options_mqtt *mqtt, FILE *out)
         "  # Up to %d rules that map topics to rows. The first that matches counts, and a reload\n"
         "  # applies changes. Each has a topic, such as \"plant/{hall}/{_field}\". The optional "
         "keys\n"
-        "  # are table, database, format, fields, tags, types, time, zone and ignore.\n"
+        "  # include table, database, format, fields, tags, types, time, zone and ignore. The\n"
+        "  # manual's page on MQTT rules has them all.\n"
         "  # default: only the built-in rules\n"
         "  rules:%s\n",
         PAYLOAD_RULES_MAX, mqtt->rules[0] == '\0' ? " []" : "");

@@ -156,9 +156,9 @@ const struct setting settings[] = {
     {"workers", SETTING_COUNT, AT(workers), 1, 64, "",
      "the cores that the affinity mask and the cgroup's CPU quota allow, with 256MiB and 256 open "
      "files for each if they exceed cluster.shards plus one",
-     "Number of worker threads, which serve connections. One for every four shards also runs "
-     "Raft groups, or from sixteen workers on, up to a quarter of them. From eight on, those leave "
-     "the clients to the others."},
+     "Number of worker threads, which serve connections. Some of them also run the Raft groups: "
+     "one for every four shards, or with sixteen or more workers, up to a quarter of them. With "
+     "eight or more workers, those serve no clients."},
     {"pool_threads", SETTING_COUNT, AT(pool_threads), 1, 64, "",
      "half of workers as far as memory.limit allows, at least 1",
      "Number of threads for seals and other long jobs. The same number run scans, and the same "
@@ -280,7 +280,8 @@ const struct setting settings[] = {
      "share rejects writes until it has sealed."},
     {"storage.series_max", SETTING_COUNT, AT(storage.series_max), 1, 4000000000, "10000000", NULL,
      "Maximum number of series per shard, not counting retired ones. New series beyond this limit "
-     "are rejected, but for a sixteenth more that is reserved for small databases."},
+     "are rejected. Small databases may exceed it by a sixteenth, so that a large one cannot stop "
+     "them."},
     {"storage.producers_max", SETTING_COUNT, AT(storage.producers_max), 64, 1000000, "4096", NULL,
      "Number of writers whose last batch each shard remembers, so that retries do not create "
      "duplicates. It must be the same on all nodes."},

@@ -20,7 +20,7 @@ static const char usage[] =
     "millrace cluster invite --cancel ID                end an invitation\n"
     "\n" CLI_SITE_HELP
     "  --uses N                admit up to N nodes, or gateways without a name (default: 1)\n"
-    "  --expires DURATION      how long the token is valid (default: 24h)\n"
+    "  --expires DURATION      how long the invitation is valid (default: 24h)\n"
     "  --host HOST[:PORT],...  up to 3 addresses at which the machine reaches the site\n"
     "  --role ROLE[,ROLE]      the client's roles: reader, writer, editor or admin\n"
     "  --db DB                 restrict the client to one or more databases (default: all)\n"

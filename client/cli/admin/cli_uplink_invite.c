@@ -12,7 +12,7 @@ static const char usage[] =
     "  --host HOST[:PORT],...  up to 3 addresses at which the site reaches this center\n"
     "  --replace               for a site that has joined before: end its present token when the\n"
     "                          new one is used, and accept whichever copy of the site uses it\n"
-    "  --expires DURATION      how long the token is valid (default: 24h)\n"
+    "  --expires DURATION      how long the invitation is valid (default: 24h)\n"
     "  --json                  print the result as a JSON object\n" CLI_SITE_HELP "\n"
     "The site passes the token to millrace join, with --db. It becomes the client NAME, which can\n"
     "write only series with the tag site=NAME. The center needs authentication and TLS.\n"

@@ -141,7 +141,7 @@ static const char usage[] =
     "  --raw                   csv: do not escape text that a spreadsheet would run as a formula\n"
     "  --consistency NAME      leader, linearizable, any (default: leader)\n"
     "  --again DURATION        retry an unanswered request after this time, on another node if\n"
-    "                          possible; the interval doubles with each retry (default: 10)\n"
+    "                          possible; the interval doubles with each retry (default: 10s)\n"
     "  --timeout DURATION      fail if no node sends rows for this long (default: 120s)\n"
     "\n"
     "Rows are ordered by table, series and time. The order of the series can differ between\n"

@@ -56,7 +56,7 @@ static const char usage[] =
     "\n"
     "A backup has the tokens, roles and CA of its time. If a newer backup or a data directory of\n"
     "the same site lies beside BACKUP or DATA_DIR, its revocations, restrictions and CA stay in\n"
-    "force. A site of several nodes needs --nodes for that.\n"
+    "force. For a site of several nodes, that happens only if you pass --nodes.\n"
     "\n"
     "The third form brings back shards of which no replica survived millrace node recover. "
     "DATA_DIR\n"

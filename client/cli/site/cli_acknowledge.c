@@ -11,12 +11,12 @@
 static const char usage[] =
     "millrace acknowledge [options] ID...    mark problems that millrace status lists as known\n"
     "\n" CLI_SITE_HELP
-    "  --undo                  make acknowledged problems count again; a loss cannot return\n"
+    "  --undo                  make acknowledged problems count again, except for losses\n"
     "\n"
     "A loss leaves the list, and the next one is reported anew. Any other problem stays listed,\n"
     "but neither fails millrace status nor fires an alert, until it grows, has another cause, or\n"
-    "has been gone for five minutes. An unreachable machine is acknowledged with the gap that it\n"
-    "leaves. The command needs the same permissions as millrace config.\n"
+    "has been gone for five minutes. If you acknowledge that a machine is unreachable, that also\n"
+    "covers the gap in its data. The command needs the same permissions as millrace config.\n"
     "\n"
     "Examples\n"
     "  sudo millrace acknowledge 3fa91c02\n"

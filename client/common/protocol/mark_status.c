@@ -227,7 +227,7 @@ static const struct {
     {"millrace_uplink_backlog_rows", "gauge", "backlog_rows", AS_NUMBER,
      "Estimated rows that the uplink has yet to send"},
     {"millrace_uplink_backlog_bytes", "gauge", "backlog_bytes", AS_NUMBER,
-     "Estimated size of those rows, as stored"},
+     "Estimated stored size of the rows that the uplink has yet to send"},
     {"millrace_uplink_backlog_age_seconds", "gauge", "backlog_age_s", AS_NUMBER,
      "Age of the earliest timestamp among the unsent rows"},
     {"millrace_uplink_expires_seconds", "gauge", "expires_s", AS_NUMBER,

@@ -188,7 +188,7 @@ void status_rollups_metrics(const struct node *node, struct bytes *out)
         const char *name, *member, *help;
     } gauges[] = {
         {"millrace_rollup_overdue_seconds", "overdue_s",
-         "How long ago a continuous query was due without catching up; only on the meta leader"},
+         "How long a continuous query has been behind its schedule; only on the meta leader"},
         {"millrace_rollup_backlog_windows", "backlog_windows",
          "Windows that a continuous query has yet to compute; only on the meta leader"},
         {"millrace_rollup_backlog_rows", "backlog_rows",
