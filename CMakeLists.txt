@@ -21,7 +21,7 @@ set(CMAKE_ARCHIVE_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib)
 set(SANITIZE "" CACHE STRING "Sanitizers to build with, such as address,undefined or thread")
 set(UNOPTIMIZED "" CACHE STRING "A pattern of folders that are compiled faster, without optimization")
 set(LESS_OPTIMIZED "" CACHE STRING "A pattern of further folders that are compiled with -O1")
-option(UNITY "Compile the sources in groups, which is faster, but leaves out the tests" OFF)
+option(UNITY "Compile the sources in groups, which is faster for a whole build" OFF)
 option(FUZZ "Build the fuzzers (clang only)" OFF)
 option(COVERAGE "Count the branches that run, for tests/gate/coverage.py (gcc only)" OFF)
 # A newer compiler has new warnings, which must not stop a user's build. Developers' presets set this.
@@ -46,6 +46,9 @@ target_compile_options(warnings INTERFACE
 if(SANITIZE AND CMAKE_C_COMPILER_ID STREQUAL GNU)
     # Instrumented code hides values from gcc, which then guesses; all other builds have this one.
     target_compile_options(warnings INTERFACE -Wno-maybe-uninitialized)
+endif()
+if(UNITY) # A parameter may have the name of a static function in another file of its group.
+    target_compile_options(warnings INTERFACE -Wno-shadow)
 endif()
 
 add_library(sanitizers INTERFACE)
@@ -180,7 +183,7 @@ if(UNITY)
     unity_build()
 endif()
 
-if(UNITY OR NOT GATEWAY) # The tests need an object for each source, and all programs.
+if(NOT GATEWAY) # The tests need all programs.
     return()
 endif()
 

@@ -12,12 +12,23 @@ endif()
 include(CheckLinkerFlag)
 if(NOT CMAKE_CROSSCOMPILING AND NOT CMAKE_INTERPROCEDURAL_OPTIMIZATION)
     check_linker_flag(C -fuse-ld=lld HAVE_LLD)
-    add_link_options($<$<BOOL:${HAVE_LLD}>:-fuse-ld=lld>)
+    if(HAVE_LLD) # Ninja keeps the cores busy, and merging the strings of a test gains nothing.
+        add_link_options(-fuse-ld=lld -Wl,--threads=1,-O0,--build-id=none)
+    endif()
+endif()
+
+# A test replaces a module by defining its functions. In a unity build, that module shares an object
+# with others that the test needs, so the linker gets both definitions and takes the test's, which
+# is first. An optimizer would bypass that, by inlining the module into the rest of its group.
+if(UNITY)
+    if(NOT CMAKE_BUILD_TYPE STREQUAL Debug OR SANITIZE OR FUZZ)
+        message(FATAL_ERROR "The tests cannot use an optimized unity build: set BUILD_TESTING=OFF")
+    endif()
+    add_link_options(-Wl,--allow-multiple-definition)
 endif()
 
 add_subdirectory(support)
 add_custom_target(unit_tests)
-add_custom_target(quick DEPENDS unit_tests simulators) # All that the quick suite runs but the programs.
 
 add_library(criterion_start OBJECT support/criterion_start.c)
 target_link_libraries(criterion_start PUBLIC PkgConfig::CRITERION PRIVATE warnings)
@@ -91,7 +102,7 @@ if(NOT SANITIZE MATCHES thread AND NOT FUZZ AND NOT CMAKE_CROSSCOMPILING_EMULATO
     add_executable(assertions_test support/assertions_test.c)
     target_link_libraries(assertions_test PRIVATE base warnings criterion_start)
     add_dependencies(unit_tests assertions_test)
-    set(report "_test.c:20: .*one == 2 is false.*it is 1.*Passing: 1 . Failing: 5 . Crashing: 0")
+    set(report "_test.c:26: .*one == 2 is false.*it is 1.*is .a., not .b..*Passing: 1 . Failing: 11 . Crashing: 0")
     add_test(NAME unit.assertions.self_test COMMAND sh -c
         "$<TARGET_FILE:assertions_test> --jobs 1 --color=never 2>&1 | grep -qzE '${report}'")
     set_tests_properties(unit.assertions.self_test PROPERTIES LABELS unit)

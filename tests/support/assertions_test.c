@@ -13,6 +13,12 @@ Test(planted, a_nothing)
     cr_assert_not_null(&one);
     cr_assert_eq(++calls, 3, "%d", ++calls);
     cr_assert_eq(calls, 3);
+    cr_assert_neq(one, 2);
+    cr_assert_lt(one, 2);
+    cr_assert_leq(one, 1);
+    cr_assert_gt(one, 0);
+    cr_assert_geq(one, 1);
+    cr_assert_str_eq("a", "a");
 }
 
 Test(planted, b_true)
@@ -39,4 +45,34 @@ Test(planted, e_not_null)
 Test(planted, f_equal)
 {
     cr_assert_eq(one, 2, "it is %d", one);
+}
+
+Test(planted, g_different)
+{
+    cr_assert_neq(one, 1);
+}
+
+Test(planted, h_less)
+{
+    cr_assert_lt(one, 1);
+}
+
+Test(planted, i_at_most)
+{
+    cr_assert_leq(one, 0);
+}
+
+Test(planted, j_greater)
+{
+    cr_assert_gt(one, 1);
+}
+
+Test(planted, k_at_least)
+{
+    cr_assert_geq(one, 2);
+}
+
+Test(planted, l_strings)
+{
+    cr_assert_str_eq("a", "b");
 }

@@ -1,5 +1,5 @@
-# Compiles the sources of the targets of add_folders() in groups, which unity.py chooses. Tests replace
-# functions at link time, and so need an object for each source: only the preset quickstart uses this.
+# Compiles the sources of the targets of add_folders() in groups, which unity.py chooses. That halves the
+# time of a whole build, but an edit recompiles a whole group, so only the presets quick and quickstart use it.
 #
 # CMake's own UNITY_BUILD knows nothing of static names, and leaves out each source with options of its own.
 find_program(UNITY_PYTHON python3 REQUIRED)

@@ -9,7 +9,8 @@ sources, this writes OUT/NAME.N.c, and prints its path and its sources in the sa
 Joined files share their static names and macros. Two static functions of one name do not compile. Worse, two static
 variables silently become one, and a macro silently changes the files after its own. So files are joined only if each
 name that one of them defines, itself or in a header, is either unknown to the other or comes from the same header.
-A file stays alone if its names cannot be seen without a preprocessor, or if it reuses a name of a system header.
+A file stays alone if its names cannot be seen without a preprocessor, or if it reuses a name of a system header that
+any source of its line includes.
 """
 import functools
 import os
@@ -182,9 +183,8 @@ def groups_of(root: str, sources: Sequence[str], reserved: set[str]) -> list[lis
 def main(compiler: str, root: str, out: pathlib.Path, lists: pathlib.Path) -> None:
     sources = {name: [os.path.normpath(path) for path in paths]
                for name, *paths in (line.split(";") for line in lists.read_text().splitlines())}
-    reserved = system_names(compiler, root, [path for paths in sources.values() for path in paths])
     for name, paths in sources.items():
-        for number, group in enumerate(groups_of(root, paths, reserved)):
+        for number, group in enumerate(groups_of(root, paths, system_names(compiler, root, paths))):
             file, text = out / f"{name}.{number}.c", "".join(f'#include "{source}"\n' for source in group)
             if not file.exists() or file.read_text() != text:  # An unchanged group is not compiled again.
                 file.write_text(text)
