@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "client/common/protocol/fetch.h"
 #include "node/cluster/meta/meta.h"
@@ -220,7 +221,7 @@ static inline void turn(void)
     for (group = 0; group < node.groups; group++)
         if (runs[group] && rejoin_is_staging(rejoin, group))
             close_replica(group, own);
-    (void)sched_yield();
+    (void)usleep(100);
 }
 
 /* Take turns until a condition holds. */

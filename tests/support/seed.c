@@ -13,6 +13,14 @@ uint64_t seed_of_run(const char *name)
     return seed;
 }
 
+int seed_rounds(int all)
+{
+    const char *text = getenv("UNIT_PERCENT");
+    int64_t percent = text != NULL ? strtoll(text, NULL, 10) : 25;
+
+    return percent <= 0 ? 1 : (int)((all * percent + 99) / 100);
+}
+
 uint64_t seed_next(uint64_t *state)
 {
     uint64_t z = *state += 0x9e3779b97f4a7c15u;

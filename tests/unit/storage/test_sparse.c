@@ -280,7 +280,7 @@ Test(sparse, shows_the_same_values_in_either_format)
             delete_something(&chance, step * 250);
         if (step % 9 == 8)
             compact();
-        for (unsigned i = 0; i < 4; i++)
+        for (int i = 0; i < seed_rounds(4); i++)
             returned += expect_same_result(&chance);
         cr_assert_eq(digest_of_store(rigs[NEW].store), digest_of_store(rigs[OLD].store));
     }

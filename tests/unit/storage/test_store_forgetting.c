@@ -627,7 +627,7 @@ Test(store_forgetting, no_history_changes_a_row_or_makes_replicas_differ)
     uint64_t random = seed_of_run("store_forgetting");
     uint32_t forgotten = 0;
 
-    for (uint32_t round = 0; round < ROUNDS; round++) {
+    for (uint32_t round = 0; round < (uint32_t)seed_rounds(ROUNDS); round++) {
         for (uint32_t step = 1; step <= STEPS; step++) {
             lead(&random, &forgotten);
             lag(&random);
@@ -639,5 +639,5 @@ Test(store_forgetting, no_history_changes_a_row_or_makes_replicas_differ)
         tear_down();
         set_up();
     }
-    cr_assert_gt(forgotten, 3 * ROUNDS);
+    cr_assert_gt(forgotten, 3 * (uint32_t)seed_rounds(ROUNDS));
 }

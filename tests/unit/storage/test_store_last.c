@@ -801,12 +801,13 @@ static bool check_query(const struct query *query)
 
 Test(store_last, what_is_known_is_always_what_a_scan_says)
 {
-    enum { STEPS = 3000, BESIDE = 3 };
+    enum { BESIDE = 3 };
+    uint64_t steps = (uint64_t)seed_rounds(3000);
     struct beside beside[BESIDE] = {{.snapshot = NULL}};
     uint64_t times_from = 1000, drops = 0, known = 0, answered = 0;
 
     chance = seed_of_run("store_last");
-    for (int i = 0; i < STEPS; i++) {
+    for (uint64_t i = 0; i < steps; i++) {
         struct contents contents;
 
         for (int b = 0; b < BESIDE; b++) {
@@ -846,7 +847,7 @@ Test(store_last, what_is_known_is_always_what_a_scan_says)
             end(&beside[b]);
     (void)fprintf(stderr, "%lu values and %lu queries were known, %lu in the head\n",
                   (unsigned long)known, (unsigned long)answered, (unsigned long)looked);
-    cr_assert_gt(looked, STEPS / 20);
-    cr_assert_gt(known, STEPS);
-    cr_assert_gt(answered, STEPS / 4);
+    cr_assert_gt(looked, steps / 20);
+    cr_assert_gt(known, steps);
+    cr_assert_gt(answered, steps / 4);
 }

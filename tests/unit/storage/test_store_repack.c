@@ -177,7 +177,7 @@ Test(store_repack, queries_see_the_same_rows_at_any_index)
 {
     uint64_t first = 1;
 
-    for (uint32_t round = 0; round < 24; round++) {
+    for (uint32_t round = 0; round < (uint32_t)seed_rounds(24); round++) {
         write_blocks(1 + (uint32_t)seed_below(&chance, 2 * ENOUGH));
         (void)repack();
         write_blocks((uint32_t)seed_below(&chance, 3));

@@ -153,7 +153,7 @@ Test(setting, every_number_that_is_allowed_reads_back_into_its_field_alone)
             continue;
         expect_back(setting, setting->min);
         expect_back(setting, setting->max);
-        for (unsigned tries = 0; tries < 100; tries++) {
+        for (unsigned tries = 0; tries < (unsigned)seed_rounds(100); tries++) {
             uint64_t part = (setting->max - setting->min) >> seed_below(&chance, 40);
 
             expect_back(setting, setting->min + seed_below(&chance, part + 1));

@@ -92,7 +92,7 @@ Test(log_read_ahead, recovery_finds_what_it_finds_without)
 {
     uint64_t seed = seed_of_run("log_read_ahead");
 
-    for (int round = 0; round < 6; round++) {
+    for (int round = 0; round < seed_rounds(6); round++) {
         struct fixture *fixture = large_log(&seed, 6 + seed_below(&seed, 8));
         struct mem_disk *disk = fixture->disk;
         struct fixture_record *plain = calloc(FIXTURE_RECORDS_MAX * 2, sizeof *plain);

@@ -397,7 +397,7 @@ Test(log_recovery, keeps_what_was_synced_over_many_torn_power_cuts)
 {
     uint64_t seed = seed_of_run("log_recovery");
 
-    for (int run = 0; run < 60; run++) {
+    for (int run = 0; run < seed_rounds(60); run++) {
         struct fixture *fixture = fixture_new(FILE_BYTES);
 
         for (int cut = 0; cut < 12; cut++) {
@@ -418,7 +418,7 @@ Test(log_recovery, can_be_interrupted_at_any_disk_call)
 {
     uint64_t seed = seed_of_run("log_recovery");
 
-    for (int run = 0; run < 40; run++) {
+    for (int run = 0; run < seed_rounds(40); run++) {
         struct fixture *fixture = fixture_new(FILE_BYTES);
         uint64_t n = 1;
         enum err err;
@@ -639,7 +639,7 @@ Test(log_recovery, keeps_states_and_needed_entries_over_releases_and_power_cuts)
 {
     uint64_t seed = seed_of_run("log_recovery");
 
-    for (int run = 0; run < 60; run++) {
+    for (int run = 0; run < seed_rounds(60); run++) {
         struct fixture *fixture = fixture_new(FILE_BYTES);
         uint64_t keep[FIXTURE_GROUPS] = {0};
 

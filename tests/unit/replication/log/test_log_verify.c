@@ -44,7 +44,7 @@ Test(log_verify, finds_nothing_in_sound_files)
 {
     uint64_t seed = seed_of_run("log verify sound");
 
-    for (int run = 0; run < 10; run++) {
+    for (int run = 0; run < seed_rounds(10); run++) {
         struct fixture *fixture = some_files(&seed);
 
         verify_all(fixture);

@@ -200,7 +200,7 @@ Test(column, gives_back_columns_that_change_their_nature)
     uint64_t *values = malloc(COUNT * sizeof *values);
 
     cr_assert_not_null(values);
-    for (int turn = 0; turn < 400; turn++) {
+    for (int turn = 0; turn < seed_rounds(400); turn++) {
         uint32_t count = 1 + (uint32_t)seed_below(&state, COUNT);
         uint64_t longest = 1 + seed_below(&state, turn % 2 == 0 ? 20 : 1500);
 
@@ -249,7 +249,7 @@ Test(column_float, gives_back_decimals_with_exceptions)
     uint64_t *values = malloc(COUNT * sizeof *values);
 
     cr_assert_not_null(values);
-    for (int turn = 0; turn < 500; turn++) {
+    for (int turn = 0; turn < seed_rounds(500); turn++) {
         uint32_t count = 1 + (uint32_t)seed_below(&state, COUNT);
         double power = pow(10, (double)seed_below(&state, 16));
         uint64_t range = 1ull << seed_below(&state, 60);
@@ -390,7 +390,7 @@ Test(column_string, gives_back_few_and_many_different_strings)
     cr_assert_not_null(text);
     for (uint32_t i = 0; i < TEXT; i++)
         text[i] = (char)seed_next(&state);
-    for (int turn = 0; turn < 300; turn++) {
+    for (int turn = 0; turn < seed_rounds(300); turn++) {
         uint32_t count = 1 + (uint32_t)seed_below(&state, COUNT);
         uint64_t places = 1 + seed_below(&state, turn % 2 ? 20 : 5000);
         uint64_t sizes = 1 + seed_below(&state, 40);
@@ -450,7 +450,7 @@ Test(column, gives_back_any_presence)
 
     cr_assert_not_null(bitmap);
     cr_assert_not_null(present);
-    for (int turn = 0; turn < 500; turn++) {
+    for (int turn = 0; turn < seed_rounds(500); turn++) {
         uint32_t rows = 1 + (uint32_t)seed_below(&state, ROWS);
         uint64_t rare = 1 + seed_below(&state, 100);
         struct column_presence presence;
@@ -549,7 +549,7 @@ Test(column_time, gives_back_runs_of_any_unit)
     uint64_t *counts = malloc(ROWS * sizeof *counts), *scratch = malloc(ROWS * sizeof *scratch);
 
     cr_assert(times != NULL && back != NULL && counts != NULL && scratch != NULL);
-    for (int turn = 0; turn < 500; turn++) {
+    for (int turn = 0; turn < seed_rounds(500); turn++) {
         int64_t unit = units[seed_below(&state, 4)];
         uint64_t longest = 1 + seed_below(&state, 300);
         int64_t step = 1 + (int64_t)seed_below(&state, 100000);

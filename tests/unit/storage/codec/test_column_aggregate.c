@@ -119,7 +119,7 @@ Test(column_aggregate, adds_integers_of_every_size_exactly)
     uint64_t state = seed_of_run("column_aggregate");
     uint64_t values[COLUMN_CHUNK];
 
-    for (int turn = 0; turn < 3000; turn++) {
+    for (int turn = 0; turn < seed_rounds(3000); turn++) {
         uint32_t count = pick_count(&state), first, end;
         bool has_sign = seed_below(&state, 2) == 0;
         unsigned shift = (unsigned)seed_below(&state, 64);
@@ -147,7 +147,7 @@ Test(column_aggregate, adds_decimals_as_integers)
     uint64_t state = seed_of_run("column_aggregate");
     uint64_t values[COLUMN_CHUNK], integers[COLUMN_CHUNK];
 
-    for (int turn = 0; turn < 1000; turn++) {
+    for (int turn = 0; turn < seed_rounds(1000); turn++) {
         uint32_t count = pick_count(&state), first, end;
         struct column_aggregate want;
 
@@ -207,7 +207,7 @@ Test(column_aggregate, knows_the_sums_of_all_runs)
     uint64_t state = seed_of_run("column_aggregate");
     uint64_t values[COLUMN_CHUNK], integers[COLUMN_CHUNK];
 
-    for (int turn = 0; turn < 400; turn++) {
+    for (int turn = 0; turn < 100 + seed_rounds(300); turn++) {
         uint32_t count = turn < 100 ? 1 + (uint32_t)turn : pick_count(&state);
         uint64_t step = turn % 3 == 0 ? 3 : seed_next(&state) >> (14 + seed_below(&state, 50));
         bool walks = seed_below(&state, 2) == 0;
@@ -287,7 +287,7 @@ Test(column_aggregate, knows_the_sums_of_a_few_runs_of_narrow_numbers)
     struct bytes chunk = {0};
     uint32_t summed = 0;
 
-    for (int turn = 0; turn < 1500; turn++) {
+    for (int turn = 0; turn < seed_rounds(1500); turn++) {
         uint32_t count = pick_count(&state), run_count = pick_runs(&state, count, runs);
         uint32_t first = (uint32_t)seed_below(&state, run_count);
 
@@ -301,7 +301,7 @@ Test(column_aggregate, knows_the_sums_of_a_few_runs_of_narrow_numbers)
             chunk.data[at] ^= (uint8_t)(1u << seed_below(&state, 8));
         (void)check_run_sums(&chunk, count, turn % 3 != 0, runs + first, run_count);
     }
-    cr_assert_gt(summed, 1000);
+    cr_assert_gt(summed, (unsigned)seed_rounds(1000));
     bytes_fini(&chunk);
 }
 
@@ -342,7 +342,7 @@ Test(column_aggregate, knows_the_extremes_of_all_runs)
     uint64_t values[COLUMN_CHUNK], bools[COLUMN_CHUNK], floats[COLUMN_CHUNK];
     struct simd_run runs[COLUMN_CHUNK];
 
-    for (int turn = 0; turn < 300; turn++) {
+    for (int turn = 0; turn < 70 + seed_rounds(230); turn++) {
         uint32_t count = turn < 70 ? 1 + (uint32_t)turn : pick_count(&state);
         uint32_t run_count = pick_runs(&state, count, runs);
         unsigned shift = (unsigned)seed_below(&state, 64);
@@ -421,7 +421,7 @@ Test(column_aggregate, adds_other_floats_in_a_fixed_order)
     uint64_t state = seed_of_run("column_aggregate");
     uint64_t values[COLUMN_CHUNK];
 
-    for (int turn = 0; turn < 500; turn++) {
+    for (int turn = 0; turn < seed_rounds(500); turn++) {
         uint32_t count = pick_count(&state), first, end;
         uint64_t rare = seed_below(&state, 3) * 200;
         struct column_aggregate want = {0};

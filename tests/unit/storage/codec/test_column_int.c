@@ -144,7 +144,7 @@ Test(column_int, gives_back_walks_with_outliers)
     uint64_t *values = malloc(COUNT * sizeof *values);
 
     cr_assert_not_null(values);
-    for (int turn = 0; turn < 600; turn++) {
+    for (int turn = 0; turn < seed_rounds(600); turn++) {
         unsigned order = (unsigned)seed_below(&state, 3);
         unsigned width = (unsigned)seed_below(&state, 64);
         uint64_t outliers = seed_below(&state, 4) == 0 ? 0 : 1 + seed_below(&state, 300);
@@ -204,7 +204,7 @@ Test(column_int, gives_back_three_numbers_with_outliers)
     uint64_t state = seed_of_run("column_int");
     uint64_t values[COUNT];
 
-    for (int turn = 0; turn < 400; turn++) {
+    for (int turn = 0; turn < seed_rounds(400); turn++) {
         unsigned order = (unsigned)seed_below(&state, 3);
         uint64_t outliers = seed_below(&state, 3) == 0 ? 0 : 1 + seed_below(&state, 300);
         uint64_t base = seed_next(&state) >> seed_below(&state, 64), share = seed_below(&state, 30);
@@ -248,7 +248,7 @@ Test(column_int, get_stays_inside_forged_bytes)
     uint64_t state = seed_of_run("column_int");
     uint64_t values[COLUMN_CHUNK] = {0};
 
-    for (int turn = 0; turn < 200000; turn++) {
+    for (int turn = 0; turn < seed_rounds(200000); turn++) {
         size_t size = seed_below(&state, 64);
         uint8_t *bytes = malloc(size + 1);
         struct reader reader;

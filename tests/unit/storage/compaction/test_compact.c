@@ -806,7 +806,7 @@ Test(compact, replicas_agree_whenever_they_make_what_was_ordered, .timeout = 600
     enum { ROUNDS = 40, STEPS = 150 };
     struct site site = {.seed = seed_of_run("compact")};
 
-    for (int round = 0; round < ROUNDS; round++) {
+    for (int round = 0; round < seed_rounds(ROUNDS); round++) {
         for (int i = 0; i < REPLICAS; i++) {
             store_rig_init(&site.replicas[i]);
             cr_assert_eq(store_rig_open(&site.replicas[i]), ERR_OK, "%s", err_detail());
@@ -822,6 +822,6 @@ Test(compact, replicas_agree_whenever_they_make_what_was_ordered, .timeout = 600
     }
     /* About 80 cleans and 50 empty segments are expected. */
     cr_assert_gt(site.empties, 0);
-    cr_assert_gt(site.cleans, ROUNDS / 4, "%lu segments were said to be clean",
-                 (unsigned long)site.cleans);
+    cr_assert_gt(site.cleans, (unsigned)seed_rounds(ROUNDS) / 4,
+                 "%lu segments were said to be clean", (unsigned long)site.cleans);
 }

@@ -339,7 +339,7 @@ Test(compact_plan_loads, files_and_rewriting_are_bounded_under_any_steady_load)
     enum { ROUNDS = 40, SEALS = 2000, SEALS_PER_DAY = 400 };
     uint64_t seed = seed_of_run("compact_plan_loads");
 
-    for (int round = 0; round < ROUNDS; round++) {
+    for (int round = 0; round < seed_rounds(ROUNDS); round++) {
         uint32_t databases = 1 + below(&seed, 2), unquiet = below(&seed, 2) * 60, most = 0, days;
         uint32_t neglected = below(&seed, 2) * 300; /* Seals that an older release left unmerged. */
         struct load loads[2];

@@ -122,7 +122,7 @@ Test(scan, finds_the_rows_of_any_question_with_any_memory)
     static struct world world;
     uint64_t chance = seed_of_run("scan rows");
 
-    for (uint32_t w = 0; w < WORLDS; w++) {
+    for (uint32_t w = 0; w < (uint32_t)seed_rounds(WORLDS); w++) {
         world_make(&world, &chance, (uint32_t)seed_below(&chance, 40));
         for (uint32_t i = 0; i < QUESTIONS; i++) {
             struct query query = random_query(&chance);
@@ -168,7 +168,7 @@ Test(scan, pages_have_every_row_once)
     uint64_t chance = seed_of_run("scan pages");
     uint32_t most = 0;
 
-    for (uint32_t w = 0; w < WORLDS; w++) {
+    for (uint32_t w = 0; w < (uint32_t)seed_rounds(WORLDS); w++) {
         world_make(&world, &chance, (uint32_t)seed_below(&chance, 40));
         for (uint32_t i = 0; i < QUESTIONS; i++) {
             struct query query = random_query(&chance);
@@ -237,7 +237,7 @@ Test(scan, aggregates_any_question_with_any_memory)
     static struct world world;
     uint64_t chance = seed_of_run("scan aggregates");
 
-    for (uint32_t w = 0; w < WORLDS; w++) {
+    for (uint32_t w = 0; w < (uint32_t)seed_rounds(WORLDS); w++) {
         world_make(&world, &chance, (uint32_t)seed_below(&chance, 40));
         for (uint32_t i = 0; i < QUESTIONS; i++) {
             struct query query = random_aggregate(&chance);
@@ -261,7 +261,7 @@ Test(scan, merges_the_parts_of_shards_to_the_answer_of_one)
     uint64_t chance = seed_of_run("scan shards");
 
     world_make(&world, &chance, 30);
-    for (uint32_t i = 0; i < 2 * QUESTIONS; i++) {
+    for (uint32_t i = 0; i < (uint32_t)seed_rounds(2 * QUESTIONS); i++) {
         struct query query = random_aggregate(&chance);
         struct aggregate *whole;
         struct lines found = {0}, expected;
@@ -651,7 +651,7 @@ Test(scan, says_the_same_of_head_and_segments_to_the_bit)
         if (i % 9 == 7)
             cr_assert_eq(store_rig_seal(&sealed), ERR_OK, "%s", err_detail());
     }
-    for (uint32_t i = 0; i < 150; i++) {
+    for (uint32_t i = 0; i < (uint32_t)seed_rounds(150); i++) {
         struct query query = random_history_query(&chance, now);
         struct scan_limits limits = random_limits(&chance);
         struct lines found, expected;
@@ -717,7 +717,7 @@ static struct lines rows_of_store(struct store *store, const struct query *query
 static void assert_same_rows(struct store *sealed, struct store *head, uint64_t *chance,
                              int64_t now)
 {
-    for (uint32_t i = 0; i < 50; i++) {
+    for (uint32_t i = 0; i < (uint32_t)seed_rounds(50); i++) {
         struct query query = random_history_query(chance, now);
         struct scan_limits limits = random_limits(chance);
         struct lines found, expected;

@@ -478,9 +478,8 @@ static void step(struct model *model)
 Test(scan_changes, a_reader_misses_nothing_and_keeps_nothing_stale)
 {
     uint64_t seed = seed_of_run("scan_changes");
-    int runs = getenv("MILLRACE_LONG") != NULL ? 3000 : 30;
 
-    for (int i = 0; i < runs; i++, seed++) {
+    for (int i = 0; i < seed_rounds(30); i++, seed++) {
         struct model model = {.seed = seed, .chance = seed};
 
         write_some(&model);

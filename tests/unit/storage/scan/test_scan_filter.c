@@ -301,13 +301,13 @@ static bool aggregate(const struct snapshot *snapshot, const struct query *query
 
 Test(scan_filter, any_query_has_the_result_of_the_model)
 {
-    int from_memory = 0;
+    int from_memory = 0, per_change = seed_rounds(200);
 
     chance = seed_of_run("scan_filter");
     store_rig_init(&replica);
     replica.options.last_bytes = 1 << 20;
     cr_assert_eq(store_rig_open(&replica), ERR_OK);
-    for (int i = 0; i < 1400; i++) {
+    for (int i = 0; i < 7 * per_change; i++) {
         struct scan_limits limits = {.memory_bytes = 32000u << below(6), .result_bytes = 1 << 26};
         struct bytes program = {0};
         struct columns found = {0};
@@ -315,8 +315,8 @@ Test(scan_filter, any_query_has_the_result_of_the_model)
         int field;
         struct query query = make_query(&program, &field);
 
-        if (i % 200 == 0)
-            change_store(i / 200);
+        if (i % per_change == 0)
+            change_store(i / per_change);
         snapshot = contents_snapshot(replica.store);
         if (query.agg == QUERY_RAW)
             cr_assert_eq(scan_rows(snapshot, &query, &limits, append, &found), ERR_OK);

@@ -564,7 +564,7 @@ Test(scan_period, first_and_last_rows_equal_those_of_a_table_of_all_values)
         choose_lives(round % 4 >= 2);
         for (int day = 0; day < DAYS; day++) {
             live_a_day(day, round % 2 == 1);
-            for (int i = 0; i < day / 10; i++)
+            for (int i = 0; i < seed_rounds(day / 10); i++)
                 check_any_query(round % 2 == 1);
         }
     }

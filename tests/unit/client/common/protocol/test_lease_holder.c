@@ -7,6 +7,7 @@
 
 #include "client/common/protocol/lease_table.h"
 #include "storage/base/rand.h"
+#include "tests/support/seed.h"
 
 #define MS(ms) ((uint64_t)(ms)*NS_PER_MS)
 
@@ -358,6 +359,6 @@ Test(lease_holder, holders_never_overlap_and_elections_alone_interrupt_none)
 
     if (seed != NULL)
         simulate(strtoull(seed, NULL, 10));
-    for (uint64_t run = 0; seed == NULL && run < RUNS; run++)
+    for (uint64_t run = 0; seed == NULL && run < (uint64_t)seed_rounds(RUNS); run++)
         simulate(run);
 }

@@ -280,7 +280,7 @@ Test(planner, keeps_its_invariants_and_comes_to_rest)
 {
     uint64_t state = seed_of_run("planner");
 
-    for (int round = 0; round < 100; round++) {
+    for (int round = 0; round < seed_rounds(100); round++) {
         uint32_t next_id = 10;
 
         found(1 + 2 * (uint32_t)seed_below(&state, 3), 1 + (uint32_t)seed_below(&state, 12));

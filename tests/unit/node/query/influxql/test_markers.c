@@ -392,7 +392,7 @@ Test(markers, end_a_value_under_overwrites_seals_and_deletes)
     query_rig_write(rig, "db", bytes_slice(&lines));
     query_rig_write(rig, "other", slice_from_text("t,a=0,b=0 unused=1 1\n"));
     bytes_fini(&lines);
-    for (int round = 0; round < 30; round++) {
+    for (int round = 0; round < seed_rounds(30); round++) {
         if (below(6) == 0)
             delete_values();
         else

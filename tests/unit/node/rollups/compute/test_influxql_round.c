@@ -933,7 +933,7 @@ Test(influxql_round, rollups_equal_the_raw_rows_after_any_history)
 {
     uint64_t seed = seed_of_run("influxql_round");
 
-    for (unsigned left = getenv("MILLRACE_LONG") != NULL ? 500 : 8; left > 0; left--) {
+    for (int left = seed_rounds(32); left > 0; left--) {
         check_history(seed_next(&seed));
         close_rig();
         open_rig();

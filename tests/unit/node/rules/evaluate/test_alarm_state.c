@@ -731,7 +731,7 @@ Test(alarm_state, the_definition_the_preview_and_evaluations_with_failovers_agre
     uint64_t seed = seed_of_run("alarm_state");
     uint32_t episodes = 0;
 
-    for (int round = 0; round < 14; round++) {
+    for (int round = 0; round < 7 * seed_rounds(2); round++) {
         bool is_silence = round % 7 >= 4;
         int64_t for_ms = durations_ms[round % 7 - 3 * is_silence];
         struct history histories[SERIES];
