@@ -12,6 +12,7 @@ from typing import Any, Iterator, Optional
 import duckdb
 import pyarrow.fs
 
+import exporters
 import millrace
 from harness import BIN, ROOT, TIMEOUT, cannot_run, releases, run
 from millrace._parquet_layout import DAY_NS as DAY
@@ -38,10 +39,14 @@ class Lake:
                 "--partition-by", "site", *s3, *options]
 
     def export(self, *options: Any, code: int = 0, **environment: str) -> str:
-        done = subprocess.run(self.command(*options), capture_output=True, text=True, timeout=4 * TIMEOUT,
-                              env=os.environ | environment)
-        assert done.returncode == code and "Traceback" not in done.stderr, done.stderr
-        return done.stdout + done.stderr
+        if environment:
+            done = subprocess.run(self.command(*options), capture_output=True, text=True, timeout=4 * TIMEOUT,
+                                  env=os.environ | environment)
+            found, output = done.returncode, done.stdout + done.stderr
+        else:
+            found, output = exporters.export([str(word) for word in self.command(*options)[3:]], 4 * TIMEOUT)
+        assert found == code and "Traceback" not in output, output
+        return output
 
     @contextlib.contextmanager
     def running(self, *options: Any) -> Iterator[Any]:
