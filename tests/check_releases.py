@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Check that tests/releases.txt lists every earlier release.
 
-The upgrade tests take the last line of that list as the previous release. If the version is raised and the list is not
-extended, they still pass, although nothing tests the upgrade that most users make.
+The upgrade tests take their releases from that list. If the version is raised and the list is not extended,
+they still pass, although nothing tests the upgrade that most users make.
 
 A heading of CHANGELOG.md may cover several releases. The changelog of the packages has each one but the first.
 

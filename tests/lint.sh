@@ -3,7 +3,7 @@
 #
 #   lint.sh shellcheck | flake8 | mypy | ansible-lint
 #   lint.sh clang-tidy-all       all C but the older tests, without the analyzer, which is slow
-#   lint.sh clang-tidy           the same for what has changed since the previous release
+#   lint.sh clang-tidy           the same for what has changed since the latest release
 #   lint.sh clang-tidy FILE...   these files, with the analyzer
 #
 # shellcheck disable=SC2046  # Lists of files, none with a blank in its name.
@@ -22,7 +22,7 @@ all_c() {
     files \( -name '*.[ch]' -o -name '*.cc' \) | cut -c 3- | without_older_tests
 }
 
-# The previous release has passed. Without its commit, or with other checks, that proves nothing.
+# The latest release has passed. Without its commit, or with other checks, that proves nothing.
 changed_c() {
     base=$(awk '/^[0-9]/ {commit = $2} END {print commit}' tests/releases.txt)
     if git diff --quiet "$base" -- .clang-tidy 2>/dev/null; then
@@ -48,6 +48,17 @@ tidy() {
         -isystem /usr/share/include/llhttp # Where Debian 12 has that header.
 }
 
+# tidy_share 0|1 FILE...: every second file, without the analyzer. Two of these run side by side.
+tidy_share() {
+    turn=$1 result=0
+    shift
+    for file; do
+        [ "$turn" = 1 ] || tidy "$file" '--checks=clang-diagnostic-*,-clang-analyzer-*' || result=1
+        turn=$((1 - turn))
+    done
+    return "$result"
+}
+
 linter=${1:?usage: lint.sh LINTER}
 shift
 case $linter in
@@ -68,7 +79,9 @@ clang-tidy | clang-tidy-all)
     status=0
     if [ $# = 0 ]; then
         if [ "$linter" = clang-tidy ]; then set -- $(changed_c); else set -- $(all_c); fi
-        for file; do tidy "$file" '--checks=clang-diagnostic-*,-clang-analyzer-*' || status=1; done
+        tidy_share 0 "$@" &
+        tidy_share 1 "$@" || status=1
+        wait $! || status=1
     else
         for file; do
             case $file in

@@ -16,7 +16,9 @@ from .steps import LOGS
 ENVIRONMENT = {
     "MILLRACE_WERROR": "ON",  # Also in the presets that users build with.
     # By default, 256 MB of freed memory wait to be used again. Fetching new pages instead doubles the time.
-    "ASAN_OPTIONS": "quarantine_size_mb=16",
+    # Recording 30 frames for each allocation takes a fifth of the time of some tests.
+    "ASAN_OPTIONS": "quarantine_size_mb=16:malloc_context_size=8",
+    "PYTHONDONTWRITEBYTECODE": "",  # Hundreds of processes import the same modules.
     "CCACHE_NOHASHDIR": "1",  # Otherwise, objects with debug information are cached for one clone only.
 }
 

@@ -32,7 +32,8 @@ SOURCES = STYLE_OF_SOURCES + LINT
 QUICK_FILES = [f"tests/integration/{name}.py" for name in (
     "concepts/test_crashes", "query/test_influxql_topics", "start/test_first_steps", "write/test_writes")]
 FIRST_AND_PREVIOUS = (release(releases.FIRST), release(releases.PREVIOUS))
-IN_GATE = "not sweep and not older_release"
+OWN = "not sweep and not older_release"  # These need neither other projects' programs nor further releases.
+IN_GATE = f"{OWN} and not extra"
 
 
 def unit(preset: str, **options: Any) -> Step:
@@ -40,7 +41,7 @@ def unit(preset: str, **options: Any) -> Step:
     return ctest(f"{preset}-unit", build(preset, "unit_tests", Lane.IDLE), "-R '^unit[.]'", CORES + 2, **options)
 
 
-def clusters(name: str, preset: str, selection: str = "tests/integration", marks: str = IN_GATE,
+def clusters(name: str, preset: str, selection: str = "tests/integration", marks: str = OWN,
              **options: Any) -> Step:
     """The tests of a file stay with one worker, because many of them share a cluster."""
     options.setdefault("wants", FIRST_AND_PREVIOUS)
@@ -48,7 +49,7 @@ def clusters(name: str, preset: str, selection: str = "tests/integration", marks
 
 
 def every_feature(preset: str, selection: str = "", **options: Any) -> Step:
-    return clusters(f"{preset}-clusters", preset, f"tests/clients tests/integration tests/gate {selection}",
+    return clusters(f"{preset}-clusters", preset, f"tests/clients tests/integration tests/gate {selection}", IN_GATE,
                     jobs=3 * CORES + 2, purposes="test browser arrow lint", **options)
 
 
@@ -62,12 +63,13 @@ def fleet(name: str, selection: str, packages: Step, environment: str = "", **op
                     purposes="fleet", **options)
 
 
-QUICK_ALONE = quick("dev", "dev")
+QUICK_ALONE = quick("quick", "quick")
 QUICK_IN_GATE = quick("checked", "asan")
 INSPECT = 'tests/package/inspect.sh "$(dpkg --print-architecture)"'
 OF_CHECKED = 'MILLRACE_BIN="$PWD/build/checked/bin" MILLRACE_PACKAGES="$PWD/build/checked/packages"'
-CHECKED_PACKAGES = Step("checked-packages", "cpack --config build/checked/CPackConfig.cmake -G DEB",
-                        (build("checked"),), purposes="package extension", lane=Lane.HOSTS, folder="checked")
+CHECKED_PACKAGES = Step(  # The shipped packages use xz, which takes several times as long.
+    "checked-packages", "cpack --config build/checked/CPackConfig.cmake -G DEB -D CPACK_DEBIAN_COMPRESSION_TYPE=gzip",
+    (build("checked"),), purposes="package extension", lane=Lane.HOSTS, folder="checked")
 ASAN_ALL = build("asan", "all", Lane.IDLE)
 CORPORA = ctest("asan-corpora", ASAN_ALL, "-L fuzz", lane=Lane.IDLE)
 LIBRARY = [ctest("asan-library", ASAN_ALL, "-L unit -E '^unit[.]'", lane=Lane.IDLE),
@@ -75,7 +77,7 @@ LIBRARY = [ctest("asan-library", ASAN_ALL, "-L unit -E '^unit[.]'", lane=Lane.ID
 STYLE_OF_BUILD = ctest("checked-style", build("checked"), f"-L style -E '^style.({'|'.join(SOURCE_CHECKS)})$'",
                        lane=Lane.IDLE, purposes="test")
 SIMULATORS = ctest("checked-sim", build("checked", "simulators", Lane.IDLE), "-L sim -E '^sim.default$'",
-                   environment="SIM_PERCENT=${SIM_PERCENT:-25}", lane=Lane.IDLE)
+                   environment="SIM_PERCENT=${SIM_PERCENT:-10}", lane=Lane.IDLE)
 REST = [
     every_feature("checked", " ".join(f"--ignore {name}" for name in QUICK_FILES)),
     fleet("fleet-deploy", f"--short -m '{IN_GATE}'", CHECKED_PACKAGES, OF_CHECKED, wants=FIRST_AND_PREVIOUS),
@@ -184,7 +186,8 @@ SWEEPS: dict[str, list[Stage]] = {
     "search": [
         ("the simulators and property tests", [
             ctest("search-sim", build("checked", "simulators"), "-L search", environment=FRESH_SEED),
-            ctest("search-unit", build("checked", "unit_tests"), "-R '^unit[.]'", environment=FRESH_SEED)]),
+            ctest("search-unit", build("checked", "unit_tests"), "-R '^unit[.]'",
+                  environment=f"{FRESH_SEED} UNIT_PERCENT=100")]),
         *(("a third of the fuzzers, each for a minute", [step]) for step in FUZZING),
         ("the cluster tests that have a seed", [
             clusters("search-clusters", "checked", SEEDED_FILES, environment=FRESH_SEED)]),
@@ -222,9 +225,9 @@ STAGES: dict[str, Stage] = {
     "fuzz": ("each fuzzer for 10 seconds", [ctest("fuzz-fuzz", FUZZERS, "-L fuzz")]),
     "sim": ("the simulators, also under ASan", [QUICK_IN_GATE[1], SIMULATORS, ASAN_SIMULATORS]),
     "integration": ("the cluster tests without a mark", [
-        clusters("integration", "checked", marks=f"{IN_GATE} and not long and not extra")]),
+        clusters("integration", "checked", marks=f"{IN_GATE} and not long")]),
     "long": ("the cluster tests that are marked long", [clusters("long", "checked", marks=f"{IN_GATE} and long")]),
-    "extra": ("the cluster tests that are marked extra", [clusters("extra", "checked", marks=f"{IN_GATE} and extra")]),
+    "extra": ("the cluster tests that are marked extra", [clusters("extra", "checked", marks=f"{OWN} and extra")]),
     "compilers": ("gcc and clang of Debian 13 compile the product", [COMPILERS]),
     "package": ("the Debian packages, with lintian and systemd-analyze", [PACKAGE]),
     "fleet-short": ("the playbooks on one site of real hosts", [

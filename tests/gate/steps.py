@@ -34,10 +34,14 @@ def ctest(name: str, built: Step, selection: str, jobs: int = CORES, environment
 
 def pytest(name: str, preset: str, selection: str, jobs: int = CORES + 2, environment: str = "",
            purposes: str = "test", **options: Any) -> Step:
-    """Clusters wait more than they work, so there are more of them than cores. Failed tests leave their data."""
-    return Step(name, 'kept=$(mktemp -d "${TMPDIR:-/tmp}/millrace-clusters.XXXXXX"); '
-                f'MILLRACE_BIN="$PWD/build/{preset}/bin" {environment} /usr/bin/python3 -m pytest {selection} '
-                f'-n {jobs} --basetemp "$kept" --junit-xml {report(name)}; rm -rf "$kept"',
+    """Clusters wait more than they work, so there are more of them than cores. Failed tests leave their data.
+
+    Each worker would compile all test files. A first run that only lists the tests leaves them the bytecode.
+    """
+    command = f'MILLRACE_BIN="$PWD/build/{preset}/bin" {environment} /usr/bin/python3 -m pytest {selection}'
+    return Step(name, f'{command} --collect-only >/dev/null || true; '
+                'kept=$(mktemp -d "${TMPDIR:-/tmp}/millrace-clusters.XXXXXX"); '
+                f'{command} -n {jobs} --basetemp "$kept" --junit-xml {report(name)}; rm -rf "$kept"',
                 (build(preset.split("/")[0]),), purposes=purposes, **options)
 
 

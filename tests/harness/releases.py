@@ -4,6 +4,7 @@ Building a release is expensive, so every change is tested only with FIRST and P
 also passes it to needs() or param(), which add the marker `older_release` if it is neither of the two.
 """
 import pathlib
+import re
 from typing import Any
 
 from .programs import ROOT, cannot_run
@@ -11,7 +12,10 @@ from .programs import ROOT, cannot_run
 ROWS = [row for line in (ROOT / "tests/releases.txt").read_text().splitlines() if (row := line.split("#")[0].split())]
 LEVELS = {version: int(level) for version, _, level in ROWS}  # The feature level of each release, oldest first.
 COMMITS = {version: commit for version, commit, _ in ROWS}
-FIRST, PREVIOUS = ROWS[0][0], ROWS[-1][0]
+LEVEL = int(re.findall(r" LEVEL = (\d+)", (ROOT / "client/common/protocol/level.h").read_text())[0])
+FIRST = ROWS[0][0]
+# An upgrade within a feature level migrates nothing, so it would prove little.
+PREVIOUS = [version for version, level in LEVELS.items() if level < LEVEL][-1]
 
 
 def build_folder(version: str) -> pathlib.Path:

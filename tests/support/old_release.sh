@@ -1,7 +1,7 @@
 #!/bin/sh
 # Build the programs of a release in tests/releases.txt, once, into build/old-VERSION/bin.
 # Without optimization and debug information, for speed. In a clone that has no such commit, and
-# cannot fetch it, the exit status is 77.
+# cannot fetch it, the exit status is 77. "previous" is the newest release with a lower feature level.
 #
 #   tests/support/old_release.sh [VERSION | first | previous]    # the default is first
 #   MILLRACE_BIN=build/dev/bin pytest tests/integration/operate/test_upgrade.py
@@ -9,9 +9,10 @@ set -eu
 cd -P "$(dirname "$0")/../.."
 
 name=${1:-first}
+level=$(sed -n 's/^ *LEVEL = \([0-9]*\),.*/\1/p' client/common/protocol/level.h)
 read -r release commit _ <<EOF
-$(awk -v name="$name" '
-    /^[0-9]/ && ($1 == name || name == "previous" || name == "first" && !found) { found = $0 }
+$(awk -v name="$name" -v level="$level" '
+    /^[0-9]/ && ($1 == name || name == "previous" && $3 < level + 0 || name == "first" && !found) { found = $0 }
     END { print found }' tests/releases.txt)
 EOF
 if [ -z "$release" ]; then

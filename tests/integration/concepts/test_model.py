@@ -42,7 +42,7 @@ def run(directory, seed, steps, script=(), **options):
     shutil.rmtree(directory)
 
 
-@pytest.mark.parametrize("seed", [SEED, *(pytest.param(SEED + n, marks=pytest.mark.long) for n in range(1, SEEDS))])
+@pytest.mark.parametrize("seed", [SEED, *(pytest.param(SEED + n, marks=pytest.mark.extra) for n in range(1, SEEDS))])
 def test_only_what_a_command_covered_disappears(tmp_path, seed):
     run(tmp_path / "model", seed, STEPS)
 

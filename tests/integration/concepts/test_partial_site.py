@@ -181,7 +181,7 @@ def test_writes_that_are_forwarded_to_a_tenth_node_keep_permissions_and_limits(m
         assert slow.write(entries["plant"]) == BUSY
 
 
-@pytest.mark.long
+@pytest.mark.extra
 @pytest.mark.parametrize("release", [releases.FIRST, releases.param("0.4.0")])
 def test_an_old_library_writes_while_a_site_grows_to_twelve_nodes_and_loses_its_founders(make_cluster, release):
     # Twelve nodes share one machine. If they wait longer for a core than the election timeout, no leader lasts.

@@ -156,7 +156,7 @@ def test_deletions_leave_nothing_behind_and_spare_the_only_copy(make_cluster):
     assert cluster.run("query", "--table", "d", "--consistency", "any", "--timeout", "1").returncode == 1
 
 
-@pytest.mark.long
+@pytest.mark.extra
 def test_replicas_close_under_queries_seals_and_scrubs(make_cluster):
     cluster = make_cluster(shards=2, workers=2, settings=SMALL)
     cluster.start()

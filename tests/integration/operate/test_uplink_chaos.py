@@ -167,7 +167,7 @@ class Faults:
         self.link.ports = self.site.center.ports()
 
 
-@pytest.mark.long
+@pytest.mark.extra
 def test_both_ends_are_equal_after_random_faults(make_cluster):
     print(f"SEED={SEED}")
     center = Center(make_cluster(shards=7, settings=SETTINGS), tls=True)

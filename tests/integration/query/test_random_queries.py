@@ -14,6 +14,7 @@ def check(compared):
     assert compared.counts["with rows"] > compared.counts["previous"] // 2
 
 
+@pytest.mark.extra
 def test_one_node_returns_the_results_of_an_earlier_release(tmp_path, release, seed):
     with comparison(tmp_path, seed, release=release) as compared:
         compared.apply(history(seed))
