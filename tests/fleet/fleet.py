@@ -32,8 +32,8 @@ def changes(output: str) -> int:
 
 
 def warnings(output: str) -> list[str]:
-    """Without the one that ansible-core 2.14 prints for any playbook of any collection."""
-    return re.findall(r"\[WARNING\]: (?!running playbook inside collection).{0,80}", output)
+    """Without the one that ansible-core 2.14 prints for any collection, and 2.19's notice for ansible.posix.mount."""
+    return re.findall(r"\[WARNING\]: (?!running playbook inside collection|Deprecation warnings can).{0,80}", output)
 
 
 def site_of(host: str) -> str:

@@ -224,6 +224,10 @@ class Access:
             possible = [proof_of(token, time) for time in created.get(name, [])]
             if self.proofs.get(name) in possible:
                 proofs[name] = self.proofs[name]
+            elif name in self.known and node.get("tls", {}).get("mode", "off") == "off":
+                # A run that turns on TLS restarts the nodes only later, and a token must not travel in plain text.
+                self.warnings.append(f"The token of {name} is not checked, since the node has no TLS yet. The next "
+                                     "run checks it.")
             elif name not in self.known or not self.logs_in(token, node):
                 self.refused.append(refusal_of(client))
             elif len(possible) == 1:

@@ -15,5 +15,5 @@
   ansible.builtin.set_fact:
     millrace_nodes: "{{ millrace_nodes }}"
 
-- name: Notice a silent host
+- name: Notice a silent host, and choose its Python
   ansible.builtin.import_tasks: keepalive.yml
