@@ -9,6 +9,7 @@
 #include "node/rollups/compute/influxql_round.h"
 #include "storage/base/fault.h"
 #include "tests/support/query_rig.h"
+#include "tests/unit/client/common/net/clk_fake.h"
 
 #define S_NS   INT64_C(1000000000)
 #define NOW_NS (INT64_C(1800000000) * S_NS)
@@ -17,6 +18,13 @@ enum { SHARDS = 2 };
 
 static struct query_rig *rig;
 static struct bytes out;
+
+/* A round takes the width of its steps and its random choices from the clocks, so the test owns
+ * them. */
+int64_t clk_thread_ms(void)
+{
+    return 0;
+}
 
 static void open_rig(void)
 {
@@ -64,6 +72,7 @@ static struct influxql_round_report run_round(void)
     struct influxql_round_report report;
     struct job *job;
 
+    now_ns += NS_PER_S;
     bytes_clear(&out);
     cr_assert_eq(influxql_round_new(&request, &job), ERR_OK);
     cr_assert_eq(query_rig_run(rig, job, NOW_NS, &out), ERR_OK);
@@ -150,10 +159,10 @@ Test(wide_rollups, a_table_that_is_left_out_does_not_hide_the_backlog_of_others)
     create("SELECT max(v) INTO long..:MEASUREMENT FROM /.*/ WHERE state != 'off' "
            "GROUP BY time(1m), *");
     query_rig_write(rig, "raw", slice_from_text("b v=1,state=\"on\" 0"));
-    for (int64_t day = 0; day < 4; day++) {
+    for (int64_t hour = 0; hour < 24; hour += 6) {
         char line[64];
 
-        (void)snprintf(line, sizeof line, "a v=1 %" PRId64, day * 86400 * S_NS);
+        (void)snprintf(line, sizeof line, "a v=1 %" PRId64, hour * 3600 * S_NS);
         query_rig_write(rig, "raw", slice_from_text(line));
     }
     cr_assert_eq(fault_arm("rollup.turn:broken:1"), ERR_OK); /* Each step uses up its turn. */
