@@ -136,12 +136,12 @@ class Plant:
         """Stop the programs of a machine as systemd does, and start those of this release."""
         if gateway:
             gateway.process.terminate()
+            assert gateway.process.wait() == 0, gateway.said()
         assert node.stop() == 0, node.tail()
         node.bin = BIN
         node.start()
         wait_serving(node)
         if gateway:
-            assert gateway.process.wait() == 0, gateway.said()
             gateway.program = BIN / "millrace-gateway"
             gateway.path.write_text(json.dumps(self.configuration(gateway.path.parent.name, may_be_off=True)))
             gateway.start()
@@ -174,6 +174,7 @@ class Plant:
         self.night()
         with self.maintenance():  # A gateway is also absent between its join and its first start.
             self.gateways.append(self.add_gateway("second", may_be_off=True))
+            self.gateways[1].wait_said("is ready as the standby")  # Until then, a restart leaves a real gap.
             self.restart(nodes[0], self.gateways[0])
         self.night(scrapes=9)  # The weekend outlasts the 14 s for which any source may fail, and the leases rotate.
 
