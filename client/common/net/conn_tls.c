@@ -59,6 +59,7 @@ struct conn_tls {
     bool handing_out; /* The user is being given bytes. */
     bool is_sealed;   /* `stream.out` has the rest of what conn_tls_write_now() was given. */
     bool is_counted;  /* It counts in `handshakes`. */
+    bool is_rejected; /* One side has found fault with the handshake. */
     struct sm sm;
     struct tls_stream stream; /* It has no session until the handshake begins. */
     struct tls_loop *shared;  /* Borrowed until conn_tls_close(). */
@@ -237,6 +238,11 @@ bool conn_tls_has_failed(const struct conn_tls *of)
     return of->sm.now == OVER && of->is_counted;
 }
 
+bool conn_tls_is_rejected(const struct conn_tls *of)
+{
+    return of->is_rejected;
+}
+
 /* ---- Certificates -------------------------------------------------------------------------- */
 
 /* If our files have changed, check the other side with what they say now. Time passes in any
@@ -372,6 +378,7 @@ static enum err greet(struct conn_tls *of)
         struct err_note note;
 
         err_save(&note, err);
+        of->is_rejected = true;
         if (of->side != TLS_TO_NODE)
             refusal_note(of->conn);
         (void)send_unasked(of); /* Why we do not get together. */

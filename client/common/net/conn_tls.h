@@ -74,6 +74,8 @@ bool conn_tls_takes_plain(const struct conn_tls *of);
 
 /** Whether its handshake has begun, and has ended without success. */
 bool conn_tls_has_failed(const struct conn_tls *of);
+/** Whether that was because of an error or an alert, and not because the other side has left. */
+bool conn_tls_is_rejected(const struct conn_tls *of);
 
 /** See the functions of conn.h with these names. */
 bool conn_tls_is_in_handshake(const struct conn_tls *of);

@@ -50,8 +50,12 @@ void native_report_end(struct frame_conn *frames, enum err err)
     const struct native_conn *conn = CONTAINER_OF(frames, struct native_conn, frames);
     struct slice plaintext = frames->conn.refused;
 
-    if (refusal_is_of_handshake(&frames->conn))
-        refuse(conn, NULL, SENDERS_HANDSHAKE, err_detail());
-    else if (err == ERR_VERSION && plaintext.size > 0 && !slice_contains(plaintext, " HTTP/"))
+    /* The library connects to several nodes at once, so a short command often exits during a
+     * handshake. A client that rejects the certificate sends an alert first. */
+    if (refusal_is_of_handshake(&frames->conn)) {
+        if (conn_tls_is_rejected(frames->conn.tls))
+            refuse(conn, NULL, SENDERS_HANDSHAKE, err_detail());
+    } else if (err == ERR_VERSION && plaintext.size > 0 && !slice_contains(plaintext, " HTTP/")) {
         refuse(conn, NULL, SENDERS_PLAINTEXT, err_detail());
+    }
 }

@@ -1,13 +1,15 @@
 """Senders that have delivered and are now refused, on the ports of a site. Unit tests have the rules."""
 import contextlib
 import http.client
+import re
 import socket
 import ssl
 import threading
 
 from harness import mqtt, prometheus_wire as wire, wait_until
 from harness.messages import Device
-from harness.problems import listed
+from harness.problems import listed, wait_problem
+from harness.tls import Pki
 
 from .test_access import SecuredSite
 
@@ -135,3 +137,21 @@ def test_clones_and_a_sender_of_bad_rows_are_listed(make_cluster):
             wait_until(lambda: parts(node, "critical") == {f"port {each}: the sender at 127.0.0.1"
                                                            for each in ("udp", "http")}, lambda: listed(node))
             assert 'port mqtt: device "twin"' in parts(node, "warning")
+
+
+def test_a_native_client_with_a_wrong_ca_is_refused_but_one_that_leaves_is_not(make_cluster, tmp_path):
+    site, attempts = SecuredSite(make_cluster(nodes=1, shards=1, workers=1)), []
+    hello = ssl.MemoryBIO()
+    with contextlib.suppress(ssl.SSLWantReadError):
+        site.pki.context().wrap_bio(ssl.MemoryBIO(), hello, server_hostname="127.0.0.1").do_handshake()
+    hello = hello.read()
+    for _ in range(100):
+        with socket.create_connection(("127.0.0.1", site.node.native)) as leaver:
+            leaver.sendall(hello)
+            assert leaver.recv(65536)
+    other_ca = Pki(tmp_path / "other").path("ca.crt")
+    with repeating({"wrong CA": lambda: attempts.append(
+            site.command("db", "list", "--node", site.cluster.natives(), "--tls-ca", other_ca))}):
+        cause = wait_problem(site.node, "flow_warning", "port native: unknown senders")["cause"]
+    assert "alert" in cause and int(re.search(r"refusals: (\d+)", cause)[1]) < 100, cause
+    assert all(attempt.returncode != 0 for attempt in attempts)
