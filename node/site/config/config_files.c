@@ -125,7 +125,10 @@ static enum err get(struct node *node, const struct access_client *client, struc
         bytes_put(&request->answer, files.data, files.size);
     site_key_wipe(&files);
     if (err != ERR_OK)
-        return err_wrap(err, "the files of %s need the site.key that the backup had", owner->name);
+        return err_wrap(err,
+                        "the files of %s need the site.key that the backup had; without it, put "
+                        "your own copy of gateway.yaml back",
+                        owner->name);
     return meta_service_confirm(node->meta, request);
 }
 

@@ -53,6 +53,7 @@ def test_the_file_of_an_enrollment_admits_the_same_devices_after_a_restore(tmp_p
         assert re.search("the newer token of meter.* had expired", new.sudo("token", "drop", "meter").stderr)
         assert "meter" in accepted(new)
         assert re.search("the only token of meter.* no valid token", new.sudo("token", "drop", "meter").stderr)
+        assert "no client metre; millrace role list shows" in new.sudo("token", "drop", "metre").stderr
 
 
 @pytest.mark.parametrize("release", [releases.param("0.12.8")])
