@@ -58,7 +58,7 @@ json_t *status_settings_json(const struct node *node)
 void status_settings_metrics(const struct node *node, struct bytes *out)
 {
     metric_put_header(out, "millrace_setting_differs", "gauge",
-                      "1 for each node that is out of line in a setting that must be equal on all");
+                      "1 for each node that differs in a setting that must be equal on all nodes");
     for (uint32_t setting = 0; setting < SHARED_SETTINGS; setting++) {
         uint64_t servers[MEMBERS_MAX];
         uint32_t count = peer_settings_outliers(node, setting, servers);
