@@ -28,7 +28,7 @@ install(PROGRAMS first-certs.sh DESTINATION share/millrace COMPONENT daemon)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION share/doc/millrace COMPONENT daemon
     PATTERN *.py EXCLUDE PATTERN __pycache__ EXCLUDE PATTERN CMakeLists.txt EXCLUDE)
 # The manual links to these files, so they keep their places beside it.
-foreach(file CHANGELOG.md SECURITY.md ansible/README.md client/python/README.md
+foreach(file CHANGELOG.md SECURITY.md ansible/CHANGELOG.md ansible/README.md client/python/README.md
         node/package/helm/README.md node/rollups/README.md client/millrace.h client/millrace_arrow.h
         client/millrace_changes.h client/millrace_messages.h)
     cmake_path(GET file PARENT_PATH folder)

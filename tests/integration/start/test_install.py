@@ -32,6 +32,7 @@ def test_install_has_all_parts(prefix):
 def test_the_installed_manual_has_the_files_that_it_links_to(prefix):
     manual = prefix / "share/doc/millrace/docs"
     pages = [page for page in manual.glob("*/*.md") if page.parent.name not in ("adr", "internals")]
+    pages.append(manual.parent / "CHANGELOG.md")
     links = [(page, target) for page in pages for target in re.findall(r"\]\(([^)#:\s]+)[)#]", page.read_text())]
     assert len(links) > len(pages) > 0
     assert [(page.name, target) for page, target in links if not (page.parent / target).exists()] == []
