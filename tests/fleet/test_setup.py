@@ -129,9 +129,9 @@ def test_a_node_in_an_lxc_container_sizes_itself_for_the_container(lab, three):
     """lxcfs mounts a file over /proc/meminfo, which the unit's own /proc must not hide."""
     must(lab, three[0], "sed 's/^MemTotal:.*/MemTotal: 524288 kB/' /proc/meminfo | sudo tee /run/meminfo && "
          "sudo mount --bind /run/meminfo /proc/meminfo && sudo systemctl restart millraced && sudo millrace node wait")
-    status = json.loads(must(lab, three[0], "sudo millrace node status --json"))
+    nodes = json.loads(attempt(lab, three[0], "sudo millrace status --json").stdout)["nodes"]
     must(lab, three[0], "sudo umount /proc/meminfo && sudo systemctl restart millraced && sudo millrace node wait")
-    assert status["memory_limit_bytes"] == 384 << 20
+    assert [node["server"] for node in nodes if node["memory_limit_bytes"] == 384 << 20] == [1]
 
 
 @pytest.mark.long
