@@ -423,15 +423,6 @@ def test_the_installed_collection_finds_what_was_changed_by_hand_and_nothing_els
                                "/usr/bin/millrace is not that of the package.", "The firewall is not loaded."]}
 
 
-@long
-def test_a_host_whose_data_disk_has_died_can_be_reached_and_starts_no_empty_node(fleet):
-    fleet.lab.crash("s2n1")  # A disk of the lab does not come back with its host.
-    fleet.lab.start("s2n1")
-    fleet.lab.wait("s2n1", "sudo journalctl --boot --unit millraced | grep -q 'Dependency failed'")
-    assert fleet.lab.ssh("s2n1", "sudo ls -A /var/lib/millrace") == ""
-    assert post(fleet, "s2n2", fleet.token("s2")) == 204
-
-
 def test_no_secret_stands_in_a_log(fleet):
     logs = {path.name: path.read_text() for path in LOGS.iterdir()}
     logs.update({host: fleet.lab.ssh(host, "sudo journalctl --all") for host in fleet.hosts})

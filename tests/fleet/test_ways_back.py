@@ -1,6 +1,7 @@
 """Each way back, when it is needed. Each test continues from the previous one.
 
     s20   a managed center of two hosts      s21   a site of one host, which is not managed and sends to it
+    s22   a site of one host, whose data has a disk of its own
 """
 import concurrent.futures
 import json
@@ -191,3 +192,19 @@ def test_a_site_is_restored_although_its_key_is_lost(fleet):
     assert "site.key is missing" in fleet.play("restore", CENTER, fails=True, millrace_restore_from=str(archive))
     fleet.play("restore", CENTER, millrace_restore_from=str(archive), millrace_restore_without_key=True)
     assert serves_its_row(fleet, "s20") and fleet.ca("s20").read_text() != former_ca
+
+
+# ---- Disks ----
+
+def test_a_host_whose_data_disk_has_died_can_be_reached_and_starts_no_empty_node(lab):
+    host, = lab.up([22], 1)
+    fleet = Fleet(lab, [host])
+    lab.add_disk(host, 8 << 30)
+    fleet.play("site", millrace_disk_device="/dev/vdb")
+    # In a container, systemd would otherwise ignore the devices in /etc/fstab.
+    fleet.file(host, "/etc/systemd/system.conf").write_text("[Manager]\nManagerEnvironment=SYSTEMD_SYSFS_CHECK=0\n")
+    lab.crash(host)  # The disk does not come back with the host.
+    lab.start(host)
+    lab.wait(host, "sudo journalctl --boot --unit millraced | grep -q 'Dependency failed'")
+    assert lab.ssh(host, "sudo ls -A /var/lib/millrace") == ""
+    lab.crash(host)
