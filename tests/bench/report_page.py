@@ -16,6 +16,7 @@ END = "<!-- tests/bench/report.py writes up to here. -->"
 COLUMNS = 120
 MARGIN = 1.1  # Figures that differ by a smaller factor are a tie.
 LOSSES_SHOWN = 5
+OPTIONS = "Options of `millrace-loadgen`"
 
 Table = list[list[str]]  # The first row is the header.
 Block = Union[str, Table]  # A heading, a paragraph or a table.
@@ -39,6 +40,7 @@ class Recording(NamedTuple):
 
 
 OWN = "millrace"
+SINGLE = "millrace-single"  # One node, in the sections on writes. It takes part in no comparison.
 PEERS = {
     "victoria": Peer("VictoriaMetrics", "victoria-metrics", "--version", "from memory, before any fsync"),
     "influxdb": Peer("InfluxDB", "influxd", "version", "after an fsync on its one node"),
@@ -53,7 +55,9 @@ POSTS = "--protocol http --connections 4 --batch 1000"
 DEVICES = "--protocol mqtt --workload devices --connections 64"
 HEADLINE = Workload("Native messages, 500 in flight", "--benchmark")
 REMOTE = "--protocol remote-write --workload metrics --batch 1000"
-LINES = "--protocol http --connections 1 --batch 1000"
+LINES = "--protocol http --connections 1 --batch 1000 --rate 20000"
+DURING_FAULTS = "--rate 5000 --batch 50 --series 1000"
+QUIET = "--protocol mqtt --workload devices --connections 200 --rate 200"
 TRANSACTIONS, SHAPES = "transactions", "shapes"  # Each can be measured and replaced by itself.
 
 # By section: its peers and its workloads.
@@ -80,7 +84,6 @@ SPARSE = [
     Workload("The same with shared names", "--workload sparse-shared --metrics 500 --fields 3 --series 10"),
     Workload("One of 5,000 fields", "--workload sparse --metrics 5000 --fields 1 --series 1"),
     Workload("5,000 names in a tag", "--workload random --fields 1 --series 5000")]
-SPARSE_ROWS_A_SECOND = 20_000
 FAULTS = {"none": "None", "killed": "The process is killed", "frozen": "The node stops responding"}
 
 # By the name of its folder. tests/bench/README.md says which parts are used.
@@ -172,24 +175,27 @@ def extremes(contests: Sequence[Contest]) -> Table:
 def rate_contests(figures: dict[str, Any]) -> list[Contest]:
     contests = []
     for title, servers in figures.items():
-        rates = {name: summary["acknowledged_points_per_s"] for name, summary in servers.items()}
+        rates = {name: summary["acknowledged_points_per_s"] for name, summary in servers.items() if name != SINGLE}
         contests.append(Contest(title, {name: rate(value) for name, value in rates.items()},
                                 {name: 1 / value for name, value in rates.items()}))
     return contests
 
 
-def rate_table(figures: dict[str, Any]) -> Table:
-    servers = list(next(iter(figures.values())))
-    rows = [["Workload", *(heading for name in servers for heading in (TITLES[name], "P99"))]]
+def rate_tables(section: str, figures: dict[str, Any]) -> list[Block]:
+    """The options of each workload, and then its results."""
+    names = {**TITLES, OWN: "Millrace, three nodes", SINGLE: "Millrace, one node"}
+    rows = [["Workload", "Server", "Rows", "Values", "P99"]]
     for title, texts, costs in rate_contests(figures):
-        rows.append([title, *(cell for name in servers for cell in (
-            marked(texts, costs)[name], ms(figures[title][name]["latency_us"]["p99"] / 1e3)))])
-    return rows
+        for name, found in figures[title].items():
+            rows.append([title if name == OWN else "", names[name], rate(found["acknowledged_rows_per_s"]),
+                         marked(texts, costs).get(name, rate(found["acknowledged_points_per_s"])),
+                         ms(found["latency_us"]["p99"] / 1e3)])
+    return [[["Workload", OPTIONS], *([title, f"`{flags}`"] for title, flags in WRITES[section][1])], rows]
 
 
-def past_first_seal(seconds: int, warmup: int) -> tuple[int, int]:
-    """The duration and the warm-up of the transactions. At the page's size, they are those of --benchmark."""
-    return 2 * seconds, seconds + warmup
+def past_first_seal(section: str, seconds: int, warmup: int) -> tuple[int, int]:
+    """The duration and the warm-up of a write load. At the page's size, the transactions have those of --benchmark."""
+    return (2 if section == TRANSACTIONS else 1) * seconds, seconds + warmup
 
 
 def replaced(text: str, pattern: str, passage: str, path: str) -> str:
@@ -203,27 +209,30 @@ class Transactions:
     """The passages on the section TRANSACTIONS. They name their own commit and machine."""
 
     def __init__(self, setup: dict[str, Any], figures: dict[str, Any]) -> None:
-        self.setup, self.summaries = setup, {title: servers[OWN] for title, servers in figures.items()}
-        self.target = f"{self.summaries[HEADLINE.title]['target_rows_per_s'] / 1e6:g} million"
+        self.setup, self.figures = setup, figures
+        self.target = f"{figures[HEADLINE.title][OWN]['target_rows_per_s'] / 1e6:g} million"
 
     def table(self) -> Table:
-        rows = [["Workload", "Rows", "Slowest second", "P99", "Longest wait", "Options of `millrace-loadgen`"]]
+        rows = [["Workload", "Rows", "Values", "Slowest second", "P99", "Longest wait", "Rows on one node", OPTIONS]]
         for title, flags in WRITES[TRANSACTIONS][1]:
-            found = self.summaries[title]
-            rows.append([title, rate(found["acknowledged_rows_per_s"]), rate(found["slowest_second_rows_per_s"]),
-                         *(ms(found["latency_us"][key] / 1e3) for key in ("p99", "max")), f"`{flags}`"])
+            found, single = self.figures[title][OWN], self.figures[title][SINGLE]
+            rows.append([title, rate(found["acknowledged_rows_per_s"]), rate(found["acknowledged_points_per_s"]),
+                         rate(found["slowest_second_rows_per_s"]),
+                         *(ms(found["latency_us"][key] / 1e3) for key in ("p99", "max")),
+                         rate(single["acknowledged_rows_per_s"]), f"`{flags}`"])
         return rows
 
     def section(self) -> list[Block]:
         setup = self.setup
-        seconds, warmup = past_first_seal(setup["seconds"], setup["warmup"])
+        seconds, warmup = past_first_seal(TRANSACTIONS, setup["seconds"], setup["warmup"])
         return [
             "## Transactions",
             f"""A transaction is a [message](../write/c-library.md#single-row-messages) of one row with one value, which
             is acknowledged on its own after an fsync on two of three nodes. The target is {self.target} a second. These
             figures are of commit {setup['commit']} (release {setup['release']}), on {setup['date']}, with
             {setup['cores']} ({setup['processor']}). Each workload runs on a new site for {seconds} s, after a warm-up
-            of {warmup} s that outlasts the wait for the first seal. Every row is then read back.""",
+            of {warmup} s that outlasts the wait for the first seal. Every row is then read back. Only the column
+            *Rows on one node* is of a site without replicas.""",
             self.table(),
             """The load generator's own 64 connections send the messages to 10,000 series. With 500 in flight on each,
             one system call sends up to 100, as binary rows or as the text that earlier releases take. With one in
@@ -232,7 +241,7 @@ class Transactions:
             100,000 series, and each row has ten values."""]
 
     def headline(self) -> str:
-        setup, found = self.setup, self.summaries[HEADLINE.title]
+        setup, found = self.setup, self.figures[HEADLINE.title][OWN]
         return f"""The target is {self.target} transactions a second. A transaction is one row, acknowledged by itself
             after an fsync on a quorum. At commit {setup['commit']}, three nodes that share {setup['cores']}
             ({setup['processor']}) with their clients reach **{rate(found['acknowledged_rows_per_s'])}**, with TLS and
@@ -253,7 +262,7 @@ class Shapes:
         self.setup, self.figures = setup, figures
 
     def sparse_table(self) -> Table:
-        rows = [["Workload", "Bytes", "CPU time", "Options of `millrace-loadgen`"]]
+        rows = [["Workload", "Bytes", "CPU time", OPTIONS]]
         for title, flags in SPARSE:
             found = self.figures["sparse"][title]
             rows.append([title, number(found["bytes"]), f"{number(found['cpu_ns'] / 1e3)} µs", f"`{flags}`"])
@@ -268,9 +277,9 @@ class Shapes:
             {setup['cores']} ({setup['processor']}){peer}.""",
             """Prometheus sends one sample for each series, and each metric is a table. These are requests of 1,000
             samples by remote write, measured like the [other writes](#writes-beside-other-servers).""",
-            rate_table(self.figures["rates"]),
-            f"""A PLC reports only the few of its values that have changed. Each of these loads posts
-            {SPARSE_ROWS_A_SECOND:,} lines a second to a new site for {setup['seconds']} s, and the shards then seal.
+            *rate_tables(SHAPES, self.figures["rates"]),
+            f"""A PLC reports only the few of its values that have changed. Each of these loads posts lines to a new
+            site for {setup['seconds']} s, with `{LINES}` and the options below, and the shards then seal.
             The table gives the cost of one value: its bytes in the segments of one node, and the CPU time of all three
             nodes.""",
             self.sparse_table()]
@@ -338,29 +347,30 @@ class Report:
             certificate and send a token. The peers are {self.versions()}. Each is a single node without TLS or
             authentication. In the source tree, `tests/bench/README.md` lists their settings.""",
             f"**Warning:** this run lacks {listed(missing)}." if missing else "",
-            f"""Each figure comes from one run, and runs vary. The best figure of a row is bold only if it leads by more
-            than {MARGIN - 1:.0%}; anything closer counts as a tie. All data is generated, except under
+            f"""Each figure comes from one run, and runs vary. The best figure of a workload is bold only if it leads by
+            more than {MARGIN - 1:.0%}; anything closer counts as a tie. All data is generated, except under
             [Disk space](#disk-space)."""]
 
     def writes(self) -> list[Block]:
+        seconds, warmup = past_first_seal("http", self.setup["seconds"], self.setup["warmup"])
         return [
             "## Writes beside other servers",
-            f"""Each workload runs on a new server for {self.setup['seconds']} s, after a warm-up of
-            {self.setup['warmup']} s. Rates count acknowledged values, and P99 is the latency of a request or message.
-            Afterward, every row is read back from Millrace, and the values in the other databases are counted. An
-            error or a missing value fails the run. The servers promise different things:""",
+            f"""Each workload runs on a new server for {seconds} s, after a warm-up of {warmup} s. So the run includes
+            seals, unless it is too slow to need one. Rates count what was acknowledged, and P99 is the latency of a
+            request or message. Afterward, every row is read back from Millrace, and the values in the other databases
+            are counted. An error or a missing value fails the run.""",
+            "The servers promise different things. Bold figures compare Millrace's three nodes with the peers.",
             [["Server", "Acknowledges a write"],
              ["Millrace, three nodes", "after an fsync on two nodes"],
+             ["Millrace, one node", "after an fsync on that node"],
              *([PEERS[name].title, PEERS[name].acknowledges] for name in self.present(list(PEERS))
                if PEERS[name].acknowledges)],
             "### HTTP",
-            """All servers receive the same line protocol. Batches have 1,000 lines and come from four connections.
-            Single lines have one field and come from 64. The one-field batches have 10,000 series, and the others
-            1,000.""",
-            rate_table(self.figures["http"]),
+            "All servers receive the same line protocol.",
+            *rate_tables("http", self.figures["http"]),
             "### MQTT",
             "64 devices publish JSON with one value and a timestamp, with QoS 1.",
-            rate_table(self.figures["mqtt"])]
+            *rate_tables("mqtt", self.figures["mqtt"])]
 
     def failover(self) -> list[Block]:
         return [
@@ -368,7 +378,8 @@ class Report:
             f"""The C library writes 5,000 rows a second to three nodes for {self.setup['seconds']} s, and a node that
             leads a shard fails meanwhile. A killed process (SIGKILL) has its connections closed at once. A node that
             stops responding (SIGSTOP) is only noticed by timeouts, like one that has lost power. A wait counts from the
-            time at which the row was due, and every row must be read back.""",
+            time at which the row was due, and every row must be read back. The load generator has the options
+            `{DURING_FAULTS}`.""",
             [["Fault", "Longest wait of a write"],
              *([title, ms(self.figures["failover"][fault])] for fault, title in FAULTS.items())]]
 
@@ -379,7 +390,7 @@ class Report:
             f"""200 MQTT devices each publish one value a second to three nodes. The costs are those of the most
             expensive node over {found['seconds']} s. Daily writes are extrapolated from the median second, which leaves
             out seals and the zeros with which a new node fills its log files. The latency includes the wait for a
-            [shared commit](../operate/sizing.md#flash-storage).""",
+            [shared commit](../operate/sizing.md#flash-storage). The load generator has the options `{QUIET}`.""",
             [["Written a day", "Share of a core", "Memory", "P50", "P99"],
              [f"{number(found['gb_per_day'])} GB", f"{number(found['cpu_percent'])}%",
               f"{number(found['memory_mib'])} MiB", *(ms(found["latency_us"][key] / 1e3) for key in ("p50", "p99"))]]]

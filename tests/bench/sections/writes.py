@@ -15,7 +15,7 @@ from bench_mqtt import mosquitto
 from harness import TIMEOUT, must, run, wait_until
 from peers.usage import memory_mib, usage_of
 from queries.servers import Request, Server
-from report_page import FAULTS, LINES, OWN, SHAPES, SPARSE, SPARSE_ROWS_A_SECOND, TRANSACTIONS, WRITES, past_first_seal
+from report_page import DURING_FAULTS, FAULTS, LINES, OWN, QUIET, SHAPES, SINGLE, SPARSE, WRITES, past_first_seal
 
 from .servers import Plan, installed, managed_site, new_server
 
@@ -48,8 +48,8 @@ def stored_values(server: Server) -> int:
 
 
 def rate_of(plan: Plan, name: str, flags: str) -> Figures:
-    if name == OWN:
-        with managed_site(plan.programs) as site:
+    if name in (OWN, SINGLE):
+        with managed_site(plan.programs, nodes=3 if name == OWN else 1) as site:
             return load(plan, site.address, f"{flags} --warmup {plan.warmup} --verify", plan.seconds)
     if name == "mosquitto":
         with mosquitto() as port:
@@ -67,17 +67,15 @@ def rate_of(plan: Plan, name: str, flags: str) -> Figures:
 def rates(section: str, plan: Plan) -> Figures:
     """The generator's summary by workload and server."""
     peers, workloads = WRITES[section]
-    if section == TRANSACTIONS:
-        seconds, warmup = past_first_seal(plan.seconds, plan.warmup)
-        plan = plan._replace(seconds=seconds, warmup=warmup)
-    return {workload.title: {name: rate_of(plan, name, workload.flags) for name in (OWN, *installed(*peers))}
+    seconds, warmup = past_first_seal(section, plan.seconds, plan.warmup)
+    plan = plan._replace(seconds=seconds, warmup=warmup)
+    return {workload.title: {name: rate_of(plan, name, workload.flags) for name in (OWN, SINGLE, *installed(*peers))}
             for workload in workloads}
 
 
 def sparse_cost(plan: Plan, flags: str) -> Figures:
     with managed_site(plan.programs) as site:
-        return site.cost_of_a_value(
-            lambda: load(plan, site.address, f"{LINES} {flags} --rate {SPARSE_ROWS_A_SECOND}", plan.seconds))
+        return site.cost_of_a_value(lambda: load(plan, site.address, f"{LINES} {flags}", plan.seconds))
 
 
 def shapes(plan: Plan) -> Figures:
@@ -93,7 +91,7 @@ def has_rows(site: Site) -> bool:
 
 
 def longest_wait_ms(plan: Plan, fault: str) -> float:
-    flags = f"--rate 5000 --batch 50 --series 1000 --warmup {plan.warmup} --verify"
+    flags = f"{DURING_FAULTS} --warmup {plan.warmup} --verify"
     with managed_site(plan.programs) as site, concurrent.futures.ThreadPoolExecutor(1) as pool:
         leader = site.shard_leader()
         summary = pool.submit(load, plan, site.address, flags, plan.seconds)
@@ -117,7 +115,7 @@ def failover(plan: Plan) -> Figures:
 def quiet(plan: Plan) -> Figures:
     """The costs are those of the most expensive node."""
     seconds, warmup = 2 * plan.seconds, 2 + plan.warmup  # A device counts as quiet once it has been silent.
-    flags = f"--protocol mqtt --workload devices --connections 200 --rate 200 --warmup {warmup} --verify"
+    flags = f"{QUIET} --warmup {warmup} --verify"
     with managed_site(plan.programs) as site, concurrent.futures.ThreadPoolExecutor(1) as pool:
         running = pool.submit(load, plan, site.address, flags, seconds + 2)
         wait_until(lambda: running.done() or has_rows(site), "the load does not start")

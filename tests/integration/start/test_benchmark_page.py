@@ -9,14 +9,15 @@ from harness import ROOT
 SETUP = {"commit": "0123abcd", "release": "9.9.9", "date": "2030-01-01", "cores": "7 cores", "processor": "Chip 3000",
          "seconds": 10, "warmup": 2}
 SUMMARY = {"acknowledged_rows_per_s": 1_234_567, "slowest_second_rows_per_s": 777_000, "target_rows_per_s": 1_200_000,
-           "latency_us": {"p99": 55_000, "max": 99_000}}
+           "acknowledged_points_per_s": 2_469_134, "latency_us": {"p99": 55_000, "max": 99_000}}
 
 
 @pytest.fixture
 def passages(monkeypatch):
     monkeypatch.syspath_prepend(ROOT / "tests/bench")
     page = importlib.import_module("report_page")
-    return page.Transactions(SETUP, {title: {page.OWN: SUMMARY} for title, _ in page.WRITES[page.TRANSACTIONS][1]})
+    sites = {page.OWN: SUMMARY, page.SINGLE: {"acknowledged_rows_per_s": 3e6}}
+    return page.Transactions(SETUP, {title: sites for title, _ in page.WRITES[page.TRANSACTIONS][1]})
 
 
 def test_only_the_passages_on_transactions_change(passages, tmp_path):
@@ -26,7 +27,7 @@ def test_only_the_passages_on_transactions_change(passages, tmp_path):
     for old, new, start, end in ((old_page, page, "## Transactions", "## Writes"),
                                  (old_readme, readme, "The target is", "In the [benchmarks]")):
         assert (old.split(start)[0], old.split(end)[1]) == (new.split(start)[0], new.split(end)[1])
-    assert "| `millrace_messages_send()` | 1.23 M/s | 777 k/s | 55 ms | 99 ms | `--benchmark --protocol library" in page
+    assert "| `millrace_messages_send()` | 1.23 M/s | 2.47 M/s | 777 k/s | 55 ms | 99 ms | 3 M/s | `--benchmark" in page
     assert "for 20 s, after a warm-up of 12 s" in " ".join(page.split())
     for words in "1.2 million", "**1.23 M/s**", "7 cores (Chip 3000)", "`millrace-loadgen --benchmark`":
         assert words in " ".join(readme.split())
@@ -38,8 +39,8 @@ def test_only_the_passages_on_transactions_change(passages, tmp_path):
 
 def test_only_the_passage_on_many_tables_changes(passages):
     page = importlib.import_module("report_page")
-    servers = {name: {**SUMMARY, "acknowledged_points_per_s": rate} for name, rate in (("millrace", 2e6),
-                                                                                       ("victoria", 1e6))}
+    servers = {name: {**SUMMARY, "acknowledged_points_per_s": rate}
+               for name, rate in ((page.OWN, 2e6), (page.SINGLE, 9e6), ("victoria", 4e6))}
     shapes = page.Shapes({**SETUP, "peers": {"victoria": "1.2.3"}},
                          {"rates": {title: servers for title, _ in page.WRITES[page.SHAPES][1]},
                           "sparse": {title: {"bytes": 5.5, "cpu_ns": 2500} for title, _ in page.SPARSE}})
@@ -47,7 +48,10 @@ def test_only_the_passage_on_many_tables_changes(passages):
     new = shapes.page(old)
     start, end = "## Many tables", "## Failover"
     assert (old.split(start)[0], old.split(end)[1]) == (new.split(start)[0], new.split(end)[1])
-    assert "| 500 metrics, 4 connections | **2 M/s** | 55 ms | 1 M/s | 55 ms |" in new
+    assert ("| 500 metrics, 4 connections | Millrace, three nodes | 1.23 M/s | 2 M/s | 55 ms |\n"
+            "|  | Millrace, one node | 1.23 M/s | 9 M/s | 55 ms |\n"  # It must not hide the loss.
+            "|  | VictoriaMetrics | 1.23 M/s | **4 M/s** | 55 ms |\n") in new
+    assert "| 500 metrics, 4 connections | `--protocol remote-write " in new
     assert "| One of 5,000 fields | 5.5 | 2.5 µs |" in new
 
 
