@@ -13,7 +13,7 @@ import pytest
 
 from fleet import COMMANDS_MAX, DEVICE, Fleet, changes
 from harness import wait_until
-from releases import BROKEN, ROOT, TODAY
+from releases import BROKEN, ROOT, TODAY, edit
 
 pytestmark = pytest.mark.long
 CENTER, SITE = "--limit=site_s20", "--limit=site_s21"
@@ -201,9 +201,9 @@ def test_a_host_whose_data_disk_has_died_can_be_reached_and_starts_no_empty_node
     fleet = Fleet(lab, [host])
     lab.add_disk(host, 8 << 30)
     fleet.play("site", millrace_disk_device="/dev/vdb")
-    # In a container, systemd would otherwise ignore the devices in /etc/fstab.
-    fleet.file(host, "/etc/systemd/system.conf").write_text("[Manager]\nManagerEnvironment=SYSTEMD_SYSFS_CHECK=0\n")
-    lab.crash(host)  # The disk does not come back with the host.
+    lab.crash(host)
+    # In a container, systemd ignores the devices in /etc/fstab. It does try to mount a missing file, which fails alike.
+    edit(fleet.file(host, "/etc/fstab"), r"^UUID=\S+", "/dead-disk")
     lab.start(host)
     lab.wait(host, "sudo journalctl --boot --unit millraced | grep -q 'Dependency failed'")
     assert lab.ssh(host, "sudo ls -A /var/lib/millrace") == ""
