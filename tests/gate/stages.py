@@ -143,7 +143,8 @@ ARMHF_UNIT = [ctest(f"armhf-unit-{number}", build("armhf", "unit_tests"), f"-L u
 FLEET_RELEASES = (*FIRST_AND_PREVIOUS, release("0.6.0"))
 FLEET = [fleet(f"fleet-{name}", f"-k '{files}'", PACKAGES, wants=FLEET_RELEASES) for name, files in (
     ("playbooks", "test_playbooks.py"), ("growth", "test_growth.py"), ("uplinks", "uplinks.py"),
-    ("years", "TestFleet"), ("others", "not (test_playbooks.py or test_growth.py or uplinks.py or test_years.py)"))]
+    ("years", "TestFleet"), ("ways-back", "test_ways_back.py"),
+    ("others", "not (test_playbooks.py or test_growth.py or uplinks.py or test_years.py or test_ways_back.py)"))]
 FLEET.append(fleet("fleet-older-sites", "-k TestOlderSites", PACKAGES, wants=(release("0.8.1"),)))
 FOR_CLIENTS = "test arrow browser clients devices prometheus python spark targets webhooks"
 BROWSER_FILES = [f"tests/clients/test_{name}.py" for name in (
