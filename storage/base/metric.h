@@ -120,7 +120,7 @@
     X(METRIC_FLEET_SITES, gauge, "millrace_fleet_sites",                                           \
       "Uplinks of other sites that send to this one, or that it refuses")                          \
     X(METRIC_FLEET_SILENT, gauge, "millrace_fleet_sites_silent",                                   \
-      "Uplinks of other sites that have been silent for too long; only on the meta leader")        \
+      "Uplinks of other sites that have been silent for too long; 0 except on the meta leader")    \
     X(METRIC_ROLLUP_ROUNDS, counter, "millrace_rollup_rounds_total",                               \
       "Rounds of continuous queries that this node completed")                                     \
     X(METRIC_ROLLUP_FAILURES, counter, "millrace_rollup_failures_total",                           \
