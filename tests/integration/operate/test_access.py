@@ -327,8 +327,9 @@ def test_a_token_comes_in_all_dialects_and_ends_when_it_is_dropped(site):
         new = site.admin("token", "add", "agent").strip()
         assert exchange(secure, frame(STATUS))[0] == STATUS + 1
         site.admin("token", "drop", "agent")
-        site.wait_known()
-        wait_until(lambda: exchange(secure, frame(STATUS))[0] == ERROR, "an open connection keeps its rights")
+        with contextlib.suppress(ConnectionError, ssl.SSLEOFError):  # The node soon closes a revoked connection.
+            wait_until(lambda: exchange(secure, frame(STATUS))[0] == ERROR, "an open connection keeps its rights")
+    site.wait_known()
     assert not site.run("agent", "write", "-", "--db", "plant", data=ROW)
     site.tokens["agent"] = new
     assert site.run("agent", "write", "-", "--db", "plant", data=ROW)

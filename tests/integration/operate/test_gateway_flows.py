@@ -68,6 +68,7 @@ def test_each_source_fails_alone_and_recovers(make_cluster, tmp_path, closed):
             assert listed(node)[0] == 1
 
             reload(first, healthy)
+            first.wait_said("reloaded")  # During a reload, a request is told to retry.
             assert post(closed + 1, b"t", b'{"a": 1}') == "2.04"
             wait_until(lambda: not flows(node), lambda: listed(node), pause_max=1)
 
