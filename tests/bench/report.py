@@ -8,7 +8,7 @@
     report.py --render          write the files from the saved results, without measuring
     report.py --trial BIN DIR   try any of the above with short runs and the programs in BIN; write only into DIR
 
-The sections take about 25 minutes, and need an idle machine. They write below $TMPDIR, so put that on the disk to be
+The sections need an idle machine. They write below $TMPDIR, so put that on the disk to be
 measured. The results and the output of each section stay in build/bench. tests/bench/README.md has the details.
 """
 import argparse
