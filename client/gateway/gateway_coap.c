@@ -576,7 +576,7 @@ static struct outcome store(struct request *request, struct slice body)
         return unavailable("the gateway writes to too many databases, or lacks memory");
     request->route = route;
     if (coap->is_stopping)
-        return unavailable("the gateway is shutting down");
+        return unavailable("the gateway is reloading or shutting down");
     if (coap->pending == PENDING_MAX)
         return unavailable("too many requests await the site");
     if (message.arrival_ns == 0)
