@@ -196,15 +196,28 @@ def test_a_site_is_restored_although_its_key_is_lost(fleet):
 
 # ---- Disks ----
 
-def test_a_host_whose_data_disk_has_died_can_be_reached_and_starts_no_empty_node(lab):
+def test_a_host_whose_data_disk_is_missing_can_be_reached_and_starts_no_empty_node(lab):
     host, = lab.up([22], 1)
     fleet = Fleet(lab, [host])
+    fleet.sites["s22"].update(millrace_managed=True, millrace_disk_device="/dev/vdb")
     lab.add_disk(host, 8 << 30)
-    fleet.play("site", millrace_disk_device="/dev/vdb")
+    fleet.play("site")
+    fleet.command("s22", "write", "-", "--db", "plant", data=ROW)
+
+    def boots_without_its_node(reason):
+        lab.start(host)
+        lab.wait(host, f"sudo journalctl --boot --unit millraced | grep -q '{reason}'")
+        assert lab.ssh(host, "sudo ls -A /var/lib/millrace") == ""
+
+    # The host is a container, where systemd ignores the devices in /etc/fstab.
     lab.crash(host)
-    # In a container, systemd ignores the devices in /etc/fstab. It does try to mount a missing file, which fails alike.
+    boots_without_its_node("Assertion failed")
+    lab.add_disk(host, 8 << 30)  # It is the same image.
+    fleet.play("site")
+    assert serves_its_row(fleet, "s22")
+
+    # It does try to mount a missing file, which fails like the dead disk of any other machine.
+    lab.crash(host)
     edit(fleet.file(host, "/etc/fstab"), r"^UUID=\S+", "/dead-disk")
-    lab.start(host)
-    lab.wait(host, "sudo journalctl --boot --unit millraced | grep -q 'Dependency failed'")
-    assert lab.ssh(host, "sudo ls -A /var/lib/millrace") == ""
+    boots_without_its_node("Dependency failed")
     lab.crash(host)

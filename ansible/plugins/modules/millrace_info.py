@@ -103,8 +103,8 @@ FILES = (CONFIG, GATEWAY_CONFIG, FIREWALL, "/etc/millrace/client.conf", "/etc/mi
          "/etc/millrace/tls/deny", "/etc/chrony/chrony.conf", "/etc/sysctl.d/60-millrace.conf",
          "/etc/tmpfiles.d/millrace-memory.conf", "/etc/systemd/system/millrace-firewall.service",
          "/etc/systemd/system/millraced.service.d", "/etc/systemd/system/millraced.service.d/site.conf",
-         "/usr/local/sbin/millrace-backup", "/etc/systemd/system/millrace-backup.service",
-         "/etc/systemd/system/millrace-backup.timer")
+         "/etc/systemd/system/millraced.service.d/disk.conf", "/usr/local/sbin/millrace-backup",
+         "/etc/systemd/system/millrace-backup.service", "/etc/systemd/system/millrace-backup.timer")
 PACKAGES = ("millrace*", "postgresql-*-millrace", "chrony", "nftables", "openssl")
 UNITS = ("millraced.service", "millrace-gateway.service", "millrace-firewall.service", "millrace-backup.timer",
          "chrony.service")
