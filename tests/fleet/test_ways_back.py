@@ -213,7 +213,8 @@ def test_a_host_whose_data_disk_is_missing_can_be_reached_and_starts_no_empty_no
     lab.crash(host)
     boots_without_its_node("Assertion failed")
     lab.add_disk(host, 8 << 30)  # It is the same image.
-    fleet.play("site")
+    assert "mount it at /var/lib/millrace and start millraced" in fleet.play("site", fails=True)
+    lab.ssh(host, "sudo mount /dev/vdb /var/lib/millrace && sudo systemctl start millraced")
     assert serves_its_row(fleet, "s22")
 
     # It does try to mount a missing file, which fails like the dead disk of any other machine.

@@ -119,7 +119,8 @@
        millrace_machine.has_data or millrace_is_joining or states | reject('eq', 'waiting') | list | length == 0)
     fail_msg: >-
       {{ inventory_hostname }} has no data, but its site has. Run the playbook replace_node with
-      -e millrace_replace={{ inventory_hostname }}.
+      -e millrace_replace={{ inventory_hostname }}.{{ ' If its data disk still works, mount it at /var/lib/millrace and
+      start millraced instead.' if millrace_disk_device | default('') != '' else '' }}
     quiet: true
   vars:
     states: "{{ millrace_looks | selectattr('machine.has_data') | map(attribute='node.state', default='down') | list }}"
