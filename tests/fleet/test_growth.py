@@ -1,4 +1,6 @@
 """Site s3 gains and loses hosts while a device writes. Each test continues from the previous one."""
+import re
+
 import pytest
 
 from fleet import DEVICE, Fleet, changes, warnings
@@ -135,7 +137,13 @@ def test_a_new_site_of_two_hosts_is_founded_on_one_and_can_restart(fleet):
     for host in fleet.hosts:
         fleet.lab.ssh(host, "sudo systemctl stop millraced && sudo find /var/lib/millrace -mindepth 1 -delete")
     del fleet.hosts["s3n1"]
-    assert "writes stop while either is down" in fleet.play("site", "--tags=node,clients")
+    output = fleet.play("site", "--tags=node,clients", fails=True)
+    assert "writes stop while either is down" in output and "does not accept the token in device.token" in output
+
+    # The devices still have the token of the former site, so the operator follows the remedy that the run names.
+    enroll = re.findall(r"'(sudo millrace role enroll FILE [^']+)'", output)[0].replace("FILE", "/root/tokens.csv")
+    fleet.file("s3n2", "/root/tokens.csv").write_text(f"name,token\ndevice,{fleet.token('s3')}\n")
+    fleet.lab.ssh("s3n2", enroll)
     assert voters(fleet) == [[2, 3]] * 4
     before = fleet.starts()
     fleet.play("site", NODE, millrace_settings={"workers": 1})

@@ -105,11 +105,10 @@ def proof_of(token: str, created: int) -> str:
 def refusal_of(client: dict[str, Any]) -> str:
     name = client["name"]
     options = [",".join(client["roles"]), *(f"--db {database}" for database in client.get("databases") or [])]
-    return (f"The site does not accept the token in {name}.token: it was revoked, has expired, or is newer than the "
-            "backup that the site was restored from. After a restore, write the lines 'name,token' and "
-            f"'{name},TOKEN' to a file, and run 'sudo millrace role enroll FILE {' '.join(options)} --existing add' on "
-            "a node. Otherwise list the client with 'roles: []', which removes it. If a later run has its roles "
-            "again, it gets a new token.")
+    return (f"The site does not accept the token in {name}.token. If the site was restored from an older backup, "
+            f"or set up anew, write the lines 'name,token' and '{name},TOKEN' to a file, and run 'sudo millrace role "
+            f"enroll FILE {' '.join(options)} --existing add' on a node. If the token was revoked or has expired, list "
+            "the client with 'roles: []', which removes it. If a later run has its roles again, it gets a new token.")
 
 
 class Access:
