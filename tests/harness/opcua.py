@@ -6,6 +6,7 @@ folder:
 
     open=1       also offer an endpoint without security, and anonymous sessions; the user is historian:example
     history=1    keep the history of Tick
+    ring=N       keep only the last N ticks of that history; only open62541
     sensors=N    add this many sensors
     shift=N      move the index of the plant's namespace, and all numeric IDs, by N
     clock=N      set the clock N seconds ahead

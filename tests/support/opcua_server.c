@@ -365,14 +365,15 @@ static void read_ticks(const UA_ReadRawModifiedDetails *details, const UA_ByteSt
                        UA_HistoryReadResult *result, UA_HistoryData *history)
 {
     UA_DateTime end = details->endTime;
-    size_t at = 0;
+    size_t ring = (size_t)option("ring");
+    size_t oldest = ring != 0 && ring < tick_count ? tick_count - ring : 0, at = oldest;
 
     if (point->length == sizeof at)
         memcpy(&at, point->data, sizeof at);
     while (at < tick_count && tick_times[at] < details->startTime)
         at++;
     /* Backward, it returns only the first value. */
-    if (end < details->startTime && at > 0)
+    if (end < details->startTime && at > oldest)
         end = tick_times[--at] + 1;
     history->dataValues = UA_Array_new(HISTORY_PAGE, TYPE(DATAVALUE));
     for (; at < tick_count && tick_times[at] < end; at++) {

@@ -11,6 +11,8 @@
 #define ROUNDING UA_DATETIME_MSEC
 
 #define USE_STANDBY "run a second gateway with standby: true"
+#define TOO_SHORT "the server's history of it does not reach back that far"
+#define KEEP_MORE "keep more history on the server, or " USE_STANDBY
 
 enum { PAGE_SAMPLES = 1000, PAGES_MAX = 100000, ATTEMPTS_MAX = 3, PROBES_MAX = 32 };
 
@@ -46,6 +48,20 @@ static void count_gap(struct opcua_history *history, struct opcua_series *series
     series->counters[OPCUA_GAPS]++;
     series->unfilled++;
     opcua_series_lose(series, history->since_ns, path, cause, remedy);
+}
+
+/* A history that begins within the gap has probably discarded samples of it. Even a planned restart
+ * does not excuse that, so it is reported although another variable may have counted the gap. */
+static void count_overrun(struct opcua_history *history, struct opcua_series *series,
+                          const char *path)
+{
+    if (history->is_overrun)
+        return;
+    series->counters[OPCUA_GAPS] += !history->is_counted;
+    history->is_overrun = history->is_counted = true;
+    series->unfilled++;
+    series->overruns++;
+    opcua_series_lose(series, history->since_ns, path, TOO_SHORT, KEEP_MORE);
 }
 
 /* ---- Pages --------------------------------------------------------------------------------- */
@@ -370,10 +386,12 @@ static void prove(struct opcua_history *history, struct opcua_series *series,
     const struct opcua_reading *reading = &history->reading;
     const char *path = opcua_series_path(series, variable);
     bool has_source_clock = variable->last.clock == OPCUA_TIME_SOURCE;
+    bool is_short = !reading->has_start && !is_constant(history, variable);
 
-    if (!reading->has_start && !is_constant(history, variable))
-        count_gap(history, series, path, "the server's history of it does not reach back that far",
-                  "keep more history on the server, or " USE_STANDBY);
+    if (is_short && reading->newest != 0)
+        count_overrun(history, series, path);
+    else if (is_short)
+        count_gap(history, series, path, TOO_SHORT, KEEP_MORE);
     else if (variable->live_ns >
                  max_i64(last_row_before(history, variable), reading->newest_ns + OVERLAP_NS) &&
              variable->live_digest != reading->digest)

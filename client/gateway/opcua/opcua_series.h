@@ -97,6 +97,7 @@ struct opcua_series {
     struct log_line_limit gap_log; /* Servers often have a gap together, and each must be named. */
     uint64_t lost;                 /* Gaps, overflows and samples that were left out. */
     uint64_t unfilled;             /* Those of them that are gaps which no history has filled. */
+    uint64_t overruns;             /* Those of these gaps that were longer than a history. */
     char loss[OPCUA_LOSS_MAX];     /* The last loss, with its cause and remedy. */
     uint32_t size_max;             /* The largest `size` that a variable has had, or may have. */
     bool has_suspects;             /* Some variable may have `is_suspect`. */

@@ -58,6 +58,20 @@ def test_the_status_names_an_unreachable_server_and_then_its_gap(site, tmp_path)
             assert "state=error" not in gateway.said()
 
 
+def test_a_planned_restart_that_outlasts_the_history_is_a_loss(site, tmp_path):
+    with Server(tmp_path / "server", history=1, ring=4) as server:
+        line = Collection(site, server, "overrun")  # Tick is its only variable with a history.
+        with line.gateway() as gateway:
+            wait_until(lambda: line.status().get("collected"), line.status)
+            gateway.process.terminate()
+            assert gateway.process.wait(TIMEOUT) == 0 and line.status()["stopped"]
+        end = max(server.ledger()) + 12
+        wait_until(lambda: end in server.ledger(), "the server stands still")
+        with line.gateway():
+            wait_status(site, 1, "history of it does not reach back")
+            wait_until(lambda: line.status()["gaps"] == 1, line.status)
+
+
 @pytest.mark.extra
 def test_the_status_names_a_missing_role_and_a_dropped_database(make_cluster, tmp_path):
     site = make_cluster(nodes=1, shards=1, workers=1).start()

@@ -575,6 +575,7 @@ Test(opcua_collector, a_history_that_begins_in_the_gap_is_stored_and_is_a_loss)
     plc.oldest = 30;
     cr_assert_eq(miss_and_refill(), 24);
     expect_loss("does not reach back");
+    cr_assert_eq(collector->series.overruns, 1);
 }
 
 Test(opcua_collector, a_history_that_ends_in_the_gap_is_a_loss)
