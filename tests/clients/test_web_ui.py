@@ -90,7 +90,8 @@ def test_time_range(browser, site):
     browser.shoot("range")
     browser.point(100)
     shown_time, name, value = browser.texts(".tooltip > *")
-    at = shown_time.replace(" ", "T", 1) + "Z"
+    assert shown_time.endswith("+00:00")
+    at = shown_time.replace(" ", "T").replace("+00:00", "Z")
     stored = site.run("query", f"SELECT mean(usage_user) FROM cpu WHERE host = '{name.split('=')[1]}' AND time >= "
                       f"'{at}' AND time < '{at}' + 10s", "--db", "plant", "--format", "csv").stdout
     assert math.isclose(float(stored.split(",")[-1]), float(value), rel_tol=1e-5), (stored, value)
