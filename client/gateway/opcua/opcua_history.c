@@ -11,8 +11,8 @@
 #define ROUNDING UA_DATETIME_MSEC
 
 #define USE_STANDBY "run a second gateway with standby: true"
-#define TOO_SHORT "the server's history of it does not reach back that far"
-#define KEEP_MORE "keep more history on the server, or " USE_STANDBY
+#define TOO_SHORT   "the server's history of it does not reach back that far"
+#define KEEP_MORE   "keep more history on the server, or " USE_STANDBY
 
 enum { PAGE_SAMPLES = 1000, PAGES_MAX = 100000, ATTEMPTS_MAX = 3, PROBES_MAX = 32 };
 
