@@ -85,4 +85,11 @@ void cpu_pace_pass(struct cpu_pace *pace, const struct cpu_pace_span *span, enum
     pace->credit_ns += gain_ns;
     if (pace->credit_ns > CPU_PACE_FULL_NS)
         pace->credit_ns = CPU_PACE_FULL_NS;
+    /* Jobs that never pause are charged too, such as the check of segments after a delete. They can
+     * renew a debt in every tick, and would keep the others waiting forever. */
+    pace->paused_ticks = cpu_pace_pauses(pace) ? pace->paused_ticks + 1 : 0;
+    if (pace->paused_ticks > DEBT_TICKS) {
+        pace->credit_ns = gain_ns > 0 ? gain_ns : 1;
+        pace->paused_ticks = 0;
+    }
 }

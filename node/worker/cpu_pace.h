@@ -3,7 +3,7 @@
  *
  * Each kind of work has a credit, from which its CPU time is subtracted, and pauses without credit.
  * While writes keep the node busy, the credit grows by the work's share, and by the machine's idle
- * time. A full credit lets a dashboard open without delay, and no debt lasts for more than half a
+ * time. A full credit lets a dashboard open without delay, and no pause lasts for more than half a
  * second. docs/adr/query-execution.md has the reasons.
  *
  * Thread   Any. One thread at a time may use a struct cpu_pace.
@@ -37,7 +37,8 @@ struct cpu_pace_span {
 /** A zeroed struct is valid. */
 struct cpu_pace {
     int64_t credit_ns;
-    uint32_t busy_ticks; /* For how many more ticks the node counts as busy. */
+    uint32_t busy_ticks;   /* For how many more ticks the node counts as busy. */
+    uint32_t paused_ticks; /* How many ticks in a row have left it without credit. */
 };
 
 /** The CPU time that a clock of a thread or process shows. */

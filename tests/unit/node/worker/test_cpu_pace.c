@@ -35,6 +35,18 @@ Test(cpu_pace, queries_give_way_only_to_writers_that_need_the_machine)
     }
 }
 
+Test(cpu_pace, jobs_that_never_pause_cannot_starve_the_others)
+{
+    const struct cpu_pace_span span = {100 * MS, 60 * MS, 0, 1000000};
+    struct cpu_pace pace = {0};
+
+    for (int tick = 1; tick <= 100; tick++) {
+        pace.credit_ns -= 20 * MS;
+        cpu_pace_pass(&pace, &span, CPU_PACE_QUERIES, 1);
+        cr_assert_eq(cpu_pace_pauses(&pace), tick % 5 != 0, "tick %d", tick);
+    }
+}
+
 Test(cpu_pace, compactions_get_a_tenth_of_a_cpu_and_what_writers_leave)
 {
     static const struct {
