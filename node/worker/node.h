@@ -99,6 +99,7 @@ struct node {
     atomic_bool closing;  /* Queries that still run are canceled. */
     atomic_bool again;    /* When the node has stopped, it starts in the same process. */
     atomic_bool barred;   /* It stops for good, as a duplicate or retired node (worker_peers.h). */
+    atomic_uint workers_started; /* Workers that have started their groups and opened ports. */
     atomic_uint workers_through; /* Workers that stop, and have nothing left to answer. */
     atomic_uint workers_idle;    /* Workers that have stopped, and wait for the others. */
 

@@ -290,6 +290,9 @@ static enum err check_ready(const struct node *node)
 
     if (atomic_load_explicit(&node->stopping, memory_order_relaxed))
         return err_set(ERR_UNAVAILABLE, "the node is shutting down");
+    /* The worker of the admin port can be running before those that listen for clients. */
+    if (atomic_load(&node->workers_started) < node->worker_count)
+        return err_set(ERR_UNAVAILABLE, "the node is still starting its workers");
     if (live_settings_check_available(node) != ERR_OK)
         return ERR_UNAVAILABLE;
     if (authority_check_ready(node) != ERR_OK)

@@ -3,6 +3,7 @@ import concurrent.futures
 import contextlib
 import pathlib
 import socket
+import subprocess
 import threading
 import time
 
@@ -11,6 +12,7 @@ import pytest
 from harness import TIMEOUT, wait_until
 from harness.messages import Device, aggregate
 from harness.mqtt import Client
+from harness.programs import ENVIRONMENT, ROOT
 
 GATHERED = "millrace_ingest_gathered_rows_total"
 DELAYED = "millrace_ingest_delayed_requests_total"
@@ -20,6 +22,11 @@ def connect(stack, node):
     device = stack.enter_context(Device(node))
     wait_until(lambda: device.use("plant").code == 0, "the database is not selected")
     return device
+
+
+def response_of(node, path):
+    with contextlib.suppress(OSError):  # The port may not be open yet.
+        return node.get(path)
 
 
 def store(device, *lines):
@@ -80,6 +87,22 @@ def test_a_large_node_keeps_clients_away_from_the_owners_of_its_shards(make_clus
         stream.sendall(b"load_rows f0=1i 2\n")
         wait_until(lambda: aggregate(site, "plant", "count") == 3, "a row is missing")
     node.stop()
+
+
+def test_a_node_is_ready_only_when_its_last_worker_listens(make_cluster):
+    site = make_cluster(nodes=1, workers=8)
+    node, library, hold = site.nodes[0], site.dir / "late_listen.so", site.dir / "hold"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, ROOT / "tests/support/late_listen.c"], check=True)
+    hold.touch()
+    node.start(environment={"LD_PRELOAD": str(library), "LATE_LISTEN_THREAD": "worker-7", "LATE_LISTEN_FILE": str(hold),
+                            "ASAN_OPTIONS": ENVIRONMENT["ASAN_OPTIONS"] + ":verify_asan_link_order=0"})
+    try:
+        wait_until(lambda: "listens late" in node.log.read_text(), node.tail)
+        assert wait_until(lambda: response_of(node, "/ready"), node.tail) == (
+            503, '{"status":"not ready","reason":"the node is still starting its workers"}\n')
+    finally:
+        hold.unlink()
+    node.wait_ready()
 
 
 def test_the_workers_do_not_all_begin_a_handshake_with_a_slow_peer(make_cluster):
