@@ -174,7 +174,7 @@ static int take_time(const char *option, const char *text, int64_t unit_ns, bool
         value = amount_duration(text, &ns) == ERR_OK ? (double)ns / (double)unit_ns : -1;
     (void)snprintf(allowed, sizeof allowed, "%s to 86400 %s", may_be_0 ? "0" : "above 0,",
                    unit_ns == NS_PER_S ? "seconds" : "milliseconds");
-    if (!(may_be_0 ? value >= 0 : value > 0) || value > PLAN_SECONDS_MAX)
+    if (!(may_be_0 ? value >= 0 : value > 0) || value > (double)PLAN_SECONDS_MAX)
         return wrong(option, text, allowed);
     *ret_time = value;
     return -1;

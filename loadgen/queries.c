@@ -79,7 +79,8 @@ struct millrace_query queries_make(const struct workload *workload, uint64_t num
     if (kind == RESULT_QUERY_CHART)
         query.every_ns = span_ns / CHART_POINTS + 1;
     else if (rows > OVERVIEW_ROWS)
-        query.from_ns = newest_ns - (int64_t)((double)span_ns * OVERVIEW_ROWS / (double)rows);
+        query.from_ns =
+            newest_ns - (int64_t)((double)span_ns * (double)OVERVIEW_ROWS / (double)rows);
     return query;
 }
 

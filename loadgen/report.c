@@ -132,11 +132,11 @@ static void print_findings(const struct result *result)
 
 static void print_transactions(const struct tally *tally)
 {
-    double rate = tally_per_s(tally, tally->counts.rows);
+    double rate = tally_per_s(tally, tally->counts.rows), target = (double)PLAN_TARGET_RATE;
 
     /* Rounding must not turn a near miss into the target. */
     printf("  transactions  %.2f million a second, %.0f %% of the target of %.1f million\n",
-           floor(rate / 1e4) / 100, floor(rate * 100 / PLAN_TARGET_RATE), PLAN_TARGET_RATE / 1e6);
+           floor(rate / 1e4) / 100, floor(rate * 100 / target), target / 1e6);
 }
 
 static void print_summary(const struct result *result, const struct search *search)
