@@ -87,11 +87,19 @@ static uint64_t number_in(const struct setting *setting)
     return value;
 }
 
+/* The options are too large for a loop, so each byte is compared with its neighbor in one call. */
+static bool is_untouched(size_t start, size_t end)
+{
+    const uint8_t *bytes = room.bytes + start;
+
+    return start == end || (bytes[0] == FILLER && memcmp(bytes, bytes + 1, end - start - 1) == 0);
+}
+
 static void expect_only_touched(const struct setting *setting, size_t width)
 {
-    for (size_t i = 0; i < sizeof room.bytes; i++)
-        if (i < setting->offset || i >= setting->offset + width)
-            cr_assert_eq(room.bytes[i], FILLER, "%s: byte %zu", setting->path, i);
+    cr_assert(is_untouched(0, setting->offset), "%s: before its field", setting->path);
+    cr_assert(is_untouched(setting->offset + width, sizeof room.bytes), "%s: after its field",
+              setting->path);
 }
 
 static void expect_refused(const char *path, const char *text, size_t size, const char *says)
