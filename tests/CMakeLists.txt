@@ -14,6 +14,8 @@ if(NOT CMAKE_CROSSCOMPILING AND NOT CMAKE_INTERPROCEDURAL_OPTIMIZATION)
     check_linker_flag(C -fuse-ld=lld HAVE_LLD)
     if(HAVE_LLD) # Ninja keeps the cores busy, and merging the strings of a test gains nothing.
         add_link_options(-fuse-ld=lld -Wl,--threads=1,-O0,--build-id=none)
+        # Each test is a new process, which would relocate the data of all of UBSan's checks.
+        add_link_options(-no-pie)
     endif()
 endif()
 
