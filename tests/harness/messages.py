@@ -1,5 +1,6 @@
 """Writers of one-row messages: a device that has only docs/internals/protocol.md, and a program with the library."""
 import collections
+import re
 import signal
 import socket
 import struct
@@ -10,8 +11,13 @@ from .programs import BIN, must, request_stop, spawn
 from .waiting import TIMEOUT, wait_until
 
 Response = collections.namedtuple("Response", "code retry_ms text")
-CATCHING_UP = b"does not know the default retention policy yet"
 STORED = Response(0, 0, b"")
+UNAVAILABLE = 11
+
+
+def is_catching_up(response):
+    """Without a meta leader, a node does not know yet what the site has decided, such as a client's rights."""
+    return response.code == UNAVAILABLE and re.search(rb"\byet\b", response.text) is not None
 
 
 class Device:
@@ -48,7 +54,7 @@ class Device:
         def final_response():
             self.socket.sendall(frame(kind, 0, payload))
             response = self.read()[2]
-            return None if CATCHING_UP in response.text else response
+            return None if is_catching_up(response) else response
 
         return wait_until(final_response, "the node does not catch up")
 
@@ -75,7 +81,7 @@ class Device:
         def are_final():
             self.send(rows)
             responses.update(zip(rows, self.responses(rows)))
-            for number in [number for number in rows if CATCHING_UP not in responses[number].text]:
+            for number in [number for number in rows if not is_catching_up(responses[number])]:
                 del rows[number]
             return not rows
 

@@ -7,7 +7,7 @@ from .waiting import TIMEOUT
 
 (CONNECT, CONNACK, PUBLISH, PUBACK, PUBREC, PUBREL, PUBCOMP, SUBSCRIBE, SUBACK, UNSUBSCRIBE, UNSUBACK, PINGREQ,
  PINGRESP, DISCONNECT) = range(1, 15)
-NOT_AUTHORIZED, TAKEN_OVER, QUOTA_EXCEEDED, BAD_PAYLOAD = 0x87, 0x8e, 0x97, 0x99
+NOT_AUTHORIZED, UNAVAILABLE, TAKEN_OVER, QUOTA_EXCEEDED, BAD_PAYLOAD = 0x87, 0x88, 0x8e, 0x97, 0x99
 
 Packet = collections.namedtuple("Packet", "kind flags body")
 Ack = collections.namedtuple("Ack", "kind id reason")

@@ -115,9 +115,17 @@ class SecuredSite:
 
     def publish(self, who):
         """Whether an MQTT message is stored; otherwise the connection is denied."""
-        with self.mqtt(who) as client:
-            assert client.reason in (0, mqtt.NOT_AUTHORIZED)
-            return client.reason == 0 and client.publish("pump", ROW) == 0
+        is_stored = False
+
+        def is_final():
+            nonlocal is_stored
+            with self.mqtt(who) as client:
+                assert client.reason in (0, mqtt.NOT_AUTHORIZED, mqtt.UNAVAILABLE)
+                is_stored = client.reason == 0 and client.publish("pump", ROW) == 0
+                return client.reason != mqtt.UNAVAILABLE
+
+        wait_until(is_final, "the node does not catch up")
+        return is_stored
 
     def https(self, who, port=None):
         return contextlib.closing(
