@@ -1,5 +1,6 @@
 """Authorization: the permission table in docs/operate/security.md, databases, tokens, rate limits."""
 import base64
+import concurrent.futures
 import contextlib
 import http.client
 import json
@@ -15,7 +16,7 @@ from harness import BIN, ROOT, TIMEOUT, millrace, must, past_elections, spawn, w
 from harness import mqtt, prometheus_wire as wire
 from harness.frames import AUTH, ERROR, LEASE, ROWS, STATUS, WRITE, exchange, frame, hello
 from harness.marks import GET, LIST, PASSING, POSITION, REMOVE, REPORT, ROLLUP, SET, UPLINK, mark_frame
-from harness.messages import STORED, Device
+from harness.messages import STORED, Device, Response, is_catching_up
 from harness.target import Target
 from harness.tls import Pki, ask, configure, connect, settings, uri
 
@@ -268,6 +269,29 @@ def test_the_table_of_the_manual_is_true(site, who):
         assert set(got) == {row[column] == "yes"}, (row[0], got)
 
 
+@pytest.mark.extra
+def test_a_node_without_a_meta_leader_asks_for_a_retry_instead_of_denying(make_cluster):
+    site = SecuredSite(make_cluster())
+    others = site.cluster.nodes[1:]
+
+    def reason():
+        with site.mqtt("reader") as client:
+            return client.reason
+
+    for attempt in (lambda: site.message("reader", "plant"), lambda: site.publish("reader")):
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            try:
+                for node in others:
+                    node.freeze()
+                wait_until(lambda: reason() == mqtt.UNAVAILABLE, "the node still denies")
+                is_stored = pool.submit(attempt)
+                assert not concurrent.futures.wait([is_stored], timeout=1).done, is_stored.result()
+            finally:
+                for node in others:
+                    node.thaw()
+        assert not is_stored.result()
+
+
 def test_a_client_with_a_tag_may_only_run_an_uplink(site):
     site.add("ship", "writer", "--tag", "site=ship")
     for name, operation in list(OPERATIONS.items())[1:]:
@@ -370,6 +394,16 @@ def test_a_stranger_is_refused_before_its_payload_comes(site):
     assert (answer.status, answer.headers["Connection"]) == (404, "close")
 
 
+def is_denied(connection, request):
+    """Whether a frame is denied, after any election."""
+    def final_response():
+        kind, payload = exchange(connection, request)
+        response = Response(payload[0], 0, payload[24:]) if kind == ERROR else STORED
+        return None if is_catching_up(response) else response
+
+    return wait_until(final_response, "the node does not catch up").code == DENIED
+
+
 def test_marks_need_the_role_of_their_kind_and_their_database(site):
     site.add("sender", "reader,writer", "--db", "yard")
     site.admin("db", "create", "yard")
@@ -381,8 +415,7 @@ def test_marks_need_the_role_of_their_kind_and_their_database(site):
         with connect(site.node.native, site.context("nobody")) as secure:
             exchange(secure, hello())
             exchange(secure, frame(AUTH, 0, site.tokens[who].encode()))
-            responses = [exchange(secure, mark_frame(0, op, kind, database)) for kind in (POSITION, UPLINK, ROLLUP)]
-        return [(kind, payload[0]) != (ERROR, DENIED) for kind, payload in responses]
+            return [not is_denied(secure, mark_frame(0, op, kind, database)) for kind in (POSITION, UPLINK, ROLLUP)]
 
     assert allowed("writer", GET, "yard") == allowed("writer", REMOVE, "yard") == [False] * 3
     assert allowed("reader", GET, "yard") == allowed("reader", LIST, "") == [True] * 3
@@ -435,8 +468,7 @@ def test_only_admins_and_readers_of_a_database_see_its_error_texts(site):
 def test_only_a_writer_may_request_leases(site, who):
     with connect(site.node.native, site.context(who)) as secure:
         exchange(secure, hello())
-        kind, payload = exchange(secure, frame(LEASE, payload=b"\1" * 16 + b"\0\0"))
-    assert ((kind, payload[0]) == (ERROR, DENIED)) == (who != "writer.crt")
+        assert is_denied(secure, frame(LEASE, payload=b"\1" * 16 + b"\0\0")) == (who != "writer.crt")
 
 
 def test_an_old_client_gets_a_code_that_it_knows(site):
