@@ -37,7 +37,7 @@
     quiet: true
   vars:
     first_release_of_level: {2: "0.2.0", 3: "0.3.0", 4: "0.4.0", 5: "0.5.0", 6: "0.6.0", 7: "0.7.0", 8: "0.8.0",
-                             9: "0.10.0", 10: "0.11.0", 11: "0.12.0", 12: "0.13.0"}
+                             9: "0.10.0", 10: "0.11.0", 11: "0.12.0", 12: "0.13.0", 13: "0.14.0"}
   when: rolling_for == 'rollback'
 
 # The configuration is not rewritten here, and an older release does not start with a setting that it does not know.

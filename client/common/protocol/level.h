@@ -117,14 +117,17 @@ enum {
     LEVEL_GATEWAY_FILES = 12, /* The site keeps a copy of each gateway's configuration. */
     LEVEL_DEADBANDS = 12,     /* A stored alarm may have a deadband. */
 
-    LEVEL = 12, /* The highest level that this program supports. */
+    /* Release 0.14.0. */
+    LEVEL_WRITE_DEADLINES = 13, /* A block has a deadline, after which no leader admits it. */
+
+    LEVEL = 13, /* The highest level that this program supports. */
 };
 
 /* The words of an agent string. The recovery generation and the site's level precede the end. */
 #define AGENT_ERA  " era="
 #define AGENT_SITE " site="
 #define AGENT_ID   " id="
-#define LEVEL_SAID " level 12"
+#define LEVEL_SAID " level 13"
 
 /** The level that an agent string reports; LEVEL_FIRST if it reports none. */
 uint32_t level_of(struct slice agent);

@@ -49,7 +49,7 @@ def at_port(token, port):
     return token_of(body_of(token)[:74] + b"\1" + string("127.0.0.1") + struct.pack("<H", port))
 
 
-def send_join(node, secret, kind=CLIENT, level=12, source="127.0.0.1", tls=True):
+def send_join(node, secret, kind=CLIENT, level=13, source="127.0.0.1", tls=True):
     """The text of the error, or None."""
     payload = secret + struct.pack("<BI", kind, level) + string(own_token())
     if kind == NODE:

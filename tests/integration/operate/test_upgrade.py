@@ -10,7 +10,7 @@ import pytest
 from harness import BIN, Load, mqtt, must, releases, run, wait_success
 
 REFUSED = 1  # Exit code of a program that cannot run with these files.
-LEVEL = 12
+LEVEL = 13
 # What it says then, by the level that it speaks.
 # Releases that know the charter read it first. It has its new version once the node has the site map.
 # If no version has changed since a release, it stops at the site's level.
