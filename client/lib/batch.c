@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "client/common/protocol/forgotten_ids.h"
-#include "storage/block/block_builder.h"
+#include "storage/base/bytes.h"
 #include "storage/block/block_trim.h"
 
 void batch_free(struct batch *batch)
@@ -17,19 +17,6 @@ void batch_free(struct batch *batch)
     free(batch->fresh);
     free(batch->members);
     free(batch);
-}
-
-enum err batch_stamp(struct batch *batch, uint64_t producer, uint32_t epoch)
-{
-    struct entry_header header = {
-        .kind = ENTRY_BLOCK,
-        .producer = producer,
-        .epoch = epoch,
-        .shard = batch->shard,
-        .sequence = sender_sequence(&batch->item),
-    };
-
-    return entry_write_header(&batch->entry, &header);
 }
 
 /* Which rows leave a batch: those before a time, and those of some series. */
@@ -87,6 +74,13 @@ static void take_trimmed(struct batch *batch, const struct block_trimmed *trimme
     batch->entry = buf_ref(trimmed->buf);
     batch->rows = trimmed->rows;
     batch->points = trimmed->points;
+}
+
+void batch_take_copy(struct batch *batch, struct block_trimmed *copy)
+{
+    take_trimmed(batch, copy);
+    buf_unref(copy->buf);
+    free(copy->fresh);
 }
 
 /* Keep the rows of `rest` in the batch, and move the others into *ret_part. */
@@ -169,16 +163,15 @@ static void find_keys(const struct batch *batch, struct forgotten_ids *list,
                       struct series **ret_series)
 {
     for (uint32_t i = 0; i < batch->member_count; i++) {
-        struct batch_member *member = &batch->members[i];
+        const struct batch_member *member = &batch->members[i];
         struct series *series = member->series;
         uint32_t at = forgotten_ids_find(list, member->id);
 
         if (at == list->count)
             continue;
         /* The response to an earlier batch may have brought its new ID already. */
-        if (atomic_load_explicit(&series->id, memory_order_relaxed) == member->id)
-            atomic_store_explicit(&series->id, BLOCK_ID_NONE, memory_order_relaxed);
-        member->id = BLOCK_ID_NONE;
+        if (names_id(series, batch->generation) == member->id)
+            names_set_id(series, batch->generation, BLOCK_ID_NONE);
         forgotten_ids_set_key(list, at,
                               (struct slice){(const char *)series->key, series->key_size});
         ret_series[at] = series;
@@ -207,24 +200,40 @@ enum err batch_replace_ids(struct batch *batch, const void *ids, uint32_t id_cou
     batch->fresh = fresh;
     find_keys(batch, &list, fresh + header.fresh);
     err = forgotten_ids_replace(&list, batch->entry, &block);
+    for (uint32_t i = 0; i < batch->member_count && err == ERR_OK; i++) {
+        if (forgotten_ids_find(&list, batch->members[i].id) < list.count)
+            batch->members[i].id = BLOCK_ID_NONE;
+    }
     forgotten_ids_fini(&list);
-    if (err != ERR_OK)
-        return err;
-    take_trimmed(batch, &block);
-    buf_unref(block.buf);
-    free(block.fresh);
-    return ERR_OK;
+    if (err == ERR_OK)
+        batch_take_copy(batch, &block);
+    return err;
 }
 
-void batch_clear(struct batch *batch)
+enum err batch_drop_ids(struct batch *batch, uint32_t generation)
 {
-    struct buf *entry;
+    uint32_t *ids = malloc((batch->member_count + 1u) * sizeof *ids);
+    uint32_t count = 0, distinct = 0;
+    enum err err;
 
-    if (block_builder_empty(sizeof(struct entry_header), &entry) != ERR_OK)
-        return;
-    buf_unref(batch->entry);
-    batch->entry = entry;
-    batch->fresh_count = 0;
+    if (ids == NULL)
+        return err_set(ERR_NO_MEMORY, "no memory for the keys of %u series",
+                       (unsigned)batch->member_count);
+    for (uint32_t i = 0; i < batch->member_count; i++) {
+        if (batch->members[i].id != BLOCK_ID_NONE)
+            ids[count++] = batch->members[i].id;
+    }
+    qsort(ids, count, sizeof *ids, array_compare_u32);
+    /* A series has two members if the default retention policy has changed, and changed back. */
+    for (uint32_t i = 0; i < count; i++) {
+        if (distinct == 0 || ids[i] != ids[distinct - 1])
+            ids[distinct++] = ids[i];
+    }
+    err = distinct > 0 ? batch_replace_ids(batch, ids, distinct) : ERR_OK;
+    if (err == ERR_OK)
+        batch->generation = generation;
+    free(ids);
+    return err;
 }
 
 void batch_list_add(struct batch_list *list, struct batch *batch)

@@ -15,6 +15,7 @@
 #include "client/lib/names.h"
 #include "storage/base/buf.h"
 #include "storage/base/err.h"
+#include "storage/block/block_trim.h"
 #include "storage/block/entry.h"
 
 /** What decides whether a shard rejects a row. */
@@ -48,20 +49,16 @@ struct batch {
     uint32_t fresh_count;
     struct batch_member *members; /* Owned: all series that the block was built with. */
     uint32_t member_count;
+    uint32_t generation; /* That of their IDs (names_id()). */
 
     /* For the I/O thread alone (batch_sender.c). */
     uint64_t deadline_ns; /* When the caller stops waiting. */
     uint64_t request;     /* Number of the request whose answer is awaited; 0: none. */
     bool sent;            /* The batch was sent before, so the next sending is a retry. */
+    bool is_convertible;  /* It had a type conflict, and now has the program's own types. */
 };
 
 void batch_free(struct batch *batch); /* NULL is allowed. */
-
-/**
- * Write the entry header into the space before the block. If a socket still holds the bytes with an
- * older header, the entry is copied first. ERR_NO_MEMORY.
- */
-MUST_CHECK enum err batch_stamp(struct batch *batch, uint64_t producer, uint32_t epoch);
 
 /**
  * Move the rows before `cutoff_ns` into a batch of their own, *ret_old. It has no entry, and is
@@ -76,14 +73,17 @@ MUST_CHECK enum err batch_split(struct batch *batch, int64_t cutoff_ns, struct b
 MUST_CHECK enum err batch_split_at_limit(struct batch *batch, const struct series_limit *limit,
                                          struct batch **ret_rejected);
 
+/** Replace the block with a copy that has the same rows. Takes over what the copy owns. */
+void batch_take_copy(struct batch *batch, struct block_trimmed *copy);
+
 /** Name the series by their keys whose IDs an error lists as forgotten (forgotten_ids.h), here and
  * in later batches. The entry is not stamped yet. After an error it is unchanged. ERR_UNAVAILABLE,
  * ERR_INVALID, ERR_NO_MEMORY. */
 MUST_CHECK enum err batch_replace_ids(struct batch *batch, const void *ids, uint32_t id_count);
 
-/** Replace the rows by an empty block, which takes up the number of a batch that was refused.
- * Without memory the batch stays as it is, and is refused again. */
-void batch_clear(struct batch *batch);
+/** Make the batch one of another generation, by naming all its series by their keys. As
+ * batch_replace_ids() otherwise. */
+MUST_CHECK enum err batch_drop_ids(struct batch *batch, uint32_t generation);
 
 /** A queue of batches, first in first out. A zeroed struct is empty. */
 struct batch_list {

@@ -5,8 +5,10 @@
 #include <string.h>
 
 #include "client/common/protocol/forgotten_ids.h"
+#include "client/common/protocol/level.h"
 #include "client/lib/site.h"
 #include "storage/base/check.h"
+#include "storage/base/clk.h"
 
 /* A leader that accepts batches but answers none for this long may have lost its peers. Then
  * another node is asked which one leads. */
@@ -72,12 +74,12 @@ static enum err explain(struct io *io, const struct batch_sender *sender, enum e
     uint64_t leader = sender->leader ? sender->leader : io->topology.leader[sender->shard];
     struct session *direct =
         leader && !io_is_local(&io->options) ? site_session_of(io, leader) : NULL;
-    const char *why = io->outlived ? IO_OUTLIVED : sender->why;
+    const char *why = sender->why;
     char address[SESSION_HOST_MAX + 8];
     struct err_note what;
 
     err_save(&what, code);
-    if (io->outlived || !direct || !session_is_unreachable(direct, io->now_ns))
+    if (!direct || !session_is_unreachable(direct, io->now_ns))
         return err_set(code, "%s: %s", what.detail, *why ? why : "no leader is known");
     session_address_format(session_address(direct), address, sizeof address);
     return err_set(code, "%s: its leader, node %" PRIu64 ", cannot be reached at %s; %s",
@@ -87,7 +89,7 @@ static enum err explain(struct io *io, const struct batch_sender *sender, enum e
 
 static void give_up(struct io *io, struct batch_sender *sender, struct batch *batch)
 {
-    bool sent = batch->item.sequence != 0; /* It is sent on, and may be stored later. */
+    bool sent = batch->item.sequence != 0;
     enum err code =
         err_set(sent ? ERR_TIMEOUT : ERR_UNAVAILABLE, "shard %u: a batch %s within %" PRIu64 " ms",
                 (unsigned)sender->shard, sent ? "got no response" : "could not be stored",
@@ -100,13 +102,20 @@ static void give_up(struct io *io, struct batch_sender *sender, struct batch *ba
 
 /* ---- Sending ------------------------------------------------------------------------------- */
 
-/* The connection is gone, so no answers to its requests will come. */
+static void publish_generation(struct io *io, const struct batch_sender *sender)
+{
+    atomic_store_explicit(&io->generations[sender->shard], sender->sender.generation,
+                          memory_order_relaxed);
+}
+
+/* The connection is gone, so no answers to its requests will come, and its series IDs are stale. */
 static void forget_requests(struct io *io, struct batch_sender *sender)
 {
     for (struct sender_item *item = sender->sender.first; item && item->sequence != 0;
          item = item->next)
         batch_of(item)->request = 0;
     sender_lost(&sender->sender, io->now_ns);
+    publish_generation(io, sender);
 }
 
 /* A relay that is cut off from the leader fails or hangs, so the others then get their turn. */
@@ -141,6 +150,9 @@ static bool choose_session(struct io *io, struct batch_sender *sender)
         if (sender->sender.sent > 0 && !sender->leader_suspect)
             return false; /* The old leader may still answer. */
         forget_requests(io, sender);
+        /* The site may have been rolled back to a release that rejects deadlines. */
+        if (session_site_level(session) < LEVEL_WRITE_DEADLINES)
+            sender->deadline = (struct write_deadline){0};
         sender->session = session;
         sender->leader_suspect = false;
     }
@@ -150,42 +162,60 @@ static bool choose_session(struct io *io, struct batch_sender *sender)
     return true;
 }
 
-static enum err send_entry(const struct batch_sender *sender, uint64_t request, struct buf *entry)
+/* Whether the site knows deadlines and flags. Its level may have risen since the handshake, which
+ * the leader's responses then show. */
+static bool takes_transit_fields(const struct batch_sender *sender)
 {
-    return session_send(sender->session, sender->is_relayed ? FRAME_WRITE_VIA : FRAME_WRITE,
-                        request, entry);
+    return session_site_level(sender->session) >= LEVEL_WRITE_DEADLINES ||
+           sender->deadline.reading.clock != 0;
 }
 
-static enum err send_opening(struct io *io, struct batch_sender *sender, struct batch *batch,
-                             uint64_t request)
+/* Make the entry for this sending of a batch. The caller owns a reference to it. */
+static enum err make_entry(struct io *io, struct batch_sender *sender, struct batch *batch,
+                           struct buf **ret_entry)
 {
-    struct buf *entry = NULL;
-    enum err err = sender_opening(&sender->sender, io->producer, sender->shard, &entry);
+    struct entry_header header = {.kind = ENTRY_BLOCK,
+                                  .producer = io->producer,
+                                  .epoch = sender->sender.epoch,
+                                  .shard = sender->shard,
+                                  .sequence = sender_sequence(&batch->item)};
+    enum err err = ERR_OK;
 
+    if (!sender_sends_rows(&batch->item))
+        return sender_empty(&sender->sender, &batch->item, io->producer, sender->shard, ret_entry);
+    if (batch->generation != sender->sender.generation)
+        err = batch_drop_ids(batch, sender->sender.generation);
+    if (takes_transit_fields(sender)) {
+        write_deadline_set(&sender->deadline, batch->deadline_ns / NS_PER_MS, &header);
+        header.flags = batch->is_convertible                  ? ENTRY_CONVERTIBLE
+                       : sent_types_is_empty(&io->sent_types) ? 0
+                                                              : ENTRY_CONVERTED;
+    }
     if (err == ERR_OK)
-        err = send_entry(sender, request, entry);
-    buf_unref(entry);
+        err = entry_write_header(&batch->entry, &header);
     if (err == ERR_OK)
-        batch->request = request;
+        *ret_entry = buf_ref(batch->entry);
     return err;
 }
 
 static enum err send_batch(struct io *io, struct batch_sender *sender, struct batch *batch)
 {
     uint64_t request = (uint64_t)(sender->shard + 1) << REQUEST_SHARD_SHIFT | ++io->requests;
-    enum err err;
+    struct buf *entry = NULL;
+    enum err err = make_entry(io, sender, batch, &entry);
 
-    if (batch->item.opens)
-        return send_opening(io, sender, batch, request);
-    err = batch_stamp(batch, io->producer, sender->sender.epoch);
     if (err == ERR_OK)
-        err = send_entry(sender, request, batch->entry);
+        err = session_send(sender->session, sender->is_relayed ? FRAME_WRITE_VIA : FRAME_WRITE,
+                           request, entry);
+    buf_unref(entry);
     if (err != ERR_OK)
         return err;
+    batch->request = request;
+    if (!sender_sends_rows(&batch->item))
+        return ERR_OK;
     if (batch->sent)
         atomic_fetch_add_explicit(&io->counts.retries, 1, memory_order_relaxed);
     batch->sent = true;
-    batch->request = request;
     atomic_fetch_add_explicit(&io->counts.bytes_sent, batch->entry->size, memory_order_relaxed);
     return ERR_OK;
 }
@@ -229,7 +259,8 @@ void batch_sender_add(struct io *io, struct batch_sender *sender, struct batch *
 /* ---- Answers of the site ------------------------------------------------------------------- */
 
 /* Later blocks can name these series by id, without their keys. */
-static void learn_ids(struct batch *batch, const struct message_write_ok *ok)
+static void learn_ids(const struct batch_sender *sender, struct batch *batch,
+                      const struct message_write_ok *ok)
 {
     if (ok->id_count != batch->fresh_count)
         return; /* The answer to a batch that was stored before may come without ids. */
@@ -237,7 +268,7 @@ static void learn_ids(struct batch *batch, const struct message_write_ok *ok)
         uint32_t id;
 
         memcpy(&id, ok->ids + (size_t)i * sizeof id, sizeof id);
-        atomic_store_explicit(&batch->fresh[i]->id, id, memory_order_relaxed);
+        names_set_id(batch->fresh[i], sender->sender.generation, id);
     }
 }
 
@@ -245,6 +276,7 @@ enum err batch_sender_written(struct io *io, struct batch_sender *sender, uint64
                               const struct message_write_ok *ok)
 {
     struct batch *batch = find_request(sender, request);
+    enum sender_answer answer;
 
     if (!batch)
         return ERR_OK; /* This answers an earlier sending. */
@@ -254,13 +286,16 @@ enum err batch_sender_written(struct io *io, struct batch_sender *sender, uint64
                        " of shard %u was acknowledged as %" PRIu64 " of shard %u",
                        sender_sequence(&batch->item), (unsigned)sender->shard, ok->sequence,
                        (unsigned)ok->shard);
-    learn_ids(batch, ok);
+    publish_generation(io, sender);
+    learn_ids(sender, batch, ok);
+    write_deadline_learn(&sender->deadline, ok->time, io->now_ns / NS_PER_MS);
     batch->request = 0;
     sender->failures = 0;
     sender->why[0] = '\0';
     sender->leader_suspect = false;
     sender->progress_ns = io->now_ns;
-    sender_answered(&sender->sender, &batch->item, SENDER_STORED, 0);
+    answer = sender_answer_of_ok(&batch->item, ok->duplicate);
+    sender_answered(&sender->sender, &batch->item, answer, 0);
     free_left(io, sender);
     batch_sender_pump(io, sender);
     return ERR_OK;
@@ -296,6 +331,16 @@ static bool split_off(struct io *io, struct batch *batch, enum err code,
     return true;
 }
 
+/* The types by which the batch was encoded are outdated. False: it cannot be sent with others. */
+static bool restore_types(struct io *io, const struct batch_sender *sender, struct batch *batch)
+{
+    atomic_store_explicit(&io->has_stale_types, true, memory_order_relaxed);
+    if (batch->is_convertible || !takes_transit_fields(sender))
+        return false;
+    batch->is_convertible = true;
+    return sent_types_restore(&io->sent_types, batch) == ERR_OK;
+}
+
 /* Report the refusal. If later batches depend on this one's number, an empty block is sent in its
  * place. */
 static void refuse(struct io *io, struct batch_sender *sender, struct batch *batch, enum err code)
@@ -303,8 +348,6 @@ static void refuse(struct io *io, struct batch_sender *sender, struct batch *bat
     if (!batch->item.given_up)
         io_answer(io, batch, code, err_detail());
     sender_answered(&sender->sender, &batch->item, SENDER_REFUSED, io->now_ns);
-    if (batch->item.refused)
-        batch_clear(batch);
 }
 
 /* The batch was refused for now. Choose the node to ask next, and return when to do so. The detail
@@ -346,13 +389,21 @@ enum err batch_sender_refused(struct io *io, struct batch_sender *sender, uint64
     code = err_set(code, "node %s%s, shard %u: %s: %.*s", node->host, port, (unsigned)sender->shard,
                    err_name(code), (int)error->text.size, error->text.data);
     batch->request = 0;
-    if (forgotten_ids_are_listed(code, error->reason)) {
+    if (error->reason == REASON_DEADLINE) {
+        write_deadline_learn(&sender->deadline,
+                             (struct leader_time){error->about, error->leader_ms},
+                             io->now_ns / NS_PER_MS);
+        snprintf(sender->why, sizeof sender->why, "%s", err_detail());
+        sender_answered(&sender->sender, &batch->item, SENDER_LATER, io->now_ns);
+    } else if (forgotten_ids_are_listed(code, error->reason)) {
         code = batch_replace_ids(batch, error->ids, error->id_count);
         if (code == ERR_OK)
             sender_answered(&sender->sender, &batch->item, SENDER_LATER, io->now_ns);
         else
             refuse(io, sender, batch, code);
-    } else if (answer == SENDER_REFUSED && split_off(io, batch, code, error)) {
+    } else if (answer == SENDER_REFUSED &&
+               (code == ERR_TYPE_CONFLICT ? restore_types(io, sender, batch)
+                                          : split_off(io, batch, code, error))) {
         sender_answered(&sender->sender, &batch->item, SENDER_LATER, io->now_ns);
     } else if (answer == SENDER_REFUSED) {
         refuse(io, sender, batch, code);
@@ -382,12 +433,14 @@ void batch_sender_set_leader(struct io *io, struct batch_sender *sender, uint64_
 
 void batch_sender_lost(struct io *io, struct batch_sender *sender, struct session *session)
 {
+    bool was_waiting = sender->sender.sent > 0;
+
     if (sender->session != session)
         return;
     sender->session = NULL;
-    if (sender->sender.sent == 0)
-        return;
     forget_requests(io, sender);
+    if (!was_waiting)
+        return;
     free_left(io, sender);
     snprintf(sender->why, sizeof sender->why, "%s", session_why(session));
     site_ask_topology(io);

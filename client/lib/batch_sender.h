@@ -12,9 +12,13 @@
  *            reported as not stored, and the others are sent again as the same batch.
  * FORGOTTEN  A refusal may list series that the shard has forgotten. The batch is then sent again
  *            with their keys, and the caller notices nothing.
+ * SERIES IDS They are used only on the connection that brought them. A batch that was built before
+ *            a change of the connection is encoded again, with keys.
+ * TYPES      After a type conflict, a batch is sent once more with the types that the program has
+ *            given to its values (client/common/protocol/converted_values.h).
  * GIVEN UP   After the client's timeout the caller is told: MILLRACE_UNAVAILABLE for a batch that
- *            is certainly not stored, MILLRACE_TIMEOUT for one that may or may not be. The latter
- *            is sent on until it is answered.
+ *            is certainly not stored, MILLRACE_TIMEOUT for one that may or may not be. Neither is
+ *            stored later (client/common/protocol/write_deadline.h).
  *
  * Thread     The I/O thread's.
  */
@@ -26,6 +30,7 @@
 
 struct batch_sender {
     struct sender sender;
+    struct write_deadline deadline;
     uint32_t shard;
     uint64_t leader;         /* The leader's server id; 0: not known. */
     struct session *session; /* The session on which the batches under way were sent. */

@@ -145,6 +145,7 @@ static enum err open_rows(struct millrace *m, const struct millrace_options *opt
         .linger_ns = or_default(options->linger_ms, LINGER_MS) * MS_NS,
         /* Half of the memory is for rows that are being collected, half for batches under way. */
         .bytes_max = bytes_max / 2,
+        .generations = m->io->generations,
         .keep_tags = options->on_ack != NULL,
         .on_batch = on_batch,
         .on_rows = on_rows,
@@ -417,6 +418,56 @@ static void doubt_types(struct millrace *m, struct table *table, const struct li
     table->doubted_ns = clk_now_ns();
 }
 
+static bool has_stale_types(const struct millrace *m)
+{
+    return atomic_load_explicit(&m->io->has_stale_types, memory_order_relaxed);
+}
+
+/* Remember the types of a row that is as the program has given it. `outcome` is their check's. */
+static enum err note_sent_types(struct millrace *m, struct table *table,
+                                const struct line_field *fields, size_t count, enum err outcome)
+{
+    enum err err = ERR_OK;
+
+    if (outcome == ERR_TYPE_CONFLICT)
+        m->usual.table_key = NULL; /* A usual row would not be seen here. */
+    else if (outcome != ERR_OK || sent_types_is_empty(&m->io->sent_types))
+        return ERR_OK;
+    for (size_t i = 0; i < count && err == ERR_OK; i++) {
+        struct field *field;
+
+        err = names_field(table, fields[i].name.data, fields[i].name.size, &field);
+        if (err == ERR_OK)
+            err = sent_types_note(&m->io->sent_types, table, field, fields[i].type);
+    }
+    return err;
+}
+
+/* Make sure that the site has decided the types of a row's fields, and that the row has them. */
+static enum err decide_types(struct millrace *m, struct table *table,
+                             const struct line_field *fields, size_t count)
+{
+    bool known;
+    enum err err = check_types(table, fields, count, &known);
+
+    if (m->never_waits && (err == ERR_TYPE_CONFLICT || !known))
+        return err_set(ERR_BUSY, "the site must name the types of the fields first");
+    if (err == ERR_TYPE_CONFLICT) {
+        doubt_types(m, table, fields, count);
+        err = check_types(table, fields, count, &known);
+    }
+    if (err == ERR_OK && !known) {
+        err = client_check_text(m, "database", names_database(m->names));
+        for (size_t i = 0; i < count && err == ERR_OK; i++)
+            err = client_check_text(m, "field", fields[i].name);
+        if (err == ERR_OK)
+            err = client_declare(m, table, fields, count);
+        if (err == ERR_OK)
+            err = check_types(table, fields, count, &known);
+    }
+    return err;
+}
+
 static enum err wait_for_room(struct millrace *m)
 {
     if (atomic_load_explicit(&m->io->counts.bytes_pending, memory_order_relaxed) < m->room)
@@ -440,8 +491,8 @@ enum err client_write_row(struct millrace *m, uint32_t series_number, int64_t ti
 {
     enum err err = client_policy_follow(m);
     struct series *series = names_series_at(m->names, series_number);
+    bool is_converted = series == m->conflict.series && time_ns == m->conflict.time_ns;
     struct table *table;
-    bool known;
 
     if (err != ERR_OK)
         return err;
@@ -451,22 +502,16 @@ enum err client_write_row(struct millrace *m, uint32_t series_number, int64_t ti
         return err_set(ERR_INVALID, "a row of %zu values: expected 1 to %d", count,
                        FIELD_COUNT_MAX);
     table = names_table(m->names, series->table);
-    err = check_types(table, fields, count, &known);
-    if (m->never_waits && (err == ERR_TYPE_CONFLICT || !known))
-        return err_set(ERR_BUSY, "the site must name the types of the fields first");
-    if (err == ERR_TYPE_CONFLICT) {
-        doubt_types(m, table, fields, count);
-        err = check_types(table, fields, count, &known);
+    if (!is_converted && has_stale_types(m)) {
+        atomic_store_explicit(&m->io->has_stale_types, false, memory_order_relaxed);
+        names_forget_types(m->names);
+        m->usual.table_key = NULL;
     }
-    if (err == ERR_OK && !known) {
-        err = client_check_text(m, "database", names_database(m->names));
-        for (size_t i = 0; i < count && err == ERR_OK; i++)
-            err = client_check_text(m, "field", fields[i].name);
-        if (err == ERR_OK)
-            err = client_declare(m, table, fields, count);
-        if (err == ERR_OK)
-            err = check_types(table, fields, count, &known);
-    }
+    err = decide_types(m, table, fields, count);
+    m->conflict.series = err == ERR_TYPE_CONFLICT ? series : NULL;
+    m->conflict.time_ns = time_ns;
+    if (!is_converted && note_sent_types(m, table, fields, count, err) != ERR_OK)
+        return ERR_NO_MEMORY;
     if (err == ERR_OK)
         err = wait_for_room(m);
     if (err == ERR_OK)
@@ -573,6 +618,8 @@ static bool take_usual(struct millrace *m, struct table *table, const struct mil
                 ERR_OK)
             return false;
     }
+    if (note_sent_types(m, table, usual->fields, count, ERR_OK) != ERR_OK)
+        return false;
     usual->table_key = table->key;
     usual->count = count;
     usual->layout++;
@@ -586,7 +633,7 @@ enum millrace_code millrace_write(struct millrace *m, uint32_t series, int64_t t
     struct table *table = named ? names_table_of(m->names, series) : NULL;
     enum err err = ERR_OK;
 
-    if (table && !client_policy_is_due(m) &&
+    if (table && !client_policy_is_due(m) && !has_stale_types(m) &&
         (take_alike(&m->usual, table, values, count) || take_usual(m, table, values, count))) {
         err = wait_for_room(m);
         if (err == ERR_OK)

@@ -39,6 +39,12 @@ struct millrace {
     void *tag;
     struct line_field *fields; /* Owned. Scratch for millrace_write(): FIELD_COUNT_MAX elements. */
     struct usual_row usual;
+    /* The series and time of the last row, if it had a type conflict. Its caller may convert the
+     * values, and write it again. */
+    struct {
+        const struct series *series;
+        int64_t time_ns;
+    } conflict;
     enum encoding encoding; /* What becomes of names and lines that are not UTF-8. */
     struct bytes converted; /* Owned. Scratch for names that were Latin-1. */
     /* Borrowed: the first member of the text query in flight, which points back here. Setting that

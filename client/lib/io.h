@@ -26,6 +26,7 @@
 #include <uv.h>
 
 #include "client/lib/batch.h"
+#include "client/lib/sent_types.h"
 #include "client/lib/session.h"
 #include "client/millrace.h"
 #include "storage/base/thread.h"
@@ -75,7 +76,6 @@ struct io_counts {
     _Atomic size_t bytes_pending; /* Bytes of the batches that are not answered yet. */
 };
 
-#define IO_OUTLIVED "the site was recovered from one node since the last write: restart this writer"
 #define IO_CANCELED "the call was canceled"
 
 struct io {
@@ -84,7 +84,8 @@ struct io {
     struct io_counts counts;
     /* Relaxed. A node that knows RESOLVE has greeted. */
     _Atomic bool can_resolve;
-    /* Relaxed. The highest feature level of the site that a node has reported, or 0. */
+    /* Relaxed. The highest feature level of the site that a node has reported, or 0. It begins
+     * again when all connections were lost, since the site may have been rolled back. */
     _Atomic uint32_t site_level;
     /* Relaxed. The recovery generation of the node that greeted last. */
     _Atomic uint32_t site_era;
@@ -94,6 +95,12 @@ struct io {
     _Atomic bool keeps_era;
     /* Relaxed. Rows go to the policy that `watch` names, and a node has named no other since. */
     _Atomic bool policy_is_current;
+    /* Relaxed. For each shard, its sender's generation. Rows that are encoded with a stale value
+     * are encoded again before they are sent. */
+    _Atomic uint32_t generations[TOPOLOGY_SHARDS_MAX];
+    /* Relaxed. A batch has had a type conflict, so the types that the caller knows are outdated. */
+    _Atomic bool has_stale_types;
+    struct sent_types sent_types;
 
     pthread_mutex_t mutex;
     pthread_cond_t changed;
@@ -131,9 +138,6 @@ struct io {
     uint64_t watched_ns;  /* When the default policy was last asked for. */
     uint32_t turn;        /* Place of the node to ask next, so that all are asked in turn. */
     uint64_t cluster;     /* Id of the site, from the first node that answered. */
-    bool has_ids;         /* A write was stored, so series may be named by their ids. */
-    uint32_t era; /* The era in which that was. In another one the ids are those of other series. */
-    bool outlived; /* The node that greeted last is of another era. */
     uint64_t random;
 };
 

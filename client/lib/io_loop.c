@@ -31,7 +31,9 @@ static enum err take_topology(struct io *io, const uint8_t *payload, size_t size
     if (err != ERR_OK)
         return err;
     if (topology.shards == 0 || (io->shards != 0 && topology.shards != io->shards))
-        return err_set(ERR_INVALID, "the node reports %u shards, but the site has %u",
+        return err_set(ERR_INVALID,
+                       "the node reports %u shards, but the site had %u; if the site was made anew "
+                       "or restored, restart this program",
                        (unsigned)topology.shards, (unsigned)io->shards);
     if (!io->senders) {
         io->senders = calloc(topology.shards, sizeof *io->senders);
@@ -75,6 +77,15 @@ static void pump(struct io *io)
     }
 }
 
+static bool is_only_session(const struct io *io, const struct session *session)
+{
+    for (uint32_t i = 0; i < io->session_count; i++) {
+        if (io->sessions[i] != session && session_is_ready(io->sessions[i]))
+            return false;
+    }
+    return true;
+}
+
 static enum err ready_cb(void *ctx, struct session *session, const struct message_hello_ok *hello)
 {
     struct io *io = ctx;
@@ -88,9 +99,6 @@ static enum err ready_cb(void *ctx, struct session *session, const struct messag
         return err_set(ERR_INVALID, "the node has no server id");
     if (site_check_greeting(io, session) != ERR_OK)
         return ERR_INVALID;
-    io->outlived = io->has_ids && session_era(session) != io->era;
-    if (io->outlived)
-        return err_set(ERR_INVALID, IO_OUTLIVED);
     if (atomic_load_explicit(&io->keeps_era, memory_order_relaxed) &&
         session_era(session) != atomic_load_explicit(&io->site_era, memory_order_relaxed))
         return err_set(ERR_INVALID, "the site was recovered since this client connected");
@@ -100,7 +108,8 @@ static enum err ready_cb(void *ctx, struct session *session, const struct messag
     atomic_store_explicit(&io->node_level, session_level(session), memory_order_relaxed);
     if (session_level(session) >= LEVEL_POLICIES)
         atomic_store_explicit(&io->can_resolve, true, memory_order_relaxed);
-    if (session_site_level(session) > atomic_load_explicit(&io->site_level, memory_order_relaxed))
+    if (is_only_session(io, session) ||
+        session_site_level(session) > atomic_load_explicit(&io->site_level, memory_order_relaxed))
         atomic_store_explicit(&io->site_level, session_site_level(session), memory_order_relaxed);
     if (io->shards == 0 &&
         session_send(session, FRAME_TOPOLOGY, SITE_REQUEST_TOPOLOGY, NULL) != ERR_OK)
@@ -167,10 +176,6 @@ static enum err frame_cb(void *ctx, struct session *session, const struct frame_
     struct batch_sender *sender = sender_of(io, header->request);
 
     io->now_ns = uv_hrtime();
-    if (header->type == FRAME_WRITE_OK && !io->has_ids) {
-        io->has_ids = true;
-        io->era = session_era(session);
-    }
     if (sender)
         return take_write_answer(io, sender, header, payload);
     if (header->request == SITE_REQUEST_TOPOLOGY)
@@ -401,6 +406,7 @@ static void free_io(struct io *io)
         session_free(io->sessions[i]);
     pthread_mutex_destroy(&io->mutex);
     pthread_cond_destroy(&io->changed);
+    sent_types_fini(&io->sent_types);
     free(io->senders);
     free(io);
 }

@@ -307,6 +307,13 @@ static void cut(struct millrace *m)
     (void)(rows_cut_all(m->rows) == ERR_OK);
 }
 
+static bool has_id(struct millrace *m, const struct message *message)
+{
+    const struct series *series = names_series_at(m->names, message->series);
+
+    return names_id(series, atomic_load(&m->io->generations[series->shard])) != BLOCK_ID_NONE;
+}
+
 /* Send each row of a rejected batch alone. MILLRACE_LIMIT usually means the limit on new series,
  * which may persist, so the rows of known series first get one more attempt together. */
 static void pump_refused(struct millrace_messages *messages, struct message *message)
@@ -319,8 +326,7 @@ static void pump_refused(struct millrace_messages *messages, struct message *mes
     cut(m);
     for (; message; message = next) {
         next = message->next;
-        if (message->code == MILLRACE_LIMIT &&
-            atomic_load(&names_series_at(m->names, message->series)->id) != BLOCK_ID_NONE)
+        if (message->code == MILLRACE_LIMIT && has_id(m, message))
             pump_one(messages, message);
         else
             list_add(&alone, message);

@@ -5,13 +5,15 @@
 
 #include "client/common/formats/line_text.h"
 #include "storage/base/bytes.h"
+#include "storage/base/check.h"
 #include "storage/base/huge.h"
-#include "storage/block/block.h"
 #include "storage/text/quote.h"
 
 /* Series and keys are allocated in large chunks that never move, since the I/O thread keeps
  * pointers to them. */
 enum { SERIES_CHUNK = 65536, KEY_ROOM = 256 * 1024, SERIES_MAX = 1 << 28 };
+
+static_assert(KEY_SIZE_MAX <= UINT16_MAX, "a series has 16 bits for the size of its key");
 
 struct key_room {
     struct key_room *next;
@@ -62,6 +64,7 @@ enum err names_new(struct slice database, uint32_t shards, struct names **ret_na
     char *copy;
     enum err err = check_name("database", database);
 
+    CHECK(shards <= UINT16_MAX);
     if (err != ERR_OK)
         return err;
     names = calloc(1, sizeof *names);
@@ -165,6 +168,15 @@ struct table *names_table_of(struct names *names, uint32_t series)
     uint32_t table = names->table_count == 1 ? 0 : names->tables_of[series];
 
     return &names->tables[table < UINT8_MAX ? table : names_series_at(names, series)->table];
+}
+
+void names_forget_types(struct names *names)
+{
+    for (struct table *table = names->tables; table < names->tables + names->table_count; table++) {
+        for (uint32_t i = 0; i < table->field_count; i++)
+            table->fields[i].type = 0;
+        memset(table->lookups, 0, sizeof table->lookups);
+    }
 }
 
 static enum err add_field(struct table *table, struct slice name, uint64_t hash)
@@ -316,8 +328,8 @@ static enum err add_series(struct names *names, const uint8_t *key, size_t size,
     if (err != ERR_OK)
         return err;
     atomic_init(&series->id, BLOCK_ID_NONE);
-    series->shard = key_shard(hash, names->shards);
-    series->key_size = (uint32_t)size;
+    series->shard = (uint16_t)key_shard(hash, names->shards);
+    series->key_size = (uint16_t)size;
     series->table = table;
     series->batch = series->place = 0;
     names->tables_of[names->series_count] = table < UINT8_MAX ? (uint8_t)table : UINT8_MAX;

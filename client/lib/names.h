@@ -18,6 +18,7 @@
 
 #include "client/lib/hash_index.h"
 #include "storage/base/types.h"
+#include "storage/block/block.h"
 
 /* Fields of one table: as many as a site has in total. Only a row is limited to FIELD_COUNT_MAX. */
 enum { NAMES_FIELDS_MAX = 1 << 20 };
@@ -25,7 +26,8 @@ enum { NAMES_FIELDS_MAX = 1 << 20 };
 struct field {
     char *name; /* Owned, NUL-terminated. */
     size_t size;
-    enum field_type type; /* The type that the site has decided; 0: it was not asked yet. */
+    enum field_type type;   /* The type that the site has decided; 0: it was not asked yet. */
+    struct sent_type *sent; /* Borrowed (sent_types.h); NULL: it never had a conflict. */
 };
 
 enum { NAMES_LOOKUPS = 8 };
@@ -44,16 +46,30 @@ struct table {
 };
 
 struct series {
-    /* The series' id in its shard; BLOCK_ID_NONE until it is known, and again once the shard has
-     * forgotten it. Relaxed, since no other data depends on it. */
-    _Atomic uint32_t id;
-    uint32_t shard;
+    /* For names_id(): a generation in the high half, and the ID of that generation in the low one.
+     * Relaxed, since no other data depends on it. */
+    _Atomic uint64_t id;
+    uint16_t shard;
+    uint16_t key_size;
     uint32_t batch; /* Number of the batch in which `place` is valid (rows.c). */
     uint32_t place;
-    uint32_t key_size;
     uint32_t table;     /* Number of the table, for names_table(). */
     const uint8_t *key; /* Borrowed from the names. */
 };
+
+/** The series' ID in its shard. BLOCK_ID_NONE: none was received in this generation of the shard's
+ * sender (client/common/protocol/sender.h), or the shard has forgotten it. */
+static inline uint32_t names_id(const struct series *series, uint32_t generation)
+{
+    uint64_t id = atomic_load_explicit(&series->id, memory_order_relaxed);
+
+    return id >> 32 == generation ? (uint32_t)id : BLOCK_ID_NONE;
+}
+
+static inline void names_set_id(struct series *series, uint32_t generation, uint32_t id)
+{
+    atomic_store_explicit(&series->id, (uint64_t)generation << 32 | id, memory_order_relaxed);
+}
 
 struct names;
 
@@ -84,6 +100,9 @@ struct series *names_series_at(struct names *names, uint32_t series);
 
 /** The table with this number, as a series has it. Borrowed until a table is added. */
 struct table *names_table(struct names *names, uint32_t table);
+
+/** Forget the types of all fields, so that the site is asked for them again. */
+void names_forget_types(struct names *names);
 
 /** The table of a series that exists, likewise. It spares the cache miss of reading the series. */
 struct table *names_table_of(struct names *names, uint32_t series);

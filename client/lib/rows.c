@@ -52,6 +52,8 @@ struct shard_rows {
     struct batch_member *members;
     uint32_t member_capacity;
     uint32_t member_count;
+    /* That of all their IDs. In two generations, one ID could stand for two series. */
+    uint32_t generation;
     uint32_t key_bytes;   /* The size of their keys. */
     uint32_t fresh_count; /* How many of them have no id. */
     /* Owned, as is `tagged`: the caller's tag, time and series of each row. Both move into the
@@ -198,6 +200,7 @@ static enum err cut(struct rows *rows, uint32_t at)
     batch->tagged = shard->tagged;
     batch->members = shard->members;
     batch->member_count = shard->member_count;
+    batch->generation = shard->generation;
     batch->bytes = sizeof *batch + (batch->entry ? batch->entry->capacity : 0) +
                    shard->tag_capacity * (sizeof(void *) + sizeof(struct batch_row)) +
                    shard->member_count * sizeof(struct series *) +
@@ -317,7 +320,7 @@ static enum err grow_members(struct shard_rows *shard)
 static enum err place_series(struct shard_rows *shard, struct series *series,
                              struct slice table_key)
 {
-    uint32_t id = atomic_load_explicit(&series->id, memory_order_relaxed);
+    uint32_t id = names_id(series, shard->generation);
     uint32_t place = shard->member_count;
     enum err err;
 
@@ -406,6 +409,9 @@ static enum err put_row(struct rows *rows, struct shard_rows *shard, const struc
     enum err err = ERR_OK;
 
     shard->run.rows = 0;
+    if (shard->member_count == 0 && rows->options.generations)
+        shard->generation = atomic_load_explicit(&rows->options.generations[row->series->shard],
+                                                 memory_order_relaxed);
     if (!shard->builder)
         err = block_builder_new(&shard->builder);
     if (err == ERR_OK)
@@ -493,7 +499,7 @@ static inline bool add_similar_row(struct rows *rows, struct shard_rows *shard,
     struct series *series = row->series;
     bool is_new = series->batch != shard->batch;
     uint32_t place = is_new ? shard->member_count : series->place, at = count_rows(shard);
-    uint32_t id = atomic_load_explicit(&series->id, memory_order_relaxed);
+    uint32_t id = names_id(series, shard->generation);
 
     if (is_new && (id == BLOCK_ID_NONE || place == shard->member_capacity ||
                    shard->key_bytes >= FORGOTTEN_IDS_KEY_BYTES))

@@ -27,6 +27,8 @@ struct rows_options {
     uint64_t linger_ns;
     /* When the rows that are not encoded yet exceed this, all builders are emptied. */
     size_t bytes_max;
+    /* Borrowed: for each shard, the generation of its valid series IDs. NULL: that is always 0. */
+    const _Atomic uint32_t *generations;
     bool keep_tags; /* Whether to fill in batch.tags. */
     /* Takes over a batch. For each shard, batches come in the order in which they were cut. Called
      * on either thread, under the lock. */

@@ -20,6 +20,7 @@
 
 #include "client/common/protocol/access.h"
 #include "client/common/protocol/fetch.h"
+#include "client/common/protocol/write_deadline.h"
 #include "storage/base/bytes.h"
 #include "storage/base/err.h"
 #include "storage/query/query.h"
@@ -38,6 +39,7 @@ struct answer {
     union {
         int64_t cutoff_ns; /* With ERR_TOO_OLD: rows from this time on are taken. */
         int64_t fitting;   /* With ERR_LIMIT, for a write: client/common/protocol/series_limit.h. */
+        uint64_t leader_ms; /* With REASON_DEADLINE. */
     };
     uint32_t reason; /* enum message_reason: what exactly is refused. */
     uint64_t about;  /* For the reason. */
@@ -77,14 +79,16 @@ struct write_request {
     struct allowance *allowance; /* Charged by the shard, or when forwarded; NULL: none. */
     uint32_t new_from;           /* Set when it is forwarded: series ids from here on are new. */
     /* The result. */
-    bool duplicate;    /* The block had been stored before, under the same sequence. */
-    uint64_t index;    /* Index of the log entry; 0: the block is a duplicate. */
-    uint32_t rows;     /* Number of rows in the block. */
-    uint32_t id_count; /* Entries of `ids`; 0: the sender goes on with keys. */
-    uint32_t *ids;     /* Owned. Series ids, one for each new key of the block. */
+    bool duplicate;          /* The block had been stored before, under the same sequence. */
+    uint64_t index;          /* Index of the log entry; 0: the block is a duplicate. */
+    uint32_t rows;           /* Number of rows in the block. */
+    uint32_t id_count;       /* Entries of `ids`; 0: the sender goes on with keys. */
+    uint32_t *ids;           /* Owned. Series ids, one for each new key of the block. */
+    struct leader_time time; /* When the leader responded; zeros below feature level 13. */
     /* The shard's, while the request waits in it. */
     uint64_t wait_index; /* The request ends when this log entry is applied. */
     uint64_t proposed_ns;
+    bool is_rewritten; /* `entry` is a converted copy, whose keys may be in another order. */
     struct write_request *next;
 };
 

@@ -26,6 +26,8 @@ struct trim {
     const bool *without;                   /* Borrowed: see block_trim(). */
     const struct block_trim_key *replaced; /* Borrowed: see block_trim_ids(). */
     uint32_t replaced_count;
+    block_trim_column_cb change; /* NULL, or see block_trim_columns(). */
+    void *ctx;
 
     struct slice *keys;  /* Owned: the keys of the old block's fresh series. */
     uint32_t *fresh_of;  /* Owned: the builder's series -> the old block's fresh series. */
@@ -114,6 +116,18 @@ static void choose_rows(struct trim *trim, uint32_t runs)
     }
 }
 
+static void change_column(const struct trim *trim, const struct block_section *section,
+                          struct trim_field *field)
+{
+    struct block_trim_column column = {field->field.name, field->field.type, field->bits,
+                                       field->count};
+
+    if (trim->change == NULL || trim->mixed_key.size > 0 || !field_type_is_number(column.type))
+        return;
+    trim->change(trim->ctx, (struct slice){section->table_key, section->table_key_size}, &column);
+    field->field.type = column.type;
+}
+
 static enum err read_section(struct trim *trim, uint32_t at)
 {
     const struct block_section *section = block_section(trim->block, at);
@@ -138,6 +152,8 @@ static enum err read_section(struct trim *trim, uint32_t at)
     for (uint32_t i = 0; i < section->fields && err == ERR_OK; i++) {
         trim->fields[i].field = *block_field(trim->block, at, i);
         err = read_field(trim, at, section->rows, &trim->fields[i]);
+        if (err == ERR_OK)
+            change_column(trim, section, &trim->fields[i]);
     }
     return err;
 }
@@ -339,4 +355,11 @@ enum err block_trim_ids(const void *block, size_t size, const struct block_trim_
 {
     return copy((struct trim){.from_ns = INT64_MIN, .replaced = keys, .replaced_count = count},
                 block, size, headroom, ret);
+}
+
+enum err block_trim_columns(const void *block, size_t size, block_trim_column_cb change, void *ctx,
+                            size_t headroom, struct block_trimmed *ret)
+{
+    return copy((struct trim){.from_ns = INT64_MIN, .change = change, .ctx = ctx}, block, size,
+                headroom, ret);
 }

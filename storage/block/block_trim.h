@@ -1,5 +1,5 @@
 /*
- * block_trim.h - a copy of a block without some of its rows, or some of its series IDs.
+ * block_trim.h - a copy of a block without some of its rows or series IDs, or with other types.
  *
  * If a shard rejects a block because some rows are older than it keeps, or belong to series above
  * a limit, the sender can send the other rows this way. Rows, series and fields keep their order,
@@ -16,6 +16,7 @@
 #include "storage/base/buf.h"
 #include "storage/base/err.h"
 #include "storage/base/slice.h"
+#include "storage/base/types.h"
 
 struct block_trimmed {
     struct buf *buf;       /* Owned: headroom, then the block. NULL: no row is left. */
@@ -52,5 +53,22 @@ uint32_t block_trim_find_key(const struct block_trim_key *keys, uint32_t count, 
 MUST_CHECK enum err block_trim_ids(const void *block, size_t size,
                                    const struct block_trim_key *keys, uint32_t count,
                                    size_t headroom, struct block_trimmed *ret);
+
+/** The values that a section has of one numeric field. */
+struct block_trim_column {
+    struct slice name;
+    enum field_type type;
+    uint64_t *bits;
+    uint32_t count;
+};
+
+/** May change a column's values in place, and its type to another numeric one. */
+typedef void (*block_trim_column_cb)(void *ctx, struct slice table_key,
+                                     struct block_trim_column *column);
+
+/** Copy all rows, and pass each numeric column through `change`, except in mixed sections. Errors
+ * are as for block_trim(). */
+MUST_CHECK enum err block_trim_columns(const void *block, size_t size, block_trim_column_cb change,
+                                       void *ctx, size_t headroom, struct block_trimmed *ret);
 
 #endif

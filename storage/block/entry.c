@@ -49,9 +49,28 @@ enum err entry_write_header(struct buf **entry, struct entry_header *header)
     return ERR_OK;
 }
 
+void entry_end_transit(struct buf *entry)
+{
+    struct entry_header header;
+
+    memcpy(&header, entry->bytes, sizeof header);
+    if (header.flags == 0 && header.clock == 0)
+        return;
+    header.flags = 0;
+    header.clock = header.deadline_ms = 0;
+    entry_stamp(&header);
+    memcpy(entry->bytes, &header, sizeof header);
+}
+
+static bool has_valid_transit(const struct entry_header *header)
+{
+    if (header->kind != ENTRY_BLOCK && (header->flags != 0 || header->clock != 0))
+        return false;
+    return header->flags <= ENTRY_CONVERTIBLE && (header->clock != 0 || header->deadline_ms == 0);
+}
+
 enum err entry_check(const void *bytes, size_t size, struct entry_header *ret_header)
 {
-    static const uint8_t zero[sizeof ret_header->zero];
     struct entry_header header;
 
     if (size < sizeof header)
@@ -75,7 +94,7 @@ enum err entry_check(const void *bytes, size_t size, struct entry_header *ret_he
             header.size, size, ENTRY_SIZE_MAX);
     if (header.kind == 0 || header.kind >= ENTRY_KIND_END)
         return err_set(ERR_INVALID, "entry: kind %u is unknown", header.kind);
-    if (header.flags != 0 || memcmp(header.zero, zero, sizeof zero) != 0)
+    if (!has_valid_transit(&header))
         return err_set(ERR_INVALID, "entry: flags or reserved bytes are not zero");
     *ret_header = header;
     return ERR_OK;

@@ -8,7 +8,7 @@
  *
  *     0 | magic "MRE1" | crc | size | kind version flags |
  *    16 | producer | epoch | shard | sequence |
- *    40 | tag | zeros | 64
+ *    40 | tag | clock | deadline_ms | 64
  *
  * EXACTLY ONCE   Each producer numbers its entries, separately for each shard. The first sequence
  *                in an epoch is 1, and each following one is the last plus 1. The shard applies
@@ -16,6 +16,9 @@
  *                after a gap (ERR_SEQUENCE). Entries of producer 0 are always applied.
  * TAG            From level 6 on, the node that receives a block from a client with a bound tag
  *                writes the tag's hash here. The leader admits only series that have this tag.
+ * IN TRANSIT     From level 13 on, a block on its way to the leader may have flags and a deadline
+ *                (client/common/protocol/write_deadline.h). The leader clears them before it
+ *                proposes the block, so they are zeros in every log.
  */
 #ifndef STORAGE_BLOCK_ENTRY_H
 #define STORAGE_BLOCK_ENTRY_H
@@ -57,19 +60,26 @@ enum {
     ENTRY_SIZE_MAX = 16 * 1024 * 1024, /* Bytes, header included. */
 };
 
+/* The flags of a block (client/common/protocol/converted_values.h). */
+enum {
+    ENTRY_CONVERTED = 1,   /* Its values may have been converted, so it declares no field. */
+    ENTRY_CONVERTIBLE = 2, /* The leader converts its values to the types of their fields. */
+};
+
 struct entry_header {
-    uint32_t magic;    /*  0 */
-    uint32_t crc;      /*  4: CRC-32C of bytes 8 to 63 */
-    uint32_t size;     /*  8: bytes of the whole entry */
-    uint8_t kind;      /* 12: enum entry_kind */
-    uint8_t version;   /* 13 */
-    uint16_t flags;    /* 14: 0 */
-    uint64_t producer; /* 16: 0 = none */
-    uint32_t epoch;    /* 24 */
-    uint32_t shard;    /* 28: the shard that the sender routed to */
-    uint64_t sequence; /* 32 */
-    uint64_t tag;      /* 40: entry_tag_hash(); 0 = none */
-    uint8_t zero[16];  /* 48 */
+    uint32_t magic;       /*  0 */
+    uint32_t crc;         /*  4: CRC-32C of bytes 8 to 63 */
+    uint32_t size;        /*  8: bytes of the whole entry */
+    uint8_t kind;         /* 12: enum entry_kind */
+    uint8_t version;      /* 13 */
+    uint16_t flags;       /* 14 */
+    uint64_t producer;    /* 16: 0 = none */
+    uint32_t epoch;       /* 24 */
+    uint32_t shard;       /* 28: the shard that the sender routed to */
+    uint64_t sequence;    /* 32 */
+    uint64_t tag;         /* 40: entry_tag_hash(); 0 = none */
+    uint64_t clock;       /* 48: the ID of the leader's clock; 0 = no deadline */
+    uint64_t deadline_ms; /* 56: on that clock */
 };
 static_assert(sizeof(struct entry_header) == 64, "stored on disk: the size cannot change");
 
@@ -85,6 +95,9 @@ void entry_stamp(struct entry_header *header);
  * ERR_NO_MEMORY: nothing is changed.
  */
 MUST_CHECK enum err entry_write_header(struct buf **entry, struct entry_header *header);
+
+/** Clear the flags and the deadline of an entry that has passed entry_check(), in place. */
+void entry_end_transit(struct buf *entry);
 
 /** Check the header of an entry of `size` bytes, and copy it. ERR_INVALID. */
 MUST_CHECK enum err entry_check(const void *bytes, size_t size, struct entry_header *ret_header);

@@ -119,6 +119,8 @@ enum {
 
     /* Release 0.14.0. */
     LEVEL_WRITE_DEADLINES = 13, /* A block has a deadline, after which no leader admits it. */
+    LEVEL_CONVERTED = 13,       /* A block whose values were converted declares no field. */
+    LEVEL_CONNECTION_IDS = 13,  /* The library drops its series IDs with their connection. */
 
     LEVEL = 13, /* The highest level that this program supports. */
 };

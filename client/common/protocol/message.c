@@ -341,6 +341,10 @@ void message_put_write_ok(const struct message_write_ok *message, struct bytes *
     bytes_put_u8(out, message->duplicate);
     bytes_put_u32(out, message->id_count);
     bytes_put(out, message->ids, (size_t)message->id_count * sizeof(uint32_t));
+    if (message->time.clock != 0) {
+        bytes_put_u64(out, message->time.clock);
+        bytes_put_u64(out, message->time.ms);
+    }
 }
 
 enum err message_get_write_ok(const void *bytes, size_t size, struct message_write_ok *ret)
@@ -355,6 +359,12 @@ enum err message_get_write_ok(const void *bytes, size_t size, struct message_wri
     duplicate = reader_u8(&r);
     ret->id_count = reader_u32(&r);
     ret->ids = take_ids(&r, ret->id_count);
+    ret->time = (struct leader_time){0};
+    if (reader_left(&r) > 0) {
+        ret->time.clock = reader_u64(&r);
+        ret->time.ms = reader_u64(&r);
+        r.bad |= ret->time.clock == 0;
+    }
     if (!reader_done(&r))
         return message_malformed("WRITE_OK", size);
     if (duplicate > 1)

@@ -17,6 +17,7 @@
 
 #include "client/common/protocol/frame.h"
 #include "client/common/protocol/policy.h"
+#include "client/common/protocol/write_deadline.h"
 #include "storage/base/bytes.h"
 #include "storage/base/err.h"
 #include "storage/base/types.h"
@@ -63,6 +64,9 @@ enum message_reason {
     REASON_CLIENT_LIMIT = 2,  /* The client is at a limit: `about` is its enum access_limit. */
     REASON_QUOTA = 3,         /* A group is at its quota (quota.h): `about` is its hash. */
     REASON_FORGOTTEN = 4, /* A block names series that the shard has forgotten (forgotten_ids.h). */
+    /* A block has missed its deadline (write_deadline.h). `about` and `leader_ms` are a reading of
+     * the leader's clock. */
+    REASON_DEADLINE = 5,
 };
 
 struct message_error {
@@ -70,9 +74,10 @@ struct message_error {
     uint64_t leader; /* ERR_NOT_LEADER: server id, 0 = unknown */
     /* The error may pass: ask again after this time; 0: the same request will fail again. */
     uint32_t retry_ms;
-    union {                /* 0 for other errors. */
-        int64_t cutoff_ns; /* For ERR_TOO_OLD: rows from this time on are taken. */
-        int64_t fitting;   /* With `ids`, from level 5 on: see series_limit.h. */
+    union {                 /* 0 for other errors. */
+        int64_t cutoff_ns;  /* For ERR_TOO_OLD: rows from this time on are taken. */
+        int64_t fitting;    /* With `ids`, from level 5 on: see series_limit.h. */
+        uint64_t leader_ms; /* With REASON_DEADLINE. */
     };
     struct slice text;
     /* For a write that is refused with ERR_LIMIT: number of `ids`, one for each new key of its
@@ -159,6 +164,7 @@ struct message_write_ok {
     bool duplicate;
     uint32_t id_count;  /* Number of ids: one for each new key of the block, in the same order. */
     const uint8_t *ids; /* u32 each, not aligned. */
+    struct leader_time time; /* Optional; a program below level 13 rejects a response with it. */
 };
 void message_put_write_ok(const struct message_write_ok *message, struct bytes *out);
 MUST_CHECK enum err message_get_write_ok(const void *bytes, size_t size,

@@ -139,10 +139,8 @@ static void refuse(struct sender *sender, struct sender_item *item)
         /* No later number depends on this one, and it cannot be stored any more. The next item gets
          * it. */
         sender->sequence--;
-    else if (!item->refused) {
-        item->refused = true;
+    else if (!item->is_empty)
         return;
-    }
     /* The number is free again, or even the empty block was not taken. In that case the next item
      * finds the gap. */
     leave(sender, item, false);
@@ -151,6 +149,7 @@ static void refuse(struct sender *sender, struct sender_item *item)
 static void begin_epoch(struct sender *sender)
 {
     sender->epoch++;
+    sender->generation++;
     sender->opened = false;
     sender->sequence = 1;
     sender->stored = 0;
@@ -212,6 +211,8 @@ void sender_lost(struct sender *sender, uint64_t retry_at)
 {
     struct sender_item *next;
 
+    sender->generation++;
+    pause(sender, retry_at);
     for (struct sender_item *item = sender->first; item != NULL && sender->sent > 0; item = next) {
         next = item->next;
         if (item->state.now == SENT)
@@ -287,21 +288,28 @@ struct sender_item *sender_next(struct sender *sender, uint64_t now)
     if (item->sequence == 0)
         item->sequence = sender->sequence++;
     item->opens = !sender->opened;
+    item->is_empty = item->given_up;
     sm_move(&item->state, SENT);
     sender->sent++;
     return item;
 }
 
-enum err sender_opening(const struct sender *sender, uint64_t producer, uint32_t shard,
-                        struct buf **ret_entry)
+enum err sender_empty(const struct sender *sender, const struct sender_item *item,
+                      uint64_t producer, uint32_t shard, struct buf **ret_entry)
 {
     struct entry_header header = {.kind = ENTRY_BLOCK,
                                   .producer = producer,
                                   .epoch = sender->epoch,
                                   .shard = shard,
-                                  .sequence = 1};
+                                  .sequence = sender_sequence(item)};
     enum err err = block_builder_empty(sizeof header, ret_entry);
 
     /* That cannot fail for an entry that is not shared. */
     return err == ERR_OK ? entry_write_header(ret_entry, &header) : err;
+}
+
+enum err sender_opening(const struct sender *sender, uint64_t producer, uint32_t shard,
+                        struct buf **ret_entry)
+{
+    return sender_empty(sender, &(struct sender_item){.opens = true}, producer, shard, ret_entry);
 }

@@ -28,6 +28,11 @@
  *            first item goes alone, and its answer tells without doubt what is missing.
  * REFUSED    for good: the owner sends an empty block with the item's number instead, since those
  *            after it count on it. The last number is simply given to the next item.
+ * GIVEN UP   The rows of an item that was reported as failed could replace later ones. So it too
+ *            becomes an empty block. write_deadline.h stops the copies that were sent before.
+ * SERIES IDS Once the connection is lost, or the shard has forgotten the producer, the site may be
+ *            one that was made anew or rolled back. It may have given the same IDs to other series.
+ *            So `generation` changes, and an ID is valid only in the one in which it was received.
  * STORED     says the same of all items before it, whatever became of their answers.
  * GAP        when probing: the shard has forgotten the producer. Nothing that is left is stored,
  *            and it gets new numbers in a higher epoch. Only an item that may be stored under its
@@ -71,22 +76,32 @@ struct sender_item {
     bool doubted;
     /* The owner has given the item up. It is only sent so that later numbers can follow. */
     bool given_up;
-    /* The shard refused the item for good. The owner sends an empty block with its number. */
-    bool refused;
-    bool opens;  /* This sending opens the epoch: the owner sends sender_opening() for it. */
+    /* This sending is an empty block with the item's number, because the item was given up. */
+    bool is_empty;
+    bool opens;  /* This sending opens the epoch, in place of the item. */
     bool stored; /* Valid when the item has left: it is certainly stored. */
 };
 
+/** The meaning of an acknowledgment. If the shard calls the item a duplicate, though no copy of it
+ * can have been stored, it was this process that went back, as with a virtual machine's snapshot.
+ * Its numbers then stand for other rows, so it needs a new epoch. */
+static inline enum sender_answer sender_answer_of_ok(const struct sender_item *item,
+                                                     bool is_duplicate)
+{
+    return is_duplicate && !item->doubted ? SENDER_GAP : SENDER_STORED;
+}
+
 struct sender {
     struct sm state;
-    uint32_t window;   /* Limit for the number of items under way. */
-    uint32_t epoch;    /* Counts from 1. Numbers begin again in each epoch. */
-    uint64_t sequence; /* The number that the next item gets. */
-    uint64_t stored;   /* The highest number of this epoch that is known to be stored. */
-    uint32_t sent;     /* Number of items in state SENT. */
-    uint64_t retry_at; /* When a pause may end, on the owner's clock. */
-    bool opened;       /* The opening of this epoch is stored. */
-    bool gap;          /* The last probe was answered with a gap. */
+    uint32_t window;     /* Limit for the number of items under way. */
+    uint32_t epoch;      /* Counts from 1. Numbers begin again in each epoch. */
+    uint32_t generation; /* That of the series IDs which this shard has sent. */
+    uint64_t sequence;   /* The number that the next item gets. */
+    uint64_t stored;     /* The highest number of this epoch that is known to be stored. */
+    uint32_t sent;       /* Number of items in state SENT. */
+    uint64_t retry_at;   /* When a pause may end, on the owner's clock. */
+    bool opened;         /* The opening of this epoch is stored. */
+    bool gap;            /* The last probe was answered with a gap. */
     /* The queue. Items with numbers come first, in the order of their numbers. */
     struct sender_item *first, *last;
     /* Items for sender_take_left(), in the order in which they left. */
@@ -108,6 +123,15 @@ static inline uint64_t sender_sequence(const struct sender_item *item)
     return item->opens ? 1 : item->sequence + 1;
 }
 
+/** Whether this sending has the item's rows. Otherwise the owner sends sender_empty() for it. */
+static inline bool sender_sends_rows(const struct sender_item *item)
+{
+    return !item->opens && !item->is_empty;
+}
+
+/** The empty block for a sending without rows. The caller owns it. ERR_NO_MEMORY. */
+MUST_CHECK enum err sender_empty(const struct sender *sender, const struct sender_item *item,
+                                 uint64_t producer, uint32_t shard, struct buf **ret_entry);
 /** The entry that opens the sender's epoch. The caller owns it. ERR_NO_MEMORY. */
 MUST_CHECK enum err sender_opening(const struct sender *sender, uint64_t producer, uint32_t shard,
                                    struct buf **ret_entry);
@@ -117,10 +141,11 @@ MUST_CHECK enum err sender_opening(const struct sender *sender, uint64_t produce
 void sender_answered(struct sender *sender, struct sender_item *item, enum sender_answer answer,
                      uint64_t retry_at);
 
-/** The connection is gone. Counts as SENDER_UNKNOWN for each item under way. */
+/** The connection is gone, or the owner uses another. That begins a new generation, and counts as
+ * SENDER_UNKNOWN for each item under way. The next item is a probe. */
 void sender_lost(struct sender *sender, uint64_t retry_at);
 
-/** Stop waiting for an item. If it was never sent, it leaves at once. */
+/** Stop waiting for an item. Its rows are not sent again. If it was never sent, it leaves at once. */
 void sender_give_up(struct sender *sender, struct sender_item *item);
 
 /** Take back an item that has left. NULL: there is none. `stored` tells how it ended. To be called

@@ -58,7 +58,7 @@ enum err remote_rows_open(struct remote *remote)
     for (uint32_t i = 0; remote->names != NULL && i < names_series_count(remote->names); i++) {
         struct series *series = names_series_at(remote->names, i);
 
-        atomic_store_explicit(&series->id, BLOCK_ID_NONE, memory_order_relaxed);
+        names_set_id(series, 0, BLOCK_ID_NONE);
         series->batch = 0;
     }
     remote->resolved_ns = 0;
@@ -452,7 +452,7 @@ static enum err begin_series(struct writer *writer, uint32_t row, struct series 
         err_save(why, err);
         return err == ERR_NO_MEMORY ? err : ERR_OK;
     }
-    if (atomic_load_explicit(&(*series)->id, memory_order_relaxed) == BLOCK_ID_NONE)
+    if (names_id(*series, 0) == BLOCK_ID_NONE)
         writer->remote->collected_bytes += (*series)->key_size;
     if (writer->table != NULL)
         return ERR_OK;

@@ -422,7 +422,7 @@ static enum err take_stored(struct remote *remote, struct flight *flight, const 
         uint32_t id;
 
         memcpy(&id, ok.ids + (size_t)i * sizeof id, sizeof id);
-        atomic_store_explicit(&batch->fresh[i]->id, id, memory_order_relaxed);
+        names_set_id(batch->fresh[i], 0, id);
     }
     pace_acknowledged(&remote->pace, flight->stamp,
                       batch->entry->size + sizeof(struct frame_header), clk_now_ns());

@@ -16,6 +16,7 @@
 #include "client/common/protocol/service_call.h"
 #include "node/api/ports/native_audit.h"
 #include "node/api/ports/native_copy.h"
+#include "node/api/ports/native_ids.h"
 #include "node/api/ports/native_internal.h"
 #include "node/api/ports/native_report.h"
 #include "node/api/ports/ports.h"
@@ -26,7 +27,6 @@
 #include "node/cluster/repair/scrub.h"
 #include "node/cluster/routing/peer.h"
 #include "node/cluster/routing/router.h"
-#include "node/worker/old_ids.h"
 #include "node/worker/port_flows.h"
 #include "node/write/ingest/ingest.h"
 #include "storage/base/check.h"
@@ -281,24 +281,8 @@ struct native_write {
     uint64_t number;
     uint64_t sequence;
     uint32_t size;
+    struct native_ids_client client;
 };
-
-/* Whether the client sends a key again when a shard has forgotten its ID (node/worker/old_ids.h).
- * An uplink of any release does: the error ends its claim, and the next one begins without IDs. */
-static bool can_forget_ids(const struct native_conn *conn)
-{
-    return conn->level >= LEVEL_FORGETTING || conn->uplink;
-}
-
-static bool has_ids(const struct buf *entry)
-{
-    struct block_header header;
-
-    if (entry->size < sizeof(struct entry_header) + sizeof header)
-        return false;
-    memcpy(&header, entry->bytes + sizeof(struct entry_header), sizeof header);
-    return header.known > 0;
-}
 
 static void write_done(struct route *route)
 {
@@ -308,15 +292,18 @@ static void write_done(struct route *route)
     uint32_t size = write->size;
 
     if (!conn->gone && route->answer.code == ERR_OK) {
-        struct message_write_ok message = {.shard = request->shard,
-                                           .sequence = write->sequence,
-                                           .index = request->index,
-                                           .rows = request->rows,
-                                           .duplicate = request->duplicate,
-                                           .id_count = can_forget_ids(conn) ? request->id_count : 0,
-                                           .ids = (const uint8_t *)request->ids};
+        struct message_write_ok message = {
+            .shard = request->shard,
+            .sequence = write->sequence,
+            .index = request->index,
+            .rows = request->rows,
+            .duplicate = request->duplicate,
+            .id_count = native_ids_are_told(write->client) ? request->id_count : 0,
+            .ids = (const uint8_t *)request->ids};
         struct bytes bytes = {0};
 
+        if (conn->level >= LEVEL_WRITE_DEADLINES)
+            message.time = request->time;
         outflow_add(&route->origin->node->outflow, size);
         metric_add(METRIC_INGEST_ROWS, request->rows);
         native_report_delivery(conn);
@@ -324,7 +311,7 @@ static void write_done(struct route *route)
         frame_conn_send_bytes(&conn->frames, FRAME_WRITE_OK, write->number, &bytes);
     } else if (!conn->gone) {
         send_error(conn, write->number, &route->answer, request);
-        if (!can_forget_ids(conn) ||
+        if (!native_ids_can_forget(write->client) ||
             !forgotten_ids_are_listed(route->answer.code, route->answer.reason))
             warn_of_write(conn, route->answer.code, route->answer.text);
     }
@@ -358,12 +345,11 @@ static void serve_write(struct native_conn *conn, const struct frame_header *hea
         native_refuse(conn, header->request, err, err == ERR_INVALID ? 0 : wait_ms);
         return;
     }
-    if (!can_forget_ids(conn) && has_ids(payload))
-        old_ids_note_use(worker_now_ms());
     *write = (struct native_write){.conn = conn,
                                    .number = header->request,
                                    .sequence = entry.sequence,
-                                   .size = payload->size + REQUEST_BYTES};
+                                   .size = payload->size + REQUEST_BYTES,
+                                   .client = {conn->level, conn->uplink, entry.epoch}};
     write->request.route =
         (struct route){.kind = ROUTE_WRITE, .origin = worker, .done = write_done};
     write->request.shard = entry.shard;
@@ -376,7 +362,10 @@ static void serve_write(struct native_conn *conn, const struct frame_header *hea
         write->request.key = *limits;
     }
     native_request_begins(conn, write->size);
-    router_write(worker, &write->request);
+    if (native_ids_check(write->client, &write->request))
+        router_write(worker, &write->request);
+    else
+        write_done(&write->request.route);
 }
 
 /* ---- Declarations -------------------------------------------------------------------------- */

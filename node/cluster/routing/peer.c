@@ -100,7 +100,8 @@ static void write_done(struct route *route)
                                            .rows = request->rows,
                                            .duplicate = request->duplicate,
                                            .id_count = request->id_count,
-                                           .ids = (const uint8_t *)request->ids};
+                                           .ids = (const uint8_t *)request->ids,
+                                           .time = request->time};
 
         message_put_write_ok(&message, &bytes);
         peer_respond(route->origin, write->from, FRAME_WRITE_OK, write->number, &bytes, true);

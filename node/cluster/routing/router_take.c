@@ -37,6 +37,7 @@ static enum err take_write_ok(struct write_request *request, const struct buf *p
     request->duplicate = message.duplicate;
     request->index = message.index;
     request->rows = message.rows;
+    request->time = message.time;
     take_ids(request, message.ids, message.id_count);
     return ERR_OK;
 }

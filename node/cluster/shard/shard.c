@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/protocol/converted_values.h"
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "node/cluster/shard/shard_internal.h"
@@ -13,6 +14,7 @@
 #include "storage/base/clk.h"
 #include "storage/base/metric.h"
 #include "storage/base/probe.h"
+#include "storage/base/rand.h"
 #include "storage/block/entry.h"
 #include "storage/store_damage.h"
 #include "storage/store_mixed.h"
@@ -28,6 +30,44 @@ enum {
      * when and where to come back, and would wait longer. */
     MOVING_MS_MAX = 300,
 };
+
+/* The header of a write that has passed shard_write(). */
+static struct entry_header header_of(const struct write_request *request)
+{
+    struct entry_header header;
+
+    memcpy(&header, request->entry->bytes, sizeof header);
+    return header;
+}
+
+/* ---- Deadlines (client/common/protocol/write_deadline.h) ----------------------------------- */
+
+void shard_new_clock(struct shard *shard)
+{
+    do
+        rand_entropy(&shard->clock, sizeof shard->clock);
+    while (shard->clock <= WRITE_DEADLINE_UNKNOWN_CLOCK);
+}
+
+static struct leader_time read_clock(const struct shard *shard)
+{
+    return (struct leader_time){shard->clock, worker_now_ms()};
+}
+
+static enum err check_deadline(const struct shard *shard, struct write_request *request)
+{
+    struct leader_time now = read_clock(shard);
+    struct answer *response = &request->route.answer;
+    struct entry_header header = header_of(request);
+
+    if (write_deadline_allows(&header, now))
+        return ERR_OK;
+    response->reason = REASON_DEADLINE;
+    response->about = now.clock;
+    response->leader_ms = now.ms;
+    return err_set(ERR_BUSY, "shard %u: the write did not reach the leader in time; retry",
+                   shard->id);
+}
 
 /* ---- Admission ----------------------------------------------------------------------------- */
 
@@ -63,7 +103,7 @@ static void fill_ids(struct shard *shard, struct write_request *request, bool is
                                               request->entry->size - sizeof(struct entry_header));
 
     request->rows = view.header.rows;
-    if (view.header.fresh == 0)
+    if (view.header.fresh == 0 || request->is_rewritten)
         return;
     request->ids = malloc(view.header.fresh * sizeof *request->ids);
     if (request->ids == NULL)
@@ -95,6 +135,8 @@ static bool explain_limit(const struct shard *shard, struct answer *answer)
 static void answer_with_ids(struct shard *shard, struct write_request *request, enum err code)
 {
     fill_ids(shard, request, code == ERR_OK && !request->duplicate);
+    if (node_level(shard->worker->node) >= LEVEL_WRITE_DEADLINES)
+        request->time = read_clock(shard);
     request->route.answer.code = code;
     router_answer(shard->worker, &request->route);
 }
@@ -171,6 +213,7 @@ static void admit(struct shard *shard, struct write_request *request, struct blo
         router_fail(shard->worker, &request->route, err, RETRY_FULL_MS);
         return;
     }
+    entry_end_transit(request->entry);
     err = store_admit_opened(shard->store, request->entry, view, block, node->shards,
                              &request->duplicate);
     if (err == ERR_LIMIT) {
@@ -217,13 +260,15 @@ static void admit(struct shard *shard, struct write_request *request, struct blo
 static void declared(struct route *route);
 static void resume(struct shard *shard);
 
-/* Ask the meta group for the types that the fields of one section have in a table. */
+/* Ask the meta group for the types that the fields of one section have in a table. The first parked
+ * write declares those that are missing, unless its values may have been converted. */
 static enum err ask_types(struct shard *shard, const struct block *block, uint32_t at,
                           struct slice table_key)
 {
     const struct block_section *section = block_section(block, at);
     struct declare_request *ask = calloc(1, sizeof *ask);
     struct message_declare *message = calloc(1, sizeof *message);
+    bool is_lookup = header_of(shard->parked).flags == ENTRY_CONVERTED;
 
     if (ask == NULL || message == NULL) {
         free(ask);
@@ -235,8 +280,8 @@ static enum err ask_types(struct shard *shard, const struct block *block, uint32
     for (uint32_t i = 0; i < section->fields; i++) {
         const struct block_field *field = block_field(block, at, i);
 
-        message->fields[i] =
-            (struct message_declare_field){.name = field->name, .type = (uint8_t)field->type};
+        message->fields[i] = (struct message_declare_field){
+            .name = field->name, .type = is_lookup ? 0 : (uint8_t)field->type};
     }
     ask->route = (struct route){.kind = ROUTE_DECLARE, .origin = shard->worker, .done = declared};
     ask->shard = shard->id;
@@ -259,6 +304,11 @@ static void declared(struct route *route)
         err = router_learn_types(shard->worker, ask);
         if (err != ERR_OK)
             answer_set(&route->answer, err, 0, RETRY_BUSY_MS);
+    }
+    if (err == ERR_OK && ask->count > 0 && memchr(ask->types, 0, ask->count) != NULL) {
+        err = err_set(ERR_TYPE_CONFLICT,
+                      "shard %u: a table or field was dropped during this write; retry", shard->id);
+        answer_set(&route->answer, err, 0, 0);
     }
     if (err != ERR_OK && shard->parked != NULL) {
         struct write_request *request = take_first(&shard->parked, &shard->parked_end);
@@ -323,6 +373,38 @@ static enum err check_types(struct shard *shard, struct block *block)
             err = check_table_types(&typed, key);
     }
     return err;
+}
+
+static unsigned type_in_schema(const void *schema, struct slice table_key, struct slice field)
+{
+    return schema_map_find(schema, table_key, field);
+}
+
+/* Convert the values of a write after a type conflict, if its sender has asked for that
+ * (client/common/protocol/converted_values.h). ERR_END: the write has to be checked again. */
+static enum err convert(struct shard *shard, struct write_request *request)
+{
+    struct entry_header header = header_of(request);
+    struct block_trimmed copy;
+    struct err_note conflict;
+    enum err err;
+
+    if (header.flags != ENTRY_CONVERTIBLE)
+        return ERR_TYPE_CONFLICT;
+    err_save(&conflict, ERR_TYPE_CONFLICT);
+    err = converted_values_retype(request->entry, type_in_schema, &shard->worker->schema, &copy);
+    if (err != ERR_OK)
+        return err == ERR_NO_MEMORY ? err : err_restore(&conflict);
+    free(copy.fresh);
+    if (copy.buf->size > ENTRY_SIZE_MAX) {
+        buf_unref(copy.buf);
+        return err_restore(&conflict);
+    }
+    CHECK(entry_write_header(&copy.buf, &header) == ERR_OK); /* Nobody shares it. */
+    buf_unref(request->entry);
+    request->entry = copy.buf;
+    request->is_rewritten = true;
+    return ERR_END;
 }
 
 /* ---- Between two leaders ------------------------------------------------------------------- */
@@ -399,7 +481,9 @@ static void resume(struct shard *shard)
             router_answer(shard->worker, &request->route);
             continue;
         }
-        err = shard_check_rate(shard, request, ACCESS_ROWS);
+        err = check_deadline(shard, request);
+        if (err == ERR_OK)
+            err = shard_check_rate(shard, request, ACCESS_ROWS);
         if (err == ERR_OK)
             err = shard_check_rate(shard, request, ACCESS_BYTES);
         if (err == ERR_OK)
@@ -412,7 +496,9 @@ static void resume(struct shard *shard)
             err = shard_check_keys(shard, &view);
         if (err == ERR_OK)
             err = check_types(shard, block);
-        if (err != ERR_END) { /* ERR_END: the write waits for types. */
+        if (err == ERR_TYPE_CONFLICT)
+            err = convert(shard, request);
+        if (err != ERR_END) { /* ERR_END: the write waits for types, or was converted. */
             (void)take_first(&shard->parked, &shard->parked_end);
             if (err == ERR_OK)
                 admit(shard, request, &view, block);
@@ -565,6 +651,8 @@ void shard_step_down(void *machine)
     shard->waiting = NULL;
     shard->waiting_end = &shard->waiting;
     shard->moving_ms = worker_now_ms();
+    /* The clock of a paused virtual machine stands still, while another node leads. */
+    shard_new_clock(shard);
     fail_others(shard, ERR_UNAVAILABLE, "leader changed; retry");
     store_forget_tentative(shard->store);
 }

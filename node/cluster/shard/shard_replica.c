@@ -110,6 +110,7 @@ static enum err op_open(struct replica *replica)
     shard->replica = replica;
     shard->worker = replica->worker;
     shard->id = shard_of_group(replica->number);
+    shard_new_clock(shard);
     shard->parked_end = &shard->parked;
     shard->waiting_end = &shard->waiting;
     shard->seals_end = &shard->seals;

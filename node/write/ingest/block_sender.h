@@ -13,15 +13,18 @@
  * SHARES         Rows of several requests share a block. Each request is told once what became of
  *                its share: when the block is answered, refused for good, or given up.
  * GIVEN UP       Requests that have waited for BLOCK_SENDER_GIVE_UP_MS are told that their rows may
- *                or may not be stored. A block that was sent is sent on until it is answered.
+ *                or may not be stored. The deadline of their block has passed by then, so it
+ *                cannot be stored later (client/common/protocol/write_deadline.h).
  * SERIES LIMIT   Rows of series that the shard has no room for are taken out of their block and
  *                reported one by one. The rest is sent again
  *                (client/common/protocol/series_limit.h).
  * FORGOTTEN      If the shard has forgotten series of a block, the block is sent again with their
  *                keys (client/common/protocol/forgotten_ids.h). Each worker with rows in it is
  *                asked for them in turn. The block counts as in flight meanwhile.
- * FULL DISK      ERR_DISK_FULL is passed on at once, and rows are refused with it until a block has
- *                got through.
+ * CONVERTED      A block with converted values declares no field. If it meets a drop, its requests
+ *                retry (client/common/protocol/converted_values.h).
+ * FULL DISK      ERR_DISK_FULL is passed on at once, except for a block of which a copy may still be
+ *                stored. Rows are refused with it until a block has got through.
  * FENCE          A fenced sender never opens an epoch. Where it would have to, because the shard
  *                has seen a later one, its rows end with ERR_SEQUENCE.
  * Thread         The worker's. A batch belongs to the gathering worker until that returns it.
@@ -68,6 +71,9 @@ typedef void (*block_rejected_cb)(struct ingest_request *request, uint32_t line,
  * key, borrowed until the cache changes; its data is NULL if the series has left the cache. */
 typedef struct slice (*block_forget_id_cb)(void *ctx, uint64_t cache_tag, uint32_t id);
 
+/** Whether values of the request may have been converted to the types of their fields. */
+typedef bool (*block_converted_cb)(const struct ingest_request *request);
+
 /** A series in the builder. */
 struct block_series {
     uint64_t cache_tag; /* 0: it is from another worker's batch. */
@@ -82,6 +88,7 @@ struct block_batch {
     struct block_pending pending; /* As in the origin, when the batch left. */
     uint64_t wave_end_ms;
     bool is_prompt;     /* The origin had prompt writers. */
+    bool has_converted; /* Its values may have been converted. */
     uint32_t key_bytes; /* The size of the keys of its series. */
 
     /* Written by the gathering worker: */
@@ -104,6 +111,7 @@ struct block_sender {
     uint64_t producer;
     bool is_fenced;
     struct sender sender; /* Decides when to send the blocks that were cut. */
+    struct write_deadline deadline;
     uint64_t bytes;       /* Bytes of all blocks that were cut. */
     uint64_t wave_end_ms; /* Until when other shards wait for the last block; 0: it was large. */
 
@@ -143,6 +151,7 @@ struct block_sender {
     block_rejected_cb rejected;
     block_ids_cb ids;
     block_forget_id_cb forget_id;
+    block_converted_cb has_converted;
     void *ctx; /* The first argument of `ids` and `forget_id`. */
 };
 

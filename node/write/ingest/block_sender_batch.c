@@ -17,10 +17,8 @@ static void batch_settled(struct worker *worker, void *arg)
     batch->share_count = 0;
     if (sender_answer_of(batch->answer.code, batch->answer.retry_ms) != SENDER_REFUSED)
         sender->last_refusal = batch->answer;
-    if (batch->answer.code == ERR_DISK_FULL) {
-        sender->full = true;
-        block_sender_end_requests(sender, UINT64_MAX, &batch->answer);
-    }
+    if (batch->answer.code == ERR_DISK_FULL)
+        block_sender_report_full(sender, &batch->answer);
 }
 
 static void batch_returned(struct worker *worker, void *arg)
@@ -65,6 +63,7 @@ bool block_sender_pass(struct block_sender *sender, bool is_prompt)
                                          .pending = sender->pending,
                                          .wave_end_ms = sender->wave_end_ms,
                                          .is_prompt = is_prompt,
+                                         .has_converted = block_sender_has_converted(sender),
                                          .is_in_flight = true,
                                          .shares = sender->shares,
                                          .share_count = sender->share_count,

@@ -22,6 +22,7 @@ struct sent_block {
     struct block_share *shares;   /* Owned. */
     uint32_t share_count;         /* 0: all requests were told what became of their rows. */
     struct block_batch *gathered; /* The batches of other workers that have rows in it. */
+    bool has_converted;           /* Its values may have been converted. */
     uint32_t fresh_count;
     /* Owned: the cache's tags of the series whose keys are in the block, in the order of the
      * keys. */
@@ -47,9 +48,8 @@ void block_sender_free_block(struct sent_block *block);
 void block_sender_free_left(struct block_sender *sender);
 void block_sender_settle(struct block_sender *sender, const struct block_share *shares,
                          uint32_t count, const struct answer *response);
-/** End all requests with rows that came before `until_ms`. */
-void block_sender_end_requests(struct block_sender *sender, uint64_t until_ms,
-                               const struct answer *response);
+/** The leader's disk is full: end all requests whose rows cannot be stored any more. */
+void block_sender_report_full(struct block_sender *sender, const struct answer *response);
 void block_sender_replace_entry(struct sent_block *block, struct buf *entry);
 /** Settle a block that will not be stored. After an error, the sender pauses. */
 void block_sender_withdraw(struct sent_block *block, const struct answer *response);
@@ -57,6 +57,8 @@ void block_sender_withdraw(struct sent_block *block, const struct answer *respon
 /* ---- block_sender_rows.c ---- */
 
 MUST_CHECK enum err block_sender_reserve_series(struct block_sender *sender);
+/** Whether values in the builder may have been converted. */
+bool block_sender_has_converted(const struct block_sender *sender);
 /** Drop the rows in the builder; block_sender_fail() settles them first. */
 void block_sender_reset(struct block_sender *sender);
 void block_sender_fail(struct block_sender *sender, const struct answer *response);

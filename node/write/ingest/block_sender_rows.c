@@ -120,6 +120,19 @@ bool block_sender_begin_run(struct block_sender *sender, struct ingest_request *
 
 /* ---- Cutting ------------------------------------------------------------------------------- */
 
+bool block_sender_has_converted(const struct block_sender *sender)
+{
+    for (const struct block_batch *batch = sender->gathered; batch != NULL; batch = batch->next) {
+        if (batch->has_converted)
+            return true;
+    }
+    for (uint32_t i = 0; i < sender->share_count; i++) {
+        if (sender->has_converted(sender->shares[i].request))
+            return true;
+    }
+    return false;
+}
+
 void block_sender_reset(struct block_sender *sender)
 {
     CHECK(sender->gathered == NULL);
@@ -179,6 +192,7 @@ enum err block_sender_cut(struct block_sender *sender)
     if (err == ERR_OK) {
         block->sender = sender;
         block->round = sender->round;
+        block->has_converted = block_sender_has_converted(sender);
         block->since_ms = sender->pending.since_ms;
         block->shares = sender->shares;
         block->share_count = sender->share_count;

@@ -96,8 +96,9 @@ struct ingest_request {
     uint32_t patience_ms;         /* That of its writer. */
     int64_t time_unit_ns;
     bool is_stream;
-    int64_t now_ns;    /* The timestamp for rows without one: site_time_now(). */
-    int64_t oldest_ns; /* Earlier rows are beyond the database's retention. */
+    bool has_converted; /* ingest_fit() has converted one of its values. */
+    int64_t now_ns;     /* The timestamp for rows without one: site_time_now(). */
+    int64_t oldest_ns;  /* Earlier rows are beyond the database's retention. */
     /* The database's index in the worker's schema; UINT32_MAX: it is not there yet. */
     uint32_t database_at;
     struct slice database; /* Points into `database_name`. */
@@ -179,7 +180,7 @@ MUST_CHECK enum err ingest_put(struct ingest_request *request, struct line *row,
 
 /** Convert a value to the other type that its field has, by field_fit.h. False: it does not fit, or
  * the decoder `refits`, and so places such values itself. */
-bool ingest_fit(const struct ingest_request *request, struct line_field *field, unsigned type);
+bool ingest_fit(struct ingest_request *request, struct line_field *field, unsigned type);
 
 /** The `enum field_type` of a field. 0: this worker does not know it. */
 unsigned ingest_field_type(struct ingest_request *request, struct slice table, struct slice field);

@@ -89,7 +89,8 @@ static void types_decided(struct route *route)
 
 /* ---- Declaring ----------------------------------------------------------------------------- */
 
-/* Declare the fields of a row, or else look up `names`. NULL: there is no memory. */
+/* Declare the unknown fields of a row, or else look up `names`. The values of its other fields may
+ * have been converted, and must not decide a type if those were just dropped. NULL: no memory. */
 static struct ingest_declare *new_declare(struct ingest_request *request, struct slice table_key,
                                           const struct line *row, const struct slice *names,
                                           uint32_t count)
@@ -104,9 +105,11 @@ static struct ingest_declare *new_declare(struct ingest_request *request, struct
     }
     message->table_key = table_key;
     message->count = 0;
-    for (uint32_t i = 0; row != NULL && i < row->field_count && i < FIELD_COUNT_MAX; i++)
-        message->fields[message->count++] = (struct message_declare_field){
-            .name = row->fields[i].name, .type = (uint8_t)row->fields[i].type};
+    for (uint32_t i = 0; row != NULL && i < row->field_count && i < FIELD_COUNT_MAX; i++) {
+        if (schema_map_find(&request->ingest->worker->schema, table_key, row->fields[i].name) == 0)
+            message->fields[message->count++] = (struct message_declare_field){
+                .name = row->fields[i].name, .type = (uint8_t)row->fields[i].type};
+    }
     for (uint32_t i = 0; i < count && message->count < FIELD_COUNT_MAX; i++)
         message->fields[message->count++] = (struct message_declare_field){.name = names[i]};
     declare->request.route = (struct route){
@@ -143,9 +146,12 @@ static enum err wait_for_types(struct ingest_request *request, struct slice tabl
 
 /* ---- Checking ------------------------------------------------------------------------------ */
 
-bool ingest_fit(const struct ingest_request *request, struct line_field *field, unsigned type)
+bool ingest_fit(struct ingest_request *request, struct line_field *field, unsigned type)
 {
-    return !request->decoder->refits && field_fit_value(field, (enum field_type)type);
+    if (request->decoder->refits || !field_fit_value(field, (enum field_type)type))
+        return false;
+    request->has_converted = true;
+    return true;
 }
 
 static enum err check_field(struct ingest_request *request, struct cached_table *table,

@@ -208,8 +208,8 @@ def test_copies_that_went_on_unnoticed_do_not_overwrite_who_has_more(site, count
     assert [len(list(node.dir.glob("set-aside-*/log"))) for node in site.nodes] == [0, 1, 1]
 
 
-def test_a_writer_of_the_previous_recovery_generation_is_refused(site):
-    """It names series by ids, which the site may have lost and given to others."""
+def test_a_writer_continues_after_a_recovery(site):
+    """It has IDs of series, which the site may have lost and given to others."""
     a = site.nodes[0]
     with spawn(BIN / "millrace", "write", "--node", site.natives(), "--timeout", 3 * TIME_SCALE, text=True,
                stdin=subprocess.PIPE, stderr=subprocess.PIPE) as writer:
@@ -223,8 +223,8 @@ def test_a_writer_of_the_previous_recovery_generation_is_refused(site):
         assert recover(a, "--force").returncode == 0
         wait_whole(site, generation=1)
         _, said = writer.communicate("d,k=early v=4711 0\n", timeout=TIMEOUT)
-    assert writer.returncode != 0 and "restart this writer" in said, said
-    assert not [line for line in read(site, a) if ",4711," in line]
+    assert writer.returncode == 0 or "may or may not be stored" in said, said  # Those in flight at the recovery.
+    assert [line for line in read(site, a) if ",4711," in line], said
 
 
 def test_a_disk_that_was_replaced_under_the_first_release_is_no_copy(make_cluster):

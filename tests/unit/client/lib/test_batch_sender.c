@@ -571,7 +571,7 @@ static enum fake_deed busy_while(void *ctx, uint64_t at, const struct entry_head
     return *busy ? FAKE_BUSY : FAKE_STORE;
 }
 
-Test(batch_sender, never_calls_a_batch_unsent_that_may_be_stored_later)
+Test(batch_sender, never_sends_a_batch_again_that_has_timed_out)
 {
     _Atomic bool busy = true;
     struct fake_script script = {.on_write = busy_while, .ctx = &busy};
@@ -584,7 +584,8 @@ Test(batch_sender, never_calls_a_batch_unsent_that_may_be_stored_later)
     busy = false;
     write_rows(m, 50, 100);
     cr_assert_eq(millrace_flush(m, 20000), MILLRACE_OK);
-    cr_assert_eq(fake_site_stored(site, 0), 1);
+    cr_assert_eq(fake_site_stored(site, 0), 0);
+    cr_assert_eq(fake_site_stored(site, 50), 1);
     cr_assert_eq(millrace_close(m), MILLRACE_OK);
     fake_site_stop(site);
 }

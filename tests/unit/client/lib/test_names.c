@@ -35,7 +35,7 @@ Test(names, makes_canonical_keys)
     cr_assert_eq(parts.tag_count, 2);
     cr_assert_eq(memcmp(parts.tags[0].name.data, "cpu", 3), 0, "tags are sorted");
     cr_assert_eq(series->shard, key_shard(key_hash(series->key, series->key_size), 4));
-    cr_assert_eq(series->id, BLOCK_ID_NONE);
+    cr_assert_eq(names_id(series, 0), BLOCK_ID_NONE);
     cr_assert_eq(names_table(names, series->table)->key_size, parts.table_key_size);
     cr_assert_eq(names_table(names, series->table)->name.size, 3);
     names_free(names);

@@ -29,10 +29,12 @@ static void on_rows(void *ctx)
     ((struct writer *)ctx)->ticking = true;
 }
 
+static _Atomic uint32_t generations[SHARDS];
+
 /* Every second series has an id. */
 static void writer_init(struct writer *writer, uint32_t batch_rows)
 {
-    struct rows_options options = {SHARDS, batch_rows, LINGER_NS, SIZE_MAX,
+    struct rows_options options = {SHARDS, batch_rows, LINGER_NS, SIZE_MAX, &generations[0],
                                    true,   on_batch,   on_rows,   writer};
 
     *writer = (struct writer){0};
@@ -47,7 +49,7 @@ static void writer_init(struct writer *writer, uint32_t batch_rows)
                      ERR_OK);
         cr_assert_eq(names_table_of(writer->names, i), names_table(writer->names, i % TABLES));
         if (i % 2 == 0)
-            names_series_at(writer->names, i)->id = i;
+            names_set_id(names_series_at(writer->names, i), 0, i);
     }
 }
 
@@ -226,7 +228,7 @@ Test(rows, ends_a_batch_early_enough_for_all_its_ids_to_be_replaced_by_keys)
         series = names_series_at(writer.names, number);
         if (series->shard != 0)
             continue;
-        series->id = ids[rows] = rows;
+        names_set_id(series, 0, ids[rows] = rows);
         cr_assert_eq(rows_queue(writer.rows, series, names_table_of(writer.names, number), rows++,
                                 &field, 1, 0, NULL),
                      ERR_OK);
@@ -274,4 +276,42 @@ Test(rows, can_wait_only_while_earlier_rows_of_their_shard_are_in_flight)
         cr_assert_eq(writer.batches.count, 4);
         writer_fini(&writer);
     }
+}
+
+/* A new site has given ID 0 to another series, while a batch with the old ID 0 was collected. */
+Test(rows, a_batch_has_the_ids_of_one_generation)
+{
+    struct line_field field = {.name = {"v", 1}, .type = FIELD_INT};
+    struct series *series[2];
+    struct writer writer;
+    uint32_t other = 1;
+
+    writer_init(&writer, 100);
+    series[0] = names_series_at(writer.names, 0);
+    while (names_series_at(writer.names, other)->shard != series[0]->shard)
+        other++;
+    series[1] = names_series_at(writer.names, other);
+    for (uint32_t generation = 0; generation < 2; generation++) {
+        struct batch *batch;
+
+        for (int i = 0; i < 2; i++) {
+            cr_assert_eq(rows_add(writer.rows, series[i],
+                                  names_table(writer.names, series[i]->table), 1, &field, 1, NULL),
+                         ERR_OK);
+            generations[series[0]->shard] = 1;
+            names_set_id(series[1], 1, 0);
+        }
+        cr_assert_eq(rows_cut_all(writer.rows), ERR_OK);
+        batch = batch_list_take(&writer.batches);
+        cr_assert_eq(batch->generation, generation);
+        cr_assert_eq(batch->fresh_count, 1);
+        cr_assert_eq(batch->fresh[0], series[1 - generation]);
+        cr_assert_eq(batch_drop_ids(batch, 2), ERR_OK);
+        cr_assert_eq(batch->fresh_count, 2);
+        cr_assert_eq(batch->rows, 2);
+        batch_free(batch);
+        names_set_id(series[0], 0, 0);
+        names_set_id(series[1], 1, 0);
+    }
+    writer_fini(&writer);
 }

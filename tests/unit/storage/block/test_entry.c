@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/base/buf.h"
 #include "storage/base/crc32c.h"
 #include "storage/block/entry.h"
 
@@ -68,16 +69,39 @@ Test(entry, check_refuses_what_this_version_does_not_know)
     entry_stamp(&header);
     cr_assert_eq(entry_check(&header, header.size, &back), ERR_INVALID);
     header = sample();
-    header.flags = 1;
+    header.kind = ENTRY_BLOCK;
+    header.flags = ENTRY_CONVERTED | ENTRY_CONVERTIBLE;
     entry_stamp(&header);
     cr_assert_eq(entry_check(&header, header.size, &back), ERR_INVALID);
     header = sample();
-    header.zero[15] = 1;
+    header.deadline_ms = 1;
     entry_stamp(&header);
     cr_assert_eq(entry_check(&header, header.size, &back), ERR_INVALID);
     header = sample();
     header.version = ENTRY_VERSION + 1;
     header.crc = crc32c(0, (const uint8_t *)&header + 8, sizeof header - 8);
+    cr_assert_eq(entry_check(&header, header.size, &back), ERR_INVALID);
+}
+
+Test(entry, only_a_block_in_transit_has_a_deadline_and_flags)
+{
+    struct entry_header plain = sample(), header = plain, back;
+    struct buf *entry = buf_new(header.size);
+
+    cr_assert_not_null(entry);
+    entry->size = header.size;
+    plain.kind = header.kind = ENTRY_BLOCK;
+    entry_stamp(&plain);
+    header.flags = ENTRY_CONVERTED;
+    header.clock = header.deadline_ms = 7;
+    cr_assert_eq(entry_write_header(&entry, &header), ERR_OK);
+    cr_assert_eq(entry_check(entry->bytes, entry->size, &back), ERR_OK);
+    entry_end_transit(entry);
+    cr_assert_eq(memcmp(entry->bytes, &plain, sizeof plain), 0);
+    buf_unref(entry);
+
+    header.kind = ENTRY_SEAL;
+    entry_stamp(&header);
     cr_assert_eq(entry_check(&header, header.size, &back), ERR_INVALID);
 }
 

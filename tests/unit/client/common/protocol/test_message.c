@@ -411,6 +411,17 @@ Test(message, brings_write_answers_back)
     memcpy(&id, back.ids + 8, sizeof id);
     cr_assert_eq(id, 0xfffffffe);
     assert_only_whole(decode_write_ok, &bytes);
+    cr_assert_eq(back.time.clock, 0);
+
+    bytes_clear(&bytes);
+    sent.time = (struct leader_time){77, 1234};
+    message_put_write_ok(&sent, &bytes);
+    cr_assert_eq(message_get_write_ok(bytes.data, bytes.size, &back), ERR_OK);
+    cr_assert_eq(back.time.clock, 77);
+    cr_assert_eq(back.time.ms, 1234);
+    cr_assert_eq(decode_write_ok(bytes.data, bytes.size - 1), ERR_INVALID);
+    memset(bytes.data + bytes.size - sizeof sent.time, 0, sizeof sent.time.clock);
+    cr_assert_eq(decode_write_ok(bytes.data, bytes.size), ERR_INVALID);
     bytes_fini(&bytes);
 }
 
@@ -779,7 +790,8 @@ static void put_samples(struct bytes *frames)
     struct message_error error = {
         ERR_NOT_LEADER, 2, 50, -3, SLICE("ask node 2"), 1, (const uint8_t *)"\1\2\3\4",
         REASON_NONE,    0};
-    struct message_write_ok write_ok = {5, 12, 345, 4096, true, 1, (const uint8_t *)"\1\2\3\4"};
+    struct message_write_ok write_ok = {5,  12, 345, 4096, true, 1, (const uint8_t *)"\1\2\3\4",
+                                        {0}};
     struct message_query_end end = {ERR_TIMEOUT, 5, 250, 3, SLICE("after 30 s"), {9, -1}, {0}};
     struct message_database_info info = {SLICE("plant"), 1, 2, 4, 3, {.moved = false}};
     struct query query = make_query();

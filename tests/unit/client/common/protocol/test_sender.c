@@ -84,12 +84,12 @@ Test(sender, fills_the_number_of_a_refused_item_while_an_earlier_one_is_under_wa
     for (uint32_t i = 0; i < 3; i++)
         (void)expect_next(&sender, 0, i + 1);
     sender_answered(&sender, &items[1], SENDER_REFUSED, 0);
-    cr_assert(items[1].refused);
     sender_answered(&sender, &items[2], SENDER_GAP, 0);
     cr_assert_null(sender_next(&sender, 0), "the first may be stored: it keeps its number");
     sender_answered(&sender, &items[0], SENDER_STORED, 0);
     expect_left(&sender, &items[0], true);
     cr_assert_eq(expect_next(&sender, 0, 2), &items[1]);
+    cr_assert_not(sender_sends_rows(&items[1]));
     sender_answered(&sender, &items[1], SENDER_STORED, 0);
     cr_assert_eq(expect_next(&sender, 0, 3), &items[2]);
     cr_assert_eq(sender.epoch, 1);
@@ -120,7 +120,7 @@ Test(sender, keeps_the_number_of_a_refused_item_of_which_an_earlier_sending_may_
     sender_answered(&sender, &items[0], SENDER_REFUSED, 0);
     cr_assert_null(sender_take_left(&sender));
     cr_assert_eq(expect_next(&sender, 0, 1), &items[0]);
-    cr_assert(items[0].refused);
+    cr_assert_not(sender_sends_rows(&items[0]));
 }
 
 Test(sender, knows_by_a_later_answer_that_a_doubted_item_is_stored)
@@ -190,6 +190,61 @@ Test(sender, forgets_what_was_never_sent_when_it_is_given_up)
     sender_give_up(&sender, &items[1]);
     expect_left(&sender, &items[1], false);
     cr_assert_null(sender_take_left(&sender), "the other one's number is in use");
+}
+
+Test(sender, never_sends_the_rows_of_an_item_again_after_its_timeout)
+{
+    struct sender sender;
+    struct sender_item items[2];
+
+    add(&sender, items, 2);
+    cr_assert(sender_sends_rows(expect_next(&sender, 0, 1)));
+    (void)expect_next(&sender, 0, 2);
+    sender_give_up(&sender, &items[0]);
+    cr_assert(sender_sends_rows(&items[0]), "the response will be one to the rows");
+    sender_lost(&sender, 0);
+    cr_assert_not(sender_sends_rows(expect_next(&sender, 0, 1)));
+    sender_answered(&sender, &items[0], SENDER_STORED, 0);
+    cr_assert(sender_sends_rows(expect_next(&sender, 0, 2)));
+}
+
+Test(sender, begins_a_generation_with_each_connection_and_each_epoch)
+{
+    struct sender sender;
+    struct sender_item items[2];
+
+    add(&sender, items, 2);
+    cr_assert_eq(sender.generation, 0);
+    sender_lost(&sender, 0);
+    cr_assert_eq(sender.generation, 1);
+    (void)expect_next(&sender, 0, 1);
+    cr_assert_null(sender_next(&sender, 0), "the first item on a connection goes alone");
+    sender_answered(&sender, &items[0], SENDER_GAP, 0);
+    cr_assert(expect_next(&sender, 0, 1)->opens);
+    cr_assert_eq(sender.generation, 2);
+}
+
+/* The snapshot of a virtual machine is resumed, whose writer has since used more numbers. */
+Test(sender, takes_no_duplicate_of_other_rows_for_an_acknowledgment)
+{
+    struct sender sender;
+    struct sender_item item;
+
+    add(&sender, &item, 1);
+    sender_lost(&sender, 0);
+    (void)expect_next(&sender, 0, 1);
+    sender_answered(&sender, &item, sender_answer_of_ok(&item, true), 0);
+    cr_assert_null(sender_take_left(&sender));
+    for (uint32_t epoch = 2; epoch <= 3; epoch++) { /* It has also used the second epoch. */
+        cr_assert(expect_next(&sender, 0, 1)->opens);
+        cr_assert_eq(sender.epoch, epoch);
+        sender_answered(&sender, &item, sender_answer_of_ok(&item, epoch == 2), 0);
+    }
+    cr_assert(sender_sends_rows(expect_next(&sender, 0, 1)));
+    sender_lost(&sender, 0);
+    (void)expect_next(&sender, 0, 1);
+    sender_answered(&sender, &item, sender_answer_of_ok(&item, true), 0);
+    expect_left(&sender, &item, true);
 }
 
 Test(sender, opens_each_epoch_once_and_reports_a_refused_opening_with_its_item)
@@ -297,7 +352,7 @@ static void send_some(struct model *model)
             .item = item,
             .epoch = model->sender.epoch,
             .sequence = sender_sequence(item),
-            .payload = item->refused || item->opens ? 0 : (uint32_t)(item - model->items)};
+            .payload = !sender_sends_rows(item) ? 0 : (uint32_t)(item - model->items)};
 
         put_message(&model->wire, message);
     }

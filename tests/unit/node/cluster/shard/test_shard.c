@@ -11,6 +11,7 @@
 #include "node/cluster/shard/shard_memory.h"
 #include "node/worker/memory.h"
 #include "node/worker/query_pool.h"
+#include "storage/block/block_reader.h"
 #include "storage/block/tombstone.h"
 #include "tests/support/entries.h"
 #include "tests/support/mem_disk.h"
@@ -85,6 +86,13 @@ void router_free_declare(struct declare_request *request)
 
 static void decide(struct declare_request *request, enum err code)
 {
+    static struct message_declare message;
+
+    cr_assert_eq(message_get_lookup(request->message.data, request->message.size, &message),
+                 ERR_OK);
+    request->types = calloc(message.count + 1u, 1);
+    for (; request->count < message.count; request->count++)
+        request->types[request->count] = message.fields[request->count].type;
     request->route.answer.code = code;
     request->route.done(&request->route);
 }
@@ -106,9 +114,9 @@ enum err router_learn_types(struct worker *worker, const struct declare_request 
 {
     static struct message_declare message;
 
-    cr_assert_eq(message_get_declare(request->message.data, request->message.size, &message),
+    cr_assert_eq(message_get_lookup(request->message.data, request->message.size, &message),
                  ERR_OK);
-    for (uint32_t i = 0; i < message.count; i++)
+    for (uint32_t i = 0; i < message.count && message.fields[i].type != 0; i++)
         cr_assert_eq(schema_map_add(&worker->schema, message.table_key, message.fields[i].name,
                                     message.fields[i].type),
                      ERR_OK);
@@ -288,6 +296,119 @@ Test(shard, a_write_ends_when_its_entry_is_applied)
     expect_end(one, ERR_OK);
     apply_to(2);
     expect_end(two, ERR_OK);
+    close_shard();
+}
+
+/* Send an entry with flags, and a deadline. */
+static struct request *write_with(struct buf *entry, uint16_t flags, struct leader_time deadline)
+{
+    struct entry_header header;
+
+    memcpy(&header, entry->bytes, sizeof header);
+    header.flags = flags;
+    header.clock = deadline.clock;
+    header.deadline_ms = deadline.ms;
+    cr_assert_eq(entry_write_header(&entry, &header), ERR_OK);
+    return write_entry(entry);
+}
+
+static struct request *write_until(uint64_t sequence, struct leader_time deadline)
+{
+    return write_with(make_entry(7, sequence, "f", FIELD_FLOAT), 0, deadline);
+}
+
+static struct leader_time expect_late(struct request *request)
+{
+    struct answer response = request->write.route.answer;
+
+    expect_end(request, ERR_BUSY);
+    cr_assert_eq(response.reason, REASON_DEADLINE);
+    return (struct leader_time){response.about, response.leader_ms};
+}
+
+Test(shard, admits_a_write_only_before_its_deadline_and_in_its_term)
+{
+    struct entry_header header;
+    struct leader_time now, later;
+    struct request *request;
+
+    open_shard();
+    shard_new_clock(&shard);
+    now =
+        expect_late(write_until(1, (struct leader_time){WRITE_DEADLINE_UNKNOWN_CLOCK, UINT64_MAX}));
+    later = (struct leader_time){now.clock, UINT64_MAX};
+    (void)expect_late(write_until(1, now));
+    cr_assert_eq(ask_count + last_index, 0);
+
+    request = write_until(1, later);
+    cr_assert_eq(entry_check(entries[0]->bytes, entries[0]->size, &header), ERR_OK);
+    cr_assert_eq(header.clock + header.deadline_ms, 0, "the log has no deadlines");
+    apply_to(1);
+    expect_end(request, ERR_OK);
+
+    lose_leadership();
+    lead_again();
+    cr_assert_neq(expect_late(write_until(2, later)).clock, now.clock);
+    close_shard();
+}
+
+static unsigned type_of_field(const char *field)
+{
+    char key[256];
+    size_t size = key_table_size(key, entries_key("t", "a", key));
+
+    return schema_map_find(&worker.schema, (struct slice){key, size}, slice_from_text(field));
+}
+
+Test(shard, a_block_with_converted_values_declares_no_field)
+{
+    struct request *request;
+
+    open_shard();
+    expect_end(
+        write_with(make_entry(7, 1, "f", FIELD_INT), ENTRY_CONVERTED, (struct leader_time){0}),
+        ERR_TYPE_CONFLICT);
+    cr_assert_eq(type_of_field("f"), 0);
+    request = write_batch(7, 1);
+    apply_to(1);
+    expect_end(request, ERR_OK);
+    request =
+        write_with(make_entry(7, 2, "f", FIELD_FLOAT), ENTRY_CONVERTED, (struct leader_time){0});
+    apply_to(2);
+    expect_end(request, ERR_OK);
+    close_shard();
+}
+
+Test(shard, converts_the_values_of_a_block_that_allows_it_if_all_of_them_fit)
+{
+    struct entries_from from = {.producer = 7, .epoch = 1, .sequence = 2};
+    struct entries_value values[] = {
+        {.table = "t", .host = "a", .field = "f", .type = FIELD_INT, .bits = 3},
+        {.table = "t", .host = "a", .field = "new", .type = FIELD_INT, .bits = 4},
+        {.table = "t", .host = "b", .field = "f", .type = FIELD_INT, .bits = INT64_MAX}};
+    struct leader_time none = {0};
+    struct request *request;
+    struct block_view view;
+    struct block *block;
+    uint64_t bits;
+    uint8_t present;
+
+    open_shard();
+    request = write_batch(7, 1);
+    apply_to(1);
+    expect_end(request, ERR_OK);
+    expect_end(write_with(entries_block(&from, values, 2), 0, none), ERR_TYPE_CONFLICT);
+    expect_end(write_with(entries_block(&from, values, 3), ENTRY_CONVERTIBLE, none),
+               ERR_TYPE_CONFLICT);
+    request = write_with(entries_block(&from, values, 2), ENTRY_CONVERTIBLE, none);
+    apply_to(2);
+    cr_assert_eq(type_of_field("new"), FIELD_INT);
+    cr_assert_eq(shard_open_block(&request->write, &view, &block), ERR_OK);
+    cr_assert_eq(block_field(block, 0, 0)->type, FIELD_FLOAT);
+    cr_assert_eq(block_read_field(block, 0, 0, &present, &bits, &(const char *){NULL}), ERR_OK);
+    cr_assert_eq(bits, float_to_bits(3));
+    block_free(block);
+    expect_end(request, ERR_OK);
     close_shard();
 }
 

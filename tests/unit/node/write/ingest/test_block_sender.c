@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "node/worker/worker.h"
 #include "node/write/ingest/block_sender.h"
@@ -69,6 +70,7 @@ void *realloc(void *memory, size_t size)
 
 struct ingest_request {
     unsigned settled, rejected;
+    bool has_converted;
     enum err code;
 };
 
@@ -130,9 +132,15 @@ static struct slice forget_id_cb(void *ctx, uint64_t cache_tag, uint32_t id)
     return (evicted_tags >> cache_tag & 1) != 0 ? (struct slice){0} : key_of(cache_tag);
 }
 
+static bool converted_cb(const struct ingest_request *request)
+{
+    return request->has_converted;
+}
+
+static struct node node;
+
 static void open_sender(void)
 {
-    static struct node node;
     static struct worker worker = {.node = &node};
 
     cr_assert_eq(block_sender_init(&sender, &worker, 3, PRODUCER), ERR_OK);
@@ -140,6 +148,7 @@ static void open_sender(void)
     sender.rejected = rejected_cb;
     sender.ids = ids_cb;
     sender.forget_id = forget_id_cb;
+    sender.has_converted = converted_cb;
 }
 
 static enum err try_row(uint64_t tag, uint32_t id)
@@ -636,20 +645,71 @@ Test(block_sender, a_full_disk_is_told_at_once_and_refuses_rows_until_it_has_roo
     fill_window();
     add_rows(10);
     answer(0, ERR_DISK_FULL);
-    for (unsigned i = 0; i < request_count; i++)
-        expect_told(i, ERR_DISK_FULL);
+    expect_told(0, ERR_DISK_FULL);
+    expect_told(request_count - 1, ERR_DISK_FULL);
+    cr_assert_eq(requests[request_count - 11].settled, 0, "its block may still be stored");
     cr_assert_eq(try_row(0, 5), ERR_DISK_FULL);
     while (sent_count > 0)
-        answer(0, ERR_SEQUENCE);
+        answer(0, ERR_DISK_FULL);
+    for (unsigned i = 0; i < request_count; i++)
+        expect_told(i, ERR_DISK_FULL);
     flush_later(1900);
     flush_after_refusal();
     cr_assert_eq(sent_count, BLOCK_SENDER_WINDOW - 1);
     cr_assert_eq(try_row(0, 5), ERR_OK);
-    while (sent_count > 0)
+    while (sent_count > 0) {
+        cr_assert_eq(view_of(sent[0]->entry).header.rows, 0);
         answer(0, ERR_OK);
+    }
     flush_later(0);
     answer(0, ERR_OK);
     expect_told(request_count - 1, ERR_OK);
+    block_sender_fini(&sender);
+}
+
+Test(block_sender, no_copy_of_a_block_is_admitted_once_its_requests_have_failed)
+{
+    struct leader_time leader = {42, 500000};
+    struct entry_header header;
+
+    node.level = LEVEL_WRITE_DEADLINES;
+    open_sender();
+    add_rows(1);
+    flush_later(0);
+    header = header_of(sent[0]);
+    cr_assert_not(write_deadline_allows(&header, leader), "the leader's clock is not known yet");
+    sent[0]->route.answer =
+        (struct answer){.reason = REASON_DEADLINE, .about = leader.clock, .leader_ms = leader.ms};
+    answer(0, ERR_BUSY);
+    flush_later(1);
+    header = header_of(sent[0]);
+    cr_assert(write_deadline_allows(&header, leader));
+
+    answer(0, ERR_UNAVAILABLE); /* This copy stays in the network. */
+    flush_later(100);
+    answer(0, ERR_DISK_FULL);
+    cr_assert_eq(requests[0].settled, 0);
+    flush_later(BLOCK_SENDER_GIVE_UP_MS - 100);
+    expect_told(0, ERR_DISK_FULL);
+    leader.ms += BLOCK_SENDER_GIVE_UP_MS;
+    cr_assert_not(write_deadline_allows(&header, leader));
+    expect_sent(0, 1, 1);
+    cr_assert_eq(view_of(sent[0]->entry).header.rows, 0);
+    answer(0, ERR_OK);
+    block_sender_fini(&sender);
+}
+
+Test(block_sender, a_block_with_a_converted_value_says_so_from_its_feature_level_on)
+{
+    open_sender();
+    for (unsigned i = 0; i < 3; i++) {
+        node.level = i == 0 ? LEVEL_CONVERTED - 1 : LEVEL_CONVERTED;
+        add_rows(2);
+        requests[request_count - 1].has_converted = i < 2;
+        flush_later(0);
+        cr_assert_eq(header_of(sent[0]).flags, i == 1 ? ENTRY_CONVERTED : 0);
+        answer(0, ERR_OK);
+    }
     block_sender_fini(&sender);
 }
 

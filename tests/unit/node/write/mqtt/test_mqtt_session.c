@@ -386,8 +386,8 @@ Test(mqtt_session, a_lasting_failure_closes_without_an_acknowledgment, .init = s
     stop();
 }
 
-Test(mqtt_session, a_silent_shard_closes_in_time_although_later_messages_are_in_flight,
-     .init = start)
+/* Closing tells the device that its messages have failed, so none may be stored afterward. */
+Test(mqtt_session, a_silent_shard_closes_once_all_messages_in_flight_have_timed_out, .init = start)
 {
     answer_at_once = true;
     connect_device();
@@ -397,7 +397,12 @@ Test(mqtt_session, a_silent_shard_closes_in_time_although_later_messages_are_in_
     expect_silence();
     pass(MQTT_INBOX_GIVE_UP_MS / 2 + 100);
     pass(0);
+    expect_silence();
+    pass(MQTT_INBOX_GIVE_UP_MS / 2);
+    pass(0);
     expect_disconnect(MQTT_BUSY, "2 messages were not acknowledged");
+    while (sent_count > 0)
+        answer_block();
     stop();
 }
 
