@@ -1,6 +1,6 @@
 /*
  * gateway_feed.h - what the writer knows of the rows of one source: whether they are stored, and
- * what was lost. It is for gateway_writer.c alone.
+ * what was lost. It is for gateway_writer.c and gateway_retry.c alone.
  *
  * Thread   Any, under the writer's mutex. `now_ms` is clk_coarse_ms(), and never 0.
  */

@@ -8,6 +8,7 @@
 #include "client/common/payload/payload_type.h"
 #include "client/common/protocol/level.h"
 #include "client/gateway/gateway_feed.h"
+#include "client/gateway/gateway_retry.h"
 #include "client/lib/batch_sender.h"
 #include "client/lib/client.h"
 #include "storage/base/clk.h"
@@ -31,21 +32,6 @@ enum {
     /* A declaration that the site has refused is not repeated for this long. */
     REFUSAL_MS = 5000,
     REFUSALS = 1024,
-};
-
-struct row {
-    struct row *next;
-    struct gateway_feed *feed;
-    gateway_writer_cb done;
-    void *ctx;
-    uint64_t number; /* How many rows its feed got before it. */
-    enum err err;    /* The outcome of the last attempt. */
-    bool together;   /* `err` is that of a batch in which another row may be at fault. */
-    bool is_suspect; /* It had to be sent alone. */
-    enum gateway_row kind;
-    char *cause; /* Owned: the detail of `err`, or NULL. */
-    size_t size;
-    uint8_t data[]; /* See encode(). */
 };
 
 struct refusal {
@@ -98,17 +84,13 @@ struct gateway_writer {
     uint64_t drained_ms; /* While it closes, the time at which it stops retrying. */
 };
 
-static void list_add(struct row_list *list, struct row *row)
-{
-    row->next = NULL;
-    *(list->first != NULL ? &list->last->next : &list->first) = row;
-    list->last = row;
-}
-
 /* ---- Rows in the queue --------------------------------------------------------------------- */
 
-static void encode(const struct line *line, struct bytes *out)
+/* Returns the size of the time and the series, which come first. */
+static uint32_t encode(const struct line *line, struct bytes *out)
 {
+    uint32_t key_size;
+
     bytes_clear(out);
     bytes_put_u64(out, (uint64_t)line->time_ns);
     bytes_put_slice(out, line->table);
@@ -117,6 +99,7 @@ static void encode(const struct line *line, struct bytes *out)
         bytes_put_slice(out, line->tags[i].name);
         bytes_put_slice(out, line->tags[i].value);
     }
+    key_size = (uint32_t)out->size;
     bytes_put_varint(out, line->field_count);
     for (uint32_t i = 0; i < line->field_count; i++) {
         bytes_put_slice(out, line->fields[i].name);
@@ -127,6 +110,7 @@ static void encode(const struct line *line, struct bytes *out)
         else
             bytes_put_u64(out, line->fields[i].bits);
     }
+    return key_size;
 }
 
 static void decode(const struct row *row, struct line *line)
@@ -156,14 +140,6 @@ static void decode(const struct row *row, struct line *line)
     CHECK(reader_done(&reader));
 }
 
-static void set_outcome(struct row *row, enum err err, const char *cause)
-{
-    free(row->cause);
-    row->err = err;
-    row->together = false;
-    row->cause = err == ERR_OK ? NULL : strdup(cause);
-}
-
 /* Make the outcome of a row this thread's error. */
 static enum err restore_outcome(const struct row *row)
 {
@@ -182,7 +158,7 @@ static void on_ack(void *ctx, const struct millrace_ack *ack)
     for (uint32_t i = 0; i < ack->rows; i++) {
         struct row *row = ack->tags[i];
 
-        set_outcome(row, err, ack->text);
+        row_set_outcome(row, err, ack->text);
         row->together = is_whole;
     }
     atomic_fetch_add_explicit(&destination->responses, ack->rows, memory_order_release);
@@ -372,7 +348,7 @@ static void try_row(struct destination *destination, struct row *row, struct err
     enum err err = stop->code != ERR_OK ? err_restore(stop) : send_row(destination, row);
 
     if (err != ERR_OK)
-        set_outcome(row, err, err_detail());
+        row_set_outcome(row, err, err_detail());
     if (err != ERR_OK && !err_is_rejection(err))
         err_save(stop, err);
 }
@@ -409,8 +385,11 @@ static void attempt(struct destination *destination, struct row *first)
     for (struct row *row = first; row != NULL; row = row->next)
         try_row(destination, row, &stop);
     await_responses(destination);
+    gateway_retry_repeat_corrections(first);
     divide(destination, first, TURN_ROWS, &stop);
+    gateway_retry_repeat_corrections(first);
     divide(destination, first, 1, &stop);
+    gateway_retry_repeat_corrections(first);
 }
 
 /* ---- The thread of a destination ---- */
@@ -456,11 +435,6 @@ static void finish(struct destination *destination, struct row *row)
     free(row);
 }
 
-static bool is_transient(const struct row *row)
-{
-    return row->err != ERR_OK && !err_is_rejection(row->err);
-}
-
 /* A feed's trouble ends with a round in which none of its rows has any. */
 static void note_trouble(struct gateway_writer *writer, const struct row *first)
 {
@@ -473,7 +447,7 @@ static void note_trouble(struct gateway_writer *writer, const struct row *first)
     for (const struct row *row = first; row != NULL; row = row->next) {
         struct gateway_feed *feed = row->feed;
 
-        if (!is_transient(row) || feed->last_trouble_ms != 0)
+        if (!row_is_transient(row) || feed->last_trouble_ms != 0)
             continue;
         feed->last_trouble_ms = now_ms;
         feed->trouble_ms = feed->trouble_ms != 0 ? feed->trouble_ms : now_ms;
@@ -496,10 +470,10 @@ static struct row_list run_round(struct destination *destination, struct row *ro
     destination->trouble.code = ERR_OK;
     for (struct row *next; row != NULL; row = next) {
         next = row->next;
-        if (is_transient(row))
+        if (row_is_transient(row))
             err_save(&destination->trouble, restore_outcome(row));
-        if (is_transient(row) && row->done == NULL)
-            list_add(&retry, row);
+        if (row_is_transient(row) && row->done == NULL)
+            row_list_add(&retry, row);
         else
             finish(destination, row);
     }
@@ -530,12 +504,12 @@ static uint64_t fail_queued(struct destination *destination, bool all)
 
             next = row->next;
             destination->queued -= fails;
-            list_add(fails ? &failed : &feed->queue, row);
+            row_list_add(fails ? &failed : &feed->queue, row);
         }
     }
     pthread_mutex_unlock(&destination->writer->mutex);
     for (row = failed.first; row != NULL; row = row->next)
-        set_outcome(row, destination->trouble.code, destination->trouble.detail);
+        row_set_outcome(row, destination->trouble.code, destination->trouble.detail);
     note_trouble(destination->writer, failed.first);
     for (row = failed.first; row != NULL; row = next) {
         next = row->next;
@@ -591,7 +565,7 @@ static struct row *take_round(struct destination *destination)
             bytes += row->size;
             rows++;
             idle = 0;
-            list_add(&round, row);
+            row_list_add(&round, row);
         }
     }
     destination->queued -= rows;
@@ -601,16 +575,18 @@ static struct row *take_round(struct destination *destination)
 
 /* Queue rows again, after the others, which may belong to a shard that works. Then pause. Returns
  * false if the writer is closing, and its time for retries is over. */
-static bool requeue(struct destination *destination, struct row *row)
+static bool requeue(struct destination *destination, struct row_list retry)
 {
     struct gateway_writer *writer = destination->writer;
-    uint64_t end_ms = clk_coarse_ms() + (row != NULL ? RETRY_MS : 0);
+    uint64_t end_ms = clk_coarse_ms() + (retry.first != NULL ? RETRY_MS : 0);
     bool retries;
 
     pthread_mutex_lock(&writer->mutex);
-    for (struct row *next; row != NULL; row = next) {
+    if (retry.first != NULL)
+        destination->queued -= gateway_retry_take_corrections(destination->feeds, &retry);
+    for (struct row *row = retry.first, *next; row != NULL; row = next) {
         next = row->next;
-        list_add(&row->feed->queue, row);
+        row_list_add(&row->feed->queue, row);
         row->feed->retry_mark = row->feed->put_count;
         destination->queued++;
     }
@@ -637,7 +613,7 @@ static void run_destination(void *arg)
 
         if (destination->trouble.code == ERR_OK)
             continue;
-        dropped = fail_queued(destination, !requeue(destination, retry.first));
+        dropped = fail_queued(destination, !requeue(destination, retry));
         destination->abandoned += dropped;
         if (dropped > 0)
             log_error("database=%s dropped %" PRIu64 " rows at shutdown: %s", destination->database,
@@ -739,9 +715,9 @@ static enum err enqueue(struct gateway_feed *feed, const struct line *line, enum
 {
     struct destination *destination = feed->destination;
     struct bytes *encoded = &feed->writer->encoded;
+    uint32_t key_size = encode(line, encoded);
     struct row *row;
 
-    encode(line, encoded);
     if (!fits(feed, sizeof *row + encoded->size))
         return err_set(ERR_BUSY, "%zu bytes of rows await the site, and site.buffer is full",
                        destination->bytes);
@@ -753,9 +729,10 @@ static enum err enqueue(struct gateway_feed *feed, const struct line *line, enum
     row->done = done;
     row->ctx = ctx;
     row->number = feed->put_count++;
+    row->key_size = key_size;
     row->size = encoded->size;
     memcpy(row->data, encoded->data, row->size);
-    list_add(&feed->queue, row);
+    row_list_add(&feed->queue, row);
     feed->bytes += sizeof *row + row->size;
     feed->waiting += done == NULL;
     destination->bytes += sizeof *row + row->size;

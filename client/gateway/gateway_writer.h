@@ -8,6 +8,8 @@
  * KEPT      A row without a callback is retried until it is stored, or is itself rejected. It waits
  *           out an unreachable site, and a missing database or permission. It has a timestamp, so
  *           a retry replaces an earlier copy.
+ * ORDER     A retry may follow later rows, but never one of the same time and series, which
+ *           corrects it.
  * CALLBACK  A row with a callback gets one attempt and exactly one call, as its sender can retry.
  * TYPES     A value that does not fit the type of its field is moved as payload_retype() says.
  * FAULTS    An error in one row never causes another to be rejected. Rows beyond a limit of series

@@ -25,6 +25,9 @@ static unsigned failures_at_close; /* The site is back after this many; 0 for ne
 static _Atomic bool is_closing;
 static _Atomic uint64_t stored_sum, flushes;
 static _Atomic bool rejects_each;
+static uint64_t last_stored;   /* The value of the last row that the site has stored. */
+static void (*at_flush)(void); /* Runs before the site responds to the next flush. */
+static enum err first_error;   /* The next flush begins with a batch that fails with this. */
 
 /* ---- The fake library ---- */
 
@@ -34,7 +37,7 @@ struct played {
     unsigned site_id;
     void *tag, *tags[4096];
     uint32_t count;
-    uint64_t sum;
+    uint64_t sum, last;
     bool is_bad;
 };
 
@@ -123,6 +126,7 @@ enum err client_write_row(struct millrace *client, uint32_t series, int64_t time
     (void)series, (void)time_ns, (void)count;
     played->tags[played->count++] = played->tag;
     played->sum += fields->bits;
+    played->last = fields->bits;
     played->is_bad |= fields->bits == BAD_VALUE;
     return ERR_OK;
 }
@@ -139,6 +143,20 @@ enum millrace_code millrace_flush(struct millrace *client, uint32_t timeout_ms)
 
     (void)timeout_ms;
     flushes++;
+    if (at_flush != NULL)
+        at_flush();
+    if (first_error != ERR_OK) {
+        struct millrace_ack first = ack;
+
+        first.code = (enum millrace_code)first_error;
+        first.rows = first_error == ERR_INVALID ? 2 : 1;
+        ack.rows -= first.rows;
+        ack.tags += first.rows;
+        first_error = ERR_OK;
+        played->options.on_ack(played->options.ctx, &first);
+    }
+    if (ack.code == MILLRACE_OK && ack.rows > 0)
+        last_stored = played->last;
     stored_sum += ack.code == MILLRACE_OK ? played->sum : 0;
     played->options.on_ack(played->options.ctx, &ack);
     played->sum = played->count = 0;
@@ -324,6 +342,46 @@ Test(gateway_writer, a_rejected_batch_is_divided_and_only_its_culprit_loses)
     drain();
     cr_assert(stored_sum == 1000 && lost_by("plc") == 0 && lost_by("exporter") == 2);
     cr_assert_lt(flushes, 30);
+    gateway_writer_free(writer);
+}
+
+/* All rows of put() have the same time and series, so each corrects the one before. */
+static void correct_during_a_timeout(void)
+{
+    at_flush = NULL;
+    first_error = ERR_TIMEOUT;
+    cr_assert_eq(put("a", 2, NULL), ERR_OK);
+    sem_post(&called_back);
+}
+
+Test(gateway_writer, a_retry_does_not_undo_a_correction_that_has_waited)
+{
+    at_flush = correct_during_a_timeout;
+    queue("plc", 1, 1);
+    refuses_open = false;
+    sem_wait(&called_back);
+    drain();
+    cr_assert_eq(last_stored, 2);
+    gateway_writer_free(writer);
+}
+
+Test(gateway_writer, a_retry_does_not_undo_a_correction_that_is_stored)
+{
+    first_error = ERR_TIMEOUT;
+    queue("plc", 1, 1);
+    queue("plc", 2, 1);
+    drain();
+    cr_assert(last_stored == 2 && lost_by("plc") == 0);
+    gateway_writer_free(writer);
+}
+
+Test(gateway_writer, a_divided_batch_does_not_undo_a_correction)
+{
+    first_error = ERR_INVALID;
+    queue("plc", 1, 2);
+    queue("plc", 2, 1);
+    drain();
+    cr_assert(last_stored == 2 && lost_by("plc") == 0);
     gateway_writer_free(writer);
 }
 
