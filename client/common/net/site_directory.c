@@ -119,14 +119,51 @@ bool site_directory_is_behind(const struct site_directory *directory,
     return directory->origin == other->origin && directory->version < other->version;
 }
 
+static bool has_address(const char *list, const char *address, size_t size, uint32_t *ret_count)
+{
+    bool is_listed = false;
+
+    for (*ret_count = 0; *list != '\0'; ++*ret_count) {
+        size_t own_size = strcspn(list, ",");
+
+        is_listed |= own_size == size && memcmp(list, address, size) == 0;
+        list += own_size + (list[own_size] == ',');
+    }
+    return is_listed;
+}
+
+/* A lower version comes from a node that lags, or from a site whose disks went back, and which has
+ * had other members since. A client cannot tell which, so it keeps the members of both. No revoked
+ * node returns that way, because a revocation replaces the CA. */
+static bool add_members(struct site_directory *known, const char *list)
+{
+    bool has_grown = false;
+
+    while (*list != '\0') {
+        size_t size = strcspn(list, ","), end = strlen(known->nodes);
+        uint32_t count;
+
+        if (!has_address(known->nodes, list, size, &count) && count < SITE_DIRECTORY_NODES_MAX) {
+            (void)snprintf(known->nodes + end, sizeof known->nodes - end, "%s%.*s",
+                           count > 0 ? "," : "", (int)size, list);
+            has_grown = true;
+        }
+        list += size + (list[size] == ',');
+    }
+    return has_grown;
+}
+
 bool site_directory_learn(struct site_directory *known, const struct site_directory *offered)
 {
     uint64_t invitation = known->invitation, addresses = known->addresses;
-    bool is_news = strcmp(known->ca, offered->ca) != 0
-                       ? has_former(offered, known->ca_id) && !has_former(known, offered->ca_id)
-                       : !site_directory_is_behind(offered, known) &&
-                             site_directory_digest(offered) != site_directory_digest(known);
+    bool is_news;
 
+    if (strcmp(known->ca, offered->ca) != 0)
+        is_news = has_former(offered, known->ca_id) && !has_former(known, offered->ca_id);
+    else if (site_directory_is_behind(offered, known))
+        return add_members(known, offered->nodes);
+    else
+        is_news = site_directory_digest(offered) != site_directory_digest(known);
     if (is_news) {
         *known = *offered;
         known->invitation = invitation;

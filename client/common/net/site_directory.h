@@ -16,7 +16,8 @@
  *    -----BEGIN CERTIFICATE-----
  *
  * INVARIANTS  1. The caller offers only what a node has sent that was verified with the known CA.
- *             2. A CA gives way only to one of its successors, so a lagging node changes nothing.
+ *             2. A CA gives way only to one of its successors, and a member only to a version
+ *                that is no lower. So a lagging node takes nothing away.
  *             3. A saved directory counts only for the invitation that it began with, and its
  *                members only until somebody edits the invitation's addresses.
  *             4. There are at most SITE_DIRECTORY_NODES_MAX addresses, and none is a path.
@@ -68,7 +69,8 @@ uint64_t site_directory_digest(const struct site_directory *directory);
 /** Whether `directory` is known to describe an earlier state of the site than `other`. */
 bool site_directory_is_behind(const struct site_directory *directory,
                               const struct site_directory *other);
-/** Take over a node's directory if it is news. Returns whether `known` has changed. */
+/** Take over a node's directory if it is news, or only add its members if it has the same CA and a
+ * lower version. Returns whether `known` has changed. */
 bool site_directory_learn(struct site_directory *known, const struct site_directory *offered);
 
 void site_directory_put(const struct site_directory *directory, struct bytes *out);

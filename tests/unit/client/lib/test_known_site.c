@@ -158,7 +158,7 @@ Test(known_site, the_slower_of_two_processes_does_not_go_back)
     cr_assert_eq(learn(first, 0, 5), ERR_OK);
     cr_assert_eq(learn(second, 0, 4), ERR_OK);
     load(&first);
-    cr_assert_str_eq(first->directory.nodes, "node-5:7400");
+    cr_assert_str_eq(first->directory.nodes, "node-5:7400,node-4:7400");
 }
 
 Test(known_site, a_failure_to_save_is_an_error_and_a_corrupt_file_is_replaced)

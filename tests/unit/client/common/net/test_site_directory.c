@@ -54,11 +54,15 @@ Test(site_directory, responses_in_any_order_leave_the_newest)
         known = invited;
         for (int step = 0; step < 10; step++) {
             int at = (int)rand_below(&rand, CAS * VERSIONS);
+            bool has_changed = site_directory_learn(&known, &states[at]);
 
-            cr_assert_eq(site_directory_learn(&known, &states[at]), at > newest, "seed %llu",
-                         (unsigned long long)seed);
+            if (at > newest || at / VERSIONS != newest / VERSIONS)
+                cr_assert_eq(has_changed, at > newest, "seed %llu", (unsigned long long)seed);
             newest = at > newest ? at : newest;
-            cr_assert_eq(site_directory_digest(&known), site_directory_digest(&states[newest]));
+            if (at == newest)
+                cr_assert_str_eq(known.nodes, states[newest].nodes);
+            cr_assert(text_starts_with(known.nodes, states[newest].nodes));
+            cr_assert_str_eq(known.ca, states[newest].ca);
             cr_assert_eq(known.invitation, invited.invitation);
         }
     }
@@ -88,6 +92,24 @@ Test(site_directory, a_restored_site_or_a_new_ca_may_have_a_lower_version)
     offered = rotating_site_directory(&site, 1, 1);
     cr_assert(site_directory_learn(&known, &offered));
     cr_assert_str_eq(known.nodes, "node-1:7400");
+}
+
+Test(site_directory, a_site_whose_disks_went_back_adds_its_members_up_to_the_limit)
+{
+    struct site_directory before = rotating_site_directory(&site, 0, 100);
+
+    cr_assert(site_directory_learn(&known, &before));
+    cr_assert(site_directory_learn(&known, &offered));
+    cr_assert_not(site_directory_learn(&known, &offered));
+    cr_assert_str_eq(known.nodes, "node-100:7400,node-1:7400");
+    for (uint32_t count = 2; count < 40; count++) {
+        offered = rotating_site_directory(&site, 0, count);
+        cr_assert_eq(site_directory_learn(&known, &offered), count < SITE_DIRECTORY_NODES_MAX);
+    }
+    cr_assert_eq(round_trip(&known), ERR_OK);
+    offered = rotating_site_directory(&site, 0, 101);
+    cr_assert(site_directory_learn(&known, &offered));
+    cr_assert_str_eq(known.nodes, "node-101:7400");
 }
 
 Test(site_directory, a_full_site_fits_without_its_arbiters_and_revoked_nodes)
