@@ -5,6 +5,8 @@
  * for the same address, database and credentials. These come from the server and the user mapping
  * alone, never from the environment or the files of the server's account.
  *
+ * A session can outlive its site, so a client is replaced after it has lost a connection.
+ *
  * Limits   64 clients in use, and 4 idle ones. Each has a thread, which blocks all signals and
  *          never calls PostgreSQL. All clients are closed before the process exits.
  */
@@ -22,6 +24,9 @@ struct millrace *pool_acquire(Oid server, Oid user, const char *policy);
 
 /** Give a client back. It never raises an error. */
 void pool_release(struct millrace *client);
+
+/** Close a client instead of giving it back. It never raises an error. */
+void pool_discard(struct millrace *client);
 
 /** Raise the SQL error for a failed call of the library, or the interrupt that canceled it. */
 _Noreturn void pool_fail(Oid server, enum millrace_code code, const char *message);

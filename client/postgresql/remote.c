@@ -12,24 +12,29 @@ static void release_array(struct ArrowArray *array)
     *array = (struct ArrowArray){0};
 }
 
-static void release_client(struct remote *remote)
+static void release_client(struct remote *remote, void (*give_back)(struct millrace *))
 {
     if (remote->stream.release != NULL)
         remote->stream.release(&remote->stream);
     millrace_cursor_close(remote->cursor);
     remote->cursor = NULL;
     if (remote->client != NULL)
-        pool_release(remote->client);
+        give_back(remote->client);
     remote->client = NULL;
 }
 
-void remote_stop(struct remote *remote)
+static void stop(struct remote *remote, void (*give_back)(struct millrace *))
 {
     release_array(&remote->batch);
     release_array(&remote->ahead);
     if (remote->schema.release != NULL)
         remote->schema.release(&remote->schema);
-    release_client(remote);
+    release_client(remote, give_back);
+}
+
+void remote_stop(struct remote *remote)
+{
+    stop(remote, pool_release);
 }
 
 static void on_reset(void *remote)
@@ -48,12 +53,14 @@ struct remote *remote_new(Oid server, Oid user)
     return remote;
 }
 
-/* An error can be caught while the memory context lives on, so the client is released here. */
+/* An error can be caught while the memory context lives on, so the client is released here. One
+ * that reaches no node may be refusing a site that was restored, so it is not used again. */
 static _Noreturn void fail(struct remote *remote, enum millrace_code code)
 {
     const char *message = pstrdup(millrace_last_error(NULL));
+    bool is_cut_off = code == MILLRACE_UNAVAILABLE || code == MILLRACE_TIMEOUT;
 
-    remote_stop(remote);
+    stop(remote, is_cut_off ? pool_discard : pool_release);
     pool_fail(remote->server, code, message);
 }
 
@@ -115,7 +122,7 @@ static void end_result(struct remote *remote)
     }
     if (code != MILLRACE_END)
         fail(remote, code);
-    release_client(remote);
+    release_client(remote, pool_release);
 }
 
 static void read_ahead(struct remote *remote)
