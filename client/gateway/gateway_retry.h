@@ -25,7 +25,7 @@ struct row {
     void *ctx;
     uint64_t number; /* How many rows its feed got before it. */
     enum err err;    /* The outcome of the last attempt. */
-    bool together;   /* `err` is that of a batch in which another row may be at fault. */
+    bool together;   /* `err` is that of a batch, and need not be this row's fault. */
     bool is_suspect; /* It had to be sent alone. */
     enum gateway_row kind;
     uint32_t key_size; /* The bytes at the start of `data` that have its time and series. */

@@ -153,7 +153,9 @@ static void on_ack(void *ctx, const struct millrace_ack *ack)
 {
     struct destination *destination = ctx;
     enum err err = (enum err)ack->code;
-    bool is_whole = ack->rows > 1 && err_is_rejection(err) && !batch_sender_rejects_each();
+    /* After a type conflict, the client looks the types up again, so even a single row may pass. */
+    bool is_whole = err == ERR_TYPE_CONFLICT ||
+                    (ack->rows > 1 && err_is_rejection(err) && !batch_sender_rejects_each());
 
     for (uint32_t i = 0; i < ack->rows; i++) {
         struct row *row = ack->tags[i];

@@ -385,6 +385,15 @@ Test(gateway_writer, a_divided_batch_does_not_undo_a_correction)
     gateway_writer_free(writer);
 }
 
+Test(gateway_writer, a_row_with_an_outdated_type_is_sent_again)
+{
+    first_error = ERR_TYPE_CONFLICT;
+    queue("plc", 7, 1);
+    drain();
+    cr_assert(last_stored == 7 && lost_by("plc") == 0);
+    gateway_writer_free(writer);
+}
+
 Test(gateway_writer, one_source_cannot_take_the_whole_buffer)
 {
     refuses_open = true;
