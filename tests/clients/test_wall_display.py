@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from harness import SEED, Node, must, wait_until
+from harness.history import KINDS, Past
 from harness.webhooks import put
 from .browser import Browser
 from .panels import IN_RANGE, chart, settle, store, value
@@ -123,6 +124,29 @@ def test_unattended(proxy, tmp_path):
         display.see("#login", "Authentication required")
         must(node.run("role", "set", "wall", "reader"))
         shows(display, 106)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_display_follows_a_site_that_uses_the_version_of_its_dashboard_again(make_cluster, browser, kind):
+    site = make_cluster(nodes=1, shards=1).start()
+    node, past = site.nodes[0], Past(site, kind)
+
+    def publish(table: str, kw: int) -> None:
+        store(node, "hall", {"title": table, "refresh": "2s", "panels": [value("Power", table, "kw")]})
+        node.write("/write?db=mill", f"{table} kw={kw} {time.time_ns()}")
+
+    def set_offline(offline: bool) -> None:
+        browser.driver.set_network_conditions(offline=offline, latency=0, throughput=0)
+
+    publish("mains", 101)
+    browser.driver.get(f"http://{HOST}:{node.http}/#dashboard=hall&wall=1")
+    browser.see(".panel:not(.stale, .loading) .tile data", "101")
+    set_offline(True)
+    past.restore()
+    publish("solar", 102)
+    set_offline(False)
+    browser.see("#board-title", "solar")
+    browser.see(".panel:not(.stale, .loading) .tile data", "102")
 
 
 # Refreshes once. Returns how many panels do not look current, and the numbers in the others.
