@@ -15,7 +15,8 @@ RUN cmake --workflow --preset package && \
 FROM debian:13-slim
 COPY --from=build /libraries /tmp/
 RUN apt-get update && \
-    DEBIAN_FRONTEND=noninteractive apt-get satisfy -y --no-install-recommends ca-certificates tzdata "$(cat /tmp/libraries)" && \
+    DEBIAN_FRONTEND=noninteractive apt-get satisfy -y --no-install-recommends \
+        ca-certificates tzdata tzdata-legacy "$(cat /tmp/libraries)" && \
     rm -rf /tmp/libraries /var/lib/apt/lists/* && \
     groupadd --gid 7400 millrace && \
     useradd --uid 7400 --gid 7400 --home-dir /var/lib/millrace --shell /usr/sbin/nologin millrace && \

@@ -170,8 +170,9 @@ set(libcurl "libcurl4 (>= 7.87) | libcurl4t64")
 set(CPACK_DEBIAN_DAEMON_PACKAGE_DEPENDS "${libcurl}, debconf (>= 0.5) | debconf-2.0, openssl, \
 systemd | systemd-standalone-sysusers | systemd-sysusers, \
 systemd | systemd-standalone-tmpfiles | systemd-tmpfiles")
-# Not a dependency: a machine without a link has to be able to upgrade.
-set(CPACK_DEBIAN_DAEMON_PACKAGE_RECOMMENDS tzdata)
+# Not a dependency: a machine without a link has to be able to upgrade. Debian 13 has names such
+# as US/Eastern in tzdata-legacy. Debian 12 has no such package, so apt skips it there.
+set(CPACK_DEBIAN_DAEMON_PACKAGE_RECOMMENDS "tzdata, tzdata-legacy")
 set(CPACK_DEBIAN_GATEWAY_PACKAGE_CONTROL_EXTRA
     ${CMAKE_CURRENT_SOURCE_DIR}/gateway/conffiles
     ${CMAKE_CURRENT_SOURCE_DIR}/gateway/postinst
@@ -179,7 +180,7 @@ set(CPACK_DEBIAN_GATEWAY_PACKAGE_CONTROL_EXTRA
     ${CMAKE_CURRENT_SOURCE_DIR}/gateway/postrm)
 set(CPACK_DEBIAN_GATEWAY_PACKAGE_DEPENDS
     "${libcurl}, systemd | systemd-standalone-sysusers | systemd-sysusers")
-set(CPACK_DEBIAN_GATEWAY_PACKAGE_RECOMMENDS "ca-certificates, tzdata")
+set(CPACK_DEBIAN_GATEWAY_PACKAGE_RECOMMENDS "ca-certificates, tzdata, tzdata-legacy")
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY >=)
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/debian/triggers)

@@ -58,13 +58,16 @@ static bool take_number(const char **text, int min, int max, int *number)
     return *text > start && *number >= min && *number <= max;
 }
 
+/* A lax check would take the missing file Etc/GMT+5 for a rule. */
 static bool take_name(const char **text)
 {
+#define LETTERS_TEXT "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
     bool quoted = ascii_take(text, '<');
-    size_t size = strcspn(*text, quoted ? ">" : "0123456789+-,");
+    size_t size = strspn(*text, quoted ? LETTERS_TEXT "0123456789+-" : LETTERS_TEXT);
+#undef LETTERS_TEXT
 
     *text += size;
-    return size > 0 && (!quoted || ascii_take(text, '>'));
+    return size >= 3 && (!quoted || ascii_take(text, '>'));
 }
 
 static bool take_clock(const char **text, int *ret_s)
@@ -134,6 +137,23 @@ static bool apply_rule(const char *text, int64_t after_s, struct time_zone *zone
         }
     }
     return true;
+}
+
+bool time_zone_parse_rule(const char *text, struct time_zone *zone)
+{
+    const char *at = text;
+    char rule[RULE_SIZE_MAX];
+    bool lacks_dates;
+    int west_s;
+
+    zone->count = 0;
+    if (!take_name(&at) || !take_clock(&at, &west_s) || !add_period(zone, INT64_MIN, -west_s))
+        return false;
+    /* POSIX leaves the default dates of summer time open, and glibc takes those of the US. */
+    lacks_dates = *at != '\0' && strchr(at, ',') == NULL;
+    return snprintf(rule, sizeof rule, "%s%s", text, lacks_dates ? ",M3.2.0,M11.1.0" : "") <
+               RULE_SIZE_MAX &&
+           apply_rule(rule, INT64_MIN, zone);
 }
 
 /* ---- The file ---- */
@@ -211,27 +231,37 @@ enum err time_zone_decode(const void *bytes, size_t size, struct time_zone *zone
     return take_zone(&reader, zone) ? ERR_OK : err_set(ERR_INVALID, "not a valid time zone file");
 }
 
+static enum err refuse_name(void)
+{
+    return err_set(ERR_NOT_FOUND, "expected a tzdata name such as Europe/Berlin; older names may "
+                                  "need the package tzdata-legacy");
+}
+
+enum err time_zone_load_file(const char *path, struct time_zone *zone)
+{
+    char bytes[FILE_SIZE_MAX];
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    ssize_t size;
+
+    if (fd < 0 && (errno == EMFILE || errno == ENFILE))
+        return err_set(ERR_NO_FILES, "no file descriptor is available to read the time zone");
+    if (fd < 0)
+        return refuse_name();
+    size = read(fd, bytes, sizeof bytes);
+    (void)close(fd);
+    return size < 0 ? refuse_name() : time_zone_decode(bytes, (size_t)size, zone);
+}
+
 enum err time_zone_load(const char *name, struct time_zone *zone)
 {
     const char *folder = getenv("TZDIR");
-    char path[PATH_MAX], bytes[FILE_SIZE_MAX];
+    char path[PATH_MAX];
     int length = snprintf(path, sizeof path, "%s/%s",
                           folder && *folder == '/' ? folder : "/usr/share/zoneinfo", name);
-    ssize_t size = -1;
 
-    if (length < PATH_MAX && strstr(name, "..") == NULL) {
-        int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-
-        if (fd < 0 && (errno == EMFILE || errno == ENFILE))
-            return err_set(ERR_NO_FILES, "no file descriptor is available to read the time zone");
-        if (fd >= 0) {
-            size = read(fd, bytes, sizeof bytes);
-            (void)close(fd);
-        }
-    }
-    if (size < 0)
-        return err_set(ERR_NOT_FOUND, "expected a tzdata name such as Europe/Berlin");
-    return time_zone_decode(bytes, (size_t)size, zone);
+    if (length >= PATH_MAX || strstr(name, "..") != NULL)
+        return refuse_name();
+    return time_zone_load_file(path, zone);
 }
 
 /* ---- Looking up ---- */

@@ -35,6 +35,10 @@ struct time_zone {
  *         name.
  */
 MUST_CHECK enum err time_zone_load(const char *name, struct time_zone *zone);
+/** The same for a file anywhere. */
+MUST_CHECK enum err time_zone_load_file(const char *path, struct time_zone *zone);
+/** Read a zone in the format that POSIX defines for $TZ, such as "EST5". False: it is invalid. */
+MUST_CHECK bool time_zone_parse_rule(const char *text, struct time_zone *zone);
 /** Read a zone from the untrusted bytes of its file. ERR_INVALID. */
 MUST_CHECK enum err time_zone_decode(const void *bytes, size_t size, struct time_zone *zone);
 

@@ -1,13 +1,14 @@
 #include "storage/text/zone.h"
 
+#include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <time.h>
+#include <sys/stat.h>
 
 enum { DAY_S = 86400 };
 
-static bool is_local;          /* The offsets come from the C library. */
-static struct time_zone rules; /* Otherwise they come from these rules, once set. */
+static struct time_zone rules; /* It has no periods until it is set. */
 
 bool zone_take_offset(const char **text, int32_t *ret_east_s)
 {
@@ -39,29 +40,67 @@ bool zone_load(const char *name, struct time_zone *zone)
            time_zone_load(name, zone) == ERR_OK;
 }
 
+/* These need no file, so that they work on a machine without tzdata. */
+static bool names_utc(const char *name)
+{
+    static const char *const names[] = {"UTC",   "UCT",  "GMT",       "GMT0",     "GMT+0",
+                                        "GMT-0", "Zulu", "Universal", "Greenwich"};
+
+    if (strncmp(name, "Etc/", 4) == 0)
+        name += 4;
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (strcasecmp(name, names[i]) == 0)
+            return true;
+    }
+    return false;
+}
+
+enum err zone_load_local(const char *tz, const char *system_path, struct time_zone *zone)
+{
+    const char *name = tz == NULL ? system_path : tz + (*tz == ':');
+    struct stat status;
+    enum err err;
+
+    *zone = (struct time_zone){.count = 1, .begin_s = {INT64_MIN}};
+    /* A link whose target is missing does name a zone, so it is not followed here. */
+    if (*name == '\0' || names_utc(name) ||
+        (strcmp(name, system_path) == 0 && lstat(name, &status) != 0 && errno == ENOENT))
+        return ERR_OK;
+    err = *name == '/' ? time_zone_load_file(name, zone) : time_zone_load(name, zone);
+    if (err == ERR_OK || err == ERR_NO_FILES)
+        return err;
+    if (time_zone_parse_rule(name, zone))
+        return ERR_OK;
+    return err_set(ERR_INVALID,
+                   "%s%.80s is not an installed time zone; correct it, or install the package "
+                   "tzdata, and tzdata-legacy for older names",
+                   tz != NULL ? "TZ=" : "", tz != NULL ? tz : system_path);
+}
+
 enum err zone_set(const char *name)
 {
-    struct time_zone named = {.count = 1, .begin_s = {INT64_MIN}};
-    bool local = strcasecmp(name, "local") == 0;
+    struct time_zone named;
+    enum err err = ERR_OK;
 
-    if (local)
-        tzset();
+    if (strcasecmp(name, "local") == 0)
+        err = zone_load_local(getenv("TZ"), "/etc/localtime", &named);
     else if (!zone_load(name, &named))
-        return err_set(ERR_INVALID, "unknown time zone: expected UTC, local, +01:00, or a tzdata "
-                                    "name such as Europe/Berlin");
-    is_local = local;
-    rules = named;
-    return ERR_OK;
+        err = err_set(ERR_INVALID,
+                      "unknown time zone: expected UTC, local, +01:00, or a tzdata name such as "
+                      "Europe/Berlin; older names may need the package tzdata-legacy");
+    if (err == ERR_OK)
+        rules = named;
+    return err;
+}
+
+const struct time_zone *zone_rules(void)
+{
+    return rules.count == 0 ? NULL : &rules;
 }
 
 int32_t zone_offset_s(int64_t utc_s)
 {
-    time_t moment = utc_s;
-    struct tm tm;
-
-    if (!is_local)
-        return rules.count == 0 ? 0 : time_zone_offset_s(&rules, utc_s);
-    return localtime_r(&moment, &tm) != NULL ? (int32_t)tm.tm_gmtoff : 0;
+    return time_zone_offset_s(zone_rules(), utc_s);
 }
 
 /* The first moment from `from_s` on that has the offset of `to_s`. */
@@ -78,25 +117,6 @@ static int64_t find_change(int64_t from_s, int64_t to_s)
             from_s = middle_s + 1;
     }
     return to_s;
-}
-
-/* The C library does not list the changes of the local zone, so it is sampled once per day. */
-const struct time_zone *zone_rules(int64_t from_s, int64_t to_s)
-{
-    if (!is_local)
-        return rules.count == 0 ? NULL : &rules;
-    rules.count = 1;
-    rules.east_s[0] = zone_offset_s(from_s - DAY_S);
-    for (int64_t at_s = from_s;
-         at_s < to_s + 2 * (int64_t)DAY_S && rules.count < TIME_ZONE_PERIODS_MAX; at_s += DAY_S) {
-        int32_t east_s = zone_offset_s(at_s);
-
-        if (east_s == rules.east_s[rules.count - 1])
-            continue;
-        rules.begin_s[rules.count] = find_change(at_s - DAY_S, at_s);
-        rules.east_s[rules.count++] = east_s;
-    }
-    return &rules;
 }
 
 unsigned zone_moments(int64_t wall_s, int64_t *ret_first_s, int64_t *ret_last_s)

@@ -22,15 +22,25 @@ MUST_CHECK enum err zone_set(const char *name);
 /** Get the rules of a zone with one of those names, except "local". False: it is unknown. */
 bool zone_load(const char *name, struct time_zone *zone);
 
+/**
+ * Get the rules of the local zone. The C library would take a zone that it cannot find for UTC.
+ *
+ * tz           The value of $TZ: a name, a path or a POSIX rule, optionally after a colon.
+ *              An empty one is UTC. NULL: the zone is that of `system_path`.
+ * system_path  /etc/localtime. A machine without that file is in UTC.
+ * Errors       ERR_INVALID: the zone is unknown; ERR_NO_FILES.
+ */
+MUST_CHECK enum err zone_load_local(const char *tz, const char *system_path,
+                                    struct time_zone *zone);
+
 /** Read +01, +0100 or +01:00 at *text, and move past it. False: it is not there. */
 bool zone_take_offset(const char **text, int32_t *ret_east_s);
 
 /** How far the zone's clocks are ahead of UTC at that moment. */
 int32_t zone_offset_s(int64_t utc_s);
 
-/** Return rules of the zone that are correct at least from `from_s` to `to_s`, or NULL for UTC.
- * They are valid until the next call. Only the main thread may call this. */
-const struct time_zone *zone_rules(int64_t from_s, int64_t to_s);
+/** Return the rules of the zone, or NULL if it was never set. */
+const struct time_zone *zone_rules(void);
 
 /** Find when the clocks show `wall_s`. Returns how often they do: 1; 2 if they were set back;
  * 0 if they jumped over it, and then both results are the moment of the jump. */

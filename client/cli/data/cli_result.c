@@ -84,14 +84,11 @@ static enum err fetch_windows(struct query_requester *requester, const struct qu
 {
     struct stretch open = {INT64_MIN, INT64_MIN, false};
     int64_t every_ns = query->every_ns;
-    /* A window is less than twice its nominal width, and overlaps one that has rows. */
-    int64_t margin_s = (every_ns < CLI_RESULT_WIDTH_MAX ? every_ns : 0) / NS_PER_S * 4;
     enum err err = ERR_OK;
 
     if (used->row_count == 0)
         return ERR_OK;
-    windows.zone = zone_rules(result_time_ns(used, 0) / NS_PER_S - margin_s,
-                              result_time_ns(used, used->row_count - 1) / NS_PER_S + margin_s);
+    windows.zone = zone_rules();
     windows.splits_at_jumps = true;
     for (uint32_t row = 0; row < used->row_count && err == ERR_OK; row++) {
         int64_t time_ns = result_time_ns(used, row), start_ns;

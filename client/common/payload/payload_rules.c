@@ -285,8 +285,8 @@ static enum err read_zone(struct reading *reading)
         return err_set(ERR_NO_MEMORY, "no memory for a time zone");
     if (!zone_load(name.data, rules->zones[rules->count]))
         return err_set(ERR_INVALID,
-                       "\"%s\" is not UTC, an offset such as +01:00, or an installed "
-                       "tzdata name such as Europe/Berlin",
+                       "\"%s\" is not UTC, an offset such as +01:00, or a zone that the package "
+                       "tzdata or tzdata-legacy has installed",
                        quote(name).text);
     return ERR_OK;
 }

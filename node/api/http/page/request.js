@@ -234,7 +234,8 @@ async function execute(source, {q, language}, span, cellsMax, variables = {}) {
   return influxql({...source, tz}, q, params, cellsMax).catch(async error => {
     if (!tz || !error.message.includes('unable to find time zone ' + tz)) throw error;
     const results = await influxql(source, q, params, cellsMax);
-    results[0].messages.push(`Windows and dates are in UTC, since the node lacks the zone ${tz}. Install tzdata.`);
+    results[0].messages.push(`Windows and dates are in UTC, since the node lacks the zone ${tz}. ` +
+      'Install tzdata, and tzdata-legacy for older names.');
     return results;
   });
 }
