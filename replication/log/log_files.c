@@ -44,6 +44,14 @@ void log_files_path_of(const struct log *log, const char *name, char *path)
     (void)snprintf(path, strlen(log->dir) + LOG_PATH_ROOM, "%s/%s", log->dir, name);
 }
 
+bool log_files_has_path(const struct log *log, const struct log_file *file)
+{
+    char path[PATH_MAX];
+
+    log_files_path(log, file->part.number, "log", path);
+    return log->options.disk->has_path(file->copy != NULL ? file->copy : file->part.file, path);
+}
+
 /* ---- The table ----------------------------------------------------------------------------- */
 
 /* Lock held. What must hold between any two changes of the table. */
@@ -151,12 +159,18 @@ void log_files_unpin(struct log *log, struct log_file *file)
     (void)pthread_mutex_unlock(&log->lock);
 }
 
+static void free_file(const struct log *log, struct log_file *file)
+{
+    if (file->copy != NULL)
+        log->options.disk->close(file->copy);
+    log->options.disk->close(file->part.file);
+    free(file);
+}
+
 void log_files_fini(struct log *log)
 {
-    for (uint32_t i = 0; i < log->file_count; i++) {
-        log->options.disk->close(log->files[i]->part.file);
-        free(log->files[i]);
-    }
+    for (uint32_t i = 0; i < log->file_count; i++)
+        free_file(log, log->files[i]);
     free(log->files);
     free(log->spares);
 }
@@ -484,9 +498,9 @@ static enum err release(struct log *log, struct log_file *oldest, bool keep)
     char target[PATH_MAX];
     enum err err;
 
-    keep = keep && !atomic_load(&oldest->condemned);
-    disk->close(oldest->part.file);
-    free(oldest);
+    /* Another program's file is no spare, since the node may not be allowed to write to it. */
+    keep = keep && !atomic_load(&oldest->condemned) && log_files_has_path(log, oldest);
+    free_file(log, oldest);
 
     log_files_path(log, spare.number, "log", path);
     log_files_path(log, spare.number, "spare", target);

@@ -21,38 +21,27 @@ static bool is_short(const struct disk *disk, struct file *file, uint64_t bytes)
     return disk->size(file, &size) == ERR_OK && size < bytes;
 }
 
-/* A page that cannot be read is no difference, but a matter for the scrub. */
-static bool differs(struct log *log, const struct log_file *file, struct file *named)
+/* The next write makes a truncated file longer again, possibly up to its full size, but leaves a
+ * hole in place of its header. A page that cannot be read is a matter for the scrub. */
+static bool is_cut(const struct disk *disk, const struct log_part *part)
 {
-    const struct disk *disk = log->options.disk;
-    alignas(LOG_ALIGN) uint8_t ours[LOG_ALIGN], theirs[LOG_ALIGN];
-    uint64_t offset = log_align(log_verify_end(log, file)) - LOG_ALIGN, size;
+    static const uint8_t zeros[LOG_ALIGN];
+    alignas(LOG_ALIGN) uint8_t page[LOG_ALIGN];
 
-    if (disk->size(named, &size) == ERR_OK && size != file->part.bytes)
-        return true;
-    return disk->read(file->part.file, offset, ours, sizeof ours) == ERR_OK &&
-           disk->read(named, offset, theirs, sizeof theirs) == ERR_OK &&
-           memcmp(ours, theirs, sizeof ours) != 0;
+    return is_short(disk, part->file, part->bytes) ||
+           (disk->read(part->file, 0, page, sizeof page) == ERR_OK &&
+            memcmp(page, zeros, sizeof page) == 0);
 }
 
 /* A file after the current one has no records, so it can be restored even if it was truncated. */
-static bool is_lost(struct log *log, const struct log_file *file, uint32_t current)
+static bool is_lost(const struct log *log, const struct log_file *file, uint32_t current)
 {
     const struct disk *disk = log->options.disk;
-    struct file *named;
-    char path[PATH_MAX];
-    bool lost;
-    enum err err;
 
     if (is_short(disk, file->part.file, file->part.bytes))
         return file->part.number > current;
-    log_files_path(log, file->part.number, "log", path);
-    err = disk->open(disk->ctx, path, FILE_READ | FILE_DIRECT, &named);
-    if (err != ERR_OK)
-        return err == ERR_NOT_FOUND;
-    lost = differs(log, file, named);
-    disk->close(named);
-    return lost;
+    return !log_files_has_path(log, file) ||
+           (file->copy != NULL && is_short(disk, file->copy, file->part.bytes));
 }
 
 /* Pin the oldest file that is lost. Returns NULL if there is none. */
@@ -86,13 +75,13 @@ bool log_restore_is_needed(struct log *log)
 bool log_restore_is_cut(struct log *log, uint32_t number)
 {
     struct log_file *file = log_files_pin(log, number);
-    bool is_cut;
+    bool cut;
 
     if (file == NULL)
         return false;
-    is_cut = is_short(log->options.disk, file->part.file, file->part.bytes);
+    cut = is_cut(log->options.disk, &file->part);
     log_files_unpin(log, file);
-    return is_cut;
+    return cut;
 }
 
 /* ---- Restoring ----------------------------------------------------------------------------- */
@@ -157,8 +146,10 @@ static enum err restore_file(struct log *log, struct log_file *file)
     if (file->part.number > log->current->part.number) { /* It has no readers yet. */
         disk->close(file->part.file);
         file->part.file = copy;
-    } else {
-        disk->close(copy);
+    } else { /* If the copy were closed, another file could get the number of its inode. */
+        if (file->copy != NULL)
+            disk->close(file->copy);
+        file->copy = copy;
     }
     atomic_store(&log->restored_number, file->part.number);
     atomic_fetch_add(&log->restored_count, 1);
@@ -186,8 +177,8 @@ enum err log_restore_all(struct log *log)
         if (err == ERR_OK)
             from++;
         else if (err == ERR_NOT_FOUND ? ++attempts == ATTEMPTS_MAX : !log_room_try_again(log, err))
-            return err_wrap(err, "another program removed a file of the log, and it cannot be "
-                                 "restored");
+            return err_wrap(err, "another program removed or replaced a file of the log, and it "
+                                 "cannot be restored");
     }
     if (!leaves)
         return ERR_OK;

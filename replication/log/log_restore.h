@@ -5,8 +5,8 @@
  * succeed, but the next start would not find them. The log keeps every file open that it needs, so
  * their records are still there, and it copies them into new files of the same names.
  *
- * LOST     A file is lost if its path does not lead to a file with the same size and the same last
- *          synced page. So a copy that has replaced it is noticed once it is out of date.
+ * LOST     A file is lost if its path does not lead to its inode, whatever the reason. Once it is
+ *          restored, the same holds for the copy, which stays open until the file is released.
  * WRITES   The writing thread restores the files, so nothing is acknowledged meanwhile. It then
  *          leaves a lost file for the next one. Readers keep the old descriptors, whose space is
  *          free only once the file is released.
@@ -18,8 +18,7 @@
 
 #include "replication/log/log.h"
 
-/** Whether any file is lost. It reads two pages for each. Any thread, but not during
- * log_restore_all(). */
+/** Whether any file is lost. It opens nothing. Any thread, but not during log_restore_all(). */
 bool log_restore_is_needed(struct log *log);
 
 /**
@@ -31,7 +30,7 @@ bool log_restore_is_needed(struct log *log);
  */
 MUST_CHECK enum err log_restore_all(struct log *log);
 
-/** Whether a file that has records was truncated. Any thread. */
+/** Whether a file that has records was truncated. It reads one page. Any thread. */
 bool log_restore_is_cut(struct log *log, uint32_t number);
 
 /** Return how many files were restored since the start, and the number of the last. Any thread. */

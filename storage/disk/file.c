@@ -290,6 +290,15 @@ static bool system_is_direct(const struct file *file)
     return file->direct;
 }
 
+/* An open file keeps its inode, so no other file can have that number. */
+static bool system_has_path(const struct file *file, const char *path)
+{
+    struct stat opened, named;
+
+    return fstat(file->fd, &opened) == 0 && stat(path, &named) == 0 &&
+           opened.st_dev == named.st_dev && opened.st_ino == named.st_ino;
+}
+
 /* ---- Names --------------------------------------------------------------------------------- */
 
 static enum err system_rename(void *ctx, const char *from, const char *to)
@@ -391,6 +400,7 @@ const struct disk *disk_system(void)
         .size = system_size,
         .truncate = system_truncate,
         .is_direct = system_is_direct,
+        .has_path = system_has_path,
         .rename = system_rename,
         .exchange = system_exchange,
         .remove = system_remove,

@@ -53,6 +53,8 @@ struct disk {
     enum err (*size)(struct file *file, uint64_t *ret_size);
     enum err (*truncate)(struct file *file, uint64_t size);
     bool (*is_direct)(const struct file *file);
+    /* Whether `path` leads to this very file. Any error means no. It takes no file descriptor. */
+    bool (*has_path)(const struct file *file, const char *path);
     enum err (*rename)(void *ctx, const char *from, const char *to);
     /* As rename(), but the file that is replaced gets the name `from` in the same step, if the file
      * system can do that. */

@@ -419,6 +419,16 @@ static bool disk_is_direct(const struct file *file)
     return file->direct;
 }
 
+static bool disk_has_path(const struct file *file, const char *path)
+{
+    bool has;
+
+    lock(file->disk);
+    has = mem_names_file(&file->disk->live, path) == file->node;
+    unlock(file->disk);
+    return has;
+}
+
 static enum err disk_rename(void *ctx, const char *from, const char *to)
 {
     WITH_LOCK(ctx, rename_locked(ctx, from, to));
@@ -496,6 +506,7 @@ struct mem_disk *mem_disk_new(void)
         .size = disk_size,
         .truncate = disk_truncate,
         .is_direct = disk_is_direct,
+        .has_path = disk_has_path,
         .rename = disk_rename,
         .exchange = disk_exchange,
         .remove = disk_remove,

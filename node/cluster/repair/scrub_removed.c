@@ -32,7 +32,7 @@ static void note_removed(struct scrub *scrub, uint32_t count, const char *file)
     (void)pthread_mutex_unlock(&scrub->list.lock);
 }
 
-static bool is_missing(const struct scrub *scrub, const char *dir, const char *name)
+static enum err try_open(const struct scrub *scrub, const char *dir, const char *name)
 {
     const struct disk *disk = scrub->node->disk;
     char path[SCRUB_PATH_SIZE];
@@ -43,7 +43,14 @@ static bool is_missing(const struct scrub *scrub, const char *dir, const char *n
     err = disk->open(disk->ctx, path, FILE_READ, &file);
     if (err == ERR_OK)
         disk->close(file);
-    return err == ERR_NOT_FOUND;
+    return err;
+}
+
+/* The next start could not use a file that cannot be opened, such as one that root has put in its
+ * place. Only a lack of descriptors or memory says nothing about the file. */
+static bool means_lost(enum err err)
+{
+    return err != ERR_OK && err != ERR_NO_FILES && err != ERR_NO_MEMORY;
 }
 
 /* ---- The log and the node's own files ------------------------------------------------------ */
@@ -106,10 +113,13 @@ static void check_own_files(struct scrub *scrub)
     if (rejoin_is_staging(node->rejoin, 0))
         return;
     for (uint32_t i = 0; i < sizeof files / sizeof *files; i++) {
-        if (!is_missing(scrub, node->options.node.data_dir, files[i].name)) {
-            present |= 1U << i;
-        } else if ((scrub->own_files & 1U << i) != 0) {
-            log_warn("another program removed %s/%s", node->options.node.data_dir, files[i].name);
+        enum err err = try_open(scrub, node->options.node.data_dir, files[i].name);
+        uint32_t was_present = scrub->own_files & 1U << i;
+
+        if (!means_lost(err)) {
+            present |= err == ERR_OK ? 1U << i : was_present;
+        } else if (was_present != 0) {
+            log_warn("another program removed or replaced a file: %s", err_detail());
             note_removed(scrub, 1, files[i].name);
             if (files[i].save != NULL)
                 files[i].save(node);
@@ -169,10 +179,10 @@ static void check_files(struct scrub *scrub, uint32_t shard, const struct listin
         uint32_t known = scrub_count(&scrub->list, shard);
 
         store_file_name(&files[i], name);
-        if (is_listed(listing, name) || !is_missing(scrub, store_dir(store), name) ||
+        if (is_listed(listing, name) || !means_lost(try_open(scrub, store_dir(store), name)) ||
             !store_has_file(store, &files[i]))
             continue;
-        scrub_report(&scrub->list, shard, &files[i], "it is missing");
+        scrub_report(&scrub->list, shard, &files[i], "it is missing, or cannot be opened");
         if (scrub_count(&scrub->list, shard) > known)
             note_shard_file(scrub, shard, name);
     }
@@ -190,7 +200,7 @@ void scrub_removed_check_shard(struct scrub *scrub, uint32_t shard)
         err = disk->sync_dir(disk->ctx, scrub->node->options.node.data_dir);
     if (listing.count > 0)
         qsort(listing.hashes, listing.count, sizeof *listing.hashes, array_compare_u64);
-    if (err == ERR_OK) {
+    if (err == ERR_OK || means_lost(err)) { /* Without a listing, each file is tried. */
         if ((!is_listed(&listing, MANIFEST_NAME) ||
              !is_listed(&listing, MANIFEST_NAME TWIN_SUFFIX)) &&
             scrub_check_manifest(scrub, shard))

@@ -86,6 +86,7 @@ def test_a_single_node_survives_a_cleanup_job(make_cluster):
 
     for path in node.dir.glob("log/*.log"):  # A stop does not wait for the next check.
         path.unlink()
+        path.symlink_to(path.name)  # Not even root can open this.
     assert node.stop() == 0
     cluster.start()
     assert len(read(cluster, node)) == 3 * 500 + 1

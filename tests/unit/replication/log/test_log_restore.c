@@ -125,6 +125,70 @@ Test(log_restore, an_empty_file_and_an_outdated_copy_are_replaced)
     expect_all_records_after_a_power_cut();
 }
 
+Test(log_restore, a_file_that_cannot_be_opened_is_replaced)
+{
+    remove_file(CURRENT);
+    mem_disk_put(fixture->disk, path_of(CURRENT), "", 0);
+    mem_disk_fail(fixture->disk, MEM_DISK_OPEN, 1, ERR_IO, true);
+    cr_assert(log_restore_is_needed(fixture->log));
+    cr_assert_eq(log_restore_all(fixture->log), ERR_IO, "a restore that fails says so");
+    mem_disk_fail(fixture->disk, 0, 0, ERR_OK, false);
+    restore(1);
+    expect_all_records_after_a_power_cut();
+}
+
+Test(log_restore, a_lack_of_descriptors_neither_feigns_nor_hides_a_loss)
+{
+    mem_disk_fail(fixture->disk, MEM_DISK_OPEN, 1, ERR_NO_FILES, true);
+    cr_assert_not(log_restore_is_needed(fixture->log));
+    remove_file(CURRENT);
+    cr_assert(log_restore_is_needed(fixture->log));
+}
+
+Test(log_restore, an_exact_copy_is_replaced_before_it_is_outdated)
+{
+    size_t size;
+    uint8_t *copy = mem_disk_get(fixture->disk, path_of(CURRENT), &size);
+
+    remove_file(CURRENT);
+    mem_disk_put(fixture->disk, path_of(CURRENT), copy, size);
+    free(copy);
+    restore(1);
+    expect_all_records_after_a_power_cut();
+}
+
+Test(log_restore, a_restored_file_that_is_truncated_is_restored_again)
+{
+    remove_file(2);
+    restore(1);
+    truncate_file(2);
+    restore(1);
+    expect_all_records_after_a_power_cut();
+}
+
+Test(log_restore, a_truncated_file_stays_cut_when_writes_have_made_it_long_again)
+{
+    const struct disk *disk = fixture->options.disk;
+    struct file *file;
+
+    cr_assert_eq(disk->open(disk->ctx, path_of(2), FILE_WRITE | FILE_TRUNCATE, &file), ERR_OK);
+    cr_assert_eq(disk->write(file, FILE_BYTES - 1, "x", 1), ERR_OK);
+    disk->close(file);
+    cr_assert(log_restore_is_cut(fixture->log, 2));
+}
+
+Test(log_restore, a_file_that_was_replaced_just_before_its_release_becomes_no_spare)
+{
+    write_some();
+    remove_file(1);
+    mem_disk_put(fixture->disk, path_of(1), "", 0);
+    for (uint32_t group = 0; group < fixture->options.groups; group++)
+        log_keep_after(fixture->log, group, UINT64_MAX);
+    cr_assert_eq(log_prepare(fixture->log), ERR_OK, "%s", err_detail());
+    cr_assert_not(mem_disk_exists(fixture->disk, path_of(1)));
+    cr_assert_not(mem_disk_exists(fixture->disk, "log/00000001.spare"));
+}
+
 Test(log_restore, a_truncated_file_is_restored_only_if_it_had_no_records)
 {
     truncate_file(NEXT);

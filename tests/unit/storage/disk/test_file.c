@@ -380,3 +380,22 @@ Test(file, read_all_keeps_to_its_limit_and_passes_errors_on)
     cr_assert_eq(size, 5);
     free(bytes);
 }
+
+Test(file, a_path_leads_to_an_open_file_only_while_it_has_the_same_inode)
+{
+    char path[128], other[128];
+    struct file *file;
+
+    (void)snprintf(path, sizeof path, "%s/a", dir);
+    (void)snprintf(other, sizeof other, "%s/b", dir);
+    cr_assert_eq(disk->open(disk->ctx, path, FILE_WRITE | FILE_CREATE, &file), ERR_OK);
+    cr_assert(disk->has_path(file, path));
+    cr_assert_eq(disk->rename(disk->ctx, path, other), ERR_OK);
+    cr_assert(disk->has_path(file, other));
+    cr_assert_not(disk->has_path(file, path), "it is missing");
+    cr_assert_eq(symlink("a", path), 0);
+    cr_assert_not(disk->has_path(file, path), "it is a loop");
+    cr_assert_eq(disk_replace(disk, dir, "b", "", 0), ERR_OK);
+    cr_assert_not(disk->has_path(file, other), "it has only the same contents");
+    disk->close(file);
+}

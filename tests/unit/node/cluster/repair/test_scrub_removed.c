@@ -93,3 +93,24 @@ Test(scrub_removed, the_nodes_own_files_count_only_if_they_were_there_and_are_sa
     cr_assert(epoch != NULL && size == 2 && memcmp(epoch, "7\n", 2) == 0);
     free(epoch);
 }
+
+Test(scrub_removed, an_own_file_that_cannot_be_opened_is_lost_unless_descriptors_are_short)
+{
+    mem_disk_put(rig.replica.disk, "data/" META_FILE, "x", 1);
+    cr_assert_eq(check(), 0);
+    rig.meta_saves = 0;
+    mem_disk_fail(rig.replica.disk, MEM_DISK_OPEN, 1, ERR_NO_FILES, true);
+    cr_assert_eq(check(), 0);
+    mem_disk_fail(rig.replica.disk, MEM_DISK_OPEN, 1, ERR_IO, true);
+    cr_assert_eq(check(), 1, "the files that never existed do not count");
+    cr_assert_eq(rig.meta_saves, 1);
+}
+
+Test(scrub_removed, the_files_of_a_shard_that_cannot_be_listed_are_tried_one_by_one)
+{
+    mem_disk_fail(rig.replica.disk, MEM_DISK_LIST, 1, ERR_IO, true);
+    cr_assert_eq(check(), 0);
+    mem_disk_fail(rig.replica.disk, MEM_DISK_LIST | MEM_DISK_OPEN, 1, ERR_IO, true);
+    cr_assert_gt(check(), 0);
+    cr_assert_gt(scrub_count(&scrub->list, 0), 0);
+}
