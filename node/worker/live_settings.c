@@ -118,13 +118,24 @@ struct live_settings *live_settings_take(const struct node *node)
     return settings;
 }
 
+/* Anybody can see this error, so it omits the cause, which can quote the document. */
+enum err live_settings_check_applied(const struct live_settings *settings)
+{
+    if (settings == NULL || !settings->is_unapplied)
+        return ERR_OK;
+    return err_set(ERR_UNAVAILABLE, "this node cannot apply the site's stored settings; its log "
+                                    "and sudo millrace status say why, and what to correct");
+}
+
 enum err live_settings_check_available(const struct node *node)
 {
     struct live_settings *settings = node->live != NULL ? live_settings_take(node) : NULL;
-    const char *why = settings != NULL ? settings->unavailable : NULL;
+    enum err err = settings != NULL && settings->unavailable != NULL
+                       ? err_set(ERR_UNAVAILABLE, "%s", settings->unavailable)
+                       : live_settings_check_applied(settings);
 
     live_settings_unref(settings);
-    return why != NULL ? err_set(ERR_UNAVAILABLE, "%s", why) : ERR_OK;
+    return err;
 }
 
 enum err live_settings_check_routes(const struct worker *worker)
@@ -139,7 +150,7 @@ enum err live_settings_check_routes(const struct worker *worker)
                        "status");
     if (atomic_load_explicit(&worker->node->live->newest, memory_order_relaxed) != settings)
         return err_set(ERR_BUSY, "the settings are changing");
-    return ERR_OK;
+    return live_settings_check_applied(settings);
 }
 
 void live_settings_follow(struct worker *worker)

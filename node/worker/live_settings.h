@@ -32,8 +32,9 @@ struct live_settings {
     unsigned policy;  /* What the site's documents demand of clients. */
     /* For each key, the node's own value and a NUL. The value is empty if it is the default. */
     struct bytes own_values;
-    bool is_skipping; /* The node was started with --skip-documents. */
-    bool is_behind;   /* A peer has newer documents with a stricter policy. */
+    bool is_skipping;  /* The node was started with --skip-documents. */
+    bool is_behind;    /* A peer has newer documents with a stricter policy. */
+    bool is_unapplied; /* The node cannot apply the document, so `options` are not the site's. */
     /* Why clients get ERR_UNAVAILABLE, or NULL. Static. It implies access.required. */
     const char *unavailable;
     const char *mqtt_database, *plain_tables; /* Those settings, valid until the node stops. */
@@ -67,12 +68,17 @@ MUST_CHECK enum err live_settings_publish(struct node *node, struct live_setting
 /** A new reference to the newest snapshot. */
 struct live_settings *live_settings_take(const struct node *node);
 
-/** ERR_UNAVAILABLE: the newest snapshot keeps clients out. */
+/** ERR_UNAVAILABLE: the newest snapshot keeps clients out, or lacks the stored settings. */
 MUST_CHECK enum err live_settings_check_available(const struct node *node);
 
+/** Call this before anything whose result depends on a stored setting. ERR_UNAVAILABLE: the node
+ * cannot apply them. `settings` may be NULL, as in a worker that has no snapshot. */
+MUST_CHECK enum err live_settings_check_applied(const struct live_settings *settings);
+
 /** Whether a worker's mqtt.rules and mqtt.database are the site's. ERR_BUSY: it is about to follow
- * a newer snapshot. ERR_UNAVAILABLE: the node may have missed a change, because it has not caught
- * up since its start, or because the site stores them and the meta group has no leader. */
+ * a newer snapshot. ERR_UNAVAILABLE: the node cannot apply them, or may have missed a change,
+ * because it has not caught up since its start, or because the site stores them and the meta group
+ * has no leader. */
 MUST_CHECK enum err live_settings_check_routes(const struct worker *worker);
 
 /** Switch a worker to the newest snapshot, and run the reconfigure hooks, unless it has that. */

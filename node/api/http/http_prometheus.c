@@ -184,6 +184,8 @@ void http_prometheus_begin_samples(struct http_conn *conn, char database[HTTP_UR
     options->writer = &conn->writer;
     err = is_influxdb_path(conn->request.url) ? http_database_read(conn, database)
                                               : http_database_resolve(conn, "", database);
+    if (err == ERR_OK && handlers->check_settings != NULL)
+        err = handlers->check_settings(handlers->ctx);
     if (err == ERR_OK)
         err = handlers->begin_samples(handlers->ingest, options, done, conn, &conn->write.ingest);
     if (err == ERR_END)
@@ -250,9 +252,12 @@ static bool decode_policy(const struct http_request *request, char policy[NAME_S
 void http_prometheus_read_begin(struct http_conn *conn)
 {
     char database[NAME_SIZE_MAX + 1], policy[NAME_SIZE_MAX + 1];
+    const struct http_handlers *handlers = &conn->server->handlers;
 
-    if (http_prometheus_find_database(conn, database) && check_encoding(conn) &&
-        !decode_policy(&conn->request, policy))
+    if (handlers->check_settings != NULL && handlers->check_settings(handlers->ctx) != ERR_OK)
+        http_refuse(conn, HTTP_STATUS_SERVICE_UNAVAILABLE, "%s", err_detail());
+    else if (http_prometheus_find_database(conn, database) && check_encoding(conn) &&
+             !decode_policy(&conn->request, policy))
         http_refuse(conn, HTTP_STATUS_BAD_REQUEST,
                     "parameter rp is longer than %d bytes or is not correctly percent-encoded",
                     NAME_SIZE_MAX);

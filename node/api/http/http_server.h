@@ -63,6 +63,8 @@ struct http_handlers {
     /* ERR_OK: writes can be acknowledged now, and `why` may have a note. After an error it says
      * what is missing. */
     enum err (*ready)(void *ctx, char *why, size_t room);
+    /* ERR_UNAVAILABLE: the node cannot apply the site's stored settings. NULL: it always can. */
+    enum err (*check_settings)(void *ctx);
     /* Whether the holder of this key has one of the roles for this database: ERR_DENIED, or an
      * error that may pass. Moves the connection's seat to that client, as gate_seat() does. NULL:
      * everybody may do everything. */

@@ -111,6 +111,8 @@ static enum err begin(struct http_conn *conn)
         err = read_manner(conn);
     if (err == ERR_OK)
         err = read_encoding(conn, &options);
+    if (err == ERR_OK && handlers->check_settings != NULL)
+        err = handlers->check_settings(handlers->ctx);
     if (err != ERR_OK)
         return err;
     options.v3 = conn->write.dialect == HTTP_V3;

@@ -45,6 +45,13 @@ static enum err http_ready(void *ctx, char *why, size_t capacity)
     return err;
 }
 
+static enum err http_check_settings(void *ctx)
+{
+    const struct worker *worker = ctx;
+
+    return live_settings_check_applied(worker->settings);
+}
+
 static enum err http_check_access(void *ctx, const struct access_key *key, unsigned roles,
                                   struct slice database, struct allowance **seat)
 {
@@ -145,6 +152,7 @@ static struct http_handlers handlers_for(struct worker *worker, bool admin)
         .ctx = worker,
         .access = &worker->access,
         .ready = http_ready,
+        .check_settings = http_check_settings,
         .judge = worker_options(worker)->access.required ? http_check_access : NULL,
         .denied = admin ? admin_denied : http_denied,
         .leave = allowance_leave,

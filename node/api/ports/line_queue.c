@@ -172,6 +172,8 @@ static void try_piece(struct line_piece *piece)
     enum err err = check_access(queue, &options.allowance);
 
     DCHECK(piece->request == NULL);
+    if (err == ERR_OK)
+        err = live_settings_check_applied(queue->worker->settings);
     if (err == ERR_OK && open_writers_is_due(queue->worker, &queue->note_ms))
         open_writers_note(queue->worker, line_source_transport(queue->transport), NULL,
                           &queue->key);

@@ -103,6 +103,8 @@ static enum err new_promql(const struct native_conn *conn, const struct statemen
      * the schema. */
     enum err err = native_access_judge(conn, ACCESS_READER, statement->database);
 
+    if (err == ERR_OK)
+        err = live_settings_check_applied(conn->server->worker->settings);
     if (err != ERR_OK)
         return err;
     if (statement->step_ns != 0 && query.step_ms < 1)

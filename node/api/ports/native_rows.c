@@ -163,6 +163,8 @@ static enum err check_use(const struct native_conn *conn)
         return err_set(ERR_INVALID, "a row has no database: send USE before the first one");
     err = native_access_judge(conn, ACCESS_WRITER,
                               (struct slice){conn->database, strlen(conn->database)});
+    if (err == ERR_OK)
+        err = live_settings_check_applied(worker->settings);
     if (err != ERR_OK)
         return err;
     if (worker->phase != WORKER_RUNNING)

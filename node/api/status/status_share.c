@@ -29,12 +29,13 @@ static void note_rule_files(struct node *node, uint64_t now_ms)
 {
     struct replica_tasks *tasks = &replica_of(node, META_GROUP)->tasks;
 
-    tasks->valid_rule_files = tasks->invalid_rule_files = 0;
+    tasks->valid_rule_files = tasks->invalid_rule_files = tasks->without_settings = 0;
     MEMBERS_EACH (slot, id, &node->members) {
         enum status_rule_files files = status_tasks_rule_files(id, now_ms);
 
         tasks->valid_rule_files |= (uint64_t)(files == STATUS_RULE_FILES_VALID) << slot;
         tasks->invalid_rule_files |= (uint64_t)(files == STATUS_RULE_FILES_INVALID) << slot;
+        tasks->without_settings |= (uint64_t)(files == STATUS_RULE_FILES_NO_SETTINGS) << slot;
     }
 }
 
@@ -48,10 +49,12 @@ void status_share_send(struct worker *worker, uint64_t now_ms)
     struct bytes text = {0};
     char *dumped = NULL;
     bool has_old_ids = old_ids_are_kept() && old_ids_are_used(now_ms), has_news;
+    bool lacks_settings = live_settings_check_applied(worker->settings) != ERR_OK;
 
-    has_news = rules > 0 || has_old_ids || json_array_size(findings) > 0;
-    report = json_pack("{s:I, s:o, s:o, s:b}", "rules", (json_int_t)rules, "problems", problems,
-                       "findings", findings, "old_ids", has_old_ids);
+    has_news = rules > 0 || has_old_ids || lacks_settings || json_array_size(findings) > 0;
+    report =
+        json_pack("{s:I, s:o, s:o, s:b, s:b}", "rules", (json_int_t)rules, "problems", problems,
+                  "findings", findings, "old_ids", has_old_ids, "no_settings", lacks_settings);
     has_news |= status_senders_put(report, now_ms);
     if (has_news || had_news)
         dumped = json_dumps(report, JSON_COMPACT);

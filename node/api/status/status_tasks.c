@@ -161,7 +161,9 @@ static enum err store(uint64_t server, const json_t *root, uint64_t now_ms)
     struct bytes record = {.failed = text == NULL};
     enum err err = ERR_OK;
 
-    if (count_kind(json_object_get(root, "problems"), "rule_file") > 0)
+    if (problem_flag(root, "no_settings"))
+        summary.rule_files = STATUS_RULE_FILES_NO_SETTINGS;
+    else if (count_kind(json_object_get(root, "problems"), "rule_file") > 0)
         summary.rule_files = STATUS_RULE_FILES_INVALID;
     else if (problem_integer(root, "rules") > 0)
         summary.rule_files = STATUS_RULE_FILES_VALID;

@@ -53,6 +53,7 @@ enum status_rule_files {
     STATUS_RULE_FILES_NONE, /* The node has no rules, or has not reported. */
     STATUS_RULE_FILES_VALID,
     STATUS_RULE_FILES_INVALID,
+    STATUS_RULE_FILES_NO_SETTINGS, /* It runs none, since it cannot apply the stored settings. */
 };
 enum status_rule_files status_tasks_rule_files(uint64_t server, uint64_t now_ms);
 

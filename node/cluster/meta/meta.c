@@ -139,6 +139,8 @@ static enum err check_database(const struct meta *meta, struct slice database)
         return err_set(ERR_NOT_FOUND,
                        "database \"%.*s\" was dropped; recreate it with millrace db create",
                        (int)database.size, database.data);
+    if (known == NULL && live_settings_check_applied(meta->replica->worker->settings) != ERR_OK)
+        return ERR_UNAVAILABLE;
     if (known == NULL && !options->databases.auto_create)
         return err_set(ERR_NOT_FOUND,
                        "database \"%.*s\" does not exist, and databases.auto_create is off",

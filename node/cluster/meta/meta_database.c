@@ -192,8 +192,11 @@ static enum err propose(struct meta *meta, struct message_database *message, uin
     struct bytes bytes = {0};
     enum err err;
 
-    if (message->op == DATABASE_CREATE && !message->sets_retention)
+    if (message->op == DATABASE_CREATE && !message->sets_retention) {
+        if (live_settings_check_applied(meta->replica->worker->settings) != ERR_OK)
+            return ERR_UNAVAILABLE;
         message->retention_ns = options->databases.retention_ms * UINT64_C(1000000);
+    }
     if (message->op == DATABASE_CREATE && !message->sets_bytes)
         message->retention_bytes = 0;
     if (message->op == DATABASE_CREATE && !message->sets_series)
@@ -233,7 +236,9 @@ enum err meta_create_dead_letters(struct meta *meta, struct slice name)
 
     if (schema_map_has_database(map, name))
         return ERR_OK;
-    err = check_settled(meta, &message);
+    err = live_settings_check_applied(meta->replica->worker->settings);
+    if (err == ERR_OK)
+        err = check_settled(meta, &message);
     if (err == ERR_OK)
         err = meta_check_room(meta, name);
     if (err == ERR_OK && !meta_has_name(meta, policy_owner(name)))

@@ -126,6 +126,7 @@ struct replica_tasks {
     /* Sets of members' slots: those whose rule files have rules and no errors, and those whose
      * files have errors. A member that has not reported is in neither. */
     uint64_t valid_rule_files, invalid_rule_files;
+    uint64_t without_settings; /* Those that cannot apply the stored settings: in neither set. */
 };
 
 struct replica {

@@ -6,13 +6,15 @@
  *    its disk is unhealthy             the same, but only if the group can spare this node
  *    it has corrupt files              to a healthy node only
  *    it cannot reach an MQTT broker    the meta group, to the next healthy node
+ *    it lacks the stored settings      the meta group, to a healthy node that has applied them
  *    its rule files have errors        the meta group, to a healthy node whose files have none
  *    none of these                     to the preferred leader or its stand-in, if that is healthy
  *
  * In the first two cases the node also declines to lead (node/cluster/health/peer_reports.h), so
  * that the others do not return the group. With mqtt.brokers, the meta group has no preferred
  * leader: that node may be unable to reach a broker, and every transfer interrupts the
- * subscriptions. Nor does a node with valid rule files return the meta group to one with errors.
+ * subscriptions. Nor does a node with valid rule files return the meta group to one with errors,
+ * nor any node to one that lacks the stored settings.
  */
 #include <inttypes.h>
 
@@ -113,10 +115,10 @@ static bool is_among(const struct node *node, uint64_t slots, uint64_t server)
     return slot >= 0 && (slots >> slot & 1) != 0;
 }
 
-/* The meta leader evaluates the rules, so it should have all of them. Returns whether a transfer
- * was tried. */
-static bool follow_rule_files(struct replica *replica, const struct group_state *state,
-                              uint64_t now_ms)
+/* The meta leader evaluates the rules and creates databases, so it should have all rule files and
+ * the stored settings. Hand over to one of `slots`. Returns whether a transfer was tried. */
+static bool leave_tasks(struct replica *replica, const struct group_state *state, uint64_t slots,
+                        const char *why, uint64_t now_ms)
 {
     const struct node *node = replica->worker->node;
     uint64_t pause_ms = worker_options(replica->worker)->mqtt.broker_count > 0
@@ -126,16 +128,14 @@ static bool follow_rule_files(struct replica *replica, const struct group_state 
     uint64_t server;
 
     for (uint32_t i = 0; i < among.servers; i++)
-        among.peers[i].online &=
-            is_among(node, replica->tasks.valid_rule_files, among.peers[i].server);
+        among.peers[i].online &= is_among(node, slots, among.peers[i].server);
     server = leadership_healthy_successor(&node->members, &among, node_level(node), now_ms);
     if (server == 0 || (replica->left_ms != 0 && now_ms - replica->left_ms < pause_ms))
         return false;
     replica->left_ms = now_ms;
     if (replica_transfer(replica, server) == ERR_OK)
-        log_info("group=%u transferring leadership to node %" PRIu64
-                 " because this node's rule files have errors",
-                 replica->number, server);
+        log_info("group=%u transferring leadership to node %" PRIu64 " because %s", replica->number,
+                 server, why);
     return true;
 }
 
@@ -148,8 +148,13 @@ void replica_balance(struct replica *replica, const struct group_state *state, u
     bool is_meta = replica->number == META_GROUP;
     uint64_t preferred;
 
+    if (is_meta && is_among(node, replica->tasks.without_settings, state->server) &&
+        leave_tasks(replica, state, ~replica->tasks.without_settings,
+                    "this node cannot apply the stored settings", now_ms))
+        return;
     if (is_meta && is_among(node, replica->tasks.invalid_rule_files, state->server) &&
-        follow_rule_files(replica, state, now_ms))
+        leave_tasks(replica, state, replica->tasks.valid_rule_files,
+                    "this node's rule files have errors", now_ms))
         return;
     if (is_meta && worker_options(replica->worker)->mqtt.broker_count > 0) {
         follow_brokers(replica, state, now_ms);
@@ -159,7 +164,7 @@ void replica_balance(struct replica *replica, const struct group_state *state, u
         (!is_first && now_ms - replica->led_since_ms < LEADERSHIP_REBALANCE_MS))
         return;
     preferred = leadership_rebalance(&node->members, state, node_level(node), now_ms);
-    if (preferred == 0 ||
+    if (preferred == 0 || is_among(node, replica->tasks.without_settings, preferred) ||
         (is_meta && is_among(node, replica->tasks.invalid_rule_files, preferred) &&
          is_among(node, replica->tasks.valid_rule_files, state->server)))
         return;

@@ -315,7 +315,9 @@ static void advance(struct ruler *ruler)
             ruler->due_ms = 0;
     }
     rule_set_unref(set);
+    /* With another rules.database than the site's, firing alerts would seem to be resolved. */
     if (!atomic_load(&node->takes_writes[META_GROUP]) || ruler->worker->phase != WORKER_RUNNING ||
+        live_settings_check_applied(ruler->worker->settings) != ERR_OK ||
         node_level(node) < LEVEL_RULES || ruler->table.set == NULL ||
         ruler->table.set->rule_count == 0)
         ruler->due_ms = 0;

@@ -170,7 +170,10 @@ static enum err decide(struct exchange *exchange)
         return err_set(ERR_INVALID, "malformed request about a scheduled backup");
     if (problem_integer(exchange->message, "cluster") != cluster_of(node))
         return err_set(ERR_DENIED, "the data directory belongs to another site than this socket");
-    err = load(node, &exchange->schedule);
+    /* A plan with another backup.keep than the site's would remove backups. */
+    err = is_result ? ERR_OK : live_settings_check_applied(exchange->worker->settings);
+    if (err == ERR_OK)
+        err = load(node, &exchange->schedule);
     if (err != ERR_OK)
         return err;
     /* A result is stored even if the schedule was turned off meanwhile. */

@@ -21,6 +21,8 @@
 #include "node/write/mqtt/mqtt_rules.h"
 #include "storage/base/log_line.h"
 
+enum { RETRY_MS = 1000 }; /* Between two attempts to apply a document that has failed. */
+
 struct settings_keeper {
     struct node *node;
     struct meta_service service;
@@ -29,8 +31,9 @@ struct settings_keeper {
     /* Worker 0's. */
     struct part part;
     struct pool_job rules_job;
-    bool is_loading;  /* `rules_job` is in flight. */
-    bool must_follow; /* There was no memory to apply the documents, so each tick tries again. */
+    bool is_loading;   /* `rules_job` is in flight. */
+    bool must_follow;  /* There was no memory to apply the documents, so each tick tries again. */
+    uint64_t retry_ms; /* The earliest time of the next attempt to apply a failed document. */
 
     pthread_mutex_t rules_lock; /* Held while rules load. It is taken before `lock`. */
 
@@ -38,7 +41,7 @@ struct settings_keeper {
     pthread_mutex_t lock;
     struct documents documents; /* A copy without the history; empty with --skip-documents. */
     unsigned policy;            /* That of the meta group's documents. */
-    struct buf *usable;         /* Owned: the last `settings` that was applied; may be NULL. */
+    bool has_published;         /* There is a snapshot. */
     struct stored_settings_report heard; /* The newest that any peer has sent. */
     uint64_t rules_wanted, rules_loaded; /* Digests of the stored rule files and of rules.*. */
 };
@@ -128,25 +131,35 @@ static enum err apply(const struct settings_keeper *keeper, const struct buf *bo
                                  &snapshot->stored);
 }
 
+/* With the node's own options instead, stored ports would close and sessions at brokers end. */
+static void keep_previous(const struct settings_keeper *keeper, struct live_settings *snapshot)
+{
+    struct live_settings *previous = live_settings_take(keeper->node);
+
+    snapshot->options = previous->options;
+    snapshot->stored = previous->stored;
+    live_settings_unref(previous);
+}
+
 /* Returns why the document is skipped, but leaves valid options in any case. */
-static enum err apply_or_skip(struct settings_keeper *keeper, struct live_settings *snapshot)
+static enum err apply_or_skip(const struct settings_keeper *keeper, struct live_settings *snapshot)
 {
     struct buf *body = settings_of(&keeper->documents);
     struct err_note why;
 
     err_save(&why, body != NULL ? apply(keeper, body, snapshot) : ERR_OK);
-    if (why.code == ERR_OK) {
-        buf_unref(keeper->usable);
-        keeper->usable = body != NULL ? buf_ref(body) : NULL;
-    }
-    if (keeper->usable == NULL ||
-        (why.code != ERR_OK && apply(keeper, keeper->usable, snapshot) != ERR_OK))
+    if (why.code != ERR_OK && keeper->has_published)
+        keep_previous(keeper, snapshot);
+    else if (why.code != ERR_OK || body == NULL)
         snapshot->options = keeper->node->options;
     if (snapshot->is_skipping)
         return err_set(ERR_CANCELED, "this node skips the site's documents; run millrace config "
                                      "undo if needed, and restart it without --skip-documents");
+    snapshot->is_unapplied = why.code != ERR_OK;
     if (why.code != ERR_OK)
-        return err_set(why.code, "%s; the previous settings stay: run millrace config undo",
+        return err_set(why.code,
+                       "%s; to make the node ready, install what it lacks, or run millrace config "
+                       "set or undo",
                        why.detail);
     return ERR_OK;
 }
@@ -240,10 +253,14 @@ static enum err publish(struct settings_keeper *keeper)
     peer_settings_set_own(&snapshot->options);
     /* A lack of memory for these rules must not keep a stricter policy from the workers. */
     err = mqtt_rules_use(node, snapshot->options.mqtt.rules);
+    snapshot->is_unapplied |= err != ERR_OK;
     snapshot->mqtt_rules = mqtt_rules_current(node);
     snapshot->stores_mqtt_routes = stored_settings_has(snapshot->stored, "mqtt.rules") ||
                                    stored_settings_has(snapshot->stored, "mqtt.database");
-    return live_settings_publish(node, snapshot) == ERR_OK ? err : ERR_NO_MEMORY;
+    if (live_settings_publish(node, snapshot) != ERR_OK)
+        return ERR_NO_MEMORY;
+    keeper->has_published = true;
+    return err;
 }
 
 /* ---- Rule files ---------------------------------------------------------------------------- */
@@ -400,7 +417,7 @@ bool site_settings_reload(struct node *node, const struct options *options)
     memcpy(node->options.tls.ignored, options->tls.ignored, sizeof options->tls.ignored);
     node->options.log_level = options->log_level;
     if (publish(keeper) != ERR_OK)
-        log_error("the previous mqtt.rules stay in force: %s", err_detail());
+        log_error("could not apply mqtt.rules; retrying: %s", err_detail());
     pthread_mutex_unlock(&keeper->lock);
     warn_ignored(node);
     return err == ERR_OK;
@@ -469,12 +486,30 @@ static void reconfigure(struct part *part)
     follow_rules(keeper);
 }
 
+/* What a document needs can appear without a change to it, as when tzdata is installed. It is only
+ * tried here, since each new snapshot runs the hooks of all workers. */
+static bool applies_now(struct settings_keeper *keeper, uint64_t now_ms)
+{
+    const struct live_settings *present = keeper->node->workers[0].settings;
+    struct live_settings *trial;
+    bool applies;
+
+    if (present == NULL || !present->is_unapplied || now_ms < keeper->retry_ms)
+        return false;
+    keeper->retry_ms = now_ms + RETRY_MS;
+    trial = live_settings_new();
+    pthread_mutex_lock(&keeper->lock);
+    applies = trial != NULL && apply(keeper, settings_of(&keeper->documents), trial) == ERR_OK;
+    pthread_mutex_unlock(&keeper->lock);
+    live_settings_unref(trial);
+    return applies;
+}
+
 static void tick(struct part *part, uint64_t now_ms)
 {
     struct settings_keeper *keeper = CONTAINER_OF(part, struct settings_keeper, part);
 
-    (void)now_ms;
-    if (keeper->must_follow)
+    if (keeper->must_follow || applies_now(keeper, now_ms))
         documents_changed(&keeper->service);
 }
 
@@ -525,7 +560,6 @@ void site_settings_close(struct node *node)
     secret_file_set_store(NULL);
     live_settings_close(node);
     documents_fini(&keeper->documents);
-    buf_unref(keeper->usable);
     pthread_mutex_destroy(&keeper->lock);
     pthread_mutex_destroy(&keeper->rules_lock);
     free(keeper);

@@ -5,8 +5,10 @@
  *     the node's own options ------+--> stored_settings.h +--> mqtt_rules.h
  *     the policy of a peer --------'                      '--> ruler_load(), in the pool
  *
- * SKIPPING  No document stops a node. If it cannot apply `settings`, it keeps the last usable one
- *           and reports that, but still enforces the site's access.required and tls.mode.
+ * SKIPPING  No document stops a node, so that it can still be corrected. A node that cannot apply
+ *           `settings` keeps its ports as the last usable document has them, if there was one, and
+ *           enforces the site's access.required and tls.mode. It is not ready, refuses whatever
+ *           depends on a stored setting (live_settings_check_applied()), and keeps trying.
  * LAGGING   A node that was away does not know that the site has become stricter. So peers send
  *           FRAME_POLICY first on each link, and after each change, if their documents demand
  *           anything. A node with older documents enforces that policy until it has caught up. If

@@ -1,6 +1,7 @@
 """Stored settings and rule files take effect without a restart. test_config.py has the command itself."""
 import concurrent.futures
 import json
+import shutil
 import socket
 import ssl
 import threading
@@ -172,6 +173,79 @@ def test_a_broker_waits_for_its_secret_and_changes_lose_no_message(make_cluster,
         assert node.log.read_text().count("broker yard: connected") == 1
         store(node, "unset", "mqtt.brokers")
         assert node.status()["mqtt"] is None
+
+
+def zone_folder(path, *names):
+    """An environment in which only these zones are installed, each with the rules of New York."""
+    path.mkdir(exist_ok=True)
+    for name in names:
+        shutil.copy("/usr/share/zoneinfo/America/New_York", path / name)
+    return {"TZDIR": str(path)}
+
+
+def zone_rule(zone):
+    return f"mqtt.rules=[{{topic: oven, table: kiln, time: at, zone: {zone}}}]"
+
+
+def wait_without_settings(node):
+    def says_so():
+        try:
+            code, body = node.get("/ready")
+        except OSError:
+            return False
+        return code == 503 and "cannot apply the site's stored settings" in body
+
+    wait_until(says_so, node.tail)
+
+
+def test_a_node_that_cannot_apply_its_settings_acknowledges_nothing_until_they_are_corrected(
+        make_cluster, tmp_path, port):
+    node = make_cluster(nodes=1, settings=f"mqtt: {{port: {port}}}\n", **SMALL).nodes[0]
+    node.start(environment=zone_folder(tmp_path / "both", "Old", "New"))
+    node.wait_ready()
+    store(node, "set", zone_rule("Old"), "databases.retention=3650d")
+    must(node.run("write", "--db", "default", data="recipe sugar=12.5\n"))
+    assert node.stop() == 0
+    node.start(environment=zone_folder(tmp_path / "fewer", "New"))
+    wait_without_settings(node)
+    assert "tzdata-legacy" in errors(node)[0] and errors(node)[0].endswith("millrace config set or undo")
+    wait_until(lambda: count(node, "recipe") == 1, node.tail)
+
+    for path, body in (("/write?db=default", b"kiln v=1"), ("/api/v1/write", b"x"), ("/api/v1/query?query=1", None)):
+        code, text = node.request(node.http, path, body, {"Content-Type": "application/x-protobuf"})
+        assert code == 503 and "stored settings" in text, (path, text)
+    refused = node.run("write", "--db", "other", "--timeout", "1s", data="kiln v=1\n")
+    assert refused.returncode != 0 and "other" not in must(node.run("db", "list")), refused.stderr
+    with mqtt.Client(port) as device:
+        device.start([("oven", '{"at": "2026-07-06 12:00:00", "v": 2}')])
+        wait_until(lambda: "writes are delayed" in node.tail(), node.tail)
+        must(node.run("config", "set", zone_rule("New")))
+        assert device.ack()[2] == 0
+    node.wait_ready()
+    assert "2026-07-06T16:00:00Z" in node.get("/query?db=default&q=SELECT+v+FROM+kiln", node.http)[1]
+    assert errors(node) == [] and "other" not in must(node.run("db", "list"))
+
+
+@pytest.mark.extra
+def test_a_running_node_that_lacks_a_zone_hands_over_and_is_ready_once_that_is_installed(make_cluster, tmp_path):
+    cluster = make_cluster(**SMALL)
+    for node in cluster.nodes:
+        node.start(environment=zone_folder(tmp_path / f"zones{node.number}", "Old"))
+    cluster.wait_ready()
+    cluster.wait_preferred_leaders()
+    leader, other = cluster.nodes[:2]
+    store(leader, "set", zone_rule("Old"), "site.name=Plant", on=cluster.nodes)
+
+    (tmp_path / f"zones{leader.number}/Old").unlink()
+    store(other, "put", "rules/plant.yml", "-", data=HOT % 100, on=cluster.nodes)
+    wait_without_settings(leader)
+    assert {each["path"]: each["source"] for each in documents(leader)["settings"]}["site.name"] == "stored"
+    wait_until(lambda: other.status()["meta_leader"] not in (0, leader.number), leader.tail)
+    other.write("/write?db=new", "oven t=1")
+
+    zone_folder(tmp_path / f"zones{leader.number}", "Old")
+    leader.wait_ready()
+    assert errors(leader) == []
 
 
 def test_a_restored_site_has_the_documents_and_can_be_kept_from_the_brokers(make_cluster, tmp_path, port):

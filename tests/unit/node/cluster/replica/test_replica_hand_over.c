@@ -148,3 +148,15 @@ Test(replica_hand_over, the_meta_group_goes_to_a_node_with_valid_rule_files_and_
     balanced.tasks.invalid_rule_files = 0;
     cr_assert_eq(balance(3, META_GROUP), 1);
 }
+
+Test(replica_hand_over, the_meta_group_leaves_a_node_without_the_stored_settings_and_stays_away)
+{
+    begin();
+    balanced.tasks.without_settings = 7;
+    cr_assert_eq(balance(1, META_GROUP), NOBODY, "no node is better");
+    balanced.tasks.without_settings = 3;
+    cr_assert_eq(balance(1, META_GROUP), 3);
+    cr_assert_eq(balance(3, META_GROUP), NOBODY);
+    balanced.tasks.without_settings = 0;
+    cr_assert_eq(balance(3, META_GROUP), 1);
+}
