@@ -138,6 +138,7 @@ struct io {
     uint64_t watched_ns;  /* When the default policy was last asked for. */
     uint32_t turn;        /* Place of the node to ask next, so that all are asked in turn. */
     uint64_t cluster;     /* Id of the site, from the first node that answered. */
+    uint64_t seed_clusters[IO_SEEDS_MAX]; /* The site that each given address has led to last. */
     uint64_t random;
 };
 

@@ -86,24 +86,41 @@ static bool is_only_session(const struct io *io, const struct session *session)
     return true;
 }
 
+/* A restored site has a new name. It is the client's site if it has taken the old one's place at an
+ * address that the client was given. An address that has always led elsewhere is a mistake. */
+static enum err check_cluster(struct io *io, const struct session *session, uint64_t cluster)
+{
+    uint64_t *seed_cluster = NULL;
+
+    for (uint32_t i = 0; i < io->options.seed_count - io->options.fallback_count; i++) {
+        if (io->sessions[i] == session)
+            seed_cluster = &io->seed_clusters[i];
+    }
+    if (io->cluster != 0 && cluster != io->cluster &&
+        (seed_cluster == NULL || *seed_cluster != io->cluster || !is_only_session(io, session) ||
+         atomic_load_explicit(&io->keeps_era, memory_order_relaxed)))
+        return err_set(ERR_INVALID,
+                       "the node belongs to a different cluster than the first node; check the "
+                       "addresses, or restart this program if the site was restored");
+    io->cluster = cluster;
+    if (seed_cluster != NULL)
+        *seed_cluster = cluster;
+    return ERR_OK;
+}
+
 static enum err ready_cb(void *ctx, struct session *session, const struct message_hello_ok *hello)
 {
     struct io *io = ctx;
 
     io->now_ns = uv_hrtime();
-    if (io->cluster != 0 && hello->cluster != io->cluster)
-        return err_set(ERR_INVALID,
-                       "the node belongs to a different cluster than the first node; check the "
-                       "addresses, or restart this program if the site was restored");
     if (hello->server == 0)
         return err_set(ERR_INVALID, "the node has no server id");
-    if (site_check_greeting(io, session) != ERR_OK)
+    if (site_check_greeting(io, session) != ERR_OK ||
+        check_cluster(io, session, hello->cluster) != ERR_OK)
         return ERR_INVALID;
     if (atomic_load_explicit(&io->keeps_era, memory_order_relaxed) &&
         session_era(session) != atomic_load_explicit(&io->site_era, memory_order_relaxed))
         return err_set(ERR_INVALID, "the site was recovered since this client connected");
-    if (io->cluster == 0)
-        io->cluster = hello->cluster;
     atomic_store_explicit(&io->site_era, session_era(session), memory_order_relaxed);
     atomic_store_explicit(&io->node_level, session_level(session), memory_order_relaxed);
     if (session_level(session) >= LEVEL_POLICIES)

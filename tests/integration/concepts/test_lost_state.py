@@ -1,12 +1,13 @@
 """Writers that keep running through an interruption: no row lands in another series, or returns after it has failed."""
 import contextlib
+import signal
 import subprocess
 import threading
 import time
 
 import pytest
 
-from harness import BIN, TIMEOUT, influxql, mqtt, releases, spawn, wait_until
+from harness import BIN, TIMEOUT, influxql, millrace, mqtt, must, releases, spawn, wait_until
 from harness.history import KINDS, Past
 from harness.link import Link
 
@@ -83,6 +84,33 @@ def test_a_running_writer_continues_in_its_own_series(make_cluster, release, kin
         code, output = writer.close()
     assert code == 0, output
     assert rows(cluster) == set(expected + (early if kind == "rolled back" else []))
+
+
+@EXTRA
+def test_a_running_writer_follows_a_restored_site_but_never_a_neighbor(make_cluster, tmp_path):
+    cluster, neighbor = make_cluster(nodes=1, shards=2).start(), make_cluster(nodes=1, shards=2, name="other")
+    node = cluster.nodes[0]
+    with Writer(f"{cluster.natives()},{neighbor.natives()}") as writer:
+        writer.store(cluster, boilers("early", 20, 1))
+        must(node.run("backup", node.dir, tmp_path / "backup"))
+        for time_ns in 1, 2:
+            writer.store(cluster, boilers("hot", 90, time_ns))
+        neighbor.start()
+        Past(cluster, "made anew").put_back()
+        writer.send(boilers("hot", 90, 3))
+        time.sleep(2)  # Only the neighbor responds.
+
+        writer.process.send_signal(signal.SIGSTOP)
+        must(millrace("restore", "--id", 1, "--cluster", "restored", "--nodes", 1, tmp_path / "backup", node.dir))
+        cluster.name = "restored"
+        node.configure([node])
+        cluster.start()
+        post(node, boilers("cold", 5, 3, 60))
+        writer.process.send_signal(signal.SIGCONT)
+        code, output = writer.close()
+    assert code == 0, output
+    assert rows(cluster) == set(boilers("early", 20, 1) + boilers("cold", 5, 3, 60) + boilers("hot", 90, 3))
+    assert not rows(neighbor)
 
 
 @releases.needs("0.8.1")
