@@ -581,45 +581,64 @@ static inline enum err set_field(struct line_field *field, struct slice name,
     return ERR_OK;
 }
 
+/* Give a field of the usual row a number that the program has sent with another type. */
+static bool take_converted(struct line_field *field, enum field_type sent_type)
+{
+    enum field_type type = field->type;
+
+    field->type = sent_type;
+    if (field_fit_value(field, type))
+        return true;
+    field->type = type;
+    return false;
+}
+
 /* Take the values of a row that has the fields of the usual one, in the same order. */
 static inline bool take_alike(struct usual_row *usual, const struct table *table,
                               const struct millrace_value *values, size_t count)
 {
-    struct line_field *field = usual->fields;
-
     if (usual->table_key != table->key || usual->count != count)
         return false;
-    for (const struct millrace_value *value = values; value < values + count; value++, field++) {
-        if (field->type != (enum field_type)value->type ||
-            strcmp(field->name.data, value->name) != 0)
+    for (size_t i = 0; i < count; i++) {
+        const struct millrace_value *value = &values[i];
+        struct line_field *field = &usual->fields[i];
+        enum field_type type = (enum field_type)value->type;
+
+        if (usual->sent_types[i] != type || strcmp(field->name.data, value->name) != 0)
             return false;
         /* The other numbers all have their 64 bits in the same place. */
-        field->bits = value->type == MILLRACE_BOOL_TYPE ? value->as.b != 0 : value->as.u;
+        field->bits = type == FIELD_BOOL ? value->as.b != 0 : value->as.u;
+        if (field->type != type && !take_converted(field, type))
+            return false;
     }
     return true;
 }
 
-/* Make the row the usual one if it is like most: numbers in fields that the table has, with their
- * decided types. There is nothing else to check then. */
+/* Make the row the usual one if it is like most: numbers that fit the decided types of fields that
+ * the table has. There is nothing else to check then. An older site would not report that a type
+ * was dropped, so values for it are converted only after doubt_types(). */
 static bool take_usual(struct millrace *m, struct table *table, const struct millrace_value *values,
                        size_t count)
 {
+    bool converts =
+        atomic_load_explicit(&m->io->site_level, memory_order_relaxed) >= LEVEL_CONVERTED;
     struct usual_row *usual = &m->usual;
 
     usual->table_key = NULL;
     if (count == 0 || count > FIELD_COUNT_MAX || m->encoding == ENCODING_LATIN1)
         return false;
     for (size_t i = 0; i < count; i++) {
-        const struct field *field = names_known_field(table, values[i].name, (uint32_t)i);
+        struct field *field = names_known_field(table, values[i].name, (uint32_t)i);
+        struct line_field *own = &usual->fields[i];
 
-        if (!field || field->type != (enum field_type)values[i].type ||
-            field->type == FIELD_STRING ||
-            set_field(&usual->fields[i], (struct slice){field->name, field->size}, &values[i]) !=
-                ERR_OK)
+        if (!field || field->type == 0 || field->type == FIELD_STRING ||
+            set_field(own, (struct slice){field->name, field->size}, &values[i]) != ERR_OK)
+            return false;
+        usual->sent_types[i] = (uint8_t)own->type;
+        if ((own->type != field->type && !(converts && field_fit_value(own, field->type))) ||
+            sent_types_note(&m->io->sent_types, table, field, usual->sent_types[i]) != ERR_OK)
             return false;
     }
-    if (note_sent_types(m, table, usual->fields, count, ERR_OK) != ERR_OK)
-        return false;
     usual->table_key = table->key;
     usual->count = count;
     usual->layout++;

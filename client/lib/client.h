@@ -11,11 +11,12 @@
 
 struct known_site;
 
-/** The last row of millrace_write() that had only numbers, in fields with their decided types. The
+/** The last row of millrace_write() that had only numbers, which fit their fields. The
  * next row probably has the same fields. */
 struct usual_row {
     const uint8_t *table_key; /* Only its address is used. NULL: there is no such row. */
     size_t count;
+    uint8_t sent_types[FIELD_COUNT_MAX]; /* The types that the program gave to its values. */
     uint64_t layout; /* For rows_queue(). It grows whenever the fields change. */
     struct line_field
         *fields; /* Owned: FIELD_COUNT_MAX elements, which borrow the table's names. */

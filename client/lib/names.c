@@ -224,7 +224,7 @@ static uint32_t search_field(const struct table *table, const char *name, size_t
     return table->field_count;
 }
 
-const struct field *names_known_field(struct table *table, const char *name, uint32_t at)
+struct field *names_known_field(struct table *table, const char *name, uint32_t at)
 {
     if (at >= table->field_count || strcmp(table->fields[at].name, name) != 0)
         at = search_field(table, name, strlen(name));

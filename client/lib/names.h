@@ -109,7 +109,7 @@ struct table *names_table_of(struct names *names, uint32_t series);
 
 /** The field with this NUL-terminated name; NULL: there is none. The one at place `at` is tried
  * first. Borrowed as below. */
-const struct field *names_known_field(struct table *table, const char *name, uint32_t at);
+struct field *names_known_field(struct table *table, const char *name, uint32_t at);
 
 /** Find a field of the table. A new one is added, without a type. Borrowed until the next field is
  * added. ERR_INVALID: the name is empty; ERR_LIMIT: it is too long, or there are more than

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/common/protocol/level.h"
 #include "client/millrace.h"
 #include "tests/support/fake_site.h"
 #include "tests/support/seed.h"
@@ -20,7 +21,8 @@ static enum fake_deed by_chance(void *ctx, uint64_t at, const struct entry_heade
     static const enum fake_deed deeds[] = {FAKE_STORE_AND_CLOSE, FAKE_CLOSE, FAKE_BUSY};
 
     (void)at;
-    (void)header;
+    if (header->flags == ENTRY_CONVERTED && seed_below(ctx, 12) == 0)
+        return FAKE_CONFLICT;
     return seed_below(ctx, 12) == 0 ? deeds[seed_below(ctx, 3)] : FAKE_STORE;
 }
 
@@ -79,13 +81,14 @@ int main(int argc, char **argv)
 {
     uint64_t state = seed_of_run("client_stress");
     uint32_t rows = argc > 1 ? (uint32_t)strtoul(argv[1], NULL, 10) : ROWS;
-    struct fake_script script = {.on_write = by_chance, .ctx = &state};
+    struct fake_script script = {.on_write = by_chance, .ctx = &state, .level = LEVEL};
     struct fake_site *site = fake_site_start(3, 4, &script);
     struct fake_counts counts;
     int failed = 0;
 
     if (!site || rows > FAKE_ROWS_MAX)
         return 1;
+    fake_site_decide(site, "x", FIELD_INT); /* Its values are converted. */
     for (uint32_t i = 0; i < CLIENTS && !failed; i++)
         failed = run_client(site, rows / CLIENTS * i, rows / CLIENTS * (i + 1));
     for (uint32_t row = 0; row < rows / CLIENTS * CLIENTS && !failed; row++) {

@@ -137,7 +137,13 @@ static void reply_hello(struct fake_site *site, struct fake_conn *conn, uint64_t
                                      .agent =
                                          slice_from_text(site->recovered ? "fake era=1" : "fake")};
     struct bytes payload = {0};
+    char agent[64];
 
+    if (site->script.level != 0) {
+        (void)snprintf(agent, sizeof agent, "fake site=%u level %u", (unsigned)site->script.level,
+                       (unsigned)site->script.level);
+        hello.agent = slice_from_text(agent);
+    }
     message_put_hello_ok(&hello, &payload);
     reply(conn, FRAME_HELLO_OK, request, &payload);
 }
@@ -329,6 +335,9 @@ static void take_write(struct fake_site *site, struct fake_conn *conn, uint64_t 
     case FAKE_DENY:
         reply_error(conn, request, ERR_DENIED, 0, 0, "denied by the script");
         break;
+    case FAKE_CONFLICT:
+        reply_error(conn, request, ERR_TYPE_CONFLICT, 0, 0, "a field was dropped");
+        break;
     case FAKE_TOO_OLD:
         if (!refuse_old(site, conn, request, entry, size))
             store(site, conn, request, &header, entry,
@@ -386,6 +395,10 @@ static void take_frame(struct fake_site *site, struct fake_conn *conn,
         break;
     case FRAME_DATABASE:
         reply_database(site, conn, header->request, payload, header->size);
+        break;
+    case FRAME_RESOLVE:
+        bytes_put(&answer, payload, header->size);
+        reply(conn, FRAME_RESOLVE_OK, header->request, &answer);
         break;
     case FRAME_CANCEL:
         break;

@@ -32,6 +32,7 @@ enum fake_deed {
     FAKE_BUSY,            /* Refused for now. */
     FAKE_REFUSE,          /* Refused for good: invalid. */
     FAKE_DENY,            /* Refused for good: the client has no right. */
+    FAKE_CONFLICT,        /* Refused for good: a type conflict. */
     FAKE_TOO_OLD,         /* Refused if it has a row before fake_site_keep_from(), else stored. */
     FAKE_FORGET,          /* The producer is forgotten first, then the rules apply. */
     FAKE_FORGET_SERIES,   /* Likewise for a third of the series. */
@@ -54,6 +55,7 @@ struct fake_script {
     enum err (*on_database)(void *ctx, const struct message_database *message,
                             struct bytes *answer);
     void *ctx;
+    uint32_t level; /* The feature level that greetings report; 0: none. */
 };
 
 struct fake_site;

@@ -16,7 +16,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "client/common/formats/field_fit.h"
 #include "client/lib/arrow/arrow_repeats.h"
 #include "client/lib/arrow/arrow_write.h"
 #include "client/lib/client.h"
@@ -41,8 +40,6 @@ struct import {
     bool warned_unit, warned_repeat, warned_incomplete;
     /* For each string field, the values sampled so far, and those of them that look numeric. */
     uint8_t texts[FIELD_COUNT_MAX], numbers[FIELD_COUNT_MAX];
-    /* The types of the table's fields, which are learned only after a conflict; 0 if unknown. */
-    uint8_t types[FIELD_COUNT_MAX];
 };
 
 static enum err warn(const struct import *import, const char *format, ...) PRINTF_LIKE(2, 3);
@@ -349,49 +346,6 @@ static enum err mark_row(struct arrow_write *writing, void *ctx)
     return ERR_OK;
 }
 
-/* ---- Writing ------------------------------------------------------------------------------- */
-
-/* Remember the types that the client has found for the row's fields. */
-static void learn_types(struct import *import)
-{
-    const struct arrow_write *writing = import->writing;
-    struct table *table = names_table_of(writing->m->names, writing->series);
-
-    for (size_t i = 0; i < writing->value_count; i++) {
-        const struct field *field = names_known_field(table, writing->values[i].name, 0);
-
-        if (field != NULL)
-            import->types[writing->places[i]] = (uint8_t)field->type;
-    }
-}
-
-/* The client would fit the values too, but such rows miss its fast path. */
-static enum err write_converted(struct arrow_write *writing, void *ctx)
-{
-    struct import *import = ctx;
-    bool is_known = true;
-    enum err err;
-
-    for (size_t i = 0; i < writing->value_count; i++) {
-        struct millrace_value *value = &writing->values[i];
-        enum field_type type = import->types[writing->places[i]];
-
-        is_known &= type != 0;
-        if (type != 0 && type != (enum field_type)value->type) {
-            /* All numbers have their 64 bits in the same place. */
-            struct line_field field = {.type = (enum field_type)value->type, .bits = value->as.u};
-
-            if (field_fit_value(&field, type))
-                *value = (struct millrace_value){value->name, (enum millrace_type)type,
-                                                 .as.u = field.bits};
-        }
-    }
-    err = arrow_write_row(writing, NULL);
-    if (err == ERR_OK && !is_known)
-        learn_types(import);
-    return err;
-}
-
 /* ---- Batches ------------------------------------------------------------------------------- */
 
 static enum err visit_batches(struct import *import, uint64_t first_row,
@@ -436,7 +390,7 @@ static enum err write_batches(struct import *import)
         if (err == ERR_OK)
             err = check_texts(import, &import->batches[i]);
     }
-    return err == ERR_OK ? visit_batches(import, first_row, write_converted) : err;
+    return err == ERR_OK ? visit_batches(import, first_row, arrow_write_row) : err;
 }
 
 /* Read the batches that are checked together. */

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/common/protocol/level.h"
 #include "client/millrace.h"
 #include "tests/support/fake_site.h"
 
@@ -155,6 +156,47 @@ Test(client, converts_a_number_that_its_field_holds_exactly)
     cr_assert_not_null(strstr(millrace_last_error(m), "is integer, not unsigned"));
     cr_assert_eq(millrace_close(m), MILLRACE_OK);
     cr_assert(fake_site_stored(site, 1) && fake_site_stored(site, 2) && !fake_site_stored(site, 3));
+    fake_site_stop(site);
+}
+
+static enum fake_deed drop_once(void *ctx, uint64_t at, const struct entry_header *header)
+{
+    uint16_t *flags = ctx;
+
+    flags[at % 4] = header->flags;
+    return at == 1 ? FAKE_CONFLICT : FAKE_STORE;
+}
+
+Test(client, sends_its_own_types_after_a_conflict_and_then_declares_them_again)
+{
+    uint16_t flags[4] = {0};
+    struct fake_script script = {.on_write = drop_once, .ctx = flags, .level = LEVEL_CONVERTED};
+    struct fake_site *site = fake_site_start(1, 1, &script);
+    struct millrace *m = open_with(site, (struct millrace_options){.linger_ms = 60000});
+    struct millrace_value row[] = {millrace_int("n", 0), millrace_int("rain", 0)};
+    uint32_t series = series_of(m, "a");
+    uint64_t declares;
+
+    fake_site_decide(site, "rain", FIELD_INT);
+    cr_assert_eq(millrace_write(m, series, 0, row, 2), MILLRACE_OK);
+    cr_assert_eq(millrace_flush(m, 20000), MILLRACE_OK);
+    for (int i = 1; i <= 3; i++) {
+        row[0] = millrace_int("n", i);
+        row[1] = millrace_double("rain", i < 3 ? 0 : 0.5);
+        cr_assert_eq(millrace_write(m, series, i, row, 2),
+                     i < 3 ? MILLRACE_OK : MILLRACE_TYPE_CONFLICT);
+    }
+    cr_assert_eq(millrace_flush(m, 20000), MILLRACE_OK);
+    declares = fake_site_counts(site).declares;
+    cr_assert_eq(flags[0], 0);
+    cr_assert_eq(flags[1], ENTRY_CONVERTED);
+    cr_assert_eq(flags[2], ENTRY_CONVERTIBLE);
+    cr_assert(fake_site_stored(site, 1) == 1 && fake_site_stored(site, 2) == 1);
+
+    fake_site_decide(site, "rain", FIELD_FLOAT);
+    cr_assert_eq(millrace_write(m, series, 4, row, 2), MILLRACE_OK);
+    cr_assert_eq(fake_site_counts(site).declares, declares + 1);
+    cr_assert_eq(millrace_close(m), MILLRACE_OK);
     fake_site_stop(site);
 }
 

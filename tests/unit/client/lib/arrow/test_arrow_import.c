@@ -75,11 +75,6 @@ struct table *names_table_of(struct names *names, uint32_t number)
     return NULL;
 }
 
-const struct field *names_known_field(struct table *table, const char *name, uint32_t at)
-{
-    return NULL;
-}
-
 enum err io_check_canceled(void)
 {
     return ERR_OK;
