@@ -78,7 +78,8 @@ struct millrace_result;
 
 /** A batch of rows of one shard was answered. Everything is borrowed during the callback. */
 struct millrace_ack {
-    /* MILLRACE_TIMEOUT: it was sent and not answered in time; its rows may or may not be stored.
+    /* MILLRACE_TIMEOUT: it was sent and not answered in time; its rows may or may not be stored,
+     * but never after a write that begins later.
      * Anything else but MILLRACE_OK: its rows are not stored, and text says why. */
     enum millrace_code code;
     uint32_t shard;
