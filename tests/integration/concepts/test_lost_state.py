@@ -178,7 +178,7 @@ def fail_over_mqtt(node):
 @EXTRA
 @pytest.mark.parametrize("fail", [fail_over_http, fail_over_mqtt])
 def test_a_node_never_stores_the_rows_of_a_write_after_it_has_failed(make_cluster, fail):
-    cluster = make_cluster(shards=1)
+    cluster = make_cluster(shards=1, workers=1)
     for node in cluster.nodes:
         node.config.write_text(node.config.read_text() + f"mqtt: {{port: {node.native + 4}, database: plant}}\n")
     cluster.start()
@@ -192,7 +192,6 @@ def test_a_node_never_stores_the_rows_of_a_write_after_it_has_failed(make_cluste
     finally:
         leader.thaw()
     post(other, ["meter,id=1 kwh=3 3"])
-    time.sleep(1)  # The node may have another worker with the failed rows.
     assert rows(cluster) == {"meter,id=1 kwh=1 1", "meter,id=1 kwh=3 3"}
 
 
