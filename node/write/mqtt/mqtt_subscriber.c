@@ -99,9 +99,11 @@ static struct broker *broker_of(struct mqtt_session *session)
     return CONTAINER_OF(session, struct broker, session);
 }
 
+/* Without the site's stored settings, the node could change its session's filters. */
 static bool should_subscribe(const struct worker *worker)
 {
     return worker->phase == WORKER_RUNNING &&
+           live_settings_check_applied(worker->settings) == ERR_OK &&
            atomic_load_explicit(&worker->node->takes_writes[META_GROUP], memory_order_relaxed);
 }
 

@@ -171,7 +171,7 @@ def fail_over_http(node):
 
 def fail_over_mqtt(node):
     with mqtt.Client(node.native + 4) as client:
-        client.send(mqtt.publish(5, "a", "meter,id=1 kwh=10 2"))
+        client.send(mqtt.publish(5, "a", "meter,id=1 kwh=10"))
         assert [kind for kind, *_ in client.read_to_end()] == [mqtt.DISCONNECT]
 
 
