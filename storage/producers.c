@@ -119,6 +119,11 @@ static void link_newest(struct producers *producers, uint32_t at)
     producers->newest = at;
 }
 
+bool producers_is_full(const struct producers *producers)
+{
+    return producers->count == producers->max;
+}
+
 void producers_note(struct producers *producers, uint64_t producer,
                     const struct producer_state *state, uint64_t index)
 {

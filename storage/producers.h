@@ -45,6 +45,9 @@ void producers_free(struct producers *producers); /* NULL is allowed. */
 /** The last entry of a producer, or NULL. Borrowed until producers_note(). */
 const struct producer_state *producers_find(const struct producers *producers, uint64_t producer);
 
+/** Whether the list is full. Until then, no producer has been pushed out. */
+bool producers_is_full(const struct producers *producers);
+
 /** An entry of the producer (not 0) was applied. Its log index is higher than all before. */
 void producers_note(struct producers *producers, uint64_t producer,
                     const struct producer_state *state, uint64_t index);

@@ -129,6 +129,9 @@ MUST_CHECK enum err store_check_fence(const struct store *store, uint64_t produc
 /** Whether the rows of an entry that admission called a duplicate are stored. Ask when everything
  * that was proposed before its admission is applied. */
 bool store_has_applied(const struct store *store, const struct buf *entry);
+/** Whether no copy of an entry that admission has rejected with ERR_SEQUENCE was ever applied.
+ * False: the store cannot tell, since its producer may have been forgotten, or has moved on. */
+bool store_never_applied(const struct store *store, const struct buf *entry);
 
 /** The last admitted entry could not be proposed: take back its ids and its sequence. */
 void store_retract(struct store *store);

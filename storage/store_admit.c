@@ -653,6 +653,17 @@ bool store_has_applied(const struct store *store, const struct buf *entry)
                            header.sequence) == PRODUCERS_DUPLICATE;
 }
 
+bool store_never_applied(const struct store *store, const struct buf *entry)
+{
+    struct entry_header header = header_of(entry);
+    const struct producer_state *last = store_producer(store, header.producer, true);
+
+    if (last != NULL && last->epoch > header.epoch)
+        return false;
+    /* A late opening brings a forgotten producer back, at sequence 1. */
+    return (last != NULL && last->sequence > 1) || !producers_is_full(store->producers);
+}
+
 enum err store_check_fence(const struct store *store, uint64_t producer, uint32_t epoch,
                            uint64_t sequence)
 {

@@ -190,6 +190,7 @@ static enum err make_entry(struct io *io, struct batch_sender *sender, struct ba
         header.flags = batch->is_convertible                  ? ENTRY_CONVERTIBLE
                        : sent_types_is_empty(&io->sent_types) ? 0
                                                               : ENTRY_CONVERTED;
+        header.flags |= batch->item.doubted ? ENTRY_IN_DOUBT : 0;
     }
     if (err == ERR_OK)
         err = entry_write_header(&batch->entry, &header);
@@ -395,6 +396,8 @@ enum err batch_sender_refused(struct io *io, struct batch_sender *sender, uint64
                              io->now_ns / NS_PER_MS);
         snprintf(sender->why, sizeof sender->why, "%s", err_detail());
         sender_answered(&sender->sender, &batch->item, SENDER_LATER, io->now_ns);
+    } else if (error->reason == REASON_ABSENT) {
+        sender_answered(&sender->sender, &batch->item, SENDER_ABSENT, io->now_ns);
     } else if (forgotten_ids_are_listed(code, error->reason)) {
         code = batch_replace_ids(batch, error->ids, error->id_count);
         if (code == ERR_OK)

@@ -66,7 +66,8 @@ static bool has_valid_transit(const struct entry_header *header)
 {
     if (header->kind != ENTRY_BLOCK && (header->flags != 0 || header->clock != 0))
         return false;
-    return header->flags <= ENTRY_CONVERTIBLE && (header->clock != 0 || header->deadline_ms == 0);
+    return (header->flags & ~ENTRY_IN_DOUBT) <= ENTRY_CONVERTIBLE &&
+           (header->clock != 0 || header->deadline_ms == 0);
 }
 
 enum err entry_check(const void *bytes, size_t size, struct entry_header *ret_header)

@@ -60,10 +60,12 @@ enum {
     ENTRY_SIZE_MAX = 16 * 1024 * 1024, /* Bytes, header included. */
 };
 
-/* The flags of a block (client/common/protocol/converted_values.h). */
+/* The flags of a block. client/common/protocol/converted_values.h explains the first two. */
 enum {
     ENTRY_CONVERTED = 1,   /* Its values may have been converted, so it declares no field. */
     ENTRY_CONVERTIBLE = 2, /* The leader converts its values to the types of their fields. */
+    /* A copy may be stored. If it meets a gap, the leader finds out whether one is. */
+    ENTRY_IN_DOUBT = 4,
 };
 
 struct entry_header {

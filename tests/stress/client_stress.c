@@ -21,7 +21,7 @@ static enum fake_deed by_chance(void *ctx, uint64_t at, const struct entry_heade
     static const enum fake_deed deeds[] = {FAKE_STORE_AND_CLOSE, FAKE_CLOSE, FAKE_BUSY};
 
     (void)at;
-    if (header->flags == ENTRY_CONVERTED && seed_below(ctx, 12) == 0)
+    if ((header->flags & ENTRY_CONVERTED) != 0 && seed_below(ctx, 12) == 0)
         return FAKE_CONFLICT;
     return seed_below(ctx, 12) == 0 ? deeds[seed_below(ctx, 3)] : FAKE_STORE;
 }

@@ -67,6 +67,7 @@ enum message_reason {
     /* A block has missed its deadline (write_deadline.h). `about` and `leader_ms` are a reading of
      * the leader's clock. */
     REASON_DEADLINE = 5,
+    REASON_ABSENT = 6, /* With ERR_SEQUENCE: no copy of a block with ENTRY_IN_DOUBT is stored. */
 };
 
 struct message_error {

@@ -198,7 +198,9 @@ void sender_answered(struct sender *sender, struct sender_item *item, enum sende
     } else {
         sm_move(&item->state, REPEATED);
         pause(sender, retry_at);
-        sender->gap = probed && answer == SENDER_GAP;
+        sender->gap = probed && (answer == SENDER_GAP || answer == SENDER_ABSENT);
+        if (probed && answer == SENDER_ABSENT)
+            item->doubted = false;
         if (answer == SENDER_UNKNOWN)
             item->doubted = true;
         if (answer == SENDER_REFUSED)

@@ -37,7 +37,8 @@
  * GAP        when probing: the shard has forgotten the producer. Nothing that is left is stored,
  *            and it gets new numbers in a higher epoch. Only an item that may be stored under its
  *            old number keeps it: the answer may come from a leader that was deposed and does not
- *            know yet. It is tried until the owner gives it up, and never under another number.
+ *            know yet. It is tried until the owner gives it up, and never under another number,
+ *            unless the shard confirms that it is ABSENT, as after the site was rolled back.
  *
  * Limits     At most `window` items have a number; the owner bounds the others. Calls walk over
  *            items with numbers; sender_give_up() also over those before an item without one.
@@ -61,6 +62,7 @@ enum sender_answer {
      * there was no answer in time. */
     SENDER_UNKNOWN,
     SENDER_GAP,     /* The shard lacks the item with the previous number. */
+    SENDER_ABSENT,  /* A gap, and a quorum confirms that no sending of this item is stored. */
     SENDER_REFUSED, /* Refused for good. */
 };
 

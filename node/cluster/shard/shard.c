@@ -180,6 +180,26 @@ static void reject_forgotten(struct shard *shard, struct write_request *request,
     router_answer(shard->worker, &request->route);
 }
 
+static void gap_confirmed(void *machine, void *arg, bool is_confirmed)
+{
+    struct shard *shard = machine;
+    struct write_request *request = arg;
+
+    request->route.answer.reason = is_confirmed ? REASON_ABSENT : REASON_NONE;
+    router_answer(shard->worker, &request->route);
+}
+
+/* The sender of a block that may be stored must keep its number until it times out, and all its
+ * later blocks wait. If this shard has lost that number, the sender may go on at once. But a
+ * deposed leader lacks recent entries too, so a quorum has to confirm this one first. */
+static void reject_gap(struct shard *shard, struct write_request *request, bool is_in_doubt)
+{
+    answer_set(&request->route.answer, ERR_SEQUENCE, 0, RETRY_BUSY_MS);
+    if (!is_in_doubt || !store_never_applied(shard->store, request->entry) ||
+        replica_read(shard->replica, gap_confirmed, request) != ERR_OK)
+        router_answer(shard->worker, &request->route);
+}
+
 /* When a write that found no room may come back. */
 static uint32_t busy_ms(const struct write_request *request)
 {
@@ -206,6 +226,7 @@ static void admit(struct shard *shard, struct write_request *request, struct blo
 {
     struct node *node = shard->worker->node;
     uint32_t series = store_series(shard->store);
+    bool is_in_doubt = (header_of(request).flags & ENTRY_IN_DOUBT) != 0;
     enum err err;
 
     err = check_disks(node, group_of_shard(shard->id));
@@ -224,11 +245,14 @@ static void admit(struct shard *shard, struct write_request *request, struct blo
         reject_forgotten(shard, request, view);
         return;
     }
+    if (err == ERR_SEQUENCE) {
+        reject_gap(shard, request, is_in_doubt);
+        return;
+    }
     if (err != ERR_OK) {
         if (err == ERR_TOO_OLD)
             request->route.answer.cutoff_ns = store_refused_before(shard->store);
-        router_fail(shard->worker, &request->route, err,
-                    err == ERR_BUSY || err == ERR_SEQUENCE ? RETRY_BUSY_MS : 0);
+        router_fail(shard->worker, &request->route, err, err == ERR_BUSY ? RETRY_BUSY_MS : 0);
         return;
     }
     if (request->duplicate) {
@@ -268,7 +292,7 @@ static enum err ask_types(struct shard *shard, const struct block *block, uint32
     const struct block_section *section = block_section(block, at);
     struct declare_request *ask = calloc(1, sizeof *ask);
     struct message_declare *message = calloc(1, sizeof *message);
-    bool is_lookup = header_of(shard->parked).flags == ENTRY_CONVERTED;
+    bool is_lookup = (header_of(shard->parked).flags & ENTRY_CONVERTED) != 0;
 
     if (ask == NULL || message == NULL) {
         free(ask);
@@ -389,7 +413,7 @@ static enum err convert(struct shard *shard, struct write_request *request)
     struct err_note conflict;
     enum err err;
 
-    if (header.flags != ENTRY_CONVERTIBLE)
+    if ((header.flags & ENTRY_CONVERTIBLE) == 0)
         return ERR_TYPE_CONFLICT;
     err_save(&conflict, ERR_TYPE_CONFLICT);
     err = converted_values_retype(request->entry, type_in_schema, &shard->worker->schema, &copy);

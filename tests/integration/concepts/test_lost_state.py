@@ -86,6 +86,25 @@ def test_a_running_writer_continues_in_its_own_series(make_cluster, release, kin
     assert rows(cluster) == set(expected + (early if kind == "rolled back" else []))
 
 
+@pytest.mark.parametrize("kind", [KINDS[0], pytest.param(KINDS[1], marks=EXTRA)])
+def test_a_batch_in_flight_is_stored_by_the_site_that_has_gone_back(make_cluster, kind):
+    cluster = make_cluster(nodes=1, shards=1).start()
+    with Writer(cluster.natives()) as writer:
+        past = Past(cluster, kind)
+        for time_ns in 1, 2:
+            writer.store(cluster, boilers("hot", 90, time_ns))
+        cluster.nodes[0].freeze()
+        writer.send(boilers("hot", 90, 3))
+        time.sleep(0.3)
+        writer.process.send_signal(signal.SIGSTOP)
+        past.restore()
+        post(cluster.nodes[0], boilers("cold", 5, 3, 60))
+        writer.process.send_signal(signal.SIGCONT)
+        code, output = writer.close()
+    assert code == 0, output
+    assert rows(cluster) == set(boilers("cold", 5, 3, 60) + boilers("hot", 90, 3))
+
+
 @EXTRA
 def test_a_running_writer_follows_a_restored_site_but_never_a_neighbor(make_cluster, tmp_path):
     cluster, neighbor = make_cluster(nodes=1, shards=2).start(), make_cluster(nodes=1, shards=2, name="other")
@@ -206,7 +225,7 @@ def test_a_value_that_the_library_has_converted_declares_no_field(make_cluster):
     node = cluster.nodes[0]
     post(node, ["weather rain=0i 1", "pump starts=0i 1"])
     with Link(node.native) as link, Writer(link.address) as writer:
-        writer.send(["weather rain=0.0 2", "pump starts=1.0 2"])
+        writer.send(["weather rain=0.0 2", "pump starts=1.0 2"] * 2)  # It checks a type again only after a second.
         wait_until(lambda: influxql.last_column(node, "plant", "SELECT * FROM pump") == [0, 1], "no row is stored")
         link.black_hole()
         writer.send(["weather rain=0.0 3", "pump starts=2.0 3"])

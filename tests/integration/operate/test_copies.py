@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from harness import BIN, SEED, TIMEOUT, TIME_SCALE, millrace, must, releases, spawn, wait_until
+from harness import BIN, SEED, TIMEOUT, millrace, must, releases, spawn, wait_until
 from harness.faults import put_back, snapshot, wait_rejoined
 from harness.rows import fill, read, write_rows
 
@@ -211,7 +211,7 @@ def test_copies_that_went_on_unnoticed_do_not_overwrite_who_has_more(site, count
 def test_a_writer_continues_after_a_recovery(site):
     """It has IDs of series, which the site may have lost and given to others."""
     a = site.nodes[0]
-    with spawn(BIN / "millrace", "write", "--node", site.natives(), "--timeout", 3 * TIME_SCALE, text=True,
+    with spawn(BIN / "millrace", "write", "--node", site.natives(), "--timeout", TIMEOUT, text=True,
                stdin=subprocess.PIPE, stderr=subprocess.PIPE) as writer:
         sent = iter(range(1, 1 << 30))
 
@@ -223,7 +223,7 @@ def test_a_writer_continues_after_a_recovery(site):
         assert recover(a, "--force").returncode == 0
         wait_whole(site, generation=1)
         _, said = writer.communicate("d,k=early v=4711 0\n", timeout=TIMEOUT)
-    assert writer.returncode == 0 or "may or may not be stored" in said, said  # Those in flight at the recovery.
+    assert writer.returncode == 0, said
     assert [line for line in read(site, a) if ",4711," in line], said
 
 

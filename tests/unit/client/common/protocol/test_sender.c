@@ -179,6 +179,22 @@ Test(sender, never_gives_another_number_to_an_item_that_may_be_stored)
     cr_assert_eq(sender.epoch, 1);
 }
 
+Test(sender, gives_new_numbers_to_items_that_the_shard_confirms_to_be_absent)
+{
+    struct sender sender;
+    struct sender_item items[2];
+
+    add(&sender, items, 2);
+    (void)expect_next(&sender, 0, 1);
+    (void)expect_next(&sender, 0, 2);
+    sender_lost(&sender, 0);
+    sender_answered(&sender, expect_next(&sender, 0, 1), SENDER_ABSENT, 0);
+    cr_assert(expect_next(&sender, 0, 1)->opens);
+    cr_assert_eq(sender.epoch, 2);
+    cr_assert_not(sender_may_be_stored(&items[0]) || sender_may_be_stored(&items[1]));
+    cr_assert_null(sender_take_left(&sender));
+}
+
 Test(sender, forgets_what_was_never_sent_when_it_is_given_up)
 {
     struct sender sender;

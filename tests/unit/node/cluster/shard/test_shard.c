@@ -352,6 +352,37 @@ Test(shard, admits_a_write_only_before_its_deadline_and_in_its_term)
     close_shard();
 }
 
+static uint32_t reason_of_gap(uint64_t producer, uint16_t flags, bool is_confirmed)
+{
+    struct request *request =
+        write_with(make_entry(producer, 9, "f", FIELD_FLOAT), flags, (struct leader_time){0});
+    uint32_t reason;
+
+    if (request->done == 0)
+        replica_read_done(&replica, read_token, is_confirmed);
+    reason = request->write.route.answer.reason;
+    expect_end(request, ERR_SEQUENCE);
+    return reason;
+}
+
+Test(shard, calls_a_block_absent_only_if_it_still_leads_and_has_not_forgotten_the_producer)
+{
+    open_shard_of(1);
+    cr_assert_eq(reason_of_gap(7, ENTRY_IN_DOUBT, true), REASON_ABSENT);
+    cr_assert_eq(reason_of_gap(7, ENTRY_IN_DOUBT, false), REASON_NONE);
+    cr_assert_eq(reason_of_gap(7, 0, true), REASON_NONE);
+    for (uint64_t sequence = 1; sequence <= 2; sequence++) {
+        struct request *request = write_batch(8, sequence);
+
+        apply_to(sequence);
+        expect_end(request, ERR_OK);
+        cr_assert_eq(reason_of_gap(7, ENTRY_IN_DOUBT, true), REASON_NONE);
+        cr_assert_eq(reason_of_gap(8, ENTRY_IN_DOUBT, true),
+                     sequence == 1 ? REASON_NONE : REASON_ABSENT);
+    }
+    close_shard();
+}
+
 static unsigned type_of_field(const char *field)
 {
     char key[256];
