@@ -4,7 +4,12 @@ add_executable(millrace-sim
     sim_check.c sim_client.c sim_clock.c sim_copies.c sim_disk.c sim_files.c sim_forget.c
     sim_leaders.c sim_main.c sim_members.c sim_members_check.c sim_members_files.c
     sim_members_replica.c sim_members_site.c sim_net.c sim_node.c sim_order.c sim_rejoin.c
-    sim_run.c sim_settings.c sim_store.c sim_sweep.c)
+    sim_run.c sim_settings.c sim_store.c sim_sweep.c sim_writers.c sim_writers_client.c
+    sim_writers_ledger.c sim_writers_port.c)
+# The library's write path, without the modules that sim_writers_client.c replaces.
+foreach(module batch batch_sender hash_index names rows sent_types)
+    target_sources(millrace-sim PRIVATE ${PROJECT_SOURCE_DIR}/client/lib/${module}.c)
+endforeach()
 target_link_libraries(millrace-sim PRIVATE node_core replication storage test_support warnings)
 
 # A test that any seeds must pass. The argument FIRST stands for SEED from the environment, or 1.
@@ -40,6 +45,7 @@ sim_test(files 100 --files --rejoin)
 sim_test(copies 300 --copies)
 sim_test(leaders 120 --leaders)
 sim_test(members 1200 --members)
+sim_test(writers 80 --writers)
 
 # A replica with a long uncommitted tail takes a snapshot, and its vote is needed at once.
 add_test(NAME sim.rejoin_long_tail COMMAND millrace-sim --seeds 20261707 1 --rejoin)
@@ -95,6 +101,17 @@ sim_members_finds(guards --members SELF:2 QUORUM:138 SLOT:19 FOUNDER:1 EXPIRE:1 
 sim_members_finds(guards --members-off=SEAL ALONE:13)
 sim_members_finds(members --members ADMIT:1 LOST:3 EARLY:638 SURPLUS:362 TAIL:2070 DROP:1 REPORT:853
     LIST:9 CONFIRM:8 FENCE:2516 MANAGE:75 VERIFY:5)
+
+# The same for the library's rules. Each search ends at its first finding, within a few seeds.
+foreach(rule EMPTY DEADLINE IDS EPOCH)
+    if(SANITIZE)
+        break()
+    endif()
+    add_test(NAME sim.writers_without_${rule}
+        COMMAND millrace-sim --seeds 1 200 --jobs 1 --stop --writers-off ${rule})
+    set_tests_properties(sim.writers_without_${rule} PROPERTIES
+        LABELS sim TIMEOUT 600 PASS_REGULAR_EXPRESSION "LATE: |SERIES: |unknown series id")
+endforeach()
 
 # The sender of an uplink against models of a site and a center. Each safeguard must be missed.
 add_executable(millrace-uplink-sim uplink/model_center.c uplink/model_main.c uplink/model_site.c)

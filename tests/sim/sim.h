@@ -11,6 +11,7 @@
  *     sim_members.c  sites whose nodes change
  *     sim_settings.c nodes that are started with other settings than the site has
  *     sim_client.c   clients of the product's store, which repeat a batch until it is answered
+ *     sim_writers.c  clients with the product's library, whose writes fail or meet a new site
  *     sim_order.c    deletes, cutoffs and compactions in the product's store
  *     sim_sweep.c    series without rows in it
  *     sim_forget.c   its catalog forgets those
@@ -78,6 +79,8 @@ struct sim_options {
     uint32_t charter_off; /* A rule of sim_settings.c; 0: none. */
     bool members;         /* Nodes are added and removed. */
     uint32_t members_off; /* A rule of sim_members.h; 0: none. */
+    bool writers;         /* With `store`: the clients are those of sim_writers.h. */
+    uint32_t writers_off; /* A rule of that header; 0: none. */
     bool verbose;
 };
 
@@ -90,6 +93,7 @@ struct sim_options {
     X(cutoffs) X(drops) X(deletes) X(compactions) X(proofs) X(cleans) X(files)               \
     X(retire_orders) X(forgotten) X(keys_again) X(spans) X(piles) X(drops_forgotten)         \
     X(disks_full) X(disks_slow) X(disks_hung) X(disk_trials)                                 \
+    X(failed_writes) X(corrections) X(too_late) X(relayed) X(made_anew) X(rolled_back)       \
     X(refused_starts) X(refused_mails)                                                       \
     X(maps) X(configurations) X(staged) X(dropped) X(retired) X(died) X(stranded)            \
     X(wiped) X(fell_behind) X(rejoined) X(no_descriptor) X(bare) X(put_back) X(eras) X(clock_jumps)
@@ -286,6 +290,7 @@ struct sim {
     uint64_t leaderless_ms[SIM_GROUPS_MAX]; /* When its leader died in the calm; 0: it did not. */
     struct sim_copies *copies;              /* NULL: there are none. */
     struct sim_members *members;            /* NULL without --members. */
+    struct sim_writers *writers;            /* NULL without --writers. */
     struct sim_counters *counters;
     char finding[SIM_FINDING_MAX]; /* The first one; "": none. */
 };

@@ -11,6 +11,7 @@
 #include "tests/sim/sim_files.h"
 #include "tests/sim/sim_members.h"
 #include "tests/sim/sim_settings.h"
+#include "tests/sim/sim_writers.h"
 
 /* ---- What a group asks for ----------------------------------------------------------------- */
 
@@ -82,10 +83,12 @@ static void io_leader(void *ctx, struct group *group, bool leading)
     struct sim_replica *replica = ctx;
 
     (void)group;
-    if (leading)
+    if (leading) {
         sim_check_leader(replica);
-    else if (replica->node->sim->options.store)
+    } else if (replica->node->sim->options.store) {
         sim_client_lost(replica);
+        sim_writers_step_down(replica);
+    }
 }
 
 static void io_load(void *ctx, struct group *group, uint64_t index, uint64_t term,
@@ -295,6 +298,7 @@ static void free_records(struct log_record **records, size_t count)
 
 static void drop_memory(struct sim_node *node)
 {
+    sim_writers_stopped(node);
     for (uint32_t i = 0; i < node->sim->group_count; i++) {
         struct sim_replica *replica = &node->replicas[i];
 
