@@ -264,7 +264,7 @@ typedef int (*millrace_part_cb)(void *ctx, const struct millrace_result *part);
  * meanwhile; what is written while it runs may come or not. on_part is called on this thread.
  * A part that a node does not give is asked for again, from where the one before ended. Errors:
  * MILLRACE_TIMEOUT: for query->timeout_ms nobody had the next part; MILLRACE_CANCELED: on_part
- * ended it; MILLRACE_INVALID: an aggregate, last, about or a limit.
+ * ended it; MILLRACE_INVALID: an aggregate, last, about or a limit; MILLRACE_SEQUENCE: a new site.
  */
 MILLRACE_API enum millrace_code millrace_scan(struct millrace *m,
                                               const struct millrace_query *query,

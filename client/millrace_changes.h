@@ -76,6 +76,13 @@ struct millrace_feed_state {
     /* A restore or a recovery changes this number. Both take the position back with the rows, so a
      * subscriber that saved another number may hold rows that the site no longer has. */
     uint32_t generation;
+    /* How often the client has lost all of its connections since the feed was opened. The site may
+     * have been rolled back meanwhile, so a named feed has then returned to its saved position. A
+     * feed without a name continues, and has missed rows if the site was indeed rolled back. */
+    uint32_t interruptions;
+    /* It grows whenever the position is saved. If a subscriber has stored a higher number after a
+     * commit, then the site's disks were rolled back, which does not change the generation. */
+    uint64_t version;
 };
 
 /** Return the feed's state, which is valid until the feed is closed. A subscriber that expects to
@@ -95,14 +102,16 @@ typedef int (*millrace_changes_cb)(void *ctx, const char *table,
  * Returns  MILLRACE_END: the feed has caught up; rows may have been delivered. MILLRACE_OK: call it
  *          again for more.
  * Errors   The feed stays valid, and the next call repeats what was not accepted.
- *          MILLRACE_CANCELED: on_rows rejected a part. MILLRACE_SEQUENCE: the site was restored or
- *          recovered, so close the feed and open it again.
+ *          MILLRACE_CANCELED: on_rows rejected a part. MILLRACE_SEQUENCE: the site was restored,
+ *          recovered, rolled back or replaced, so close the feed and open it again.
  */
 MILLRACE_API enum millrace_code millrace_changes(struct millrace_feed *feed,
                                                  millrace_changes_cb on_rows, void *ctx);
 
 /**
  * Save the feed's position under its name. Only shards whose position has advanced are written to.
+ * If the client has lost all of its connections since the last commit, the feed returns to the
+ * saved position instead, and delivers the rows after it again.
  *
  * Errors  Some shards may have saved it, and a retry is safe. MILLRACE_INVALID: the feed has no
  *         name. MILLRACE_SEQUENCE: another feed has saved this position, or it was dropped, or the

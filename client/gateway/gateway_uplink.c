@@ -337,6 +337,12 @@ static void watch_site(struct gateway_uplink *uplink, const struct uplink_status
 {
     uint64_t now_ns = clk_now_ns();
 
+    if (uplink->site.continuity.is_broken) {
+        log_info("uplink=%s was disconnected from the site, and continues from its saved position",
+                 uplink->name);
+        uplink->reopen = true;
+        return;
+    }
     if (status->site_error.code != ERR_OK) {
         note_trouble(uplink, &uplink->site_trouble, "cannot read the site",
                      status->site_error.detail);

@@ -18,6 +18,8 @@ static void finish(struct io *io, struct call *call, enum err code)
         at = &(*at)->next;
     }
     *at = call->next;
+    if (call->continuity)
+        continuity_conclude(call->continuity, call->session, code);
 
     pthread_mutex_lock(&io->mutex);
     err_save(&call->result, code);
@@ -121,9 +123,22 @@ static void send_call(struct io *io, struct call *call, struct session *session)
         restart(io, call, ERR_NO_MEMORY, 0, 0);
 }
 
+/* A call that was never sent has no error of its own. The reason for which a node was rejected,
+ * such as a restore of the site, may be all that explains why every call times out. */
+static const char *last_failure(const struct io *io, const struct call *call)
+{
+    if (call->result.code != ERR_OK)
+        return call->result.detail;
+    for (uint32_t i = 0; i < io->session_count && !call->session && call->server == 0; i++)
+        if (!session_is_ready(io->sessions[i]) && session_why(io->sessions[i])[0] != '\0')
+            return session_why(io->sessions[i]);
+    return "";
+}
+
 void call_tick(struct io *io, struct call *call)
 {
     struct session *session;
+    enum err err = ERR_OK;
 
     if (atomic_load_explicit(&call->canceled, memory_order_relaxed)) {
         cancel(call->session, call->type, call->request);
@@ -131,12 +146,12 @@ void call_tick(struct io *io, struct call *call)
         return;
     }
     if (io->now_ns >= call->deadline_ns) {
+        const char *why = last_failure(io, call);
+
         cancel(call->session, call->type, call->request);
         finish(io, call,
                err_set(ERR_TIMEOUT, "no response within %u ms%s%s",
-                       (unsigned)(call->timeout_ns / 1000000),
-                       call->result.code != ERR_OK ? ": " : "",
-                       call->result.code != ERR_OK ? call->result.detail : ""));
+                       (unsigned)(call->timeout_ns / 1000000), why[0] != '\0' ? ": " : "", why));
         return;
     }
     if (call->session || io->now_ns < call->retry_ns)
@@ -144,7 +159,11 @@ void call_tick(struct io *io, struct call *call)
     session = call->prefers_leader && call->attempts == 0 ? leader_session(io, call->shard) : NULL;
     if (!session)
         session = choose_session(io, call);
-    if (session)
+    if (session && call->continuity)
+        err = continuity_route(call->continuity, io, &session);
+    if (err != ERR_OK)
+        finish(io, call, err);
+    else if (session)
         send_call(io, call, session);
 }
 

@@ -11,6 +11,7 @@
 #ifndef CLIENT_LIB_CALL_H
 #define CLIENT_LIB_CALL_H
 
+#include "client/lib/continuity.h"
 #include "client/lib/io.h"
 
 struct call {
@@ -25,6 +26,8 @@ struct call {
     bool prefers_leader;
     uint32_t shard;
     uint64_t timeout_ns;
+    /* Borrowed. It is set if the request has numbers from earlier responses, or gets such. */
+    struct continuity *continuity;
     /* Takes one whole answer, but never an ERROR frame. Returns ERR_OK if more is to come, ERR_END
      * after the last one. ERR_NOT_LEADER, ERR_UNAVAILABLE and ERR_BUSY ask again; any other error
      * ends the call. */

@@ -42,13 +42,15 @@ static enum err read_reply(struct mark_key key, struct mark_reply *reply)
     return ERR_OK;
 }
 
-enum err mark_call(struct millrace *m, const struct mark_request *request, struct mark_reply *reply)
+enum err mark_call_within(struct millrace *m, struct continuity *continuity,
+                          const struct mark_request *request, struct mark_reply *reply)
 {
     struct mark_reply fresh = {0};
     struct call call = {.type = FRAME_MARK,
                         .prefers_leader = true,
                         .shard = request->shard,
                         .timeout_ns = m->timeout_ns,
+                        .continuity = continuity,
                         .on_answer = on_response,
                         .ctx = &fresh.bytes};
     struct bytes payload = {0};
@@ -68,6 +70,11 @@ enum err mark_call(struct millrace *m, const struct mark_request *request, struc
         mark_call_fini(&fresh);
     }
     return err;
+}
+
+enum err mark_call(struct millrace *m, const struct mark_request *request, struct mark_reply *reply)
+{
+    return mark_call_within(m, NULL, request, reply);
 }
 
 enum err mark_call_get(struct millrace *m, uint32_t shard, struct mark_key key,

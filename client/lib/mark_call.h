@@ -17,6 +17,7 @@
 
 #include "storage/block/mark_request.h"
 
+struct continuity;
 struct millrace;
 
 /** A decoded response. Zero it before its first use. A call replaces it on success and on a
@@ -33,6 +34,10 @@ void mark_call_fini(struct mark_reply *reply);
  * which the change may or may not have been made; those of mark_request.h. */
 MUST_CHECK enum err mark_call(struct millrace *m, const struct mark_request *request,
                               struct mark_reply *reply);
+
+/** The same for a reader that holds log indexes. It adds the errors of continuity.h. */
+MUST_CHECK enum err mark_call_within(struct millrace *m, struct continuity *continuity,
+                                     const struct mark_request *request, struct mark_reply *reply);
 
 MUST_CHECK enum err mark_call_get(struct millrace *m, uint32_t shard, struct mark_key key,
                                   struct mark_reply *reply);

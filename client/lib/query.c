@@ -162,14 +162,15 @@ struct taker {
     void *ctx;
 };
 
-static enum err ask(struct millrace *m, const struct query *query, uint32_t timeout_ms,
-                    const struct taker *taker)
+static enum err ask(const struct query_requester *requester, const struct query *query,
+                    uint32_t timeout_ms, const struct taker *taker)
 {
     struct call call = {
         .type = FRAME_QUERY,
         .prefers_leader = query->changes.on,
         .shard = query->page.shard,
         .timeout_ns = timeout_ms * MS_NS,
+        .continuity = requester->continuity,
         .on_answer = taker->take,
         .on_restart = taker->restart,
         .ctx = taker->ctx,
@@ -184,7 +185,7 @@ static enum err ask(struct millrace *m, const struct query *query, uint32_t time
     else if (!(call.payload = buf_from(&bytes)))
         err = err_set(ERR_NO_MEMORY, "a query of %zu bytes", bytes.size);
     else
-        err = io_call(m->io, &call, 1);
+        err = io_call(requester->m->io, &call, 1);
     buf_unref(call.payload);
     bytes_fini(&bytes);
     return err;
@@ -192,8 +193,8 @@ static enum err ask(struct millrace *m, const struct query *query, uint32_t time
 
 /* The node that was asked may hang, or wait for one that does. So without an answer in `again_ms`
  * the next node is asked, and gets twice as long. 0: ask only once. */
-static enum err run(struct millrace *m, const struct query *query, uint32_t timeout_ms,
-                    uint32_t again_ms, const struct taker *taker)
+static enum err run(const struct query_requester *requester, const struct query *query,
+                    uint32_t timeout_ms, uint32_t again_ms, const struct taker *taker)
 {
     uint64_t end_ns = clk_now_ns() + timeout_ms * MS_NS, now_ns;
     uint64_t patience_ms = again_ms == 0 ? timeout_ms : again_ms;
@@ -208,7 +209,8 @@ static enum err run(struct millrace *m, const struct query *query, uint32_t time
         if (left_ms == 0 && asked > 0)
             break;
         taker->restart(taker->ctx);
-        err = ask(m, query, (uint32_t)(patience_ms < left_ms ? patience_ms : left_ms), taker);
+        err =
+            ask(requester, query, (uint32_t)(patience_ms < left_ms ? patience_ms : left_ms), taker);
         asked++;
         if (err != ERR_TIMEOUT || again_ms == 0)
             return err;
@@ -254,7 +256,7 @@ enum err query_fetch(struct query_requester *requester, const struct query *quer
         requester->end_ns = now_ns + timeout_ms * MS_NS;
     if (now_ns >= requester->end_ns)
         return err_set(ERR_TIMEOUT, "no complete response within %u ms", timeout_ms);
-    err = run(requester->m, query, (uint32_t)((requester->end_ns - now_ns + MS_NS - 1) / MS_NS),
+    err = run(requester, query, (uint32_t)((requester->end_ns - now_ns + MS_NS - 1) / MS_NS),
               requester->again_ms, &(struct taker){on_answer, on_restart, result});
     if (err == ERR_TIMEOUT && !first)
         return err_wrap(err, "the last request within %u ms", timeout_ms);
@@ -368,10 +370,9 @@ enum err query_page(const struct query_requester *requester, const struct query 
                     millrace_part_cb on_part, void *ctx, struct query_place *ret_next)
 {
     struct page page = {0};
-    enum err err =
-        run(requester->m, query, requester->timeout_ms ? requester->timeout_ms : TIMEOUT_MS,
-            requester->again_ms ? requester->again_ms : PAGE_AGAIN_MS,
-            &(struct taker){on_page, forget_page, &page});
+    enum err err = run(requester, query, requester->timeout_ms ? requester->timeout_ms : TIMEOUT_MS,
+                       requester->again_ms ? requester->again_ms : PAGE_AGAIN_MS,
+                       &(struct taker){on_page, forget_page, &page});
 
     if (err == ERR_OK)
         err = hand_out(query, &page, on_part, ctx);
@@ -381,33 +382,43 @@ enum err query_page(const struct query_requester *requester, const struct query 
     return err;
 }
 
-static enum err scan_shard(struct millrace *m, const struct millrace_query *from,
-                           struct query *query, millrace_part_cb on_part, void *ctx)
+static enum err scan_shard(const struct query_requester *requester, struct query *query,
+                           millrace_part_cb on_part, void *ctx)
 {
     int64_t from_ns = query->from_ns;
-    struct query_requester requester = {
-        .m = m, .timeout_ms = from->timeout_ms, .again_ms = from->again_ms};
     struct query_place next = {0};
     enum err err;
 
     do
-        err = query_page(&requester, query, on_part, ctx, &next);
+        err = query_page(requester, query, on_part, ctx, &next);
     while (err == ERR_OK && turn_page(query, from_ns, next));
     query->from_ns = from_ns;
     return err;
 }
 
-enum millrace_code millrace_scan(struct millrace *m, const struct millrace_query *from,
-                                 millrace_part_cb on_part, void *ctx)
+enum millrace_code query_scan(struct millrace *m, struct continuity *continuity,
+                              const struct millrace_query *from, millrace_part_cb on_part,
+                              void *ctx)
 {
+    struct query_requester requester = {.m = m,
+                                        .timeout_ms = from->timeout_ms,
+                                        .again_ms = from->again_ms,
+                                        .continuity = continuity};
     struct query *query = NULL;
     uint32_t shards = io_shards(m->io);
     enum err err = query_make(m, from, &query);
 
     for (uint32_t shard = 0; shard < shards && err == ERR_OK; shard++) {
         query->page = (struct query_page){.on = true, .shard = shard, .series_last = UINT32_MAX};
-        err = scan_shard(m, from, query, on_part, ctx);
+        err = scan_shard(&requester, query, on_part, ctx);
     }
     free(query);
     return err == ERR_OK ? MILLRACE_OK : client_fail(m, err);
+}
+
+/* The series that survive a rollback keep their IDs, so each of their rows still comes once. */
+enum millrace_code millrace_scan(struct millrace *m, const struct millrace_query *from,
+                                 millrace_part_cb on_part, void *ctx)
+{
+    return query_scan(m, &(struct continuity){.allows_rollback = true}, from, on_part, ctx);
 }

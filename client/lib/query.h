@@ -6,6 +6,7 @@
 #ifndef CLIENT_LIB_QUERY_H
 #define CLIENT_LIB_QUERY_H
 
+#include "client/lib/continuity.h"
 #include "client/lib/result.h"
 #include "storage/query/query.h"
 
@@ -15,6 +16,7 @@ struct query_requester {
     uint32_t timeout_ms; /* The timeout for all requests together; 0 selects the default. */
     uint32_t again_ms;   /* As in struct millrace_query. */
     uint64_t end_ns;     /* The deadline, which is 0 until the first request. */
+    struct continuity *continuity; /* Borrowed; NULL if the requests do not depend on each other. */
 };
 
 /** Validate a caller's query, and convert it to the internal form. The caller must free() the new
@@ -38,5 +40,11 @@ MUST_CHECK enum err query_fetch(struct query_requester *requester, const struct 
  * passed to on_part on this thread. Returns ERR_CANCELED if on_part returns anything but 0. */
 MUST_CHECK enum err query_page(const struct query_requester *requester, const struct query *query,
                                millrace_part_cb on_part, void *ctx, struct query_place *ret_next);
+
+/** Like millrace_scan(), for a caller whose scans must all read the same site. `continuity` must
+ * allow a rollback. */
+enum millrace_code query_scan(struct millrace *m, struct continuity *continuity,
+                              const struct millrace_query *from, millrace_part_cb on_part,
+                              void *ctx);
 
 #endif

@@ -74,6 +74,7 @@ struct session {
     struct message_hello_ok hello; /* While AUTH_OK is awaited. Its agent is not kept. */
     uint64_t opened_ns;
     uint64_t received;
+    uint64_t ready_ns;  /* When the latest connection became ready. */
     uint64_t heard_ns;  /* When the last bytes came. */
     uint64_t pinged_ns; /* When the last ping was sent; 0: its answer has come. */
     uint64_t retry_ns;
@@ -222,6 +223,11 @@ void session_expect(struct session *session, uint64_t server)
 uint64_t session_expected(const struct session *session)
 {
     return session->expected;
+}
+
+uint64_t session_ready_ns(const struct session *session)
+{
+    return session->ready_ns;
 }
 
 uint32_t session_site_id(const struct session *session)
@@ -456,6 +462,7 @@ static enum err become_ready(struct session *session, const struct message_hello
     session->site_id = session->greeted_id;
     session->failures = 0;
     session->unreachable = false;
+    session->ready_ns = uv_hrtime();
     sm_move(&session->sm, SESSION_READY);
     err = session->events->on_ready(session->events->ctx, session, hello);
     if (err != ERR_OK) { /* A node that is rejected counts as a failed attempt to connect. */

@@ -77,6 +77,8 @@ void session_close(struct session *session, const char *why);
 
 bool session_is_closed(const struct session *session);
 bool session_is_ready(const struct session *session);
+/** When the connection of a ready session became ready, by uv_hrtime(). */
+uint64_t session_ready_ns(const struct session *session);
 /** The id of the server, as the node or session_expect() told it; 0: not known yet. */
 uint64_t session_server(const struct session *session);
 void session_expect(struct session *session, uint64_t server);

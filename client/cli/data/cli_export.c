@@ -17,6 +17,7 @@
 #include "client/cli/data/cli_typo.h"
 #include "client/cli/output/cli_file.h"
 #include "client/cli/output/cli_rows.h"
+#include "client/lib/query.h"
 #include "client/millrace.h"
 #include "storage/base/bytes.h"
 #include "storage/base/clk.h"
@@ -175,8 +176,9 @@ struct export
     const char *backup; /* NULL: the rows come from a site. */
     const struct cli_export_backups *backups;
 
-    struct millrace *m;        /* Either this is open, */
-    struct cli_reader *reader; /* or this. */
+    struct millrace *m;           /* Either this is open, */
+    struct cli_reader *reader;    /* or this. */
+    struct continuity continuity; /* All tables must come from the same site. */
     struct cli_wide wide;
     struct cli_row_printer printer;
     struct cli_rows parts;
@@ -293,7 +295,7 @@ static enum millrace_code scan_table(struct export *export)
          got == MILLRACE_OK && !export->no_memory && cli_wide_pass(&export->wide, i, &query); i++)
         got = export->backup
                   ? code_of(export->backups->scan(export->reader, &query, take_part, export))
-                  : millrace_scan(export->m, &query, take_part, export);
+                  : query_scan(export->m, &export->continuity, &query, take_part, export);
     return got;
 }
 
@@ -362,6 +364,7 @@ static int export_all(struct export *export)
 
     if (got != MILLRACE_OK)
         return failed(export, got);
+    export->continuity.allows_rollback = true;
     if (export->backup)
         export->backups->wide_tables(export->reader, NARROW_FIELDS_MAX, &export->wide.names);
     else

@@ -62,6 +62,7 @@ struct tail {
     bool retrying;  /* The last call failed, and that was reported. */
     bool skipped;   /* Line protocol could not represent something, and that was reported. */
     bool lost;      /* Unread rows were removed, and that was reported. */
+    uint32_t interruptions; /* Those of the feed that were reported. */
 };
 
 static volatile sig_atomic_t stopping;
@@ -145,6 +146,18 @@ static void report_loss(struct tail *tail)
     cli_error("tail", 0, "rows were removed before position \"%s\" had passed them", tail->name);
 }
 
+/* A named position is stored with the rows, so it misses none. */
+static void report_interruption(struct tail *tail)
+{
+    uint32_t interruptions = millrace_changes_state(tail->feed)->interruptions;
+
+    if (tail->name == NULL && interruptions != tail->interruptions)
+        cli_error("tail", 0,
+                  "all connections to the site were interrupted; if its disks were rolled back "
+                  "meanwhile, rows may be missing: use --name to rule that out");
+    tail->interruptions = interruptions;
+}
+
 /* Print the next rows, and save the position if that is due. */
 static int step(struct tail *tail, bool *ret_last)
 {
@@ -167,6 +180,7 @@ static int step(struct tail *tail, bool *ret_last)
     report_loss(tail);
     if (got != MILLRACE_OK && (last || tail->once || !is_temporary(got)))
         return cli_failed("tail", tail->m, got);
+    report_interruption(tail);
     if (got != MILLRACE_OK && !tail->retrying)
         cli_error("tail", 0, "%s; retrying", millrace_last_error(tail->m));
     tail->retrying = got != MILLRACE_OK;

@@ -61,6 +61,7 @@ static enum err send_frame(struct millrace_cursor *cursor, enum frame_type type,
                                    .server = cursor->server,
                                    .over = cursor->session,
                                    .timeout_ns = cursor->timeout_ns,
+                                   .continuity = &cursor->continuity,
                                    .on_answer = on_part,
                                    .ctx = &fetch},
                           .cursor = cursor};
@@ -213,7 +214,7 @@ static enum millrace_code open_cursor(struct millrace *m, struct statement state
     if (m->cursor != NULL)
         /* m->cursor points to the first member of the previous cursor. */
         detach((void *)m->cursor);
-    *cursor = (struct millrace_cursor){.m = m, .references = 1};
+    *cursor = (struct millrace_cursor){.m = m, .references = 1, .continuity.allows_rollback = true};
     m->cursor = &cursor->m;
     err = start(cursor, options != NULL ? options : &defaults, &statement);
     if (err != ERR_OK) {

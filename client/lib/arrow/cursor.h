@@ -14,6 +14,7 @@
 #define CLIENT_LIB_ARROW_CURSOR_H
 
 #include "client/common/protocol/statement_block.h"
+#include "client/lib/continuity.h"
 #include "client/millrace_arrow.h"
 
 struct millrace_cursor {
@@ -26,6 +27,8 @@ struct millrace_cursor {
     bool is_untyped; /* The response has no shapes, and has nulls in place of infinities. */
     bool changes;    /* A statement changes something. */
     struct err_note failed;
+    /* A place consists of names and times, so it outlasts a rollback of the same site. */
+    struct continuity continuity;
 
     /* Where the newest part came from. The I/O thread sets these and `items` during a fetch. */
     struct session *session;

@@ -2,6 +2,10 @@
  * changes_feed.c - the change feed of millrace_changes.h.
  *
  * Each shard has a cursor, which moves through passes (changes_reader.h) and is saved in a mark.
+ *
+ * A cursor in memory is valid only while the feed's continuity lasts (continuity.h). A mark is
+ * rolled back with the rows, so it is always valid, and a named feed returns to it after an
+ * interruption.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,11 +23,14 @@
 /* One call reads at most this much of a shard, so that the other shards get their turn and the
  * caller can commit. */
 enum { TURN_BYTES = 4 << 20, TURN_PAGES = 256 };
+/* After this many interruptions, a call fails with ERR_UNAVAILABLE. */
+enum { ATTEMPTS_MAX = 3 };
 
 struct feed_shard {
     struct changes_cursor cursor;
     struct changes_tables tables; /* The tables of the open pass, if `listed` is set. */
     bool listed;
+    bool must_reload; /* The cursor is from before an interruption. */
     bool unsaved;     /* The cursor has passed rows since it was saved. */
     uint64_t version; /* The version of the mark. */
     uint64_t losses;  /* The mark's lost.count when the feed was opened. */
@@ -42,6 +49,7 @@ struct millrace_feed {
     uint32_t timeout_ms;
     uint32_t
         generation; /* Log indexes and series ids are valid only in this recovery generation. */
+    struct continuity continuity;
     struct millrace_feed_state state;
     uint32_t shard_count;
     struct feed_shard shards[];
@@ -54,7 +62,7 @@ static struct mark_key key_of(const struct millrace_feed *feed)
                              .name = slice_from_text(feed->name)};
 }
 
-static struct changes_range range_of(const struct millrace_feed *feed, uint32_t shard)
+static struct changes_range range_of(struct millrace_feed *feed, uint32_t shard)
 {
     return (struct changes_range){.storage = feed->storage.text,
                                   .shard = shard,
@@ -62,13 +70,14 @@ static struct changes_range range_of(const struct millrace_feed *feed, uint32_t 
                                   .upto = feed->shards[shard].cursor.upto,
                                   .from_ns = INT64_MIN,
                                   .to_ns = INT64_MAX,
-                                  .timeout_ms = feed->timeout_ms};
+                                  .timeout_ms = feed->timeout_ms,
+                                  .continuity = &feed->continuity};
 }
 
 static enum err history_changed(void)
 {
-    return err_set(ERR_SEQUENCE, "the site was restored or recovered while the feed was open: "
-                                 "open the feed again");
+    return err_set(ERR_SEQUENCE, "the site was restored or recovered while the feed was open, or "
+                                 "its disks went back: open the feed again");
 }
 
 static enum err check_generation(const struct millrace_feed *feed)
@@ -78,26 +87,101 @@ static enum err check_generation(const struct millrace_feed *feed)
     return generation == feed->generation ? ERR_OK : history_changed();
 }
 
+static enum err get_mark(struct millrace_feed *feed, uint32_t number, struct mark_reply *reply)
+{
+    struct mark_request request = {.shard = number, .op = MARK_GET, .mark.key = key_of(feed)};
+
+    return mark_call_within(feed->m, &feed->continuity, &request, reply);
+}
+
+static void set_version(struct millrace_feed *feed, struct feed_shard *shard, uint64_t version)
+{
+    feed->state.version += version - shard->version;
+    shard->version = version;
+}
+
+/* ---- Interruptions ------------------------------------------------------------------------- */
+
+/* Whether a mark is the one that this feed has last loaded or saved. */
+static bool is_own_mark(const struct feed_shard *shard, const struct mark *mark)
+{
+    return mark->version == shard->version || (shard->in_doubt && mark->version > shard->version &&
+                                               mark->ranges[0].since == shard->doubted.since &&
+                                               mark->ranges[0].upto == shard->doubted.upto);
+}
+
+static enum err reload_shard(struct millrace_feed *feed, uint32_t number)
+{
+    struct feed_shard *shard = &feed->shards[number];
+    struct mark_reply reply = {0};
+    enum err err = get_mark(feed, number, &reply);
+
+    if (err == ERR_OK)
+        err = check_generation(feed);
+    if (err == ERR_OK && !is_own_mark(shard, &reply.mark))
+        err = err_set(ERR_SEQUENCE, "position \"%s\" %s: open the feed again",
+                      quote(key_of(feed).name).text,
+                      reply.mark.version > shard->version ? "was saved by another reader"
+                      : reply.mark.version == 0 ? "was dropped, or the site's disks went back"
+                                                : "went back with the site's disks");
+    if (err == ERR_OK)
+        err = changes_cursor_get(&reply.mark, &shard->cursor);
+    if (err == ERR_OK) {
+        set_version(feed, shard, reply.mark.version);
+        shard->must_reload = shard->unsaved = shard->in_doubt = false;
+    }
+    mark_call_fini(&reply);
+    return err;
+}
+
+/* Drop what an interruption has made invalid. A feed without a name has nothing to return to. */
+static enum err resume(struct millrace_feed *feed)
+{
+    bool is_broken = feed->continuity.is_broken;
+    enum err err = ERR_OK;
+
+    if (is_broken) {
+        continuity_restart(&feed->continuity);
+        feed->state.interruptions++;
+    }
+    for (uint32_t i = 0; i < feed->shard_count && is_broken; i++) {
+        feed->shards[i].listed = false;
+        feed->shards[i].must_reload = feed->name[0] != '\0';
+    }
+    for (uint32_t i = 0; i < feed->shard_count && err == ERR_OK; i++)
+        if (feed->shards[i].must_reload)
+            err = reload_shard(feed, i);
+    return err;
+}
+
+static bool should_retry(const struct millrace_feed *feed, uint32_t *attempts)
+{
+    return feed->continuity.is_broken && ++*attempts < ATTEMPTS_MAX;
+}
+
 /* ---- Saving -------------------------------------------------------------------------------- */
 
 static enum err save_cursor(struct millrace_feed *feed, uint32_t number,
                             const struct changes_cursor *cursor)
 {
     struct feed_shard *shard = &feed->shards[number];
-    struct mark mark = mark_initial(key_of(feed));
+    struct mark_request request = {
+        .shard = number, .op = MARK_SET, .mark = mark_initial(key_of(feed))};
     struct mark_reply reply = {0};
     struct bytes state = {0};
     enum err err = check_generation(feed);
 
-    mark.version = shard->version;
+    request.mark.version = shard->version;
     if (err == ERR_OK)
-        err = changes_cursor_put(cursor, &state, &mark);
-    if (err == ERR_OK && (err = mark_call_set(feed->m, number, &mark, &reply)) == ERR_SEQUENCE)
+        err = changes_cursor_put(cursor, &state, &request.mark);
+    if (err == ERR_OK)
+        err = mark_call_within(feed->m, &feed->continuity, &request, &reply);
+    if (reply.response.conflict)
         err = err_set(err, "position \"%s\" was %s: only one reader at a time can use a name",
-                      quote(mark.key.name).text,
+                      quote(request.mark.key.name).text,
                       reply.mark.version == 0 ? "dropped" : "saved by another reader");
     if (err == ERR_OK) {
-        shard->version = reply.mark.version;
+        set_version(feed, shard, reply.mark.version);
         feed->state.lost |= reply.mark.lost.count > shard->losses;
     }
     mark_call_fini(&reply);
@@ -130,10 +214,17 @@ static enum err save(struct millrace_feed *feed)
 
 enum millrace_code millrace_changes_commit(struct millrace_feed *feed)
 {
-    enum err err = feed->name[0] != '\0'
-                       ? save(feed)
-                       : err_set(ERR_INVALID, "a feed without a name has no position to save");
+    uint32_t attempts = 0;
+    enum err err;
 
+    if (feed->name[0] == '\0')
+        return client_fail(feed->m,
+                           err_set(ERR_INVALID, "a feed without a name has no position to save"));
+    do {
+        err = resume(feed);
+        if (err == ERR_OK)
+            err = save(feed);
+    } while (should_retry(feed, &attempts));
     return err == ERR_OK ? MILLRACE_OK : client_fail(feed->m, err);
 }
 
@@ -188,14 +279,14 @@ static enum err load_shard(struct millrace_feed *feed, uint32_t number)
     struct feed_shard *shard = &feed->shards[number];
     uint64_t selection = shard->cursor.selection;
     struct mark_reply reply = {0};
-    enum err err = mark_call_get(feed->m, number, key_of(feed), &reply);
+    enum err err = get_mark(feed, number, &reply);
 
     if (err == ERR_OK && reply.mark.version != 0)
         err = changes_cursor_get(&reply.mark, &shard->cursor);
     if (err == ERR_OK && shard->cursor.selection != selection)
         err = err_set(ERR_INVALID, "it was created for another table or other conditions: use "
                                    "the same ones, choose another name, or drop it");
-    shard->version = reply.mark.version;
+    set_version(feed, shard, reply.mark.version);
     shard->losses = reply.mark.lost.count;
     shard->unsaved = reply.mark.version == 0;
     feed->state.is_new |= reply.mark.version == 0;
@@ -243,10 +334,15 @@ static enum err skip_stored(struct millrace_feed *feed, uint32_t number)
 static enum err find_position(struct millrace_feed *feed, bool from_now)
 {
     bool is_named = feed->name[0] != '\0';
-    enum err err = check_site(feed);
+    enum err err;
 
+    continuity_restart(&feed->continuity);
+    feed->state.version = feed->state.skipped_values = 0;
+    for (uint32_t i = 0; i < feed->shard_count; i++)
+        feed->shards[i] =
+            (struct feed_shard){.cursor.selection = hash_selection(&feed->selection.query)};
+    err = check_site(feed);
     for (uint32_t i = 0; i < feed->shard_count && err == ERR_OK; i++) {
-        feed->shards[i].cursor.selection = hash_selection(&feed->selection.query);
         if (is_named)
             err = load_shard(feed, i);
         from_now &= feed->shards[i].version == 0;
@@ -259,6 +355,7 @@ static enum err find_position(struct millrace_feed *feed, bool from_now)
 static enum err open_feed(struct millrace_feed *feed, const struct millrace_feed_options *options)
 {
     struct millrace *m = feed->m;
+    uint32_t attempts = 0;
     enum err err;
 
     if (options->size < sizeof *options)
@@ -280,7 +377,12 @@ static enum err open_feed(struct millrace_feed *feed, const struct millrace_feed
                            (int)MARK_NAME_MAX);
         (void)snprintf(feed->name, sizeof feed->name, "%s", options->name);
     }
-    return err == ERR_OK ? find_position(feed, options->from_now != 0) : err;
+    if (err != ERR_OK)
+        return err;
+    do
+        err = find_position(feed, options->from_now != 0);
+    while (should_retry(feed, &attempts));
+    return err;
 }
 
 enum millrace_code millrace_changes_open(struct millrace *m,
@@ -425,15 +527,21 @@ enum millrace_code millrace_changes(struct millrace_feed *feed, millrace_changes
                                     void *ctx)
 {
     struct turn turn = {.on_rows = on_rows, .ctx = ctx};
-    bool all_current = true;
+    uint32_t attempts = 0;
+    bool all_current;
+    enum err err;
 
-    for (uint32_t i = 0; i < feed->shard_count; i++) {
-        bool current;
-        enum err err = read_shard(feed, i, &turn, &current);
+    do {
+        all_current = true;
+        err = resume(feed);
+        for (uint32_t i = 0; i < feed->shard_count && err == ERR_OK; i++) {
+            bool current;
 
-        if (err != ERR_OK)
-            return client_fail(feed->m, err);
-        all_current &= current;
-    }
+            err = read_shard(feed, i, &turn, &current);
+            all_current &= current;
+        }
+    } while (should_retry(feed, &attempts));
+    if (err != ERR_OK)
+        return client_fail(feed->m, err);
     return all_current ? MILLRACE_END : MILLRACE_OK;
 }

@@ -30,7 +30,10 @@ struct query *changes_reader_query(const struct changes_range *range, const char
 
 static struct query_requester caller_of(struct millrace *m, const struct changes_range *range)
 {
-    return (struct query_requester){.m = m, .timeout_ms = range->timeout_ms, .again_ms = RETRY_MS};
+    return (struct query_requester){.m = m,
+                                    .timeout_ms = range->timeout_ms,
+                                    .again_ms = RETRY_MS,
+                                    .continuity = range->continuity};
 }
 
 /* ---- Tables -------------------------------------------------------------------------------- */

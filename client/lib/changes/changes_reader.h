@@ -19,6 +19,7 @@
 #ifndef CLIENT_LIB_CHANGES_CHANGES_READER_H
 #define CLIENT_LIB_CHANGES_CHANGES_READER_H
 
+#include "client/lib/continuity.h"
 #include "client/lib/result.h"
 #include "storage/query/query.h"
 
@@ -27,10 +28,11 @@
 struct changes_range {
     const char *storage; /* The database's storage name, from client_policy_resolve(). */
     uint32_t shard;
-    uint64_t since;         /* Exclusive; 0 to read from the beginning. */
-    uint64_t upto;          /* Inclusive; 0 for no bound. */
-    int64_t from_ns, to_ns; /* As in a query: INT64_MIN and INT64_MAX mean no bound. */
-    uint32_t timeout_ms;    /* For each request; 0 for 30 s. */
+    uint64_t since;                /* Exclusive; 0 to read from the beginning. */
+    uint64_t upto;                 /* Inclusive; 0 for no bound. */
+    int64_t from_ns, to_ns;        /* As in a query: INT64_MIN and INT64_MAX mean no bound. */
+    uint32_t timeout_ms;           /* For each request; 0 for 30 s. */
+    struct continuity *continuity; /* Borrowed. It vouches for the indexes, and may be NULL. */
 };
 
 struct changes_table {

@@ -387,7 +387,7 @@ static struct reading reading_of(struct uplink_sender *sender, struct uplink_sha
     return (struct reading){.sender = sender,
                             .range = {sender->source->storage, shard->index, span->since,
                                       span->upto, span->from_ns,
-                                      uplink_spans_end(&shard->spans, at), 0},
+                                      uplink_spans_end(&shard->spans, at), 0, NULL},
                             .list = live ? &shard->live_list : &shard->backlog_list,
                             .shard = shard,
                             .live = live};

@@ -34,7 +34,9 @@ static struct uplink_clock read_clock(struct uplink_source *source)
 static enum err call_mark(struct uplink_source *source, const struct mark_request *request,
                           struct mark_reply *reply)
 {
-    return note(source, mark_call(site_of(source)->m, request, reply));
+    struct uplink_site *site = site_of(source);
+
+    return note(source, mark_call_within(site->m, &site->continuity, request, reply));
 }
 
 static enum err read_tables(struct uplink_source *source, const struct changes_range *range,
@@ -43,6 +45,7 @@ static enum err read_tables(struct uplink_source *source, const struct changes_r
     struct changes_range timed = *range;
 
     timed.timeout_ms = QUERY_TIMEOUT_MS;
+    timed.continuity = &site_of(source)->continuity;
     return note(source, changes_reader_tables(site_of(source)->m, &timed, tables));
 }
 
@@ -52,6 +55,7 @@ static enum err read_page(struct uplink_source *source, const struct changes_ran
     struct changes_range timed = *range;
 
     timed.timeout_ms = QUERY_TIMEOUT_MS;
+    timed.continuity = &site_of(source)->continuity;
     return note(source, changes_reader_page(site_of(source)->m, &timed, page, place));
 }
 

@@ -5,6 +5,9 @@
  * talks only to nodes that have the cluster ID and the recovery generation that it found when it
  * was opened. After such a change all of its requests fail, and it has to be opened again.
  *
+ * A rollback of the site's disks changes neither. So the same applies once all connections to the
+ * site were lost, which continuity.is_broken shows.
+ *
  * Thread   One at a time.
  */
 #ifndef CLIENT_UPLINK_SEND_UPLINK_SITE_H
@@ -17,6 +20,7 @@
 struct uplink_site {
     struct uplink_source source;
     struct millrace *m; /* Owned; NULL while the site is closed. */
+    struct continuity continuity;
     struct policy_storage storage;
     char host[REGISTRY_NAME_MAX + 1];
     int64_t offset_ns;     /* The site's time minus this machine's. The caller keeps it current. */

@@ -21,6 +21,7 @@ static struct millrace_feed *feed;
 static struct marks marks;
 static uint32_t rows, delivered, stop_at, saves;
 static bool loses_response;
+static bool is_interrupted; /* The next call finds that all connections were lost. */
 
 static void tear_down(void)
 {
@@ -59,12 +60,21 @@ enum err query_make(struct millrace *client, const struct millrace_query *from,
     return ERR_OK;
 }
 
+static bool breaks(struct continuity *continuity)
+{
+    continuity->is_broken |= is_interrupted;
+    is_interrupted = false;
+    return continuity->is_broken;
+}
+
 enum err changes_reader_tables(struct millrace *client, const struct changes_range *range,
                                struct changes_tables *tables)
 {
     static struct changes_table pump = {.name = "pump", .values = 7};
 
     (void)client;
+    if (breaks(range->continuity))
+        return ERR_UNAVAILABLE;
     *tables = (struct changes_tables){&pump, range->since < rows, .state.applied_index = rows};
     return ERR_OK;
 }
@@ -80,6 +90,8 @@ enum err changes_reader_page(struct millrace *client, const struct changes_range
     uint32_t row = place->series > range->since ? place->series : (uint32_t)range->since + 1;
 
     (void)client;
+    if (breaks(range->continuity))
+        return ERR_UNAVAILABLE;
     if (row == stop_at)
         return ERR_TIMEOUT;
     cr_assert_eq(page->on_part(page->ctx, &(struct millrace_result){.row_count = row}), 0);
@@ -87,28 +99,25 @@ enum err changes_reader_page(struct millrace *client, const struct changes_range
     return ERR_OK;
 }
 
-enum err mark_call_get(struct millrace *client, uint32_t shard, struct mark_key key,
-                       struct mark_reply *reply)
+enum err mark_call_within(struct millrace *client, struct continuity *continuity,
+                          const struct mark_request *request, struct mark_reply *reply)
 {
-    const struct marks_item *item = marks_find(&marks, &key);
+    enum marks_verdict verdict = MARKS_SAME;
+    const struct marks_item *item;
 
-    (void)client, (void)shard;
-    reply->mark = item != NULL ? item->mark : mark_initial(key);
-    return ERR_OK;
-}
-
-enum err mark_call_set(struct millrace *client, uint32_t shard, const struct mark *mark,
-                       struct mark_reply *reply)
-{
-    struct mark_request request = {.op = MARK_SET, .mark = *mark};
-    enum marks_verdict verdict = marks_check_request(&marks, &request, rows);
-
+    (void)client;
+    if (breaks(continuity))
+        return ERR_UNAVAILABLE;
+    if (request->op == MARK_SET)
+        verdict = marks_check_request(&marks, request, rows);
     if (verdict == MARKS_CHANGE)
-        cr_assert_eq(marks_change(&marks, &request, ++saves, 0), ERR_OK);
-    if (loses_response)
+        cr_assert_eq(marks_change(&marks, request, ++saves, 0), ERR_OK);
+    if (request->op == MARK_SET && loses_response)
         return ERR_TIMEOUT;
-    cr_assert_eq(mark_call_get(client, shard, mark->key, reply), ERR_OK);
-    return verdict == MARKS_CONFLICT ? ERR_SEQUENCE : ERR_OK;
+    item = marks_find(&marks, &request->mark.key);
+    reply->mark = item != NULL ? item->mark : mark_initial(request->mark.key);
+    reply->response.conflict = verdict == MARKS_CONFLICT;
+    return reply->response.conflict ? ERR_SEQUENCE : ERR_OK;
 }
 
 void mark_call_fini(struct mark_reply *reply)
@@ -218,4 +227,37 @@ Test(changes_feed, a_loss_is_reported_until_the_position_has_passed_it)
     marks.items[0].mark.lost = (struct mark_gap){.count = 2, .index = 4};
     cr_assert_eq(reopen(NULL, false), MILLRACE_OK);
     cr_assert(millrace_changes_state(feed)->lost);
+}
+
+Test(changes_feed, an_interruption_returns_to_the_saved_position)
+{
+    rows = 1;
+    is_interrupted = true;
+    cr_assert_eq(reopen(NULL, true), MILLRACE_OK);
+    rows = 3;
+    cr_assert_eq(next(MILLRACE_END), 23);
+    is_interrupted = true;
+    cr_assert_eq(next(MILLRACE_END), 23);
+    is_interrupted = true;
+    cr_assert_eq(millrace_changes_commit(feed), MILLRACE_OK);
+    cr_assert_eq(marks.items[0].mark.ranges[0].since, 1, "index 3 may now be that of another row");
+    cr_assert_eq(next(MILLRACE_END), 23);
+    cr_assert_eq(millrace_changes_state(feed)->interruptions, 2);
+}
+
+Test(changes_feed, an_interruption_finds_out_what_became_of_the_last_commit)
+{
+    rows = 1;
+    cr_assert_eq(reopen(NULL, false), MILLRACE_OK);
+    cr_assert_eq(next(MILLRACE_END), 1);
+    loses_response = true;
+    cr_assert_eq(millrace_changes_commit(feed), MILLRACE_TIMEOUT);
+    is_interrupted = true;
+    cr_assert_eq(next(MILLRACE_END), 0);
+    cr_assert_eq(millrace_changes_state(feed)->version, 2);
+
+    marks.items[0].mark.version = 1; /* The site was rolled back. */
+    is_interrupted = true;
+    cr_assert_eq(next(MILLRACE_SEQUENCE), 0);
+    cr_assert_eq(millrace_changes_commit(feed), MILLRACE_SEQUENCE);
 }

@@ -15,7 +15,7 @@ struct response {
 
 static struct io io;
 static struct millrace m = {.io = &io};
-static const struct changes_range range = {"db", 1, 7, 9, 100, 200, 0};
+static const struct changes_range range = {"db", 1, 7, 9, 100, 200, 0, NULL};
 static const struct response *script;
 static struct query requests[4];
 static unsigned asked_count;
