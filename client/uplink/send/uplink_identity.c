@@ -375,6 +375,21 @@ static enum err set_guard(struct uplink_identity *identity)
     return save(identity, &record);
 }
 
+/* Record a loss that the claim has found in the center's shards, like one that its registry
+ * reports. */
+static enum err note_lost_pages(struct uplink_identity *identity)
+{
+    struct uplink_record record = identity->record;
+    enum err err;
+
+    if (!identity->target->state.has_lost_pages)
+        return ERR_OK;
+    record.refills++;
+    err = save(identity, &record);
+    identity->target->state.has_lost_pages = err != ERR_OK;
+    return err;
+}
+
 /* End the claim after an error, unless it came from the target, which has then done so already. */
 static enum err fail(struct uplink_identity *identity, uint32_t failures, enum err err)
 {
@@ -424,6 +439,8 @@ enum err uplink_identity_claim(struct uplink_identity *identity)
         err = set_guard(identity);
     if (err == ERR_OK && !target->state.claimed) /* A failed query has ended it. */
         err = target_claim(target);
+    if (err == ERR_OK)
+        err = note_lost_pages(identity);
     identity->refills = identity->record.refills;
     identity->takeover = identity->record.takeover;
     identity->advanced.settled = target->state.settled;

@@ -11,6 +11,7 @@
  *
  *     what happened                      how it shows                   consequence
  *     the center lost rows, or is new    another token                  `refills` grows
+ *     it lost only the latest rows       a shard lacks stored pages     likewise
  *     this site lost history             another history, or takeover   a guard (uplink_fill.h)
  *     it is a clone, or superseded       the center refuses the claim   nothing is sent
  *     the uplink closes a cycle          likewise                       likewise

@@ -14,6 +14,10 @@
  * IDs      Series IDs are forgotten with each claim, because a center that was rolled back may have
  *          given them to other series. Field types are kept, since they cost a round trip for each
  *          table.
+ * Losses   A shard stores the sequence number of a producer's last block together with its rows.
+ *          Each claim first checks that the shards still have the numbers that they have
+ *          acknowledged. That reveals a rollback to a time after the previous claim began, of
+ *          which the center's registry may have no trace.
  * Memory   The cached names are dropped once they exceed REMOTE_NAMES_BYTES, and a write waits
  *          while more than REMOTE_FLIGHT_BYTES are in flight.
  * Thread   The target's.
@@ -42,6 +46,13 @@ struct remote_shard {
     uint64_t cutoff_ends_ns; /* Until when that cutoff is trusted; 0 if there was none. */
 };
 
+/** What the center has acknowledged in the last claim that was opened. */
+struct remote_receipt {
+    uint64_t producer;
+    uint32_t epoch, shard_count;
+    uint64_t sequences[]; /* For each shard, the number of the last entry that it has stored. */
+};
+
 struct remote {
     struct target target; /* Must be first, so that a pointer to it can be cast to this struct. */
     struct target_tag configured;
@@ -54,9 +65,10 @@ struct remote {
     uint32_t epoch;
 
     /* The next members belong to remote_shards.c. */
-    struct remote_shard *shards; /* Owned; NULL without a claim. */
-    uint64_t flight_bytes;       /* The size of the blocks that are not acknowledged yet. */
-    uint32_t flights_sent;       /* The number of blocks that await a response. */
+    struct remote_shard *shards;    /* Owned; NULL without a claim. */
+    struct remote_receipt *receipt; /* Owned; NULL before the first claim. */
+    uint64_t flight_bytes;          /* The size of the blocks that are not acknowledged yet. */
+    uint32_t flights_sent;          /* The number of blocks that await a response. */
     uint64_t requests;
     uint64_t newest_ns;      /* When the newest acknowledged block was sent. */
     struct err_note failure; /* Set if a block could not be built. */
@@ -99,6 +111,9 @@ MUST_CHECK enum err remote_rows_flush(struct remote *remote);
 
 /* ---- remote_shards.c ----------------------------------------------------------------------- */
 
+/** Set state.has_lost_pages if a shard lacks entries that it has acknowledged in the last claim.
+ * Call this before a new epoch is opened, with remote->producer set. */
+MUST_CHECK enum err remote_shards_check_receipt(struct remote *remote);
 /** Open remote->epoch on all shards. Returns ERR_SEQUENCE if a later epoch is open. */
 MUST_CHECK enum err remote_shards_open(struct remote *remote);
 /** Drop all blocks. */

@@ -1,5 +1,5 @@
-/* - tracks the blocks on their way to the shards of the center, until each is stored or its values
- * are refused. */
+/* remote_shards.c - tracks the blocks on their way to the shards of the center, until each is
+ * stored or its values are refused. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,6 +40,77 @@ static enum err fenced(uint32_t shard)
                    shard);
 }
 
+/* ---- The previous claim -------------------------------------------------------------------- */
+
+/* Prepare a request that stores an empty block in the epoch of the receipt. A shard refuses it if
+ * it lacks the preceding entry, and otherwise takes it as the next entry or as a duplicate. */
+static enum err prepare_probe(const struct remote_receipt *receipt, uint32_t shard,
+                              uint64_t sequence, struct remote_call *call)
+{
+    struct entry_header header = {.kind = ENTRY_BLOCK,
+                                  .producer = receipt->producer,
+                                  .epoch = receipt->epoch,
+                                  .shard = shard,
+                                  .sequence = sequence};
+    struct buf *entry = NULL;
+    enum err err = block_builder_empty(sizeof header, &entry);
+
+    bytes_fini(&call->request);
+    bytes_fini(&call->response);
+    *call = (struct remote_call){.type = FRAME_WRITE, .tolerated = ERR_SEQUENCE};
+    if (err == ERR_OK)
+        err = entry_write_header(&entry, &header);
+    if (err == ERR_OK)
+        bytes_put(&call->request, entry->bytes, entry->size);
+    buf_unref(entry);
+    return err;
+}
+
+/* A shard that refuses the successor of its last acknowledged entry has lost entries, has forgotten
+ * the producer, or has seen a later claim. Only in the first case does it accept number 2. */
+static enum err probe_shards(struct remote *remote, struct remote_call *calls)
+{
+    const struct remote_receipt *receipt = remote->receipt;
+    uint32_t count = 0, refused = 0;
+    enum err err = ERR_OK;
+
+    for (uint32_t i = 0; i < receipt->shard_count && err == ERR_OK; i++)
+        if (receipt->sequences[i] > 1)
+            err = prepare_probe(receipt, i, receipt->sequences[i] + 1, &calls[count++]);
+    if (err == ERR_OK)
+        err = remote_connection_call(remote->conn, calls, count);
+    for (uint32_t i = 0, at = 0; i < receipt->shard_count && err == ERR_OK; i++)
+        if (receipt->sequences[i] > 1 && calls[at++].was_refused)
+            err = prepare_probe(receipt, i, 2, &calls[refused++]);
+    if (err == ERR_OK)
+        err = remote_connection_call(remote->conn, calls, refused);
+    for (uint32_t i = 0; i < refused; i++)
+        remote->target.state.has_lost_pages |= calls[i].done && !calls[i].was_refused;
+    return err;
+}
+
+enum err remote_shards_check_receipt(struct remote *remote)
+{
+    const struct remote_receipt *receipt = remote->receipt;
+    struct remote_call *calls;
+    enum err err;
+
+    /* The marks themselves show it if the center is another one. */
+    if (receipt == NULL || receipt->producer != remote->producer ||
+        receipt->shard_count != remote->shard_count)
+        return ERR_OK;
+    calls = calloc(receipt->shard_count, sizeof *calls);
+    if (calls == NULL)
+        return err_set(ERR_NO_MEMORY, "%u shards", receipt->shard_count);
+    err = probe_shards(remote, calls);
+    for (uint32_t i = 0; i < receipt->shard_count; i++) {
+        bytes_fini(&calls[i].request);
+        bytes_fini(&calls[i].response);
+    }
+    free(calls);
+    return err;
+}
+
 /* ---- Opening and closing ------------------------------------------------------------------- */
 
 static enum err open_epoch(struct remote *remote, struct remote_call *calls)
@@ -69,10 +140,14 @@ enum err remote_shards_open(struct remote *remote)
 
     CHECK(remote->shards == NULL);
     remote->shards = calloc(remote->shard_count, sizeof *remote->shards);
-    if (calls == NULL || remote->shards == NULL) {
+    free(remote->receipt);
+    remote->receipt = calloc(1, sizeof *remote->receipt + remote->shard_count * sizeof(uint64_t));
+    if (calls == NULL || remote->shards == NULL || remote->receipt == NULL) {
         free(calls);
         return err_set(ERR_NO_MEMORY, "%u shards", remote->shard_count);
     }
+    *remote->receipt = (struct remote_receipt){
+        .producer = remote->producer, .epoch = remote->epoch, .shard_count = remote->shard_count};
     err = open_epoch(remote, calls);
     for (uint32_t i = 0; i < remote->shard_count; i++) {
         bytes_fini(&calls[i].request);
@@ -429,6 +504,8 @@ static enum err take_stored(struct remote *remote, struct flight *flight, const 
     if (flight->stamp.sent_ns > remote->newest_ns)
         remote->newest_ns = flight->stamp.sent_ns;
     shard->failures = 0;
+    if (ok.sequence > remote->receipt->sequences[batch->shard])
+        remote->receipt->sequences[batch->shard] = ok.sequence;
     sender_answered(&shard->sender, &flight->item, SENDER_STORED, 0);
     return ERR_OK;
 }

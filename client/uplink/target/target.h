@@ -106,6 +106,9 @@ struct target_state {
     uint64_t cluster;    /* The center's cluster ID; 0 for HTTP. */
     uint32_t generation; /* Its recovery generation; 0 for HTTP. */
     struct target_tag tag;
+    /* A claim has found that the center lacks pages which it had acknowledged. The caller clears
+     * this once it has recorded the loss. */
+    bool has_lost_pages;
     uint64_t written;  /* The number of the last page that was written. */
     uint64_t settled;  /* All pages up to this number are settled. */
     uint64_t retry_ns; /* When to claim again after an error. Backs off to a minute, with jitter. */

@@ -118,6 +118,10 @@ static enum err site_claim(struct target *target)
     if (err == ERR_OK)
         err = choose_producer(remote);
     if (err == ERR_OK)
+        err = remote_shards_check_receipt(remote);
+    if (target->state.has_lost_pages) /* The types of their fields may be lost too. */
+        remote_rows_forget(remote);
+    if (err == ERR_OK)
         err = request_epoch(remote);
     if (err == ERR_OK)
         err = remote_shards_open(remote);
@@ -463,6 +467,7 @@ static void site_free(struct target *target)
     remote_rows_close(remote);
     remote_shards_close(remote);
     remote_rows_forget(remote);
+    free(remote->receipt);
     free(remote);
 }
 

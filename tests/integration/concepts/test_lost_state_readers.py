@@ -229,3 +229,24 @@ def test_an_uplink_whose_site_went_back_before_a_claim_is_refused_and_says_so(ma
             write_each(site.cluster, "plant", NEW)
         site.wait_status(lambda status: "a clone or a later state of this site" in status["error"])
         assert site.center.rows_of("ship-7") == ["meter kwh=5 1"]
+
+
+@extra
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_center_gets_its_lost_rows_again_and_each_in_its_own_series(make_cluster, kind):
+    """The snapshot is newer than the last claim, so the center's registry shows no loss."""
+    with uplink(make_cluster, every="1s") as (site, gateway):
+        center, others = site.center, [f"meter,id={n},site=other kwh=-1 2" for n in range(5)]
+        site.write("meter,id=first kwh=0 1")
+        site.wait_equal()
+        past = Past(center.cluster, kind)
+        site.write("\n".join(f"meter,id={n} kwh=1 1" for n in range(5)))
+        site.wait_equal()
+        site.wait_sent()
+        with frozen(gateway.process):
+            past.restore()
+            center.start()
+            write_each(center.cluster, "fleet", others)
+        site.write("\n".join(f"meter,id={n} kwh=2 2" for n in range(5)))
+        site.wait_equal()
+        assert center.export("--where", "site=other") == others
