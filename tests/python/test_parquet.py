@@ -18,6 +18,7 @@ import pytest
 
 import millrace
 from harness import BIN, TIMEOUT, Cluster, millrace as cli, must, release_ports, reserve_ports, wait_until
+from harness.history import KINDS, Past
 from lakes import AWS, MANUAL, MARKER, NAN, T, Lake, export_awkward_table, older_exporter, reader_calls, write_bits
 from millrace import _parquet_export
 from millrace._parquet_layout import DAY_NS as DAY, ExportError, State
@@ -327,6 +328,54 @@ def test_restore_and_new_database_need_a_rebuild(tmp_path):
             assert "--rebuild" in lake.export("--verify", code=1) and lake.rows("v") == [(0,), (1,)]
         lake.export("--rebuild")
         assert lake.rows("v, v_field") == [(0, None), (1, None), (None, "text")]  # They may have been pruned.
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_site_that_lost_its_state_needs_a_rebuild(tmp_path, kind):
+    with Cluster(tmp_path / "site", nodes=1, shards=1) as site:
+        lake, node = Lake(f"{site.start().natives()}/plant", tmp_path / "lake"), site.nodes[0]
+        node.write("/write?db=plant", "t,site=a v=0 0\nt,site=a v=1 1")
+        lake.export()
+        past = Past(site, kind)
+        node.write("/write?db=plant", "t,site=a v=2 2")
+        lake.export()
+        past.restore()
+        for n in range(10):
+            node.write("/write?db=plant", f"t,site=a v=3 {3 + n % 2}")
+        for _ in range(2):
+            assert "--rebuild" in lake.export("--verify", code=1) and lake.rows("v") == [(0,), (1,), (2,)]
+        lake.export("--rebuild")
+        lake.export("--verify")
+        assert lake.rows("v")[-2:] == [(3,), (3,)]
+
+
+def test_pass_is_repeated_if_the_site_goes_back_before_its_commit(tmp_path, monkeypatch):
+    with Cluster(tmp_path / "site", nodes=1, shards=1) as site:
+        lake, node = Lake(f"{site.start().natives()}/plant", tmp_path / "lake"), site.nodes[0]
+        node.write("/write?db=plant", "t,site=a v=0 0")
+        target, commit = Target(lake.name, None, None), _parquet_export._native.commit
+
+        def export():
+            with millrace.connect(lake.nodes, database="plant", timeout=TIMEOUT) as db:
+                _parquet_export.claim(db, target, State("plant", "site", []), False)
+                _parquet_export.Pass(db, target).run(False)
+
+        def go_back_and_commit(feed):
+            past.restore()
+            for n in range(1, 20):
+                node.write("/write?db=plant", f"t,site=a v={n} {n * DAY}")
+            return commit(feed)
+
+        export()
+        node.write("/write?db=plant", "t,site=a v=0 0")
+        past = Past(site, "rolled back")
+        for n in range(10):
+            node.write("/write?db=other", f"t v=0 {n}")
+        with monkeypatch.context() as patch:
+            patch.setattr(_parquet_export._native, "commit", go_back_and_commit)
+            export()
+        export()
+        assert lake.rows("v") == [(n,) for n in range(20)]
 
 
 def test_interrupted_first_export_notices_a_new_database(db, lake):

@@ -23,7 +23,7 @@ from ._parquet_archive import Archive
 from ._parquet_file import Counts, Part, RawColumn
 from ._parquet_layout import DAY_NS, FLOAT, HOUR_NS, STRING, TAG, Column, ExportError, Partition, Span, State, digest
 from ._parquet_pruning import Pruning
-from ._parquet_target import STATE, Target
+from ._parquet_target import COMMIT, STATE, Target
 
 _UNKNOWN_SIZE = -1  # The database may have a size limit, so it is treated as if it had one.
 _UNITS_NS = {"h": HOUR_NS, "m": 60 * 10**9, "s": 10**9}
@@ -45,7 +45,16 @@ class _LostHistory(ExportError):
                          "have expired or been pruned")
 
 
-def _open_position(client: Client, state: State) -> object:
+def _committed_version(target: Target, position: str) -> int:
+    """Return the version that the position had after its last commit, or 0 if that is unknown."""
+    try:
+        return int(json.loads(target.read(COMMIT) or b"{}").get(position, 0))
+    except (ValueError, TypeError, AttributeError) as error:
+        raise ExportError(f"{COMMIT} is corrupt ({error}): restore it, or remove it if the site was not rolled back "
+                          "since the last export") from None
+
+
+def _open_position(client: Client, target: Target, state: State) -> object:
     """Return the feed, if the site still has the history that the files were made from.
 
     Opening creates a missing position, which would hide the loss from the next run, so the list comes first.
@@ -53,10 +62,12 @@ def _open_position(client: Client, state: State) -> object:
     position = state.position or ""
     if position in client._call(_native.positions):
         feed, is_new, generation = client._call(_native.open_feed, position)
-        if not is_new and generation == state.generation:
-            return feed
         if not is_new:
-            raise _LostHistory("the site was restored or recovered since the last export")
+            if generation != state.generation:
+                raise _LostHistory("the site was restored or recovered since the last export")
+            if _native.feed_state(feed)[0] < _committed_version(target, position):
+                raise _LostHistory("the site's disks were rolled back to a time before the last export")
+            return feed
         client._call(_native.drop_position, position)
     raise _LostHistory(f'database "{state.database}" has no position "{position}": it was dropped or restored, or its '
                        "default policy has changed")
@@ -95,7 +106,7 @@ def claim(client: Client, target: Target, wanted: State, rebuild: bool) -> None:
     state = load() or dataclasses.replace(wanted)
     if rebuild and state.position is not None:
         try:
-            feed = _open_position(client, state)
+            feed = _open_position(client, target, state)
         except _LostHistory:
             state.must_match = True
         else:
@@ -167,6 +178,7 @@ class Pass:
         self._note_retention()
         feed = self._start_feed() if state.position is None else self._resume_feed()
         changed = self._read_feed(feed)
+        _, interruptions = _native.feed_state(feed)
         if is_first and (typos := self._find_typos()) and not self._target.files():
             self._abandon()
             raise ExportError("; ".join(typos))
@@ -196,7 +208,9 @@ class Pass:
         self._target.check_owner()
         if self._commit(feed) and not is_first:
             self._report.warnings.append("retention has removed rows before they were exported: export more often")
-        state.is_complete, state.must_match = True, False
+        # After an interruption, the feed has returned to its saved position, so the next pass repeats this one.
+        state.is_complete |= _native.feed_state(feed)[1] == interruptions
+        state.must_match = False
         archive.save_state()
         return dataclasses.replace(self._report, written=archive.written, removed=archive.removed,
                                    values=archive.values)
@@ -257,15 +271,19 @@ class Pass:
     def _commit(self, feed: object) -> bool:
         """Return whether retention has overtaken the feed."""
         try:
-            return bool(_native.commit(feed))
+            is_overtaken = bool(_native.commit(feed))
         except DeniedError as error:
             # Listing takes the same role as a commit, so if that is allowed, the position is not this client's.
             self._client._call(_native.positions)
             raise ExportError(f"another client has exported to this target: use its credentials, or pass --rebuild "
                               f"once to continue as this one. The site says: {error}") from None
+        position, (version, _) = self._state.position or "", _native.feed_state(feed)
+        if version != _committed_version(self._target, position):
+            self._target.write(COMMIT, json.dumps({position: version}).encode() + b"\n")
+        return is_overtaken
 
     def _resume_feed(self) -> object:
-        feed, position = _open_position(self._client, self._state), self._state.position or ""
+        feed, position = _open_position(self._client, self._target, self._state), self._state.position or ""
         if not position.startswith(self._prefix):
             raise ExportError("the target was moved or copied since the last export: pass --rebuild once to continue "
                               f'here. If it was moved, drop the position "{position}" only after that')

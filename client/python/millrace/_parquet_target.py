@@ -40,6 +40,7 @@ _GUARD = (b"Files of this folder are being replaced, so rows are missing. If thi
           b"Delete it only if it outlasts a complete export.\n")
 _S3_COPY_BYTES = 5 << 30
 STATE = f"{_OWN}/state.json"
+COMMIT = f"{_OWN}/commit.json"
 
 
 class InUseError(ExportError):

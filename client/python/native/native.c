@@ -289,6 +289,7 @@ static PyMethodDef methods[] = {
     {"databases", native_parts_databases, METH_O, NULL},
     {"status", native_parts_status, METH_O, NULL},
     {"open_feed", native_parts_open_feed, METH_VARARGS, NULL},
+    {"feed_state", native_parts_feed_state, METH_O, NULL},
     {"catch_up", native_parts_catch_up, METH_VARARGS, NULL},
     {"commit", native_parts_commit, METH_O, NULL},
     {"positions", native_parts_positions, METH_O, NULL},

@@ -67,6 +67,7 @@ PyObject *native_parts_scan(PyObject *module, PyObject *args);
 PyObject *native_parts_databases(PyObject *module, PyObject *capsule);
 PyObject *native_parts_status(PyObject *module, PyObject *capsule);
 PyObject *native_parts_open_feed(PyObject *module, PyObject *args);
+PyObject *native_parts_feed_state(PyObject *module, PyObject *capsule);
 PyObject *native_parts_catch_up(PyObject *module, PyObject *args);
 PyObject *native_parts_commit(PyObject *module, PyObject *capsule);
 PyObject *native_parts_positions(PyObject *module, PyObject *capsule);

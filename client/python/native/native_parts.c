@@ -221,6 +221,17 @@ PyObject *native_parts_open_feed(PyObject *module, PyObject *args)
                          millrace_changes_state(feed)->generation);
 }
 
+PyObject *native_parts_feed_state(PyObject *module, PyObject *capsule)
+{
+    const struct millrace_feed *feed = PyCapsule_GetPointer(capsule, FEED);
+
+    (void)module;
+    if (feed == NULL)
+        return NULL;
+    return Py_BuildValue("KI", (unsigned long long)millrace_changes_state(feed)->version,
+                         millrace_changes_state(feed)->interruptions);
+}
+
 PyObject *native_parts_catch_up(PyObject *module, PyObject *args)
 {
     struct native_client *client;
