@@ -18,7 +18,6 @@ struct slot {
     char *key;               /* Owned: all that the client was opened with. */
     bool is_busy;
     uint64 released; /* The value of `releases` when it became idle. */
-    uint64 losses;   /* The lost connections of `client` that renew_slot() has acted on. */
 };
 
 static struct slot slots[BUSY_MAX];
@@ -142,6 +141,7 @@ static struct slot *open_slot(Oid server, const struct millrace_options *options
     static bool is_registered;
     struct slot *slot = find_free_slot();
     enum millrace_code code;
+    uint32 level;
 
     if (!is_registered) {
         on_proc_exit(close_all, 0);
@@ -154,34 +154,7 @@ static struct slot *open_slot(Oid server, const struct millrace_options *options
         close_slot(slot);
         pool_fail(server, code, millrace_last_error(NULL));
     }
-    return slot;
-}
-
-/* A client knows its site's name, shards and feature level, but after a lost connection another
- * site may be at the address. The old client stays if no configured node responds, since it may
- * know other nodes. */
-static void renew_slot(struct slot *slot, const struct millrace_options *options,
-                       const struct millrace_login *login)
-{
-    struct millrace_counts counts;
-    struct millrace *client = NULL;
-
-    millrace_counts(slot->client, &counts);
-    if (counts.reconnects == slot->losses)
-        return;
-    slot->losses = counts.reconnects;
-    if (millrace_open_as(options, login, &client) != MILLRACE_OK)
-        return;
-    (void)millrace_close(slot->client);
-    slot->client = client;
-    millrace_counts(client, &counts); /* A node that is down counts too. */
-    slot->losses = counts.reconnects;
-}
-
-static void check_level(Oid server, struct slot *slot)
-{
-    uint32 level = millrace_feature_level(slot->client);
-
+    level = millrace_feature_level(slot->client);
     if (level < LEVEL_MIN) {
         close_slot(slot);
         pool_fail(server, MILLRACE_VERSION,
@@ -189,6 +162,7 @@ static void check_level(Oid server, struct slot *slot)
                            "0.7.0 or later, and run millrace cluster finalize",
                            level, LEVEL_MIN));
     }
+    return slot;
 }
 
 static const char *required_option(const ForeignServer *server, const char *name)
@@ -238,9 +212,6 @@ struct millrace *pool_acquire(Oid server, Oid user, const char *policy)
     }
     if (slot == NULL)
         slot = open_slot(server, &options, &login, key);
-    else
-        renew_slot(slot, &options, &login);
-    check_level(server, slot);
     slot->is_busy = true;
     return slot->client;
 }

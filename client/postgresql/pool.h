@@ -5,8 +5,6 @@
  * for the same address, database and credentials. These come from the server and the user mapping
  * alone, never from the environment or the files of the server's account.
  *
- * A session can outlive its site, so a client is replaced after it has lost a connection.
- *
  * Limits   64 clients in use, and 4 idle ones. Each has a thread, which blocks all signals and
  *          never calls PostgreSQL. All clients are closed before the process exits.
  */

@@ -312,10 +312,11 @@ def postgresql():
         yield server
 
 
-def attach(postgresql, site):
+def attach(postgresql, site, *others):
     site.nodes[0].write("/write?db=plant", "boiler,id=hot temp=90i 1")
     sql = postgresql.new_database()
-    sql("CALL millrace.attach(%s, 'plant')", f"millrace://{site.natives()}?timeout={20 * TIME_SCALE}")
+    nodes = ",".join(each.natives() for each in (site, *others))
+    sql("CALL millrace.attach(%s, 'plant')", f"millrace://{nodes}?timeout={20 * TIME_SCALE}")
     assert sql("SELECT id, temp FROM boiler") == [("hot", 90)]
     return sql
 
@@ -335,16 +336,23 @@ def test_an_sql_session_reads_the_present_rows_and_never_misreads_a_type(postgre
 
 
 @pytest.mark.extra
-@pytest.mark.parametrize("asks_meanwhile", [False, True])
-def test_an_sql_session_follows_a_site_with_another_name(postgresql, site, asks_meanwhile):
+def test_an_sql_session_follows_a_site_with_another_name(postgresql, site):
     sql, node = attach(postgresql, site), site.nodes[0]
     Past(site, "made anew").put_back()
-    if asks_meanwhile:
-        assert "millrace_public" in sql.error("SELECT id FROM boiler")
     site.name = "restored"
     node.configure(site.nodes)
     site.start()
     node.write("/write?db=plant", "boiler,id=cold temp=5i 1")
+    assert sql("SELECT id, temp FROM boiler") == [("cold", 5)]
+
+
+@pytest.mark.extra
+def test_an_sql_session_fails_only_once_if_its_site_is_restored_on_a_spare_machine(postgresql, site, make_cluster):
+    spare = make_cluster(nodes=1, shards=1, workers=1, name="restored")
+    sql = attach(postgresql, site, spare)
+    site.nodes[0].kill()
+    spare.start().nodes[0].write("/write?db=plant", "boiler,id=cold temp=5i 1")
+    assert "millrace_public" in sql.error("SELECT id FROM boiler")  # The library takes it for a wrong address.
     assert sql("SELECT id, temp FROM boiler") == [("cold", 5)]
 
 
