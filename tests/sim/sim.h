@@ -94,6 +94,7 @@ struct sim_options {
     X(retire_orders) X(forgotten) X(keys_again) X(spans) X(piles) X(drops_forgotten)         \
     X(disks_full) X(disks_slow) X(disks_hung) X(disk_trials)                                 \
     X(failed_writes) X(corrections) X(too_late) X(relayed) X(made_anew) X(rolled_back)       \
+    X(absent)                                                                                \
     X(refused_starts) X(refused_mails)                                                       \
     X(maps) X(configurations) X(staged) X(dropped) X(retired) X(died) X(stranded)            \
     X(wiped) X(fell_behind) X(rejoined) X(no_descriptor) X(bare) X(put_back) X(eras) X(clock_jumps)

@@ -115,7 +115,8 @@ static void io_load(void *ctx, struct group *group, uint64_t index, uint64_t ter
 static void io_read_done(void *ctx, struct group *group, uint64_t token, bool ok)
 {
     (void)group;
-    sim_check_read(ctx, token, ok);
+    if (!sim_writers_read_done(ctx, token, ok))
+        sim_check_read(ctx, token, ok);
 }
 
 static void io_fatal(void *ctx, struct group *group, const char *what)

@@ -46,6 +46,8 @@ void sim_writers_fini(struct sim *sim);
 struct buf *sim_writers_seal_entry(const struct sim_replica *replica, struct slice tombstone);
 /** The replica has applied an entry, so the requests that wait for it get their responses. */
 void sim_writers_applied(struct sim_replica *replica, uint64_t index, enum store_outcome outcome);
+/** A quorum has confirmed a leader, or failed to. False: the token is not of this module. */
+bool sim_writers_read_done(struct sim_replica *replica, uint64_t token, bool is_confirmed);
 /** The replica no longer leads. */
 void sim_writers_step_down(struct sim_replica *replica);
 /** The node's process has ended. */

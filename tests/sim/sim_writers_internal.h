@@ -77,7 +77,7 @@ struct sim_writer {
 enum sim_request_stage {
     SIM_REQUEST_SENT,
     SIM_REQUEST_FORWARDED,
-    SIM_REQUEST_WAITING, /* For the leader to apply an entry. */
+    SIM_REQUEST_WAITING, /* For the leader to apply an entry, or for a quorum to confirm it. */
     SIM_REQUEST_RESPONDED,
     SIM_REQUEST_ENDED
 };
@@ -94,6 +94,7 @@ struct sim_request {
     struct entry_header header;
     struct native_ids_client client;
     bool is_relayed;
+    uint64_t token;    /* Of the read that confirms the leader; 0: there is none. */
     uint32_t losses;   /* How often the site had lost its state when it responded. */
     uint32_t deletion; /* The place of a delete in the ledger. */
 };

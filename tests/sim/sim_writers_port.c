@@ -13,6 +13,9 @@
 
 enum { DELAY_MS_MAX = 10, STALL_MS_MAX = 3000, NOTICE_MS_MAX = 2000, RETRY_MS = 20 };
 
+/* Tells the tokens of this file's reads from those of sim_check.c. */
+#define OWN_TOKEN (UINT64_C(1) << 62)
+
 /* ---- Connections --------------------------------------------------------------------------- */
 
 static uint32_t draw_delay_ms(struct sim *sim)
@@ -167,6 +170,20 @@ static void reject_forgotten(struct sim_replica *replica, struct sim_request *re
     fail(replica->node->sim, request, ERR_NOT_FOUND, 0);
 }
 
+/* A deposed leader lacks recent entries too, so only a quorum can tell that a block is absent. */
+static void reject_gap(struct sim_replica *replica, struct sim_request *request)
+{
+    struct sim *sim = replica->node->sim;
+
+    sim->counters->gaps++;
+    answer_set(&request->write.route.answer, ERR_SEQUENCE, 0, RETRY_MS);
+    request->token = OWN_TOKEN | ++sim->serial;
+    if ((request->header.flags & ENTRY_IN_DOUBT) == 0 ||
+        !store_never_applied(replica->store.real, request->write.entry) ||
+        group_read(replica->group, request->token) != ERR_OK)
+        respond(sim, request);
+}
+
 /* The entry that the request waits for is applied. */
 static void finish(struct sim_replica *replica, struct sim_request *request,
                    enum store_outcome outcome)
@@ -195,10 +212,11 @@ static void admit(struct sim_replica *replica, struct sim_request *request)
 
     entry_end_transit(write->entry);
     err = store_admit(replica->store.real, write->entry, sim->group_count, &write->duplicate);
-    sim->counters->gaps += err == ERR_SEQUENCE;
     request->stage = SIM_REQUEST_WAITING;
     if (err == ERR_NOT_FOUND) {
         reject_forgotten(replica, request);
+    } else if (err == ERR_SEQUENCE) {
+        reject_gap(replica, request);
     } else if (err != ERR_OK) {
         fail(sim, request, err, 0);
     } else if (write->duplicate) {
@@ -328,6 +346,24 @@ void sim_writers_applied(struct sim_replica *replica, uint64_t index, enum store
         if (waits_at(request, replica) && request->write.wait_index == index)
             finish(replica, request, outcome);
     }
+}
+
+bool sim_writers_read_done(struct sim_replica *replica, uint64_t token, bool is_confirmed)
+{
+    struct sim *sim = replica->node->sim;
+
+    if (sim->writers == NULL || (token & OWN_TOKEN) == 0)
+        return false;
+    for (uint32_t i = 0; i < sim->writers->request_count; i++) {
+        struct sim_request *request = sim->writers->requests[i];
+
+        if (!waits_at(request, replica) || request->token != token)
+            continue;
+        request->write.route.answer.reason = is_confirmed ? REASON_ABSENT : REASON_NONE;
+        sim->counters->absent += is_confirmed;
+        respond(sim, request);
+    }
+    return true;
 }
 
 void sim_writers_step_down(struct sim_replica *replica)
