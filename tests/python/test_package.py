@@ -368,6 +368,20 @@ def test_numbers_take_the_type_of_their_field_if_it_is_exact(db):
         db.write("t", {"f": decimal.Decimal(2**53 + 1)})
 
 
+@pytest.mark.parametrize("write", [lambda db, rain, time: db.write("t", {"rain": rain}, time=time),
+                                   lambda db, rain, time: db.write_columns("t", [time], {"rain": [rain]})])
+def test_a_converted_number_does_not_declare_a_field_that_another_client_has_dropped(db, write):
+    for number, rain in enumerate([0, 0.0]):
+        write(db, rain, T + number)
+    db.flush()
+    with millrace.connect(db._address) as other:
+        other.query("DROP MEASUREMENT t")
+    for number, rain in enumerate([0.0, 0.3]):
+        write(db, rain, T + number)
+        db.flush()
+    assert rows(db, "SELECT rain FROM t") == [(T, 0.0), (T + 1, 0.3)]
+
+
 @strict
 def test_every_call_with_a_numeric_time_has_a_precision_and_a_warning(db):
     ms = T // S * 1000

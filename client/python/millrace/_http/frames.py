@@ -306,7 +306,9 @@ class _Import:
             if kind != field.kind or None in times:
                 count = next((at for at in range(count)
                               if own[at] is not None and (values[at] is None or times[at] is None)), count)
-            typed += [(field.name, kind, values)] if kind else []
+            if kind:
+                typed.append((field.name, field.kind, own) if self._writer.sender.nodes.converts
+                             else (field.name, kind, values))
         cells = [lines.cells(lines.name(name, "field"), kind, values[:count]) for name, kind, values in typed]
         heads = part.heads[start:start + count]
         texts = map(b"".join, zip(*(column for column, _ in cells)))

@@ -8,6 +8,7 @@ Thread: one at a time. Another thread takes another() connection.
 import contextlib
 import http.client
 import json
+import re
 import ssl
 import time
 from collections.abc import Callable, Iterator
@@ -90,12 +91,13 @@ class Nodes:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self.is_old = False  # The node that has responded last runs a release before 0.8.0.
+        self.converts = False  # That node converts numbers to the types of their fields, as do all of its site.
         self._at = 0
         self._connection: http.client.HTTPConnection | None = None
 
     def another(self) -> "Nodes":
         other = Nodes(self.settings)
-        other.is_old, other._at = self.is_old, self._at
+        other.is_old, other.converts, other._at = self.is_old, self.converts, self._at
         return other
 
     def disconnect(self) -> None:
@@ -157,6 +159,7 @@ class Nodes:
                           "a Millrace node: check the address, and whether a proxy or a login page is in between",
                           is_lasting=raw.status < 500 and raw.status not in (408, 429))
         self.is_old = version.removeprefix(_VERSION_START).startswith(_OLD_RELEASES)
+        self.converts = [int(part) for part in re.findall(r"\d+", version.removeprefix(_VERSION_START))] >= [0, 14]
         return Response(raw, self._name())
 
     @contextlib.contextmanager

@@ -2,6 +2,9 @@
 
 A number takes the type of its field, which a token without the reader role cannot look up. So a row with a field that
 is new to the client is sent alone: either the node accepts it, or its error names the type. Later rows are queued.
+
+A number that fits is sent as it is, unless the node is too old to convert it. If the client converted it, it could
+declare a dropped field with the old type.
 """
 import functools
 import time
@@ -74,7 +77,8 @@ class Writer:
         types, learned = self.types(table), set()
         while True:
             values = [_converted(value, types) for value in row]
-            cells = [lines.cells(_name(name, "field"), kind, [value]) for name, kind, value in values]
+            cells = [lines.cells(_name(name, "field"), kind, [value])
+                     for name, kind, value in (row if self.sender.nodes.converts else values)]
             line = b"%b %b %d\n" % (head.data, b"".join(cell[0] for cell, _ in cells)[1:], time_ns)
             path = self.path(head.is_extended or any(is_extended for _, is_extended in cells))
             if all(types.get(name) == kind for name, kind, _ in values):
