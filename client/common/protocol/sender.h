@@ -147,7 +147,7 @@ void sender_answered(struct sender *sender, struct sender_item *item, enum sende
  * SENDER_UNKNOWN for each item under way. The next item is a probe. */
 void sender_lost(struct sender *sender, uint64_t retry_at);
 
-/** Stop waiting for an item. Its rows are not sent again. If it was never sent, it leaves at once. */
+/** Stop waiting for an item, and stop sending its rows. One that was never sent leaves at once. */
 void sender_give_up(struct sender *sender, struct sender_item *item);
 
 /** Take back an item that has left. NULL: there is none. `stored` tells how it ended. To be called

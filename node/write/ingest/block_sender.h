@@ -23,8 +23,8 @@
  *                asked for them in turn. The block counts as in flight meanwhile.
  * CONVERTED      A block with converted values declares no field. If it meets a drop, its requests
  *                retry (client/common/protocol/converted_values.h).
- * FULL DISK      ERR_DISK_FULL is passed on at once, except for a block of which a copy may still be
- *                stored. Rows are refused with it until a block has got through.
+ * FULL DISK      ERR_DISK_FULL is passed on at once, except for a block of which a copy may still
+ *                be stored. Rows are refused with it until a block has got through.
  * FENCE          A fenced sender never opens an epoch. Where it would have to, because the shard
  *                has seen a later one, its rows end with ERR_SEQUENCE.
  * Thread         The worker's. A batch belongs to the gathering worker until that returns it.

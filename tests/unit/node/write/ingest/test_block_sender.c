@@ -1,247 +1,6 @@
-/*
- * The sender, with a shard's leader that the test plays: it answers when and as it is told. The
- * clock is the test's, too.
- */
-#include <criterion/criterion.h>
-#include <dlfcn.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include "client/common/protocol/level.h"
-#include "client/common/protocol/message.h"
-#include "node/worker/worker.h"
-#include "node/write/ingest/block_sender.h"
-#include "storage/block/block_reader.h"
 #include "storage/producers.h"
 #include "tests/support/seed.h"
-
-enum { REQUESTS_MAX = 8 * BLOCK_DUE_POINTS_SMALL, SENT_MAX = 64, PRODUCER = 77 };
-
-/* ---- What the sender calls ------------------------------------------------------------------ */
-
-static uint64_t now_ms = 1000;
-static struct write_request *sent[SENT_MAX]; /* Not answered, in the order in which they came. */
-static unsigned sent_count;
-
-uint64_t worker_now_ms(void)
-{
-    return now_ms;
-}
-
-static bool holds_openings; /* Otherwise they are stored at once. */
-
-void router_write(struct worker *worker, struct write_request *request)
-{
-    struct entry_header header;
-
-    (void)worker;
-    memcpy(&header, request->entry->bytes, sizeof header);
-    if (header.sequence == 1 && !holds_openings) {
-        request->route.done(&request->route);
-        return;
-    }
-    cr_assert_lt(sent_count, SENT_MAX);
-    sent[sent_count++] = request;
-}
-
-void router_free_write(struct write_request *request)
-{
-    buf_unref(request->entry);
-    free(request->ids);
-    free(request);
-}
-
-static bool no_memory; /* For arrays that grow. */
-
-void *realloc(void *memory, size_t size)
-{
-    static void *(*next)(void *memory, size_t size);
-    void *symbol;
-
-    if (next == NULL) {
-        symbol = dlsym(RTLD_NEXT, "realloc");
-        memcpy(&next, &symbol, sizeof next);
-    }
-    return no_memory ? NULL : next(memory, size);
-}
-
-/* ---- What the test does -------------------------------------------------------------------- */
-
-struct ingest_request {
-    unsigned settled, rejected;
-    bool has_converted;
-    enum err code;
-};
-
-static struct ingest_request
-    requests[REQUESTS_MAX]; /* Each has one row, at the time of its place. */
-static unsigned request_count;
-static struct block_sender sender;
-static struct block_expected expected;
-static struct block_limits limits;
-static uint32_t learnt[16];
-static unsigned learnt_count;
-
-static void settled_cb(const struct block_share *share, const struct answer *answer)
-{
-    share->request->settled++;
-    share->request->code = answer->code;
-    cr_assert_eq(share->rows, 1 - share->request->rejected);
-}
-
-static uint64_t rejected_tags; /* A bit for each. */
-
-static void rejected_cb(struct ingest_request *request, uint32_t line, uint64_t cache_tag,
-                        const struct answer *answer)
-{
-    cr_assert_eq(request, &requests[line]);
-    cr_assert_eq(request->settled, 0);
-    cr_assert_eq(answer->code, ERR_LIMIT);
-    request->rejected++;
-    rejected_tags |= UINT64_C(1) << cache_tag;
-}
-
-static void ids_cb(void *ctx, uint32_t shard, const uint64_t *cache_tags, const uint32_t *ids,
-                   uint32_t count)
-{
-    (void)ctx;
-    cr_assert_eq(shard, 3);
-    for (uint32_t i = 0; i < count; i++) {
-        cr_assert_lt(cache_tags[i], sizeof learnt / sizeof *learnt);
-        learnt[cache_tags[i]] = ids[i];
-    }
-    learnt_count += count;
-}
-
-static uint64_t evicted_tags, forgotten_tags; /* A bit for each. */
-
-static struct slice key_of(uint64_t tag)
-{
-    static char key[] = "\002db\001t\001k\001v";
-
-    key[sizeof key - 2] = (char)('a' + tag);
-    return (struct slice){key, sizeof key - 1};
-}
-
-static struct slice forget_id_cb(void *ctx, uint64_t cache_tag, uint32_t id)
-{
-    (void)ctx;
-    cr_assert_eq(id, 10 + cache_tag);
-    forgotten_tags |= UINT64_C(1) << cache_tag;
-    return (evicted_tags >> cache_tag & 1) != 0 ? (struct slice){0} : key_of(cache_tag);
-}
-
-static bool converted_cb(const struct ingest_request *request)
-{
-    return request->has_converted;
-}
-
-static struct node node;
-
-static void open_sender(void)
-{
-    static struct worker worker = {.node = &node};
-
-    cr_assert_eq(block_sender_init(&sender, &worker, 3, PRODUCER), ERR_OK);
-    sender.settled = settled_cb;
-    sender.rejected = rejected_cb;
-    sender.ids = ids_cb;
-    sender.forget_id = forget_id_cb;
-    sender.has_converted = converted_cb;
-}
-
-static enum err try_row(uint64_t tag, uint32_t id)
-{
-    enum { TABLE_KEY_SIZE = 5 };
-    struct ingest_request *request = &requests[request_count];
-    struct slice key = key_of(tag);
-    uint32_t handle = 0;
-    enum err err = block_sender_make_space(&sender);
-
-    if (err != ERR_OK)
-        return err;
-    while (handle < sender.series_count && sender.series[handle].cache_tag != tag)
-        handle++;
-    if (handle == sender.series_count)
-        cr_assert_eq(
-            block_sender_series(&sender, key.data, key.size, TABLE_KEY_SIZE, id, tag, &handle),
-            ERR_OK);
-    cr_assert_eq(block_builder_row(sender.builder, handle, (int64_t)request_count), ERR_OK);
-    cr_assert_eq(block_builder_value(sender.builder, "f", 1, FIELD_INT, request_count), ERR_OK);
-    cr_assert_eq(block_sender_row(&sender, request, handle, request_count), ERR_OK);
-    request_count++;
-    return ERR_OK;
-}
-
-static void add_rows(unsigned count)
-{
-    for (unsigned i = 0; i < count; i++)
-        cr_assert_eq(try_row(i % 8, 5 + i % 8), ERR_OK);
-}
-
-static struct entry_header header_of(const struct write_request *request)
-{
-    struct entry_header header;
-
-    cr_assert_eq(entry_check(request->entry->bytes, request->entry->size, &header), ERR_OK);
-    cr_assert_eq(header.kind, ENTRY_BLOCK);
-    cr_assert_eq(header.shard, 3);
-    cr_assert_eq(header.producer, PRODUCER);
-    return header;
-}
-
-static struct block_view view_of(const struct buf *entry)
-{
-    struct block_view view;
-
-    cr_assert_eq(block_view(entry->bytes + sizeof(struct entry_header),
-                            entry->size - sizeof(struct entry_header), true, &view),
-                 ERR_OK);
-    return view;
-}
-
-/* The oldest but `at` under way is answered. */
-static void answer(unsigned at, enum err code)
-{
-    struct write_request *request = sent[at];
-
-    cr_assert_lt(at, sent_count);
-    sent_count--;
-    memmove(sent + at, sent + at + 1, (sent_count - at) * sizeof(struct write_request *));
-    request->route.answer.code = code;
-    request->route.done(&request->route);
-}
-
-static void expect_sent(unsigned at, uint32_t epoch, uint64_t sequence)
-{
-    struct entry_header header;
-
-    cr_assert_lt(at, sent_count, "only %u are under way", sent_count);
-    header = header_of(sent[at]);
-    cr_assert_eq(header.epoch, epoch);
-    cr_assert_eq(header.sequence - 1, sequence, "number %u, not %u", (unsigned)header.sequence - 1,
-                 (unsigned)sequence);
-}
-
-static uint64_t flush_now(void)
-{
-    return block_sender_flush(&sender, &expected, &limits, now_ms);
-}
-
-static void flush_later(uint64_t ms)
-{
-    now_ms += ms;
-    (void)flush_now();
-}
-
-static void expect_told(unsigned request, enum err code)
-{
-    cr_assert_eq(requests[request].settled, 1, "request %u was told %u times", request,
-                 requests[request].settled);
-    cr_assert_eq(requests[request].code, code, "request %u was told %s", request,
-                 err_name(requests[request].code));
-}
+#include "tests/unit/node/write/ingest/block_sender_rig.h"
 
 /* ---- Sending ------------------------------------------------------------------------------- */
 
@@ -254,7 +13,7 @@ Test(block_sender, batches_what_comes_while_a_block_is_under_way)
     add_rows(3);
     flush_later(0);
     cr_assert_eq(sent_count, 1); /* Too little for a block beside another. */
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     expect_told(0, ERR_OK);
     flush_later(0);
     expect_sent(0, 1, 2);
@@ -262,8 +21,8 @@ Test(block_sender, batches_what_comes_while_a_block_is_under_way)
     add_rows(BLOCK_DUE_POINTS_SMALL);
     flush_later(0);
     expect_sent(1, 1, 3);
-    answer(1, ERR_OK);
-    answer(0, ERR_OK);
+    respond(1, ERR_OK);
+    respond(0, ERR_OK);
     expect_told(3, ERR_OK);
     expect_told(3 + BLOCK_DUE_POINTS_SMALL, ERR_OK);
     block_sender_fini(&sender);
@@ -281,7 +40,7 @@ Test(block_sender, the_rows_of_a_deposed_leader_are_refused_and_it_opens_no_epoc
     flush_later(0);
     expect_sent(0, 7, 1);
     cr_assert_eq(producers_judge(&shard, 7, header_of(sent[0]).sequence), PRODUCERS_NEXT);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     expect_told(0, ERR_OK);
 
     shard.epoch = 8;
@@ -295,7 +54,7 @@ Test(block_sender, the_rows_of_a_deposed_leader_are_refused_and_it_opens_no_epoc
                 producers_judge(&shard, header_of(sent[0]).epoch, header_of(sent[0]).sequence),
                 PRODUCERS_GAP);
             cr_assert_eq(header_of(sent[0]).epoch, 7);
-            answer(0, ERR_SEQUENCE);
+            respond(0, ERR_SEQUENCE);
         }
         expect_told(request, ERR_SEQUENCE);
     }
@@ -306,7 +65,7 @@ Test(block_sender, the_rows_of_a_deposed_leader_are_refused_and_it_opens_no_epoc
     add_rows(1);
     flush_later(0);
     expect_sent(0, 9, 1);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     block_sender_fini(&sender);
 }
 
@@ -326,8 +85,8 @@ Test(block_sender, paced_rows_leave_at_their_release_even_beside_a_block_in_flig
         expect_sent(released, 1, released + 1);
         cr_assert_eq(view_of(sent[released]->entry).header.rows, 3);
     }
-    answer(0, ERR_OK);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
+    respond(0, ERR_OK);
     block_sender_fini(&sender);
 }
 
@@ -342,7 +101,7 @@ Test(block_sender, a_large_block_neither_waits_for_a_wave_nor_begins_one)
     cr_assert_eq(flush_now(), UINT64_MAX);
     expect_sent(0, 1, 1);
     cr_assert_eq(block_sender_wave_end(&sender), 0);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     block_sender_fini(&sender);
 }
 
@@ -353,25 +112,16 @@ Test(block_sender, asks_for_a_turn_when_a_retry_is_due)
     open_sender();
     add_rows(1);
     flush_later(0);
-    answer(0, ERR_BUSY);
+    respond(0, ERR_BUSY);
     due_ms = flush_now();
     cr_assert(due_ms > now_ms && due_ms != UINT64_MAX);
     flush_later(due_ms - now_ms - 1);
     cr_assert_eq(sent_count, 0);
     flush_later(1);
     expect_sent(0, 1, 1);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     cr_assert_eq(flush_now(), UINT64_MAX);
     block_sender_fini(&sender);
-}
-
-static void fill_window(void)
-{
-    for (unsigned i = 0; i < BLOCK_SENDER_WINDOW; i++) {
-        add_rows(BLOCK_DUE_POINTS_SMALL);
-        flush_later(0);
-    }
-    cr_assert_eq(sent_count, BLOCK_SENDER_WINDOW);
 }
 
 Test(block_sender, sends_no_more_than_its_window)
@@ -382,10 +132,10 @@ Test(block_sender, sends_no_more_than_its_window)
     flush_later(0);
     cr_assert_eq(sent_count, BLOCK_SENDER_WINDOW);
     while (sent_count > 0)
-        answer(0, ERR_OK);
+        respond(0, ERR_OK);
     flush_later(0);
     expect_sent(0, 1, BLOCK_SENDER_WINDOW + 1);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     block_sender_fini(&sender);
 }
 
@@ -401,7 +151,7 @@ Test(block_sender, tells_the_ids_of_new_series)
     sent[0]->ids[0] = 100;
     sent[0]->ids[1] = 101;
     sent[0]->id_count = 2;
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     cr_assert_eq(learnt_count, 2);
     cr_assert_eq(learnt[2] + learnt[3], 201);
     block_sender_fini(&sender);
@@ -413,7 +163,7 @@ static void flush_after_refusal(void)
     flush_later(100);
     cr_assert_eq(sent_count, 1);
     expect_sent(0, 1, 1);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     flush_later(0);
 }
 
@@ -445,7 +195,7 @@ Test(block_sender, sends_what_it_has_when_there_is_no_memory_for_more_series)
     no_memory = false;
     flush_later(0);
     cr_assert_eq(view_of(sent[0]->entry).header.fresh, count);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     expect_told(0, ERR_OK);
     block_sender_fini(&sender);
 }
@@ -457,11 +207,11 @@ Test(block_sender, sends_again_in_order_what_was_refused_for_now)
     open_sender();
     fill_window();
     first = buf_ref(sent[0]->entry);
-    answer(0, ERR_BUSY);
+    respond(0, ERR_BUSY);
     flush_later(100);
     cr_assert_eq(sent_count, BLOCK_SENDER_WINDOW - 1); /* Not before all are answered. */
     while (sent_count > 0)
-        answer(0, ERR_SEQUENCE);
+        respond(0, ERR_SEQUENCE);
     flush_later(100);
     cr_assert_neq(sent[0]->entry, first, "a group may still hold the bytes that were sent first");
     cr_assert_eq(memcmp(sent[0]->entry->bytes, first->bytes, first->size), 0);
@@ -470,7 +220,7 @@ Test(block_sender, sends_again_in_order_what_was_refused_for_now)
     for (unsigned i = 0; i < BLOCK_SENDER_WINDOW - 1; i++)
         expect_sent(i, 1, i + 2);
     while (sent_count > 0)
-        answer(0, ERR_OK);
+        respond(0, ERR_OK);
     for (unsigned i = 0; i < request_count; i++)
         expect_told(i, ERR_OK);
     block_sender_fini(&sender);
@@ -482,15 +232,15 @@ Test(block_sender, waits_as_long_as_it_is_told_but_not_for_ever)
     add_rows(1);
     flush_later(0);
     sent[0]->route.answer.retry_ms = 300;
-    answer(0, ERR_BUSY);
+    respond(0, ERR_BUSY);
     flush_later(299);
     cr_assert_eq(sent_count, 0);
     flush_later(1);
     sent[0]->route.answer.retry_ms = UINT32_MAX;
-    answer(0, ERR_BUSY);
+    respond(0, ERR_BUSY);
     flush_later(5000);
     expect_sent(0, 1, 1);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     expect_told(0, ERR_OK);
     block_sender_fini(&sender);
 }
@@ -499,18 +249,18 @@ Test(block_sender, an_empty_block_takes_the_number_of_one_refused_for_good)
 {
     open_sender();
     fill_window();
-    answer(1, ERR_INVALID);
+    respond(1, ERR_INVALID);
     expect_told(BLOCK_DUE_POINTS_SMALL, ERR_INVALID);
-    answer(0, ERR_TIMEOUT);
+    respond(0, ERR_TIMEOUT);
     while (sent_count > 0)
-        answer(0, ERR_SEQUENCE);
+        respond(0, ERR_SEQUENCE);
     flush_after_refusal();
     for (unsigned i = 0; i < BLOCK_SENDER_WINDOW - 1; i++) {
         expect_sent(i, 1, i + 2);
         cr_assert_eq(view_of(sent[i]->entry).header.rows, i == 0 ? 0 : BLOCK_DUE_POINTS_SMALL);
     }
     while (sent_count > 0)
-        answer(0, ERR_OK);
+        respond(0, ERR_OK);
     expect_told(0, ERR_OK);
     expect_told(BLOCK_DUE_POINTS_SMALL, ERR_INVALID);
     expect_told(2 * BLOCK_DUE_POINTS_SMALL, ERR_OK);
@@ -521,16 +271,16 @@ Test(block_sender, what_comes_before_a_block_that_is_done_is_done)
 {
     open_sender();
     fill_window();
-    answer(0, ERR_UNAVAILABLE);
-    answer(0, ERR_TIMEOUT);
-    answer(0, ERR_OK); /* The third. */
-    answer(0, ERR_CANCELED);
+    respond(0, ERR_UNAVAILABLE);
+    respond(0, ERR_TIMEOUT);
+    respond(0, ERR_OK); /* The third. */
+    respond(0, ERR_CANCELED);
     flush_later(100);
     expect_told(0, ERR_OK);
     expect_told(BLOCK_DUE_POINTS_SMALL, ERR_OK);
     cr_assert_eq(sent_count, 1);
     expect_sent(0, 1, 4);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     block_sender_fini(&sender);
 }
 
@@ -539,9 +289,9 @@ Test(block_sender, tells_requests_after_a_time_and_goes_on_with_what_it_sent)
     open_sender();
     fill_window();
     add_rows(2 * BLOCK_DUE_POINTS_SMALL); /* Never sent. */
-    answer(0, ERR_UNAVAILABLE);
+    respond(0, ERR_UNAVAILABLE);
     while (sent_count > 0)
-        answer(0, ERR_TIMEOUT);
+        respond(0, ERR_TIMEOUT);
     flush_later(BLOCK_SENDER_GIVE_UP_MS + 1);
     for (unsigned i = 0; i < request_count; i++) {
         cr_assert_eq(requests[i].settled, 1);
@@ -551,12 +301,12 @@ Test(block_sender, tells_requests_after_a_time_and_goes_on_with_what_it_sent)
     cr_assert_eq(sent_count, BLOCK_SENDER_WINDOW - 1);
     add_rows(1);
     while (sent_count > 0)
-        answer(0, ERR_OK);
+        respond(0, ERR_OK);
     flush_later(0);
     cr_assert_eq(sent_count, 1);
     expect_sent(0, 1, BLOCK_SENDER_WINDOW + 1);
     cr_assert_eq(view_of(sent[0]->entry).header.rows, 1);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     expect_told(request_count - 1, ERR_OK);
     block_sender_fini(&sender);
 }
@@ -570,7 +320,7 @@ Test(block_sender, tells_requests_after_a_time_that_nobody_answered)
     flush_later(BLOCK_SENDER_GIVE_UP_MS + 1);
     expect_told(0, ERR_TIMEOUT);
     expect_told(1, ERR_TIMEOUT);
-    answer(0, ERR_OK); /* Too late, and told once only. */
+    respond(0, ERR_OK); /* Too late, and told once only. */
     expect_told(0, ERR_TIMEOUT);
     block_sender_fini(&sender);
 }
@@ -582,16 +332,16 @@ Test(block_sender, takes_rows_again_after_its_opening_has_met_a_full_disk)
     add_rows(1);
     flush_later(0);
     expect_sent(0, 1, 0);
-    answer(0, ERR_DISK_FULL);
+    respond(0, ERR_DISK_FULL);
     expect_told(0, ERR_DISK_FULL);
     add_rows(1);
     flush_later(2000);
     expect_sent(0, 2, 0);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     cr_assert_eq(requests[1].settled, 0);
     flush_later(0);
     expect_sent(0, 2, 1);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     expect_told(1, ERR_OK);
     block_sender_fini(&sender);
 }
@@ -601,21 +351,21 @@ Test(block_sender, begins_an_epoch_where_the_shard_has_forgotten_it)
     open_sender();
     add_rows(1);
     flush_later(0);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     add_rows(1);
     flush_later(0);
     expect_sent(0, 1, 2);
-    answer(0, ERR_SEQUENCE);
+    respond(0, ERR_SEQUENCE);
     add_rows(1);
     flush_later(100);
     expect_sent(0, 1, 2);
-    answer(0, ERR_SEQUENCE); /* Nothing else was under way: it is no other block that is missing. */
+    respond(0, ERR_SEQUENCE); /* Nothing else was under way: it is no other block that is missing. */
     flush_later(100);
     expect_sent(0, 2, 1);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     flush_later(0);
     expect_sent(0, 2, 2);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     expect_told(1, ERR_OK);
     expect_told(2, ERR_OK);
     block_sender_fini(&sender);
@@ -626,15 +376,15 @@ Test(block_sender, keeps_its_number_while_it_may_be_stored_under_it)
     open_sender();
     add_rows(1);
     flush_later(0);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     add_rows(1);
     flush_later(0);
-    answer(0, ERR_TIMEOUT);
+    respond(0, ERR_TIMEOUT);
     flush_later(100);
-    answer(0, ERR_SEQUENCE); /* Of one that was deposed and does not know yet. */
+    respond(0, ERR_SEQUENCE); /* Of one that was deposed and does not know yet. */
     flush_later(100);
     expect_sent(0, 1, 2);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     expect_told(1, ERR_OK);
     block_sender_fini(&sender);
 }
@@ -644,13 +394,13 @@ Test(block_sender, a_full_disk_is_told_at_once_and_refuses_rows_until_it_has_roo
     open_sender();
     fill_window();
     add_rows(10);
-    answer(0, ERR_DISK_FULL);
+    respond(0, ERR_DISK_FULL);
     expect_told(0, ERR_DISK_FULL);
     expect_told(request_count - 1, ERR_DISK_FULL);
     cr_assert_eq(requests[request_count - 11].settled, 0, "its block may still be stored");
     cr_assert_eq(try_row(0, 5), ERR_DISK_FULL);
     while (sent_count > 0)
-        answer(0, ERR_DISK_FULL);
+        respond(0, ERR_DISK_FULL);
     for (unsigned i = 0; i < request_count; i++)
         expect_told(i, ERR_DISK_FULL);
     flush_later(1900);
@@ -659,10 +409,10 @@ Test(block_sender, a_full_disk_is_told_at_once_and_refuses_rows_until_it_has_roo
     cr_assert_eq(try_row(0, 5), ERR_OK);
     while (sent_count > 0) {
         cr_assert_eq(view_of(sent[0]->entry).header.rows, 0);
-        answer(0, ERR_OK);
+        respond(0, ERR_OK);
     }
     flush_later(0);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     expect_told(request_count - 1, ERR_OK);
     block_sender_fini(&sender);
 }
@@ -680,14 +430,14 @@ Test(block_sender, no_copy_of_a_block_is_admitted_once_its_requests_have_failed)
     cr_assert_not(write_deadline_allows(&header, leader), "the leader's clock is not known yet");
     sent[0]->route.answer =
         (struct answer){.reason = REASON_DEADLINE, .about = leader.clock, .leader_ms = leader.ms};
-    answer(0, ERR_BUSY);
+    respond(0, ERR_BUSY);
     flush_later(1);
     header = header_of(sent[0]);
     cr_assert(write_deadline_allows(&header, leader));
 
-    answer(0, ERR_UNAVAILABLE); /* This copy stays in the network. */
+    respond(0, ERR_UNAVAILABLE); /* This copy stays in the network. */
     flush_later(100);
-    answer(0, ERR_DISK_FULL);
+    respond(0, ERR_DISK_FULL);
     cr_assert_eq(requests[0].settled, 0);
     flush_later(BLOCK_SENDER_GIVE_UP_MS - 100);
     expect_told(0, ERR_DISK_FULL);
@@ -695,7 +445,7 @@ Test(block_sender, no_copy_of_a_block_is_admitted_once_its_requests_have_failed)
     cr_assert_not(write_deadline_allows(&header, leader));
     expect_sent(0, 1, 1);
     cr_assert_eq(view_of(sent[0]->entry).header.rows, 0);
-    answer(0, ERR_OK);
+    respond(0, ERR_OK);
     block_sender_fini(&sender);
 }
 
@@ -708,232 +458,9 @@ Test(block_sender, a_block_with_a_converted_value_says_so_from_its_feature_level
         requests[request_count - 1].has_converted = i < 2;
         flush_later(0);
         cr_assert_eq(header_of(sent[0]).flags, i == 1 ? ENTRY_CONVERTED : 0);
-        answer(0, ERR_OK);
+        respond(0, ERR_OK);
     }
     block_sender_fini(&sender);
-}
-
-/* Reject the oldest block in flight. The shard has the series whose tags have a bit in `known`. */
-static void reject_at_limit(unsigned known, int64_t fitting, const char *database)
-{
-    struct write_request *request = sent[0];
-    struct block_view view = view_of(request->entry);
-    struct slice key;
-    size_t at = 0;
-
-    request->ids = calloc(view.header.fresh, sizeof *request->ids);
-    while (block_view_next_key(&view, &at, &key.data, &key.size)) {
-        unsigned tag = (unsigned)(key.data[key.size - 1] - 'a');
-
-        request->ids[request->id_count++] = (known >> tag & 1) != 0 ? 70 + tag : BLOCK_ID_NONE;
-    }
-    request->route.answer.fitting = fitting;
-    if (database != NULL) {
-        request->route.answer.reason = REASON_DATABASE_FULL;
-        request->route.answer.about = key_hash(database, strlen(database));
-    }
-    answer(0, ERR_LIMIT);
-}
-
-Test(block_sender, at_a_series_limit_only_rows_of_new_series_are_rejected)
-{
-    open_sender();
-    cr_assert_eq(try_row(0, 5), ERR_OK);
-    for (unsigned i = 0; i < 6; i++)
-        cr_assert_eq(try_row(1 + i % 3, BLOCK_ID_NONE), ERR_OK);
-    flush_later(0);
-    reject_at_limit(1 << 2, 0, NULL);
-    cr_assert_eq(rejected_tags, 1 << 1 | 1 << 3);
-    cr_assert_eq(learnt[2], 72);
-    flush_later(0);
-    expect_sent(0, 1, 1); /* At once, and with its number. */
-    cr_assert_eq(view_of(sent[0]->entry).header.rows, 3);
-    answer(0, ERR_OK);
-    for (unsigned i = 0; i < request_count; i++) {
-        expect_told(i, ERR_OK);
-        cr_assert_eq(requests[i].rejected, i > 0 && i % 3 != 2, "request %u", i);
-    }
-    cr_assert_eq(block_sender_bytes(&sender), block_builder_bytes(sender.builder));
-    block_sender_fini(&sender);
-}
-
-Test(block_sender, new_series_that_fit_stay_and_a_block_may_be_trimmed_again)
-{
-    open_sender();
-    for (unsigned tag = 0; tag < 5; tag++)
-        cr_assert_eq(try_row(tag, BLOCK_ID_NONE), ERR_OK);
-    flush_later(0);
-    reject_at_limit(0, 3, "db");
-    flush_later(0);
-    cr_assert_eq(view_of(sent[0]->entry).header.fresh, 3);
-    reject_at_limit(0, 1, "db"); /* Another writer has taken some of the room. */
-    flush_later(0);
-    cr_assert_eq(view_of(sent[0]->entry).header.fresh, 1);
-    cr_assert_eq(__builtin_popcountll(rejected_tags), 4);
-    answer(0, ERR_OK);
-    for (unsigned tag = 0; tag < 5; tag++)
-        cr_assert_eq(requests[tag].rejected, rejected_tags >> tag & 1);
-    block_sender_fini(&sender);
-}
-
-Test(block_sender, a_full_database_does_not_cost_another_its_new_series)
-{
-    open_sender();
-    cr_assert_eq(try_row(0, BLOCK_ID_NONE), ERR_OK);
-    flush_later(0);
-    reject_at_limit(0, 0, "other");
-    flush_later(0);
-    answer(0, ERR_OK);
-    expect_told(0, ERR_OK);
-    cr_assert_eq(rejected_tags, 0);
-    block_sender_fini(&sender);
-}
-
-Test(block_sender, a_block_of_rejected_rows_alone_is_not_sent_again_and_delays_nobody)
-{
-    open_sender();
-    cr_assert_eq(try_row(0, BLOCK_ID_NONE), ERR_OK);
-    flush_later(0);
-    add_rows(1);
-    reject_at_limit(0, 0, NULL);
-    expect_told(0, ERR_OK);
-    cr_assert_eq(requests[0].rejected, 1);
-    flush_later(0);
-    expect_sent(0, 1, 1);
-    answer(0, ERR_OK);
-    expect_told(1, ERR_OK);
-    block_sender_fini(&sender);
-}
-
-Test(block_sender, an_error_that_may_be_about_another_request_lets_all_retry)
-{
-    const enum err codes[] = {ERR_LIMIT, ERR_NOT_FOUND, ERR_TYPE_CONFLICT};
-
-    open_sender();
-    for (unsigned i = 0; i < sizeof codes / sizeof *codes; i++) {
-        cr_assert_eq(try_row(0, BLOCK_ID_NONE), ERR_OK);
-        flush_later(100);
-        answer(0, codes[i]);
-        expect_told(i, ERR_UNAVAILABLE);
-    }
-    cr_assert_eq(rejected_tags, 0);
-    block_sender_fini(&sender);
-}
-
-Test(block_sender, where_a_row_is_too_old_the_others_are_to_come_again)
-{
-    open_sender();
-    cr_assert_eq(try_row(0, 5), ERR_OK);
-    flush_later(0);
-    answer(0, ERR_TOO_OLD);
-    expect_told(0, ERR_UNAVAILABLE);
-    add_rows(1);
-    flush_later(100);
-    expect_sent(0, 1, 1); /* Its number was not used up. */
-    answer(0, ERR_OK);
-    block_sender_fini(&sender);
-}
-
-/* Send a row of each of the series with tags 1 to 3, whose IDs are 11 to 13. */
-static void send_known_rows(void)
-{
-    for (unsigned tag = 1; tag <= 3; tag++)
-        cr_assert_eq(try_row(tag, 10 + tag), ERR_OK);
-    flush_later(0);
-}
-
-/* Reject the oldest block in flight, since the shard has forgotten the IDs 11 and 13. */
-static void reject_forgotten(void)
-{
-    sent[0]->ids = calloc(2, sizeof *sent[0]->ids);
-    sent[0]->ids[0] = 11;
-    sent[0]->ids[1] = 13;
-    sent[0]->id_count = 2;
-    sent[0]->route.answer.reason = REASON_FORGOTTEN;
-    answer(0, ERR_NOT_FOUND);
-    flush_later(0);
-}
-
-static void expect_keys_and_store(void)
-{
-    struct block_view view;
-    struct slice key;
-    size_t at = 0;
-
-    expect_sent(0, 1, 1); /* At once, and with its number. */
-    view = view_of(sent[0]->entry);
-    cr_assert_eq(view.header.rows, 3);
-    cr_assert_eq(view.header.known, 1);
-    cr_assert_eq(block_view_id(&view, 0), 12);
-    for (unsigned tag = 1; tag <= 3; tag += 2) {
-        cr_assert(block_view_next_key(&view, &at, &key.data, &key.size));
-        cr_assert(slice_equal(key, key_of(tag)));
-    }
-    answer(0, ERR_OK);
-    for (unsigned i = 0; i < 3; i++)
-        expect_told(i, ERR_OK);
-}
-
-Test(block_sender, sends_the_keys_of_forgotten_series_and_tells_no_request)
-{
-    open_sender();
-    send_known_rows();
-    reject_forgotten();
-    cr_assert_eq(forgotten_tags, 1 << 1 | 1 << 3);
-    expect_keys_and_store();
-    cr_assert_eq(sender.worker->requests, 0);
-    block_sender_fini(&sender);
-}
-
-Test(block_sender, keeps_a_key_that_leaves_the_cache_until_its_block_is_done)
-{
-    open_sender();
-    send_known_rows();
-    evicted_tags = 1 << 3;
-    block_sender_keep_key(&sender, 3, key_of(3), sender.round - 1);
-    flush_later(0);
-    reject_forgotten();
-    expect_keys_and_store();
-    flush_later(0);
-    block_sender_keep_key(&sender, 1, key_of(1), sender.round - 1);
-    cr_assert_eq(block_sender_bytes(&sender), block_builder_bytes(sender.builder));
-    block_sender_fini(&sender);
-}
-
-Test(block_sender, lets_requests_retry_if_the_key_of_a_forgotten_series_is_lost)
-{
-    open_sender();
-    send_known_rows();
-    evicted_tags = 1 << 3;
-    reject_forgotten();
-    for (unsigned i = 0; i < 3; i++)
-        expect_told(i, ERR_UNAVAILABLE);
-    cr_assert_eq(sent_count, 0);
-    block_sender_fini(&sender);
-}
-
-Test(block_sender, never_acknowledges_a_returning_series_that_a_limit_rejects)
-{
-    open_sender();
-    send_known_rows();
-    reject_forgotten();
-    reject_at_limit(0, 1, NULL);
-    for (unsigned i = 0; i < 3; i++)
-        expect_told(i, ERR_UNAVAILABLE);
-    cr_assert_eq(forgotten_tags, 1 << 1 | 1 << 3, "the retry has keys, and gets exact errors");
-    block_sender_fini(&sender);
-}
-
-Test(block_sender, settles_what_is_left_when_it_ends)
-{
-    open_sender();
-    fill_window();
-    add_rows(5);
-    while (sent_count > 0)
-        answer(0, ERR_BUSY);
-    block_sender_fini(&sender);
-    for (unsigned i = 0; i < request_count; i++)
-        expect_told(i, ERR_CANCELED);
 }
 
 /* ---- A shard that does what shards do ------------------------------------------------------ */
@@ -992,22 +519,22 @@ static void one_event(uint64_t *chance)
 
     switch (seed_below(chance, 8)) {
     case 0: /* Lost on its way there. */
-        answer(at, ERR_TIMEOUT);
+        respond(at, ERR_TIMEOUT);
         break;
     case 1: /* Lost on its way back. */
         (void)deliver(entry);
-        answer(at, seed_below(chance, 2) == 0 ? ERR_UNAVAILABLE : ERR_TIMEOUT);
+        respond(at, seed_below(chance, 2) == 0 ? ERR_UNAVAILABLE : ERR_TIMEOUT);
         break;
     case 2: /* Held up: it may come after others. */
         if (stale_count < SENT_MAX)
             stale[stale_count++] = buf_ref(entry);
-        answer(at, ERR_TIMEOUT);
+        respond(at, ERR_TIMEOUT);
         break;
     case 3:
-        answer(at, seed_below(chance, 2) == 0 ? ERR_BUSY : ERR_NOT_LEADER);
+        respond(at, seed_below(chance, 2) == 0 ? ERR_BUSY : ERR_NOT_LEADER);
         break;
     default:
-        answer(at, deliver(entry));
+        respond(at, deliver(entry));
     }
 }
 
@@ -1042,7 +569,7 @@ Test(block_sender, nothing_is_lost_or_stored_twice_whatever_happens_on_the_way)
     for (unsigned i = 0; i < 100; i++) {
         flush_later(3000);
         while (sent_count > 0)
-            answer(0, deliver(sent[0]->entry));
+            respond(0, deliver(sent[0]->entry));
     }
     cr_assert_null(sender.sender.first);
     while (stale_count > 0)
