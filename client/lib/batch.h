@@ -53,6 +53,7 @@ struct batch {
 
     /* For the I/O thread alone (batch_sender.c). */
     uint64_t deadline_ns; /* When the caller stops waiting. */
+    uint64_t sent_ns;     /* When it was last sent. */
     uint64_t request;     /* Number of the request whose answer is awaited; 0: none. */
     bool sent;            /* The batch was sent before, so the next sending is a retry. */
     bool is_convertible;  /* It had a type conflict, and now has the program's own types. */

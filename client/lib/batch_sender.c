@@ -9,6 +9,7 @@
 #include "client/lib/site.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 
 /* A leader that accepts batches but answers none for this long may have lost its peers. Then
  * another node is asked which one leads. */
@@ -100,6 +101,25 @@ static void give_up(struct io *io, struct batch_sender *sender, struct batch *ba
     sender_give_up(&sender->sender, &batch->item);
 }
 
+/* Give up the batches whose time is over. So is that of a batch which could not reach the leader
+ * before its deadline. Otherwise, on a slow link, the oldest batch would always be sent in vain,
+ * while the next ones grow as old. */
+static void expire(struct io *io, struct batch_sender *sender)
+{
+    uint64_t lead_ns =
+        min_u64(sender->trip_ns + sender->trip_ns / 4, io->options.timeout_ns / 4 * 3);
+    struct sender_item *next;
+
+    for (struct sender_item *item = sender->sender.first;
+         item && io->now_ns + lead_ns >= batch_of(item)->deadline_ns; item = next) {
+        next = item->next;
+        if (!item->given_up &&
+            (io->now_ns >= batch_of(item)->deadline_ns || !sender_may_be_stored(item)))
+            give_up(io, sender, batch_of(item));
+    }
+    free_left(io, sender);
+}
+
 /* ---- Sending ------------------------------------------------------------------------------- */
 
 static void publish_generation(struct io *io, const struct batch_sender *sender)
@@ -150,9 +170,7 @@ static bool choose_session(struct io *io, struct batch_sender *sender)
         if (sender->sender.sent > 0 && !sender->leader_suspect)
             return false; /* The old leader may still answer. */
         forget_requests(io, sender);
-        /* The site may have been rolled back to a release that rejects deadlines. */
-        if (session_site_level(session) < LEVEL_WRITE_DEADLINES)
-            sender->deadline = (struct write_deadline){0};
+        sender->trip_ns = 0;
         sender->session = session;
         sender->leader_suspect = false;
     }
@@ -162,12 +180,10 @@ static bool choose_session(struct io *io, struct batch_sender *sender)
     return true;
 }
 
-/* Whether the site knows deadlines and flags. Its level may have risen since the handshake, which
- * the leader's responses then show. */
+/* Whether the node knows deadlines and flags. It removes them if it forwards to an older one. */
 static bool takes_transit_fields(const struct batch_sender *sender)
 {
-    return session_site_level(sender->session) >= LEVEL_WRITE_DEADLINES ||
-           sender->deadline.reading.clock != 0;
+    return session_level(sender->session) >= LEVEL_WRITE_DEADLINES;
 }
 
 /* Make the entry for this sending of a batch. The caller owns a reference to it. */
@@ -212,6 +228,7 @@ static enum err send_batch(struct io *io, struct batch_sender *sender, struct ba
     if (err != ERR_OK)
         return err;
     batch->request = request;
+    batch->sent_ns = io->now_ns;
     if (!sender_sends_rows(&batch->item))
         return ERR_OK;
     if (batch->sent)
@@ -236,6 +253,7 @@ void batch_sender_pump(struct io *io, struct batch_sender *sender)
 {
     struct sender_item *item;
 
+    expire(io, sender);
     if (!sender->sender.first || !choose_session(io, sender))
         return;
     while (session_is_ready(sender->session) && (item = sender_next(&sender->sender, io->now_ns))) {
@@ -291,6 +309,10 @@ enum err batch_sender_written(struct io *io, struct batch_sender *sender, uint64
     learn_ids(sender, batch, ok);
     write_deadline_learn(&sender->deadline, ok->time, io->now_ns / NS_PER_MS);
     batch->request = 0;
+    if (sender_sends_rows(&batch->item)) {
+        sender->trip_ns = min_u64(sender->trip_ns, io->now_ns - batch->sent_ns);
+        sender->was_late = false;
+    }
     sender->failures = 0;
     sender->why[0] = '\0';
     sender->leader_suspect = false;
@@ -351,6 +373,20 @@ static void refuse(struct io *io, struct batch_sender *sender, struct batch *bat
     sender_answered(&sender->sender, &batch->item, SENDER_REFUSED, io->now_ns);
 }
 
+/* The batch has missed its deadline, or had none on the leader's present clock. One such batch may
+ * have met a pause. If the next one is late too, it shows how long the way takes. */
+static void retry_late(struct io *io, struct batch_sender *sender, struct batch *batch,
+                       const struct message_error *error)
+{
+    write_deadline_learn(&sender->deadline, (struct leader_time){error->about, error->leader_ms},
+                         io->now_ns / NS_PER_MS);
+    snprintf(sender->why, sizeof sender->why, "%s", err_detail());
+    if (sender->was_late && !sender_is_paused(&sender->sender))
+        sender->trip_ns = io->now_ns - batch->sent_ns;
+    sender->was_late = true;
+    sender_answered(&sender->sender, &batch->item, SENDER_LATER, io->now_ns);
+}
+
 /* The batch was refused for now. Choose the node to ask next, and return when to do so. The detail
  * of `code` is set. */
 static uint64_t put_off(struct io *io, struct batch_sender *sender,
@@ -391,11 +427,7 @@ enum err batch_sender_refused(struct io *io, struct batch_sender *sender, uint64
                    err_name(code), (int)error->text.size, error->text.data);
     batch->request = 0;
     if (error->reason == REASON_DEADLINE) {
-        write_deadline_learn(&sender->deadline,
-                             (struct leader_time){error->about, error->leader_ms},
-                             io->now_ns / NS_PER_MS);
-        snprintf(sender->why, sizeof sender->why, "%s", err_detail());
-        sender_answered(&sender->sender, &batch->item, SENDER_LATER, io->now_ns);
+        retry_late(io, sender, batch, error);
     } else if (error->reason == REASON_ABSENT) {
         sender_answered(&sender->sender, &batch->item, SENDER_ABSENT, io->now_ns);
     } else if (forgotten_ids_are_listed(code, error->reason)) {
@@ -451,15 +483,6 @@ void batch_sender_lost(struct io *io, struct batch_sender *sender, struct sessio
 
 bool batch_sender_tick(struct io *io, struct batch_sender *sender)
 {
-    struct sender_item *next;
-
-    for (struct sender_item *item = sender->sender.first;
-         item && io->now_ns >= batch_of(item)->deadline_ns; item = next) {
-        next = item->next;
-        if (!item->given_up)
-            give_up(io, sender, batch_of(item));
-    }
-    free_left(io, sender);
     if (sender->session && sender->sender.sent > 0 &&
         io->now_ns - sender->progress_ns > SUSPECT_NS) {
         sender->leader_suspect = true;

@@ -38,6 +38,9 @@ struct batch_sender {
     uint64_t progress_ns;    /* When the last answer came, or the first batch after it was sent. */
     /* The leader does not answer, so other nodes are believed about who leads. */
     bool leader_suspect;
+    /* How long a batch needs for its response, once batches have arrived late; otherwise 0. */
+    uint64_t trip_ns;
+    bool was_late;            /* A batch has missed its deadline since rows were last stored. */
     uint32_t failures;        /* How many sendings in a row have failed. */
     char why[ERR_DETAIL_MAX]; /* The error of the last sending that failed. */
 };
@@ -53,9 +56,9 @@ void batch_sender_init(struct batch_sender *sender, uint32_t shard, uint32_t win
 
 /** Add a batch to be sent. Takes it over. */
 void batch_sender_add(struct io *io, struct batch_sender *sender, struct batch *batch);
-/** Send all batches that may leave now. */
+/** Give up the batches whose time is over, and send all that may leave now. */
 void batch_sender_pump(struct io *io, struct batch_sender *sender);
-/** Give up the batches whose time is over, then send. Returns whether any batch is left. */
+/** The same, and watch the leader. Returns whether any batch is left. */
 bool batch_sender_tick(struct io *io, struct batch_sender *sender);
 /** A node has named the shard's leader. That counts only if the known leader does not answer. */
 void batch_sender_set_leader(struct io *io, struct batch_sender *sender, uint64_t leader);

@@ -84,7 +84,7 @@ struct write_request {
     uint32_t rows;           /* Number of rows in the block. */
     uint32_t id_count;       /* Entries of `ids`; 0: the sender goes on with keys. */
     uint32_t *ids;           /* Owned. Series ids, one for each new key of the block. */
-    struct leader_time time; /* When the leader responded; zeros below feature level 13. */
+    struct leader_time time; /* When the leader responded; zeros if it has not said. */
     /* The shard's, while the request waits in it. */
     uint64_t wait_index; /* The request ends when this log entry is applied. */
     uint64_t proposed_ns;

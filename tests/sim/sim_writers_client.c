@@ -90,7 +90,7 @@ bool session_is_unreachable(const struct session *session, uint64_t now_ns)
 }
 
 /* An older library makes no use of a higher level. */
-uint32_t session_site_level(const struct session *session)
+uint32_t session_level(const struct session *session)
 {
     return session->writer->level;
 }

@@ -15,6 +15,8 @@
  *          another clock like a late one. Its error has a new reading, and the sender retries.
  * DRIFT    The leader read T before the sender heard it, so a delay only makes the deadline
  *          earlier. The tenth allows for clocks that run at different rates, as while NTP slews.
+ * PAUSES   A clock that stands still, as in a paused virtual machine, delays the deadline. That is
+ *          noticed only if the leader loses its term meanwhile.
  * Thread   One at a time.
  */
 #ifndef CLIENT_COMMON_PROTOCOL_WRITE_DEADLINE_H

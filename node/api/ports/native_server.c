@@ -282,7 +282,20 @@ struct native_write {
     uint64_t sequence;
     uint32_t size;
     struct native_ids_client client;
+    bool
+        has_other_types; /* After a type conflict, the client sends the block with its own types. */
 };
+
+/* Whether the client corrects the block by itself, so that its operator need not. */
+static bool is_sent_again(const struct native_write *write)
+{
+    const struct answer *response = &write->request.route.answer;
+
+    if (response->code == ERR_TYPE_CONFLICT)
+        return write->has_other_types;
+    return native_ids_can_forget(write->client) &&
+           forgotten_ids_are_listed(response->code, response->reason);
+}
 
 static void write_done(struct route *route)
 {
@@ -311,8 +324,7 @@ static void write_done(struct route *route)
         frame_conn_send_bytes(&conn->frames, FRAME_WRITE_OK, write->number, &bytes);
     } else if (!conn->gone) {
         send_error(conn, write->number, &route->answer, request);
-        if (!native_ids_can_forget(write->client) ||
-            !forgotten_ids_are_listed(route->answer.code, route->answer.reason))
+        if (!is_sent_again(write))
             warn_of_write(conn, route->answer.code, route->answer.text);
     }
     router_free_write(request);
@@ -352,6 +364,7 @@ static void serve_write(struct native_conn *conn, const struct frame_header *hea
                                    .client = {conn->level, conn->uplink, entry.epoch}};
     write->request.route =
         (struct route){.kind = ROUTE_WRITE, .origin = worker, .done = write_done};
+    write->has_other_types = entry.clock != 0 && (entry.flags & ENTRY_CONVERTIBLE) == 0;
     write->request.shard = entry.shard;
     write->request.entry = buf_ref(payload);
     write->request.local_only =

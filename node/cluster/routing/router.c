@@ -332,6 +332,15 @@ static struct worker *owner(struct worker *worker, uint32_t group)
     return &worker->node->workers[node_owner(worker->node, group)];
 }
 
+static void forward_write(struct worker *worker, struct write_request *request, uint64_t server)
+{
+    /* An older leader would reject a deadline or a flag. */
+    if (links_level(worker->links, server) < LEVEL_WRITE_DEADLINES)
+        entry_end_transit(request->entry);
+    ask_peer(worker, &request->route, server, FRAME_WRITE, buf_ref(request->entry), EXPIRES_MS,
+             false);
+}
+
 void router_write(struct worker *worker, struct write_request *request)
 {
     uint64_t server;
@@ -350,8 +359,7 @@ void router_write(struct worker *worker, struct write_request *request)
         router_fail(worker, &request->route, err,
                     err == ERR_NO_MEMORY ? RETRY_MS : request->route.answer.retry_ms);
     else
-        ask_peer(worker, &request->route, server, FRAME_WRITE, buf_ref(request->entry), EXPIRES_MS,
-                 false);
+        forward_write(worker, request, server);
 }
 
 void router_declare(struct worker *worker, struct declare_request *request)

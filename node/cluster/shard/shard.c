@@ -135,8 +135,7 @@ static bool explain_limit(const struct shard *shard, struct answer *answer)
 static void answer_with_ids(struct shard *shard, struct write_request *request, enum err code)
 {
     fill_ids(shard, request, code == ERR_OK && !request->duplicate);
-    if (node_level(shard->worker->node) >= LEVEL_WRITE_DEADLINES)
-        request->time = read_clock(shard);
+    request->time = read_clock(shard);
     request->route.answer.code = code;
     router_answer(shard->worker, &request->route);
 }
@@ -292,7 +291,8 @@ static enum err ask_types(struct shard *shard, const struct block *block, uint32
     const struct block_section *section = block_section(block, at);
     struct declare_request *ask = calloc(1, sizeof *ask);
     struct message_declare *message = calloc(1, sizeof *message);
-    bool is_lookup = (header_of(shard->parked).flags & ENTRY_CONVERTED) != 0;
+    bool is_lookup = (header_of(shard->parked).flags & ENTRY_CONVERTED) != 0 &&
+                     node_level(shard->worker->node) >= LEVEL_TYPE_LOOKUPS;
 
     if (ask == NULL || message == NULL) {
         free(ask);

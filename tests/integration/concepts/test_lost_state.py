@@ -7,9 +7,10 @@ import time
 
 import pytest
 
-from harness import BIN, TIMEOUT, influxql, millrace, mqtt, must, releases, spawn, wait_until
+from harness import BIN, TIMEOUT, influxql, millrace, mqtt, must, releases, spawn, total, wait_until
 from harness.history import KINDS, Past
 from harness.link import Link
+from harness.programs import Load
 
 EXTRA = pytest.mark.extra
 
@@ -165,11 +166,13 @@ def test_a_writer_continues_through_a_failover(cluster, release):
 # ---- Failed writes ----
 
 def test_a_batch_that_waits_in_the_network_past_its_timeout_is_never_stored(make_cluster):
-    cluster = make_cluster(nodes=1, shards=1).start()
+    """That does not depend on the site's feature level, of which a running client does not learn."""
+    cluster = make_cluster(nodes=1, shards=1, upgraded=True).start()
     node = cluster.nodes[0]
     with Link(node.native) as link:
         with Writer(link.address, timeout="3s") as writer:
             writer.store(cluster, ["meter,id=0 kwh=1 1"])
+            cluster.finalize()
             link.black_hole()
             writer.send(["meter,id=1 kwh=10 2", "meter,id=2 kwh=10 2"])
             code, output = writer.close()
@@ -182,6 +185,28 @@ def test_a_batch_that_waits_in_the_network_past_its_timeout_is_never_stored(make
         wait_until(lambda: link.up > held, "the batch does not arrive")
         time.sleep(0.5)
     assert rows(cluster) == {"meter,id=0 kwh=1 1", "meter,id=1 kwh=20 2"}
+
+
+@EXTRA
+def test_a_writer_on_a_slow_link_goes_on_after_its_batches_were_late(make_cluster):
+    """If it always sent its oldest batch first, each of them would miss its deadline."""
+    cluster = make_cluster(nodes=1, shards=1).start()
+
+    def count():
+        return sum(total(cluster, "rows"))
+
+    with Link(cluster.nodes[0].native) as link, Load("--nodes", f"millrace://{link.address}?timeout=2s", "--rate", 50,
+                                                     "--batch", 1, "--connections", 1, "--duration", "1h") as load:
+        try:
+            wait_until(lambda: count() > 20, "the load writes no rows")
+            link.delay = 0.3
+            link.black_hole()
+            time.sleep(2.5)
+            link.restore()
+            before = count()
+            wait_until(lambda: count() > before + 50, "no later row is stored")
+        finally:
+            load.kill()
 
 
 def fail_over_http(node):
@@ -237,6 +262,7 @@ def test_a_value_that_the_library_has_converted_declares_no_field(make_cluster):
     assert code == 0, output
     assert rows(cluster) == {"weather rain=0 3", "weather rain=0.3 4",
                              "pump starts=0i 1", "pump starts=1i 2", "pump starts=2i 3"}
+    assert "rejected" not in node.log.read_text() + node.run("status").stdout
 
 
 @contextlib.contextmanager

@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "node/worker/worker.h"
 #include "node/write/ingest/block_sender.h"
@@ -22,7 +21,8 @@ enum { REQUESTS_MAX = 8 * BLOCK_DUE_POINTS_SMALL, SENT_MAX = 64, PRODUCER = 77 }
 /* ---- What the sender calls ------------------------------------------------------------------ */
 
 static uint64_t now_ms = 1000;
-static struct write_request *sent[SENT_MAX]; /* Without a response, in the order in which they came. */
+static struct write_request
+    *sent[SENT_MAX]; /* Without a response, in the order in which they came. */
 static unsigned sent_count;
 
 uint64_t worker_now_ms(void)
@@ -138,10 +138,9 @@ static inline bool converted_cb(const struct ingest_request *request)
     return request->has_converted;
 }
 
-static struct node node;
-
 static inline void open_sender(void)
 {
+    static struct node node;
     static struct worker worker = {.node = &node};
 
     cr_assert_eq(block_sender_init(&sender, &worker, 3, PRODUCER), ERR_OK);

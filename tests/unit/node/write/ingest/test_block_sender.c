@@ -359,7 +359,8 @@ Test(block_sender, begins_an_epoch_where_the_shard_has_forgotten_it)
     add_rows(1);
     flush_later(100);
     expect_sent(0, 1, 2);
-    respond(0, ERR_SEQUENCE); /* Nothing else was under way: it is no other block that is missing. */
+    respond(0,
+            ERR_SEQUENCE); /* Nothing else was under way: it is no other block that is missing. */
     flush_later(100);
     expect_sent(0, 2, 1);
     respond(0, ERR_OK);
@@ -422,7 +423,6 @@ Test(block_sender, no_copy_of_a_block_is_admitted_once_its_requests_have_failed)
     struct leader_time leader = {42, 500000};
     struct entry_header header;
 
-    node.level = LEVEL_WRITE_DEADLINES;
     open_sender();
     add_rows(1);
     flush_later(0);
@@ -449,15 +449,14 @@ Test(block_sender, no_copy_of_a_block_is_admitted_once_its_requests_have_failed)
     block_sender_fini(&sender);
 }
 
-Test(block_sender, a_block_with_a_converted_value_says_so_from_its_feature_level_on)
+Test(block_sender, a_block_says_whether_it_has_a_converted_value)
 {
     open_sender();
-    for (unsigned i = 0; i < 3; i++) {
-        node.level = i == 0 ? LEVEL_CONVERTED - 1 : LEVEL_CONVERTED;
+    for (unsigned i = 0; i < 2; i++) {
         add_rows(2);
-        requests[request_count - 1].has_converted = i < 2;
+        requests[request_count - 1].has_converted = i == 0;
         flush_later(0);
-        cr_assert_eq(header_of(sent[0]).flags, i == 1 ? ENTRY_CONVERTED : 0);
+        cr_assert_eq(header_of(sent[0]).flags, i == 0 ? ENTRY_CONVERTED : 0);
         respond(0, ERR_OK);
     }
     block_sender_fini(&sender);
