@@ -101,9 +101,8 @@ static void give_up(struct io *io, struct batch_sender *sender, struct batch *ba
     sender_give_up(&sender->sender, &batch->item);
 }
 
-/* Give up the batches whose time is over. So is that of a batch which could not reach the leader
- * before its deadline. Otherwise, on a slow link, the oldest batch would always be sent in vain,
- * while the next ones grow as old. */
+/* On a slow link, the oldest batch could miss its deadline each time, while the next ones grow as
+ * old. So a batch times out early if it could no longer reach the leader in time. */
 static void expire(struct io *io, struct batch_sender *sender)
 {
     uint64_t lead_ns =

@@ -282,8 +282,7 @@ struct native_write {
     uint64_t sequence;
     uint32_t size;
     struct native_ids_client client;
-    bool
-        has_other_types; /* After a type conflict, the client sends the block with its own types. */
+    bool has_other_types; /* After a type conflict, the client retries with its own types. */
 };
 
 /* Whether the client corrects the block by itself, so that its operator need not. */
