@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/protocol/level.h"
 #include "client/common/protocol/message.h"
 #include "node/cluster/shard/shard_internal.h"
 #include "node/cluster/shard/shard_memory.h"
@@ -395,6 +396,7 @@ Test(shard, a_block_with_converted_values_declares_no_field)
 {
     struct request *request;
 
+    node.level = LEVEL_TYPE_LOOKUPS;
     open_shard();
     expect_end(
         write_with(make_entry(7, 1, "f", FIELD_INT), ENTRY_CONVERTED, (struct leader_time){0}),
