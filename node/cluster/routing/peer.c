@@ -44,6 +44,9 @@ void peer_encode_answer(const struct answer *answer, uint32_t level, const uint3
 {
     /* Level 1 does not know this code, and closes the connection. */
     enum err code = level < LEVEL_ACCESS && answer->code == ERR_DENIED ? ERR_INVALID : answer->code;
+    /* Only a block of level 13 gets these reasons, and its sender needs them at any site level. */
+    bool has_reason = level >= LEVEL_ERROR_REASONS || answer->reason == REASON_DEADLINE ||
+                      answer->reason == REASON_ABSENT;
     struct message_error message = {.code = code,
                                     .leader = answer->leader,
                                     .retry_ms = answer->retry_ms,
@@ -51,8 +54,7 @@ void peer_encode_answer(const struct answer *answer, uint32_t level, const uint3
                                     .text = {answer->text, strlen(answer->text)},
                                     .id_count = id_count,
                                     .ids = (const uint8_t *)ids,
-                                    .reason =
-                                        level < LEVEL_ERROR_REASONS ? REASON_NONE : answer->reason,
+                                    .reason = has_reason ? answer->reason : REASON_NONE,
                                     .about = answer->about};
 
     message_put_error(&message, out);
