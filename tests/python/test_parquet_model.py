@@ -169,7 +169,8 @@ class World:
         if not is_hit or fault == "takeover":
             assert self.read() == self.expected(verify)
         if not is_hit:
-            assert {path.name for path in (self.folder / "_millrace").iterdir()} == {"lock", "owner", "state.json"}
+            own_files = {path.name for path in (self.folder / "_millrace").iterdir()}
+            assert own_files == {"commit.json", "lock", "owner", "state.json"}
         return is_hit
 
     def finish(self, verify=False):
