@@ -7,7 +7,7 @@ import subprocess
 from .programs import ENVIRONMENT, ROOT, run
 from .waiting import wait_until
 
-HANGS = 10 ** 9  # As sync_ms, this hangs until the value is changed.
+HANGS = 10 ** 9  # As sync_ms or read_ms, this hangs until the value is changed.
 MIB = 1 << 20
 SMALL_LOG = "log: {file_bytes: 32MiB, bytes_max: 128MiB}\n"  # Settings that fit a SmallDisk.
 
@@ -23,10 +23,10 @@ class Disks:
     def file(self, node):
         return self.dir / f"node{node.number}.disk"
 
-    def set(self, node, sync_ms=0, full=False, seals_fail=False):
+    def set(self, node, sync_ms=0, full=False, seals_fail=False, read_ms=0, syncs_fail=False):
         self.file(node).touch()
         with open(self.file(node), "r+b") as file:
-            file.write(struct.pack("=qqq", sync_ms, full, seals_fail))
+            file.write(struct.pack("=5q", sync_ms, full, seals_fail, read_ms, syncs_fail))
 
     def environment(self, node):
         return {"LD_PRELOAD": str(self.dir / "disk.so"), "DISK_TROUBLE_FILE": str(self.file(node)),
