@@ -61,6 +61,7 @@ static struct kind {
     [REPORT_MQTT_DISCARD] = KIND(.what = "discarded MQTT messages", .count_max = 1),
     [REPORT_MQTT_STALL] = KIND(.what = "stalled Sparkplug connections", .count_max = 1024),
     [REPORT_BROKER] = KIND(.what = "MQTT brokers", .count_max = OPTIONS_BROKERS_MAX),
+    [REPORT_FOLLOWER] = KIND(.what = "late scans", .count_max = SITE_NODES_MAX, .is_sample = true),
     [REPORT_RULER] = KIND(.what = "rules", .count_max = 2),
     [REPORT_RULE_FLOWS] = KIND(.what = "rule groups", .count_max = 1),
     [REPORT_ROLLUPS] = KIND(.what = "continuous queries", .count_max = 1),

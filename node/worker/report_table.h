@@ -40,6 +40,7 @@ enum report_kind {
     REPORT_MQTT_DISCARD,
     REPORT_MQTT_STALL, /* node/write/mqtt/mqtt_stall.h */
     REPORT_BROKER,     /* node/write/mqtt/mqtt_subscriber.h */
+    REPORT_FOLLOWER,   /* node/cluster/routing/query_followers.h */
     REPORT_RULER,      /* node/rules/schedule/ruler_status.h */
     REPORT_RULE_FLOWS, /* node/rules/schedule/ruler_flows.h */
     REPORT_ROLLUPS,    /* node/rollups/state/rollup_status.h */

@@ -19,6 +19,7 @@
 #include "node/api/status/status_private.h"
 #include "node/api/status/status_tasks.h"
 #include "node/cluster/replica/replica.h"
+#include "node/cluster/routing/query_followers.h"
 #include "node/rules/schedule/notifier_flows.h"
 #include "node/rules/schedule/ruler_flows.h"
 #include "node/site/audit/audit.h"
@@ -195,6 +196,21 @@ static void add_future_rows(void *list, uint64_t key, const void *database, size
         (const char *)database);
 }
 
+static void add_late_follower(void *list, uint64_t follower, const void *bytes, size_t size)
+{
+    const struct query_followers_record *record = bytes;
+
+    (void)size;
+    if (record->losses >= QUERY_FOLLOWERS_LOSSES_SHOWN)
+        (void)problem_add(list,
+                          (struct problem){.kind = PROBLEM_DISK,
+                                           .server = (int64_t)follower,
+                                           .subject = "scans",
+                                           .remedy = "check the node's disk, load and network"},
+                          "its scans are repeatedly late, as when reads are slow or hang, so the "
+                          "leader runs them");
+}
+
 static void add_lost_reports(const struct problem_origin *own)
 {
     for (enum report_kind kind = 0; kind < REPORT_KINDS; kind++) {
@@ -241,6 +257,7 @@ static json_t *find_of_flows(struct worker *worker, const json_t *facts)
     }
     status_credentials_add(worker->node, site.now_s, site.list);
     (void)report_table_each(REPORT_FUTURE_ROWS, worker_now_ms(), add_future_rows, site.list);
+    (void)report_table_each(REPORT_FOLLOWER, worker_now_ms(), add_late_follower, site.list);
     add_lost_reports(&own);
     status_limits_add(worker->node, site.list);
     senders_each(worker_now_ms(), add_sender, &site);

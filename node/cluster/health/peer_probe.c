@@ -58,14 +58,6 @@ bool peer_probe_all(struct worker *worker, const struct site_map *map, uint64_t 
     return all;
 }
 
-uint64_t peer_probe_one(struct worker *worker, uint64_t id)
-{
-    const struct peer_health *health = members_health(&worker->node->members, id);
-
-    send_probe(worker, id);
-    return health == NULL ? 0 : atomic_load(&health->probed_ms);
-}
-
 bool peer_probe_has_map(struct worker *worker, uint64_t id, uint64_t version)
 {
     const struct node *node = worker->node;

@@ -2,8 +2,7 @@
  * peer_probe.h - finds out which nodes respond right now, and which address each gives itself.
  *
  * A node counts as up for three seconds after its last report. That is too long for a change of the
- * site that depends on the node, so the meta leader probes first. It is also too long for a
- * query to wait for a follower, when the leader could scan instead.
+ * site that depends on the node, so the meta leader probes first.
  *
  *    FRAME_PROBE      empty
  *    FRAME_PROBE_OK   u64: site_edit_address() of the sender's own entry in its cluster.nodes;
@@ -23,9 +22,6 @@
  * probed, and count as down after REPORTS_VALID_MS. The others' addresses are filled in. */
 bool peer_probe_all(struct worker *worker, const struct site_map *map, uint64_t since_ms,
                     struct planner_facts *facts);
-
-/** Probe a peer, and return when it last responded to any probe; 0: never. */
-uint64_t peer_probe_one(struct worker *worker, uint64_t id);
 
 /** Whether a node of a managed site is known to have applied this version of the site map, or a
  * later one. If not, it is probed. */

@@ -1,11 +1,12 @@
 #include "node/cluster/routing/query.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cluster/health/peer_probe.h"
 #include "node/cluster/membership/placement.h"
+#include "node/cluster/routing/query_followers.h"
 #include "node/cluster/routing/query_snapshot.h"
 #include "node/cluster/routing/router.h"
 #include "node/cluster/shard/shard.h"
@@ -24,10 +25,17 @@ enum {
     ASK_AGAIN_MS = 50,
     /* If files are damaged on every node, they are mended within this time, or probably never. */
     DAMAGED_MS_MAX = 2000,
-    PROBE_AFTER_MS = 100,      /* A follower that scans for longer has to show that it is alive. */
+    /* A scan ends at its deadline, and the router waits 2 s longer for another node. A request that
+     * is overdue by more is stuck on this node. */
+    OVERDUE_MS = 3000,
+    /* A follower alone gets at most this fraction of a query's time, so the leader has enough. */
+    FOLLOWER_TIME_SHARE = 3,
     AGGREGATE_GROWS = 8,       /* An aggregate takes about so many times its encoded size. */
     AT_ONCE_BYTES = 32 * 1024, /* So much is merged and finished in about 0.1 ms. */
 };
+
+static_assert((int)QUERY_FOLLOWERS_WAIT_MS_MAX < (int)STORE_HISTORY_RENEW_MS,
+              "one renewal keeps the leader's rows until a follower is late");
 
 /* The queries that one worker coordinates. */
 struct query_runs {
@@ -45,12 +53,16 @@ struct delegation {
     uint64_t leader;
     uint64_t follower; /* 0: it has failed, so the leader scans after all. */
     uint64_t began_ms;
-    uint64_t probed_ms; /* When the follower was first probed; 0: it was not. */
+    uint64_t late_ms;  /* When the leader gets the scan too. */
+    uint64_t raced_ms; /* When it last did; 0: never. */
+    bool is_renewed;   /* The leader's lease on the index was renewed. */
 };
 
 struct shard_ask {
     /* The request under way; NULL: the shard was not asked, or has answered. */
     struct query_request *request;
+    /* The same scan on the leader, while `request` is late on a follower; otherwise NULL. */
+    struct query_request *rival;
     bool answered;
     uint32_t tries;      /* Nodes that were asked in vain, if any replica will do. */
     uint64_t damaged_ms; /* When the shard first met damaged files; 0: it did not. */
@@ -92,6 +104,10 @@ struct query_run {
     struct query_place place; /* Where the next page begins. */
     struct query_state state;
     uint32_t under_way, left;
+    /* Requests that the query no longer waits for. They borrow `message`, so the last one frees the
+     * query if that `has_ended`. Only those that a thread of the pool holds stay for long. */
+    uint32_t discarded;
+    bool has_ended;
     /* The loop over the shards is running, so an answer must not end the query yet. */
     bool starting;
     bool canceled; /* The requests under way were canceled. */
@@ -104,6 +120,7 @@ struct query_run {
 struct run_request {
     struct query_request request; /* First, so that both are freed together. */
     struct query_run *run;
+    bool is_discarded;
     struct query delegated[]; /* Only if the scan is delegated: a shallow copy of the query. */
 };
 
@@ -203,6 +220,14 @@ static enum err merge_waiting(struct worker *worker, struct query_merge *merge, 
 
 /* ---- The end ------------------------------------------------------------------------------- */
 
+static void free_if_unused(struct query_run *run)
+{
+    if (!run->has_ended || run->discarded > 0)
+        return;
+    message_query_fini(&run->message);
+    free(run);
+}
+
 static void free_run(struct query_run *run)
 {
     struct query_runs *runs = runs_of(run->worker);
@@ -215,8 +240,22 @@ static void free_run(struct query_run *run)
     run->worker->requests--;
     merge_fini(&run->merge);
     memory_hold(BUDGET_AGGREGATES, &run->has, 0);
-    message_query_fini(&run->message);
-    free(run);
+    run->has_ended = true;
+    free_if_unused(run);
+}
+
+/* Cancel the request in `slot`, if any, and do not wait for it: a read that hangs never returns. */
+static void discard(struct query_run *run, struct query_request **slot)
+{
+    struct query_request *request = *slot;
+
+    if (request == NULL)
+        return;
+    *slot = NULL;
+    CONTAINER_OF(request, struct run_request, request)->is_discarded = true;
+    run->under_way--;
+    run->discarded++;
+    router_cancel(run->worker, request);
 }
 
 static void fail(struct query_run *run, enum err code, const char *text)
@@ -259,6 +298,7 @@ static void cancel_parts(struct query_run *run)
     run->canceled = true;
     run->starting = true; /* An answer may come during the loop. It must not free the query. */
     for (uint32_t i = 0; i < run->worker->node->shards; i++) {
+        discard(run, &run->shards[i].rival);
         if (run->shards[i].request != NULL)
             router_cancel(run->worker, run->shards[i].request);
     }
@@ -478,6 +518,12 @@ static bool has_follower_failed(const struct query_run *run, enum err code, uint
     return code != ERR_OK && (code != ERR_TIMEOUT || now_ms + ASK_AGAIN_MS < run->deadline_ms);
 }
 
+static void skip_follower(struct delegation *delegation)
+{
+    metric_add(METRIC_SCAN_FALLBACKS, delegation->raced_ms == 0);
+    delegation->follower = 0;
+}
+
 /* Follow a response that delegates a scan, or that of a follower that has failed. True: the shard
  * is to be asked again at once. */
 static bool follow_delegation(struct query_run *run, const struct query_request *request,
@@ -485,21 +531,26 @@ static bool follow_delegation(struct query_run *run, const struct query_request 
 {
     struct delegation *delegation = &run->shards[request->shard].delegation;
     const struct answer *answer = &request->route.answer;
+    uint64_t wait_ms;
 
     if (run->code != ERR_OK || now_ms >= run->deadline_ms)
         return false;
     if (delegation->follower != 0 && has_follower_failed(run, answer->code, now_ms)) {
-        metric_add(METRIC_SCAN_FALLBACKS, 1);
-        delegation->follower = 0;
+        skip_follower(delegation);
         return true;
     }
     if (delegation->index != 0 || answer->code != ERR_NOT_LEADER || answer->leader == 0 ||
         request->state.applied_index == 0)
         return false;
-    *delegation = (struct delegation){.index = request->state.applied_index,
-                                      .leader = server,
-                                      .follower = answer->leader,
-                                      .began_ms = now_ms};
+    wait_ms = query_followers_wait_ms(answer->leader, now_ms);
+    *delegation = (struct delegation){
+        .index = request->state.applied_index,
+        .leader = server,
+        .follower = answer->leader,
+        .began_ms = now_ms,
+        .late_ms = now_ms + min_u64(wait_ms, (run->deadline_ms - now_ms) / FOLLOWER_TIME_SHARE)};
+    if (wait_ms == 0)
+        skip_follower(delegation);
     /* The leader keeps a statement's lease, and decides on each of its scans. */
     if (run->sink.snapshot != NULL)
         query_snapshot_record(run->sink.snapshot, request->shard, server, delegation->index,
@@ -539,17 +590,51 @@ static void take_response(struct query_run *run, struct query_request *request, 
     }
 }
 
-static void shard_answered(struct route *route)
+/* Account for a response while a follower has the scan. The first result of a race ends the other
+ * request. True: the response is an error, and the other request continues alone. */
+static bool settle_race(struct query_run *run, const struct query_request *request, uint64_t now_ms)
 {
-    struct run_request *asked = (struct run_request *)route;
+    struct shard_ask *shard = &run->shards[request->shard];
+    struct delegation *delegation = &shard->delegation;
+    bool is_race = shard->rival != NULL, is_leader = request == shard->rival;
+
+    CHECK(is_leader || request == shard->request);
+    if (!is_leader)
+        shard->request = shard->rival;
+    shard->rival = NULL;
+    if (request->route.answer.code == ERR_OK) {
+        query_followers_record(
+            (struct query_followers_scan){.follower = delegation->follower,
+                                          .began_ms = delegation->began_ms,
+                                          .raced_ms = is_race ? delegation->raced_ms : 0,
+                                          .ended_ms = now_ms,
+                                          .is_lost = is_leader});
+        discard(run, &shard->request);
+        return false;
+    }
+    if (is_leader) /* Its error may pass, so it is tried again, at growing intervals. */
+        delegation->late_ms = now_ms + (now_ms - delegation->began_ms);
+    else if (is_race)
+        skip_follower(delegation);
+    return is_race;
+}
+
+static void take_answer(struct run_request *asked)
+{
     struct query_run *run = asked->run;
     uint32_t number = asked->request.shard;
-    uint64_t server = route->peer != 0 ? route->peer : run->worker->node->server;
+    uint64_t peer = asked->request.route.peer;
+    uint64_t server = peer != 0 ? peer : run->worker->node->server;
     uint64_t now_ms = worker_now_ms();
 
     PROBE(part_received, number);
-    run->shards[number].request = NULL;
     run->under_way--;
+    if (run->shards[number].delegation.follower == 0)
+        run->shards[number].request = NULL;
+    else if (settle_race(run, &asked->request, now_ms))
+        return;
+    CHECK(run->shards[number].request == NULL);
+    CHECK(run->shards[number].rival == NULL);
     if (follow_delegation(run, &asked->request, server, now_ms)) {
         bool was_starting = run->starting;
 
@@ -559,14 +644,30 @@ static void shard_answered(struct route *route)
     } else {
         take_response(run, &asked->request, server, now_ms);
     }
+}
+
+static void shard_answered(struct route *route)
+{
+    struct run_request *asked = (struct run_request *)route;
+    struct query_run *run = asked->run;
+
+    if (asked->is_discarded) {
+        router_free_query(&asked->request);
+        run->discarded--;
+        free_if_unused(run);
+        return;
+    }
+    take_answer(asked);
     router_free_query(&asked->request);
     (void)end_if_done(run);
 }
 
 /* The log index meets the consistency level. With QUERY_ANY, the receiver runs the scan itself. */
-static void address_delegated(struct run_request *asked, const struct delegation *delegation)
+static void address_delegated(struct run_request *asked, const struct shard_ask *shard)
 {
-    uint64_t server = delegation->follower != 0 ? delegation->follower : delegation->leader;
+    const struct delegation *delegation = &shard->delegation;
+    uint64_t server = delegation->follower != 0 && shard->request == NULL ? delegation->follower
+                                                                          : delegation->leader;
 
     *asked->delegated = *asked->request.query;
     asked->delegated->consistency = QUERY_ANY;
@@ -576,6 +677,7 @@ static void address_delegated(struct run_request *asked, const struct delegation
     asked->request.at = server == asked->run->worker->node->server ? 0 : server;
 }
 
+/* If a follower has the shard's scan already, this sends its rival to the leader. */
 static void ask_shard(struct query_run *run, uint32_t number, uint64_t now_ms)
 {
     bool is_delegated = run->shards[number].delegation.index != 0;
@@ -594,16 +696,20 @@ static void ask_shard(struct query_run *run, uint32_t number, uint64_t now_ms)
     asked->request.timeout_ms =
         (uint32_t)(run->deadline_ms > now_ms ? run->deadline_ms - now_ms : 1);
     asked->request.in_snapshot = run->sink.snapshot != NULL;
-    if (asked->request.in_snapshot)
-        asked->request.index = run->sink.snapshot->shards[number].index;
+    asked->request.index =
+        asked->request.in_snapshot ? run->sink.snapshot->shards[number].index : 0;
     asked->request.local = run->message.query.consistency == QUERY_ANY || asked->request.index != 0;
     if (is_delegated)
-        address_delegated(asked, &run->shards[number].delegation);
+        address_delegated(asked, &run->shards[number]);
     else if (asked->request.index != 0)
         asked->request.at = next_node_at_index(run, number);
     else if (asked->request.local)
         asked->request.at = next_node(run, number);
-    run->shards[number].request = &asked->request;
+    CHECK(run->shards[number].rival == NULL);
+    if (run->shards[number].request == NULL)
+        run->shards[number].request = &asked->request;
+    else
+        run->shards[number].rival = &asked->request;
     run->under_way++;
     router_query(run->worker, &asked->request);
 }
@@ -693,20 +799,41 @@ void query_abandon(struct query_run *run)
 
 /* ---- Life cycle ------------------------------------------------------------------------------ */
 
-/* A frozen node keeps its connections. It gets as long to respond as a frozen leader would. */
-static void watch_follower(struct query_run *run, struct shard_ask *shard, uint64_t now_ms)
+/* A follower that is frozen, or whose reads hang, keeps its connections and returns no error. */
+static void race_if_late(struct query_run *run, uint32_t number, uint64_t now_ms)
 {
+    struct shard_ask *shard = &run->shards[number];
     struct delegation *delegation = &shard->delegation;
-    uint64_t heard_ms;
 
-    if (delegation->follower == 0 || shard->request == NULL || shard->request->at == 0 ||
-        now_ms < delegation->began_ms + PROBE_AFTER_MS)
+    if (delegation->follower == 0 || shard->request == NULL || shard->rival != NULL)
         return;
-    if (delegation->probed_ms == 0)
-        delegation->probed_ms = now_ms;
-    heard_ms = max_u64(delegation->probed_ms, peer_probe_one(run->worker, delegation->follower));
-    if (now_ms > heard_ms + PROBE_AFTER_MS + run->worker->node->options.raft.election_ms)
-        router_cancel(run->worker, shard->request);
+    if (now_ms >= delegation->late_ms && now_ms < run->deadline_ms) {
+        metric_add(METRIC_SCAN_FALLBACKS, delegation->raced_ms == 0);
+        delegation->raced_ms = now_ms;
+        ask_shard(run, number, now_ms);
+    } else if (!delegation->is_renewed &&
+               now_ms >= delegation->began_ms + STORE_HISTORY_READ_MS / 2) {
+        delegation->is_renewed = true;
+        router_renew(run->worker, delegation->leader, number, delegation->index);
+    }
+}
+
+/* Do not let a client wait forever for a read that hangs on this node. */
+static void end_overdue(struct query_run *run)
+{
+    for (uint32_t i = 0; i < run->worker->node->shards; i++) {
+        if (run->shards[i].request == NULL)
+            continue;
+        (void)err_set(ERR_TIMEOUT,
+                      "shard %u: the query timed out, and node %" PRIu64
+                      " has not ended its scan; check that node's disk and load",
+                      i,
+                      run->shards[i].request->route.peer != 0 ? run->shards[i].request->route.peer
+                                                              : run->worker->node->server);
+        fail(run, ERR_TIMEOUT, err_detail());
+        discard(run, &run->shards[i].rival);
+        discard(run, &run->shards[i].request);
+    }
 }
 
 /* Retry the shards that are due, and fail the queries that have timed out. */
@@ -725,8 +852,10 @@ static void tick(struct part *part, uint64_t now_ms)
         for (uint32_t i = 0; i < worker->node->shards && run->code == ERR_OK; i++) {
             if (run->shards[i].again_ms != 0 && run->shards[i].again_ms <= now_ms)
                 ask_shard(run, i, now_ms);
-            watch_follower(run, &run->shards[i], now_ms);
+            race_if_late(run, i, now_ms);
         }
+        if (now_ms >= run->deadline_ms + OVERDUE_MS)
+            end_overdue(run);
         run->starting = false;
         (void)end_if_done(run);
     }

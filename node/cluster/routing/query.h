@@ -8,7 +8,9 @@
  *
  * A shard whose leader is not known or has just moved is asked again until the query's time is up.
  * A leader may delegate a large scan to a follower, which is then asked for the leader's log index.
- * If that follower fails or falls silent, the leader is asked for the same index at once.
+ * If that follower fails, the leader is asked for the same index at once. If it is late
+ * (query_followers.h), the leader is asked as well, so a shard has at most two requests. The first
+ * complete result is used, and the other request is canceled. An error counts only if it is last.
  * Rows come by shard and series, each series in time order; limit is any so many of them.
  *
  * Thread    The worker's.

@@ -6,7 +6,8 @@ import urllib.parse
 
 import pytest
 from harness import must, wait_until
-from harness.disks import Disks
+from harness.cluster import total
+from harness.disks import HANGS, Disks
 from harness.influxql import results
 
 SERIES, TIMES, FIELDS = 200, 150, 64
@@ -125,3 +126,29 @@ def test_the_leader_scans_for_a_follower_that_fails(site, fault):
         return first.metric("millrace_scan_fallbacks_total") > before
 
     wait_until(falls_back, "no scan has returned to the leader")
+
+
+@pytest.mark.parametrize("read_ms", [HANGS, pytest.param(200, marks=pytest.mark.extra)])
+def test_queries_succeed_on_every_node_while_the_reads_of_a_follower_are_late(site, read_ms):
+    follower = site.nodes[2]
+    rows = write(site.nodes[0], 1)
+    must(site.run("delete", "--table", "m", "--where", "id=none", "--yes"))  # This seals the shards.
+    wait_until(lambda: total(site, "segment_rows") == [rows] * 3, "the rows are not sealed")
+
+    def falls_back(node):
+        before = node.metric("millrace_scan_fallbacks_total")
+        assert count(node, LARGE + " WHERE f0 > 0") == rows
+        return node.metric("millrace_scan_fallbacks_total") > before
+
+    def is_named():
+        falls_back(site.nodes[0])
+        return f"node {follower.number} scans" in [problem["subject"] for problem in follower.status()["problems"]]
+
+    site.disks.set(follower, read_ms=read_ms)
+    try:
+        for node in site.nodes:  # The follower itself must not wait for the scan that it has canceled.
+            wait_until(lambda: falls_back(node), "no scan has gone to the leader")
+        if read_ms != HANGS:  # This takes three losses, with pauses between them.
+            wait_until(is_named, "the status does not name the follower")
+    finally:
+        site.disks.set(follower)

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/cluster/health/peer_probe.h"
+#include "node/cluster/routing/query_followers.h"
 #include "node/cluster/routing/query_snapshot.h"
 #include "node/cluster/routing/router.h"
 #include "node/cluster/shard/shard.h"
@@ -33,15 +33,6 @@ static enum err at_once_how; /* with that. */
 uint64_t worker_now_ms(void)
 {
     return now_ms;
-}
-
-static bool responds_to_probes;
-
-uint64_t peer_probe_one(struct worker *worker, uint64_t id)
-{
-    (void)worker;
-    (void)id;
-    return responds_to_probes ? now_ms : 0;
 }
 
 static uint64_t link_down;
@@ -118,6 +109,8 @@ static struct query_request *take(unsigned at)
     return request;
 }
 
+static bool reads_hang; /* A canceled request is not given back. */
+
 void router_cancel(struct worker *worker, struct query_request *request)
 {
     unsigned at = 0;
@@ -126,7 +119,8 @@ void router_cancel(struct worker *worker, struct query_request *request)
     while (at < held_count && held[at] != request)
         at++;
     canceled_count++;
-    end_request(take(at), ERR_CANCELED);
+    if (!reads_hang)
+        end_request(take(at), ERR_CANCELED);
 }
 
 /* ---- The asker ----------------------------------------------------------------------------- */
@@ -746,7 +740,7 @@ Test(query, only_a_long_statement_renews_its_snapshot)
 
 /* ---- Delegated scans ----------------------------------------------------------------------- */
 
-enum { FOLLOWER = 1, ELECTION_MS = 300 };
+enum { FOLLOWER = 1, LATE_MS = QUERY_FOLLOWERS_WAIT_MS_MIN };
 
 static void expect_request_at(uint64_t server)
 {
@@ -758,24 +752,46 @@ static void expect_request_at(uint64_t server)
     held[0]->state.applied_index = INDEX;
 }
 
-static void delegate(void)
+static void name_follower(void)
 {
     held[0]->route.peer = HOLDER;
     held[0]->route.answer.leader = FOLLOWER;
     held[0]->state.applied_index = INDEX;
     answer(0, ERR_NOT_LEADER);
+}
+
+static void delegate(void)
+{
+    name_follower();
     expect_request_at(FOLLOWER);
+}
+
+static void start_page(void)
+{
+    struct message_query message = plain();
+
+    message.query.page = (struct query_page){.on = true, .shard = 1};
+    end_count = 0;
+    start_good(message);
 }
 
 static void start_delegated(void)
 {
-    struct message_query message = plain();
-
-    node.options.raft.election_ms = ELECTION_MS;
-    message.query.page = (struct query_page){.on = true, .shard = 1};
-    end_count = 0;
-    start_good(message);
+    start_page();
     delegate();
+}
+
+/* The follower's request is then held[0], and the leader's held[1]. */
+static void start_race(void)
+{
+    start_delegated();
+    tick(LATE_MS - 1);
+    cr_assert_eq(held_count, 1);
+    tick(1);
+    tick(0);
+    cr_assert_eq(held_count, 2);
+    cr_assert(held[1]->at == HOLDER && held[1]->index == INDEX);
+    cr_assert_eq(held[1]->query->consistency, QUERY_ANY);
 }
 
 Test(query, a_delegated_scan_goes_to_the_follower_and_the_client_sees_no_difference)
@@ -805,20 +821,80 @@ Test(query, a_follower_that_fails_is_replaced_by_the_leader_at_once)
     cr_assert_eq(end.code, ERR_LIMIT, "the leader's limit is final");
 }
 
-Test(query, a_follower_may_scan_for_long_but_not_fall_silent)
+Test(query, the_leader_wins_against_a_late_follower_which_then_gets_no_further_page)
 {
-    start_delegated();
-    responds_to_probes = true;
-    for (int i = 0; i < 20; i++)
-        tick(100);
-    expect_request_at(FOLLOWER);
-    responds_to_probes = false;
-    tick(100);
+    start_race();
+    add_rows(held[0], 3);
+    answer_rows(1, 5);
+    cr_assert(end_count == 1 && end.code == ERR_OK && batch_rows == 5 && canceled_count == 1);
+    start_page();
+    name_follower();
     expect_request_at(HOLDER);
-    for (int i = 0; i < 20; i++)
-        tick(100);
-    cr_assert_eq(canceled_count, 1, "the leader is waited for");
     answer(0, ERR_OK);
+}
+
+Test(query, a_long_scan_runs_twice_only_once_and_keeps_the_rows_on_the_leader)
+{
+    start_race();
+    tick(1000);
+    answer_rows(0, 5);
+    cr_assert(end_count == 1 && batch_rows == 5 && canceled_count == 1);
+    start_delegated();
+    tick(LATE_MS + 1000);
+    tick(100);
+    expect_request_at(FOLLOWER);
+    cr_assert(renewals == 1 && renewed_server == HOLDER && renewed_index == INDEX);
+    tick(QUERY_MS / 3 - LATE_MS - 1100);
+    cr_assert_eq(held_count, 2, "the leader needs the rest of the query's time");
+    answer(1, ERR_OK);
+}
+
+Test(query, ends_before_a_loser_that_hangs_and_ignores_its_rows)
+{
+    reads_hang = true;
+    start_race();
+    answer_rows(1, 5);
+    cr_assert(end_count == 1 && end.code == ERR_OK && worker.requests == 0);
+    cr_assert_str_eq(held[0]->query->table, "t");
+    answer_rows(0, 3);
+    cr_assert(end_count == 1 && batch_rows == 5);
+}
+
+Test(query, an_error_in_a_race_leaves_the_scan_to_the_other_node)
+{
+    start_race();
+    answer(0, ERR_IO);
+    tick(1000);
+    expect_request_at(HOLDER);
+    answer(0, ERR_LIMIT);
+    cr_assert_eq(end.code, ERR_LIMIT);
+
+    start_race();
+    answer(1, ERR_BUSY);
+    tick(LATE_MS - 1);
+    expect_request_at(FOLLOWER);
+    tick(1);
+    answer_rows(1, 5);
+    cr_assert(end_count == 1 && end.code == ERR_OK && batch_rows == 5);
+}
+
+Test(query, abandoning_a_race_cancels_both_scans)
+{
+    start_race();
+    query_abandon(run);
+    cr_assert(canceled_count == 2 && end_count == 0);
+}
+
+Test(query, times_out_although_a_read_hangs_on_this_node)
+{
+    reads_hang = true;
+    start_page();
+    tick(QUERY_MS);
+    cr_assert_eq(end_count, 0, "the scan reports its own timeout");
+    tick(QUERY_MS);
+    cr_assert(end_count == 1 && end.code == ERR_TIMEOUT && canceled_count == 1);
+    cr_assert_not_null(strstr(end_text, "node 2"), "%s", end_text);
+    answer(0, ERR_CANCELED);
 }
 
 Test(query, begins_anew_if_the_leader_has_lost_the_delegated_index_too)
