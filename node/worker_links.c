@@ -9,6 +9,7 @@
 #include "node/cluster/health/clock_watch.h"
 #include "node/cluster/health/disk_watch.h"
 #include "node/cluster/health/history_exchange.h"
+#include "node/cluster/health/link_watch.h"
 #include "node/cluster/health/peer_reports.h"
 #include "node/cluster/health/peer_settings.h"
 #include "node/cluster/health/site_reports.h"
@@ -102,6 +103,7 @@ static void link_frame(void *ctx, uint64_t from, const struct frame_header *head
 
     if (!is_member(worker, from))
         return;
+    link_watch_receive(worker->node, from, header->type);
     /* The status and the scrub are layered above the routing. A peer relays these requests for its
      * clients, and leaves out the payload of a STATUS unless the client is an administrator. */
     if (header->type == FRAME_STATUS) {
@@ -132,6 +134,7 @@ static void link_up(void *ctx, uint64_t server)
     if (worker->number == 0)
         log_info("link to node %llu is up", (unsigned long long)server);
     site_settings_link_up(worker, server); /* First, so that a lagging peer serves nothing. */
+    link_watch_link_up(worker, server);
     founding_links_changed(worker);
     history_exchange_link_up(worker, server);
     clock_watch_tick(worker, true);
@@ -147,6 +150,7 @@ static void link_down(void *ctx, uint64_t server)
 
     if (worker->phase == WORKER_CLOSING)
         return;
+    link_watch_link_down(worker, server);
     founding_links_changed(worker);
     site_reports_link_down(worker, server);
     router_peer_down(worker, server);
@@ -200,6 +204,7 @@ enum err worker_open_links(struct worker *worker)
 
     (void)snprintf(links.listen_host, sizeof links.listen_host, "%s", options->listen.host);
     worker_peers_set_events(&events);
+    link_watch_reset(worker);
     err = links_new(&links, &events, &worker->links);
     return err == ERR_OK ? worker_peers_connect(worker) : err;
 }

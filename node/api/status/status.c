@@ -8,6 +8,7 @@
 
 #include "node/api/status/status_internal.h"
 #include "node/api/status/wear.h"
+#include "node/cluster/health/link_watch.h"
 #include "node/cluster/health/site_reports.h"
 #include "node/cluster/health/trust.h"
 #include "node/cluster/membership/placement.h"
@@ -284,6 +285,29 @@ void status_tick(struct worker *worker, uint64_t now_ms)
 
 /* ---- Readiness ------------------------------------------------------------------------------- */
 
+/* A leader's heartbeats can arrive although nothing gets back to it, so it is not enough to know
+ * the leader. */
+static enum err check_leader(const struct node *node, uint32_t group)
+{
+    uint64_t leader = /* Acquire: pairs with the release of replica.c's publish(). */
+        atomic_load_explicit(&node->leaders[group], memory_order_acquire);
+
+    if (leader == node->server)
+        return atomic_load_explicit(&node->takes_writes[group], memory_order_relaxed)
+                   ? ERR_OK
+                   : err_set(ERR_UNAVAILABLE,
+                             "group %u: this node is the leader, but is still applying its log",
+                             group);
+    leader = node_leader(node, group);
+    if (leader == 0)
+        return err_set(ERR_UNAVAILABLE, "group %u has no leader known to this node", group);
+    if (!link_watch_reaches(node, leader))
+        return err_set(ERR_UNAVAILABLE,
+                       "this node cannot reach node %" PRIu64 ", which leads group %u", leader,
+                       group);
+    return ERR_OK;
+}
+
 static enum err check_ready(const struct node *node)
 {
     uint32_t group;
@@ -311,15 +335,8 @@ static enum err check_ready(const struct node *node)
         return err_set(ERR_UNAVAILABLE, "group %u is rejoining with the state of the other nodes",
                        group);
     for (uint32_t g = 0; g < node->groups; g++) {
-        uint64_t leader = /* Acquire: pairs with the release of replica.c's publish(). */
-            atomic_load_explicit(&node->leaders[g], memory_order_acquire);
-
-        if (leader == 0 && node_leader(node, g) == 0)
-            return err_set(ERR_UNAVAILABLE, "group %u has no leader known to this node", g);
-        if (leader == node->server &&
-            !atomic_load_explicit(&node->takes_writes[g], memory_order_relaxed))
-            return err_set(ERR_UNAVAILABLE,
-                           "group %u: this node is the leader, but is still applying its log", g);
+        if (check_leader(node, g) != ERR_OK)
+            return ERR_UNAVAILABLE;
     }
     if (founding_check_ready(node) != ERR_OK)
         return ERR_UNAVAILABLE;

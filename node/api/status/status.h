@@ -27,8 +27,8 @@
 #include "client/common/protocol/message.h"
 #include "node/worker/worker.h"
 
-/** Check that this node can accept writes: it knows a leader for every group, and has disk space
- * and memory. ERR_UNAVAILABLE, ERR_DISK_FULL. */
+/** Check that this node can accept writes: it reaches the leader of every group, and has disk
+ * space and memory. ERR_UNAVAILABLE, ERR_DISK_FULL. */
 MUST_CHECK enum err status_ready(const struct node *node);
 /** Whether there is a problem with a certificate. If so, err_detail() describes the first. */
 bool status_tls_has_problem(const struct node *node);

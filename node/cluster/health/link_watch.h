@@ -1,0 +1,34 @@
+/*
+ * link_watch.h - keeps track of the health of this node's link to each peer.
+ *
+ * It sends nothing of its own. Every peer sends FRAME_DISK ten times a second, which shows that it
+ * runs. It also responds to FRAME_CLOCK twice a second, which shows that requests get there and
+ * back. replication/link/link_health.h turns that, and the kernel's figures, into a result.
+ *
+ * The links of worker 0 stand for those of all workers, since they take the same path.
+ *
+ * Owner    There is one record for each slot of the members, in static memory.
+ * Thread   Worker 0 writes the records; on other workers, the functions that do so have no effect.
+ */
+#ifndef NODE_CLUSTER_HEALTH_LINK_WATCH_H
+#define NODE_CLUSTER_HEALTH_LINK_WATCH_H
+
+#include "node/worker/worker.h"
+#include "replication/link/link_health.h"
+
+/** Forget all peers. Call it before the worker's links are opened. */
+void link_watch_reset(const struct worker *worker);
+/** Sample each link. Call it every 100 ms. */
+void link_watch_tick(struct worker *worker, uint64_t now_ms);
+void link_watch_link_up(struct worker *worker, uint64_t peer);
+void link_watch_link_down(struct worker *worker, uint64_t peer);
+/** Take note of a frame that a peer has sent. Any worker. */
+void link_watch_receive(const struct node *node, uint64_t from, uint16_t type);
+
+/** Whether this node can exchange requests and responses with a member, which may be itself. That
+ * holds from the moment at which the link comes up. Any thread. */
+bool link_watch_reaches(const struct node *node, uint64_t id);
+/** The record of a peer, borrowed until the next tick; NULL: there is none. Worker 0 only. */
+const struct link_health *link_watch_health(const struct worker *worker, uint64_t peer);
+
+#endif
