@@ -9,6 +9,7 @@ import json
 import os
 import pathlib
 import shutil
+import subprocess
 import sys
 from typing import Callable, NamedTuple
 
@@ -46,7 +47,7 @@ def measure(case: Case, options: argparse.Namespace) -> Result:
             result = isolated(trials.upgrade, *common, str(options.old))
         else:
             result = isolated(trials.control if case.name == "none" else trials.starved_site, *common)
-    except AssertionError as error:
+    except (AssertionError, subprocess.TimeoutExpired) as error:
         (logs / "error.log").write_text(str(error))
         result = {"error": str(error)}
     (logs / "result.json").write_text(json.dumps(result, indent=1))

@@ -17,8 +17,8 @@ from harness import TIMEOUT, wait_success, wait_until
 from .sites import HTTP_PORT, Node, Site
 
 POSTS_PER_S, QUERIES_PER_S = 20, 5
-ROWS = 10  # Of a post. Each is in a series of its own, so that a post needs all shards.
-LARGE_ROWS = 100  # Of one post in each second, which takes several packets between the nodes.
+ROWS = 20  # Of a post. Each is in a series of its own, so that a post needs all shards.
+LARGE_ROWS = 200  # Of one post in each second, which takes several packets between the nodes.
 NEW_FIELD_S = 5  # A new field needs the meta leader too.
 RECONNECT_S = 5  # Of the client that queries. A new connection needs a file descriptor.
 PATIENCE_S = 15  # More than the 10 s after which a node fails a write.

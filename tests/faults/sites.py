@@ -99,6 +99,9 @@ class Site:
         else:
             self.start_listed()
         self.wait_ready()
+        if kind == "five":  # Listed nodes begin with every shard on every node.
+            wait_success(lambda: self.nodes[0].run("cluster", "set", "--replicas", 3, "--yes"))
+            self.wait_placed()
 
     def start_listed(self) -> None:
         members = [{"id": node.number, "host": node.host.address} for node in self.nodes]
@@ -118,6 +121,15 @@ class Site:
         wait_success(lambda: first.run("cluster", "wait"))
         self.token = wait_success(lambda: first.run("token", "add", "devices", "--role", "reader,writer")).strip()
         self.tls = ssl.create_default_context(cafile=first.config.parent / "tls/ca.crt")
+
+    def wait_placed(self) -> None:
+        """Wait until each shard has three replicas, and is led by the node that the site map prefers."""
+        def is_placed() -> bool:
+            site = self.nodes[0].status().get("own", {}).get("site")
+            return bool(site and site["settled"] and all(
+                len(shard["voters"]) == 3 and shard["leader"] == shard["preferred_leader"] for shard in site["shards"]))
+
+        wait_until(is_placed, self.nodes[0].tail, pause_max=1)
 
     def is_ready(self) -> bool:
         statuses = self.nodes[0].status().get("nodes", [])
