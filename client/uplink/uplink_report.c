@@ -26,9 +26,9 @@ static struct slice text_of(const json_t *object, const char *key)
 /* The kinds are listed, so that a new one is withheld until someone decides otherwise. */
 static bool is_of_nodes(const json_t *problem)
 {
-    static const enum problem_kind kinds[] = {PROBLEM_NODE_DOWN,      PROBLEM_NO_LEADER,
-                                              PROBLEM_WRITES_STOPPED, PROBLEM_DISK,
-                                              PROBLEM_CLOCK,          PROBLEM_CERTIFICATE};
+    static const enum problem_kind kinds[] = {
+        PROBLEM_NODE_DOWN, PROBLEM_NO_LEADER,   PROBLEM_WRITES_STOPPED, PROBLEM_DISK,
+        PROBLEM_CLOCK,     PROBLEM_CERTIFICATE, PROBLEM_LINK,           PROBLEM_STALLS};
 
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         if (problem_is(problem, kinds[i]))

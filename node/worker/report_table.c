@@ -68,6 +68,7 @@ static struct kind {
     [REPORT_UPLINKS] = KIND(.what = "uplinks", .count_max = NODE_GROUPS_MAX),
     [REPORT_FINDINGS] = KIND(.what = "flows", .count_max = 3),
     [REPORT_NODE] = KIND(.what = "other nodes", .count_max = SITE_NODES_MAX + 1),
+    [REPORT_HEALTH] = KIND(.what = "links of other nodes", .count_max = SITE_NODES_MAX + 1),
     [REPORT_LEDGER] = KIND(.what = "earlier losses", .count_max = 1),
     [REPORT_BACKUPS] = KIND(.what = "scheduled backups", .count_max = 1),
 };

@@ -47,6 +47,7 @@ enum report_kind {
     REPORT_UPLINKS,    /* node/api/status/status_uplinks.c */
     REPORT_FINDINGS,   /* node/api/status/status_problems.c */
     REPORT_NODE,       /* node/api/status/status_tasks.h */
+    REPORT_HEALTH,     /* node/api/status/status_health.h */
     REPORT_LEDGER,     /* node/site/config/config_problems.h */
     REPORT_BACKUPS,    /* node/site/config/config_backups.h */
     REPORT_KINDS

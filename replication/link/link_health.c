@@ -6,19 +6,30 @@
 #include "storage/base/check.h"
 #include "storage/base/integers.h"
 
-enum { LOSSY_ONE_IN = 50 };
+enum { LOSSY_ONE_IN = 50, PING_AFTER_MS = 1000 };
 
 /* ---- Sampling ------------------------------------------------------------------------------ */
 
-struct link_sample link_health_sample(const struct links *links, uint64_t to)
+struct link_sample link_health_sample(struct links *links, uint64_t to)
 {
-    const struct link_out *out = links_find(links, to);
+    struct link_out *out = links_find(links, to);
+    struct link_sample sample = {.is_up = true};
     uv_os_fd_t fd;
 
     THREAD_OWNED(&links->owner);
     if (out == NULL || !link_out_is_up(out) || uv_fileno(&out->conn.handle, &fd) != 0)
         return (struct link_sample){0};
-    return (struct link_sample){.is_up = true, .start = out->start, .tcp = link_tcp_read(fd)};
+    sample.start = out->start;
+    sample.tcp = link_tcp_read(fd);
+    sample.was_heard = out->has_pong;
+    out->has_pong = false;
+    return sample;
+}
+
+void link_health_ping(const struct link_health *health, struct links *links, uint64_t to)
+{
+    if (health->silent_ms >= PING_AFTER_MS && links_level(links, to) >= level_of_frame(FRAME_ALIVE))
+        link_out_ping(links_find(links, to));
 }
 
 static struct link_second *second_at(struct link_health *health, uint64_t now_ms)

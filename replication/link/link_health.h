@@ -8,7 +8,7 @@
  * SILENCE  The time since the peer last responded to a request, or to the handshake. Time in which
  *          this node did not run does not count, since it could not have read a response.
  * REACHED  The connection is up, and the silence is shorter than LINK_HEALTH_SILENCE_MS.
- * STEADY   The peer's own frames have been arriving for LINK_HEALTH_SILENCE_MS. That proves that it
+ * STEADY   The peer's frames have been arriving for LINK_HEALTH_SILENCE_MS. That proves that it
  *          runs, and that it has had time to connect to all nodes.
  * OUTAGE   The connection has closed or is stuck (link_tcp.h), however long that lasts.
  * LOSSY    A second in which at least one packet in fifty was lost. A link that is merely full
@@ -39,7 +39,7 @@ struct link_sample {
     uint64_t start;      /* The ID of the peer's process, if the link is up; 0: it has none. */
     struct link_tcp tcp; /* Zeroed unless the link is up. */
     bool has_responded;  /* To a request, since the last sample. */
-    bool was_heard;      /* A frame of its own accord has arrived since the last sample. */
+    bool was_heard;      /* A report or the response to a ping has arrived since the last sample. */
 };
 
 struct link_second {
@@ -68,7 +68,10 @@ struct link_summary {
 };
 
 /** Fill in what the links know about a peer. Call it on their thread. */
-struct link_sample link_health_sample(const struct links *links, uint64_t to);
+struct link_sample link_health_sample(struct links *links, uint64_t to);
+/** A peer that cannot connect to any node sends nothing, and would pass for frozen. So while it is
+ * silent, ping it with a request to which it responds on this node's own connection. */
+void link_health_ping(const struct link_health *health, struct links *links, uint64_t to);
 
 /** Record that the link has come up, to the process `start`. */
 void link_health_connect(struct link_health *health, uint64_t start, uint64_t now_ms);

@@ -1,12 +1,15 @@
 """One site gets every kind of problem, and every reader must show each: docs/operate/monitoring.md."""
+import contextlib
 import json
 import re
 import signal
+import threading
 import time
 
 from harness import ROOT, must, total, wait_success, wait_until
 from harness.clocks import DAY, YEAR, Clocks
 from harness.disks import SMALL_LOG, Disks
+from harness.link import Link
 from harness.problems import add_udp_port, listed, lose_a_row, wait_healthy, wait_problem
 from harness.reporting_site import ReportingSite
 from harness.tls import Pki, configure, settings
@@ -83,12 +86,33 @@ def corrupt(node):
         file.write(bytes(byte ^ 255 for byte in path.read_bytes()[100:110]))
 
 
-def test_every_reader_shows_every_kind(make_cluster, browser, tmp_path):
+@contextlib.contextmanager
+def stalling(node):
+    def stall():
+        while not is_over.wait(0.4):
+            node.freeze()
+            is_over.wait(1.2)
+            node.thaw()
+
+    is_over, thread = threading.Event(), threading.Thread(target=stall)
+    thread.start()
+    try:
+        yield
+    finally:
+        is_over.set()
+        thread.join()
+
+
+def test_every_reader_shows_every_kind(make_cluster, browser, tmp_path, request):
     rules = tmp_path / "rules.yml"
     rules.write_text("groups: []")
     cluster = make_cluster(shards=1, workers=1, settings=f"{SMALL_LOG}rules: {{files: [{rules}], interval: 7s}}\n")
     site = TroubledSite(cluster, browser, tmp_path)
     first, second, third = cluster.nodes
+    link = Link(third.peer)
+    request.addfinalizer(link.close)
+    second.config.write_text(second.config.read_text().replace(f"peer_port: {third.peer}}}",
+                                                               f"peer_port: {link.port}}}"))
 
     site.start(first)
     wait_until(lambda: listed(first)[1], first.tail)
@@ -142,6 +166,11 @@ def test_every_reader_shows_every_kind(make_cluster, browser, tmp_path):
     cluster.wait_ready()
     site.require_a_token("--expires", "7d")
     site.check("token", "client operator", "warning", 1)
+    link.cut()
+    site.check("link", "between nodes 2 and 3", "critical", 1)
+    link.restore()
+    with stalling(third):
+        site.check("stalls", "node 3", "warning", 1)
 
     source = (ROOT / "client/common/monitoring/problem.c").read_text()
     assert site.kinds == set(re.findall(r'\[PROBLEM_\w+\] = "(\w+)"', source))

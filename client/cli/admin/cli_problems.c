@@ -5,6 +5,7 @@
 #include "client/cli/admin/cli_json.h"
 #include "client/cli/common/cli_time.h"
 #include "client/common/monitoring/problem_flow.h"
+#include "client/common/monitoring/problem_health.h"
 #include "client/common/monitoring/problem_status.h"
 #include "storage/base/clk.h"
 
@@ -56,6 +57,9 @@ static bool is_outdated(const json_t *problem, const json_t *nodes)
 
     if (problem_is(problem, PROBLEM_NODE_DOWN))
         return cli_json_flag(node, "ready");
+    /* These come from the reports of all nodes, which a sick node may lack. */
+    if (problem_is(problem, PROBLEM_LINK) || problem_is(problem, PROBLEM_STALLS))
+        return false;
     return json_object_get(node, "problems") != NULL && !problem_is(problem, PROBLEM_FLOW_LOSS) &&
            problem_find(json_object_get(node, "problems"), problem_string(problem, "id")) == NULL;
 }
@@ -98,11 +102,20 @@ static json_t *find_from_outside(const json_t *site, const json_t *chosen, json_
         problem_status_add_site(list, chosen);
         problem_flow_add_tasks(list, json_object_get(chosen, "task_problems"));
     }
-    for (size_t at = 0; at < json_array_size(unreachable); at++)
-        problem_status_add_down(list, json_integer_value(json_array_get(unreachable, at)), "");
+    for (size_t at = 0; at < json_array_size(unreachable); at++) {
+        int64_t server = json_integer_value(json_array_get(unreachable, at));
+
+        if (!problem_health_is_cut_off(chosen, server))
+            (void)problem_status_add_down(list, server, "");
+    }
     for (size_t at = 0; at < json_array_size(list); at++)
         problem_strip(json_array_get(list, at));
     return list;
+}
+
+bool cli_problems_is_cut_off(const json_t *nodes, int64_t server)
+{
+    return problem_health_is_cut_off(choose_node(nodes), server);
 }
 
 json_t *cli_problems_of(const json_t *site)
@@ -119,7 +132,8 @@ json_t *cli_problems_of(const json_t *site)
     is_whole &= add_new(list, outside, 0);
     json_decref(outside);
     for (size_t at = json_array_size(list); at-- > 0;) {
-        if (is_outdated(json_array_get(list, at), nodes))
+        if (is_outdated(json_array_get(list, at), nodes) ||
+            problem_status_is_symptom(json_array_get(list, at), chosen))
             (void)json_array_remove(list, at);
     }
     problem_sort(list);

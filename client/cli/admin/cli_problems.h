@@ -14,4 +14,7 @@ json_t *cli_problems_of(const json_t *site);
 /** Print the list, or nothing if it is empty. Returns false if memory was short. */
 MUST_CHECK bool cli_problems_print(const json_t *list);
 
+/** Whether the statuses in `nodes` show that an unreachable node runs, but has a bad link. */
+bool cli_problems_is_cut_off(const json_t *nodes, int64_t server);
+
 #endif

@@ -178,7 +178,8 @@ static bool print_nodes(struct cli_table *table, const json_t *nodes, const json
         cli_table_row(table);
         cli_table_cell(table, "%" PRId64, (int64_t)json_integer_value(node));
         cli_table_cell(table, "-");
-        cli_table_cell(table, "down");
+        cli_table_cell(table, "%s",
+                       cli_problems_is_cut_off(nodes, json_integer_value(node)) ? "cut" : "down");
         cli_table_colour(table, CLI_TABLE_RED);
     }
     note_written(table, nodes);

@@ -29,6 +29,8 @@ static const char *const kind_names[PROBLEM_KINDS] = {
     [PROBLEM_BACKUP] = "backup",
     [PROBLEM_TOKEN] = "token",
     [PROBLEM_SITE_SILENT] = "site_silent",
+    [PROBLEM_LINK] = "link",
+    [PROBLEM_STALLS] = "stalls",
 };
 
 json_t *problem_text(const char *text)

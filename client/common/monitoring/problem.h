@@ -46,6 +46,8 @@ enum problem_kind {
     PROBLEM_BACKUP,
     PROBLEM_TOKEN,
     PROBLEM_SITE_SILENT,
+    PROBLEM_LINK,
+    PROBLEM_STALLS,
     PROBLEM_KINDS
 };
 

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "client/common/monitoring/problem_health.h"
+
 enum {
     DAY_S = 86400,
     DISK_DAYS_MIN = 7,
@@ -12,8 +14,12 @@ enum {
     RETENTION_LATE_MAX_S = 600,
     REPAIR_MAX_S = 60,       /* By then, an intact replica has replaced a corrupt file. */
     REMOVED_SHOWN_S = 86400, /* A nightly cleanup job stays listed until it is corrected. */
+    COMMIT_WAIT_MAX_S = 15,  /* A write fails after 10 s. */
+    CUT_FOUND_S = 8,         /* By then, the reports show whether a link is cut. */
     TEXT_SIZE = 200,
 };
+
+#define RETENTION_WAITS "retention waits until most clocks agree"
 
 /* A warning about the node of a status. */
 static struct problem about(const json_t *status, enum problem_kind kind, const char *subject,
@@ -70,6 +76,11 @@ static void add_disk(json_t *list, const json_t *status)
                                 "check for other load on this disk, or replace it"),
                           "%s, a write takes %" PRId64 " ms; others lead until it is well", speed,
                           problem_integer(disk, "delay_us") / 1000);
+    if (problem_flag(disk, "reads_hang"))
+        (void)problem_add(list,
+                          about(status, PROBLEM_DISK, "disk", "reads",
+                                "check the kernel's log for errors of this disk, and replace it"),
+                          "a read of a file hangs, so queries that need this node may fail");
     if (problem_integer(disk, "seals_failing") > 0)
         (void)problem_add(list,
                           about(status, PROBLEM_DISK, "disk", "seals", "the node's log says why"),
@@ -136,7 +147,7 @@ static void add_clock(json_t *list, const json_t *status)
     problem.key = "retention";
     /* Clocks also fail to agree while most nodes are down, which is no fault of theirs. */
     if (problem_flag(clock, "retention_waits") && problem_integer(status, "meta_leader") != 0) {
-        (void)problem_add(list, problem, "retention waits until most clocks agree");
+        (void)problem_add(list, problem, RETENTION_WAITS);
     } else if (late_s > RETENTION_LATE_MAX_S) {
         problem.remedy = "if the clock is right, run millrace cluster confirm-clock";
         (void)problem_add(list, problem, "retention is %" PRId64 " min late", late_s / 60);
@@ -343,6 +354,22 @@ static void add_recovery(json_t *list, const json_t *status)
     }
 }
 
+/* All nodes can be ready while writes fail, as when the disks of a majority hang. */
+static void add_commits(json_t *list, const json_t *status)
+{
+    int64_t wait_s = problem_integer(status, "commit_wait_s");
+    struct problem problem =
+        about(status, PROBLEM_WRITES_STOPPED, "writes", NULL,
+              "a majority must store each write; check the disks and links in this list");
+
+    problem.is_critical = true;
+    if (wait_s >= COMMIT_WAIT_MAX_S && !problem_flag(json_object_get(status, "disk"), "site_full"))
+        (void)problem_add(list, problem,
+                          "they fail, since a group that this node leads has been unable to commit "
+                          "for %" PRId64 " s",
+                          wait_s);
+}
+
 void problem_status_add_node(json_t *list, const json_t *status)
 {
     const json_t *corrupt = json_object_get(status, "damaged");
@@ -352,6 +379,7 @@ void problem_status_add_node(json_t *list, const json_t *status)
                           about(status, PROBLEM_NOT_READY, NULL, NULL,
                                 "if that lasts, look it up in Troubleshooting in the manual"),
                           "not ready: %s", problem_string(status, "ready_detail"));
+    add_commits(list, status);
     add_address(list, status);
     add_disk(list, status);
     add_removed(list, status);
@@ -373,15 +401,29 @@ static struct problem critical(enum problem_kind kind, const char *subject, int6
         .kind = kind, .subject = subject, .is_critical = true, .count = count, .remedy = remedy};
 }
 
-void problem_status_add_down(json_t *list, int64_t server, const char *why)
+json_t *problem_status_add_down(json_t *list, int64_t server, const char *why)
 {
     struct problem problem =
         critical(PROBLEM_NODE_DOWN, NULL, 1,
                  "start it or check its network; if it is gone for good, replace or remove it");
 
     problem.server = server;
-    (void)problem_add(list, problem, "it is down or cannot be reached%s%s",
-                      why[0] != '\0' ? ": " : "", why);
+    return problem_add(list, problem, "it is down or cannot be reached%s%s",
+                       why[0] != '\0' ? ": " : "", why);
+}
+
+bool problem_status_is_symptom(const json_t *finding, const json_t *status)
+{
+    int64_t server = problem_integer(finding, "server");
+    const char *cause = problem_string(finding, "cause");
+    bool lacks_majority =
+        problem_is(finding, PROBLEM_RECOVERY)
+            ? strstr(cause, "may be missing here") != NULL ||
+                  strstr(cause, "millrace node recover") != NULL
+            : problem_is(finding, PROBLEM_CLOCK) && strcmp(cause, RETENTION_WAITS) == 0;
+
+    return lacks_majority && server != problem_integer(status, "server") &&
+           problem_flag(status, "ready") && problem_health_has_bad_link(status, server);
 }
 
 static void add_leaders(json_t *list, const json_t *status)
@@ -413,18 +455,29 @@ static bool is_not_ready(const json_t *list, int64_t server)
     return false;
 }
 
+/* A node that is still heard has either died a moment ago, or its link has just been cut. */
+static void add_unconnected(json_t *list, const json_t *status, int64_t server)
+{
+    const json_t *failure = find_server(json_object_get(status, "peer_failures"), "server", server);
+    json_t *finding = problem_status_add_down(list, server, problem_string(failure, "detail"));
+
+    if (problem_health_runs(status, server))
+        problem_set(finding, "grace_s", CUT_FOUND_S);
+}
+
 static void add_nodes(json_t *list, const json_t *status)
 {
     const json_t *nodes = json_object_get(status, "nodes");
-    const json_t *failures = json_object_get(status, "peer_failures");
     bool any_is_ready = !json_is_false(json_object_get(status, "ready"));
 
     for (size_t at = 0; at < json_array_size(nodes); at++) {
         int64_t server = problem_integer(json_array_get(nodes, at), "server");
+        bool is_up = !json_is_false(json_object_get(json_array_get(nodes, at), "up"));
 
-        if (json_is_false(json_object_get(json_array_get(nodes, at), "up")))
-            problem_status_add_down(
-                list, server, problem_string(find_server(failures, "server", server), "detail"));
+        if (!is_up && !problem_health_is_cut_off(status, server))
+            add_unconnected(list, status, server);
+        else if (is_up && problem_health_is_silent(status, server))
+            (void)problem_status_add_down(list, server, "it is connected, but does not respond");
         else
             any_is_ready |= !is_not_ready(list, server);
     }
@@ -447,6 +500,7 @@ void problem_status_add_site(json_t *list, const json_t *status)
     int64_t lacking = problem_integer(site, "under_replicated");
 
     add_nodes(list, status);
+    problem_health_add(list, status);
     add_leaders(list, status);
     if (lacking > 0 && problem_flag(site, "lacks_space"))
         (void)problem_add(

@@ -18,7 +18,11 @@ void problem_status_add_node(json_t *list, const json_t *status);
 /** Add those that every node can see for itself. `list` already has the findings of all nodes. */
 void problem_status_add_site(json_t *list, const json_t *status);
 
-/** Add that a node is down. `why` may be empty. */
-void problem_status_add_down(json_t *list, int64_t server, const char *why);
+/** Whether a finding of another node only follows from its bad link. Such a node believes that the
+ * site has lost its quorum, and would advise a recovery. */
+bool problem_status_is_symptom(const json_t *finding, const json_t *status);
+
+/** Add that a node is down. `why` may be empty. Returns what problem_add() does. */
+json_t *problem_status_add_down(json_t *list, int64_t server, const char *why);
 
 #endif

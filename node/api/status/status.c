@@ -1,5 +1,7 @@
 #include "node/api/status/status.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -30,6 +32,9 @@ enum {
 static _Atomic uint64_t written_total, written_per_day;
 /* Likewise for status_space(). */
 static _Atomic int64_t space_free = STATUS_UNKNOWN, space_growth = STATUS_UNKNOWN;
+/* Likewise for status_commit_wait_s() and status_lacks_descriptors(). */
+static _Atomic uint32_t commit_wait_s;
+static atomic_bool has_no_descriptor;
 
 /* ---- Figures --------------------------------------------------------------------------------- */
 
@@ -212,6 +217,47 @@ static void measure_space(const struct node *node)
         atomic_store(&space_growth, per_day);
 }
 
+uint32_t status_commit_wait_s(void)
+{
+    return atomic_load(&commit_wait_s);
+}
+
+/* This counts its calls and not the time, so that a stall of this node adds nothing. */
+static void measure_commits(struct node *node)
+{
+    static struct {
+        uint64_t commit;
+        uint32_t wait_s;
+    } waits[NODE_GROUPS_MAX]; /* Only worker 0 uses this. */
+    uint32_t longest_s = 0;
+
+    for (uint32_t g = 0; g < node->groups; g++) {
+        struct board_group state = status_group(node, g);
+
+        if (state.group.commit != waits[g].commit || state.group.last <= state.group.commit)
+            waits[g].wait_s = 0;
+        else if (state.group.leading && status_leader(node, g) == node->server)
+            longest_s = max_u32(longest_s, ++waits[g].wait_s);
+        waits[g].commit = state.group.commit;
+    }
+    atomic_store(&commit_wait_s, longest_s);
+}
+
+bool status_lacks_descriptors(const struct node *node)
+{
+    return descriptors_lack(&node->descriptors) || atomic_load(&has_no_descriptor);
+}
+
+/* A node can run for long without opening a file, while it cannot accept a single client. */
+static void probe_descriptors(void)
+{
+    int fd = open("/", O_PATH | O_CLOEXEC);
+
+    atomic_store(&has_no_descriptor, fd < 0 && (errno == EMFILE || errno == ENFILE));
+    if (fd >= 0)
+        (void)close(fd);
+}
+
 /* Count the points applied since the last call. A replica that has just been copied arrives with
  * all its points, which must not count as new. */
 static uint64_t count_new_points(struct node *node)
@@ -275,6 +321,8 @@ void status_tick(struct worker *worker, uint64_t now_ms)
         return;
     measure_written(worker->node);
     measure_space(worker->node);
+    measure_commits(worker->node);
+    probe_descriptors();
     status_share_send(worker, now_ms);
     site_reports_replicas(worker->node)->intact = is_intact(worker->node);
     points = count_new_points(worker->node);

@@ -2,6 +2,7 @@
  * status.h - what a node reports about itself: readiness, status and metrics.
  *
  *     status.c           readiness, and the figures that both reports share
+ *     status_health.c    what all nodes observe about their links and machines
  *     status_json.c      the JSON object behind `millrace status` and GET /status
  *     status_metrics.c   the Prometheus text behind GET /metrics
  *     status_mqtt.c      the MQTT port and the brokers, in both

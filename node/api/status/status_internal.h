@@ -41,6 +41,11 @@ uint32_t status_seals_failing(const struct node *node);
 /** Bytes written to files per byte of logged entries since startup, or 0 before the first entry. */
 double status_amplification(const struct node *node);
 
+/** For how many seconds a group that this node leads has had entries, and has committed none. */
+uint32_t status_commit_wait_s(void);
+/** Whether the process has recently been unable to open a file or to accept a connection. */
+bool status_lacks_descriptors(const struct node *node);
+
 /** Bytes that the process has written to files, as of the last second. */
 struct status_written {
     uint64_t total;

@@ -10,6 +10,7 @@
 #include "client/common/protocol/level.h"
 #include "client/common/protocol/site_recovery.h"
 #include "node/api/status/status_backups.h"
+#include "node/api/status/status_health.h"
 #include "node/api/status/status_internal.h"
 #include "node/api/status/status_old.h"
 #include "node/api/status/status_private.h"
@@ -27,6 +28,7 @@
 #include "node/worker/names_budget.h"
 #include "replication/log/log_pace.h"
 #include "storage/base/metric.h"
+#include "storage/disk/read_watch.h"
 #include "storage/text/encoding.h"
 #include "storage/text/number_text.h"
 
@@ -184,13 +186,14 @@ static json_t *disk_json(struct node *node)
     struct status_space space = status_space();
 
     return json_pack(
-        "{s:s, s:I, s:b, s:b, s:i, s:o, s:o, s:o, s:o, s:i}", "speed",
+        "{s:s, s:I, s:b, s:b, s:i, s:o, s:o, s:o, s:o, s:i, s:b}", "speed",
         speeds[atomic_load(&state->speed)], "delay_us", (json_int_t)atomic_load(&state->delay_us),
         "full", atomic_load(&state->full), "site_full", atomic_load(&state->site_full),
         "seals_failing", (int)status_seals_failing(node), "written_bytes",
         json_number(written.total), "written_bytes_per_day", json_number(written.per_day),
         "free_bytes", figure_json(space.free_bytes), "growth_bytes_per_day",
-        figure_json(space.growth_per_day), "compactions_failing", count_failing_compactions(node));
+        figure_json(space.growth_per_day), "compactions_failing", count_failing_compactions(node),
+        "reads_hang", read_watch_hangs(clk_coarse_ms()));
 }
 
 static json_t *write_budget_json(const struct node *node)
@@ -462,7 +465,8 @@ static json_t *node_json(struct worker *worker, const struct site_view *view)
     add_meta(node, root);
     (void)json_object_set_new(root, "connections_max", json_number(node_connections_max(node)));
     (void)json_object_set_new(root, "lacks_descriptors",
-                              json_boolean(descriptors_lack(&node->descriptors)));
+                              json_boolean(status_lacks_descriptors(node)));
+    (void)json_object_set_new(root, "commit_wait_s", json_number(status_commit_wait_s()));
     (void)json_object_set_new(root, "clock", clock_json(node));
     (void)json_object_set_new(root, "disk", disk_json(node));
     (void)json_object_set_new(root, "write_budget", write_budget_json(node));
@@ -470,6 +474,7 @@ static json_t *node_json(struct worker *worker, const struct site_view *view)
     (void)json_object_set_new(root, "address", address_json(node));
     (void)json_object_set_new(root, "peer_failures", status_tls_peer_failures(node));
     (void)json_object_set_new(root, "nodes", nodes_json(worker));
+    (void)json_object_set_new(root, "health", status_health_json(worker_now_ms()));
     (void)json_object_set_new(root, "shards", shards);
     (void)json_object_set_new(root, "site", view == NULL ? json_null() : status_site_json(view));
     (void)json_object_set_new(root, "refuses",

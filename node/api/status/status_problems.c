@@ -362,6 +362,10 @@ static void add_others(json_t *list, const json_t *facts, json_t *next_starts)
     size_t first;
 
     status_tasks_add_findings(list, (uint64_t)problem_integer(facts, "server"), worker_now_ms());
+    for (size_t at = json_array_size(list); at-- > 0;) {
+        if (problem_status_is_symptom(json_array_get(list, at), facts))
+            (void)json_array_remove(list, at);
+    }
     bound(list, SITE_FINDINGS_MAX, 0);
     first = json_array_size(list);
     problem_status_add_site(list, facts);

@@ -18,11 +18,11 @@ static void add_key(void *keys, uint64_t key, const void *record, size_t size)
     (void)json_array_append_new(keys, json_integer((json_int_t)key));
 }
 
-bool status_senders_put(json_t *report, uint64_t now_ms)
+void status_senders_put(json_t *report, uint64_t now_ms)
 {
     json_t *wanted = json_array(), *requested = json_array(), *senders = json_array();
-    size_t count = report_table_each(REPORT_SENDER_WANTED, now_ms, add_key, wanted);
 
+    (void)report_table_each(REPORT_SENDER_WANTED, now_ms, add_key, wanted);
     (void)report_table_each(REPORT_SENDER_REQUESTED, now_ms, add_key, requested);
     for (size_t at = 0; at < json_array_size(requested); at++) {
         json_int_t key = json_integer_value(json_array_get(requested, at));
@@ -37,11 +37,9 @@ bool status_senders_put(json_t *report, uint64_t now_ms)
                     "interval_ms", (json_int_t)found.interval_ms, "count", (json_int_t)found.count,
                     "client", found.client));
     }
-    count += json_array_size(senders);
     json_decref(requested);
     (void)json_object_set_new(report, "wanted", wanted);
     (void)json_object_set_new(report, "senders", senders);
-    return count > 0;
 }
 
 void status_senders_take(json_t *report, uint64_t now_ms)

@@ -14,11 +14,10 @@
 #define NODE_API_STATUS_STATUS_SENDERS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
-/** Add both members to this node's report. Returns whether one has any items. */
-bool status_senders_put(json_t *report, uint64_t now_ms);
+/** Add both members to this node's report. */
+void status_senders_put(json_t *report, uint64_t now_ms);
 /** Take them out of a node's report. */
 void status_senders_take(json_t *report, uint64_t now_ms);
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/api/status/status_health.h"
 #include "node/api/status/status_internal.h"
 #include "node/api/status/status_senders.h"
 #include "node/api/status/status_tasks.h"
@@ -41,24 +42,21 @@ static void note_rule_files(struct node *node, uint64_t now_ms)
 
 void status_share_send(struct worker *worker, uint64_t now_ms)
 {
-    static bool had_news; /* Only worker 0 uses this. */
     json_t *findings =
         worker->phase == WORKER_RUNNING ? status_problems_tick(worker) : json_array();
     json_t *problems = status_tasks_of(findings), *report;
     uint32_t rules = status_rules_count();
     struct bytes text = {0};
-    char *dumped = NULL;
-    bool has_old_ids = old_ids_are_kept() && old_ids_are_used(now_ms), has_news;
+    char *dumped;
+    bool has_old_ids = old_ids_are_kept() && old_ids_are_used(now_ms);
     bool lacks_settings = live_settings_check_applied(worker->settings) != ERR_OK;
 
-    has_news = rules > 0 || has_old_ids || lacks_settings || json_array_size(findings) > 0;
     report =
         json_pack("{s:I, s:o, s:o, s:b, s:b}", "rules", (json_int_t)rules, "problems", problems,
                   "findings", findings, "old_ids", has_old_ids, "no_settings", lacks_settings);
-    has_news |= status_senders_put(report, now_ms);
-    if (has_news || had_news)
-        dumped = json_dumps(report, JSON_COMPACT);
-    had_news = has_news;
+    (void)json_object_set_new(report, "health", status_health_observe(worker, now_ms));
+    status_senders_put(report, now_ms);
+    dumped = json_dumps(report, JSON_COMPACT);
     if (dumped != NULL) {
         keep(worker->node->server, slice_from_text(dumped));
         bytes_put_text(&text, dumped);

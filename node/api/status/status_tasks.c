@@ -6,6 +6,7 @@
 
 #include "client/common/monitoring/problem_flow.h"
 #include "client/common/protocol/gateway_flows.h"
+#include "node/api/status/status_health.h"
 #include "node/api/status/status_senders.h"
 #include "node/worker/report_table.h"
 
@@ -196,8 +197,11 @@ enum err status_tasks_put(uint64_t server, struct slice text, uint64_t now_ms)
     is_valid &= json_is_array(findings);
     for (size_t i = 0; is_valid && i < json_array_size(findings); i++)
         is_valid = strlen(problem_string(json_array_get(findings, i), "id")) == PROBLEM_ID_DIGITS;
-    if (is_valid)
+    if (is_valid) {
         status_senders_take(root, now_ms);
+        status_health_put(server, json_object_get(root, "health"), now_ms);
+        (void)json_object_del(root, "health");
+    }
     err = is_valid ? store(server, root, now_ms)
                    : err_set(ERR_INVALID, "a report on tasks of %zu bytes is malformed", text.size);
     json_decref(root);

@@ -2,18 +2,18 @@
  * status_tasks.h - the reports with which every node knows the problems of all nodes.
  *
  * Only the meta leader runs rules and hears from gateways, and each node has its own disk and rule
- * files. So every node that has rules or a problem sends a report to its peers once a second, as
- * FRAME_TASKS. It is JSON:
+ * files. So every node sends a report to its peers once a second, as FRAME_TASKS. It is JSON:
  *
- *     {"rules": 12, "findings": [...], "old_ids": false,
+ *     {"rules": 12, "findings": [...], "old_ids": false, "health": {...},
  *      "problems": [{"kind": "rule", "database": "d", "name": "", "count": 1, "error": "..."}]}
  *
  * "findings" are as in client/common/monitoring/problem.h. "problems" are derived from them. They
  * become "task_problems" in the status, and stand in for the findings of a node before release
- * 0.9.0. "old_ids" is old_ids_are_used() of node/worker/old_ids.h.
+ * 0.9.0. "old_ids" is old_ids_are_used() of node/worker/old_ids.h, and "health" is described in
+ * status_health.h.
  *
- * A report counts for STATUS_TASKS_VALID_MS, so the problems of a node that is down, or that has
- * none any more, disappear. Members and kinds that a later release adds are passed on.
+ * A report counts for STATUS_TASKS_VALID_MS, so the problems of a node that is down
+ * disappear. Members and kinds that a later release adds are passed on.
  *
  * Memory   At most one report of STATUS_TASKS_BYTES_MAX for each member.
  * Thread   Any: the reports are in node/worker/report_table.h.

@@ -11,6 +11,8 @@
 #define NODE_CLUSTER_HEALTH_DISK_WATCH_H
 
 #include "node/worker/worker.h"
+#include "storage/base/clk.h"
+#include "storage/disk/read_watch.h"
 
 /** Size the log's reserve and ballast for this disk. Before the workers start. */
 void disk_watch_reserve(const struct node *node, struct log_options *options);
@@ -28,7 +30,8 @@ static inline bool disk_watch_is_unfit(const struct node *node, uint32_t group)
     const struct disk_state *disk = &node->disk_state;
 
     return atomic_load(&disk->speed) != DISK_HEALTH_WELL || atomic_load(&node->seals_fail[group]) ||
-           (atomic_load(&disk->full) && !atomic_load(&disk->group_full[group]));
+           (atomic_load(&disk->full) && !atomic_load(&disk->group_full[group])) ||
+           read_watch_hangs(clk_coarse_ms());
 }
 
 #endif

@@ -50,8 +50,9 @@ void link_watch_tick(struct worker *worker, uint64_t now_ms)
         /* A peer that is too old for these frames counts as healthy while it is connected. */
         sample.has_responded = atomic_exchange(&peer->has_responded, false) ||
                                links_level(worker->links, id) == LEVEL_FIRST;
-        sample.was_heard = atomic_exchange(&peer->was_heard, false);
+        sample.was_heard |= atomic_exchange(&peer->was_heard, false);
         link_health_add(&peer->health, &sample, now_ms);
+        link_health_ping(&peer->health, worker->links, id);
         publish(peer);
     }
 }

@@ -1,9 +1,9 @@
 /*
  * link_watch.h - keeps track of the health of this node's link to each peer.
  *
- * It sends nothing of its own. Every peer sends FRAME_DISK ten times a second, which shows that it
- * runs. It also responds to FRAME_CLOCK twice a second, which shows that requests get there and
- * back. replication/link/link_health.h turns that, and the kernel's figures, into a result.
+ * Every peer sends FRAME_DISK ten times a second, which shows that it runs. It also responds to
+ * FRAME_CLOCK twice a second, which shows that requests get there and back. So a healthy link needs
+ * no extra frames. replication/link/link_health.h combines that with the kernel's figures.
  *
  * The links of worker 0 stand for those of all workers, since they take the same path.
  *

@@ -12,18 +12,26 @@ static void take(const char *text, uint64_t now_ms)
     json_decref(report);
 }
 
+/* Returns the number of items. */
+static size_t put(json_t *report, uint64_t now_ms)
+{
+    status_senders_put(report, now_ms);
+    return json_array_size(json_object_get(report, "wanted")) +
+           json_array_size(json_object_get(report, "senders"));
+}
+
 Test(status_senders, a_history_is_shared_on_request_and_never_gets_newer_by_that)
 {
     struct senders_history history;
     json_t *report = json_object();
 
     take("{\"senders\":[{\"key\":-2,\"age_ms\":4000,\"count\":3,\"client\":\"c\"},7]}", 100000);
-    cr_assert_not(status_senders_put(report, 100000));
+    cr_assert_eq(put(report, 100000), 0);
     take("{\"wanted\":[-2,4,\"x\"]}", 100000);
-    cr_assert(status_senders_put(report, 101000));
+    cr_assert_gt(put(report, 101000), 0);
     status_senders_take(report, 101500);
     cr_assert(senders_find((uint64_t)-2, 101500, &history));
     cr_assert(history.delivered_ms == 95000 && strcmp(history.client, "c") == 0);
-    cr_assert_not(status_senders_put(report, 110000));
+    cr_assert_eq(put(report, 110000), 0);
     json_decref(report);
 }

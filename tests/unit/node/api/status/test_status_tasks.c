@@ -1,6 +1,7 @@
 #include <criterion/criterion.h>
 
 #include "client/common/monitoring/problem_flow.h"
+#include "node/api/status/status_health.h"
 #include "node/api/status/status_tasks.h"
 
 #define PROBLEM(kind) "{\"kind\":\"" kind "\",\"database\":\"d\",\"name\":\"\",\"error\":\"why\"}"
@@ -36,6 +37,23 @@ Test(status_tasks, a_report_counts_until_it_is_replaced_or_too_old)
     cr_assert_eq(put(2, "{\"rules\":0,\"problems\":[]}", 5000), ERR_OK);
     cr_assert_eq(servers(5000), 0);
     cr_assert_eq(status_tasks_rule_files(2, 5000), STATUS_RULE_FILES_NONE);
+}
+
+Test(status_tasks, the_health_in_a_report_outlasts_it_and_has_its_true_sender_and_age)
+{
+    json_t *reports;
+
+    cr_assert_eq(put(2, "{\"problems\":[],\"health\":{\"server\":9,\"age_ms\":0}}", 1000), ERR_OK);
+    cr_assert_eq(put(3, "{\"problems\":[],\"health\":[1]}", 1000), ERR_OK);
+    cr_assert_eq(put(4, "{\"problems\":[]}", 1000), ERR_OK);
+    reports = status_health_json(9000);
+    cr_assert_eq(json_array_size(reports), 1);
+    cr_assert_eq(problem_integer(json_array_get(reports, 0), "server"), 2);
+    cr_assert_eq(problem_integer(json_array_get(reports, 0), "age_ms"), 8000);
+    json_decref(reports);
+    reports = status_health_json(1000 + STATUS_HEALTH_VALID_MS);
+    cr_assert_eq(json_array_size(reports), 0);
+    json_decref(reports);
 }
 
 Test(status_tasks, reports_of_former_members_are_replaced)
