@@ -276,6 +276,27 @@ bool guard_overtake(const struct group *group, bool queued)
     return on(group, GUARD_OVERTAKE) && queued;
 }
 
+/* RESUME, S2. The core falls back to PROBE for a follower that has not responded between two ticks,
+ * and only a higher match ends that. Until then, new entries wait for the next heartbeat. While one
+ * follower is down, the ticks follow its heartbeats, and so may enclose no message to the other.
+ * Seen: every other write of a steady client took 37 ms instead of 2.
+ * Rule: a voter that has acknowledged all that it was sent gets the next entries at once. */
+uint64_t guard_resume(const struct group *group, const struct group_peer *peer)
+{
+    const struct raft_server *member;
+    raft_index match;
+
+    if (!on(group, GUARD_RESUME) || peer->sent_last >= group->mirror.last || peer->probing ||
+        peer->waiting != NULL || raft_match_index(&group->raft, peer->server, &match) != 0 ||
+        match < peer->sent_last || match < peer->unread)
+        return 0;
+    member = group_server(group, peer->server);
+    if (member == NULL || member->role != RAFT_VOTER || !group_is_online(group, peer))
+        return 0;
+    return mirror_at(&group->mirror, match + 1) != NULL && group_term_at(group, match) != 0 ? match
+                                                                                            : 0;
+}
+
 /* ---- Membership ---------------------------------------------------------------------------- */
 
 /* SELF, S1. The core accepts any configuration. A leader that has removed or demoted itself cannot

@@ -59,7 +59,8 @@
     X(EXPIRE, 31)      \
     X(RETAIN, 32)      \
     X(DEAD, 33)        \
-    X(LEARNER, 34)
+    X(LEARNER, 34)     \
+    X(RESUME, 35)
 
 /* There are more bits than an enum holds. */
 #define GUARD_BIT(name, bit) static const uint64_t GUARD_##name = UINT64_C(1) << (bit);
@@ -115,6 +116,8 @@ uint32_t guard_resend(const struct group *group, const struct group_peer *peer, 
                       const struct group_append *append);
 /** OVERTAKE: this heartbeat needs another prev. */
 bool guard_overtake(const struct group *group, bool queued);
+/** RESUME: the entry after which to send to that peer without the core; 0: send nothing. */
+uint64_t guard_resume(const struct group *group, const struct group_peer *peer);
 
 /* ---- Membership ---------------------------------------------------------------------------- */
 

@@ -5,6 +5,7 @@
 #include "replication/raft/guards.h"
 #include "replication/raft/raft_wire.h"
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 #include "storage/base/log_line.h"
 
 /* Bytes of entries being read back at a time, unless it is a single one. */
@@ -444,12 +445,8 @@ static void send_append(struct group *group, struct group_message *message)
         load_more(group);
 }
 
-void outbox_flush(struct group *group)
+static void send_queued(struct group *group)
 {
-    if (group->held_until_ms != 0)
-        return;
-    for (uint32_t i = 0; i < group->peer_count && group_is_leader(group) && !group->dead; i++)
-        send_whole(group, &group->peers[i]);
     while (!group->dead && group->outbox != NULL && guard_gate(group, group->outbox->gate)) {
         struct group_message *message = group->outbox;
 
@@ -463,6 +460,37 @@ void outbox_flush(struct group *group)
             send_append(group, message);
         else
             group->io.send(group->io.ctx, group, message->to, message, true);
+    }
+}
+
+/* One message is enough, because its acknowledgment makes the core send the rest. */
+static void resume(struct group *group, const struct group_peer *peer)
+{
+    struct raft_append_entries append = {.term = group->raft.current_term,
+                                         .prev_log_index = guard_resume(group, peer),
+                                         .leader_commit = group->raft.commit_index};
+
+    if (append.prev_log_index == 0)
+        return;
+    append.prev_log_term = group_term_at(group, append.prev_log_index);
+    append.n_entries = piece_length(
+        group, append.prev_log_index + 1,
+        (uint32_t)min_u64(group->mirror.last - append.prev_log_index, GROUP_ENTRIES_MAX));
+    add_append(group, peer->server, &append);
+    send_queued(group);
+}
+
+void outbox_flush(struct group *group)
+{
+    if (group->held_until_ms != 0)
+        return;
+    for (uint32_t i = 0; i < group->peer_count && group_is_leader(group) && !group->dead; i++)
+        send_whole(group, &group->peers[i]);
+    send_queued(group);
+    /* While a message waits for its gate, it is not known what the core has sent. */
+    for (uint32_t i = 0; i < group->peer_count && group_is_leader(group) && !group->dead; i++) {
+        if (group->outbox == NULL)
+            resume(group, &group->peers[i]);
     }
 }
 

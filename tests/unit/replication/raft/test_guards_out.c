@@ -180,6 +180,35 @@ Test(guards_out, overtake_makes_heartbeats_right_whatever_is_queued)
     }
 }
 
+/* Count the writes of a steady client that took more than the 3 ms of a replication. */
+static uint32_t count_late_writes(uint64_t guards_off, uint64_t pause_ms)
+{
+    struct rig *rig = rig_new(3, 3, guards_off);
+    uint32_t late = 0;
+    uint64_t leader;
+
+    rig->idle_ms = 2 * HEARTBEAT_MS;
+    for (uint64_t id = 1; id <= 3; id++)
+        rig_start(rig, id);
+    leader = rig_elect(rig);
+    rig_kill(rig, leader % 3 + 1);
+    for (uint32_t count = 1; count <= 20; count++) {
+        rig_run(rig, pause_ms);
+        cr_assert_eq(rig_propose(rig, leader, "a"), ERR_OK);
+        rig_run(rig, 3);
+        late += rig_applied(rig, leader, "a") < count;
+    }
+    rig_free(rig);
+    return late;
+}
+
+Test(guards_out, resume_keeps_writes_from_waiting_for_a_heartbeat_while_a_follower_is_down)
+{
+    cr_assert_gt(count_late_writes(GUARD_RESUME, 2 * HEARTBEAT_MS + 10), 0);
+    for (uint64_t pause_ms = 5; pause_ms < 4 * HEARTBEAT_MS; pause_ms += 7)
+        cr_assert_eq(count_late_writes(0, pause_ms), 0, "pauses of %u ms", (unsigned)pause_ms);
+}
+
 /* The log files with the entries after 5 are gone, but server 3 has those up to 30. */
 Test(guards_out, behind_looks_past_entries_that_cannot_be_read)
 {
