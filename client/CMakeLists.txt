@@ -43,6 +43,10 @@ target_link_libraries(millrace_static
     INTERFACE $<BUILD_INTERFACE:sanitizers> PkgConfig::UV PkgConfig::JANSSON PkgConfig::OPENSSL
               Threads::Threads m)
 
+# The lookup of a host name can outlast its client, so dlclose() must not unmap the code.
+target_link_options(millrace_shared PRIVATE -Wl,-z,nodelete)
+target_link_options(millrace_static INTERFACE -Wl,-z,nodelete)
+
 foreach(library millrace_shared millrace_static)
     add_dependencies(${library} millrace_all)
     set_target_properties(${library} PROPERTIES OUTPUT_NAME millrace LINKER_LANGUAGE C)

@@ -22,7 +22,6 @@
 #define REOPEN_FIRST_NS UINT64_C(20000000)
 #define REOPEN_MAX_NS   UINT64_C(1280000000)
 
-enum { LOOKUP_PAUSES = 3 }; /* A lookup that was given up rests so many times its duration. */
 enum { INPUT_SIZE = 64 * 1024, HELLO_REQUEST = 1, PING_REQUEST = 2 };
 
 /*
@@ -34,7 +33,7 @@ enum { INPUT_SIZE = 64 * 1024, HELLO_REQUEST = 1, PING_REQUEST = 2 };
  *
  * RESOLVING waits for the resolver, CONNECTING for the peer's TCP, GREETING for HELLO_OK
  * and, with a token, for AUTH_OK, READY for
- * frames, CLOSING for the close callback and for a resolver that could not be stopped.
+ * frames, CLOSING for the close callback and for the end of a canceled lookup.
  */
 enum {
     SESSION_CLOSED,
@@ -575,10 +574,6 @@ static void resolved(struct resolve *resolve, enum err err, const struct sockadd
     struct session *session = CONTAINER_OF(resolve, struct session, resolve);
 
     if (session->sm.now == SESSION_CLOSING) {
-        /* Lookups cannot be interrupted, and share two threads. Names from the topology whose
-         * lookups hang must leave time for those of the seeds. */
-        if (session->expected != 0)
-            session->retry_ns = uv_hrtime() + LOOKUP_PAUSES * (uv_hrtime() - session->opened_ns);
         finish_close(session);
         return;
     }

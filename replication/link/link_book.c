@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/common/net/lookup.h"
 #include "replication/link/link.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
@@ -22,8 +23,9 @@ struct page {
     struct link_book *book; /* NULL: the page was never used. */
     uint64_t server;
     uint64_t used;         /* The book's `uses` when it was last locked. */
-    struct link_peer name; /* The name to resolve. It is constant while a lookup runs. */
-    bool looking;
+    struct link_peer name; /* The name to resolve. */
+    struct lookup lookup;
+    bool looking;                 /* The result of `lookup` has not been taken yet. */
     int status;                   /* What the last getaddrinfo() returned. */
     struct addresses found;       /* The result of the last lookup that found any address. */
     struct sockaddr_storage good; /* Where it last responded; AF_UNSPEC if it never has. */
@@ -39,7 +41,6 @@ struct link_book {
     struct fixed_settings settings;
     uint64_t start;
     pthread_mutex_t lock; /* Guards what follows. */
-    uint32_t users;       /* A reference count: the owner, and each running lookup. */
     uint64_t uses;
     struct page pages[LINK_BOOK_PAGES];
 };
@@ -54,20 +55,14 @@ enum err link_book_new(const struct fixed_settings *settings, struct link_book *
     while (book->start == 0)
         rand_entropy(&book->start, sizeof book->start);
     (void)pthread_mutex_init(&book->lock, NULL);
-    book->users = 1;
     *ret_book = book;
     return ERR_OK;
 }
 
 void link_book_free(struct link_book *book)
 {
-    bool last;
-
-    (void)pthread_mutex_lock(&book->lock);
-    last = --book->users == 0;
-    (void)pthread_mutex_unlock(&book->lock);
-    if (!last)
-        return;
+    for (struct page *at = book->pages; at < book->pages + LINK_BOOK_PAGES; at++)
+        lookup_cancel(&at->lookup);
     (void)pthread_mutex_destroy(&book->lock);
     free(book);
 }
@@ -82,8 +77,7 @@ uint64_t link_book_start(const struct link_book *book)
     return book->start;
 }
 
-/* Lock the book, and return the page of a peer. A new peer gets the least recently used page that
- * has no running lookup. start_lookup() ensures that there is one. */
+/* Lock the book, and return the page of a peer. A new peer gets the least recently used page. */
 static struct page *lock_page(struct link_book *book, uint64_t server)
 {
     struct page *page = NULL;
@@ -94,12 +88,14 @@ static struct page *lock_page(struct link_book *book, uint64_t server)
             page = at;
             break;
         }
-        if (!at->looking && (page == NULL || at->used < page->used))
+        if (page == NULL || at->used < page->used)
             page = at;
     }
     CHECK(page != NULL);
-    if (page->server != server || page->book == NULL)
+    if (page->server != server || page->book == NULL) {
+        lookup_cancel(&page->lookup);
         *page = (struct page){.book = book, .server = server};
+    }
     page->used = ++book->uses;
     return page;
 }
@@ -139,26 +135,16 @@ static void add(struct addresses *addresses, const struct sockaddr_storage *addr
         addresses->list[addresses->count++] = *address;
 }
 
-static void *look_up(void *arg)
+/* Take the result of the page's lookup, if that has ended. */
+static void take_lookup(struct page *page)
 {
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    struct page *page = arg;
-    struct link_book *book = page->book; /* The page may be reused once the lookup has ended. */
+    struct lookup_result result;
     struct addresses found = {0};
-    struct addrinfo *results = NULL;
-    int status;
 
-    (void)pthread_setname_np(pthread_self(), "lookup");
-    status = getaddrinfo(page->name.host, NULL, &hints, &results);
-    for (const struct addrinfo *at = results; status == 0 && at != NULL; at = at->ai_next) {
-        struct sockaddr_storage address = {0};
-
-        memcpy(&address, at->ai_addr, at->ai_addrlen);
-        add(&found, &address);
-    }
-    if (status == 0)
-        freeaddrinfo(results);
-    (void)pthread_mutex_lock(&book->lock);
+    if (!page->looking || !lookup_take(&page->lookup, &result))
+        return;
+    for (uint32_t i = 0; i < result.count; i++)
+        add(&found, &result.addresses[i]);
     for (uint32_t i = 0; i < found.count; i++)
         page->news += !has(&page->found, &found.list[i]);
     if (found.count > 0) {
@@ -166,27 +152,8 @@ static void *look_up(void *arg)
         if (!has(&found, &page->good))
             page->good.ss_family = AF_UNSPEC;
     }
-    page->status = status;
+    page->status = result.status;
     page->looking = false;
-    unlock_page(page);
-    link_book_free(book);
-    return NULL;
-}
-
-/* A lookup gets a thread of its own. In libuv's pool it could wait behind seals and queries, and a
- * resolver that hangs would block them. */
-static void start_lookup(struct page *page, const struct link_peer *peer)
-{
-    pthread_t thread;
-
-    page->name = *peer;
-    if (page->book->users >= LINK_BOOK_PAGES || pthread_create(&thread, NULL, look_up, page) != 0) {
-        page->status = EAI_AGAIN;
-        return;
-    }
-    (void)pthread_detach(thread);
-    page->looking = true;
-    page->book->users++;
 }
 
 enum err link_book_address(struct link_book *book, const struct link_peer *peer, uint32_t attempt,
@@ -204,10 +171,14 @@ enum err link_book_address(struct link_book *book, const struct link_peer *peer,
     page = lock_page(book, peer->server);
     /* The known addresses belong to a former name. */
     if (strcmp(page->name.host, peer->host) != 0) {
+        lookup_cancel(&page->lookup);
+        page->looking = false;
+        page->name = *peer;
         page->found.count = 0;
         page->good.ss_family = AF_UNSPEC;
         page->status = 0;
     }
+    take_lookup(page);
     status = page->status;
     add(&all, &page->good);
     for (uint32_t i = 0; i < page->found.count; i++)
@@ -215,7 +186,8 @@ enum err link_book_address(struct link_book *book, const struct link_peer *peer,
     if (page->looking || status != 0)
         add(&all, &page->from);
     if (!page->looking)
-        start_lookup(page, peer);
+        lookup_start(&page->lookup, peer->host, 0, NULL);
+    page->looking = true;
     unlock_page(page);
     if (all.count == 0)
         return err_set(status == 0 ? ERR_BUSY : ERR_IO, "cannot resolve the host name: %s",
@@ -233,8 +205,10 @@ enum err link_book_address(struct link_book *book, const struct link_peer *peer,
 uint32_t link_book_news(struct link_book *book, uint64_t server)
 {
     struct page *page = lock_page(book, server);
-    uint32_t news = page->news;
+    uint32_t news;
 
+    take_lookup(page);
+    news = page->news;
     unlock_page(page);
     return news;
 }
@@ -256,6 +230,7 @@ void link_book_reached(struct link_book *book, uint64_t server,
 {
     struct page *page = lock_page(book, server);
 
+    take_lookup(page);
     page->good = *address;
     page->differs_until_ms = difference == NULL ? 0 : clk_coarse_ms() + LINK_BOOK_DIFFERENCE_MS;
     if (difference != NULL)

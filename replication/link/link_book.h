@@ -4,8 +4,8 @@
  *
  * NAMES    A resolver may hang, so no connection attempt waits for it. An attempt uses an address
  *          that the name had before, and starts a new lookup in the background. Each peer has at
- *          most one lookup, on a detached thread. While the resolver fails or hangs, the address
- *          from which the peer last connected is tried too.
+ *          most one lookup (client/common/net/lookup.h). While the resolver fails or hangs, the
+ *          address from which the peer last connected is tried too.
  * NEWS     Each peer has a counter, which grows when the peer restarts or its name gets a new
  *          address. A link that is down then retries at once.
  *
@@ -35,8 +35,7 @@ struct link_peer;
  * incarnation. ERR_NO_MEMORY. */
 MUST_CHECK enum err link_book_new(const struct fixed_settings *settings,
                                   struct link_book **ret_book);
-/** Free the book, after all links are closed. If lookups are still running, the last one frees the
- * memory. */
+/** Free the book, after all links are closed. It does not wait for lookups. */
 void link_book_free(struct link_book *book);
 
 /** The immutable cluster settings with which the node started. */

@@ -1,49 +1,48 @@
 #include "client/common/net/resolve.h"
 
 #include <netdb.h>
-#include <stdio.h>
 
 #include "storage/base/check.h"
 
-static enum err failed(int status)
+static enum err failed(const char *why)
 {
-    return err_set(ERR_IO, "cannot resolve the hostname: %s", uv_strerror(status));
+    return err_set(ERR_IO, "cannot resolve the hostname: %s", why);
 }
 
-static const struct sockaddr *next_address(struct resolve *resolve, const struct addrinfo *found)
+static void closed_cb(uv_handle_t *bell)
 {
-    const struct addrinfo *address = found;
-    uint32_t count = 0;
-
-    for (const struct addrinfo *at = found; at != NULL; at = at->ai_next)
-        count++;
-    CHECK(count > 0);
-    for (uint32_t skip = resolve->attempts++ % count; skip > 0; skip--)
-        address = address->ai_next;
-    return address->ai_addr;
-}
-
-static void found_cb(uv_getaddrinfo_t *request, int status, struct addrinfo *found)
-{
-    struct resolve *resolve = CONTAINER_OF(request, struct resolve, request);
+    struct resolve *resolve = CONTAINER_OF(bell, struct resolve, bell);
+    struct lookup_result result;
+    struct sockaddr_storage *address;
 
     resolve->running = false;
-    if (status != 0)
-        resolve->done(resolve, failed(status), NULL);
+    if (!lookup_take(&resolve->lookup, &result)) {
+        resolve->done(resolve, failed("the lookup was canceled"), NULL);
+        return;
+    }
+    if (result.status != 0) {
+        resolve->done(resolve, failed(gai_strerror(result.status)), NULL);
+        return;
+    }
+    address = &result.addresses[resolve->attempts++ % result.count];
+    if (address->ss_family == AF_INET)
+        ((struct sockaddr_in *)address)->sin_port = htons(resolve->port);
     else
-        resolve->done(resolve, ERR_OK, next_address(resolve, found));
-    uv_freeaddrinfo(found);
+        ((struct sockaddr_in6 *)address)->sin6_port = htons(resolve->port);
+    resolve->done(resolve, ERR_OK, (const struct sockaddr *)address);
+}
+
+/* done() may free the struct, so the handle is closed first. */
+static void bell_cb(uv_async_t *bell)
+{
+    uv_close((uv_handle_t *)bell, closed_cb);
 }
 
 void resolve_start(struct resolve *resolve, uv_loop_t *loop, const char *host, uint16_t port,
                    void (*done)(struct resolve *resolve, enum err err,
                                 const struct sockaddr *address))
 {
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM,
-                                   .ai_flags = resolve->usable_only ? AI_ADDRCONFIG : 0};
     struct sockaddr_storage address = {0};
-    char port_text[8];
-    int status;
 
     CHECK(!resolve->running);
     if (uv_ip4_addr(host, port, (struct sockaddr_in *)&address) == 0 ||
@@ -51,18 +50,19 @@ void resolve_start(struct resolve *resolve, uv_loop_t *loop, const char *host, u
         done(resolve, ERR_OK, (const struct sockaddr *)&address);
         return;
     }
-    (void)snprintf(port_text, sizeof port_text, "%u", port);
     resolve->done = done;
+    resolve->port = port;
     resolve->running = true;
-    status = uv_getaddrinfo(loop, &resolve->request, found_cb, host, port_text, &hints);
-    if (status != 0) {
-        resolve->running = false;
-        done(resolve, failed(status), NULL);
-    }
+    /* This cannot fail, since every loop has the descriptor that it needs. */
+    CHECK(uv_async_init(loop, &resolve->bell, bell_cb) == 0);
+    lookup_start(&resolve->lookup, host, resolve->usable_only ? AI_ADDRCONFIG : 0, &resolve->bell);
 }
 
 void resolve_cancel(struct resolve *resolve)
 {
-    if (resolve->running)
-        (void)uv_cancel((uv_req_t *)&resolve->request);
+    if (!resolve->running)
+        return;
+    lookup_cancel(&resolve->lookup);
+    if (!uv_is_closing((uv_handle_t *)&resolve->bell))
+        bell_cb(&resolve->bell);
 }

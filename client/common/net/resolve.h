@@ -7,7 +7,7 @@
  * 127.0.0.1. So each attempt with the same struct is given the next of them.
  *
  * Owner    The struct is embedded by its user and stays until done(), which comes in any case.
- * Thread   The loop's; names are looked up on libuv's own threads.
+ * Thread   The loop's; names are looked up on the threads of lookup.h.
  */
 #ifndef CLIENT_COMMON_NET_RESOLVE_H
 #define CLIENT_COMMON_NET_RESOLVE_H
@@ -16,11 +16,14 @@
 #include <stdint.h>
 #include <uv.h>
 
+#include "client/common/net/lookup.h"
 #include "storage/base/attrs.h"
 #include "storage/base/err.h"
 
 struct resolve { /* Zeroed, it is valid. */
-    uv_getaddrinfo_t request;
+    struct lookup lookup;
+    uv_async_t bell; /* It is open while `running`. */
+    uint16_t port;
     uint32_t attempts;
     /* Set by the user: leave out IPv6 addresses if this machine has none of its own, and IPv4
      * addresses likewise. */
@@ -34,7 +37,7 @@ void resolve_start(struct resolve *resolve, uv_loop_t *loop, const char *host, u
                    void (*done)(struct resolve *resolve, enum err err,
                                 const struct sockaddr *address));
 
-/** Stop waiting for the answer. done() comes soon, most often with an error. */
+/** Stop waiting for the answer. done() comes within a turn of the loop, with an error. */
 void resolve_cancel(struct resolve *resolve);
 
 #endif

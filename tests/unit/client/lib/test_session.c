@@ -49,16 +49,14 @@ Test(session, refuses_what_is_no_address)
 static int asked_flags = -1;
 
 /* No name is known here. */
-int uv_getaddrinfo(uv_loop_t *loop, uv_getaddrinfo_t *request, uv_getaddrinfo_cb found,
-                   const char *node, const char *service, const struct addrinfo *hints)
+int getaddrinfo(const char *name, const char *service, const struct addrinfo *req,
+                struct addrinfo **pai)
 {
-    (void)loop;
-    (void)request;
-    (void)found;
-    (void)node;
+    (void)name;
     (void)service;
-    asked_flags = hints->ai_flags;
-    return UV_EAI_NONAME;
+    (void)pai;
+    asked_flags = req->ai_flags;
+    return EAI_NONAME;
 }
 
 static void on_closed(void *ctx, struct session *session)
@@ -77,8 +75,8 @@ Test(session, asks_for_addresses_that_this_machine_can_use)
     cr_assert_eq(uv_loop_init(&loop), 0);
     session = session_new(&loop, &address, NULL, &events);
     session_open(session, uv_hrtime());
-    cr_assert_eq(asked_flags, AI_ADDRCONFIG);
     cr_assert_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
+    cr_assert_eq(asked_flags, AI_ADDRCONFIG);
     session_free(session);
     cr_assert_eq(uv_loop_close(&loop), 0);
 }

@@ -57,6 +57,9 @@ Test(resolve, finds_a_name_later)
     end_loop();
     cr_assert_eq(answers, 1);
     cr_assert_eq(how, ERR_OK, "%s", err_detail());
+    cr_assert_eq(ntohs(address.ss_family == AF_INET ? ((struct sockaddr_in *)&address)->sin_port
+                                                    : ((struct sockaddr_in6 *)&address)->sin6_port),
+                 7400);
 }
 
 Test(resolve, answers_once_when_it_is_canceled)
