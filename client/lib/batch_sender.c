@@ -11,14 +11,15 @@
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
 
-/* A leader that accepts batches but answers none for this long may have lost its peers. Then
- * another node is asked which one leads. */
-#define SUSPECT_NS UINT64_C(2000000000)
+/* No node reports that a relay hangs, and trying another means sending the batches again. So a
+ * relay gets this much more time than a leader. */
+#define RELAY_EXTRA_NS UINT64_C(1700000000)
 
 /* The number of a request contains its shard, so answers find their sender without a table. */
 enum {
     REQUEST_SHARD_SHIFT = 48,
     FAILURES_WITH_LEADER = 2, /* After this many failures in a row the leader is looked up again. */
+    MOVES_MAX = 3,            /* How often the patience doubles. */
 };
 
 static _Thread_local bool rejects_each;
@@ -137,10 +138,26 @@ static void forget_requests(struct io *io, struct batch_sender *sender)
     publish_generation(io, sender);
 }
 
+static bool is_silent(const struct io *io, const struct session *session)
+{
+    return session && session_silence_ns(session, io->now_ns) > 0;
+}
+
+/* The patience doubles with each move, or batches that are just slow would never get their response
+ * before they move again. */
+static bool has_waited(const struct io *io, const struct batch_sender *sender, uint64_t extra_ns)
+{
+    return sender->session && sender->sender.sent > 0 &&
+           io->now_ns - sender->progress_ns > (session_patience_ns(sender->session) + extra_ns)
+                                                  << sender->moves;
+}
+
 /* A relay that is cut off from the leader fails or hangs, so the others then get their turn. */
 static struct session *choose_relay(struct io *io, const struct batch_sender *sender)
 {
-    bool stays = !sender->leader_suspect && (sender->failures == 0 || sender->sender.sent > 0);
+    bool stays = sender->sender.sent == 0 ? sender->failures == 0 && !is_silent(io, sender->session)
+                 : sender->is_relayed     ? !has_waited(io, sender, RELAY_EXTRA_NS)
+                                          : !sender->leader_suspect;
 
     if (!stays)
         site_open_seeds(io);
@@ -162,12 +179,17 @@ static bool choose_session(struct io *io, struct batch_sender *sender)
         session = choose_relay(io, sender);
     }
     if (!session) {
+        /* The nodes that are connected may be cut off from the others. */
+        if (io->now_ns + io->options.timeout_ns >
+            batch_of(sender->sender.first)->deadline_ns + SESSION_PATIENCE_NS)
+            site_open_nodes(io);
         site_ask_topology(io);
         return false;
     }
     if (sender->session != session) {
         if (sender->sender.sent > 0 && !sender->leader_suspect)
             return false; /* The old leader may still answer. */
+        sender->moves += sender->sender.sent > 0 && sender->moves < MOVES_MAX;
         forget_requests(io, sender);
         sender->trip_ns = 0;
         sender->session = session;
@@ -312,7 +334,8 @@ enum err batch_sender_written(struct io *io, struct batch_sender *sender, uint64
         sender->trip_ns = min_u64(sender->trip_ns, io->now_ns - batch->sent_ns);
         sender->was_late = false;
     }
-    sender->failures = 0;
+    session_note_trip(sender->session, io->now_ns - batch->sent_ns);
+    sender->failures = sender->moves = 0;
     sender->why[0] = '\0';
     sender->leader_suspect = false;
     sender->progress_ns = io->now_ns;
@@ -458,8 +481,11 @@ void batch_sender_set_leader(struct io *io, struct batch_sender *sender, uint64_
 {
     struct session *session = sender->leader ? site_session_of(io, sender->leader) : NULL;
 
-    if (leader == 0 || leader == sender->leader ||
-        (session && session_is_ready(session) && !sender->leader_suspect))
+    if (leader == 0 || leader == sender->leader)
+        return;
+    /* A node that lags may still name the leader that was replaced. */
+    if (session && session_is_ready(session) && !is_silent(io, session) &&
+        (!sender->leader_suspect || is_silent(io, site_session_of(io, leader))))
         return;
     sender->leader = leader;
     batch_sender_pump(io, sender);
@@ -482,10 +508,10 @@ void batch_sender_lost(struct io *io, struct batch_sender *sender, struct sessio
 
 bool batch_sender_tick(struct io *io, struct batch_sender *sender)
 {
-    if (sender->session && sender->sender.sent > 0 &&
-        io->now_ns - sender->progress_ns > SUSPECT_NS) {
+    if (has_waited(io, sender, 0) ||
+        (sender->sender.sent > 0 && sender->moves == 0 && is_silent(io, sender->session))) {
         sender->leader_suspect = true;
-        site_ask_topology(io);
+        site_seek_leaders(io, sender->session, io->now_ns - sender->progress_ns);
     }
     batch_sender_pump(io, sender);
     return sender->sender.first != NULL;

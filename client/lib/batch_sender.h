@@ -6,7 +6,8 @@
  * callers who wait for an answer.
  *
  * LEADER     Another node is looked for when the known leader says that it does not lead, when the
- *            connection to it is lost, or when it answers no batch for two seconds.
+ *            connection to it is lost, or when a response is late (site.h). Late batches are sent
+ *            again only if another leader is named. If the session is silent, all shards follow.
  * RELAY      While the leader cannot be reached, another node forwards the batches (site.h).
  * TOO OLD    A refusal may name the time from which on rows are kept. Then the older rows are
  *            reported as not stored, and the others are sent again as the same batch.
@@ -38,6 +39,7 @@ struct batch_sender {
     uint64_t progress_ns;    /* When the last answer came, or the first batch after it was sent. */
     /* The leader does not answer, so other nodes are believed about who leads. */
     bool leader_suspect;
+    uint32_t moves; /* How often batches in flight have changed sessions since one was stored. */
     /* How long a batch needs for its response, once batches have arrived late; otherwise 0. */
     uint64_t trip_ns;
     bool was_late;            /* A batch has missed its deadline since rows were last stored. */

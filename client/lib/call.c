@@ -5,6 +5,12 @@
 #include "client/common/protocol/level.h"
 #include "client/lib/site.h"
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
+
+/* A query that is sent twice costs twice, so it waits out a short pause of its node. */
+#define SILENCE_MAX_NS UINT64_C(700000000)
+/* The longest interval between checks of a node that works on a call. */
+#define CHECK_EVERY_NS_MAX UINT64_C(2000000000)
 
 /* ---- Start and end ------------------------------------------------------------------------- */
 
@@ -71,6 +77,9 @@ static void restart(struct io *io, struct call *call, enum err code, uint32_t at
     if (call->on_restart)
         call->on_restart(call->ctx);
     call->hint = io_is_local(&io->options) ? 0 : hint;
+    /* The nodes that are connected may be cut off from the others. */
+    if (call->attempts > 0 && hint == 0 && (code == ERR_UNAVAILABLE || code == ERR_NOT_LEADER))
+        site_open_nodes(io);
     call->attempts++;
     call->retry_ns = io->now_ns;
     if (!at_once)
@@ -79,7 +88,7 @@ static void restart(struct io *io, struct call *call, enum err code, uint32_t at
 
 /* ---- Sending ------------------------------------------------------------------------------- */
 
-/* NULL: it is unknown, or not connected yet. */
+/* NULL: it is unknown, silent, or not connected yet. */
 static struct session *leader_session(struct io *io, uint32_t shard)
 {
     uint64_t leader = shard < io->topology.shards ? io->topology.leader[shard] : 0;
@@ -90,7 +99,7 @@ static struct session *leader_session(struct io *io, uint32_t shard)
         session_open(session, io->now_ns);
         return NULL;
     }
-    return session;
+    return session && session_silence_ns(session, io->now_ns) == 0 ? session : NULL;
 }
 
 static struct session *choose_session(struct io *io, const struct call *call)
@@ -111,12 +120,15 @@ static struct session *choose_session(struct io *io, const struct call *call)
         /* A hint only saves a hop, since every node forwards to the leader. */
         return session_is_unreachable(session, io->now_ns) ? site_session_any(io) : NULL;
     }
+    if (session && server != 0 && call->server == 0 && session_silence_ns(session, io->now_ns) > 0)
+        return site_session_any(io);
     return session;
 }
 
 static void send_call(struct io *io, struct call *call, struct session *session)
 {
     call->request = ++io->requests;
+    call->sent_ns = call->checked_ns = io->now_ns;
     if (session_send(session, call->type, call->request, call->payload) == ERR_OK)
         call->session = session;
     else
@@ -133,6 +145,30 @@ static const char *last_failure(const struct io *io, const struct call *call)
         if (!session_is_ready(io->sessions[i]) && session_why(io->sessions[i])[0] != '\0')
             return session_why(io->sessions[i]);
     return "";
+}
+
+static bool may_move(const struct io *io, const struct call *call)
+{
+    return call->session && session_is_ready(call->session) && call->is_repeatable &&
+           !call->has_moved && call->server == 0 && !io_is_local(&io->options);
+}
+
+/* A node that is cut off keeps a query until its timeout, and still responds to pings. So it is
+ * asked for its topology, at growing intervals. */
+static void watch_node(struct io *io, struct call *call)
+{
+    uint64_t waited_ns = io->now_ns - call->sent_ns;
+    uint64_t every_ns =
+        max_u64(min_u64(waited_ns / 3, CHECK_EVERY_NS_MAX), session_patience_ns(call->session));
+    bool is_silent = session_silence_ns(call->session, io->now_ns) > 0;
+
+    if (is_silent ||
+        (session_leaderless(call->session) > 0 && waited_ns > session_patience_ns(call->session)))
+        site_seek_leaders(io, call->session, waited_ns);
+    else if (io->now_ns - call->checked_ns > every_ns) {
+        call->checked_ns = io->now_ns;
+        site_check_node(call->session);
+    }
 }
 
 void call_tick(struct io *io, struct call *call)
@@ -154,6 +190,8 @@ void call_tick(struct io *io, struct call *call)
                        (unsigned)(call->timeout_ns / 1000000), why[0] != '\0' ? ": " : "", why));
         return;
     }
+    if (may_move(io, call))
+        watch_node(io, call);
     if (call->session || io->now_ns < call->retry_ns)
         return;
     session = call->prefers_leader && call->attempts == 0 ? leader_session(io, call->shard) : NULL;
@@ -236,6 +274,30 @@ void call_lost(struct io *io, struct session *session)
             call->hint = 0;
         if (was_asked || waits_for_it)
             restart(io, call, err_set(ERR_UNAVAILABLE, "node %s", session_why(session)), 0, 0);
+    }
+}
+
+static bool is_worse(const struct io *io, const struct call *call, const struct session *other)
+{
+    return session_silence_ns(call->session, io->now_ns) > SILENCE_MAX_NS ||
+           (session_leaderless(call->session) > session_leaderless(other) &&
+            io->now_ns - call->sent_ns > session_patience_ns(call->session));
+}
+
+void call_leave_for(struct io *io, const struct session *other)
+{
+    struct call *next;
+
+    for (struct call *call = io->calls; call; call = next) {
+        char address[SESSION_HOST_MAX + 8];
+
+        next = call->next;
+        if (!may_move(io, call) || !is_worse(io, call, other))
+            continue;
+        call->has_moved = true;
+        session_address_format(session_address(call->session), address, sizeof address);
+        cancel(call->session, call->type, call->request);
+        restart(io, call, err_set(ERR_UNAVAILABLE, "node %s: no response", address), 0, 0);
     }
 }
 

@@ -22,6 +22,8 @@ struct call {
     struct session *over; /* With `server`: the session of an earlier call to it; NULL: any. */
     /* With `server`: any node can pass the request on, if that server cannot be reached. */
     bool relays;
+    /* It does no harm if the node still executes it later, so it may leave a sick node. */
+    bool is_repeatable;
     /* Try the leader of `shard` first if it is connected, since other nodes only pass it on. */
     bool prefers_leader;
     uint32_t shard;
@@ -40,8 +42,10 @@ struct call {
     struct call *next;
     uint64_t deadline_ns;
     uint64_t retry_ns;
+    uint64_t sent_ns, checked_ns; /* When it was last sent, and when its node was last checked. */
     uint32_t attempts;
-    uint64_t hint; /* The server to ask next; 0: any. */
+    bool has_moved; /* It has left a node that was silent or cut off, which it does only once. */
+    uint64_t hint;  /* The server to ask next; 0: any. */
     /* The session on which the call was sent; NULL: it is not under way. */
     struct session *session;
     uint64_t request;
@@ -70,6 +74,9 @@ MUST_CHECK enum err call_take(struct io *io, struct session *session,
                               const struct frame_header *header, const uint8_t *payload);
 /** The connection closed, or could not be made: its calls are sent elsewhere. */
 void call_lost(struct io *io, struct session *session);
+/** A topology has come from `other`. Repeatable calls are sent again if they wait for a node that
+ * has been silent for a while, or reaches fewer leaders than `other`. */
+void call_leave_for(struct io *io, const struct session *other);
 /** End all calls, since the client is being closed. */
 void call_abandon_all(struct io *io);
 

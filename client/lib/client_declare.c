@@ -40,6 +40,7 @@ static enum err on_declared(void *ctx, uint16_t type, const uint8_t *payload, si
 static enum err ask(struct millrace *m, struct table *table, struct declaration *declaration)
 {
     struct call call = {.type = FRAME_DECLARE,
+                        .is_repeatable = true,
                         .timeout_ns = m->timeout_ns,
                         .on_answer = on_declared,
                         .ctx = declaration};

@@ -24,6 +24,7 @@ enum err client_policy_resolve(struct millrace *m, const char *name,
 {
     struct policy_storage storage;
     struct call call = {.type = FRAME_RESOLVE,
+                        .is_repeatable = true,
                         .timeout_ns = m->timeout_ns,
                         .on_answer = on_resolved,
                         .ctx = &storage};

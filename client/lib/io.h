@@ -135,6 +135,7 @@ struct io {
     uint64_t requests;    /* The number of the last request. */
     uint64_t asked_ns;    /* When the topology was last asked for. */
     uint64_t topology_ns; /* When it was last received or renewed; 0: it may be outdated. */
+    uint64_t checked_ns;  /* When nodes that are cut off were last asked for it. */
     uint64_t watched_ns;  /* When the default policy was last asked for. */
     uint32_t turn;        /* Place of the node to ask next, so that all are asked in turn. */
     uint64_t cluster;     /* Id of the site, from the first node that answered. */

@@ -23,7 +23,8 @@ enum {
 
 /* ---- Events of the sessions ---------------------------------------------------------------- */
 
-static enum err take_topology(struct io *io, const uint8_t *payload, size_t size)
+static enum err take_topology(struct io *io, struct session *session, const uint8_t *payload,
+                              size_t size)
 {
     struct message_topology topology;
     enum err err = message_get_topology(payload, size, &topology);
@@ -48,8 +49,10 @@ static enum err take_topology(struct io *io, const uint8_t *payload, size_t size
     pthread_cond_broadcast(&io->changed);
     pthread_mutex_unlock(&io->mutex);
     io->topology_ns = io->now_ns;
+    site_take_health(io, session);
     for (uint32_t i = 0; i < topology.shards; i++)
         batch_sender_set_leader(io, &io->senders[i], topology.leader[i]);
+    call_leave_for(io, session);
     return ERR_OK;
 }
 
@@ -196,12 +199,12 @@ static enum err frame_cb(void *ctx, struct session *session, const struct frame_
     if (sender)
         return take_write_answer(io, sender, header, payload);
     if (header->request == SITE_REQUEST_TOPOLOGY)
-        return header->type == FRAME_TOPOLOGY_OK ? take_topology(io, payload, header->size)
+        return header->type == FRAME_TOPOLOGY_OK ? take_topology(io, session, payload, header->size)
                                                  : take_no_topology(io, header, payload);
     if (header->request == SITE_REQUEST_POLICY && header->type == FRAME_RESOLVE_OK)
         site_take_policy(io, (struct slice){(const char *)payload, header->size});
     if (header->type == FRAME_TOPOLOGY_OK) { /* A caller waits for it: io_topology(). */
-        enum err err = take_topology(io, payload, header->size);
+        enum err err = take_topology(io, session, payload, header->size);
 
         if (err != ERR_OK)
             return err;

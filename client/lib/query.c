@@ -167,6 +167,7 @@ static enum err ask(const struct query_requester *requester, const struct query 
 {
     struct call call = {
         .type = FRAME_QUERY,
+        .is_repeatable = true,
         .prefers_leader = query->changes.on,
         .shard = query->page.shard,
         .timeout_ns = timeout_ms * MS_NS,

@@ -12,10 +12,12 @@
 #include "client/millrace.h"
 #include "storage/base/backoff.h"
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 
 /* Limits in ns. On a site's network a node accepts a connection in a few ms. A worker that does not
- * answer a ping for three seconds is worse than another replica. */
-#define CONNECT_MAX_NS  UINT64_C(2000000000)
+ * answer a ping for three seconds is worse than another replica. Each round trip of a handshake has
+ * as long, so that a slow link locks no client out. */
+#define STEP_MAX_NS     UINT64_C(3000000000)
 #define CONNECT_SLOW_NS UINT64_C(250000000)
 #define SILENCE_MAX_NS  UINT64_C(1000000000)
 #define PONG_MAX_NS     UINT64_C(3000000000)
@@ -72,12 +74,17 @@ struct session {
 
     struct message_hello_ok hello; /* While AUTH_OK is awaited. Its agent is not kept. */
     uint64_t opened_ns;
+    uint64_t step_ns; /* When the current step of connecting began. */
+    bool has_tcp;     /* TCP has connected, and TLS follows. */
+    uint64_t trip_ns; /* The shortest round trip of the connection so far. */
     uint64_t received;
     uint64_t ready_ns;  /* When the latest connection became ready. */
     uint64_t heard_ns;  /* When the last bytes came. */
+    uint64_t asked_ns;  /* When the first frame after those bytes was sent; 0: none was. */
     uint64_t pinged_ns; /* When the last ping was sent; 0: its answer has come. */
     uint64_t retry_ns;
     uint32_t failures;
+    uint32_t leaderless; /* Shards without a leader in the node's last topology. */
     bool denied;
     bool unreachable; /* The last attempt to connect has failed. */
     uint32_t era, level, site_level;
@@ -242,6 +249,35 @@ bool session_is_unreachable(const struct session *session, uint64_t now_ns)
                                     now_ns - session->opened_ns > CONNECT_SLOW_NS);
 }
 
+uint64_t session_patience_ns(const struct session *session)
+{
+    return SESSION_PATIENCE_NS + 2 * session->trip_ns;
+}
+
+void session_note_trip(struct session *session, uint64_t took_ns)
+{
+    session->trip_ns = min_u64(session->trip_ns, took_ns);
+}
+
+void session_set_leaderless(struct session *session, uint32_t shards)
+{
+    session->leaderless = shards;
+}
+
+uint32_t session_leaderless(const struct session *session)
+{
+    return session_is_ready(session) ? session->leaderless : 0;
+}
+
+/* One half of the patience passes before the ping, and the other after it. */
+uint64_t session_silence_ns(const struct session *session, uint64_t now_ns)
+{
+    uint64_t due_ns = session->pinged_ns + session_patience_ns(session) / 2;
+
+    return session_is_ready(session) && session->pinged_ns != 0 && now_ns > due_ns ? now_ns - due_ns
+                                                                                   : 0;
+}
+
 const struct session_address *session_address(const struct session *session)
 {
     return &session->address;
@@ -371,6 +407,8 @@ static enum err send_frame(struct session *session, enum frame_type type, uint64
 {
     struct frame_header header = {.type = (uint16_t)type, .request = request};
 
+    if (session->asked_ns == 0)
+        session->asked_ns = uv_hrtime();
     frame_seal(&header, payload ? payload->bytes : NULL, payload ? payload->size : 0);
     return send_parts(session, &header, payload);
 }
@@ -397,6 +435,13 @@ enum err session_send(struct session *session, enum frame_type type, uint64_t re
 {
     CHECK(session->sm.now == SESSION_READY);
     return send_frame(session, type, request, payload);
+}
+
+void session_ping(struct session *session, uint64_t now_ns)
+{
+    if (session_is_ready(session) && session->pinged_ns == 0 &&
+        send_frame(session, FRAME_PING, PING_REQUEST, NULL) == ERR_OK)
+        session->pinged_ns = now_ns;
 }
 
 static enum err send_hello(struct session *session)
@@ -480,6 +525,8 @@ static enum err take_greeting(struct session *session, const struct frame_header
     struct message_error error;
     enum err err;
 
+    session_note_trip(session, session->heard_ns - session->step_ns);
+    session->step_ns = session->heard_ns;
     if (header->type == FRAME_ERROR && message_get_error(payload, header->size, &error) == ERR_OK) {
         session->denied = error.code == ERR_DENIED;
         return err_set(ERR_UNAVAILABLE, "refused: %.*s", (int)error.text.size, error.text.data);
@@ -540,7 +587,7 @@ static void read_bytes(struct conn *conn, const uint8_t *bytes, size_t size)
 
     session->received += size;
     session->heard_ns = uv_hrtime();
-    session->pinged_ns = 0;
+    session->asked_ns = session->pinged_ns = 0;
     if (frame_reader_feed(&session->reader, bytes, size, take_frame, session) != ERR_OK)
         session_close(session, err_detail());
 }
@@ -562,6 +609,8 @@ static void connected(struct conn *conn, enum err err)
         return;
     }
     sm_move(&session->sm, SESSION_GREETING);
+    session->step_ns = uv_hrtime();
+    session->trip_ns = STEP_MAX_NS;
     session->reader = (struct frame_reader){.payload_max = FRAME_PAYLOAD_MAX};
     session->input = malloc(INPUT_SIZE);
     if (!session->input || send_hello(session) != ERR_OK)
@@ -579,6 +628,7 @@ static void resolved(struct resolve *resolve, enum err err, const struct sockadd
     }
     if (err == ERR_OK) {
         sm_move(&session->sm, SESSION_CONNECTING);
+        session->step_ns = uv_hrtime();
         err = conn_encrypt(&session->conn, session->tls);
     }
     if (err == ERR_OK)
@@ -600,7 +650,9 @@ void session_open(struct session *session, uint64_t now_ns)
         conn_init(&session->conn, session->loop, &events);
     session->denied = false;
     session->conn_open = true;
-    session->opened_ns = session->heard_ns = now_ns;
+    session->opened_ns = session->step_ns = session->heard_ns = now_ns;
+    session->has_tcp = false;
+    session->leaderless = 0;
     session->hello = (struct message_hello_ok){0};
     session->pinged_ns = 0;
     sm_move(&session->sm, SESSION_RESOLVING);
@@ -616,25 +668,41 @@ void session_open(struct session *session, uint64_t now_ns)
 
 /* ---- Time ---------------------------------------------------------------------------------- */
 
+/* The connection reports only the end of the TLS handshake, which is its second round trip. */
+static void watch_tcp(struct session *session, uint64_t now_ns)
+{
+    if (session->has_tcp || !session->tls || session_address_is_path(&session->address) ||
+        conn_remote(&session->conn).ss_family == AF_UNSPEC)
+        return;
+    session->has_tcp = true;
+    session->step_ns = now_ns;
+}
+
+/* A ping tells a node that is slow to do a request from one that has stopped. */
+static void watch_node(struct session *session, uint64_t now_ns)
+{
+    uint64_t idle_ns = session->heard_ns + SILENCE_MAX_NS;
+
+    if (session->pinged_ns != 0) {
+        if (now_ns > max_u64(session->pinged_ns, idle_ns) + PONG_MAX_NS)
+            session_close(session, "no response to a ping for 3 s");
+    } else if (now_ns > idle_ns ||
+               (session->asked_ns != 0 &&
+                now_ns > session->asked_ns + session_patience_ns(session) / 2)) {
+        session_ping(session, now_ns);
+    }
+}
+
 void session_tick(struct session *session, uint64_t now_ns)
 {
-    switch (session->sm.now) {
-    case SESSION_RESOLVING:
-    case SESSION_CONNECTING:
-    case SESSION_GREETING:
-        if (now_ns - session->opened_ns > CONNECT_MAX_NS)
-            session_close(session, "no response within 2 s");
-        break;
-    case SESSION_READY:
-        if (session->pinged_ns == 0) {
-            if (now_ns - session->heard_ns > SILENCE_MAX_NS &&
-                send_frame(session, FRAME_PING, PING_REQUEST, NULL) == ERR_OK)
-                session->pinged_ns = now_ns;
-        } else if (now_ns - session->pinged_ns > PONG_MAX_NS) {
-            session_close(session, "no response to a ping for 3 s");
-        }
-        break;
-    default:
-        break;
-    }
+    unsigned state = session->sm.now;
+
+    if (state == SESSION_CONNECTING)
+        watch_tcp(session, now_ns);
+    if (state == SESSION_READY)
+        watch_node(session, now_ns);
+    else if (state != SESSION_CLOSED && now_ns > session->step_ns + STEP_MAX_NS)
+        session_close(session, state == SESSION_RESOLVING
+                                   ? "cannot resolve the hostname: no response within 3 s"
+                                   : "no response within 3 s");
 }

@@ -9,6 +9,9 @@
  *     session_send()  -> ...                               ->  on_frame, once for each answer
  *     any failure, silence, session_close()                ->  on_closed
  *
+ * SILENCE  A node that is frozen or has lost power closes no connection. If a request gets no
+ *          response, the session pings, and is *silent* once its patience is over without any
+ *          bytes. That may be only a pause or a full link, so it stays open for three more seconds.
  * Thread   The I/O thread's.
  */
 #ifndef CLIENT_LIB_SESSION_H
@@ -25,6 +28,9 @@
 #include "storage/base/sm.h"
 
 enum { SESSION_HOST_MAX = 256 };
+
+/* The default election timeout. Before it is over, no other node would name a new leader. */
+#define SESSION_PATIENCE_NS UINT64_C(300000000)
 
 struct session_address {
     char host[SESSION_HOST_MAX]; /* Or the path of a node's admin socket, which begins with '/'. */
@@ -101,6 +107,16 @@ uint64_t session_expected(const struct session *session);
 /** Whether waiting for the session is not worthwhile: its last attempt to connect has failed, or
  * the current one takes long. */
 bool session_is_unreachable(const struct session *session, uint64_t now_ns);
+/** For how long to await a response before other nodes are asked: SESSION_PATIENCE_NS and two
+ * round trips. */
+uint64_t session_patience_ns(const struct session *session);
+/** Record how long a request has taken. The shortest such time counts as the round trip. */
+void session_note_trip(struct session *session, uint64_t took_ns);
+/** For how long the session has been silent; 0: it is not silent, or not ready. */
+uint64_t session_silence_ns(const struct session *session, uint64_t now_ns);
+/** For how many shards the node could reach no leader, by its last topology on this connection. */
+uint32_t session_leaderless(const struct session *session);
+void session_set_leaderless(struct session *session, uint32_t shards);
 /** How many attempts to connect have failed in a row. */
 uint32_t session_failures(const struct session *session);
 
@@ -108,6 +124,9 @@ uint32_t session_failures(const struct session *session);
  * NULL: an empty one. ERR_NO_MEMORY: nothing was sent. */
 MUST_CHECK enum err session_send(struct session *session, enum frame_type type, uint64_t request,
                                  struct buf *payload);
+
+/** Ping the node, if the session is ready and awaits no pong yet. */
+void session_ping(struct session *session, uint64_t now_ns);
 
 /** As session_send(), for bytes that the caller has framed. They may end inside a frame, so such a
  * caller uses neither session_send() nor session_tick(). */

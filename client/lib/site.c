@@ -5,9 +5,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "storage/base/integers.h"
+
 /* How often to ask for the topology while a leader is missing. Its successor is found this
  * quickly. */
 #define TOPOLOGY_EVERY_NS UINT64_C(50000000)
+#define TOPOLOGY_SLOW_NS  UINT64_C(1000000000) /* The longest interval while a leader is late. */
 #define TOPOLOGY_OLD_NS   UINT64_C(10000000000)
 #define POLICY_EVERY_NS   UINT64_C(1000000000)
 
@@ -127,26 +130,61 @@ static bool is_deferred(const struct io *io, uint32_t at)
     return false;
 }
 
-struct session *site_session_any(struct io *io)
+void site_open_nodes(struct io *io)
 {
-    if (io_is_local(&io->options)) {
-        session_open(io->sessions[0], io->now_ns);
-        return session_is_ready(io->sessions[0]) ? io->sessions[0] : NULL;
-    }
-    for (uint32_t i = 0; i < io->session_count; i++) {
-        struct session *session = io->sessions[(io->turn + i) % io->session_count];
-
-        if (session_is_ready(session)) {
-            io->turn = (io->turn + i + 1) % io->session_count;
-            return session;
-        }
-    }
+    if (io_is_local(&io->options))
+        return;
     for (uint32_t i = 0; i < io->topology.nodes; i++)
         (void)site_session_of(io, io->topology.node[i].server);
     for (uint32_t i = 0; i < io->session_count; i++)
         if (!is_spare(io, i) && !is_deferred(io, i))
             session_open(io->sessions[i], io->now_ns);
+}
+
+enum node_health { NODE_WELL, NODE_CUT_OFF, NODE_SILENT };
+
+static enum node_health health_of(const struct io *io, const struct session *session)
+{
+    return session_silence_ns(session, io->now_ns) > 0 ? NODE_SILENT
+           : session_leaderless(session) > 0           ? NODE_CUT_OFF
+                                                       : NODE_WELL;
+}
+
+/* The next ready session in turn that has this health. `except` is a server. */
+static struct session *next_ready(struct io *io, enum node_health health, uint64_t except)
+{
+    for (uint32_t i = 0; i < io->session_count; i++) {
+        struct session *session = io->sessions[(io->turn + i) % io->session_count];
+
+        if (session_is_ready(session) && session_server(session) != except &&
+            health_of(io, session) == health) {
+            io->turn = (io->turn + i + 1) % io->session_count;
+            return session;
+        }
+    }
     return NULL;
+}
+
+static struct session *next_responding(struct io *io, uint64_t except)
+{
+    struct session *session = next_ready(io, NODE_WELL, except);
+
+    return session ? session : next_ready(io, NODE_CUT_OFF, except);
+}
+
+struct session *site_session_any(struct io *io)
+{
+    struct session *session;
+
+    if (io_is_local(&io->options)) {
+        session_open(io->sessions[0], io->now_ns);
+        return session_is_ready(io->sessions[0]) ? io->sessions[0] : NULL;
+    }
+    session = next_responding(io, 0);
+    if (session)
+        return session;
+    site_open_nodes(io);
+    return next_ready(io, NODE_SILENT, 0);
 }
 
 /* ---- Addresses that do not lead to their nodes --------------------------------------------- */
@@ -258,10 +296,56 @@ void site_ask_topology(struct io *io)
         io->asked_ns = io->now_ns;
 }
 
+/* The intervals grow with the wait, so a slow commit or a full link causes only a few requests. */
+void site_seek_leaders(struct io *io, struct session *late, uint64_t waited_ns)
+{
+    bool is_well = health_of(io, late) == NODE_WELL;
+    uint64_t every_ns = min_u64(waited_ns / (is_well ? 2 : 16), TOPOLOGY_SLOW_NS);
+    struct session *other;
+
+    if (io_is_local(&io->options) ||
+        io->now_ns - io->asked_ns < max_u64(every_ns, TOPOLOGY_EVERY_NS))
+        return;
+    io->asked_ns = io->now_ns;
+    session_ping(late, io->now_ns);
+    if (!is_well)
+        site_open_nodes(io);
+    other = next_responding(io, session_server(late));
+    if (other && session_send(other, FRAME_TOPOLOGY, SITE_REQUEST_TOPOLOGY, NULL) != ERR_OK)
+        io->asked_ns = 0; /* There is no memory. The next tick tries again. */
+}
+
+void site_check_node(struct session *session)
+{
+    /* Without memory, the next check has to do. */
+    (void)(session_send(session, FRAME_TOPOLOGY, SITE_REQUEST_TOPOLOGY, NULL) == ERR_OK);
+}
+
+void site_take_health(const struct io *io, struct session *session)
+{
+    uint32_t leaderless = 0;
+
+    for (uint32_t i = 0; i < io->topology.shards; i++)
+        leaderless += !is_up(io, io->topology.leader[i]);
+    session_set_leaderless(session, leaderless);
+}
+
+/* Such nodes get no other requests, so nothing else would show that they have recovered. */
+static void check_cut_off(struct io *io)
+{
+    if (io->now_ns - io->checked_ns < TOPOLOGY_SLOW_NS || io_is_local(&io->options))
+        return;
+    io->checked_ns = io->now_ns;
+    for (uint32_t i = 0; i < io->session_count; i++)
+        if (health_of(io, io->sessions[i]) == NODE_CUT_OFF)
+            site_check_node(io->sessions[i]);
+}
+
 void site_tick(struct io *io)
 {
     uint64_t asked_ns = io->asked_ns;
 
+    check_cut_off(io);
     if (io->shards == 0 || (io->topology_ns != 0 && io->now_ns - io->topology_ns < TOPOLOGY_OLD_NS))
         return;
     site_ask_topology(io);

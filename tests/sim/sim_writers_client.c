@@ -89,6 +89,27 @@ bool session_is_unreachable(const struct session *session, uint64_t now_ns)
     return !session->is_ready;
 }
 
+uint64_t session_patience_ns(const struct session *session)
+{
+    (void)session;
+    return SESSION_PATIENCE_NS;
+}
+
+/* The patience is constant here. */
+void session_note_trip(struct session *session, uint64_t took_ns)
+{
+    (void)session;
+    (void)took_ns;
+}
+
+/* Silence must do no harm whenever it is seen, so it needs no delay here. */
+uint64_t session_silence_ns(const struct session *session, uint64_t now_ns)
+{
+    (void)now_ns;
+    return session->is_ready &&
+           (session->is_broken || !sim_node_runs(&session->writer->sim->nodes[session->node]));
+}
+
 /* An older library makes no use of a higher level. */
 uint32_t session_level(const struct session *session)
 {
@@ -161,6 +182,18 @@ void site_open_seeds(struct io *io)
 
     for (uint32_t i = 0; i < writer->sim->node_count; i++)
         session_open(&writer->sessions[i], io->now_ns);
+}
+
+void site_open_nodes(struct io *io)
+{
+    site_open_seeds(io);
+}
+
+void site_seek_leaders(struct io *io, struct session *late, uint64_t waited_ns)
+{
+    (void)late;
+    (void)waited_ns;
+    site_ask_topology(io);
 }
 
 void site_ask_topology(struct io *io)

@@ -21,7 +21,7 @@ struct fake_node {
     uint64_t server;
     int listener; /* -1: dead. */
     uint16_t port;
-    bool unlisted;
+    bool unlisted, is_frozen, is_isolated;
 };
 
 struct fake_conn {
@@ -51,7 +51,7 @@ struct fake_site {
     struct fake_store store;
     struct decided decided[DECIDED_MAX];
     uint32_t decided_count;
-    uint64_t writes, strays, declares, queries, bad;
+    uint64_t writes, strays, declares, queries, topologies, bad;
     int64_t cutoff_ns;
 };
 
@@ -165,7 +165,7 @@ static void reply_topology(struct fake_site *site, struct fake_conn *conn, uint6
         topology.node[at].up = site->nodes[i].listener >= 0;
     }
     for (uint32_t i = 0; i < site->shard_count; i++)
-        topology.leader[i] = site->leaders[i];
+        topology.leader[i] = conn->node->is_isolated ? 0 : site->leaders[i];
     message_put_topology(&topology, &payload);
     reply(conn, FRAME_TOPOLOGY_OK, request, &payload);
 }
@@ -176,6 +176,10 @@ static void reply_declare(struct fake_site *site, struct fake_conn *conn, uint64
     static struct message_declare declare; /* The site's thread alone is here. */
     struct bytes payload = {0};
 
+    if (conn->node->is_isolated) {
+        reply_error(conn, request, ERR_UNAVAILABLE, 0, 0, "no leader is known");
+        return;
+    }
     site->declares++;
     if (message_get_declare(bytes, size, &declare) != ERR_OK) {
         site->bad++;
@@ -203,6 +207,8 @@ static void reply_query(struct fake_site *site, struct fake_conn *conn, uint64_t
     uint32_t count = 0;
     enum err err = ERR_OK;
 
+    if (conn->node->is_isolated)
+        return;
     if (site->script.on_query)
         err = site->script.on_query(site->script.ctx, site->queries, batches, &count);
     if (message_get_query(bytes, size, &asked) == ERR_OK) {
@@ -307,7 +313,7 @@ static void take_write(struct fake_site *site, struct fake_conn *conn, uint64_t 
         reply_error(conn, request, ERR_INVALID, 0, 0, "this is no entry");
         return;
     }
-    leader = site->leaders[header.shard];
+    leader = conn->node->is_isolated ? 0 : site->leaders[header.shard];
     if (leader != conn->node->server) {
         site->strays++;
         reply_error(conn, request, ERR_NOT_LEADER, leader, 0, "somebody else leads");
@@ -369,6 +375,8 @@ static void take_frame(struct fake_site *site, struct fake_conn *conn,
     struct bytes answer = {0};
     char text[32];
 
+    if (conn->node->is_frozen)
+        return;
     switch (header->type) {
     case FRAME_HELLO:
         reply_hello(site, conn, header->request);
@@ -377,6 +385,7 @@ static void take_frame(struct fake_site *site, struct fake_conn *conn,
         reply(conn, FRAME_PONG, header->request, &answer);
         break;
     case FRAME_TOPOLOGY:
+        site->topologies++;
         reply_topology(site, conn, header->request);
         break;
     case FRAME_DECLARE:
@@ -601,6 +610,20 @@ void fake_site_list(struct fake_site *site, uint64_t server, bool listed)
     pthread_mutex_unlock(&site->mutex);
 }
 
+void fake_site_freeze(struct fake_site *site, uint64_t server)
+{
+    pthread_mutex_lock(&site->mutex);
+    site->nodes[server - 1].is_frozen = true;
+    pthread_mutex_unlock(&site->mutex);
+}
+
+void fake_site_isolate(struct fake_site *site, uint64_t server)
+{
+    pthread_mutex_lock(&site->mutex);
+    site->nodes[server - 1].is_isolated = true;
+    pthread_mutex_unlock(&site->mutex);
+}
+
 void fake_site_kill(struct fake_site *site, uint64_t server)
 {
     pthread_mutex_lock(&site->mutex);
@@ -655,6 +678,7 @@ struct fake_counts fake_site_counts(struct fake_site *site)
         .fresh_keys = site->store.fresh_keys,
         .declares = site->declares,
         .queries = site->queries,
+        .topologies = site->topologies,
         .bad = site->bad + site->store.bad,
         .epoch_max = site->store.epoch_max,
     };

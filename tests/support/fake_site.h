@@ -71,6 +71,10 @@ const char *fake_site_nodes(const struct fake_site *site);
 void fake_site_set_leader(struct fake_site *site, uint32_t shard, uint64_t server);
 /** Show a node in the topology, or not. At first all are shown. */
 void fake_site_list(struct fake_site *site, uint64_t server, bool listed);
+/** From now on, a node ignores all frames, but its connections stay open. */
+void fake_site_freeze(struct fake_site *site, uint64_t server);
+/** From now on, a node knows no leaders. It rejects writes and DECLARE, and keeps queries. */
+void fake_site_isolate(struct fake_site *site, uint64_t server);
 /** Close all connections of a node and refuse new ones; and take them again. */
 void fake_site_kill(struct fake_site *site, uint64_t server);
 void fake_site_revive(struct fake_site *site, uint64_t server);
@@ -89,7 +93,7 @@ struct fake_counts {
     uint64_t gaps;       /* Entries refused for a gap in the sequence. */
     uint64_t strays;     /* WRITE frames that came to a node which does not lead. */
     uint64_t fresh_keys; /* Series keys in all stored blocks. */
-    uint64_t declares, queries;
+    uint64_t declares, queries, topologies;
     uint64_t bad; /* Blocks or frames that could not be read: always a bug of the client. */
     uint64_t epoch_max;
 };

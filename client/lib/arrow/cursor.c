@@ -54,10 +54,11 @@ static enum err on_part(void *ctx, uint16_t type, const uint8_t *payload, size_t
 
 /* Once a node has responded, a frame is sent only to that node, and is not retried. */
 static enum err send_frame(struct millrace_cursor *cursor, enum frame_type type,
-                           struct buf *payload)
+                           struct buf *payload, bool is_repeatable)
 {
     struct fetch fetch = {.call = {.type = type,
                                    .payload = payload,
+                                   .is_repeatable = is_repeatable,
                                    .server = cursor->server,
                                    .over = cursor->session,
                                    .timeout_ns = cursor->timeout_ns,
@@ -114,7 +115,7 @@ static enum err send_statement(struct millrace_cursor *cursor, const struct stat
         return err_set(ERR_NO_MEMORY, "no memory for a query");
     buf_unref(cursor->statement);
     cursor->statement = request;
-    err = send_frame(cursor, FRAME_INFLUXQL, request);
+    err = send_frame(cursor, FRAME_INFLUXQL, request, !statement->may_change);
     if (call_is_unknown_frame(err))
         return err_set(err, "the node is older than 0.4.0 and does not support statements: upgrade "
                             "it, or query with --table");
@@ -292,7 +293,7 @@ enum err cursor_fetch(struct millrace_cursor *cursor)
         memmove(items->data, items->data + cursor->at, items->size - cursor->at);
     items->size -= cursor->at;
     cursor->at = 0;
-    err = send_frame(cursor, FRAME_INFLUXQL_MORE, NULL);
+    err = send_frame(cursor, FRAME_INFLUXQL_MORE, NULL, false);
     if (can_resume(cursor, err))
         err = resume(cursor);
     if (err != ERR_OK)
