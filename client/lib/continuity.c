@@ -38,8 +38,8 @@ static enum err check_new(struct continuity *continuity, const struct io *io,
     }
     continuity->is_broken = continuity->trusted_ns != 0 && !continuity->allows_rollback;
     if (!continuity->is_broken && continuity->site_id != 0 && id != 0 && id != continuity->site_id)
-        return err_set(ERR_SEQUENCE, "the addresses now lead to another site of the same name, "
-                                     "which has other rows: start reading again");
+        return err_set(ERR_SEQUENCE, "the addresses now lead to another site, which has other "
+                                     "rows: start reading again");
     return ERR_OK;
 }
 

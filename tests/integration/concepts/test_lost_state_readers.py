@@ -127,7 +127,7 @@ def test_a_feed_says_why_it_cannot_use_a_site_with_a_new_name(make_cluster):
             node = site.nodes[0]
             node.config.write_text(node.config.read_text().replace("id: test", "id: again"))
             Past(site, "made anew").restore()
-        wait_until(lambda: "restart this program" in tail.err.read_text(), tail.err.read_text)
+        tail.wait_failure("another site")
 
 
 @extra
