@@ -37,6 +37,7 @@ enum {
     DISK_HEALTH_SLOTS = GROUP_SERVERS_MAX + 1, /* A site, and a node that is about to join it. */
     DISK_HEALTH_TICK_MS = 100,
     DISK_HEALTH_SAMPLES = 12,
+    DISK_HEALTH_REPORT_SIZE = 8,
     DISK_HEALTH_HEARD_MS = 2000,     /* A node that has not reported for this long is away. */
     DISK_HEALTH_SLOW_US = 20 * 1000, /* A busy CPU can cause shorter delays. */
     DISK_HEALTH_HANG_US = 1000 * 1000,

@@ -485,6 +485,7 @@ void group_settle(struct group *group)
     apply_committed(group);
     if (group->dead)
         return;
+    group_timeout_settle(group);
     group_push_transfer(group);
     outbox_flush(group);
     group_read_settle(group);

@@ -9,6 +9,7 @@
  *     group_install.c  rejoining with another server's state
  *     group_receive.c  messages from peers, through the guards into the core
  *     group_time.c     deadlines, early elections, leadership handed over
+ *     group_timeout.c  adapts the election timeout to stalls and repeated elections
  *     group_arbiter.c  a voter that leads only to pass its log on
  *     group_idle.c     heartbeats and responses while there is nothing to replicate
  *     group_paced.c    keeps a write budget from delaying Raft itself
@@ -67,6 +68,7 @@ struct group_peer {
     uint64_t offered_prev; /* The index after which entries were last sent. */
     uint64_t offers;       /* How many times in a row entries were sent after `offered_prev`. */
     bool probing;          /* The peer has refused entries, and accepted none since. */
+    bool refused;          /* The peer has refused a message since entries were last sent. */
     uint32_t forgot;       /* How often the peer has refused what it once acknowledged. */
     uint64_t forgot_ms;    /* When the first of the refusals in `forgot` came. */
     struct group_message *waiting, **waiting_tail; /* For payloads or guard_learner(), in order. */
@@ -154,6 +156,11 @@ struct group {
     uint64_t leader_heard_ms; /* When the leader's last AppendEntries came, or else the start. */
     bool shy;                 /* group_set_shy(). */
     uint64_t lacks_term; /* The leader of this term said that its log begins after ours; 0: none. */
+
+    /* group_timeout.h: */
+    uint64_t started_term;   /* The term at the start. */
+    uint64_t timed_out_term; /* The term whose leader this server has given up on; 0: none. */
+    uint64_t incident_ms;    /* When the last incident was, by io.now_ms; 0: there was none. */
 
     /* group_arbiter.h: */
     bool arbiter;
@@ -253,6 +260,15 @@ void group_hand_over(struct group *group, uint64_t except);
 void group_campaign_at(struct group *group, uint64_t at_ms);
 /** Another server got our vote or pre-vote: do not ask for votes at the same time. */
 void group_yield(struct group *group);
+/** A follower does not vote while it has a leader. Forget it, as the core itself would. */
+void group_forget_leader(struct group *group);
+
+/* ---- group_timeout.c ----------------------------------------------------------------------- */
+
+/** Before a request for our vote is handled: forget a leader that has been silent for too long. */
+void group_timeout_hear_vote(struct group *group);
+/** After any event: count an election, or return to the configured timeout. */
+void group_timeout_settle(struct group *group);
 
 /* ---- group_arbiter.c ----------------------------------------------------------------------- */
 

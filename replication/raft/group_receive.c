@@ -213,7 +213,7 @@ static void note_result(struct group *group, uint64_t from,
         raft_match_index(&group->raft, from, &match) != 0)
         return;
     if (result->rejected != 0)
-        peer->probing = true;
+        peer->probing = peer->refused = true;
     else if (result->last_index > match)
         peer->probing = false;
     prev = guard_behind(group, peer, result);
@@ -292,6 +292,8 @@ static void receive(struct group *group, uint64_t from, struct group_message *me
     if ((group->shy || group->arbiter) && message->kind == GROUP_TIMEOUT_NOW)
         return;
     configuration_address(from, address);
+    if (message->kind == GROUP_VOTE)
+        group_timeout_hear_vote(group);
     if (message->kind == GROUP_PING) {
         group_read_ping(group, from, message);
     } else if (message->kind == GROUP_PONG) {

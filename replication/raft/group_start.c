@@ -363,6 +363,7 @@ enum err group_start(struct group *group, uint64_t applied)
         return err;
     CHECK(group->applied >= group->snapshot.index);
     group->started = true;
+    group->started_term = group->raft.current_term;
     group->leader_heard_ms = group_clock(group);
     group_settle(group);
     return ERR_OK;

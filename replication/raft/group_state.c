@@ -45,6 +45,22 @@ static void look_at_peers(const struct group *group, struct group_state *state)
     state->servers = configuration->n;
 }
 
+/* The core steps down without a majority, but later if the timeout has grown or the node stalls. */
+static bool is_isolated(const struct group *group, const struct group_state *state)
+{
+    uint32_t heard = 0;
+
+    for (uint32_t i = 0; i < state->servers; i++) {
+        const struct group_peer *peer = group_find_peer(group, state->peers[i].server);
+
+        heard += !state->peers[i].learner &&
+                 (state->peers[i].server == state->server ||
+                  (peer != NULL && group_since_ms(group, peer->heard_ms) <=
+                                       2 * (uint64_t)group->options.election_ms));
+    }
+    return heard <= state->voters / 2;
+}
+
 void group_state(const struct group *group, struct group_state *ret_state)
 {
     const struct raft *raft = &group->raft;
@@ -77,6 +93,7 @@ void group_state(const struct group *group, struct group_state *ret_state)
         .configuration_committed = group->started && raft->configuration_uncommitted_index == 0,
     };
     look_at_peers(group, ret_state);
+    ret_state->isolated = ret_state->leading && is_isolated(group, ret_state);
 }
 
 uint64_t group_backlog_bytes(const struct group *group)

@@ -40,9 +40,10 @@ static uint64_t turn_ms(const struct group *group, uint64_t lost)
            (group->options.election_ms / LOST_TURNS);
 }
 
-/* A follower does not vote while it has a leader. Forget it, as the core itself would. */
-static void forget_leader(struct raft *raft)
+void group_forget_leader(struct group *group)
 {
+    struct raft *raft = &group->raft;
+
     raft_free(raft->follower_state.current_leader.address);
     raft->follower_state.current_leader.address = NULL;
     raft->follower_state.current_leader.id = 0;
@@ -65,7 +66,7 @@ void group_peer_lost(struct group *group, uint64_t server)
     if (group->dead || !group->started || raft->state != RAFT_FOLLOWER || server == 0 ||
         raft->follower_state.current_leader.id != server)
         return;
-    forget_leader(raft);
+    group_forget_leader(group);
     if (!group->shy && !group->arbiter)
         group_campaign_at(group, group_clock(group) + turn_ms(group, server));
 }
@@ -150,7 +151,7 @@ static void let_others_try(struct group *group)
     if (raft->state != RAFT_FOLLOWER || now_ms < group->timeout_ms ||
         now_ms - group->leader_heard_ms >= elections * group->options.election_ms)
         return;
-    forget_leader(raft);
+    group_forget_leader(group);
     raft->election_timer_start = now_ms;
     group->timeout_ms = raft_timeout(raft);
 }
@@ -197,7 +198,7 @@ void group_tick(struct group *group)
     if (group->lost_at_ms != 0 && group_clock(group) >= group->lost_at_ms)
         ask_for_votes(group);
     if (group_clock(group) >= guard_expiry_ms(group))
-        forget_leader(&group->raft);
+        group_forget_leader(group);
     if (group->shy || group->arbiter)
         let_others_try(group);
     if (group_clock(group) >= group->held_until_ms)
@@ -205,7 +206,11 @@ void group_tick(struct group *group)
     group_idle_tick(group);
     /* All that a follower does on a timeout is to campaign: not while it is non-voting. */
     if (!group->non_voting && group->beat_ms == 0 && group_clock(group) >= group->timeout_ms) {
+        bool had_leader = group_leader(group) != 0;
+
         step_timeout(group);
+        if (had_leader && group_leader(group) == 0)
+            group->timed_out_term = group->raft.current_term;
         group_read_repeat(group);
         group_take_in(group);
     }

@@ -256,13 +256,16 @@ bool guard_empties(const struct group *group, const struct group_peer *peer,
 
 /* N13 RESEND, S2. When a follower has not answered between two ticks, the core falls back to PROBE
  * and sends everything again that is on its way, at each tick. On a slow link the copies pile up.
- * Rule: what still waits in our own queues is not queued again. */
+ * Seen: a link that was a tenth too thin had a backlog of four seconds after five.
+ * Rule: an entry is sent again only after the peer has refused a later message, and never while it
+ * waits in our own queues. */
 uint32_t guard_resend(const struct group *group, const struct group_peer *peer, bool queued,
                       const struct group_append *append)
 {
     uint64_t again;
 
-    if (!on(group, GUARD_RESEND) || !queued || append->prev_index >= peer->sent_last)
+    if (!on(group, GUARD_RESEND) || (!queued && peer->refused) ||
+        append->prev_index >= peer->sent_last)
         return 0;
     again = peer->sent_last - append->prev_index;
     return again < append->count ? (uint32_t)again : append->count;

@@ -394,13 +394,14 @@ void outbox_loaded(struct group *group, uint64_t index, uint64_t term, struct bu
     load_more(group);
 }
 
-/* Take off the first `count` entries, fewer than all: they are queued already. */
+/* Take off the first `count` entries, which were sent already. If they were lost, the peer refuses
+ * the rest, even if that is empty. */
 static void shorten(struct group_message *message, uint32_t count)
 {
     struct group_append *append = &message->append;
 
     CHECK(count > 0);
-    CHECK(count < append->count);
+    CHECK(count <= append->count);
     for (uint32_t i = 0; i < count; i++) {
         message->missing -= append->entries[i].payload == NULL;
         buf_unref(append->entries[i].payload);
@@ -426,18 +427,15 @@ static void send_append(struct group *group, struct group_message *message)
         drop_entries(message);
     queued = peer->waiting != NULL || group->io.send_queued(group->io.ctx, group, peer->server);
     again = guard_resend(group, peer, queued, &message->append);
-    if (again > 0 && again < message->append.count)
+    if (again > 0)
         shorten(message, again);
-    else if (again > 0 && !make_heartbeat(group, message)) {
-        group_message_free(message);
-        return;
-    }
     if (message->append.count == 0) {
         send_heartbeat(group, peer, message, queued);
         return;
     }
 
     peer->sent_last = message->append.prev_index + message->append.count;
+    peer->refused = false;
     *peer->waiting_tail = message;
     peer->waiting_tail = &message->next;
     send_whole(group, peer);
@@ -503,7 +501,7 @@ void outbox_reset(struct group *group)
         peer->empty_ms = 0;
         peer->sent_last = 0;
         peer->offers = 0;
-        peer->probing = false;
+        peer->probing = peer->refused = false;
         peer->forgot = 0;
         peer->behind = false;
         peer->behind_ms = 0;

@@ -3,7 +3,7 @@
 enum {
     UPDATE_MS = 100,
     DOUBT_ELECTIONS = 3,
-    DEPOSED_ELECTIONS = 2, /* A leader notices within this many timeouts that it has no majority. */
+    DEPOSED_ELECTIONS = 2, /* A leader without a majority is `isolated` after this many timeouts. */
 };
 
 static uint64_t before(uint64_t now_ms, uint64_t ms)
@@ -37,7 +37,7 @@ uint64_t replica_age_update(struct replica_age *age, const struct group_state *s
         state->servers > 1)
         age->doubts_until_ms = now_ms + DOUBT_ELECTIONS * election_ms;
     age->updated_ms = now_ms;
-    if (state->ready && now_ms >= age->doubts_until_ms) {
+    if (state->ready && !state->isolated && now_ms >= age->doubts_until_ms) {
         age->current_ms = before(now_ms, DEPOSED_ELECTIONS * election_ms);
         return 0;
     }

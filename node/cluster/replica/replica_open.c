@@ -13,6 +13,7 @@
 #include "node/cluster/replica/replica_internal.h"
 #include "node/worker/memory.h"
 #include "node/worker/spill.h"
+#include "replication/raft/group_timeout.h"
 #include "replication/raft/raft_wire.h"
 #include "storage/base/clk.h"
 #include "storage/base/log_line.h"
@@ -192,6 +193,7 @@ enum err replica_new(struct worker *worker, uint32_t number, const struct replic
         .server = node->server,
         .seed = clk_now_ns() ^ (node->server << 32) ^ number,
         .election_ms = node->options.raft.election_ms,
+        .election_max_ms = max_u32(node->options.raft.election_ms, GROUP_TIMEOUT_MAX_MS),
         .heartbeat_ms = node->options.raft.heartbeat_ms,
         .idle_ms = node->options.raft.idle_heartbeat_ms,
         .inflight_bytes_max = node->options.limits.inflight_bytes,

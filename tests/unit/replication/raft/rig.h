@@ -72,7 +72,7 @@ struct rig {
     uint32_t servers, voters;
     uint64_t guards_off;
     uint32_t lag_max;
-    uint32_t idle_ms;
+    uint32_t idle_ms, election_max_ms;
     bool managed; /* Servers start with group_manage(). */
     uint64_t inflight_max;
     struct rig_node nodes[RIG_SERVERS + 1]; /* By server id. */
@@ -215,6 +215,7 @@ static inline void rig_start(struct rig *rig, uint64_t server)
         .server = server,
         .seed = server,
         .election_ms = ELECTION_MS,
+        .election_max_ms = rig->election_max_ms,
         .heartbeat_ms = HEARTBEAT_MS,
         .idle_ms = rig->idle_ms,
         .voter_count = rig->voters,

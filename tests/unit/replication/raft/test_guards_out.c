@@ -154,6 +154,46 @@ Test(guards_out, resend_does_not_queue_again_what_is_queued)
     }
 }
 
+/* Server 3 is silent for 400 ms, as behind a full link. Returns the entries sent to it. */
+static uint32_t entries_for_the_silent(struct solo *solo, uint64_t *ret_prev)
+{
+    struct group_message *message;
+    uint32_t entries = 0;
+
+    for (int i = 0; i < 8; i++) {
+        append_result(solo, 2, 0, rig_state(solo->rig, 1).last);
+        wait_ms(solo, HEARTBEAT_MS);
+    }
+    while ((message = rig_take(solo->rig, 3, GROUP_APPEND)) != NULL) {
+        entries += message->append.count;
+        *ret_prev = message->append.prev_index;
+        group_message_free(message);
+    }
+    return entries;
+}
+
+Test(guards_out, resend_repeats_entries_only_after_a_refusal)
+{
+    for (int off = 1; off >= 0; off--) {
+        struct solo solo = solo_new(1, 1, 3, "11", off ? GUARD_RESEND : 0);
+        uint64_t match, prev = 0;
+
+        win(&solo);
+        match = rig_state(solo.rig, 1).last;
+        append_result(&solo, 2, 0, match);
+        append_result(&solo, 3, 0, match);
+        wait_ms(&solo, 3);
+        rig_forget_lost(solo.rig);
+        for (int i = 0; i < 3; i++)
+            cr_assert_eq(rig_propose(solo.rig, 1, "x"), ERR_OK);
+        cr_assert_eq(entries_for_the_silent(&solo, &prev) > 3, off);
+        cr_assert(off || prev > match, "the heartbeats ask whether the entries have arrived");
+        append_result(&solo, 3, match + 1, match);
+        cr_assert_gt(entries_for_the_silent(&solo, &prev), 0);
+        solo_free(&solo);
+    }
+}
+
 Test(guards_out, overtake_makes_heartbeats_right_whatever_is_queued)
 {
     for (int off = 1; off >= 0; off--) {

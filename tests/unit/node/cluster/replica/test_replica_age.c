@@ -31,6 +31,13 @@ Test(replica_age, is_unknown_until_the_log_is_applied)
     cr_assert_eq(after(200, whole), 20);
 }
 
+Test(replica_age, grows_on_a_leader_that_is_isolated)
+{
+    cr_assert_eq(after(1000, (struct group_state){.leading = true, .ready = true}), 0);
+    cr_assert_eq(after(500, (struct group_state){.leading = true, .ready = true, .isolated = true}),
+                 1100);
+}
+
 Test(replica_age, is_unknown_without_an_entry_of_the_leaders_term)
 {
     struct group_state state = whole;
