@@ -11,6 +11,7 @@
 
 #include "client/common/protocol/set_aside.h"
 #include "node/api/ports/keys.h"
+#include "node/api/ports/native_drain.h"
 #include "node/cluster/health/address_watch.h"
 #include "node/cluster/health/clock_watch.h"
 #include "node/cluster/health/disk_watch.h"
@@ -384,6 +385,8 @@ enum err node_start(const struct options *options, bool rejoin, struct node **re
         err = keys_open(node);
     if (err == ERR_OK)
         err = next_epoch(node);
+    if (err == ERR_OK)
+        err = native_drain_load(node);
     if (err == ERR_OK)
         err = allocate(node);
     if (err == ERR_OK)

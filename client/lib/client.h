@@ -66,6 +66,9 @@ enum millrace_code client_fail(struct millrace *m, enum err err);
 /** Send a frame, and wait for one of the next type. Frees the payload. Errors: the node's. */
 MUST_CHECK enum err client_order(struct millrace *m, uint16_t type, struct bytes *payload);
 
+/** As millrace_drain(), but the drain outlasts a restart. For the CLI; not in libmillrace. */
+enum millrace_code client_order_lasting_drain(struct millrace *m);
+
 /** As millrace_recover(), and retire the nodes in `lost`. For the CLI; not in libmillrace. */
 enum millrace_code client_order_recover(struct millrace *m, uint32_t era, bool force,
                                         const uint64_t *lost, uint32_t lost_count);

@@ -48,6 +48,14 @@ enum millrace_code millrace_drain(struct millrace *m, int on)
     return send_command(m, FRAME_DRAIN, &bytes);
 }
 
+enum millrace_code client_order_lasting_drain(struct millrace *m)
+{
+    struct bytes bytes = {0};
+
+    bytes_put_u8(&bytes, FRAME_DRAIN_PERSIST);
+    return send_command(m, FRAME_DRAIN, &bytes);
+}
+
 enum millrace_code client_order_recover(struct millrace *m, uint32_t generation, bool force,
                                         const uint64_t *lost, uint32_t lost_count)
 {

@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <uv.h>
 
+#include "node/cluster/membership/leader_health.h"
 #include "node/cluster/membership/members.h"
 #include "node/cluster/membership/reports.h"
 #include "node/cluster/membership/site_time.h"
@@ -93,6 +94,8 @@ struct node {
         uint64_t records, bytes;
     } replayed;           /* How much of the log was replayed at the start. */
     atomic_bool draining; /* An administrator wants the node to lead nothing. */
+    bool drain_persists;  /* That may be on the disk (node/api/ports/native_drain.h). Worker 0's. */
+    bool saves_drain;     /* A job is changing that file. Worker 0's. */
     /* Workers that started with a dropped database, and do not know yet if it is made again. */
     atomic_uint workers_unsure;
     atomic_bool stopping; /* No new work is taken. */
@@ -158,6 +161,8 @@ struct node {
     /* By shard: clients of this node have paid for the series below, in forwarded writes. */
     _Atomic uint32_t series_charged[NODE_GROUPS_MAX];
     struct disk_state disk_state;
+    struct leader_health leader_health; /* Worker 0's. */
+    bool has_brokers; /* It subscribes, and is connected to every MQTT broker. Worker 0's. */
     atomic_bool seals_fail[NODE_GROUPS_MAX]; /* By group: its last seal here has failed. */
     struct {
         uint64_t at_ms;

@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "node/cluster/membership/leader_health.h"
 #include "node/cluster/membership/reports_wire.h"
 #include "storage/base/check.h"
 
@@ -31,6 +32,26 @@ static void read_report(const uint8_t *data, size_t size)
     bytes_fini(&again);
 }
 
+static void read_round_trips(const uint8_t *data, size_t size)
+{
+    static struct members members = {
+        .count = 2, .list = {{.id = 1}, {.id = 2}}, .lock = PTHREAD_MUTEX_INITIALIZER};
+    struct leader_facts facts = {.now_ms = 1000, .election_ms = 300, .meta_leader = 2};
+    struct leader_health health = {0};
+    struct leader_report report;
+    struct bytes again = {0};
+
+    if (leader_health_get_report(reader_on(data, size), &report) != ERR_OK)
+        return;
+    leader_health_put_report(&report, &again);
+    CHECK(again.size == size);
+    CHECK(memcmp(again.data, data, size) == 0);
+    bytes_fini(&again);
+    leader_health_receive(&health, &members, 2, &report, facts.now_ms);
+    leader_health_assess(&health, &members, &facts);
+    CHECK(health.own.figure_ms <= facts.election_ms);
+}
+
 static void read_cutoffs(const uint8_t *data, size_t size)
 {
     struct report_cutoff cutoff;
@@ -50,6 +71,7 @@ static void read_cutoffs(const uint8_t *data, size_t size)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     read_report(data, size);
+    read_round_trips(data, size);
     read_cutoffs(data, size);
     return 0;
 }

@@ -2,10 +2,10 @@
 # faults.
 add_executable(millrace-sim
     sim_check.c sim_client.c sim_clock.c sim_copies.c sim_disk.c sim_files.c sim_forget.c
-    sim_leaders.c sim_main.c sim_members.c sim_members_check.c sim_members_files.c
-    sim_members_replica.c sim_members_site.c sim_net.c sim_node.c sim_order.c sim_rejoin.c
-    sim_run.c sim_settings.c sim_store.c sim_sweep.c sim_writers.c sim_writers_client.c
-    sim_writers_ledger.c sim_writers_port.c)
+    sim_leaders.c sim_leaders_trial.c sim_main.c sim_members.c sim_members_check.c
+    sim_members_files.c sim_members_replica.c sim_members_site.c sim_net.c sim_node.c sim_order.c
+    sim_rejoin.c sim_run.c sim_settings.c sim_store.c sim_sweep.c sim_writers.c
+    sim_writers_client.c sim_writers_ledger.c sim_writers_port.c)
 # The library's write path, without the modules that sim_writers_client.c replaces.
 foreach(module batch batch_sender hash_index names rows sent_types)
     target_sources(millrace-sim PRIVATE ${PROJECT_SOURCE_DIR}/client/lib/${module}.c)
@@ -43,7 +43,7 @@ sim_test(disks 300 --disks)
 sim_test(settings 200 --settings)
 sim_test(files 100 --files --rejoin)
 sim_test(copies 300 --copies)
-sim_test(leaders 120 --leaders)
+sim_test(leaders 100 --leaders)
 sim_test(members 1200 --members)
 sim_test(writers 80 --writers)
 
@@ -78,7 +78,7 @@ sim_finds(disks 1 "DISKS: " LEAVE:7 SHY:64 COMPARE:3 HOLD:7 PROBE:57 FIT:2 ORDER
     REFUSE:5 BACKLOG:62)
 sim_finds(charter 4 "${any}" NODES:16 SHARDS:9 PRODUCERS:1 START:9 LEARN:18 PEERS:1)
 sim_finds(witness 4 "${any}" OLD:1 POSITION:1 REMEMBER:7 GRACE:1 FORK:7 LAST:1 GENERATION:1)
-sim_finds(leaders 1 "LEADERS: " SORT:1 GATE:2 UNSEEN:19 DECLINE:5 LEARN:8 GATHER:1 PRIORITY:1)
+sim_finds(leaders 1 "LEADERS: " DECLINE:12 GATHER:1 UNWELL:2 PROBATION:55 INVITE:30 OLDER:6 STALL:8)
 
 # The same with changing members. The search starts at a seed that is known to find it, and ends at
 # the first finding. If a change makes such a test slow, put the seed that it prints here.

@@ -212,6 +212,7 @@ struct sim_node {
     struct fixed_settings settings; /* What it was last started with. */
     bool odd;                       /* Its directory was made with wrong settings. */
     uint64_t start_at_ms, paused_until_ms;
+    uint32_t slow_ms;    /* Its messages take so much longer, in both directions. */
     bool ghost;          /* The site goes on without it: sim_copies.h. */
     bool hurry;          /* It rejoins as fast as it can. */
     uint64_t news_at_ms; /* When the others see that its connections closed; 0: they do not. */

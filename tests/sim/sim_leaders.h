@@ -1,13 +1,11 @@
 /*
- * sim_leaders.h - leader placement (--leaders), decided by the product's
- * node/cluster/membership/leadership.h.
+ * sim_leaders.h - leader placement (--leaders), decided by the product's leader_health.h and
+ * leadership.h, with the adaptive election timeout of replication/raft/group_timeout.h.
  *
- * In some runs, every node lists the members in a different order. In the others, all share one
- * unsorted list, and some run an older release until they are upgraded. That release spreads the
- * leaders, and may count in the order of the list. Each node learns of the site's new level at its
- * own time, or never. Nodes are also drained at random. After the faults comes a trial, possibly
- * with one link cut, or one node drained, killed or frozen. In it, leadership has to settle, and
- * one node has to lead all shards. The healthy nodes have to share their large scans.
+ * Every node lists the members in a different order. Some run an older release, with its preferred
+ * leaders, until they are upgraded. Sites of five nodes may spread their leaders. Nodes are also
+ * drained at random. After the faults comes a trial with one lasting fault (sim_leaders_trial.c),
+ * under which leadership has to come to rest on healthy nodes.
  *
  * Without --leaders, no call changes anything or draws a random number.
  */
@@ -19,20 +17,23 @@
 /**
  * Enable the module. `rule` is NULL, or names a rule to leave out; false: there is no such rule.
  *
- * SORT     Preferred leaders are counted by id.
- * GATE     While an older node is connected, they are counted as it does.
- * UNSEEN   A disconnected node may be an older one.
- * DECLINE  No group is transferred to a drained node.
- * LEARN    Once all nodes are upgraded, they prefer one leader even without the site's level.
- * GATHER   Without the preferred leader, the shards meet on the node with the next priority.
- * PRIORITY A healthy leader yields only to a node with a higher priority.
+ * DECLINE   No group is transferred to a drained node.
+ * GATHER    The shards of a small site follow the meta leader.
+ * UNWELL    A leader that is slow, or reaches fewer nodes than another, hands over.
+ * PROBATION A node that was silent or unwell gets no groups for a while.
+ * INVITE    The shards do not follow a meta leader that lacks its MQTT broker.
+ * OLDER     Nor do they follow one of an older release.
+ * STALL     A node's own stalls do not count toward its election timeout.
  */
 bool sim_leaders_choose(const char *rule);
+bool sim_leaders_are_on(void);
 
 /** Before the nodes start. */
 void sim_leaders_begin(struct sim *sim);
 /** Every millisecond. */
 void sim_leaders_turn(struct sim *sim);
+/** Returns false if the mail is a report, which is then taken. */
+bool sim_leaders_receive(struct sim *sim, const struct sim_mail *mail);
 /** The faults are over. `step` runs one millisecond, with so many proposals in a thousand. */
 void sim_leaders_trial(struct sim *sim, void (*step)(struct sim *sim, uint32_t load));
 

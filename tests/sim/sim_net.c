@@ -5,6 +5,7 @@
 #include "storage/base/check.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_copies.h"
+#include "tests/sim/sim_leaders.h"
 #include "tests/sim/sim_members.h"
 #include "tests/sim/sim_settings.h"
 
@@ -62,7 +63,8 @@ static void transmit(struct sim *sim, struct sim_mail *mail)
         sim->counters->doubled++;
         post(sim, copy(mail), delay_ms(sim));
     }
-    post(sim, mail, delay_ms(sim));
+    post(sim, mail,
+         delay_ms(sim) + sim->nodes[mail->from - 1].slow_ms + sim->nodes[mail->to - 1].slow_ms);
 }
 
 void sim_net_send(struct sim *sim, const struct sim_replica *from, uint64_t to,
@@ -151,7 +153,8 @@ void sim_net_turn(struct sim *sim)
             continue;
         }
         if (node->up && sim->finding[0] == '\0' && sim_settings_admit(sim, mail) &&
-            sim_copies_admit(sim, mail) && (sim->members == NULL || sim_members_receive(sim, mail)))
+            sim_copies_admit(sim, mail) && sim_leaders_receive(sim, mail) &&
+            (sim->members == NULL || sim_members_receive(sim, mail)))
             deliver(sim, mail);
         free(mail);
         mail = next;

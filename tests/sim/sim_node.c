@@ -4,11 +4,13 @@
 #include <string.h>
 
 #include "replication/raft/group_paced.h"
+#include "replication/raft/group_timeout.h"
 #include "replication/raft/guards.h"
 #include "storage/base/check.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_copies.h"
 #include "tests/sim/sim_files.h"
+#include "tests/sim/sim_leaders.h"
 #include "tests/sim/sim_members.h"
 #include "tests/sim/sim_settings.h"
 #include "tests/sim/sim_writers.h"
@@ -141,6 +143,7 @@ static void new_group(struct sim_replica *replica)
         .server = replica->node->server,
         .seed = rand_next(&sim->rand),
         .election_ms = SIM_ELECTION_MS,
+        .election_max_ms = sim_leaders_are_on() ? GROUP_TIMEOUT_MAX_MS : 0,
         .heartbeat_ms = SIM_HEARTBEAT_MS,
         .idle_ms = idles(replica->node) ? SIM_IDLE_MS : 0,
         .voter_count = replica->node->settings.node_count,

@@ -32,6 +32,7 @@ static const char usage[] =
     "                          (default: serving)\n"
     "  --version VERSION       wait: until the node runs this release\n"
     "  --caught-up             wait: until the node has caught up with the other nodes\n"
+    "  --persist               drain: also after a restart, until undrain\n"
     "  --lost ID,...           recover: remove these nodes, which are gone for good\n"
     "  --force                 recover: even if the site is up or another node has more data\n"
     "\n"
@@ -69,7 +70,7 @@ struct request {
     const char *verb;
     struct millrace_options connect;
     struct goal goal;
-    bool json, force;
+    bool json, force, persist;
     struct cli_numbers lost;
 };
 
@@ -249,7 +250,7 @@ static int order(const struct request *request, int on)
 
     if (code != CLI_OK)
         return code;
-    got = millrace_drain(m, on);
+    got = request->persist ? client_order_lasting_drain(m) : millrace_drain(m, on);
     if (got != MILLRACE_OK)
         code = cli_failed("node", m, got);
     millrace_close(m);
@@ -336,6 +337,8 @@ static int run(struct request *request)
         cli_option_ignore("node", "force ", "it applies only to millrace node recover");
     if (strcmp(request->verb, "recover") != 0 && request->lost.count > 0)
         return cli_usage("node", "--lost applies only to millrace node recover");
+    if (strcmp(request->verb, "drain") != 0 && request->persist)
+        return cli_usage("node", "--persist applies only to millrace node drain");
     if (request->lost.count > SITE_NODES_MAX)
         return cli_usage("node", "--lost: a site has at most %d nodes", SITE_NODES_MAX);
     for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++) {
@@ -378,6 +381,7 @@ int cli_node(int argc, char **argv)
         {"caught-up", .flag = &request.goal.caught_up},
         {"lost", .parse = cli_numbers_parse_ids, .ctx = &request.lost},
         {"force", .flag = &request.force},
+        {"persist", .flag = &request.persist},
         {0},
     };
     int code = cli_option_parse("node", usage, options, &argc, &argv);

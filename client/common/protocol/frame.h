@@ -27,6 +27,8 @@ enum {
 };
 
 /* These numbers are sent, so new ones come last. */
+enum { FRAME_DRAIN_PERSIST = 2 }; /* In FRAME_DRAIN: lead nothing, also after a restart. */
+
 enum frame_type {
     FRAME_HELLO = 1,
     FRAME_HELLO_OK = 2,
@@ -53,7 +55,7 @@ enum frame_type {
     FRAME_SCRUB_OK = 23,    /* u64: the number of complete passes at which this one is done */
     FRAME_FINALIZE = 24,    /* to raise the level of the site (level.h); empty */
     FRAME_FINALIZE_OK = 25, /* u32: the level of the site */
-    FRAME_DRAIN = 26,       /* admin socket: u8, 1: lead nothing; 0: lead again */
+    FRAME_DRAIN = 26,       /* admin socket: u8, 1: lead nothing; 0: lead again; or below */
     FRAME_DRAIN_OK = 27,    /* empty */
     FRAME_ACCESS = 28,      /* to change or list clients and their rights (access.h) */
     FRAME_ACCESS_OK = 29,   /* all clients after a list, otherwise empty */

@@ -121,6 +121,7 @@ enum {
     LEVEL_WRITE_DEADLINES = 13, /* A block has a deadline, after which no leader admits it. */
     LEVEL_CONVERTED = 13,       /* A block whose values were converted declares no field. */
     LEVEL_CONNECTION_IDS = 13,  /* The library drops its series IDs with their connection. */
+    LEVEL_ROUND_TRIPS = 13,     /* DISK frames tell which nodes are well enough to lead. */
 
     LEVEL = 13, /* The highest level that this program supports. */
 };

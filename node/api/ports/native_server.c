@@ -16,6 +16,7 @@
 #include "client/common/protocol/service_call.h"
 #include "node/api/ports/native_audit.h"
 #include "node/api/ports/native_copy.h"
+#include "node/api/ports/native_drain.h"
 #include "node/api/ports/native_ids.h"
 #include "node/api/ports/native_internal.h"
 #include "node/api/ports/native_report.h"
@@ -582,27 +583,6 @@ static void confirm_clock(struct native_conn *conn, uint64_t number)
     frame_conn_send(&conn->frames, FRAME_CONFIRM_OK, number, NULL);
 }
 
-static void drain(struct native_conn *conn, uint64_t number, const struct buf *payload)
-{
-    struct reader reader = reader_on(payload->bytes, payload->size);
-    uint8_t on = reader_u8(&reader);
-    enum err err = ERR_OK;
-
-    if (!conn->admin)
-        err = err_set(ERR_INVALID, "this command requires the admin socket of the node");
-    else if (!reader_done(&reader) || on > 1)
-        err = err_set(ERR_INVALID, "DRAIN: invalid payload of %u bytes", payload->size);
-    if (err != ERR_OK) {
-        native_refuse(conn, number, err, 0);
-        return;
-    }
-    atomic_store(&conn->server->worker->node->draining, on == 1);
-    log_info(
-        on == 1 ? "node is drained: it transfers leadership of its shards and does not take it back"
-                : "node is no longer drained");
-    frame_conn_send(&conn->frames, FRAME_DRAIN_OK, number, NULL);
-}
-
 /* An administrator recovers the site from this node. */
 static void recover(struct native_conn *conn, uint64_t number, const struct buf *payload)
 {
@@ -667,7 +647,7 @@ static void serve_node(struct native_conn *conn, const struct frame_header *head
         recover(conn, header->request, payload);
         break;
     case FRAME_DRAIN:
-        drain(conn, header->request, payload);
+        native_drain_serve(conn, header->request, payload);
         break;
     default:
         native_refuse(conn, header->request,

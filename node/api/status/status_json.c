@@ -509,9 +509,8 @@ static void add_tasks(const struct worker *worker, const struct access_key *key,
 json_t *status_json_facts(struct worker *worker, json_t *status)
 {
     struct node *node = worker->node;
-    struct site_view *view = status == NULL ? status_site_view(&node->members, &node->reports,
-                                                               node_level(node), worker_now_ms())
-                                            : NULL;
+    struct site_view *view =
+        status == NULL ? status_site_view(&node->members, &node->reports, worker_now_ms()) : NULL;
     json_t *facts = status == NULL ? node_json(worker, view) : json_copy(status);
 
     free(view);
@@ -526,8 +525,7 @@ static void put_status(struct worker *worker, const struct message_topology *old
                        const struct access_key *key, bool with_messages, struct bytes *out)
 {
     struct node *node = worker->node;
-    struct site_view *view =
-        status_site_view(&node->members, &node->reports, node_level(node), worker_now_ms());
+    struct site_view *view = status_site_view(&node->members, &node->reports, worker_now_ms());
     const char *name = worker_options(worker)->site.name;
     json_t *root = node_json(worker, view);
     char *text;

@@ -269,8 +269,7 @@ static void put_shards(struct node *node, struct bytes *out)
 
 static void put_site(const struct node *node, struct bytes *out)
 {
-    struct site_view *view =
-        status_site_view(&node->members, &node->reports, node_level(node), worker_now_ms());
+    struct site_view *view = status_site_view(&node->members, &node->reports, worker_now_ms());
     uint32_t replicas = 0;
 
     for (uint32_t g = 1; g < node->groups; g++)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/cluster/membership/leadership.h"
 #include "node/cluster/membership/placement.h"
 #include "node/cluster/membership/planner_space.h"
 #include "storage/base/metric.h"
@@ -13,7 +14,7 @@
 enum { META = 0, FIRST_SHARD = 1, GROUP_NAME_SIZE = 24, MEBIBYTE = 1 << 20 };
 
 struct site_view *status_site_view(const struct members *members, const struct reports *reports,
-                                   uint32_t site_level, uint64_t now_ms)
+                                   uint64_t now_ms)
 {
     struct site_view *view = members_version(members) == 0 ? NULL : calloc(1, sizeof *view);
 
@@ -31,7 +32,9 @@ struct site_view *status_site_view(const struct members *members, const struct r
 
         if (reports_is_valid(report.at_ms, now_ms))
             view->groups[g] = report;
-        view->preferred[g] = placement_preferred_leader(members, g, site_level);
+        view->preferred[g] = leadership_home(members, g);
+        if (view->preferred[g] == 0)
+            view->preferred[g] = view->groups[g].leader;
         SITE_EACH (at, group->voters != group->target ? group->voters : 0)
             if (placement_is_corrupt(members, g, view->map.nodes[at].id, now_ms))
                 view->corrupt[g] |= site_bit(at);

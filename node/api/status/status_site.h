@@ -31,7 +31,7 @@ struct site_view {
 
 /** Create a view, which the caller frees. Returns NULL if this node has no map, or no memory. */
 struct site_view *status_site_view(const struct members *members, const struct reports *reports,
-                                   uint32_t site_level, uint64_t now_ms);
+                                   uint64_t now_ms);
 
 enum { STATUS_SITE_TEXT_SIZE = 200 };
 

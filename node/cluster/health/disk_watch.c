@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "client/common/protocol/level.h"
-#include "node/cluster/health/peer_reports.h"
 #include "node/cluster/membership/placement.h"
 #include "replication/raft/group_disk.h"
 #include "storage/base/log_line.h"
@@ -107,19 +106,54 @@ static void publish_groups(struct node *node, struct disk_health_space space)
     atomic_store(&node->disk_state.site_full, any);
 }
 
+static void assess_leaders(struct worker *worker)
+{
+    struct node *node = worker->node;
+    struct leader_facts facts = {
+        .now_ms = worker_now_ms(),
+        .election_ms = node->options.raft.election_ms,
+        .meta_leader = node_leader(node, META_GROUP),
+        .first_shard_leader = node_leader(node, group_of_shard(0)),
+        .lacks_broker = worker_options(worker)->mqtt.broker_count > 0 && !node->has_brokers,
+    };
+
+    leader_health_assess(&node->leader_health, &node->members, &facts);
+}
+
+/* A report that cannot be sent is replaced by the next. */
+static void send_report(struct worker *worker, uint32_t slot, uint64_t id,
+                        const struct disk_health_report *own)
+{
+    struct leader_report leading = leader_health_report(&worker->node->leader_health, slot);
+    struct bytes bytes = {0};
+    struct buf *payload;
+
+    disk_health_put_report(own, &bytes);
+    if (links_level(worker->links, id) >= LEVEL_ROUND_TRIPS)
+        leader_health_put_report(&leading, &bytes);
+    payload = buf_from(&bytes);
+    if (payload != NULL)
+        (void)(links_frame(worker->links, id, FRAME_DISK, 0, payload, true) == ERR_OK);
+    buf_unref(payload);
+    bytes_fini(&bytes);
+}
+
 static void report(struct worker *worker, const struct disk_health_report *own, uint64_t now_ms)
 {
     struct node *node = worker->node;
-    struct bytes bytes = {0};
 
-    disk_health_put_report(own, &bytes);
-    peer_reports_broadcast(worker, FRAME_DISK, 0, buf_from(&bytes));
-    bytes_fini(&bytes);
-    /* A peer that is too old to report counts as healthy while it is connected. */
-    MEMBERS_EACH (slot, id, &node->members)
-        if (links_level(worker->links, id) == LEVEL_FIRST)
+    MEMBERS_EACH (slot, id, &node->members) {
+        uint32_t level = links_level(worker->links, id);
+
+        if (level >= level_of_frame(FRAME_DISK)) {
+            send_report(worker, slot, id, own);
+        } else if (level != 0) {
+            /* A peer that is too old to report counts as healthy while it is connected. */
             disk_health_receive(estimator_of(node, now_ms), slot, (struct disk_health_report){0},
                                 now_ms);
+            leader_health_receive(&node->leader_health, &node->members, id, NULL, now_ms);
+        }
+    }
 }
 
 void disk_watch_tick(struct worker *worker, uint64_t now_ms)
@@ -139,6 +173,7 @@ void disk_watch_tick(struct worker *worker, uint64_t now_ms)
     publish(&node->disk_state, &verdict);
     if (verdict.probe)
         log_writer_probe(node->writer);
+    assess_leaders(worker);
     report(worker, &verdict.own, now_ms);
 }
 
@@ -147,6 +182,8 @@ void disk_watch_tick(struct worker *worker, uint64_t now_ms)
 struct report_mail {
     uint64_t from;
     struct disk_health_report report;
+    struct leader_report leading;
+    bool has_leading;
 };
 
 static void run_report(struct worker *worker, void *arg)
@@ -158,17 +195,22 @@ static void run_report(struct worker *worker, void *arg)
     if (slot >= 0)
         disk_health_receive(estimator_of(worker->node, now_ms), (uint32_t)slot, mail->report,
                             now_ms);
+    leader_health_receive(&worker->node->leader_health, &worker->node->members, mail->from,
+                          mail->has_leading ? &mail->leading : NULL, now_ms);
     free(mail);
 }
 
 void disk_watch_receive(struct worker *worker, uint64_t from, const struct frame_header *header,
                         struct buf *payload)
 {
-    struct disk_health_report heard;
-    struct report_mail *mail;
+    size_t size = min_u32(payload->size, DISK_HEALTH_REPORT_SIZE);
+    struct report_mail heard = {.from = from, .has_leading = payload->size > size}, *mail;
 
     (void)header;
-    if (disk_health_get_report(payload->bytes, payload->size, &heard) != ERR_OK) {
+    if (disk_health_get_report(payload->bytes, size, &heard.report) != ERR_OK ||
+        (heard.has_leading &&
+         leader_health_get_report(reader_on(payload->bytes + size, payload->size - size),
+                                  &heard.leading) != ERR_OK)) {
         log_every(WRONG_LINE_MS, LOG_WARN, "ignored a disk report from node %" PRIu64 ": %s", from,
                   err_detail());
         return;
@@ -176,7 +218,7 @@ void disk_watch_receive(struct worker *worker, uint64_t from, const struct frame
     mail = malloc(sizeof *mail);
     if (mail == NULL)
         return;
-    *mail = (struct report_mail){from, heard};
+    *mail = heard;
     worker_call(worker, &worker->node->workers[0], run_report, mail);
 }
 

@@ -5,6 +5,9 @@
  * node->disk_state, and sends it to the peers as FRAME_DISK. A node with an unhealthy disk also
  * declines to lead (peer_reports.h), which peers of every feature level understand.
  *
+ * The same frame carries the report of node/cluster/membership/leader_health.h, so that round trips
+ * are measured without further messages or wake-ups.
+ *
  * Thread   The worker that is passed, unless a function says otherwise.
  */
 #ifndef NODE_CLUSTER_HEALTH_DISK_WATCH_H

@@ -5,13 +5,16 @@
  * lead, as a node does that is drained, is stopping or has a failing disk. It is HEALTHY if it also
  * has nearly all entries and has reported no corruption in this group's files or in its log.
  *
- * If one node should lead all shards (placement.h), the nodes of a shard's target have a PRIORITY:
- * the preferred leader comes first, and the others follow by ascending id, wrapping around. Without
- * the preferred leader, the shards thus meet on the next node. A healthy leader yields only to a
- * higher priority, so leadership cannot move in a circle, even if nodes see different peers.
+ * A group's HOME is where a healthy leader sends it. If one node should lead all shards
+ * (placement.h), the meta group has none, and that of the shards is the node on which they gather
+ * (leader_health.h). In a larger site it is the preferred leader in the map.
  *
- * The caller decides when to transfer, and does so. Each function takes the state of a group that
- * this node leads, and returns the id of another member, or 0 if there is no better one.
+ * Leadership cannot move in a circle, even if nodes see different peers or run different releases.
+ * A group leaves a healthy leader only for its home, and a node that invites the shards keeps them.
+ * It leaves an unwell one only for a better node, which does not return it during the probation.
+ *
+ * The caller does the transfer. Each function takes the state of a group that this node leads, and
+ * returns the id of another member, or 0 if there is no better one.
  *
  * Thread   Any. These functions do no I/O, read no clock and change nothing, so the simulator runs
  *          them too.
@@ -23,22 +26,30 @@
 #include "replication/raft/group.h"
 
 enum {
-    /* A node leads for at least this long before it transfers to the preferred leader. */
-    LEADERSHIP_REBALANCE_MS = 3000,
-    LEADERSHIP_FIRST_TERM = 2, /* The term of a group's first election. */
-    LEADERSHIP_LAG_MAX = 64,   /* How many entries a healthy peer may lack. */
+    /* A node leads for this long before it sends a group home, so that it has the reports of the
+     * previous leader. */
+    LEADERSHIP_SETTLE_MS = 1000,
+    LEADERSHIP_RETRY_MS = 3000, /* An attempt that fails holds up writes, so the next one waits. */
+    LEADERSHIP_FIRST_TERM = 2,  /* The term of a group's first election. */
+    LEADERSHIP_LAG_MAX = 64,    /* How many entries a healthy peer may lack. */
 };
 
-/** The preferred leader (placement.h), if it is a healthy peer. With priorities, the healthy peer
- * with the highest one, if that is above this node's. */
-uint64_t leadership_rebalance(const struct members *members, const struct group_state *state,
-                              uint32_t site_level, uint64_t now_ms);
+/** A group's home, which may be this node; 0: it has none. It needs no replica here. */
+uint64_t leadership_home(const struct members *members, uint32_t group);
 
-/** A healthy peer: the one with the highest priority. Without priorities, different groups get
- * different ones where possible. */
+/** Whether this node should lead nothing, since it is worse than another (leader_health.h). */
+bool leadership_is_unwell(const struct members *members);
+
+/** For a leader that is well: the group's home, if that is a healthy peer and not on probation. An
+ * arbiter gives the meta group to any such data node. */
+uint64_t leadership_rebalance(const struct members *members, const struct group_state *state,
+                              uint64_t now_ms);
+
+/** A healthy peer. In this order, it should be a data node of the target, not be on probation, and
+ * be the group's home. Where one node leads all shards, all groups then get the next higher id.
+ * Otherwise different groups get different peers where possible. */
 uint64_t leadership_healthy_successor(const struct members *members,
-                                      const struct group_state *state, uint32_t site_level,
-                                      uint64_t now_ms);
+                                      const struct group_state *state, uint64_t now_ms);
 
 /** The healthy peer with the next higher id, or else the lowest, so that all get their turn. */
 uint64_t leadership_next_successor(const struct members *members, const struct group_state *state,
@@ -46,7 +57,11 @@ uint64_t leadership_next_successor(const struct members *members, const struct g
 
 /** For a node that must not lead: a healthy peer, or else the eligible one with most entries. */
 uint64_t leadership_any_successor(const struct members *members, const struct group_state *state,
-                                  uint32_t site_level, uint64_t now_ms);
+                                  uint64_t now_ms);
+
+/** For a leader that is unwell: the same, among the peers that are better than it. */
+uint64_t leadership_better_successor(const struct members *members, const struct group_state *state,
+                                     uint64_t now_ms);
 
 /** The healthy peer that should run a shard's large scans, if one node leads all of the site's
  * `shard_count` shards. The healthy peers and this node get equal shares of the shards, as far as

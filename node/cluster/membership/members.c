@@ -83,6 +83,7 @@ void members_map(const struct members *members, struct site_map *ret_map)
 static void clear_health(struct peer_health *health)
 {
     atomic_store(&health->level, 0);
+    atomic_store(&health->rating, 0);
     atomic_store(&health->memory_limit, 0);
     atomic_store(&health->workers, 0);
     atomic_store(&health->reported_ms, 0);

@@ -82,6 +82,14 @@ void members_map(const struct members *members, struct site_map *ret_map);
  * id. */
 bool members_node(const struct members *members, uint64_t id, struct site_node *ret_node);
 
+/** Whether the map lists a member as an arbiter. */
+static inline bool members_is_arbiter(const struct members *members, uint64_t id)
+{
+    struct site_node node;
+
+    return members_node(members, id, &node) && node.arbiter;
+}
+
 /** Replace the host that cluster.nodes gives this node. */
 void members_set_own_host(struct members *members, const char *host);
 

@@ -27,6 +27,14 @@ enum {
     PEER_HEALTH_DECLINES = 1,
 };
 
+/** Bits that say how fit a member is to lead. leader_health.h defines the terms. */
+enum peer_rating {
+    PEER_UNWELL = 1,       /* Only in this node's own record. */
+    PEER_BETTER = 2,       /* It is better than this node, and may take over from it. */
+    PEER_ON_PROBATION = 4, /* It is on probation, or worse than this node. */
+    PEER_GATHERS = 8,      /* At most one member has this. */
+};
+
 /** The last restart history that one worker sent to a peer
  * (node/cluster/health/history_exchange.h). */
 struct peer_history_sent {
@@ -40,7 +48,8 @@ struct peer_history_sent {
 struct peer_health {
     /* ---- Written by worker 0, every tick ---- */
 
-    _Atomic uint32_t level; /* The feature level that the member supports; 0: not connected. */
+    _Atomic uint32_t level;  /* The feature level that the member supports; 0: not connected. */
+    _Atomic uint32_t rating; /* Bits of enum peer_rating. */
 
     /* ---- Written by the worker that receives FRAME_MEMORY ---- */
 

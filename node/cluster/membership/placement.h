@@ -4,22 +4,9 @@
  * The results come from the site map, so they may be a little behind a group's own configuration.
  * Until the site has a map, every member holds a replica of every group.
  *
- * PREFERRED LEADER   The map names it. Without a map,
- *          group g prefers the member of rank g modulo the member count, by ascending id.
- *          Releases below LEVEL_LEADERS_BY_ID count in the order of their cluster.nodes instead.
- *          Two nodes that apply different rules would pass leadership back and forth, so until the
- *          site has reached that level, the rule depends on the peers:
- *
- *              an older peer is connected            the configured order, as that peer does
- *              all peers are connected, none older   ascending id
- *              otherwise                             no preference, unless both rules agree
- *
- *          The last row covers a peer that this node cannot see, but others may.
  * ONE LEADER   Each leader makes all replicas sync on its own, so a commit is cheapest if one node
- *          leads all shards. If the site has no more data nodes than a shard has replicas, all
- *          shards therefore prefer the leader that shard 0 prefers. Below LEVEL_ONE_LEADER, the
- *          table above decides between this rule and the older one. So a node that has not learned
- *          of the site's new level yet never contradicts one that has.
+ *          leads all shards. That applies if the site has no more data nodes than a shard has
+ *          replicas. In a larger site, the map names a preferred leader for each group.
  * Thread   Any. These functions do no I/O, read no clock and change nothing.
  */
 #ifndef NODE_CLUSTER_MEMBERSHIP_PLACEMENT_H
@@ -48,10 +35,9 @@ struct placement placement_with(const struct members *members, uint32_t group, u
 bool placement_has(const struct placement *placement, uint64_t id);
 
 /** Whether one node should lead all shards. */
-bool placement_has_one_leader(const struct members *members, uint32_t site_level);
-/** The member that should lead a group when all are healthy; 0: no preference. */
-uint64_t placement_preferred_leader(const struct members *members, uint32_t group,
-                                    uint32_t site_level);
+bool placement_has_one_leader(const struct members *members);
+/** The leader that the map names for a group; 0: the site has no map. */
+uint64_t placement_preferred_leader(const struct members *members, uint32_t group);
 
 /** Whether every replica of a group has corrupt files, as far as this node knows. */
 bool placement_is_corrupt_everywhere(const struct members *members, uint32_t group,

@@ -149,7 +149,7 @@ struct replica {
     /* ---- Leading (replica.c, replica_command.c, replica_hand_over.c) ---- */
 
     uint64_t led_since_ms;  /* When this node became the leader; 0: it does not lead. */
-    bool has_rebalanced;    /* It has tried a transfer to the preferred leader. */
+    uint64_t sent_home_ms;  /* When it last tried a transfer to the group's home; 0: never. */
     uint64_t last_proposed; /* The last entry proposed since then; 0: none. */
     struct replica_age age;
     struct replica_read *reads; /* Owned. Reads that wait for a quorum to confirm the leader. */

@@ -5,16 +5,16 @@
  *    the node is drained or stopping   at once, to any node that can lead
  *    its disk is unhealthy             the same, but only if the group can spare this node
  *    it has corrupt files              to a healthy node only
- *    it cannot reach an MQTT broker    the meta group, to the next healthy node
  *    it lacks the stored settings      the meta group, to a healthy node that has applied them
  *    its rule files have errors        the meta group, to a healthy node whose files have none
- *    none of these                     to the preferred leader or its stand-in, if that is healthy
+ *    it cannot reach an MQTT broker    the meta group, to the next healthy node
+ *    it is slow, or misses some node   to a better one (node/cluster/membership/leader_health.h)
+ *    none of these                     to the group's home, if that is healthy
  *
  * In the first two cases the node also declines to lead (node/cluster/health/peer_reports.h), so
- * that the others do not return the group. With mqtt.brokers, the meta group has no preferred
- * leader: that node may be unable to reach a broker, and every transfer interrupts the
- * subscriptions. Nor does a node with valid rule files return the meta group to one with errors,
- * nor any node to one that lacks the stored settings.
+ * that the others do not return the group. With mqtt.brokers, the meta group has no home: that node
+ * may be unable to reach a broker, and every transfer interrupts the subscriptions. Nor do the last
+ * two cases give the meta group to a node that would return it for its settings or rule files.
  */
 #include <inttypes.h>
 
@@ -22,13 +22,16 @@
 #include "node/cluster/membership/leadership.h"
 #include "node/cluster/replica/replica_internal.h"
 #include "replication/raft/group_disk.h"
+#include "replication/raft/group_timeout.h"
 #include "storage/base/log_line.h"
 
 /* The pause between two attempts to transfer leadership, each of which ends within an election
  * timeout. */
 enum { LEAVE_AGAIN_MS = 1000 };
 /* The group may come back because the other nodes cannot reach a broker, which matters more. */
-enum { RULES_WITH_BROKERS_MS = 10 * 60 * 1000 };
+enum { STAY_WITH_BROKERS_MS = 10 * 60 * 1000 };
+/* Over a full link, the successor needs longer than an election timeout to get all entries. */
+enum { UNWELL_TRANSFER_MS = 3000 };
 
 static const char *reason(const struct node *node, uint32_t group)
 {
@@ -49,7 +52,7 @@ bool replica_hand_over(struct replica *replica)
     group_state(replica->group, &state);
     if (!state.leading)
         return false;
-    server = leadership_any_successor(&node->members, &state, node_level(node), worker_now_ms());
+    server = leadership_any_successor(&node->members, &state, worker_now_ms());
     if (server == 0)
         return false;
     if (replica_transfer(replica, server) != ERR_OK)
@@ -78,7 +81,7 @@ bool replica_avoid_disk(struct replica *replica, const struct group_state *state
 void replica_leave(struct replica *replica, const struct group_state *state, uint64_t now_ms)
 {
     const struct node *node = replica->worker->node;
-    uint64_t server = leadership_healthy_successor(&node->members, state, node_level(node), now_ms);
+    uint64_t server = leadership_healthy_successor(&node->members, state, now_ms);
 
     if (server == 0 || now_ms - replica->left_ms < LEAVE_AGAIN_MS)
         return;
@@ -93,11 +96,8 @@ static void follow_brokers(struct replica *replica, const struct group_state *st
                            uint64_t now_ms)
 {
     struct node *node = replica->worker->node;
-    uint64_t server;
+    uint64_t server = leadership_next_successor(&node->members, state, now_ms);
 
-    if (replica->tasks.unreachable_broker == NULL)
-        return;
-    server = leadership_next_successor(&node->members, state, now_ms);
     if (server == 0 || replica_transfer(replica, server) != ERR_OK)
         return;
     log_info("group=%u transferring leadership to node %" PRIu64
@@ -115,21 +115,18 @@ static bool is_among(const struct node *node, uint64_t slots, uint64_t server)
     return slot >= 0 && (slots >> slot & 1) != 0;
 }
 
-/* The meta leader evaluates the rules and creates databases, so it should have all rule files and
- * the stored settings. Hand over to one of `slots`. Returns whether a transfer was tried. */
-static bool leave_tasks(struct replica *replica, const struct group_state *state, uint64_t slots,
-                        const char *why, uint64_t now_ms)
+static bool follows_brokers(const struct replica *replica)
 {
-    const struct node *node = replica->worker->node;
-    uint64_t pause_ms = worker_options(replica->worker)->mqtt.broker_count > 0
-                            ? RULES_WITH_BROKERS_MS
-                            : LEADERSHIP_REBALANCE_MS;
-    struct group_state among = *state;
-    uint64_t server;
+    return replica->number == META_GROUP && worker_options(replica->worker)->mqtt.broker_count > 0;
+}
 
-    for (uint32_t i = 0; i < among.servers; i++)
-        among.peers[i].online &= is_among(node, slots, among.peers[i].server);
-    server = leadership_healthy_successor(&node->members, &among, node_level(node), now_ms);
+/* Transfer to `server`, unless that is 0 or the last attempt is too recent. Returns whether a
+ * transfer was tried. */
+static bool leave_for(struct replica *replica, uint64_t server, uint64_t pause_ms, const char *why,
+                      uint64_t now_ms)
+{
+    if (follows_brokers(replica))
+        pause_ms = STAY_WITH_BROKERS_MS;
     if (server == 0 || (replica->left_ms != 0 && now_ms - replica->left_ms < pause_ms))
         return false;
     replica->left_ms = now_ms;
@@ -139,38 +136,91 @@ static bool leave_tasks(struct replica *replica, const struct group_state *state
     return true;
 }
 
+/* The group's state, in which only the peers in `slots` are online. */
+static struct group_state limit_to(const struct node *node, const struct group_state *state,
+                                   uint64_t slots)
+{
+    struct group_state among = *state;
+
+    for (uint32_t i = 0; i < among.servers; i++)
+        among.peers[i].online &= is_among(node, slots, among.peers[i].server);
+    return among;
+}
+
+/* The meta leader evaluates the rules and creates databases, so it should have all rule files and
+ * the stored settings. Returns whether a transfer was tried. */
+static bool leave_tasks(struct replica *replica, const struct group_state *state, uint64_t now_ms)
+{
+    const struct node *node = replica->worker->node;
+    const struct replica_tasks *tasks = &replica->tasks;
+    bool lacks_settings = is_among(node, tasks->without_settings, state->server);
+    struct group_state among;
+
+    if (!lacks_settings && !is_among(node, tasks->invalid_rule_files, state->server))
+        return false;
+    among =
+        limit_to(node, state, lacks_settings ? ~tasks->without_settings : tasks->valid_rule_files);
+    return leave_for(replica, leadership_healthy_successor(&node->members, &among, now_ms),
+                     LEADERSHIP_RETRY_MS,
+                     lacks_settings ? "this node cannot apply the stored settings"
+                                    : "this node's rule files have errors",
+                     now_ms);
+}
+
+/* The slots of the nodes that would not return the group by the rule above. */
+static uint64_t keepers(const struct replica *replica, const struct group_state *state)
+{
+    const struct node *node = replica->worker->node;
+    const struct replica_tasks *tasks = &replica->tasks;
+    bool has_rules = is_among(node, tasks->valid_rule_files, state->server);
+
+    return ~(tasks->without_settings | (has_rules ? tasks->invalid_rule_files : 0));
+}
+
+static void leave_unwell(struct replica *replica, const struct group_state *among, uint64_t now_ms)
+{
+    const struct node *node = replica->worker->node;
+
+    (void)leave_for(
+        replica, leadership_better_successor(&node->members, among, now_ms), LEAVE_AGAIN_MS,
+        "this node responds much more slowly than that one, or reaches fewer nodes", now_ms);
+}
+
+static void send_home(struct replica *replica, const struct group_state *among, uint64_t now_ms)
+{
+    /* Chance decides the first election of a new site. Its winner has displaced nobody, so it need
+     * not wait, and the leaders are in their places before clients begin. */
+    bool is_first = among->term <= LEADERSHIP_FIRST_TERM;
+    uint64_t home = leadership_rebalance(&replica->worker->node->members, among, now_ms);
+
+    if (home == 0 || replica->led_since_ms == 0 ||
+        (!is_first && now_ms < replica->led_since_ms + LEADERSHIP_SETTLE_MS) ||
+        (replica->sent_home_ms != 0 && now_ms < replica->sent_home_ms + LEADERSHIP_RETRY_MS))
+        return;
+    replica->sent_home_ms = now_ms;
+    if (replica_transfer(replica, home) == ERR_OK)
+        log_info("group=%u transferring leadership to the preferred leader, node %" PRIu64,
+                 replica->number, home);
+}
+
 void replica_balance(struct replica *replica, const struct group_state *state, uint64_t now_ms)
 {
     const struct node *node = replica->worker->node;
-    /* Chance decides the first election of a new site. Its winner has displaced nobody, so it need
-     * not wait, and the leaders are in their places before clients begin. */
-    bool is_first = state->term <= LEADERSHIP_FIRST_TERM && !replica->has_rebalanced;
-    bool is_meta = replica->number == META_GROUP;
-    uint64_t preferred;
+    bool is_unwell = leadership_is_unwell(&node->members);
+    struct group_state among;
 
-    if (is_meta && is_among(node, replica->tasks.without_settings, state->server) &&
-        leave_tasks(replica, state, ~replica->tasks.without_settings,
-                    "this node cannot apply the stored settings", now_ms))
-        return;
-    if (is_meta && is_among(node, replica->tasks.invalid_rule_files, state->server) &&
-        leave_tasks(replica, state, replica->tasks.valid_rule_files,
-                    "this node's rule files have errors", now_ms))
-        return;
-    if (is_meta && worker_options(replica->worker)->mqtt.broker_count > 0) {
-        follow_brokers(replica, state, now_ms);
+    if (group_is_moving(replica->group)) {
+        if (is_unwell && now_ms < replica->left_ms + UNWELL_TRANSFER_MS)
+            group_extend_transfer(replica->group);
         return;
     }
-    if (replica->led_since_ms == 0 ||
-        (!is_first && now_ms - replica->led_since_ms < LEADERSHIP_REBALANCE_MS))
+    if (leave_tasks(replica, state, now_ms))
         return;
-    preferred = leadership_rebalance(&node->members, state, node_level(node), now_ms);
-    if (preferred == 0 || is_among(node, replica->tasks.without_settings, preferred) ||
-        (is_meta && is_among(node, replica->tasks.invalid_rule_files, preferred) &&
-         is_among(node, replica->tasks.valid_rule_files, state->server)))
-        return;
-    replica->led_since_ms = now_ms; /* If the transfer fails, wait as long again. */
-    replica->has_rebalanced = true;
-    if (replica_transfer(replica, preferred) == ERR_OK)
-        log_info("group=%u transferring leadership to the preferred leader, node %" PRIu64,
-                 replica->number, preferred);
+    among = limit_to(node, state, keepers(replica, state));
+    if (replica->tasks.unreachable_broker != NULL)
+        follow_brokers(replica, state, now_ms);
+    else if (is_unwell)
+        leave_unwell(replica, &among, now_ms);
+    else if (!follows_brokers(replica))
+        send_home(replica, &among, now_ms);
 }

@@ -66,7 +66,6 @@ static uint64_t find_successor(const struct replica *replica, const struct site_
 {
     const struct node *node = replica->worker->node;
     struct group_state among = *state;
-    uint64_t preferred;
 
     for (uint32_t i = 0; i < among.servers; i++) {
         struct group_member *member = &among.peers[i];
@@ -75,10 +74,7 @@ static uint64_t find_successor(const struct replica *replica, const struct site_
             member->caught_up && member->server != except &&
             (map->groups[replica->number].target & site_map_bit(map, member->server)) != 0;
     }
-    preferred = leadership_rebalance(&node->members, &among, node_level(node), now_ms);
-    return preferred != 0
-               ? preferred
-               : leadership_any_successor(&node->members, &among, node_level(node), now_ms);
+    return leadership_any_successor(&node->members, &among, now_ms);
 }
 
 /* An attempt that fails holds writes up for an election timeout. So the next one goes to another

@@ -3,6 +3,10 @@
  */
 #include "node/cluster/replica/replica_internal.h"
 #include "node/cluster/replica/replica_verify.h"
+#include "replication/raft/group_timeout.h"
+#include "storage/base/clk.h"
+
+enum { SEEK_TURN_MS = 100 };
 
 static void publish_status(struct replica *replica, const struct board_group *status)
 {
@@ -23,6 +27,22 @@ static void tick_stopped(struct replica *replica, const struct group_state *stat
     status.group.term = state->term;
     status.group.leader = node_leader(replica->worker->node, replica->number);
     publish_status(replica, &status);
+}
+
+/* After the start of a site, no node has a leader to wait for. Each waits a tick longer than the
+ * one with the next lower id, so that they do not split the vote. If there is a leader, nobody
+ * grants the pre-vote. */
+static void seek_first_leader(struct replica *replica)
+{
+    const struct node *node = replica->worker->node;
+    uint64_t waited_ms;
+
+    if (replica->startup.led_ns != 0 || node_leaves(node))
+        return;
+    waited_ms = (clk_now_ns() - replica->startup.began_ns) / (uint64_t)NS_PER_MS;
+    if (waited_ms >= (uint64_t)members_rank(&node->members, node->server) * SEEK_TURN_MS &&
+        waited_ms < node->options.raft.election_ms)
+        group_campaign_early(replica->group);
 }
 
 void replica_tick(struct replica *replica, uint64_t now_ms)
@@ -63,6 +83,7 @@ void replica_tick(struct replica *replica, uint64_t now_ms)
     moves = map != NULL && worker->phase == WORKER_RUNNING &&
             replica_move(replica, map, &status.group, now_ms);
     unfit = replica_avoid_disk(replica, &status.group, now_ms);
+    seek_first_leader(replica);
     if (!status.group.ready || worker->phase != WORKER_RUNNING)
         return;
     if (node_leaves(worker->node))

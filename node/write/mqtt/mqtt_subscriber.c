@@ -801,6 +801,7 @@ static void tick(struct part *part, uint64_t now_ms)
     bool is_active = should_subscribe(worker);
 
     tasks->unreachable_broker = NULL;
+    worker->node->has_brokers = is_active;
     if (subscriber->follow_ms != 0 && now_ms >= subscriber->follow_ms)
         live_settings_report(worker->node, worker->number, LIVE_BROKERS,
                              follow_settings(subscriber));
@@ -818,6 +819,7 @@ static void tick(struct part *part, uint64_t now_ms)
             mqtt_retry_gives_up(&broker->retry, tasks->left_for_broker_ms, now_ms))
             tasks->unreachable_broker = broker->options.name;
         publish(broker, i, is_active);
+        worker->node->has_brokers &= broker->status.is_connected;
     }
 }
 

@@ -145,15 +145,15 @@ Test(status_site, a_view_leaves_out_expired_reports_but_never_this_node)
 
     options.cluster.nodes[0].id = 2;
     members_init(&members, &options);
-    cr_assert_null(status_site_view(&members, &reports, 0, 1));
+    cr_assert_null(status_site_view(&members, &reports, 1));
     make_view(3);
     cr_assert(members_set_map(&members, &view.map));
     reports_put_node(&reports, &(struct node_report){.id = 1, .at_ms = 9, .replicas.intact = true});
     cr_assert(reports_put_group(&reports, 0, &(struct group_report){.leader = 1, .at_ms = 9}));
-    taken = status_site_view(&members, &reports, 0, 10);
+    taken = status_site_view(&members, &reports, 10);
     cr_assert(taken->facts.down == 4 && taken->groups[0].leader == 1 && taken->nodes[0].intact);
     free(taken);
-    taken = status_site_view(&members, &reports, 0, 10 + REPORTS_VALID_MS);
+    taken = status_site_view(&members, &reports, 10 + REPORTS_VALID_MS);
     cr_assert(taken->facts.down == 5 && taken->groups[0].leader == 0 && !taken->nodes[0].intact);
     free(taken);
 }

@@ -77,7 +77,10 @@ static void report_full(uint64_t from)
 /* Nodes 1, 2 and 3 have the first shard; nodes 1, 31 and 32 have the second. */
 static void set_up(void)
 {
+    static _Atomic uint64_t leaders[3];
+
     worker.node = &node;
+    node.leaders = leaders;
     partial_site(&node, SITE_NODES_MAX, 7);
     partial_map.groups[SECOND].target = partial_map.groups[SECOND].voters = 1 | UINT32_C(3) << 30;
     partial_site_apply(&node);

@@ -19,6 +19,25 @@ enum condition {
 
 static struct members members = {.count = NODES, .list = {{.id = HERE}, {.id = 2}, {.id = 3}}};
 
+/* A site with more nodes than replicas, whose groups prefer the nodes in turn. */
+static void spread_leaders(void)
+{
+    struct site_map *map = &members.map;
+
+    members.version = map->version = 1;
+    map->settings.replicas = 1;
+    map->node_count = NODES;
+    for (uint32_t at = 0; at < NODES; at++) {
+        map->nodes[at].id = at + 1;
+        map->groups[at] = (struct site_group){.target = 7, .leader = (uint8_t)at};
+    }
+}
+
+static void rate(uint64_t id, uint32_t rating)
+{
+    members.list[id - 1].health.rating = rating;
+}
+
 /* `conditions` is indexed by member id. */
 static struct group_state state_of(uint32_t group, const unsigned conditions[NODES + 1])
 {
@@ -44,10 +63,10 @@ static bool chooses_well(uint32_t group, const unsigned is[NODES + 1])
 {
     struct group_state state = state_of(group, is);
     uint64_t preferred = group + 1;
-    uint64_t healthy = leadership_healthy_successor(&members, &state, SPREAD, NOW_MS);
-    uint64_t any = leadership_any_successor(&members, &state, SPREAD, NOW_MS);
+    uint64_t healthy = leadership_healthy_successor(&members, &state, NOW_MS);
+    uint64_t any = leadership_any_successor(&members, &state, NOW_MS);
 
-    if (leadership_rebalance(&members, &state, SPREAD, NOW_MS) !=
+    if (leadership_rebalance(&members, &state, NOW_MS) !=
         (preferred != HERE && is[preferred] == 0 ? preferred : 0))
         return false;
     if (is[2] == 0 || is[3] == 0)
@@ -63,6 +82,7 @@ static bool chooses_well(uint32_t group, const unsigned is[NODES + 1])
 
 Test(leadership, chooses_the_best_peer_under_all_conditions)
 {
+    spread_leaders();
     for (uint32_t group = 0; group < NODES; group++)
         for (unsigned second = 0; second < CONDITIONS_END; second++)
             for (unsigned third = 0; third < CONDITIONS_END; third++)
@@ -72,60 +92,86 @@ Test(leadership, chooses_the_best_peer_under_all_conditions)
 
 Test(leadership, spreads_groups_over_the_healthy_peers)
 {
+    spread_leaders();
     for (uint32_t group = 1; group < NODES; group++) {
         struct group_state state = state_of(group, (unsigned[NODES + 1]){0});
 
-        cr_assert_eq(leadership_healthy_successor(&members, &state, SPREAD, NOW_MS), group + 1);
+        cr_assert_eq(leadership_healthy_successor(&members, &state, NOW_MS), group + 1);
     }
 }
 
-/* Node 2 is preferred, so the priorities are 2, 3, 1. */
-static bool follows_priorities(uint32_t group, uint64_t leader, const unsigned is[NODES + 1])
+Test(leadership, in_a_small_site_the_meta_leader_stays_and_the_shards_go_to_their_home)
 {
-    static const uint64_t by_priority[NODES] = {2, 3, 1};
-    struct group_state state = state_of(group, is);
-    uint64_t best = 0, above = 0;
-    bool is_above = true;
+    rate(3, PEER_GATHERS);
+    for (unsigned is = 0; is < CONDITIONS_END; is++) {
+        for (uint32_t group = 0; group <= NODES; group++) {
+            struct group_state state = state_of(group, (unsigned[]){0, 0, 0, is});
+            bool goes_home = group > 0 && is == 0;
 
-    state.server = leader;
-    for (uint32_t i = 0; i < NODES && best == 0; i++) {
-        is_above &= by_priority[i] != leader;
-        best = by_priority[i] != leader && is[by_priority[i]] == 0 ? by_priority[i] : 0;
-        above = is_above ? best : 0;
-    }
-    return leadership_rebalance(&members, &state, LEVEL, NOW_MS) == above &&
-           leadership_healthy_successor(&members, &state, LEVEL, NOW_MS) == best;
-}
-
-Test(leadership, with_one_leader_all_shards_go_to_the_healthy_peer_of_the_highest_priority)
-{
-    for (uint32_t group = 1; group <= NODES; group++) {
-        for (uint64_t leader = 1; leader <= NODES; leader++) {
-            for (unsigned both = 0; both < CONDITIONS_END * CONDITIONS_END; both++) {
-                unsigned is[NODES + 1] = {0};
-
-                is[leader % NODES + 1] = both % CONDITIONS_END;
-                is[(leader + 1) % NODES + 1] = both / CONDITIONS_END;
-                if (!follows_priorities(group, leader, is))
-                    cr_assert_fail("group %u, leader %u, %u", group, (unsigned)leader, both);
-            }
+            cr_assert_eq(leadership_rebalance(&members, &state, NOW_MS), goes_home ? 3 : 0);
+            cr_assert_eq(leadership_any_successor(&members, &state, NOW_MS), goes_home ? 3 : 2);
         }
     }
 }
 
-Test(leadership, a_node_outside_the_target_has_no_priority)
+Test(leadership, the_groups_of_a_small_site_leave_together_for_the_next_id)
 {
-    struct group_state state = state_of(1, (unsigned[]){0, 0, OFFLINE, 0});
-    struct site_map *map = &members.map;
+    for (uint64_t leader = 1; leader <= NODES; leader++) {
+        for (uint32_t group = 0; group <= NODES; group++) {
+            struct group_state state = state_of(group, (unsigned[NODES + 1]){0});
 
-    members.version = map->version = 1;
-    map->settings.replicas = map->node_count = NODES;
-    for (uint32_t at = 0; at < NODES; at++)
-        map->nodes[at].id = at + 1;
-    map->groups[1] = (struct site_group){.target = 7, .leader = 1};
-    cr_assert_eq(leadership_rebalance(&members, &state, LEVEL, NOW_MS), 3);
-    map->groups[1].target = 3;
-    cr_assert_eq(leadership_rebalance(&members, &state, LEVEL, NOW_MS), 0);
+            state.server = leader;
+            cr_assert_eq(leadership_any_successor(&members, &state, NOW_MS), leader % NODES + 1);
+        }
+    }
+}
+
+Test(leadership, a_node_on_probation_gets_a_group_only_if_no_other_can_take_it)
+{
+    struct group_state state = state_of(1, (unsigned[NODES + 1]){0});
+
+    spread_leaders();
+    rate(2, PEER_ON_PROBATION);
+    cr_assert_eq(leadership_rebalance(&members, &state, NOW_MS), 0);
+    cr_assert_eq(leadership_any_successor(&members, &state, NOW_MS), 3);
+    state.peers[2].online = false;
+    cr_assert_eq(leadership_any_successor(&members, &state, NOW_MS), 2);
+}
+
+Test(leadership, an_unwell_leader_goes_only_to_a_better_node_even_if_that_lags)
+{
+    struct group_state state = state_of(1, (unsigned[]){0, 0, 0, LAGS});
+
+    cr_assert_eq(leadership_better_successor(&members, &state, NOW_MS), 0);
+    rate(3, PEER_BETTER);
+    cr_assert_eq(leadership_better_successor(&members, &state, NOW_MS), 3);
+}
+
+Test(leadership, a_node_outside_the_target_is_no_home)
+{
+    struct group_state state = state_of(1, (unsigned[NODES + 1]){0});
+
+    spread_leaders();
+    members.map.settings.replicas = NODES;
+    rate(3, PEER_GATHERS);
+    cr_assert_eq(leadership_rebalance(&members, &state, NOW_MS), 3);
+    members.map.groups[1].target = 3;
+    cr_assert_eq(leadership_rebalance(&members, &state, NOW_MS), 0);
+}
+
+Test(leadership, an_arbiter_passes_the_meta_group_on_and_gets_it_last)
+{
+    struct group_state state = state_of(0, (unsigned[NODES + 1]){0});
+
+    spread_leaders();
+    members.map.settings.replicas = NODES;
+    members.map.nodes[1].arbiter = true;
+    rate(3, PEER_ON_PROBATION);
+    cr_assert_eq(leadership_any_successor(&members, &state, NOW_MS), 3);
+    state.server = 2;
+    cr_assert_eq(leadership_rebalance(&members, &state, NOW_MS), HERE);
+    rate(HERE, PEER_ON_PROBATION);
+    cr_assert_eq(leadership_rebalance(&members, &state, NOW_MS), 0);
 }
 
 Test(leadership, healthy_replicas_share_the_scans_and_none_gets_more_than_half)
@@ -165,8 +211,9 @@ Test(leadership, disregards_reports_that_have_expired)
 {
     struct group_state state = state_of(1, (unsigned[]){0, 0, DECLINES | CORRUPT, 0});
 
-    cr_assert_eq(leadership_rebalance(&members, &state, SPREAD, NOW_MS), 0);
-    cr_assert_eq(leadership_rebalance(&members, &state, SPREAD, NOW_MS + PEER_HEALTH_VALID_MS), 2);
+    spread_leaders();
+    cr_assert_eq(leadership_rebalance(&members, &state, NOW_MS), 0);
+    cr_assert_eq(leadership_rebalance(&members, &state, NOW_MS + PEER_HEALTH_VALID_MS), 2);
 }
 
 Test(leadership, never_chooses_a_server_that_is_not_a_member)
@@ -174,7 +221,7 @@ Test(leadership, never_chooses_a_server_that_is_not_a_member)
     struct group_state state = state_of(1, (unsigned[]){0, 0, 0, OFFLINE});
 
     state.peers[1].server = 9;
-    cr_assert_eq(leadership_any_successor(&members, &state, SPREAD, NOW_MS), 0);
+    cr_assert_eq(leadership_any_successor(&members, &state, NOW_MS), 0);
 }
 
 Test(leadership, gives_an_arbiter_the_meta_group_but_no_shard)
@@ -184,7 +231,6 @@ Test(leadership, gives_an_arbiter_the_meta_group_but_no_shard)
     for (uint32_t group = 0; group <= 1; group++) {
         struct group_state state = state_of(group, (unsigned[]){0, 0, 0, OFFLINE});
 
-        cr_assert_eq(leadership_any_successor(&members, &state, SPREAD, NOW_MS),
-                     group == 0 ? 2 : 0);
+        cr_assert_eq(leadership_any_successor(&members, &state, NOW_MS), group == 0 ? 2 : 0);
     }
 }

@@ -94,5 +94,5 @@ Test(members, placement_follows_the_map_and_leaves_out_an_arbiter)
     placement = placement_with(&members, 1, PLACEMENT_LEARNERS);
     cr_assert(placement.count == 1 && placement_has(&placement, 2));
     cr_assert_eq(placement_of(&members, 0).count, 3);
-    cr_assert_eq(placement_preferred_leader(&members, 1, 0), 2);
+    cr_assert_eq(placement_preferred_leader(&members, 1), 2);
 }

@@ -13,6 +13,7 @@
 #include "replication/raft/group_announce.h"
 #include "replication/raft/group_disk.h"
 #include "replication/raft/group_paced.h"
+#include "replication/raft/group_timeout.h"
 
 enum { LOG_MAX = 4096 };
 
@@ -100,6 +101,14 @@ enum err group_transfer(struct group *group, uint64_t to)
 void group_hurry_transfer(struct group *group)
 {
     (void)group;
+}
+
+static unsigned extensions; /* Calls of group_extend_transfer(). */
+
+void group_extend_transfer(struct group *group)
+{
+    (void)group;
+    extensions++;
 }
 
 static bool is_paced;

@@ -39,9 +39,24 @@ static void begin(void)
     node.members.count = NODES;
 }
 
+/* A site with more nodes than replicas, in which node 1 is the home of every group. */
+static void grow(void)
+{
+    struct site_map *map = &node.members.map;
+
+    node.members.version = map->version = 1;
+    map->settings.replicas = 1;
+    map->node_count = NODES;
+    for (uint32_t at = 0; at < NODES; at++) {
+        map->nodes[at].id = at + 1;
+        map->groups[at].target = 7;
+    }
+}
+
 Test(replica_hand_over, spreads_the_groups_over_the_others)
 {
     begin();
+    grow();
     cr_assert_eq(successor_of(1), 2);
     cr_assert_eq(successor_of(2), 3);
     health_of(2)->corrupt[1] = true;
@@ -73,6 +88,7 @@ Test(replica_hand_over, with_brokers_the_meta_group_moves_only_for_them_and_in_t
     struct replica replica = {.worker = &worker, .number = META_GROUP, .led_since_ms = 1};
 
     begin();
+    grow();
     now_ms += 10000;
     for (uint64_t server = 1; server <= NODES; server++)
         health_of(server)->reported_ms = now_ms;
@@ -80,7 +96,7 @@ Test(replica_hand_over, with_brokers_the_meta_group_moves_only_for_them_and_in_t
     replica_balance(&replica, &state, now_ms);
     cr_assert_eq(moved_to, 1, "the preferred leader");
     moved_to = NOBODY;
-    replica.led_since_ms = 1;
+    replica.sent_home_ms = 0;
     node.options.mqtt.broker_count = 1;
     replica_balance(&replica, &state, now_ms);
     cr_assert_eq(moved_to, NOBODY);
@@ -136,6 +152,7 @@ static uint64_t balance(uint64_t leader, uint32_t group)
 Test(replica_hand_over, the_meta_group_goes_to_a_node_with_valid_rule_files_and_stays)
 {
     begin();
+    grow();
     balanced.tasks.invalid_rule_files = 1;
     cr_assert_eq(balance(1, META_GROUP), NOBODY, "no node is known to be better");
     cr_assert_eq(balance(2, META_GROUP), 1, "some rules are better than none");
@@ -152,6 +169,7 @@ Test(replica_hand_over, the_meta_group_goes_to_a_node_with_valid_rule_files_and_
 Test(replica_hand_over, the_meta_group_leaves_a_node_without_the_stored_settings_and_stays_away)
 {
     begin();
+    grow();
     balanced.tasks.without_settings = 7;
     cr_assert_eq(balance(1, META_GROUP), NOBODY, "no node is better");
     balanced.tasks.without_settings = 3;
@@ -159,4 +177,31 @@ Test(replica_hand_over, the_meta_group_leaves_a_node_without_the_stored_settings
     cr_assert_eq(balance(3, META_GROUP), NOBODY);
     balanced.tasks.without_settings = 0;
     cr_assert_eq(balance(3, META_GROUP), 1);
+}
+
+Test(replica_hand_over, an_unwell_leader_leaves_for_a_better_node_that_will_keep_the_group)
+{
+    begin();
+    health_of(HERE)->rating = PEER_UNWELL;
+    cr_assert_eq(balance(HERE, META_GROUP), NOBODY);
+    health_of(2)->rating = health_of(3)->rating = PEER_BETTER;
+    cr_assert_eq(balance(HERE, META_GROUP), 2);
+    balanced.tasks.valid_rule_files = 1;
+    balanced.tasks.invalid_rule_files = 2;
+    cr_assert_eq(balance(HERE, META_GROUP), 3);
+    node.options.mqtt.broker_count = 1;
+    cr_assert_eq(balance(HERE, META_GROUP), NOBODY, "it has come back for a broker");
+}
+
+Test(replica_hand_over, an_unwell_leader_holds_its_writes_for_a_limited_time)
+{
+    begin();
+    health_of(HERE)->rating = PEER_UNWELL;
+    health_of(2)->rating = PEER_BETTER;
+    cr_assert_eq(balance(HERE, 1), 2);
+    moving = true;
+    for (uint64_t ms = 1000; ms <= 5000; ms += 1000)
+        replica_balance(&balanced, &state, now_ms + ms);
+    cr_assert_eq(extensions, 2);
+    cr_assert_eq(transfers, 1);
 }

@@ -94,6 +94,7 @@ static void set_up(void)
     }
     node.members.count = 3;
     node.options.raft.election_ms = ELECTION_MS;
+    map.settings.replicas = 2;
     map.groups[0] = (struct site_group){.target = 7};
     map.groups[GROUP] = (struct site_group){.target = 6, .leader = PREFERRED - 1};
     cr_assert(members_set_map(&node.members, &map));

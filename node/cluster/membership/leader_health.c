@@ -1,0 +1,266 @@
+#include "node/cluster/membership/leader_health.h"
+
+#include "storage/base/check.h"
+#include "storage/base/integers.h"
+
+enum {
+    META = 0,
+    SLOW_PART = 10, /* A figure below this part of the election timeout is never slow. */
+    SLOW_FACTOR = 8,
+    AVERAGE_TICKS = 16,
+    UNWELL_STRIKES = 25,
+    STRIKES_MAX = 30,
+    /* The ticks of two nodes drift, so one tick can pass without a report from a healthy peer. */
+    ON_TIME_TICKS = 2,
+    FLAG_UNWELL = 1,
+    FLAG_INVITES = 2,
+};
+
+static struct leader_peer *peer_at(struct leader_health *health, uint32_t slot, uint64_t id)
+{
+    CHECK(slot < MEMBERS_MAX);
+    if (health->peers[slot].id != id)
+        health->peers[slot] = (struct leader_peer){.id = id};
+    return &health->peers[slot];
+}
+
+void leader_health_receive(struct leader_health *health, const struct members *members,
+                           uint64_t from, const struct leader_report *report, uint64_t now_ms)
+{
+    int slot = members_slot(members, from);
+    struct leader_peer *peer;
+
+    if (slot < 0 || (uint32_t)slot == members->self)
+        return;
+    peer = peer_at(health, (uint32_t)slot, from);
+    if (report == NULL) {
+        peer->missed = 0;
+    } else if (report->echo != 0 && report->echo != peer->report.echo) {
+        uint32_t age_ms = (uint32_t)now_ms - report->echo;
+
+        peer->round_trip_ms = age_ms > report->held_ms ? age_ms - report->held_ms : 0;
+        peer->missed = 0;
+    }
+    peer->report = report != NULL ? *report : (struct leader_report){0};
+    peer->received_ms = now_ms;
+    peer->silent = 0;
+}
+
+/* ---- This node ----------------------------------------------------------------------------- */
+
+/* Silence is counted in this node's own ticks, so that its stalls are not blamed on a peer. */
+static bool is_recent(uint32_t ticks, const struct leader_facts *facts)
+{
+    return ticks <= ON_TIME_TICKS + facts->election_ms / LEADER_HEALTH_TICK_MS;
+}
+
+static bool is_reached(const struct leader_peer *peer, const struct leader_facts *facts)
+{
+    return peer->received_ms != 0 && is_recent(peer->missed, facts);
+}
+
+/* Behind a full link, this node still gets reports while its own wait in the queue. */
+static bool has_report(const struct leader_peer *peer, const struct leader_facts *facts)
+{
+    return peer->report.echo != 0 && is_recent(peer->silent, facts);
+}
+
+static uint32_t delay_ms(const struct leader_peer *peer)
+{
+    uint32_t overdue = peer->missed > ON_TIME_TICKS ? peer->missed - ON_TIME_TICKS : 0;
+
+    return max_u32(peer->round_trip_ms, overdue * LEADER_HEALTH_TICK_MS);
+}
+
+/* The limit keeps one long delay from counting as much as many shorter ones. */
+static void add_sample(struct leader_health *health, uint64_t sample_ms,
+                       const struct leader_facts *facts)
+{
+    uint64_t sample_us = 1000 * min_u64(sample_ms, min_u32(facts->election_ms, UINT16_MAX));
+
+    health->figure_us =
+        (uint32_t)(((uint64_t)health->figure_us * (AVERAGE_TICKS - 1) + sample_us) / AVERAGE_TICKS);
+}
+
+/* Returns whether some peer has responded on time. */
+static bool measure(struct leader_health *health, const struct members *members,
+                    const struct leader_facts *facts)
+{
+    uint64_t ticks = (facts->now_ms - health->assessed_ms) / LEADER_HEALTH_TICK_MS;
+    uint32_t fastest_ms = UINT32_MAX;
+    bool hears = false;
+
+    for (uint64_t i = 1; health->assessed_ms != 0 && i < min_u64(ticks, STRIKES_MAX); i++)
+        add_sample(health, i * LEADER_HEALTH_TICK_MS, facts);
+    health->assessed_ms = facts->now_ms;
+    health->own.unreached = 0;
+    MEMBERS_EACH (slot, id, members) {
+        struct leader_peer *peer = peer_at(health, slot, id);
+
+        if (slot == members->self)
+            continue;
+        peer->silent += peer->silent < UINT16_MAX;
+        peer->missed += peer->missed < UINT16_MAX;
+        if (!is_reached(peer, facts))
+            health->own.unreached++;
+        hears |= peer->received_ms != 0 && peer->missed <= ON_TIME_TICKS;
+        if (has_report(peer, facts))
+            fastest_ms = min_u32(fastest_ms, delay_ms(peer));
+    }
+    /* Without any peer, nothing shows whose fault the silence is. */
+    add_sample(health, fastest_ms == UINT32_MAX ? 0 : fastest_ms, facts);
+    health->own.figure_ms = (uint16_t)(health->figure_us / 1000);
+    return hears;
+}
+
+static bool is_slower(const struct leader_report *one, const struct leader_report *other,
+                      const struct leader_facts *facts)
+{
+    return one->figure_ms >= facts->election_ms / SLOW_PART &&
+           one->figure_ms >= SLOW_FACTOR * (uint32_t)other->figure_ms;
+}
+
+static bool is_worse(const struct leader_report *one, const struct leader_report *other,
+                     const struct leader_facts *facts)
+{
+    return is_slower(one, other, facts) ||
+           (one->unreached > other->unreached && !is_slower(other, one, facts));
+}
+
+/* ---- Its peers ----------------------------------------------------------------------------- */
+
+/* Trouble during a probation only starts it again. Trouble after its end is a relapse. */
+static void put_on_probation(struct leader_peer *peer, bool unwell, bool planned, uint64_t now_ms)
+{
+    if (now_ms >= peer->well_ms) {
+        if (now_ms >= peer->well_ms + LEADER_HEALTH_HOLD_MS_MAX)
+            peer->hold_ms = 0;
+        if (!planned)
+            peer->hold_ms = min_u64(2 * peer->hold_ms, LEADER_HEALTH_HOLD_MS_MAX);
+        peer->was_unwell = false;
+    }
+    peer->was_unwell |= unwell;
+    peer->hold_ms =
+        max_u64(peer->hold_ms, unwell ? LEADER_HEALTH_UNWELL_HOLD_MS : LEADER_HEALTH_HOLD_MS);
+    peer->well_ms = now_ms + peer->hold_ms;
+}
+
+static void watch_peer(struct leader_peer *peer, const struct peer_health *health, bool hears,
+                       const struct leader_facts *facts)
+{
+    bool unwell = has_report(peer, facts) && peer->report.unwell;
+    bool planned = peer_health_seal_request(health, META, facts->now_ms) == PEER_HEALTH_DECLINES;
+
+    if (unwell || (hears && peer->received_ms != 0 && !is_reached(peer, facts)))
+        put_on_probation(peer, unwell, planned, facts->now_ms);
+}
+
+/* If the load itself is too much for any leader's link, each new leader becomes unwell in turn. So
+ * a node that was unwell does not count as better, although it is fast again as a follower. */
+static uint32_t rate_peer(const struct leader_health *health, const struct leader_peer *peer,
+                          bool is_better, const struct leader_facts *facts)
+{
+    bool on_probation = facts->now_ms < peer->well_ms;
+    uint32_t rating = 0;
+
+    if (on_probation || (has_report(peer, facts) && is_worse(&peer->report, &health->own, facts)))
+        rating |= PEER_ON_PROBATION;
+    if (is_better && !(on_probation && peer->was_unwell))
+        rating |= PEER_BETTER;
+    return rating;
+}
+
+/* The slot in which the shards gather; -1: there is none. */
+static int find_gatherer(const struct leader_health *health, const struct members *members,
+                         const uint32_t ratings[MEMBERS_MAX], const struct leader_facts *facts)
+{
+    int slot = members_slot(members, facts->meta_leader);
+
+    if (health->own.invites)
+        return (int)members->self;
+    if (slot >= 0 && has_report(&health->peers[slot], facts) &&
+        health->peers[slot].report.invites && (ratings[slot] & PEER_ON_PROBATION) == 0)
+        return slot;
+    slot = members_slot(members, facts->first_shard_leader);
+    if (slot >= 0 && (uint32_t)slot != members->self && !has_report(&health->peers[slot], facts))
+        return -1; /* An older release would send the shards on to its preferred leader. */
+    return slot;
+}
+
+void leader_health_assess(struct leader_health *health, struct members *members,
+                          const struct leader_facts *facts)
+{
+    uint64_t self = members->list[members->self].id;
+    uint32_t ratings[MEMBERS_MAX] = {0};
+    bool hears = measure(health, members, facts), has_better = false;
+    int gatherer;
+
+    MEMBERS_EACH (slot, id, members) {
+        struct leader_peer *peer = peer_at(health, slot, id);
+        bool is_better = has_report(peer, facts) && is_worse(&health->own, &peer->report, facts) &&
+                         !members_is_arbiter(members, id);
+
+        watch_peer(peer, &members->list[slot].health, hears, facts);
+        ratings[slot] = rate_peer(health, peer, is_better, facts);
+        has_better |= is_better;
+    }
+    if (has_better)
+        health->strikes += health->strikes < STRIKES_MAX;
+    else
+        health->strikes -= health->strikes > 0;
+    health->own.unwell = health->strikes >= UNWELL_STRIKES;
+    health->own.invites = facts->meta_leader == self && !facts->lacks_broker &&
+                          !health->own.unwell && !atomic_load(&members->arbiter);
+    ratings[members->self] = health->own.unwell ? PEER_UNWELL : 0;
+    gatherer = find_gatherer(health, members, ratings, facts);
+    MEMBERS_EACH (slot, id, members)
+        atomic_store(&members->list[slot].health.rating,
+                     ratings[slot] | ((int)slot == gatherer ? PEER_GATHERS : 0));
+}
+
+/* ---- Reports ------------------------------------------------------------------------------- */
+
+struct leader_report leader_health_report(const struct leader_health *health, uint32_t slot)
+{
+    struct leader_report report = health->own;
+    const struct leader_peer *peer;
+
+    CHECK(slot < MEMBERS_MAX);
+    peer = &health->peers[slot];
+    report.stamp = (uint32_t)health->assessed_ms;
+    report.echo = peer->report.stamp;
+    if (health->assessed_ms > peer->received_ms)
+        report.held_ms = (uint16_t)min_u64(health->assessed_ms - peer->received_ms, UINT16_MAX);
+    return report;
+}
+
+void leader_health_put_report(const struct leader_report *report, struct bytes *out)
+{
+    bytes_put_u32(out, report->stamp);
+    bytes_put_u32(out, report->echo);
+    bytes_put_u16(out, report->held_ms);
+    bytes_put_u16(out, report->figure_ms);
+    bytes_put_u8(out, report->unreached);
+    bytes_put_u8(
+        out, (uint8_t)((report->unwell ? FLAG_UNWELL : 0) | (report->invites ? FLAG_INVITES : 0)));
+}
+
+enum err leader_health_get_report(struct reader reader, struct leader_report *ret_report)
+{
+    struct leader_report report = {0};
+    uint8_t flags;
+
+    report.stamp = reader_u32(&reader);
+    report.echo = reader_u32(&reader);
+    report.held_ms = reader_u16(&reader);
+    report.figure_ms = reader_u16(&reader);
+    report.unreached = reader_u8(&reader);
+    flags = reader_u8(&reader);
+    if (!reader_done(&reader) || flags > (FLAG_UNWELL | FLAG_INVITES) ||
+        report.unreached >= MEMBERS_MAX)
+        return err_set(ERR_INVALID, "invalid report of round trips");
+    report.unwell = (flags & FLAG_UNWELL) != 0;
+    report.invites = (flags & FLAG_INVITES) != 0;
+    *ret_report = report;
+    return ERR_OK;
+}
