@@ -15,9 +15,11 @@
 #include "storage/base/integers.h"
 
 /* Limits in ns. On a site's network a node accepts a connection in a few ms. A worker that does not
- * answer a ping for three seconds is worse than another replica. Each round trip of a handshake has
- * as long, so that a slow link locks no client out. */
-#define STEP_MAX_NS     UINT64_C(3000000000)
+ * answer a ping for three seconds is worse than another replica. Each step of connecting has its
+ * own limit, so that a slow link locks no client out. Behind a proxy, TCP connects at once, and the
+ * next step takes two round trips. */
+#define CONNECT_MAX_NS  UINT64_C(3000000000)
+#define STEP_MAX_NS     UINT64_C(5000000000)
 #define CONNECT_SLOW_NS UINT64_C(250000000)
 #define SILENCE_MAX_NS  UINT64_C(1000000000)
 #define PONG_MAX_NS     UINT64_C(3000000000)
@@ -75,7 +77,7 @@ struct session {
     struct message_hello_ok hello; /* While AUTH_OK is awaited. Its agent is not kept. */
     uint64_t opened_ns;
     uint64_t step_ns; /* When the current step of connecting began. */
-    bool has_tcp;     /* TCP has connected, and TLS follows. */
+    bool has_tcp;     /* TCP has connected. */
     uint64_t trip_ns; /* The shortest round trip of the connection so far. */
     uint64_t received;
     uint64_t ready_ns;  /* When the latest connection became ready. */
@@ -610,6 +612,7 @@ static void connected(struct conn *conn, enum err err)
     }
     sm_move(&session->sm, SESSION_GREETING);
     session->step_ns = uv_hrtime();
+    session->has_tcp = true;
     session->trip_ns = STEP_MAX_NS;
     session->reader = (struct frame_reader){.payload_max = FRAME_PAYLOAD_MAX};
     session->input = malloc(INPUT_SIZE);
@@ -697,11 +700,15 @@ void session_tick(struct session *session, uint64_t now_ns)
 {
     unsigned state = session->sm.now;
 
+    if (state == SESSION_CLOSED)
+        return;
     if (state == SESSION_CONNECTING)
         watch_tcp(session, now_ns);
     if (state == SESSION_READY)
         watch_node(session, now_ns);
-    else if (state != SESSION_CLOSED && now_ns > session->step_ns + STEP_MAX_NS)
+    else if (session->has_tcp && now_ns > session->step_ns + STEP_MAX_NS)
+        session_close(session, "no response within 5 s");
+    else if (!session->has_tcp && now_ns > session->step_ns + CONNECT_MAX_NS)
         session_close(session, state == SESSION_RESOLVING
                                    ? "cannot resolve the hostname: no response within 3 s"
                                    : "no response within 3 s");

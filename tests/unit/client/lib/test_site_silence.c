@@ -284,7 +284,7 @@ Test(site_silence, a_round_trip_of_two_seconds_is_neither_a_timeout_nor_silence)
     clock_ns += trip_ns;
     session_tick(session, clock_ns);
     (void)uv_run(&loop, UV_RUN_ONCE); /* TCP connects, and HELLO leaves. */
-    clock_ns += trip_ns;
+    clock_ns += 2 * trip_ns;          /* A proxy has yet to connect to the node. */
     session_tick(session, clock_ns);
     while (!session_is_ready(session) && !session_is_closed(session))
         (void)uv_run(&loop, UV_RUN_ONCE);
@@ -292,7 +292,7 @@ Test(site_silence, a_round_trip_of_two_seconds_is_neither_a_timeout_nor_silence)
 
     session_ping(session, clock_ns);
     cr_assert_eq(session_silence_ns(session, clock_ns + trip_ns), 0);
-    cr_assert_gt(session_silence_ns(session, clock_ns + trip_ns + SESSION_PATIENCE_NS), 0);
+    cr_assert_gt(session_silence_ns(session, clock_ns + 2 * trip_ns + SESSION_PATIENCE_NS), 0);
     session_close(session, "the test has ended");
     cr_assert_eq(uv_run(&loop, UV_RUN_DEFAULT), 0);
     session_free(session);
