@@ -4,8 +4,10 @@
 #include <string.h>
 
 #include "client/common/monitoring/problem.h"
+#include "node/api/status/stall_window.h"
 #include "node/cluster/health/link_watch.h"
 #include "node/worker/report_table.h"
+#include "storage/base/clk.h"
 
 /* A link is slow if its delay can cause an election, but a short timeout does not make it so. */
 enum { SLOW_MS_MIN = 300 };
@@ -35,6 +37,10 @@ static void add_link(const struct node *node, uint64_t peer, const struct link_h
 
 json_t *status_health_observe(struct worker *worker, uint64_t now_ms)
 {
+    static struct stall_window window; /* Only worker 0 uses this. */
+    struct stall_summary stalls =
+        stall_window_add(&window, (struct stall_totals){now_ms, atomic_load(&worker->stalled_ms),
+                                                        (uint64_t)clk_thread_ms()});
     json_t *heard = json_array(), *links = json_array();
 
     MEMBERS_EACH (slot, id, &worker->node->members) {
@@ -46,7 +52,10 @@ json_t *status_health_observe(struct worker *worker, uint64_t now_ms)
             (void)json_array_append_new(heard, json_integer((json_int_t)id));
         add_link(worker->node, id, health, now_ms, links);
     }
-    return json_pack("{s:o, s:o}", "hears", heard, "links", links);
+    return json_pack("{s:o, s:o, s:I, s:I, s:I, s:i}", "hears", heard, "links", links, "window_ms",
+                     (json_int_t)stalls.window_ms, "stalled_ms", (json_int_t)stalls.stalled_ms,
+                     "longest_stall_ms", (json_int_t)stalls.longest_ms, "stalls",
+                     (int)stalls.stalls);
 }
 
 /* ---- The reports of all nodes -------------------------------------------------------------- */

@@ -29,7 +29,7 @@ function showNodes(status) {
   const rows = status.nodes.map(node => {
     const member = status.site?.nodes.find(one => one.id == node.server) ?? {replicas: status.shards.length};
     const state = /dead|leaving/.test(member.state) ? member.state : node.up ? 'up'
-      : status.problems.some(one => one.kind == 'node_down' && one.server == node.server) ? 'down' : 'cut off';
+      : status.problems.some(one => one.kind == 'node_down' && one.server == node.server) ? 'down' : 'unreachable';
     return [node.server, `${node.host}:${node.http_port}`, member.zone,
       !node.up ? alarm(state) : state == 'up' && node.server == status.server ? 'this node' : state,
       member.arbiter ? 'arbiter' : member.replicas, status.shards.filter(shard => shard.leader == node.server).length,
