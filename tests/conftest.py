@@ -10,6 +10,7 @@ import signal
 import pytest
 
 from harness import Cluster, must, run
+from harness.cluster import LONG_ELECTION
 from harness.disks import MIB, SmallDisk
 
 
@@ -39,12 +40,18 @@ def pytest_runtest_makereport(item):
         item.funcargs["tmp_path"].mkdir(exist_ok=True)  # Otherwise, a later test could get the same name.
 
 
+def with_election(request, options):
+    """Give a site the long election timeout, unless it has one node, or its test or module asks for the default."""
+    is_default = options.get("nodes") == 1 or request.node.get_closest_marker("default_election_timeout")
+    return options if is_default else {"election": LONG_ELECTION} | options
+
+
 @pytest.fixture
 def make_cluster(tmp_path, request):
     clusters = []
 
     def make(**options):
-        clusters.append(Cluster(tmp_path / f"cluster{len(clusters)}", **options))
+        clusters.append(Cluster(tmp_path / f"cluster{len(clusters)}", **with_election(request, options)))
         return clusters[-1]
 
     yield make
@@ -73,7 +80,8 @@ def make_shared_cluster(tmp_path_factory, request):
     failures = request.session.testsfailed
     with contextlib.ExitStack() as stack:
         numbers = itertools.count()
-        yield lambda **options: stack.enter_context(Cluster(directory / str(next(numbers)), **options))
+        yield lambda **options: stack.enter_context(
+            Cluster(directory / str(next(numbers)), **with_election(request, options)))
     if request.session.testsfailed == failures:
         shutil.rmtree(directory)
 

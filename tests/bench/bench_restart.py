@@ -45,7 +45,7 @@ def main():
         cluster = Cluster(directory / "site", nodes=3, shards=4, workers=1, programs=arguments.bin)
         cluster.start()
         try:
-            time.sleep(4)  # Until leaders have moved to their preferred nodes.
+            cluster.wait_preferred_leaders()
             calm = load(cluster, directory, None, arguments.protocol)
             for number in range(arguments.rounds):
                 figures.append(load(cluster, directory, cluster.nodes[number % 3], arguments.protocol))

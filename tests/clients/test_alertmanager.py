@@ -8,7 +8,7 @@ from harness import Cluster, wait_until
 from harness.rules import Receiver, active, evaluator, seconds
 from .tools import daemon, require
 
-pytestmark = pytest.mark.sweep
+pytestmark = [pytest.mark.default_election_timeout, pytest.mark.sweep]
 FOR_S, INTERVAL_S = 10, 1
 RULES = f"""groups:
   - name: ovens

@@ -6,6 +6,7 @@ import signal
 import threading
 import time
 
+import pytest
 from harness import ROOT, must, total, wait_success, wait_until
 from harness.clocks import DAY, YEAR, Clocks
 from harness.disks import SMALL_LOG, Disks
@@ -13,6 +14,8 @@ from harness.link import Link
 from harness.problems import add_udp_port, listed, lose_a_row, wait_healthy, wait_problem
 from harness.reporting_site import ReportingSite
 from harness.tls import Pki, configure, settings
+
+pytestmark = pytest.mark.default_election_timeout
 
 
 class TroubledSite:

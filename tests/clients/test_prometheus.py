@@ -23,7 +23,7 @@ from harness import Cluster, prometheus_wire as wire, wait_until
 from .prometheus import BASE, figure, prometheus
 from .tools import serving
 
-pytestmark = pytest.mark.sweep
+pytestmark = [pytest.mark.default_election_timeout, pytest.mark.sweep]
 SECONDS = int(os.environ.get("SCRAPE_SECONDS", 60))
 KILL_EVERY_S = 10
 EXPRESSIONS = ['sum by (table) (rate(parts_7_total[20s]))', 'comes_and_goes', 'odd{text=~"(?s).üd.*"}',

@@ -17,7 +17,7 @@ from harness import wait_until
 from harness.promql_cases import difference, query, result_of
 from .prometheus import BASE, exporter, figure, prometheus
 
-pytestmark = pytest.mark.sweep
+pytestmark = [pytest.mark.default_election_timeout, pytest.mark.sweep]
 WINDOW_S, RANGE_S, TOLERANCE = 45, 20, 1e-9
 COLLECTORS = "cpu diskstats filefd filesystem loadavg meminfo netdev netstat sockstat stat time uname vmstat".split()
 

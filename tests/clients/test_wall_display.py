@@ -17,7 +17,7 @@ from .browser import Browser
 from .panels import IN_RANGE, chart, settle, store, value
 from .tools import HOST, serving
 
-pytestmark = pytest.mark.sweep
+pytestmark = [pytest.mark.default_election_timeout, pytest.mark.sweep]
 REFRESHES = int(os.environ.get("REFRESHES", 1000))
 
 

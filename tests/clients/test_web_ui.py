@@ -15,6 +15,8 @@ from harness.uplink import Center, Site
 from .browser import MARKUP, Browser
 from .tools import HOST
 
+pytestmark = pytest.mark.default_election_timeout
+
 LEGEND = ".u-legend th"
 
 

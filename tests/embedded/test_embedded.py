@@ -13,6 +13,8 @@ from harness import ROOT, SEED, TIMEOUT, must, release_ports, reserve_ports, run
 from harness.frames import ROW
 from harness.influxql import results
 
+pytestmark = pytest.mark.default_election_timeout
+
 SOURCE, HERE = ROOT / "client/embedded", ROOT / "tests/embedded"
 OUTBOX, SENDER = SOURCE / "millrace_outbox.c", SOURCE / "millrace_sender.c"
 FREESTANDING = ["-std=c99", "-ffreestanding", "-nostdlib", "-Wall", "-Wextra", "-Wconversion", "-Werror", f"-I{ROOT}"]

@@ -15,6 +15,8 @@ from harness import releases, wait_until
 from lab import run
 from releases import ROOT
 
+pytestmark = pytest.mark.default_election_timeout
+
 MIB = 1 << 20
 
 

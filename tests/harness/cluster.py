@@ -13,8 +13,11 @@ import urllib.error
 import urllib.request
 
 from .ports import release_ports, reserve_ports
-from .programs import BIN, Load, request_stop, run, spawn, wait_success
-from .waiting import COMMAND_PAUSE, TIMEOUT, past_elections, wait_until
+from .programs import BIN, Load, must, request_stop, run, spawn, wait_success
+from .waiting import COMMAND_PAUSE, TIME_SCALE, TIMEOUT, open_sites, past_elections, wait_until
+
+# With the default of 300 ms, a machine that is busy with other tests causes elections.
+LONG_ELECTION = f"{2 + TIME_SCALE}s"
 
 
 class Node:
@@ -43,6 +46,7 @@ class Node:
             f"listen: {{host: 127.0.0.1, native_port: {self.native}, http_port: {self.http}, "
             f"peer_port: {self.peer}, admin_port: {self.admin}}}\n"
             + (f"workers: {cluster.workers}\n" if cluster.workers else "")
+            + (f"raft: {{election: {cluster.election}}}\n" if cluster.election else "")
             + (cluster.settings if settings is None else settings))
 
     def start(self, *arguments, environment=None):
@@ -97,7 +101,7 @@ class Node:
         return self.request(port or self.admin, path)
 
     def post(self, path, body, headers=None):
-        """Status code and body of a POST at the HTTP port. Unlike request(), it waits for an election to end."""
+        """Status code and body of a POST at the HTTP port. Unlike request(), it uses past_elections()."""
         return past_elections(lambda: self.request(self.http, path, body, headers))
 
     def write(self, path, lines):
@@ -144,6 +148,8 @@ class Node:
 class Cluster:
     """The nodes of one site. `settings` is YAML for each of them; with workers=None they choose that number.
 
+    `election` is raft.election, such as LONG_ELECTION; None is the product's default.
+
     With upgraded=True the nodes seem to have run before, so the site stays at feature level 1 until it is finalized.
 
     `nodes` has the members, and the new nodes that wait to be added. remove_node() moves a node to `retired`.
@@ -152,8 +158,9 @@ class Cluster:
     """
 
     def __init__(self, directory, nodes=3, shards=4, workers=2, settings="", programs=BIN, upgraded=False,
-                 name="test", environment=None):
-        self.name, self.environment = name, environment or {}
+                 name="test", environment=None, election=None):
+        self.name, self.environment, self.election = name, environment or {}, election
+        open_sites[self] = election is not None
         self.bin = pathlib.Path(programs).resolve()
         self.loads = []
         self.dir = pathlib.Path(directory)
@@ -180,14 +187,16 @@ class Cluster:
                 assert node.process.returncode == 0, f"node {node.number}: {node.process}\n{node.tail()}"
 
     def start(self):
-        """Start all nodes. A new site then moves its leaders, which must not happen in the middle of a test."""
+        """Start all nodes. In a new site, node 1 then leads, so that a test does not depend on the first election."""
         is_new = all(node.bin == BIN and not (node.dir / "epoch").exists() and not (node.dir / "log").exists()
                      for node in self.nodes)
         for node in self.nodes:
             node.start()
         self.wait_ready()
-        if is_new and len(self.nodes) > 1:
+        if is_new and "brokers" in self.nodes[0].config.read_text():  # The leader is one that reaches the brokers.
             self.wait_preferred_leaders()
+        elif is_new and len(self.nodes) > 1:
+            self.lead(self.nodes[0])
         return self
 
     def wait_ready(self):
@@ -216,10 +225,10 @@ class Cluster:
 
         return wait_until(running_leader, f"shard {shard} has no leader")
 
-    def wait_preferred_leaders(self):
-        """Wait until all nodes know that the first founder leads the meta group, and the second all shards.
+    def wait_leaders(self, are_right):
+        """Wait until all nodes are ready and agree on leaders that are_right(), and return the meta leader.
 
-        Beside a release before 0.13.0, the founders lead the groups in rotation.
+        Its arguments are the IDs of the meta leader, of the shards' leaders, and of their preferred leaders, if any.
         """
         def leaders(node):
             code, body = node.get("/status")
@@ -227,22 +236,39 @@ class Cluster:
                 status = json.loads(body)
             else:  # The admin socket needs no token. The command also fails for problems that a test intends.
                 statuses = json.loads(node.run("status", "--json").stdout or "{}").get("nodes", [])
-                status = next((each for each in statuses if each["server"] == node.number), None)
-                if status is None:
-                    return None
-            levels[node.number] = status.get("speaks", 1)
-            return [status["meta_leader"], *(shard["leader"] for shard in status["shards"])][first:]
+                status = next((each for each in statuses if each["server"] == node.number), {})
+            return (status.get("meta_leader"), [shard["leader"] for shard in status.get("shards", [])],
+                    [shard["preferred_leader"] for shard in (status.get("site") or {}).get("shards", [])])
 
-        def are_preferred():
-            found = [leaders(node) for node in self.nodes]
-            last = 1 if min(levels.values(), default=0) >= 12 else self.shards
-            expected = [self.nodes[min(group, last) % len(self.nodes)].number for group in range(self.shards + 1)]
-            return found == [expected[first:]] * len(self.nodes)
+        def agreed():
+            first, *others = map(leaders, self.nodes)
+            return all(other[:2] == first[:2] for other in others) and are_right(*first) and first[0]
 
-        levels = {}
-        first = int("brokers" in self.nodes[0].config.read_text())  # The meta leader then follows the brokers.
-        wait_until(are_preferred, lambda: leaders(self.nodes[0]))
+        number = wait_until(agreed, lambda: list(map(leaders, self.nodes)))
         self.wait_ready()
+        return self.node(number)
+
+    def wait_preferred_leaders(self):
+        """Wait until each shard has its preferred leader, or any if the site has no map. Return the meta leader."""
+        return self.wait_leaders(lambda _, shards, preferred: all(shards) and preferred in ([], shards))
+
+    def lead(self, node):
+        """Make a node the leader of all groups, in a site where every node has every shard.
+
+        Leadership stays where it is, so this drains each other leader for a moment.
+        """
+        drained = set()
+
+        def leads():
+            leader = self.wait_leaders(lambda meta, shards, _: set(shards) == {meta})
+            if leader is not node:
+                drained.add(leader)
+                leader.run("node", "drain")
+            return leader is node
+
+        wait_until(leads, f"node {node.number} does not become the leader")
+        for other in drained:
+            must(other.run("node", "undrain"))
 
     def wait_rows(self, load):
         """Wait until the rows of a load are arriving, or it has ended."""
@@ -381,6 +407,7 @@ class Cluster:
 
     def close(self):
         """End all processes, and return the exit codes of the nodes that were started."""
+        open_sites.pop(self, None)
         for load in self.loads:
             with load:
                 load.kill()

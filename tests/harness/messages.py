@@ -8,7 +8,7 @@ import tempfile
 
 from .frames import AUTH, ERROR, HELLO_OK, ROW, ROW_OK, USE, frame, hello
 from .programs import BIN, must, request_stop, spawn
-from .waiting import TIMEOUT, wait_until
+from .waiting import TIMEOUT, expects_elections, wait_until
 
 Response = collections.namedtuple("Response", "code retry_ms text")
 STORED = Response(0, 0, b"")
@@ -17,7 +17,7 @@ UNAVAILABLE = 11
 
 def is_catching_up(response):
     """Without a meta leader, a node does not know yet what the site has decided, such as a client's rights."""
-    return response.code == UNAVAILABLE and re.search(rb"\byet\b", response.text) is not None
+    return expects_elections() and response.code == UNAVAILABLE and re.search(rb"\byet\b", response.text) is not None
 
 
 class Device:
@@ -50,7 +50,7 @@ class Device:
         return kind, range(number, number + (struct.unpack("<I", payload)[0] if kind == ROW_OK else 1)), STORED
 
     def request(self, kind, payload):
-        """Like a device, it retries while the meta group changes its leader, which can happen at any time."""
+        """Like a device, it retries while the meta group changes its leader, if the test expects that."""
         def final_response():
             self.socket.sendall(frame(kind, 0, payload))
             response = self.read()[2]

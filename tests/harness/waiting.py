@@ -18,6 +18,12 @@ CLOSE_TIMEOUT = 50
 # The longest pause between checks that each start a program, which takes tens of milliseconds with a sanitizer.
 COMMAND_PAUSE = 0.3
 
+# A node learns of a change to databases or settings a moment after the node that has made it.
+CATCHING_UP = "has not (yet )?caught up|cannot tell yet|retention policy yet"
+
+# For each open site, whether it has a long election timeout.
+open_sites: dict[object, bool] = {}
+
 Result = TypeVar("Result")
 
 
@@ -33,17 +39,23 @@ def wait_until(condition: Callable[[], Optional[Result]], what: object, timeout:
     return result
 
 
+def expects_elections() -> bool:
+    """With the default timeout, an election can begin at any time on a busy machine. With a long one, it is a fault."""
+    return not (open_sites and all(open_sites.values()))
+
+
 def past_elections(request: Callable[[], tuple[int, str]]) -> tuple[int, str]:
     """Repeat an HTTP request while its 503 reports an election or a node that is catching up; return status and body.
 
-    On a busy machine an election can begin at any time. Any other response, including any other 503, is final.
+    An election counts only if the test expects_elections(). Any other response, including any other 503, is final.
     """
+    passing = CATCHING_UP + (r"|leader|\byet\b" if expects_elections() else "")
     responses = []
 
     def is_final() -> bool:
         responses.append(request())
         status, body = responses[-1]
-        return status != 503 or not re.search(r"leader|has not caught up|\byet\b", body)
+        return status != 503 or not re.search(passing, body)
 
     wait_until(is_final, lambda: responses[-1])
     return responses[-1]

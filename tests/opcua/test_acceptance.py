@@ -18,6 +18,8 @@ from harness import must, wait_until
 from harness.link import Link
 from harness.opcua import CONSTANTS, KINDS, Collection, Server
 
+pytestmark = pytest.mark.default_election_timeout
+
 YEAR = 365 * 86400
 
 

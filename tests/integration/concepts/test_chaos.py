@@ -14,11 +14,14 @@ import resource
 import shutil
 import time
 
+import pytest
 from harness import SEED, must, wait_until
 from harness.clocks import DAY, YEAR, Clocks
 from harness.disks import HANGS, Disks
 from harness.faults import put_back, snapshot
 from harness.messages import Library
+
+pytestmark = pytest.mark.default_election_timeout
 
 MINUTES = float(os.environ.get("CHAOS_MINUTES", "0"))
 GIVE_UP_S = 10  # BLOCK_SENDER_GIVE_UP_MS

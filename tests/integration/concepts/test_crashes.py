@@ -7,7 +7,10 @@ import os
 import random
 import time
 
+import pytest
 from harness import SEED, wait_until
+
+pytestmark = pytest.mark.default_election_timeout
 
 CYCLES = int(os.environ.get("CYCLES", "2"))
 

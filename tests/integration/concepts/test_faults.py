@@ -11,6 +11,8 @@ from harness.disks import MIB, SMALL_LOG
 from harness.frames import ERROR, HELLO, HELLO_OK, PING, PONG, WRITE, frame, read_frame
 from harness.rows import START, count_rows, numbered_rows, post_rows
 
+pytestmark = pytest.mark.default_election_timeout
+
 EXIT_LOG_FAILED = 74
 ERR_TOO_LARGE = 14
 
@@ -178,18 +180,9 @@ def hang(node, seconds):
     node.thaw()
 
 
-def another_leader(cluster, asked):
-    """One that leads a shard and is not the node that is asked. That one may win all elections, but
-    it hands the shards to their preferred leader after some seconds."""
-    found = []
-
-    def look():
-        leaders = {s["leader"] for s in asked.status()["shards"]}
-        found[:] = [n for n in cluster.nodes if n is not asked and n.number in leaders]
-        return found
-
-    wait_until(look, "the node that is asked leads all shards")
-    return found[0]
+def leader_and_follower(cluster):
+    leader = cluster.wait_leader()
+    return leader, next(node for node in cluster.nodes if node is not leader)
 
 
 @pytest.mark.parametrize("whom", ["leader", "follower"])
@@ -197,8 +190,8 @@ def test_a_node_that_hangs_loses_nothing_and_catches_up(make_cluster, whom):
     """One shard, so that a node leads all or nothing."""
     cluster = make_cluster(shards=1)
     cluster.start()
-    leader = cluster.wait_leader(0)
-    victim = leader if whom == "leader" else next(n for n in cluster.nodes if n is not leader)
+    leader, follower = leader_and_follower(cluster)
+    victim = leader if whom == "leader" else follower
     load = cluster.load("--duration", "3600", "--series", "1000", "--batch", "200", "--rate", "5000", "--verify")
     cluster.wait_rows(load)
     hang(victim, 3)
@@ -211,9 +204,8 @@ def test_a_node_that_hangs_loses_nothing_and_catches_up(make_cluster, whom):
 
 def test_text_goes_on_when_the_leader_hangs(cluster):
     """Other nodes' requests that the leader had taken in are answered by the next one."""
-    sender = cluster.nodes[0]
+    victim, sender = leader_and_follower(cluster)
     assert post_rows(sender, 0, 100)[0] == 204
-    victim = another_leader(cluster, sender)
     victim.freeze()
     try:
         for i in range(1, 20):
@@ -232,9 +224,8 @@ def test_a_query_goes_on_when_a_leader(make_cluster, how):
     query's time is up."""
     cluster = make_cluster(settings="limits: {query_time: 60s}\n")
     cluster.start()
-    asked = cluster.nodes[0]
+    victim, asked = leader_and_follower(cluster)
     assert post_rows(asked, 0, 1000)[0] == 204
-    victim = another_leader(cluster, asked)
     if how == "dies":
         victim.kill()
     else:

@@ -6,6 +6,7 @@ import struct
 import subprocess
 import time
 
+import pytest
 from harness import BIN, TIMEOUT, millrace, must, releases, replica_files, spawn, total, wait_until
 from harness.frames import crc32c
 from harness.influxql import results
@@ -15,6 +16,8 @@ from harness.problems import listed, wait_problem
 from harness.rollups import do, values
 from harness.uplink import Center, End, Site
 from harness.waiting import COMMAND_PAUSE
+
+pytestmark = pytest.mark.default_election_timeout
 
 START_S = (int(time.time()) - 86400) // 3600 * 3600
 SERIES = 12  # Of each writer.

@@ -10,8 +10,11 @@ import signal
 import subprocess
 import time
 
+import pytest
 from harness import BIN, SEED, TIMEOUT, replica_files, spawn, wait_until
 from harness.programs import SURPLUS
+
+pytestmark = pytest.mark.default_election_timeout
 
 # A node dies at a visit up to this one: renames are of segments, catalogs and manifests.
 POINTS = {"seal.segment": 3, "seal.catalog": 2, "seal.manifest": 3, "seal.remove": 3,

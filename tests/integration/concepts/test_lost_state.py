@@ -12,6 +12,8 @@ from harness.history import KINDS, Past
 from harness.link import Link
 from harness.programs import Load
 
+pytestmark = pytest.mark.default_election_timeout
+
 EXTRA = pytest.mark.extra
 
 

@@ -20,6 +20,8 @@ from harness.rollups import do, values, wait_complete
 from harness.stored_uplink import Managed, clusters, site_with_center
 from harness.waiting import COMMAND_PAUSE
 
+pytestmark = pytest.mark.default_election_timeout
+
 both_kinds = pytest.mark.parametrize("kind", KINDS)
 
 

@@ -15,6 +15,8 @@ from harness import BIN, TIMEOUT, must, spawn, wait_until
 from harness.history import KINDS, Past
 from harness.uplink import Center, Site
 
+pytestmark = pytest.mark.default_election_timeout
+
 extra = pytest.mark.extra
 NEW = [f"pump,id=new{n} v={n}i {n}" for n in range(40)]
 

@@ -194,6 +194,7 @@ def test_below_level_5_a_default_policy_never_erases_history(make_cluster):
 
 @releases.needs("0.4.0")
 @pytest.mark.parametrize("protocol, db", [("native", "a/year"), ("http", "b")])
+@pytest.mark.default_election_timeout
 def test_a_site_with_policies_is_upgraded_under_load_and_reads_the_same(make_cluster, protocol, db):
     cluster = make_cluster()
     for node in cluster.nodes:

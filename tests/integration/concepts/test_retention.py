@@ -52,7 +52,7 @@ def test_the_first_expired_rows_of_a_database_are_rejected(make_cluster):
     # The node that parses the text does not know the retention of a database that it creates.
     code, _ = post_times(cluster.nodes[1], "posted", [now - 3 * HOUR])
     assert code in (400, 503)
-    assert post_times(cluster.nodes[1], "posted", [now - 3 * HOUR])[0] == 400
+    wait_until(lambda: post_times(cluster.nodes[1], "posted", [now - 3 * HOUR])[0] == 400, "it does not learn that")
 
 
 def test_a_shorter_retention_drops_what_is_over_on_all_replicas(make_cluster):

@@ -143,6 +143,7 @@ def test_expired_series_make_room_and_stay_retired_on_all_replicas_after_a_crash
 
 
 @releases.needs("0.4.0")
+@pytest.mark.default_election_timeout
 def test_an_upgrade_keeps_existing_series_writable_and_retires_those_emptied_before(make_cluster):
     def upgrade(node):
         assert node.stop() == 0

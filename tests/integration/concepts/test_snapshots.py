@@ -127,6 +127,7 @@ def test_a_statement_restarts_if_its_snapshot_is_lost(make_cluster, path, parame
 
 @pytest.mark.long
 @pytest.mark.parametrize("release", [releases.PREVIOUS, releases.param("0.6.0")])
+@pytest.mark.default_election_timeout
 def test_every_node_serves_statements_beside_one_of_an_earlier_release(make_cluster, release):
     site = make_cluster(shards=3)
     site.nodes[0].bin = releases.programs(release)

@@ -6,9 +6,12 @@ import struct
 import time
 from urllib.parse import urlencode
 
+import pytest
 from harness import must, replica_files, total, wait_until
 from harness.rollups import do, values, wait_complete
 from harness.uplink import Center, Site
+
+pytestmark = pytest.mark.default_election_timeout
 
 DAY = 86400
 DAYS = 300

@@ -127,6 +127,7 @@ def check_old_names(cluster):
     assert values("latin") == [{"ort": "Köln", "s": "°"}]
 
 
+@pytest.mark.default_election_timeout
 def test_what_the_first_release_takes_is_applied_read_and_moved(make_cluster):
     cluster = make_cluster(shards=1, workers=1, settings="storage: {seal_bytes: 1MiB}\n")
     old, new = cluster.nodes[0], cluster.nodes[1]

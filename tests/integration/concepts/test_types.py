@@ -1,7 +1,10 @@
 """After a drop or a complete delete, no types or series remain that count against the limits."""
 import json
 
+import pytest
 from harness import must, replica_files, total, wait_until
+
+pytestmark = pytest.mark.default_election_timeout
 
 
 def write(node, database, value, table="power", first=0):

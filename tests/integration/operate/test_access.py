@@ -270,6 +270,7 @@ def test_the_table_of_the_manual_is_true(site, who):
 
 
 @pytest.mark.extra
+@pytest.mark.default_election_timeout
 def test_a_node_without_a_meta_leader_asks_for_a_retry_instead_of_denying(make_cluster):
     site = SecuredSite(make_cluster())
     others = site.cluster.nodes[1:]
@@ -591,6 +592,7 @@ def test_connections_of_both_protocols_count_together(site):
 # ---- What lasts ----------------------------------------------------------------------------------
 
 
+@pytest.mark.default_election_timeout
 def test_clients_outlive_restart_rejoin_and_restore(make_cluster, tmp_path):
     site = SecuredSite(make_cluster(shards=1))
     cluster, node = site.cluster, site.cluster.nodes[2]

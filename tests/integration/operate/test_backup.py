@@ -84,6 +84,7 @@ def test_a_site_begins_again_from_a_node_that_was_written_to(writer, make_cluste
     assert count_of(site) == everything + 1
 
 
+@pytest.mark.default_election_timeout
 def test_a_backup_fetches_the_shards_that_its_node_lacks_or_fails(writer, make_cluster, tmp_path):
     cluster = writer.cluster
     node = cluster.add_node()

@@ -7,6 +7,7 @@ import shutil
 import tempfile
 import time
 
+import pytest
 from harness import BIN, ROOT, cannot_run, millrace, must, run, wait_until
 from harness.cluster import Cluster
 from harness.disks import MIB, SMALL_LOG, SmallDisk
@@ -14,6 +15,8 @@ from harness.managed import ManagedSite
 from harness.problems import listed, wait_healthy, wait_problem
 from harness.programs import spawn, wait_success
 from harness.rollups import do, values, wait_complete
+
+pytestmark = pytest.mark.default_election_timeout
 
 USER = 1234
 ROWS = "".join(f"tank,id=t{i % 10} level={i},volume={i}i {1_700_000_000 + i}000000000\n" for i in range(1000))

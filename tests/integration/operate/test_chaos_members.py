@@ -8,8 +8,11 @@ import itertools
 import shutil
 import time
 
+import pytest
 from harness import SEED, must, wait_until
 from concepts.test_chaos import MINUTES, RATE, SETTINGS, Chaos, Generator, count
+
+pytestmark = pytest.mark.default_election_timeout
 
 STAGES = ("planned", "learner", "promoted", "removed")
 PARTIES = ("source", "destination", "shard leader", "meta leader")

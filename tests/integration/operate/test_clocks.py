@@ -1,10 +1,13 @@
 """A single wrong clock never drops a row, gives one a wrong timestamp, or rejects one permanently."""
 import time
 
+import pytest
 from harness import must, wait_until
 from harness.clocks import DAY, YEAR, Clocks
 from harness.rows import count_rows, post_times
 from harness.tls import Pki, configure, settings
+
+pytestmark = pytest.mark.default_election_timeout
 
 HOUR = 3600 * 10**9
 

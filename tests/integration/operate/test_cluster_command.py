@@ -8,6 +8,8 @@ import pytest
 from harness import (BIN, TIMEOUT, Load, millrace, must, past_elections, release_ports, releases, reserve_ports, run,
                      spawn, wait_success, wait_until)
 
+pytestmark = pytest.mark.default_election_timeout
+
 
 @pytest.mark.parametrize("arguments, said", [
     ("add 4", "the ID and the host"), ("add 0 edge", "not a node ID"), ("add 4 edge more", "too many"),

@@ -10,6 +10,8 @@ from harness import TIMEOUT, frames, must, run
 from harness.managed import ManagedSite
 from harness.tls import Pki, configure, settings
 
+pytestmark = pytest.mark.default_election_timeout
+
 RULES = "groups:\n- name: pumps\n  rules:\n  - alert: Hot\n    expr: pump_temperature > 80\n"
 CONFIG, CONFIG_OK = 170, 171
 UNCHANGED, CHANGED, CONFLICT = range(3)

@@ -10,6 +10,8 @@ from harness import BIN, SEED, TIMEOUT, millrace, must, releases, spawn, wait_un
 from harness.faults import put_back, snapshot, wait_rejoined
 from harness.rows import fill, read, write_rows
 
+pytestmark = pytest.mark.default_election_timeout
+
 SMALL = "storage: {seal_bytes: 64KiB, head_bytes_max: 8MiB}\n"
 
 

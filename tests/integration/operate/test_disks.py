@@ -11,6 +11,8 @@ from harness import total, wait_until
 from harness.disks import HANGS, MIB, SMALL_LOG, Disks
 from harness.rows import START, count_rows, post_rows
 
+pytestmark = pytest.mark.default_election_timeout
+
 
 @pytest.fixture
 def troubled(make_cluster):

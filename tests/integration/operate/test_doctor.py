@@ -7,6 +7,8 @@ import pytest
 
 from harness import BIN, millrace, release_ports, reserve_ports, run, wait_until
 
+pytestmark = pytest.mark.default_election_timeout
+
 
 def doctor(*arguments):
     """Its exit code, and by check what it said."""

@@ -2,10 +2,13 @@
 import json
 import time
 
+import pytest
 from harness import BIN, frames, must, releases, wait_until
 from harness.problems import add_udp_port, listed, lose_a_row, wait_healthy, wait_problem
 from harness.reporting_site import CONTACTS, REGISTRY, ReportingSite, fleet, report, wait_site
 from harness.uplink import Center, Site
+
+pytestmark = pytest.mark.default_election_timeout
 
 
 def silent(node):

@@ -9,6 +9,8 @@ from harness import must, release_ports, releases, reserve_ports, wait_until
 from harness.modbus import Devices, Gateway
 from harness.problems import listed, wait_problem
 
+pytestmark = pytest.mark.default_election_timeout
+
 PROFILES = {"meter": {"fields": {"a": {"holding": 0}}}}
 
 

@@ -7,6 +7,8 @@ import pytest
 
 from harness import BIN, millrace, must, releases, wait_until
 
+pytestmark = pytest.mark.default_election_timeout
+
 SMALL = {"shards": 2, "settings": "log: {file_bytes: 32MiB}\n"}
 ROWS = 20
 

@@ -21,6 +21,8 @@ from harness.managed import ManagedSite, node_status
 from harness.programs import wait_success
 from harness.tls import Pki, configure, settings, uri
 
+pytestmark = pytest.mark.default_election_timeout
+
 INVITE, JOIN, JOIN_OK = 174, 176, 177
 NODE, CLIENT = 1, 4
 FROM_INIT = 2

@@ -2,9 +2,12 @@
 import json
 import shutil
 
+import pytest
 from harness import must, wait_until
 from harness.tls import Pki, settings
 from operate.test_identity import ROWS, SMALL, refused, says
+
+pytestmark = pytest.mark.default_election_timeout
 
 LINES = "".join(f"pump,id={i} rpm={i}i 1\n" for i in range(ROWS))
 

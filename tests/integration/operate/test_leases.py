@@ -5,9 +5,12 @@ import signal
 import socket
 import struct
 
+import pytest
 from harness import TIMEOUT, wait_until
 from harness.frames import ERROR, LEASE, LEASE_OK, exchange, frame, hello
 from harness.modbus import Devices, Gateway
+
+pytestmark = pytest.mark.default_election_timeout
 
 INVALID = 5
 

@@ -12,6 +12,8 @@ import pytest
 
 from harness import BIN, ENVIRONMENT, TIMEOUT, millrace, wait_success, wait_until
 
+pytestmark = pytest.mark.default_election_timeout
+
 GROUPS = 5  # That of the site itself, and one for each of the four shards.
 
 
@@ -144,19 +146,18 @@ def test_a_site_that_stops_whole_does_not_hand_its_shards_to_and_fro(cluster):
 
 
 def test_a_drained_node_leads_nothing_until_it_may_again(cluster):
-    node = cluster.nodes[1]
+    node = cluster.wait_leader()
     socket_path = str(node.dir / "admin.sock")
-    wait_until(lambda: leads(node), "the preferred node does not lead")
     drained = node.run("node", "drain", "--json")
     assert drained.returncode == 0, drained.stderr
     answer = json.loads(drained.stdout)
     assert answer["state"] == "drained" and answer["leads"] == 0 and answer["caught_up"]
-    time.sleep(4)  # Longer than after which leaders move to their preferred nodes.
+    assert cluster.wait_preferred_leaders().run("node", "drain").returncode == 0  # The next one passes it by.
     assert leads(node) == [] and node.status()["meta_leader"] != node.number
     assert node.run("node", "wait", "--state", "serving", "--timeout", "100ms").returncode == 1
     wait_success(lambda: cluster.run("status", node=node))  # It still answers.
     assert node.run("node", "undrain", "--socket", socket_path).returncode == 0
-    wait_until(lambda: leads(node), "it does not lead again")
+    cluster.lead(node)
 
 
 def test_who_connects_during_a_restart_waits_for_its_end(make_cluster, manager):
@@ -227,7 +228,6 @@ def test_a_silent_connection_does_not_keep_a_node_from_stopping(make_cluster):
 
 @pytest.mark.parametrize("protocol", ["native", "http"])
 def test_a_site_that_restarts_node_by_node_fails_no_request(cluster, protocol):
-    wait_until(lambda: leads(cluster.nodes[1]), "the preferred node does not lead")
     load = cluster.load("--duration", "3600", "--rate", "2000", "--batch", "50", "--series", "500",
                         "--protocol", protocol, "--verify", "--json", "-")
     cluster.wait_rows(load)

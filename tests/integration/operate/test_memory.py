@@ -6,7 +6,10 @@ import pathlib
 import random
 import urllib.parse
 
+import pytest
 from harness import TIMEOUT, replica_files, total, wait_until
+
+pytestmark = pytest.mark.default_election_timeout
 
 MIB = 1 << 20
 LIMIT = 48 * MIB

@@ -6,10 +6,13 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness import TIME_SCALE, wait_until
+from harness import wait_until
+from harness.cluster import LONG_ELECTION
 from harness.disks import Disks
 from harness.faults import wait_rejoined
 from harness.rows import count_rows, fill, read
+
+pytestmark = pytest.mark.default_election_timeout
 
 SMALL = "storage: {seal_bytes: 64KiB, head_bytes_max: 8MiB}\n"
 # A copy gets its first file and no other, so it is still in progress however slow the test is.
@@ -47,7 +50,7 @@ def starts(node):
 def test_replicas_move_away_and_back_under_load(make_cluster):
     """The seals of the first node fail while it removes a replica. That must not outlast the replica."""
     # Each new leader verifies the replicas anew, so a busy machine must not cause an election every few seconds.
-    cluster = make_cluster(shards=4, workers=2, settings=SMALL + f"raft: {{election: {2 * TIME_SCALE}s}}\n")
+    cluster = make_cluster(shards=4, workers=2, settings=SMALL, election=LONG_ELECTION)
     disks = Disks(cluster)
     disks.start(*cluster.nodes)
     cluster.wait_ready()

@@ -6,6 +6,8 @@ import pytest
 from harness import BIN, must, releases, run, wait_success, wait_until
 from harness.problems import add_udp_port, listed, lose_a_row, wait_healthy, wait_problem
 
+pytestmark = pytest.mark.default_election_timeout
+
 
 def acknowledge(node, *arguments):
     return wait_success(lambda: node.run("acknowledge", *arguments))

@@ -13,6 +13,8 @@ from harness.frames import crc32c
 from harness.rows import count_rows, write_rows
 from write.test_messages import INVALID, run_c
 
+pytestmark = pytest.mark.default_election_timeout
+
 ROWS = 25000
 SMALL = "storage: {seal_bytes: 64KiB, head_bytes_max: 8MiB}\nlog: {file_bytes: 32MiB}\n"
 

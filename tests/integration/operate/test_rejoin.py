@@ -15,6 +15,8 @@ from harness import SEED, TIMEOUT, repetitions, replica_files, wait_until
 from harness.faults import HEADER, MAGIC, flip, logs, wait_rejoined
 from harness.rows import fill, read, write_rows
 
+pytestmark = pytest.mark.default_election_timeout
+
 ROUNDS = repetitions("DAMAGES", 3)
 SMALL = "storage: {seal_bytes: 64KiB, head_bytes_max: 8MiB}\n"
 

@@ -12,6 +12,8 @@ import pytest
 from harness import SEED, TIME_SCALE, repetitions, shard_files, wait_until
 from harness.faults import flip
 
+pytestmark = pytest.mark.default_election_timeout
+
 # Damages of each kind of file: few for each change, 1000 by hand.
 COUNT = repetitions("DAMAGES", 4)
 NOW = time.time_ns()  # In a window that is not over: its few segments stay as they are.
@@ -207,7 +209,7 @@ def test_a_leader_that_cannot_mend_hands_over_and_does_not_take_it_back(make_clu
     leader = site.cluster.wait_leader(0)
     assert leader.stop() == 0
     leader.start(environment={"MILLRACE_FAULT": "mend.piece:broken:1"})
-    site.cluster.wait_ready()
+    site.cluster.lead(leader)
     path = max(leader.dir.glob("shard-0/*.mrs"), key=lambda path: path.stat().st_size)
     before = path.read_bytes()
     with open(path, "r+b") as file:

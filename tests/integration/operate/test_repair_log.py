@@ -4,10 +4,14 @@ import random
 import shutil
 import time
 
-from harness import SEED, TIME_SCALE, repetitions, wait_until
+import pytest
+from harness import SEED, repetitions, wait_until
+from harness.cluster import LONG_ELECTION
 from harness.faults import flip, logs
 from harness.problems import wait_problem
 from harness.rows import fill, read, write_rows
+
+pytestmark = pytest.mark.default_election_timeout
 
 COUNT = repetitions("DAMAGES", 6)
 
@@ -114,14 +118,13 @@ def test_a_truncated_log_and_a_removed_shard_are_repaired_without_a_scrub(make_c
 def test_who_lacks_what_is_damaged_gets_it_from_another_leader(make_cluster):
     chance = random.Random(SEED)
     # The leader has to stay until it finds the damage, so a pause of the machine must not depose it.
-    cluster = make_cluster(shards=1, workers=1, settings=f"raft: {{election: {2 * TIME_SCALE}s}}\n")
+    cluster = make_cluster(shards=1, workers=1, election=LONG_ELECTION)
     cluster.start()
     for turn in range(3):
         write_rows(cluster.nodes[0], turn)
     cluster.wait_equal()
-    # The one that leads in the end: another one would hand over for that alone.
-    leader, late = cluster.nodes[1], cluster.nodes[0]
-    wait_until(lambda: cluster.leader(0) is leader, "the preferred node does not lead")
+    leader, late = cluster.nodes[:2]
+    cluster.lead(leader)
     late.kill()
     write_rows(leader, 3)
     write_rows(leader, 4)

@@ -2,8 +2,11 @@
 import json
 import shutil
 
+import pytest
 from harness import must, wait_until
 from harness.rows import fill, read
+
+pytestmark = pytest.mark.default_election_timeout
 
 SMALL = "storage: {seal_bytes: 64KiB, head_bytes_max: 8MiB, scrub_rate: 0}\n"
 

@@ -6,12 +6,15 @@ import socket
 import ssl
 import threading
 
+import pytest
 from harness import mqtt, prometheus_wire as wire, wait_until
 from harness.messages import Device
 from harness.problems import listed, wait_problem
 from harness.tls import Pki
 
 from .test_access import SecuredSite
+
+pytestmark = pytest.mark.default_election_timeout
 
 ROW = "pump v=1i"
 

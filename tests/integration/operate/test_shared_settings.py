@@ -3,8 +3,11 @@ import json
 import shutil
 import signal
 
+import pytest
 from harness import must, wait_until
 from operate.test_identity import SMALL, says
+
+pytestmark = pytest.mark.default_election_timeout
 
 OPEN = SMALL["settings"]
 CLOSED = OPEN + "access: {required: true}\n"

@@ -10,6 +10,8 @@ from harness.disks import HANGS, Disks
 from harness.link import Link
 from harness.problems import listed, wait_healthy, wait_problem
 
+pytestmark = pytest.mark.default_election_timeout
+
 
 @pytest.fixture
 def wired(make_cluster):

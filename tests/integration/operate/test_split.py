@@ -20,6 +20,8 @@ from harness.stored_uplink import Managed, ManagedCenter
 from harness.uplink import Center, End, Site
 from harness.waiting import COMMAND_PAUSE
 
+pytestmark = pytest.mark.default_election_timeout
+
 SMALL = "storage: {seal_bytes: 64KiB, head_bytes_max: 8MiB}\n"
 FIRST_DAY = int(time.time()) // DAY * DAY - 10 * DAY
 

@@ -17,6 +17,8 @@ from harness.ports import release_ports, reserve_ports
 from harness.rules import Receiver, active
 from harness.waiting import past_elections
 
+pytestmark = pytest.mark.default_election_timeout
+
 SMALL = {"shards": 1, "workers": 2}
 QUERY = "/query?db=plant&q=SELECT+*+FROM+recipe"
 HOT = "groups: [{name: plant, rules: [{alert: Hot, expr: 'oven_temp > %d'}]}]\n"
@@ -232,8 +234,8 @@ def test_a_running_node_that_lacks_a_zone_hands_over_and_is_ready_once_that_is_i
     for node in cluster.nodes:
         node.start(environment=zone_folder(tmp_path / f"zones{node.number}", "Old"))
     cluster.wait_ready()
-    cluster.wait_preferred_leaders()
     leader, other = cluster.nodes[:2]
+    cluster.lead(leader)
     store(leader, "set", zone_rule("Old"), "site.name=Plant", on=cluster.nodes)
 
     (tmp_path / f"zones{leader.number}/Old").unlink()

@@ -29,7 +29,7 @@ def test_every_node_shows_the_problems_and_one_without_errors_evaluates(make_clu
                                         f'alertmanager: {{urls: "{receiver.url}"}}\n')
         first = cluster.nodes[0]
         first.config.write_text(first.config.read_text().replace('good.yml"', f'good.yml", "{bad}"'))
-        for node in cluster.nodes:  # The preferred leader will not get the meta group.
+        for node in cluster.nodes:  # start() would wait for node 1 to lead.
             node.start()
         cluster.wait_ready()
         first.write("/write?db=default", "pump,id=1 flow=1\npump,id=2 flow=2\noven 温度=250,压力=3")
@@ -58,6 +58,7 @@ def test_every_node_shows_the_problems_and_one_without_errors_evaluates(make_clu
         bad.write_text("")
         first.process.send_signal(signal.SIGHUP)
         wait_until(lambda: "rule_file" not in problems(cluster.nodes[2]), first.tail)
+        cluster.lead(first)
         wait_until(lambda: first.status()["rules"]["evaluating"], first.tail)
 
 

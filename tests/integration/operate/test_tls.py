@@ -7,6 +7,8 @@ from harness import wait_until
 from harness.frames import hello
 from harness.tls import Pki, ask, configure, connect, settings, uri
 
+pytestmark = pytest.mark.default_election_timeout
+
 CLIENT_RELOAD_S = 7  # Over twice TLS_LOOK_MS. The load generator does not tell when it has reloaded its files.
 
 

@@ -5,9 +5,12 @@ import ssl
 import time
 import types
 
+import pytest
 from harness import must, wait_until
 from harness.clocks import DAY, Clocks
 from harness.tls import Pki, configure, settings
+
+pytestmark = pytest.mark.default_election_timeout
 
 PERIOD = r"it is valid from 2\S+Z to 2\S+Z"
 

@@ -4,11 +4,14 @@ import json
 import socket
 import time
 
+import pytest
 from harness import BIN, frames, millrace, mqtt, must, releases, wait_success, wait_until
 from harness.clocks import DAY, YEAR, Clocks
 from harness.machines import Machines
 from harness.problems import listed, wait_problem
 from harness.waiting import COMMAND_PAUSE, TIMEOUT
+
+pytestmark = pytest.mark.default_election_timeout
 
 REQUIRED = "access: {required: true}\n"
 

@@ -9,6 +9,8 @@ import pytest
 
 from harness import BIN, Load, mqtt, must, releases, run, wait_success
 
+pytestmark = pytest.mark.default_election_timeout
+
 REFUSED = 1  # Exit code of a program that cannot run with these files.
 LEVEL = 13
 # What it says then, by the level that it speaks.

@@ -7,6 +7,8 @@ import pytest
 
 from harness import BIN, TIMEOUT, releases, total, wait_success, wait_until
 
+pytestmark = pytest.mark.default_election_timeout
+
 DAY = 86400
 DAYS, DEAD_SERIES, DROPPED_DATABASES = 300, 20_000, 20
 TODAY = int(time.time()) // DAY * DAY

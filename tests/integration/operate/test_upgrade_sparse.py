@@ -6,6 +6,8 @@ import pytest
 
 from harness import BIN, TIMEOUT, must, releases, wait_success, wait_until
 
+pytestmark = pytest.mark.default_election_timeout
+
 PAST = (int(time.time()) // 86400 - 3) * 86400
 PLCS, TAGS, METRICS = 10, 500, 40
 NO_QUIET_MINUTE = {"MILLRACE_FAULT": "rule.quiet:broken:1"}  # Otherwise a conversion waits that long.

@@ -12,6 +12,8 @@ from harness import BIN, must, releases, run, wait_success, wait_until
 from harness.rollups import differences, do, values
 from harness.uplink import Center, Site
 
+pytestmark = pytest.mark.default_election_timeout
+
 SUMS = "SELECT sum(v) AS v {} FROM pump GROUP BY time(1m), * fill(none)"
 START_NS = (int(time.time()) - 86400) * 10**9
 

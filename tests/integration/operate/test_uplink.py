@@ -9,6 +9,8 @@ from harness.link import Link
 from harness.modbus import Gateway
 from harness.uplink import Center, Site
 
+pytestmark = pytest.mark.default_election_timeout
+
 
 S = 10**9
 NOW = int(time.time()) * S

@@ -377,9 +377,7 @@ def test_a_slow_link_is_used_without_a_long_queue(center, cap):
 @pytest.mark.long
 def test_names_are_dropped_at_their_bound(make_cluster):
     # With a sanitizer on a busy machine, the digest of all these series can take longer than a query may by default.
-    # An election would make it start again.
-    center = Center(make_cluster(settings=f"access: {{required: true}}\nlimits: {{query_time: {TIMEOUT}s}}\n"
-                                          f"raft: {{election: {2 * TIME_SCALE}s}}\n"))
+    center = Center(make_cluster(settings=f"access: {{required: true}}\nlimits: {{query_time: {TIMEOUT}s}}\n"))
     center.add("ship-6", "writer", "--tag", "site=ship-6")
     with center.target("ship-6", into="many") as target:
         target.claim()

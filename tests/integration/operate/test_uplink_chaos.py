@@ -24,6 +24,8 @@ from harness import SEED, total
 from harness.link import Link
 from harness.uplink import Center, Site
 
+pytestmark = pytest.mark.default_election_timeout
+
 MINUTES = float(os.environ.get("UPLINK_CHAOS_MINUTES", "1"))
 SETTINGS = "storage: {seal_bytes: 64KiB, erase_after: 5s}\n"
 TABLES, HOSTS = ("pump", "valve"), 20

@@ -7,6 +7,8 @@ import pytest
 from harness import BIN, must, releases, wait_until
 from harness.uplink import Center, Site
 
+pytestmark = pytest.mark.default_election_timeout
+
 S = 10**9
 DAY = 86400 * S
 NOW = int(time.time()) * S
@@ -181,7 +183,7 @@ def test_a_new_leader_records_the_rows_and_a_site_without_a_record_says_so(make_
         site.wait_sent()
         doomed = cluster.wait_leader()
         restart(doomed, "removal.scan:kill:1")
-        cluster.wait_preferred_leaders()
+        cluster.lead(doomed)
         delete(1)
         doomed.wait_exit()
         assert site.wait_sent()["refused"] is None and center.rows_of(site.name) == days(2, 3)

@@ -3,9 +3,12 @@ import concurrent.futures
 import socket
 import time
 
+import pytest
 from harness import wait_success, wait_until
 from harness.clocks import YEAR, Clocks
 from harness.messages import Device, aggregate
+
+pytestmark = pytest.mark.default_election_timeout
 
 PACED = "millrace_write_budget_paced_writes_total"
 SYNCS = "millrace_log_syncs_total"

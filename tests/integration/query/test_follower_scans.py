@@ -53,41 +53,41 @@ def wait_shares(site, query, expected):
         query()
         return [now - then for now, then in zip(scans(site), before)]
 
-    site.wait_preferred_leaders()
+    site.lead(site.nodes[0])
     wait_until(lambda: shares() == expected, shares)
 
 
 def test_no_node_scans_more_than_half_of_a_large_query(site):
     for node in site.nodes:
-        wait_shares(site, lambda: count(node), [2, 1, 1])
+        wait_shares(site, lambda: count(node), [1, 2, 1])
     fields = [word for i in range(FIELDS) for word in ("--field", f"f{i}")]
-    wait_shares(site, lambda: must(site.run("query", "--table", "m", "--agg", "count", *fields)), [2, 1, 1])
+    wait_shares(site, lambda: must(site.run("query", "--table", "m", "--agg", "count", *fields)), [1, 2, 1])
 
 
 def test_pages_of_rows_from_followers_equal_those_of_one_replica(site):
     def rows(consistency):
-        return results(site.nodes[0], f"default&consistency={consistency}", "SELECT * FROM m WHERE time < 50")
+        return results(site.nodes[1], f"default&consistency={consistency}", "SELECT * FROM m WHERE time < 50")
 
     def is_delegated():
         before = leader.metric("millrace_scan_delegated_total")
         assert rows("leader") == expected
         return leader.metric("millrace_scan_delegated_total") > before
 
-    site.wait_preferred_leaders()
+    site.lead(site.nodes[0])
     site.wait_equal()
-    leader, expected = site.nodes[1], rows("any")
+    leader, expected = site.nodes[0], rows("any")
     assert len(expected[0]["series"][0]["values"]) == 50 * SERIES
     wait_until(is_delegated, "no follower has scanned")
 
 
 @pytest.mark.parametrize("q", ["SELECT count(f0) FROM m", LARGE + " WHERE time < 10", LARGE + " WHERE id =~ /^1.$/"])
 def test_a_small_query_stays_on_the_leader(site, q):
-    wait_shares(site, lambda: count(site.nodes[0], q), [0, 4, 0])
+    wait_shares(site, lambda: count(site.nodes[1], q), [4, 0, 0])
 
 
 @pytest.mark.parametrize("consistency", ["leader", "linearizable"])
 def test_followers_return_every_row_that_was_acknowledged(site, consistency):
-    site.wait_preferred_leaders()
+    site.lead(site.nodes[0])
     before = scans(site)
     for writer, reader in itertools.product(site.nodes, repeat=2):
         rows = write(writer, 1)
@@ -115,15 +115,15 @@ def lagging(site, node):
 
 @pytest.mark.parametrize("fault", [frozen, lagging])
 def test_the_leader_scans_for_a_follower_that_fails(site, fault):
-    first, _, follower = site.nodes
+    _, asked, follower = site.nodes
 
     def falls_back():  # If the leader notices the fault before the query, it does not delegate.
-        wait_shares(site, lambda: count(first), [2, 1, 1])
-        before = first.metric("millrace_scan_fallbacks_total")
+        wait_shares(site, lambda: count(asked), [1, 2, 1])
+        before = asked.metric("millrace_scan_fallbacks_total")
         with fault(site, follower):
-            rows = write(first, 1)
-            assert count(first) == rows
-        return first.metric("millrace_scan_fallbacks_total") > before
+            rows = write(asked, 1)
+            assert count(asked) == rows
+        return asked.metric("millrace_scan_fallbacks_total") > before
 
     wait_until(falls_back, "no scan has returned to the leader")
 

@@ -7,9 +7,12 @@ import importlib
 import os
 
 from query import influxql_data
+import pytest
 from harness import BIN, releases, wait_until
 from harness.influxql import Case, send, write
 from query.influxql_topics import TOPICS, same
+
+pytestmark = pytest.mark.default_election_timeout
 
 
 def test_a_site_of_two_releases_responds_correctly_or_requires_the_upgrade(make_cluster):

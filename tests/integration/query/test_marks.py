@@ -10,6 +10,8 @@ from harness import millrace, must, replica_files, wait_success, wait_until
 from harness.faults import flip
 from harness.marks import CLEAR, GET, POSITION, REPORT, SET, MarkError, mark_call
 
+pytestmark = pytest.mark.default_election_timeout
+
 HOUR = 3600 * 10**9
 SHARDS = range(2)
 

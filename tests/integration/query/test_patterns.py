@@ -67,6 +67,7 @@ def test_the_syntax_of_go_and_of_perl(node):
 
 
 @releases.needs("0.4.0")
+@pytest.mark.default_election_timeout
 def test_a_node_of_level_4_gets_only_the_lists_that_it_takes(make_cluster):
     cluster = make_cluster(shards=1)
     for old in cluster.nodes[1:]:

@@ -10,6 +10,8 @@ import pytest
 from harness import BIN, prometheus_wire as wire, releases, wait_until
 from harness.rules import active, api
 
+pytestmark = pytest.mark.default_election_timeout
+
 ROWS = ["oven,车间=a,设备=1 温度=250,湿度=12", "net-io,if.name=a rx=1", "net-io,if.name=b rx=2", "a_b c=1", "a b_c=2"]
 RULES = """
 groups:

@@ -10,6 +10,8 @@ from harness.influxql import results
 from harness.problems import wait_problem
 from harness.rollups import differences, do, statuses, values, wait_complete
 
+pytestmark = pytest.mark.default_election_timeout
+
 S = 10**9
 START = (int(time.time()) // 3600 - 3) * 3600
 MEANS = "SELECT mean(v), max(v), percentile(v, 90) AS p90, count(v) {} FROM cpu GROUP BY time(1m), host"

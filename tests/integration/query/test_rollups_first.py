@@ -2,12 +2,15 @@
 import json
 import time
 
+import pytest
 from harness import must, wait_until
 from harness.influxql import results
 from harness.marks import POSITION, REPORT, SET, mark_call
 from harness.problems import wait_problem
 from harness.rollups import do, statuses, values, wait_complete
 from harness.uplink import Center, Site
+
+pytestmark = pytest.mark.default_election_timeout
 
 DAY = 86400 * 10**9
 TODAY = time.time_ns() // DAY * DAY

@@ -5,10 +5,13 @@ import signal
 import ssl
 import time
 
+import pytest
 from harness import BIN, ROOT, run, wait_until
 from harness.disks import Disks
 from harness.rules import Receiver, active, api, evaluator, seconds
 from harness.tls import Pki
+
+pytestmark = pytest.mark.default_election_timeout
 
 RULES = """
 groups:

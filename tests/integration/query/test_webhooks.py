@@ -17,6 +17,8 @@ from harness.rules import api, evaluator
 from harness.tls import Pki
 from harness.webhooks import Hook, counts, problem, put
 
+pytestmark = pytest.mark.default_election_timeout
+
 RULES = """groups:
   - name: ovens
     interval: 100ms

@@ -24,6 +24,17 @@ def test_only_an_election_is_retried(final):
     assert past_elections(responses.__next__) == final
 
 
+def test_a_site_with_the_long_timeout_hides_no_election(make_cluster):
+    assert "election" in make_cluster().nodes[0].config.read_text()
+    responses = iter([(503, "this node has not caught up"), (503, "no leader is ready yet"), (200, "too late")])
+    assert past_elections(responses.__next__) == (503, "no leader is ready yet")
+
+
+@pytest.mark.default_election_timeout
+def test_a_test_of_failures_gets_the_default_timeout(make_cluster):
+    assert "election" not in make_cluster().nodes[0].config.read_text()
+
+
 def test_a_cluster_fails_if_a_node_died_by_itself(tmp_path):
     with pytest.raises(AssertionError, match="node 1"), Cluster(tmp_path, nodes=1, shards=1) as cluster:
         cluster.start().nodes[0].process.kill()

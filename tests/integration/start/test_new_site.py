@@ -7,6 +7,8 @@ import pytest
 
 from harness import BIN, millrace, must, releases, wait_until
 
+pytestmark = pytest.mark.default_election_timeout
+
 NUMBERS = itertools.count()
 OLDER = "0.6.0"  # A release with a lower feature level, which the previous one need not have.
 

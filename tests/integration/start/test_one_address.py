@@ -184,6 +184,7 @@ def test_a_relay_permits_only_what_the_role_does(make_cluster, tmp_path):
 
 
 @releases.needs("0.6.0")
+@pytest.mark.default_election_timeout
 def test_a_relay_reaches_nodes_of_release_0_6_except_for_a_scrub(make_cluster):
     with behind_proxies(make_cluster(shards=3, workers=1, upgraded=True)) as site:
         site.nodes[2].bin = releases.programs("0.6.0")

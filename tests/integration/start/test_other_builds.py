@@ -1,7 +1,10 @@
 """Nodes whose builds compress differently have segments of other sizes, and can still repair each other."""
 import time
 
+import pytest
 from harness import total, wait_until
+
+pytestmark = pytest.mark.default_election_timeout
 
 
 def test_a_segment_is_repaired_with_one_of_another_size(make_cluster):

@@ -170,7 +170,7 @@ def test_an_import_survives_its_leaders(cluster):
 
 def test_an_export_goes_on_when_a_node_hangs(make_cluster):
     # A node that hangs leads for longer than a question may take.
-    cluster = make_cluster(settings=f"limits: {{query_time: {TIME_SCALE}s}}\nraft: {{election: {4 * TIME_SCALE}s}}\n")
+    cluster = make_cluster(settings=f"limits: {{query_time: {TIME_SCALE}s}}\n", election=f"{4 * TIME_SCALE}s")
     cluster.start()
     text = "".join(f"m,host=h{i % 500},note={'x' * 60} v={i}i {1_700_000_000_000_000_000 + i}\n"
                    for i in range(60_000))

@@ -10,6 +10,8 @@ from harness import BIN, ROOT, TIMEOUT, must, run, total, wait_until
 from harness.frames import ROW, USE, frame
 from harness.messages import STORED, Device, Library, aggregate, applied
 
+pytestmark = pytest.mark.default_election_timeout
+
 PAGE = ROOT / "docs/internals/protocol.md"
 INVALID, BUSY, TYPE_CONFLICT, LIMIT, VERSION, TOO_OLD = 5, 8, 12, 13, 17, 18
 

@@ -16,6 +16,8 @@ from harness.mosquitto import Mosquitto, brokers_of, section, wait_subscriber
 from harness.problems import listed
 from harness.tls import Pki, settings
 
+pytestmark = pytest.mark.default_election_timeout
+
 PASSWORD = "correct horse"
 PAST = int(time.time()) - 30 * 86400  # A fixed date would cease to be plausible.
 

@@ -15,6 +15,8 @@ from harness import cannot_run, mosquitto, mqtt, wait_success, wait_until
 from harness.mosquitto import Mosquitto, Nats, brokers_of, section, wait_subscriber
 from harness.problems import listed, wait_healthy, wait_problem
 
+pytestmark = pytest.mark.default_election_timeout
+
 HARMLESS_S = 15  # MQTT_GAP_HARMLESS_S
 PAIRS_NEEDED = 4  # MQTT_PAIRS_NEEDED
 

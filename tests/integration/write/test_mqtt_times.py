@@ -3,9 +3,12 @@ import contextlib
 import json
 import time
 
+import pytest
 from harness import BIN, must, run, wait_until
 from harness.mqtt import BAD_PAYLOAD, Client
 from write.test_coap import running
+
+pytestmark = pytest.mark.default_election_timeout
 
 
 def port(node):
