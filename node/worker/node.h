@@ -92,10 +92,10 @@ struct node {
     uint64_t log_read_ns; /* When the log was replayed. */
     struct {
         uint64_t records, bytes;
-    } replayed;           /* How much of the log was replayed at the start. */
-    atomic_bool draining; /* An administrator wants the node to lead nothing. */
-    bool drain_persists;  /* That may be on the disk (node/api/ports/native_drain.h). Worker 0's. */
-    bool saves_drain;     /* A job is changing that file. Worker 0's. */
+    } replayed;                 /* How much of the log was replayed at the start. */
+    atomic_bool draining;       /* An administrator wants the node to lead nothing. */
+    atomic_bool drain_persists; /* That may be on the disk (node/api/ports/native_drain.h). */
+    bool saves_drain;           /* A job is changing that file. Worker 0's. */
     /* Workers that started with a dropped database, and do not know yet if it is made again. */
     atomic_uint workers_unsure;
     atomic_bool stopping; /* No new work is taken. */

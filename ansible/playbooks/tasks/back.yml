@@ -28,8 +28,10 @@
       ansible.builtin.set_fact:
         rolling_outcome: back
   rescue:
-    - name: Leave no node drained
-      ansible.builtin.command: millrace node undrain
+    - name: Leave no node drained, unless its operator has made that persistent
+      ansible.builtin.command:
+        cmd: millrace node undrain
+        creates: /var/lib/millrace/drained
       changed_when: true
       failed_when: false
       when: rolling_log is reachable

@@ -37,7 +37,8 @@ static const char usage[] =
     "  --force                 recover: even if the site is up or another node has more data\n"
     "\n"
     "A serving node accepts writes or knows which node does. A waiting node does not, and status\n"
-    "shows why. A drained node is serving but leads no shard.\n"
+    "shows why. A drained node is serving but leads no shard. After drain --persist, it is\n"
+    "drained for good, so a wait for serving accepts it too.\n"
     "\n"
     "After recover, the site has all data of this node and loses data that only other nodes had.\n"
     "It serves requests immediately. The other nodes rejoin as they start; their old data is\n"
@@ -118,10 +119,10 @@ static void print_peer_failures(const json_t *node)
 
 static void print(const json_t *node, bool json)
 {
-    static const char *const members[] = {"server",  "name",          "state",  "ready_detail",
-                                          "version", "level",         "speaks", "caught_up",
-                                          "cluster", "meta_leader",   "nodes",  "tls",
-                                          "history", "peer_failures", "address"};
+    static const char *const members[] = {"server",  "name",          "state",   "ready_detail",
+                                          "version", "level",         "speaks",  "caught_up",
+                                          "cluster", "meta_leader",   "nodes",   "tls",
+                                          "history", "peer_failures", "address", "drain_persists"};
     json_t *brief = json_object();
 
     if (json) {
@@ -140,6 +141,8 @@ static void print(const json_t *node, bool json)
                count_led(node), json_array_size(json_object_get(node, "shards")),
                json_is_true(json_object_get(node, "caught_up")) ? "has all that others have"
                                                                 : "lacks what others have");
+        if (json_is_true(json_object_get(node, "drain_persists")))
+            puts("The drain is persistent, and lasts until undrain.");
         print_tls_problems(node);
         print_peer_failures(node);
     }
@@ -180,12 +183,22 @@ static void print_notes(const json_t *node)
     }
 }
 
+/* Scripts wait for a node to serve after they have restarted it, which ends only a plain drain. */
+static bool is_in_state(const json_t *node, const char *wanted)
+{
+    const char *state = cli_json_string(node, "state");
+
+    return strcmp(state, wanted) == 0 ||
+           (strcmp(wanted, "serving") == 0 && strcmp(state, "drained") == 0 &&
+            json_is_true(json_object_get(node, "drain_persists")));
+}
+
 static bool is_reached(const struct goal *goal, const json_t *node)
 {
     /* A recovery that leaves a shard down has done all that it can. */
     if (goal->era > 0 && era_of(node) >= goal->era && has_lost_shards(node))
         return json_integer_value(json_object_get(node, "meta_leader")) != 0;
-    return strcmp(cli_json_string(node, "state"), goal->state) == 0 && era_of(node) >= goal->era &&
+    return is_in_state(node, goal->state) && era_of(node) >= goal->era &&
            (!goal->version || strcmp(cli_json_string(node, "version"), goal->version) == 0) &&
            (!goal->caught_up || json_is_true(json_object_get(node, "caught_up")));
 }

@@ -34,7 +34,7 @@ enum err native_drain_load(struct node *node)
     if (err != ERR_OK)
         return err == ERR_NOT_FOUND ? ERR_OK : err;
     node->disk->close(file);
-    node->drain_persists = true;
+    atomic_store(&node->drain_persists, true);
     atomic_store(&node->draining, true);
     log_info("node is drained, and leads nothing until millrace node undrain");
     return ERR_OK;
@@ -77,7 +77,7 @@ static void saved(struct pool_job *job)
 
     CHECK(node->saves_drain);
     node->saves_drain = false;
-    node->drain_persists = saving->persists || err != ERR_OK;
+    atomic_store(&node->drain_persists, saving->persists || err != ERR_OK);
     if (!conn->gone && err == ERR_OK)
         frame_conn_send(&conn->frames, FRAME_DRAIN_OK, saving->number, NULL);
     else if (!conn->gone)
@@ -117,7 +117,7 @@ static enum err serve(struct native_conn *conn, uint64_t number, const struct bu
     log_info(mode != 0 ? "node is drained: it transfers leadership of its shards and does not take "
                          "it back"
                        : "node is no longer drained");
-    if (mode == FRAME_DRAIN_PERSIST || (mode == 0 && node->drain_persists))
+    if (mode == FRAME_DRAIN_PERSIST || (mode == 0 && atomic_load(&node->drain_persists)))
         return begin_saving(conn, number, mode != 0);
     frame_conn_send(&conn->frames, FRAME_DRAIN_OK, number, NULL);
     return ERR_OK;

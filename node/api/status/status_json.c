@@ -449,6 +449,8 @@ static json_t *node_json(struct worker *worker, const struct site_view *view)
         json_number(status_points(node)), "workers", (int)node->worker_count, "connections",
         (int)atomic_load_explicit(&node->connections, memory_order_relaxed));
     (void)json_object_set_new(root, "state", json_string(state_of(node, ready == ERR_OK)));
+    if (atomic_load(&node->drain_persists))
+        (void)json_object_set_new(root, "drain_persists", json_true());
     if (ready != ERR_OK && authority_founding_failed(node))
         (void)json_object_set_new(root, "ready_reason", json_string("founding failed"));
     (void)json_object_set_new(root, "caught_up", json_boolean(is_caught_up(node)));
