@@ -1,11 +1,13 @@
-"""One node leads all shards, and nodes agree on which one, whatever the order of their cluster.nodes."""
+"""In a small site the meta leader stays, and the shards follow it. A larger site spreads its leaders."""
+import json
 import re
+import time
 
 import pytest
 
-from harness import Node, releases, wait_until
+from harness import BIN, Node, must, releases, wait_until
 
-BY_ID = [2] * 4  # The leader of each shard. The lowest ID leads the meta group.
+pytestmark = pytest.mark.default_election_timeout
 
 
 def list_members(node, order):
@@ -14,77 +16,79 @@ def list_members(node, order):
     node.config.write_text(text.replace("".join(lines), "".join(lines[server - 1] for server in order)))
 
 
-def wait_leaders(cluster, expected, nodes=None):
-    def leaders():
-        return [[shard["leader"] for shard in node.status()["shards"]] for node in nodes or cluster.nodes]
-
-    wait_until(lambda: all(found == expected for found in leaders()), leaders)
+def leaders_of(node):
+    status = node.status()
+    return [status["meta_leader"], *(shard["leader"] for shard in status["shards"])]
 
 
-def transfer_targets(node):
-    """Each (group, node) that this node has chosen as a preferred leader."""
+def wait_one_leader(cluster, nodes=None):
+    """Wait until these nodes agree that one of them leads all groups, and return it."""
+    nodes = nodes or cluster.nodes
+
+    def leader():
+        found = {server for node in nodes for server in leaders_of(node)}
+        return len(found) == 1 and next((node for node in nodes if node.number in found), None)
+
+    return wait_until(leader, lambda: list(map(leaders_of, nodes)))
+
+
+def sent_home(node):
+    """Each (group, node) to which this node has transferred for no other reason than that it is preferred."""
     found = re.findall(r"group=(\d+) transferring leadership to the preferred leader, node (\d+)",
                        node.log.read_text())
-    return {(int(group), int(server)) for group, server in found}
-
-
-def rotation(order):
-    return {(group, order[group % 3]) for group in range(5)}
+    return [(int(group), int(server)) for group, server in found]
 
 
 def restart(node):
-    """The other nodes take over its groups, and have to return them."""
     assert node.stop() == 0, node.tail()
     node.start()
     node.cluster.wait_ready()
 
 
-@pytest.mark.parametrize("upgraded", [False, True], ids=["new", "not_finalized"])
-def test_nodes_with_lists_in_different_orders_prefer_the_same_leaders(make_cluster, upgraded):
-    cluster = make_cluster(upgraded=upgraded)
+def test_nodes_with_lists_in_different_orders_gather_the_shards_before_the_level_rises(make_cluster):
+    cluster = make_cluster(upgraded=True)
     orders = [[2, 3, 1], [3, 1, 2], [3, 2, 1]]
     for node, order in zip(cluster.nodes, orders):
         list_members(node, order)
     cluster.start()
-    restart(cluster.nodes[1])
-    wait_leaders(cluster, BY_ID)
-    targets = set().union(*map(transfer_targets, cluster.nodes))
-    assert targets and targets <= {(0, 1), *((group, server) for group in range(1, 5) for server in (2, 3))}
+    restart(wait_one_leader(cluster))
+    wait_one_leader(cluster)
     for node, order in zip(cluster.nodes, orders):
         assert [member["server"] for member in node.status()["nodes"]] == order
 
 
-@releases.needs("0.4.0")
-def test_an_unsorted_list_decides_until_the_last_node_is_upgraded(make_cluster):
-    cluster = make_cluster()
-    order = [3, 1, 2]
-    for node in cluster.nodes:
-        list_members(node, order)
-    last = cluster.nodes[2]
-    last.bin = releases.programs("0.4.0")
-    cluster.start()
-    restart(last)
-    wait_leaders(cluster, [1, 2, 3, 1])
-    targets = set().union(*map(transfer_targets, cluster.nodes))
-    assert targets and targets <= rotation(order)
-
-    last.bin = cluster.bin
-    restart(last)
-    wait_leaders(cluster, BY_ID)
-
-
 @pytest.mark.parametrize("fail, resume", [(Node.kill, Node.start), (Node.freeze, Node.thaw)], ids=["killed", "frozen"])
-def test_the_shards_meet_on_the_next_node_and_return_together(cluster, fail, resume):
-    first, second, third = cluster.nodes
-    fail(second)
+def test_the_shards_meet_on_the_new_meta_leader_which_stays(cluster, fail, resume):
+    first = wait_one_leader(cluster)
+    others = [node for node in cluster.nodes if node is not first]
+    fail(first)
     try:
-        wait_leaders(cluster, [3] * 4, [first, third])
+        wait_one_leader(cluster, others)
     finally:
-        resume(second)
+        resume(first)
     cluster.wait_ready()
-    wait_leaders(cluster, BY_ID)
-    assert {server for group, server in transfer_targets(third) if group > 0} == {2}
-    assert {server for group, server in transfer_targets(second) if group > 0} == set()
+    time.sleep(4)  # Longer than its probation.
+    wait_one_leader(cluster)
+    assert all(group > 0 for node in cluster.nodes for group, _ in sent_home(node))
+
+
+def test_only_a_persistent_drain_outlasts_a_restart(cluster):
+    def state():
+        return json.loads(must(node.run("node", "status", "--json")))["state"]
+
+    node = wait_one_leader(cluster)
+    must(node.run("node", "drain", "--persist"))
+    must(node.run("node", "drain"))  # As a rolling upgrade does.
+    node.kill()
+    node.start()
+    must(node.run("node", "wait", "--caught-up"))
+    wait_until(lambda: state() == "drained", state)
+    assert "until undrain" in must(node.run("node", "status"))
+    must(node.run("node", "undrain"))
+    must(node.run("node", "drain"))
+    restart(node)
+    wait_until(lambda: state() == "serving", state)
+    assert node.run("node", "undrain", "--persist").returncode == 2
 
 
 @pytest.mark.long
@@ -106,13 +110,16 @@ def test_leaders_spread_only_while_a_site_has_more_nodes_than_replicas(make_clus
 
 
 @pytest.mark.long
-@releases.needs(releases.PREVIOUS)
-def test_leaders_stay_spread_until_the_last_node_is_upgraded(make_cluster):
-    cluster = make_cluster()
-    last = cluster.nodes[2]
-    last.bin = releases.programs(releases.PREVIOUS)
-    cluster.start().wait_preferred_leaders()
-    wait_leaders(cluster, [2, 3, 1, 2] if releases.LEVELS[releases.PREVIOUS] < 12 else BY_ID)
-    last.bin = cluster.bin
-    restart(last)
-    wait_leaders(cluster, BY_ID)
+@pytest.mark.parametrize("release", [releases.param("0.4.0"), releases.param(releases.PREVIOUS)])
+def test_an_upgraded_node_sends_no_group_back_to_an_older_release(make_cluster, release):
+    cluster = make_cluster(programs=releases.programs(release)).start()
+    for at, node in enumerate(cluster.nodes):
+        node.bin = BIN
+        assert node.stop() == 0, node.tail()
+        node.log.write_text("")
+        node.start()
+        cluster.wait_ready()
+        time.sleep(4)  # An older release transfers to its preferred leader after three seconds.
+        upgraded = cluster.nodes[:at + 1]
+        assert {server for each in upgraded for _, server in sent_home(each)} <= {each.number for each in upgraded}
+    wait_one_leader(cluster)
