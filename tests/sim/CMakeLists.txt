@@ -74,10 +74,10 @@ set(any ": [1-9][0-9]* findings")
 sim_finds(guards 100 "${any}" COMMIT:1)
 sim_finds(clock 20 "CLOCK: " MEDIAN:1 WRITTEN:1 FRESH:1 SLEPT:1 RAN:1)
 sim_finds(files 6 "Too many open files|FILES: " CODE:1 WAIT:1 CACHE:1)
-sim_finds(disks 1 "DISKS: " LEAVE:7 SHY:64 COMPARE:3 HOLD:7 PROBE:57 FIT:2 ORDERS:11 RESERVE:60
-    REFUSE:5 BACKLOG:62)
+sim_finds(disks 1 "DISKS: " LEAVE:7 SHY:64 COMPARE:3 HOLD:63 PROBE:43 FIT:2 ORDERS:11 RESERVE:5
+    REFUSE:26 BACKLOG:62)
 sim_finds(charter 4 "${any}" NODES:16 SHARDS:9 PRODUCERS:1 START:9 LEARN:18 PEERS:1)
-sim_finds(witness 4 "${any}" OLD:1 POSITION:1 REMEMBER:7 GRACE:1 FORK:7 LAST:1 GENERATION:1)
+sim_finds(witness 4 "${any}" OLD:1 POSITION:1 REMEMBER:7 GRACE:1 FORK:7 LAST:7 GENERATION:1)
 sim_finds(leaders 1 "LEADERS: " DECLINE:12 GATHER:1 UNWELL:2 PROBATION:55 INVITE:30 OLDER:6 STALL:8)
 
 # The same with changing members. The search starts at a seed that is known to find it, and ends at
@@ -96,11 +96,11 @@ function(sim_members_finds kind mode)
     endforeach()
 endfunction()
 
-sim_members_finds(guards --members SELF:2 QUORUM:138 SLOT:19 FOUNDER:1 EXPIRE:1 DEAD:17 SOLE:71
-    SPLIT:1 VOTE:1 LEARNER:12459)
+sim_members_finds(guards --members SELF:2 QUORUM:138 SLOT:19 FOUNDER:1 EXPIRE:1 DEAD:62 SOLE:245
+    SPLIT:1 VOTE:1 LEARNER:14725)
 sim_members_finds(guards --members-off=SEAL ALONE:13)
-sim_members_finds(members --members ADMIT:1 LOST:3 EARLY:638 SURPLUS:362 TAIL:2070 DROP:1 REPORT:853
-    LIST:9 CONFIRM:8 FENCE:2516 MANAGE:75 VERIFY:5)
+sim_members_finds(members --members ADMIT:1 LOST:3 EARLY:725 SURPLUS:3083 TAIL:2556 DROP:1 REPORT:853
+    LIST:9 CONFIRM:8 FENCE:2651 MANAGE:161 VERIFY:5)
 
 # The same for the library's rules. Each search ends at its first finding, within a few seeds.
 foreach(rule EMPTY DEADLINE IDS EPOCH)
