@@ -81,7 +81,7 @@ def test_writes_that_wait_for_hung_disks_are_a_critical_problem(make_cluster):
     node.write("/write?db=plant", "pump v=1")
     for each in cluster.nodes:
         disks.set(each, sync_ms=HANGS)
-    assert node.post("/write?db=plant", b"pump v=2")[0] == 503
+    assert node.request(node.http, "/write?db=plant", b"pump v=2")[0] == 503
     assert wait_problem(node, "writes_stopped", "unable to commit")["severity"] == "critical"
     for each in cluster.nodes:
         disks.set(each)
