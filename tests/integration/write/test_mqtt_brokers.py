@@ -329,6 +329,9 @@ def test_leadership_moves_to_the_node_that_reaches_the_broker_and_stays(make_clu
         time.sleep(16)  # Longer than a rebalancing waits, and than a broker may be silent.
         assert brokers_of(cluster.node(3))["hall"]["failures"] == 0
         assert "group=0 transferring" not in cluster.node(3).log.read_text()
+        assert cluster.leader().number == 3
+        assert "group=1 transferring leadership to the preferred leader, node 2" not in (
+            cluster.node(1).log.read_text()), "the shard has followed a meta leader that lacked the broker"
         assert "node 3 because this node cannot reach MQTT broker hall" in cluster.node(2).log.read_text() or (
             "cannot reach" not in cluster.node(1).log.read_text())  # Node 3 was the first leader.
 
