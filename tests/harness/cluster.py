@@ -244,6 +244,7 @@ class Cluster:
             first, *others = map(leaders, self.nodes)
             return all(other[:2] == first[:2] for other in others) and are_right(*first) and first[0]
 
+        self.wait_ready()  # A node that has just been started does not listen yet.
         number = wait_until(agreed, lambda: list(map(leaders, self.nodes)))
         self.wait_ready()
         return self.node(number)
@@ -463,13 +464,13 @@ def replica_files(cluster):
 
     def equal():
         contents[:] = [shard_files(node) for node in cluster.nodes]
-        return all(c == contents[0] for c in contents)
+        # All replicas may be writing the temporary file of the same compaction.
+        return all(c == contents[0] for c in contents) and not any(name.endswith(".tmp") for name in contents[0])
 
     def as_many():  # The status is slightly out of date: a drop or a merge may have happened since.
         seen["files"] = sorted(shard_files(cluster.nodes[0]))
         seen["said"] = total(cluster, "segments")[0]
         return seen["said"] == sum(name.endswith(".mrs") for name in seen["files"])
 
-    wait_until(equal, "the files of replicas differ")
-    assert not [name for name in contents[0] if name.endswith(".tmp")], contents[0].keys()
+    wait_until(equal, lambda: f"the files of replicas differ, or are temporary: {list(map(sorted, contents))}")
     wait_until(as_many, seen)
