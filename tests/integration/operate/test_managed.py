@@ -306,7 +306,10 @@ def test_the_meta_leader_is_revoked_and_no_clock_keeps_the_others_apart(site):
     site.admin("cluster", "wait")
     write(first, "t v=1 1")
     token, stolen = site.new_token("me"), copy_of(first, "stolen")
-    site.lead(first)
+    for command in "drain", "undrain":  # The copy has restarted the first node, so another one leads.
+        wait_success(lambda: second.run("node", command))
+        wait_success(lambda: third.run("node", command))
+        wait_until(lambda: node_status(second)["meta_leader"] == 1, second.tail)
 
     result = json.loads(wait_success(lambda: second.run("cluster", "revoke", 1, "--json", "--timeout", "1m")))
     assert result["rotated"] and result["unheard"] == [] and result["admins"] == ["me"]
