@@ -108,8 +108,8 @@ def parse_options() -> argparse.Namespace:
                         help=f"some of: {' '.join([*FAULTS, *OTHERS])}")
     parser.add_argument("--roles", nargs="+", choices=ROLES, default=list(ROLES), help="the node that is sick")
     parser.add_argument("--old", type=folder, metavar="PROGRAMS", help="the release from which `upgrade` starts")
-    parser.add_argument("--jobs", type=int, default=5 * len(os.sched_getaffinity(0)),
-                        help="how many sites run side by side (default: five for each core)")
+    parser.add_argument("--jobs", type=int, default=3 * len(os.sched_getaffinity(0)),
+                        help="how many sites run side by side (default: three for each core)")
     parser.add_argument("--logs", type=folder, default=ROOT / "build/faults", help="gets a folder for each trial")
     options = parser.parse_args()
     options.faults = options.faults or [name for name in (*FAULTS, *OTHERS) if name != "upgrade" or options.old]

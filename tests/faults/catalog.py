@@ -129,9 +129,11 @@ class Fault(NamedTuple):
     make: Callable[[Node, Node], Context]  # It gets the sick node, and the peer at the other end of a sick link.
     kinds: tuple[str, ...]  # The kinds of problems that describe it.
     is_of_link: bool = False
+    may_hit_one_link: bool = False  # Only the link to a leader carries large packets.
     preload: str = ""
     may_exit: bool = False  # The node may end, and `node_down` then describes the fault.
     needs_history: bool = False
+    needs_connections: bool = False  # The fault has no effect on clients that keep theirs.
 
 
 NETWORK = ("link",)
@@ -152,13 +154,13 @@ FAULTS = {
                       lambda node, peer: block_port(node, f"ip saddr {peer.host.address}"), NETWORK, is_of_link=True),
     "port-all": Fault("Its peer port is blocked for all peers", lambda node, _: block_port(node), NETWORK),
     "large": Fault("Its packets of over 1,000 bytes are lost",
-                   lambda node, _: either_way(node, "ip length > 1000"), NETWORK),
+                   lambda node, _: either_way(node, "ip length > 1000"), NETWORK, may_hit_one_link=True),
     "hung-syncs": Fault("Its syncs hang", lambda node, _: bad_disk(node, sync_ms=HANGS), DISK, preload="disks",
                         may_exit=True),
     "failed-syncs": Fault("Its syncs fail", lambda node, _: bad_disk(node, syncs_fail=True), DISK, preload="disks",
                           may_exit=True),
     "clock": Fault("Its clock is a day ahead", wrong_clock, ("clock",), preload="clocks"),
-    "descriptors": Fault("It has no free file descriptor", no_descriptors, ("limit",)),
+    "descriptors": Fault("It has no free file descriptor", no_descriptors, ("limit",), needs_connections=True),
     "duplicate": Fault("Another machine has its address", duplicate_address, NETWORK),
     "hung-reads": Fault("Its reads of segments hang", lambda node, _: bad_disk(node, read_ms=HANGS), DISK,
                         preload="disks", needs_history=True),

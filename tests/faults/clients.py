@@ -20,7 +20,7 @@ POSTS_PER_S, QUERIES_PER_S = 20, 5
 ROWS = 20  # Of a post. Each is in a series of its own, so that a post needs all shards.
 LARGE_ROWS = 200  # Of one post in each second, which takes several packets between the nodes.
 NEW_FIELD_S = 5  # A new field needs the meta leader too.
-RECONNECT_S = 5  # Of the client that queries. A new connection needs a file descriptor.
+RECONNECT_S = 5  # Of the client that queries, if it reconnects at all.
 PATIENCE_S = 15  # More than the 10 s after which a node fails a write.
 PAUSE_S = 0.25  # A longer wait for a success is a pause.
 WRITE = "/write?db=plant&precision=ms"
@@ -155,8 +155,8 @@ class Client(threading.Thread):
 class Load:
     """The clients of one node, and the ledger of its acknowledged posts."""
 
-    def __init__(self, node: Node, large_query: str = "") -> None:
-        self.node, self.large_query = node, large_query
+    def __init__(self, node: Node, large_query: str = "", reconnects: bool = False) -> None:
+        self.node, self.large_query, self.reconnects = node, large_query, reconnects
         self.first_ms = int(time.time() * 1000)
         self.posts, self.queries = Connection(node, PATIENCE_S), Connection(node, PATIENCE_S)
         insist(lambda: self.posts.write("start v=1 1"))  # This creates the database.
@@ -176,7 +176,7 @@ class Load:
         return self.posts.write("\n".join(lines))
 
     def query(self, number: int) -> str:
-        if number % (RECONNECT_S * QUERIES_PER_S) == 0:
+        if self.reconnects and number % (RECONNECT_S * QUERIES_PER_S) == 0:
             self.queries.close()
         is_large = self.large_query and number % QUERIES_PER_S == 0
         return self.queries.query(self.large_query if is_large else f"SELECT last(v) FROM load{self.node.number}")[0]

@@ -35,13 +35,13 @@ def sleep_until(moment: float) -> None:
 class Trial:
     """A site under load."""
 
-    def __init__(self, site: Site, needs_history: bool = False) -> None:
+    def __init__(self, site: Site, needs_history: bool = False, needs_connections: bool = False) -> None:
         self.site = site
         self.events: list[tuple[float, str]] = []
         self.seen: dict[str, float] = {}  # When each problem was first listed.
         self.leaders: list[int] = []
         large_query = clients.store_history(site) if needs_history else ""
-        self.loads = [Load(node, large_query) for node in site.data_nodes]
+        self.loads = [Load(node, large_query, needs_connections) for node in site.data_nodes]
         time.sleep(SETTLE_S)
         self.start = time.monotonic()
 
@@ -119,13 +119,13 @@ def choose(site: Site, role: str, name: str) -> tuple[Node, Node]:
 def naming(problems: list[Status], fault: Fault, sick: list[Node]) -> Optional[str]:
     """The kind of the problems that describe the fault, if the nodes that they have in common are the sick ones.
 
-    One link does not name a host, but two of its links do.
+    One link does not name a host, but two of its links do. It suffices only if no other may be affected.
     """
     wanted = {node.number for node in sick}
     for kind in fault.kinds + (("node_down",) if fault.may_exit and not sick[0].is_up() else ()):
         subjects = [set(map(int, re.findall(r"\d+", each["subject"]))) for each in problems if each["kind"] == kind]
         about = [nodes for nodes in subjects if nodes >= wanted]
-        if about and set.intersection(*about) == wanted:
+        if about and (fault.may_hit_one_link or set.intersection(*about) == wanted):
             return kind
     return None
 
@@ -133,7 +133,7 @@ def naming(problems: list[Status], fault: Fault, sick: list[Node]) -> Optional[s
 def sick_host(kind: str, programs: str, logs: str, name: str, role: str) -> Result:
     """One fault. It lasts for FAULT_S, and then until the status names it or NAMING_S have passed."""
     fault = FAULTS[name]
-    trial = Trial(Site(kind, programs, logs, fault.preload), fault.needs_history)
+    trial = Trial(Site(kind, programs, logs, fault.preload), fault.needs_history, fault.needs_connections)
     node, peer = choose(trial.site, role, name)
     sick = [node, peer] if fault.is_of_link else [node]
     witness = next(each for each in trial.site.nodes if each not in sick)
