@@ -108,6 +108,11 @@ FUZZING = [ctest(f"search-fuzz-{number}", FUZZERS, f"-L fuzz -I {number},,3",
                  environment=f"{FRESH_SEED} FUZZ_SECONDS=60") for number in (1, 2, 3)]
 KILL_POINTS = [pytest(f"kill-points-{number}", "checked", "tests/integration/start/test_setup_kills.py",
                       environment=f"KILL_POINTS={part}") for number, part in parts(3)]
+# These measure time, so they belong to a sweep whose steps share one lane, and therefore run alone.
+FAULTS = {kinds: Step(
+    f"faults-{number}", f"tests/faults/run build/checked/bin --kinds {kinds} "
+    f"--old build/old-{releases.PREVIOUS}/bin", (build("checked"), release(releases.PREVIOUS)), purposes="test")
+    for number, kinds in enumerate(("joined arbiter", "listed five"), 1)}
 
 # ---- The sweep platforms ----
 
@@ -192,7 +197,8 @@ SWEEPS: dict[str, list[Stage]] = {
         *(("a third of the fuzzers, each for a minute", [step]) for step in FUZZING),
         ("the cluster tests that have a seed", [
             clusters("search-clusters", "checked", SEEDED_FILES, environment=FRESH_SEED)]),
-        *(("init and join, killed at a third of all points", [step]) for step in KILL_POINTS)],
+        *(("init and join, killed at a third of all points", [step]) for step in KILL_POINTS),
+        *((f"sick hosts and links, on these kinds of sites: {kinds}", [step]) for kinds, step in FAULTS.items())],
     "platforms": [
         ("the shipped build, with link-time optimization, and its packages", [SHIPPED, PACKAGE]),
         ("the releases between the first and the previous one", [OLDER_RELEASES]),
@@ -241,6 +247,7 @@ STAGES: dict[str, Stage] = {
     "opcua": ("the gateway against three OPC UA servers, through outages", [OPCUA]),
     "embedded": ("the library for microcontrollers: its size, power cuts and QEMU", [EMBEDDED]),
     "sql": ("the PostgreSQL extension under faults, and the drivers of BI tools", [SQL, SQL_VERSIONS, BI]),
+    "faults": ("sites in network namespaces, each with one sick host or link", list(FAULTS.values())),
     "soak": ("a site on real hosts for 75 minutes: everything at once, with an upgrade and faults", [SOAK]),
 }
 for sweep, stages in SWEEPS.items():

@@ -77,8 +77,8 @@ def add_up(logs, may_skip_any=True):
     steps = logs / "failed-steps"
     failed_steps = steps.read_text().split() if steps.exists() else []
     if (logs / "passed-steps").exists():
-        passed += len(re.findall(r"^lint-|^style-|-inspect|-readme|^compilers$", (logs / "passed-steps").read_text(),
-                                 re.MULTILINE))
+        passed += len(re.findall(r"^lint-|^style-|-inspect|-readme|^compilers$|^faults-",
+                                 (logs / "passed-steps").read_text(), re.MULTILINE))
     for path in sorted(logs.glob("*.xml")):
         bad_here = 0
         for case in tree.parse(path).iter("testcase"):
