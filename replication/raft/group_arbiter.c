@@ -1,6 +1,5 @@
 #include "replication/raft/group_arbiter.h"
 
-#include "replication/raft/configuration.h"
 #include "replication/raft/group_internal.h"
 #include "storage/base/check.h"
 
@@ -21,23 +20,6 @@ void group_arbiter_hear_vote(struct group *group, const struct group_vote *vote)
         group_campaign_at(group, group_clock(group));
 }
 
-/* The core has no event for stepping down, but does so when it sees a newer term. So feed it a
- * message with one. */
-static void step_down(struct group *group)
-{
-    char address[CONFIGURATION_ADDRESS_MAX];
-    struct raft_message message = {
-        .type = RAFT_APPEND_ENTRIES_RESULT,
-        .server_id = group->options.server,
-        .server_address = address,
-        .append_entries_result = {.term = group->raft.current_term + 1},
-    };
-    struct raft_event event = {.type = RAFT_RECEIVE, .receive.message = &message};
-
-    configuration_address(group->options.server, address);
-    (void)group_step(group, &event);
-}
-
 void group_arbiter_settle(struct group *group)
 {
     raft_index match = 0;
@@ -49,7 +31,7 @@ void group_arbiter_settle(struct group *group)
     if (group->transfer_to != 0)
         return;
     if (group->handed_term == group->raft.current_term) {
-        step_down(group);
+        group_step_down(group);
         return;
     }
     to = group_best_successor(group, 0);

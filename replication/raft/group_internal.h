@@ -254,6 +254,8 @@ void group_begin_transfer(struct group *group, uint64_t to);
 /** Hand leadership over if the target is ready, or give up if that has taken too long. */
 void group_push_transfer(struct group *group);
 void group_end_transfer(struct group *group);
+/** Become a follower in the next term. group_settle() has to follow. */
+void group_step_down(struct group *group);
 /** Hand leadership to another voter, but not to `except`. */
 void group_hand_over(struct group *group, uint64_t except);
 /** As a voter without a leader: ask for votes then, without waiting for the election timeout. */

@@ -1,5 +1,6 @@
 #include <inttypes.h>
 
+#include "replication/raft/configuration.h"
 #include "replication/raft/group_alone.h"
 #include "replication/raft/group_arbiter.h"
 #include "replication/raft/group_internal.h"
@@ -291,6 +292,32 @@ enum err group_transfer(struct group *group, uint64_t to)
     group_begin_transfer(group, to);
     group_settle(group);
     return ERR_OK;
+}
+
+/* The core has no event for stepping down, but does so when it sees a newer term. So feed it a
+ * message with one. */
+void group_step_down(struct group *group)
+{
+    char address[CONFIGURATION_ADDRESS_MAX];
+    struct raft_message message = {
+        .type = RAFT_APPEND_ENTRIES_RESULT,
+        .server_id = group->options.server,
+        .server_address = address,
+        .append_entries_result = {.term = group->raft.current_term + 1},
+    };
+    struct raft_event event = {.type = RAFT_RECEIVE, .receive.message = &message};
+
+    configuration_address(group->options.server, address);
+    (void)group_step(group, &event);
+}
+
+void group_resign(struct group *group)
+{
+    THREAD_OWNED(&group->owner);
+    if (group->dead || !group_is_leader(group))
+        return;
+    group_step_down(group);
+    group_settle(group);
 }
 
 void group_hand_over(struct group *group, uint64_t except)

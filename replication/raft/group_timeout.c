@@ -103,10 +103,3 @@ void group_campaign_early(struct group *group)
     group_campaign_at(group, group_clock(group));
     group->lost_tries = 1;
 }
-
-void group_extend_transfer(struct group *group)
-{
-    THREAD_OWNED(&group->owner);
-    if (group->transfer_to != 0 && !group->transfer_sent)
-        group->transfer_until_ms = group_clock(group) + group->options.election_ms;
-}

@@ -38,7 +38,4 @@ uint32_t group_timeout_ms(const struct group *group);
  * waiting for the timeout. This does nothing once any server has begun an election. */
 void group_campaign_early(struct group *group);
 
-/** Give a transfer of leadership another election timeout in which its target can catch up. */
-void group_extend_transfer(struct group *group);
-
 #endif

@@ -185,7 +185,8 @@
     X(METRIC_SCAN_DELEGATED, counter, "millrace_scan_delegated_total",                             \
       "Large scans that this node, as the leader, left to a follower")                             \
     X(METRIC_SCAN_FALLBACKS, counter, "millrace_scan_fallbacks_total",                             \
-      "Delegated scans that this node took back to the leader, because the follower failed")       \
+      "Delegated scans that this node sent to the leader, because the follower failed or was "     \
+      "late")                                                                                      \
     X(METRIC_SCAN_OPEN, gauge, "millrace_scan_open", "Scans running or queued in the thread pool") \
     X(METRIC_SNAPSHOT_RETAINED, gauge, "millrace_snapshot_retained",                               \
       "States of shards from before a seal that are kept for running statements")                  \

@@ -2,6 +2,7 @@
 
 #include "client/common/protocol/level.h"
 #include "node/cluster/membership/leadership.h"
+#include "replication/raft/disk_health.h"
 #include "replication/raft/group_announce.h"
 #include "replication/raft/group_timeout.h"
 #include "storage/base/check.h"
@@ -13,7 +14,6 @@ enum {
     OLD_REBALANCE_MS = 3000,
     BROKER_MS = 2500, /* The product waits longer for a broker. */
     LEAVE_AGAIN_MS = 1000,
-    UNWELL_TRANSFER_MS = 3000,
     LARGE_REPLICAS = 3,
 };
 
@@ -218,6 +218,18 @@ static uint64_t choose(const struct sim *sim, const struct sim_machine *machine,
                : 0;
 }
 
+/* Whether a slow leader has tried to transfer in vain. */
+static bool is_stuck(const struct sim *sim, const struct sim_machine *machine,
+                     const struct group_state *state)
+{
+    uint64_t tried_ms = machine->tried_ms[state->number];
+
+    return leadership_is_slow(&machine->members) && leadership_is_unwell(&machine->members) &&
+           tried_ms > machine->followed_ms[state->number] &&
+           sim->now_ms >= tried_ms + 2 * (uint64_t)SIM_ELECTION_MS &&
+           disk_health_can_be_spared(state);
+}
+
 static void transfer(struct sim *sim, struct sim_machine *machine, struct sim_replica *replica)
 {
     struct group_state state;
@@ -228,10 +240,11 @@ static void transfer(struct sim *sim, struct sim_machine *machine, struct sim_re
         machine->followed_ms[replica->number] = sim->now_ms;
         return;
     }
-    if (group_is_moving(replica->group)) {
-        if (leadership_is_unwell(&machine->members) &&
-            sim->now_ms < machine->tried_ms[replica->number] + UNWELL_TRANSFER_MS)
-            group_extend_transfer(replica->group);
+    if (group_is_moving(replica->group))
+        return;
+    if (is_stuck(sim, machine, &state)) {
+        group_resign(replica->group);
+        sim_node_spread_news(replica->node);
         return;
     }
     to = choose(sim, machine, &state);

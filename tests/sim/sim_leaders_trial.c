@@ -12,7 +12,8 @@ enum {
     CALM_MS = SIM_CALENDAR + 3000, /* Delayed messages arrive, and leaders are elected. */
     SETTLE_MS = 14000,
     WATCH_MS = 9000,
-    SLOW_MS = 60, /* Each way. */
+    SLOW_MS = 60,  /* Each way. */
+    THIN_MS = 180, /* A transfer then takes longer than it may. */
 };
 
 enum fault {
@@ -111,7 +112,9 @@ static void disturb(struct sim *sim, const struct trial *trial, uint32_t ms)
         pause_every(victim, ms, 5500, 1500);
     if (fault == STARVED)
         pause_every(victim, ms, 200, 190);
-    victim->slow_ms = fault == SLOW || (fault == THIN && leads_a_shard(sim, victim)) ? SLOW_MS : 0;
+    victim->slow_ms = fault == SLOW ? SLOW_MS : 0;
+    if (fault == THIN && leads_a_shard(sim, victim))
+        victim->slow_ms = ms / 10 < THIN_MS ? ms / 10 : THIN_MS; /* The queue grows. */
     for (uint32_t i = 0; i < sim->node_count; i++) {
         bool is_out = (fault == FLAPS && ms % 6000 < 2000) || (fault == CUT && i == trial->other);
 

@@ -112,6 +112,7 @@ static void put_node(struct cli_table *table, const json_t *node, bool ready)
 {
     const json_t *other, *shard;
     char address[128] = "-", uptime[TEXT_SIZE], memory[TEXT_SIZE], written[TEXT_SIZE] = "-";
+    bool is_drained = json_is_true(json_object_get(node, "drain_persists"));
     size_t i;
     int leads = 0;
 
@@ -134,7 +135,7 @@ static void put_node(struct cli_table *table, const json_t *node, bool ready)
     cli_table_row(table);
     cli_json_cell(table, node, "server");
     cli_table_cell(table, "%s", address);
-    cli_table_cell(table, "%s", ready ? "up" : "busy");
+    cli_table_cell(table, "%s", !ready ? "busy" : is_drained ? "drained" : "up");
     if (!ready)
         cli_table_colour(table, CLI_TABLE_YELLOW);
     cli_table_cell(table, "%s", uptime);

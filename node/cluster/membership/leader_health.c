@@ -192,7 +192,7 @@ void leader_health_assess(struct leader_health *health, struct members *members,
 {
     uint64_t self = members->list[members->self].id;
     uint32_t ratings[MEMBERS_MAX] = {0};
-    bool hears = measure(health, members, facts), has_better = false;
+    bool hears = measure(health, members, facts), has_better = false, is_slow = false;
     int gatherer;
 
     MEMBERS_EACH (slot, id, members) {
@@ -203,6 +203,7 @@ void leader_health_assess(struct leader_health *health, struct members *members,
         watch_peer(peer, &members->list[slot].health, hears, facts);
         ratings[slot] = rate_peer(health, peer, is_better, facts);
         has_better |= is_better;
+        is_slow |= is_better && is_slower(&health->own, &peer->report, facts);
     }
     if (has_better)
         health->strikes += health->strikes < STRIKES_MAX;
@@ -211,7 +212,7 @@ void leader_health_assess(struct leader_health *health, struct members *members,
     health->own.unwell = health->strikes >= UNWELL_STRIKES;
     health->own.invites = facts->meta_leader == self && !facts->lacks_broker &&
                           !health->own.unwell && !atomic_load(&members->arbiter);
-    ratings[members->self] = health->own.unwell ? PEER_UNWELL : 0;
+    ratings[members->self] = health->own.unwell ? PEER_UNWELL | (is_slow ? PEER_SLOW : 0) : 0;
     gatherer = find_gatherer(health, members, ratings, facts);
     MEMBERS_EACH (slot, id, members)
         atomic_store(&members->list[slot].health.rating,

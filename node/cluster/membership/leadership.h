@@ -39,6 +39,8 @@ uint64_t leadership_home(const struct members *members, uint32_t group);
 
 /** Whether this node should lead nothing, since it is worse than another (leader_health.h). */
 bool leadership_is_unwell(const struct members *members);
+/** Whether that is because it is slow, and not only because it reaches fewer nodes. */
+bool leadership_is_slow(const struct members *members);
 
 /** For a leader that is well: the group's home, if that is a healthy peer and not on probation. An
  * arbiter gives the meta group to any such data node. */

@@ -33,6 +33,7 @@ enum peer_rating {
     PEER_BETTER = 2,       /* It is better than this node, and may take over from it. */
     PEER_ON_PROBATION = 4, /* It is on probation, or worse than this node. */
     PEER_GATHERS = 8,      /* At most one member has this. */
+    PEER_SLOW = 16,        /* With PEER_UNWELL: the reason is its round trips. */
 };
 
 /** The last restart history that one worker sent to a peer

@@ -214,6 +214,8 @@ void replica_leader_changed(struct replica *replica, bool leading)
 {
     log_info("group=%u this node became %s", replica->number, leading ? "leader" : "follower");
     replica->led_since_ms = leading ? worker_now_ms() : 0;
+    replica->deposed_ms = leading ? 0 : worker_now_ms();
+    replica->unwell_ms = 0;
     if (leading) {
         metric_add(METRIC_RAFT_ELECTIONS, 1);
     } else {

@@ -150,6 +150,9 @@ struct replica {
 
     uint64_t led_since_ms;  /* When this node became the leader; 0: it does not lead. */
     uint64_t sent_home_ms;  /* When it last tried a transfer to the group's home; 0: never. */
+    uint64_t unwell_ms;     /* When it first tried to hand over for being unwell; 0: it is well. */
+    uint64_t resigned_ms;   /* When it last stepped down because that had failed; 0: never. */
+    uint64_t deposed_ms;    /* When it ceased to lead; 0 once its backlog is no concern. */
     uint64_t last_proposed; /* The last entry proposed since then; 0: none. */
     struct replica_age age;
     struct replica_read *reads; /* Owned. Reads that wait for a quorum to confirm the leader. */

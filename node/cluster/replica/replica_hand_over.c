@@ -22,7 +22,6 @@
 #include "node/cluster/membership/leadership.h"
 #include "node/cluster/replica/replica_internal.h"
 #include "replication/raft/group_disk.h"
-#include "replication/raft/group_timeout.h"
 #include "storage/base/log_line.h"
 
 /* The pause between two attempts to transfer leadership, each of which ends within an election
@@ -30,8 +29,8 @@
 enum { LEAVE_AGAIN_MS = 1000 };
 /* The group may come back because the other nodes cannot reach a broker, which matters more. */
 enum { STAY_WITH_BROKERS_MS = 10 * 60 * 1000 };
-/* Over a full link, the successor needs longer than an election timeout to get all entries. */
-enum { UNWELL_TRANSFER_MS = 3000 };
+/* A node that steps down may win the election again, and each one holds up writes. */
+enum { RESIGN_AGAIN_MS = 30000 };
 
 static const char *reason(const struct node *node, uint32_t group)
 {
@@ -177,13 +176,50 @@ static uint64_t keepers(const struct replica *replica, const struct group_state 
     return ~(tasks->without_settings | (has_rules ? tasks->invalid_rule_files : 0));
 }
 
-static void leave_unwell(struct replica *replica, const struct group_state *among, uint64_t now_ms)
+void replica_end_backlog(struct replica *replica, const struct group_state *state, uint64_t now_ms)
+{
+    uint64_t wait_ms = 2 * (uint64_t)replica->worker->node->options.raft.election_ms;
+
+    if (replica->deposed_ms == 0 || (state->leader == 0 && now_ms < replica->deposed_ms + wait_ms))
+        return;
+    replica->deposed_ms = 0;
+    if (state->leader == 0)
+        links_discard_backlog(replica->worker->links);
+}
+
+/* A transfer waits behind all that is queued for a full link, which can take many seconds. */
+static bool resign_if_stuck(struct replica *replica, const struct group_state *among,
+                            uint64_t now_ms)
 {
     const struct node *node = replica->worker->node;
 
-    (void)leave_for(
-        replica, leadership_better_successor(&node->members, among, now_ms), LEAVE_AGAIN_MS,
-        "this node responds much more slowly than that one, or reaches fewer nodes", now_ms);
+    if (replica->unwell_ms == 0 || !leadership_is_slow(&node->members) ||
+        now_ms < replica->unwell_ms + 2 * (uint64_t)node->options.raft.election_ms ||
+        (replica->resigned_ms != 0 && now_ms < replica->resigned_ms + RESIGN_AGAIN_MS) ||
+        !disk_health_can_be_spared(among))
+        return false;
+    log_info("group=%u stepping down because this node is too slow to transfer leadership",
+             replica->number);
+    replica->resigned_ms = now_ms;
+    group_resign(replica->group);
+    links_discard_backlog(replica->worker->links);
+    return true;
+}
+
+static void leave_unwell(struct replica *replica, const struct group_state *among, uint64_t now_ms)
+{
+    const struct members *members = &replica->worker->node->members;
+
+    /* One node without a meta leader is better than a subscriber that may not reach the brokers. */
+    if (follows_brokers(replica) && !leadership_is_slow(members))
+        return;
+    if (!resign_if_stuck(replica, among, now_ms) &&
+        leave_for(replica, leadership_better_successor(members, among, now_ms), LEAVE_AGAIN_MS,
+                  leadership_is_slow(members) ? "this node responds much more slowly"
+                                              : "this node reaches fewer nodes",
+                  now_ms) &&
+        replica->unwell_ms == 0)
+        replica->unwell_ms = now_ms;
 }
 
 static void send_home(struct replica *replica, const struct group_state *among, uint64_t now_ms)
@@ -209,12 +245,9 @@ void replica_balance(struct replica *replica, const struct group_state *state, u
     bool is_unwell = leadership_is_unwell(&node->members);
     struct group_state among;
 
-    if (group_is_moving(replica->group)) {
-        if (is_unwell && now_ms < replica->left_ms + UNWELL_TRANSFER_MS)
-            group_extend_transfer(replica->group);
-        return;
-    }
-    if (leave_tasks(replica, state, now_ms))
+    if (!is_unwell)
+        replica->unwell_ms = 0;
+    if (group_is_moving(replica->group) || leave_tasks(replica, state, now_ms))
         return;
     among = limit_to(node, state, keepers(replica, state));
     if (replica->tasks.unreachable_broker != NULL)

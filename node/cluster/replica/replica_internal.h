@@ -49,6 +49,9 @@ extern const struct replica_ops replica_arbiter_ops;
 /** Every tick: if this node's disk is unhealthy, keep it from leading the group. Returns whether it
  * is. */
 bool replica_avoid_disk(struct replica *replica, const struct group_state *state, uint64_t now_ms);
+/** Every tick. A former leader's heartbeats can wait behind a full link for many seconds, and keep
+ * the followers from an election. So discard them if no new leader appears. */
+void replica_end_backlog(struct replica *replica, const struct group_state *state, uint64_t now_ms);
 /** Every tick of a leader whose disk and files are healthy: hand over if another node is better. */
 void replica_balance(struct replica *replica, const struct group_state *state, uint64_t now_ms);
 

@@ -84,6 +84,7 @@ void replica_tick(struct replica *replica, uint64_t now_ms)
             replica_move(replica, map, &status.group, now_ms);
     unfit = replica_avoid_disk(replica, &status.group, now_ms);
     seek_first_leader(replica);
+    replica_end_backlog(replica, &status.group, now_ms);
     if (!status.group.ready || worker->phase != WORKER_RUNNING)
         return;
     if (node_leaves(worker->node))

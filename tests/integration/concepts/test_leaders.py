@@ -84,6 +84,7 @@ def test_only_a_persistent_drain_outlasts_a_restart(cluster):
     must(node.run("node", "wait", "--caught-up"))
     wait_until(lambda: state() == "drained", state)
     assert "until undrain" in must(node.run("node", "status"))
+    assert " drained " in cluster.run("status").stdout
     must(node.run("node", "undrain"))
     must(node.run("node", "drain"))
     restart(node)

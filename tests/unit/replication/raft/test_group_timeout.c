@@ -173,18 +173,14 @@ Test(group_timeout, an_early_campaign_elects_the_first_leader_and_deposes_none)
     cr_assert_eq(rig_state(rig, 2).term, term);
 }
 
-Test(group_timeout, an_extended_transfer_waits_for_a_slow_target)
+Test(group_timeout, a_leader_that_resigns_is_replaced_without_a_timeout)
 {
     start(0);
     elect();
-    rig->nodes[follower].disk_hangs = true;
-    cr_assert_eq(rig_propose(rig, leader, "a"), ERR_OK);
-    cr_assert_eq(group_transfer(group_of(leader), follower), ERR_OK);
-    for (int tick = 0; tick < 10; tick++) {
-        rig_run(rig, 100);
-        group_extend_transfer(group_of(leader));
-    }
-    rig->nodes[follower].disk_hangs = false;
+    group_resign(group_of(leader));
+    cr_assert_not(rig_state(rig, leader).leading);
+    group_peer_lost(group_of(follower), leader);
+    group_peer_lost(group_of(third), leader);
     rig_run(rig, 20);
-    cr_assert_eq(rig_leader_of(rig), follower);
+    cr_assert(rig_leader_of(rig) == follower || rig_leader_of(rig) == third);
 }

@@ -125,7 +125,7 @@ Test(leader_health, a_slow_node_is_unwell_and_its_peers_are_not)
     run(2500);
     cr_assert_eq(rating(1, 1), PEER_GATHERS, "a short trouble changes nothing");
     run(1500);
-    cr_assert(rating(1, 1) & PEER_UNWELL);
+    cr_assert_eq(rating(1, 1), PEER_UNWELL | PEER_SLOW | PEER_GATHERS);
     cr_assert_eq(rating(1, 2), PEER_BETTER);
     cr_assert(rating(2, 1) & PEER_ON_PROBATION);
     cr_assert_eq(rating(2, 2) | rating(2, 3), 0);
@@ -154,6 +154,7 @@ Test(leader_health, only_the_node_that_reaches_both_ends_of_a_cut_link_is_better
     cut[2][1] = true;
     run(4000);
     cr_assert((rating(1, 1) & PEER_UNWELL) && (rating(2, 2) & PEER_UNWELL));
+    cr_assert_not(rating(1, 1) & PEER_SLOW);
     cr_assert_eq(rating(1, 2), PEER_ON_PROBATION);
     cr_assert_eq(rating(1, 3), PEER_BETTER);
     cr_assert_eq(rating(3, 3), 0);

@@ -13,7 +13,6 @@
 #include "replication/raft/group_announce.h"
 #include "replication/raft/group_disk.h"
 #include "replication/raft/group_paced.h"
-#include "replication/raft/group_timeout.h"
 
 enum { LOG_MAX = 4096 };
 
@@ -103,12 +102,12 @@ void group_hurry_transfer(struct group *group)
     (void)group;
 }
 
-static unsigned extensions; /* Calls of group_extend_transfer(). */
+static unsigned resignations; /* Calls of group_resign(). */
 
-void group_extend_transfer(struct group *group)
+void group_resign(struct group *group)
 {
     (void)group;
-    extensions++;
+    resignations++;
 }
 
 static bool is_paced;

@@ -13,6 +13,14 @@ enum { HERE = 1, NODES = 3, NOBODY = 0 };
 static struct node node;
 static struct worker worker = {.node = &node};
 
+static unsigned resets;
+
+void links_discard_backlog(struct links *links)
+{
+    (void)links;
+    resets++;
+}
+
 static struct peer_health *health_of(uint64_t server)
 {
     return &node.members.list[server - 1].health;
@@ -190,18 +198,44 @@ Test(replica_hand_over, an_unwell_leader_leaves_for_a_better_node_that_will_keep
     balanced.tasks.invalid_rule_files = 2;
     cr_assert_eq(balance(HERE, META_GROUP), 3);
     node.options.mqtt.broker_count = 1;
+    balanced.left_ms = 0;
+    cr_assert_eq(balance(HERE, META_GROUP), NOBODY, "a cut link does not end the subscriptions");
+    balanced.unwell_ms = 0;
+    health_of(HERE)->rating |= PEER_SLOW;
+    cr_assert_eq(balance(HERE, META_GROUP), 3);
+    balanced.unwell_ms = 0;
     cr_assert_eq(balance(HERE, META_GROUP), NOBODY, "it has come back for a broker");
 }
 
-Test(replica_hand_over, an_unwell_leader_holds_its_writes_for_a_limited_time)
+Test(replica_hand_over, a_slow_leader_whose_transfer_fails_resigns_if_it_can_be_spared)
 {
     begin();
     health_of(HERE)->rating = PEER_UNWELL;
     health_of(2)->rating = PEER_BETTER;
     cr_assert_eq(balance(HERE, 1), 2);
-    moving = true;
-    for (uint64_t ms = 1000; ms <= 5000; ms += 1000)
-        replica_balance(&balanced, &state, now_ms + ms);
-    cr_assert_eq(extensions, 2);
-    cr_assert_eq(transfers, 1);
+    cr_assert_eq(balance(HERE, 1), 2, "it is not slow");
+    health_of(HERE)->rating |= PEER_SLOW;
+    state.peers[2].online = false;
+    cr_assert_eq(balance(HERE, 1), 2, "the others are no quorum");
+    cr_assert_eq(resignations, 0);
+    state.peers[2].online = true;
+    cr_assert_eq(balance(HERE, 1), NOBODY);
+    cr_assert_eq(balance(HERE, 1), 2, "it has just resigned");
+    cr_assert(resignations == 1 && resets == 1);
+}
+
+Test(replica_hand_over, a_former_leader_discards_its_backlog_once_if_no_other_appears)
+{
+    node.options.raft.election_ms = 300;
+    for (int has_leader = 1; has_leader >= 0; has_leader--) {
+        balanced.deposed_ms = now_ms;
+        state.leader = 0;
+        replica_end_backlog(&balanced, &state, now_ms + 599);
+        cr_assert_eq(resets, 0);
+        state.leader = has_leader ? 2 : 0;
+        replica_end_backlog(&balanced, &state, now_ms + 600);
+        state.leader = 0;
+        replica_end_backlog(&balanced, &state, now_ms + 700);
+        cr_assert_eq(resets, has_leader ? 0 : 1);
+    }
 }
