@@ -87,6 +87,12 @@ uint64_t worker_now_ms(void)
     return now_ms;
 }
 
+void worker_pool(struct worker *of, struct pool_job *job)
+{
+    (void)of, (void)job;
+    cr_assert_fail("no test here drains persistently");
+}
+
 void router_write(struct worker *worker, struct write_request *request)
 {
     (void)worker;
