@@ -19,7 +19,7 @@
 static const char usage[] =
     "millrace node status [options]         show the state of the node on this machine\n"
     "millrace node wait [options]           wait for the given state\n"
-    "millrace node drain [options]          give up all shard leadership until the next restart\n"
+    "millrace node drain [options]          give up all leadership until undrain or a restart\n"
     "millrace node undrain [options]        allow the node to lead shards again\n"
     "millrace node recover [options]        continue after a permanent loss of quorum\n"
     "\n"
