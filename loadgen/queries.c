@@ -1,5 +1,6 @@
 #include "loadgen/queries.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +11,8 @@
 #include "storage/base/integers.h"
 #include "storage/base/rand.h"
 
-#define NAP_NS (10 * NS_PER_MS)
+#define NAP_NS     (10 * NS_PER_MS)
+#define OVERDUE_NS NS_PER_S
 
 enum { CHART_POINTS = 100, OVERVIEW_ROWS = 100000 };
 
@@ -30,6 +32,7 @@ struct queries {
     struct result_queries *found;
     uint64_t first_ns; /* When the first query was due, or 0 before that. */
     uint64_t next;     /* The number of the next query that a reader takes. */
+    uint64_t begun;    /* How many queries the readers have run. */
 };
 
 /* ---- The queries --------------------------------------------------------------------------- */
@@ -141,6 +144,7 @@ static void run_query(struct query_reader *reader, uint64_t number, uint64_t due
 
     latency_ns = clk_now_ns() - due_ns;
     (void)pthread_mutex_lock(&queries->lock);
+    queries->begun++;
     if (code != MILLRACE_OK) {
         count_error(queries->found, millrace_last_error(reader->client));
     } else if (due_ns >= run->start_ns + (uint64_t)(run->plan.warmup_s * 1e9)) {
@@ -216,15 +220,36 @@ struct queries *queries_start(struct run *run, struct result_queries *found)
     return queries;
 }
 
+/* If the site is too slow, the readers fall behind, and the later queries are never sent. */
+static void count_overdue(struct queries *queries, uint64_t end_ns)
+{
+    uint64_t overdue = 0;
+
+    while (queries->first_ns != 0 &&
+           due_ns_of(queries, queries->begun + overdue) + OVERDUE_NS <= end_ns)
+        overdue++;
+    if (overdue == 0)
+        return;
+    queries->found->errors += overdue;
+    (void)snprintf(queries->found->last_error, sizeof queries->found->last_error,
+                   "%" PRIu64 " queries were overdue at the end, since earlier ones took too long; "
+                   "lower --queries or --rate",
+                   overdue);
+}
+
 void queries_stop(struct queries *queries)
 {
+    uint64_t end_ns;
+
     if (queries == NULL)
         return;
+    end_ns = min_u64(clk_now_ns(), queries->run->end_ns);
     atomic_store(&queries->is_ending, true);
     for (uint32_t i = 0; i < queries->reader_count; i++) {
         (void)pthread_join(queries->readers[i].thread, NULL);
         (void)millrace_close(queries->readers[i].client);
     }
+    count_overdue(queries, end_ns);
     (void)pthread_mutex_destroy(&queries->lock);
     free(queries);
 }

@@ -6,8 +6,9 @@
  * they were due, so a stall shows in every query that it delayed.
  *
  * Limits   At most QUERIES_READERS_MAX queries run at once, each on a client and a thread of its
- *          own. A query that is still waiting for a reader at the end of the run is not run.
- * Errors   A query that fails is counted, and the run goes on.
+ *          own.
+ * Errors   A query that fails is counted, and the run goes on. So is one that has waited for a
+ *          reader for a second when the run ends.
  * Thread   The main one calls both functions. The readers only read the run.
  */
 #ifndef LOADGEN_QUERIES_H

@@ -88,6 +88,10 @@ static void print_queries(const struct result_queries *queries)
     for (uint32_t kind = 0; kind < RESULT_QUERY_KINDS; kind++) {
         const struct histogram *latency = &queries->latency[kind];
 
+        if (histogram_count(latency) == 0) {
+            printf("  queries       0 x %s: none succeeded\n", result_query_name(kind));
+            continue;
+        }
         printf("  queries       %" PRIu64 " x %s: P50 %.2f  P99 %.2f  max %.2f ms\n",
                histogram_count(latency), result_query_name(kind), latency_us(latency, 50) / 1e3,
                latency_us(latency, 99) / 1e3, latency_us(latency, 100) / 1e3);
@@ -210,6 +214,12 @@ static json_t *devices_json(const struct result_devices *devices)
                      (double)devices->outage_ns / 1e9, "ahead_ms", (json_int_t)devices->ahead_ms);
 }
 
+/* Without a successful query there is no latency, and 0 would look like a good one. */
+static json_t *query_latency_json(const struct histogram *latency, double percent)
+{
+    return histogram_count(latency) > 0 ? json_real(latency_us(latency, percent)) : json_null();
+}
+
 static json_t *queries_json(const struct result_queries *queries)
 {
     json_t *root = json_pack("{s:I}", "errors", (json_int_t)queries->errors);
@@ -217,12 +227,12 @@ static json_t *queries_json(const struct result_queries *queries)
     for (uint32_t kind = 0; root != NULL && kind < RESULT_QUERY_KINDS; kind++) {
         const struct histogram *latency = &queries->latency[kind];
 
-        (void)json_object_set_new(root, result_query_name(kind),
-                                  json_pack("{s:I, s:I, s:{s:f, s:f, s:f}}", "count",
-                                            (json_int_t)histogram_count(latency), "rows",
-                                            (json_int_t)queries->rows[kind], "latency_us", "p50",
-                                            latency_us(latency, 50), "p99", latency_us(latency, 99),
-                                            "max", latency_us(latency, 100)));
+        (void)json_object_set_new(
+            root, result_query_name(kind),
+            json_pack("{s:I, s:I, s:{s:o, s:o, s:o}}", "count",
+                      (json_int_t)histogram_count(latency), "rows", (json_int_t)queries->rows[kind],
+                      "latency_us", "p50", query_latency_json(latency, 50), "p99",
+                      query_latency_json(latency, 99), "max", query_latency_json(latency, 100)));
     }
     return root;
 }

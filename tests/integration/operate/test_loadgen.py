@@ -178,6 +178,16 @@ def test_queries_beside_the_writes_find_their_rows(site, tmp_path, flags):
         assert 0 < queries[kind]["count"] <= 30 and queries[kind]["rows"] > 0 and queries[kind]["latency_us"]["p50"] > 0
 
 
+def test_queries_that_are_overdue_count_as_failed_and_have_no_latency(site):
+    """No machine runs 100,000 queries a second, so those that are due after the warm-up are never sent."""
+    flags = "--series", "4", "--rate", "100", "--queries", "100000", "--warmup", "1.5", "--duration", "0.5"
+    queries = site.load(*flags, "--json", "-").summary()["queries"]
+    assert queries["errors"] > 0
+    assert queries["chart"] == {"count": 0, "rows": 0, "latency_us": {"p50": None, "p99": None, "max": None}}
+    text = site.load(*flags).output()
+    assert "0 x chart: none succeeded" in text and "queries were overdue" in text
+
+
 def test_the_node_the_ca_and_the_token_come_from_client_conf(tmp_path):
     with ManagedSite(tmp_path / "site", settings="access: {required: true}\n") as site:
         node = site.prepare()
