@@ -36,6 +36,10 @@ MUST_CHECK enum err label_match_holds(struct label_match *match, uint32_t at, st
 /** The values that condition `at`, which has no pattern, accepts or else rejects. Borrowed. */
 struct label_bounds label_match_bounds(const struct label_match *match, uint32_t at);
 
+/** As pattern_words(), for the pattern of condition `at`. */
+const struct slice *label_match_words(const struct label_match *match, uint32_t at,
+                                      uint32_t *ret_count);
+
 /** A text with which every value starts that the pattern of condition `at` matches. Borrowed. */
 struct slice label_match_prefix(const struct label_match *match, uint32_t at);
 

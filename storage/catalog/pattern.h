@@ -54,6 +54,9 @@ void pattern_free(struct pattern *pattern); /* NULL is allowed. */
 /** Whether `text` is .* or a set, which compile in time linear in their size. */
 bool pattern_is_trivial(struct slice text, enum pattern_kind kind);
 
+/** The values that a set matches, borrowed from the pattern. NULL: it may match others too. */
+const struct slice *pattern_words(const struct pattern *pattern, uint32_t *ret_count);
+
 /** Whether the pattern matches a value. ERR_LIMIT: it takes too much work; ERR_NO_MEMORY. */
 MUST_CHECK enum err pattern_test(struct pattern *pattern, struct slice value, bool *ret_fits);
 

@@ -3,6 +3,7 @@
  */
 #include <criterion/criterion.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "storage/catalog/catalog_build.h"
 #include "storage/catalog/catalog_match.h"
@@ -97,6 +98,31 @@ static void ask(const struct catalog_view *keys, const struct catalog_view *run)
     }
 }
 
+/* Sets of near and distant values, of values that do not exist, and with the empty one. */
+static void look_up_words(const struct catalog_view *keys, const struct catalog_view *run)
+{
+    uint64_t chance = seed_of_run("catalog_match_words");
+
+    for (uint32_t i = 0; i < 200; i++) {
+        char text[400] = "^(host-00017|zz";
+        struct query query = {.database = "d", .table = "t", .where_count = 1};
+        size_t size = strlen(text);
+
+        for (uint32_t word = 0; word < i % 8; word++) {
+            uint32_t number = (uint32_t)seed_below(&chance, i < 100 ? 130 : SERIES);
+
+            size += (size_t)snprintf(text + size, sizeof text - size, "|host-%05u-%u",
+                                     number < SERIES / 2 ? number : number * 2654435761u % 100000,
+                                     number);
+        }
+        (void)snprintf(text + size, sizeof text - size, "%s)$", i % 5 == 0 ? "|" : "");
+        query.where[0] = (struct query_match){
+            "host", text,
+            QUERY_MATCHES + (uint32_t)seed_below(&chance, QUERY_BETWEEN - QUERY_MATCHES)};
+        expect_same(keys, run, &query);
+    }
+}
+
 Test(catalog_match, finds_in_a_run_what_it_finds_in_keys)
 {
     struct catalog *catalog;
@@ -112,6 +138,7 @@ Test(catalog_match, finds_in_a_run_what_it_finds_in_keys)
     cr_assert_eq(catalog_adopt(catalog, made), ERR_OK);
     run = catalog_view(catalog);
     ask(&keys, &run);
+    look_up_words(&keys, &run);
     catalog_view_fini(&keys);
     catalog_view_fini(&sealed);
     catalog_view_fini(&run);
