@@ -13,6 +13,7 @@
 #include "storage/scan/scan_hidden.h"
 
 enum { ROWS_MIN = SEGMENT_CHUNK_ROWS };
+enum { PREFETCH_AHEAD = 4 }; /* Most head blocks are only checked for a series, which is quick. */
 enum { SEARCHED_NAMES_MAX = 4 }; /* Comparing so many names is faster than hashing one. */
 enum { STRIDE_ROWS_MIN = 8 };    /* Strides that are shorter on average do not save time. */
 
@@ -472,7 +473,8 @@ static uint32_t find_slots(struct scan_decode *decode, struct block_part part)
     const uint32_t *ids = decode->match->ids + decode->region.lo;
     uint32_t count = decode->region.hi - decode->region.lo, cursor = 0, found = 0;
     uint32_t first = ids[0], range = ids[count - 1] - first, *slots = decode->ids;
-    bool all = decode->region.only == NULL;
+    const bool *only = decode->region.only;
+    bool all = only == NULL;
 
     if (decode->source->segment != NULL && range != count - 1) {
         const struct section *section = &decode->reader.section;
@@ -487,8 +489,8 @@ static uint32_t find_slots(struct scan_decode *decode, struct block_part part)
 
         if (id - first > range) /* Most series of a large block are not in a small region. */
             slot = count;
-        else if (all && range == count - 1)
-            slot = id - first;
+        else if (range == count - 1)
+            slot = all || only[id - first] == decode->region.want ? id - first : count;
         else if (all && next < count && ids[next] == id)
             slot = cursor = next;
         else
@@ -830,6 +832,8 @@ enum err scan_decode_region(struct scan_decode *decode, const struct scan_region
         enum err err;
 
         decode->source = &decode->snapshot->sources[i];
+        if (i + PREFETCH_AHEAD < decode->snapshot->source_count)
+            section_prefetch(decode->source + PREFETCH_AHEAD);
         if ((region->pass != NULL && region->pass[i]) ||
             !scan_decode_overlaps(decode, region, decode->source))
             continue;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "storage/base/check.h"
+#include "storage/base/integers.h"
 #include "storage/query/marker.h"
 #include "storage/snapshot/section_mask.h"
 #include "storage/snapshot/section_mixed.h"
@@ -43,6 +44,12 @@ bool section_may_have(const struct snapshot_source *source, const uint32_t *ids,
     view = block_view_again(source->entry->bytes + source->offset, source->size);
     return (count > SOUGHT_MAX && count > view.header.tables) ||
            block_view_may_have(&view, ids, count);
+}
+
+void section_prefetch(const struct snapshot_source *source)
+{
+    for (uint32_t at = 0; source->segment == NULL && at < 3 * CACHE_LINE; at += CACHE_LINE)
+        __builtin_prefetch(source->entry->bytes + source->offset + min_u32(at, source->size));
 }
 
 static enum err open_block(struct section_reader *reader, uint32_t table, bool splits)

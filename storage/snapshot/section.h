@@ -84,6 +84,8 @@ bool section_keep_open(struct section_reader *reader, uint32_t segments);
 
 /** False: none of these series, whose ids ascend, is in the source. Nothing is unpacked for it. */
 bool section_may_have(const struct snapshot_source *source, const uint32_t *ids, uint32_t count);
+/** Start fetching the memory that section_may_have() will look at. */
+void section_prefetch(const struct snapshot_source *source);
 
 /** Open a source and close the one before. Mixed sections are split by table, which takes as long
  * as encoding them. ERR_CORRUPT, ERR_IO, ERR_NO_MEMORY. */

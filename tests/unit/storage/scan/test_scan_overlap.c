@@ -221,10 +221,33 @@ Test(scan_overlap, series_that_it_has_no_memory_to_compare_count_as_overlapping)
     cr_expect_eq(overlap.count, 1);
     cr_assert_eq(overlap.span_count, 1);
     cr_expect_eq(overlap.spans[0].from_ns, 0);
+    cr_expect_eq(overlap.spans[0].last_ns, 90, "only late times can be shared");
+    scan_overlap_fini(&overlap);
+    find(replica.store, 20, &overlap); /* Not even those fit. */
+    cr_assert_eq(overlap.span_count, 1);
     cr_expect_eq(overlap.spans[0].last_ns, 1000000);
     scan_overlap_fini(&overlap);
     find(replica.store, 4, &overlap);
     cr_expect(overlap.full);
+    scan_overlap_fini(&overlap);
+    store_rig_fini(&replica);
+}
+
+Test(scan_overlap, needs_memory_only_for_the_runs_at_the_time_of_a_resent_one)
+{
+    struct store_rig replica;
+    struct scan_overlap overlap;
+
+    store_rig_init(&replica);
+    cr_assert_eq(store_rig_open(&replica), ERR_OK, "%s", err_detail());
+    for (int64_t i = 0; i < 100; i++)
+        write_rows(&replica, "a", i * 1000, 10, 10);
+    write_rows(&replica, "a", 5000, 10, 10);
+    write_rows(&replica, "a", 90000, 10, 10);
+    find(replica.store, 400, &overlap); /* Eight runs. */
+    cr_assert_eq(overlap.span_count, 2);
+    cr_expect(overlap.spans[0].from_ns == 5000 && overlap.spans[0].last_ns == 5090);
+    cr_expect(overlap.spans[1].from_ns == 90000 && overlap.spans[1].last_ns == 90090);
     scan_overlap_fini(&overlap);
     store_rig_fini(&replica);
 }
