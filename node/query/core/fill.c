@@ -24,9 +24,9 @@ void fill_begin(struct fill *fill, struct series_run *earliest, const struct ser
     fill->has_previous = false;
     if (fill->done || fill->rule.kind == FILL_NONE)
         return;
-    first_ns = earliest != NULL && fill->from_ns == INT64_MIN
+    first_ns = start == NULL && fill->from_ns == INT64_MIN
                    ? series_set_time(earliest, 0)
-                   : windows_start(fill->windows, fill->from_ns);
+                   : windows_start(fill->windows, start != NULL ? fill->start_ns : fill->from_ns);
     last_ns = windows_start(fill->windows, fill->to_ns - 1);
     fill->next_ns = descending ? last_ns : first_ns;
     fill->last_ns = descending ? first_ns : last_ns;

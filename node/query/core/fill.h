@@ -36,6 +36,7 @@ struct fill {
     const struct windows *windows; /* Borrowed. */
     /* As in struct query. Without a lower bound, filling starts at the first point. */
     int64_t from_ns, to_ns;
+    int64_t start_ns; /* With a start value, filling starts here instead of at `from_ns`. */
     const struct series_run *unknown; /* Borrowed: the unknown periods of the series, or NULL. */
 
     struct series_cursor cursor;
@@ -51,7 +52,7 @@ struct fill {
 uint8_t fill_value(const struct fill_rule *rule, unsigned type, uint64_t *ret_bits);
 
 /** Start reading a column of a series, which stays borrowed. `start` is NULL, or holds the start
- * value of FILL_CARRY, in which case `from_ns` must be a real bound. */
+ * value: the last one before `start_ns`, which must then be a real bound. */
 void fill_begin(struct fill *fill, struct series_run *earliest, const struct series_run *start,
                 bool descending);
 /** Read up to `capacity` rows into the arrays, and return their number. Call it only while `done`

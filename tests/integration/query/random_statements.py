@@ -110,6 +110,19 @@ class Generator:
         return (f"SELECT {', '.join(calls + [other] * bool(other))} FROM {self.table()} "
                 f"WHERE {span}{self.condition()}{groups}{self.ending()}")
 
+    def latest(self) -> str:
+        """The latest windows of a long range, which may have no start."""
+        self.is_portable = False
+        start = self.maybe(0.4, f"time >= {START + self.dice.randrange(SECONDS // 2)}s AND ")
+        end = START + self.dice.choice([SECONDS + 900, self.dice.randrange(SECONDS), self.dice.randrange(600)])
+        calls = [f"{self.pick(*PLAIN)}({self.pick(*NUMBERS)})" for _ in range(self.dice.choice([1, 1, 3]))]
+        calls += [self.pick("count(s)", "last(s)", "first(b)", "count(*)")] * (self.dice.random() < 0.2)
+        return (f"SELECT {', '.join(calls)} FROM {self.table()} WHERE {start}time < {end}s{self.condition()} "
+                f"GROUP BY time({self.pick('7s', '1m', '1m, 11s', '5m')}){self.maybe(0.7, ', host', ', dc', ', *')}"
+                f"{self.maybe(0.5, ' fill(previous)', ' fill(0)', ' fill(none)', ' fill(linear)')} ORDER BY time DESC "
+                f"LIMIT {self.pick('1', '5', '3 OFFSET 2')}{self.maybe(0.2, ' SLIMIT 2', ' SLIMIT 2 SOFFSET 1')}"
+                + self.maybe(0.1, " tz('Asia/Kathmandu')"))
+
     def selector(self) -> str:
         span, length = self.span(SECONDS)
         field, count = self.pick(*NUMBERS), self.pick("1", "3", "25")
@@ -167,7 +180,8 @@ class Generator:
         if self.dice.random() < 0.12:
             return self.promql()
         self.is_portable = True
-        make, = self.dice.choices([self.raw, self.aggregate, self.selector, self.subquery, self.show], [5, 7, 4, 5, 1])
+        make, = self.dice.choices([self.raw, self.aggregate, self.selector, self.subquery, self.show, self.latest],
+                                  [5, 7, 4, 5, 1, 2])
         text = make()
         accept = self.maybe(0.15 * (make == self.raw), "text/csv", portable=False) or "*/*"
         path = "/query?" + urllib.parse.urlencode({"db": "d", "epoch": "s", "q": text})
@@ -228,4 +242,7 @@ class OddGenerator(Generator):
         zone = self.maybe(0.25, "Europe/Berlin")
         text = (f"SELECT {columns} FROM {source} WHERE {span}{self.maybe(0.25, self.test(b))}"
                 f"{names and ' GROUP BY ' + names}{self.maybe(0.1, ' ORDER BY time DESC')}{zone and f' tz({zone!r})'}")
+        if time and self.dice.random() < 0.15:
+            text = (f"SELECT {self.pick(*PLAIN)}({self.field()}) FROM {self.table()} WHERE {span} GROUP BY {names} "
+                    f"ORDER BY time DESC LIMIT 1{self.maybe(0.3, ' SLIMIT 2')}{zone and f' tz({zone!r})'}")
         return Request("/query?" + urllib.parse.urlencode({"db": "odd", "epoch": "ns", "q": text}), text, False)

@@ -8,8 +8,8 @@
  * APPROACH  Each input gets a column in the series set, which says what to load (struct
  *           series_want), and an input of the join, which says how to fill and transform it. Extra
  *           columns follow: first the minimum of each spread(), then the start value of each fill
- *           with a lookback, then the times that series_unknown.h needs. A plain aggregate is a
- *           request to the shards, and collect.h computes the other columns.
+ *           with a lookback or of the latest windows, then the times that series_unknown.h needs. A
+ *           plain aggregate is a request to the shards, and collect.h computes the other columns.
  *
  * EXAMPLE  From 10:00 to 10:03, with GROUP BY time(1m) fill(previous, 1h):
  *
@@ -37,6 +37,7 @@
 #include "node/query/influxql/plan/influxql_call.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 #include "storage/query/marker.h"
 #include "storage/text/quote.h"
 
@@ -440,14 +441,13 @@ static bool has_start(const struct influxql_plan *plan, const struct influxql_in
 static struct series_want want_start(const struct influxql_plan *plan,
                                      const struct series_want *own)
 {
-    int64_t lookback_ns = plan->clauses->lookback_ns;
+    int64_t lookback_ns = plan->clauses->lookback_ns, from_ns = plan->from_ns;
 
-    return (struct series_want){.from_ns = lookback_ns == INT64_MAX
-                                               ? INT64_MIN
-                                               : windows_shift(own->from_ns, -1, lookback_ns),
-                                .to_ns = own->from_ns,
-                                .rule = own->rule,
-                                .ignores_windows = true};
+    if (plan->clauses->fill == INFLUXQL_FILL_CARRY)
+        from_ns =
+            lookback_ns == INT64_MAX ? INT64_MIN : windows_shift(own->from_ns, -1, lookback_ns);
+    return (struct series_want){
+        .from_ns = from_ns, .to_ns = own->from_ns, .rule = own->rule, .ignores_windows = true};
 }
 
 /* ---- Where a fill stops ---- */
@@ -516,6 +516,45 @@ static void want_unknown(struct influxql_inputs *inputs, uint32_t at, uint32_t *
     inputs->join.inputs[at].unknown_column = unknown->markers;
 }
 
+/* ---- The latest windows ---- */
+
+/* Whether every row of the result depends on its own window and later ones alone, and the input has
+ * a point in each window in which its field has a value. */
+static bool needs_no_history(const struct influxql_plan *plan, const struct influxql_input *input)
+{
+    enum fill_kind fill = fill_of(plan, input, input).kind;
+
+    return (fill == FILL_NULL || fill == FILL_VALUE || fill == FILL_PREVIOUS) &&
+           input->aggregate != INFLUXQL_AGG_NONE && input->aggregate <= INFLUXQL_AGG_SPREAD &&
+           input->transform_count == 0 && !input->is_row && !input->is_stale &&
+           count_unknown_columns(plan, input) == 0;
+}
+
+/* With ORDER BY time DESC and a LIMIT, a filled result shows only the latest windows. Of the rows
+ * before them, it matters only whether a group has any, which one start value tells. Returns the
+ * time from which windows are loaded, or INT64_MIN if all are. */
+static int64_t latest_from(const struct influxql_plan *plan)
+{
+    enum { WINDOWS_MAX = 1 << 20 };
+    const struct influxql_clauses *clauses = plan->clauses;
+    uint64_t shown = clauses->limit + clauses->offset;
+    int64_t every_ns = plan->windows.every_ns, count;
+
+    if (!clauses->descending || clauses->limit == 0 || shown > WINDOWS_MAX || every_ns == 0)
+        return INT64_MIN;
+    for (const struct influxql_source *source = clauses->sources; source; source = source->next)
+        if (source->subquery != NULL)
+            return INT64_MIN;
+    for (uint32_t i = 0; i < plan->input_count; i++)
+        if (!needs_no_history(plan, &plan->inputs[i]))
+            return INT64_MIN;
+    count = 2 * (int64_t)shown + 1; /* A change of the clocks can double the width of a window. */
+    /* The start values take another request, which pays only if it saves most of the range. */
+    if (windows_shift(plan->to_ns, -4 * count, every_ns) <= plan->from_ns)
+        return INT64_MIN;
+    return windows_start(&plan->windows, windows_shift(plan->to_ns, -count, every_ns));
+}
+
 /* ---- Limits ---- */
 
 uint64_t influxql_inputs_filled(const struct influxql_inputs *inputs, const struct series *series)
@@ -525,13 +564,12 @@ uint64_t influxql_inputs_filled(const struct influxql_inputs *inputs, const stru
 
     for (uint32_t i = 0; i < join->input_count; i++) {
         const struct fill *fill = &join->inputs[i].fill;
-        int64_t from_ns = fill->from_ns;
+        bool is_started = series != NULL && series_join_start(&join->inputs[i], series) != NULL;
+        int64_t from_ns = is_started ? fill->start_ns : fill->from_ns;
         uint64_t count;
 
         if (fill->rule.kind == FILL_NONE ||
-            (series != NULL && series->columns[i] == NULL &&
-             series_join_start(&join->inputs[i], series) == NULL) ||
-            (from_ns == INT64_MIN && (series == NULL || series->columns[i] == NULL)))
+            (series != NULL ? series->columns[i] == NULL && !is_started : from_ns == INT64_MIN))
             continue;
         DCHECK(fill->windows->every_ns > 0);
         if (from_ns == INT64_MIN)
@@ -553,7 +591,7 @@ enum err influxql_inputs_init(struct influxql_inputs *inputs, const struct influ
 {
     const struct influxql_clauses *clauses = plan->clauses;
     uint32_t calls = 0, call_at = 0, capacity = RUN_CELLS / plan->formula.count + 1;
-    int64_t reach = reach_of(plan);
+    int64_t reach = reach_of(plan), latest_ns = latest_from(plan);
     enum err err = ERR_OK;
 
     *inputs = (struct influxql_inputs){.plan = plan, .want_count = plan->input_count};
@@ -561,7 +599,7 @@ enum err influxql_inputs_init(struct influxql_inputs *inputs, const struct influ
         if (check_merged(plan, &plan->inputs[i]) != ERR_OK)
             return ERR_INVALID;
         inputs->want_count += plan->inputs[i].aggregate == INFLUXQL_AGG_SPREAD;
-        inputs->want_count += has_start(plan, &plan->inputs[i]);
+        inputs->want_count += has_start(plan, &plan->inputs[i]) || latest_ns != INT64_MIN;
         inputs->want_count += count_unknown_columns(plan, &plan->inputs[i]);
         if (plan->inputs[i].aggregate != INFLUXQL_AGG_NONE) {
             calls++;
@@ -597,7 +635,9 @@ enum err influxql_inputs_init(struct influxql_inputs *inputs, const struct influ
         joined->fill.windows = &plan->windows;
         joined->rules = input->transforms;
         joined->rule_count = input->transform_count;
-        if (has_start(plan, input)) {
+        joined->fill.start_ns = max_i64(joined->fill.from_ns, latest_ns);
+        want->from_ns = max_i64(want->from_ns, latest_ns);
+        if (has_start(plan, input) || latest_ns != INT64_MIN) {
             joined->start_column = --column;
             inputs->wants[column] = want_start(plan, want);
         }

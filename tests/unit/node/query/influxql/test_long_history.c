@@ -100,3 +100,20 @@ Test(long_history, a_series_that_ended_early_is_searched_for_only_until_it_is_fo
                      "pump,id=1,99,1099\npump,id=2,49,2049\npump,id=3,99,3099\n"),
                  DAYS * 2 / 3);
 }
+
+Test(long_history, the_latest_windows_open_few_segments)
+{
+    cr_expect_leq(run("SELECT max(v) FROM pump WHERE time < 100d GROUP BY time(1d), hall "
+                      "ORDER BY time DESC LIMIT 1 OFFSET 1",
+                      "pump,hall=b,98,3098\npump,hall=a,98,1098\n"),
+                  2 * FEW);
+}
+
+Test(long_history, the_latest_windows_include_a_group_that_has_ended_and_stop_where_one_begins)
+{
+    query_rig_write(rig, "db", slice_from_text("pump,hall=c,id=4 v=7i 8553600000000000\n"));
+    (void)run("SELECT count(v) FROM pump WHERE time < 100d GROUP BY time(1d), id "
+              "ORDER BY time DESC LIMIT 2",
+              "pump,id=4,99,1\npump,id=3,99,1\npump,id=3,98,1\npump,id=2,99,0\npump,id=2,98,0\n"
+              "pump,id=1,99,1\npump,id=1,98,1\n");
+}
