@@ -2,7 +2,7 @@
  * store_match.h - decides without a scan which series a shard has for a query, if any.
  *
  * Every query goes to all shards, but a panel of one sensor finds its series in only one of them.
- * The others can respond at once, without a snapshot and without waking a scan thread.
+ * The others can respond at once, without a snapshot and without opening a segment.
  *
  * LIMITS   The search takes no lock and reads only the catalog, as the admission of writes does. It
  *          gives up on catalogs that it could not search in about 0.1 ms.
@@ -25,6 +25,9 @@ enum {
  * means that it takes a scan to find out, as it does for a filter and for conditions other than
  * QUERY_EQUAL. */
 bool store_match_is_empty(const struct store *store, const struct query *query);
+
+/** Whether the catalog is so small that a scan finds any of its series in about 0.1 ms. */
+bool store_match_is_quick(const struct store *store);
 
 /** Whether a series has the tag values of a query whose conditions are all QUERY_EQUAL. True also
  * if its key is corrupt, so that a scan reports that. */

@@ -7,7 +7,7 @@ enum {
     FOR_PROCESS = 64, /* Standard streams, admin port and socket, and the single threads. */
     FOR_WORKER = 12,  /* Its event loop, its ports, and one connection that it rejects. */
     FOR_PEER = 4,     /* For each worker: a link in each direction, and a replacement for each. */
-    FOR_POOL_THREAD = 3, /* This includes the matching scan thread. */
+    FOR_POOL_THREAD = 5, /* This includes three threads that scan. */
     GROWTH_SHARE = 16,   /* Links to future nodes get up to this fraction of the limit. */
     SHARED_MIN = 16,
 };

@@ -161,8 +161,7 @@ const struct setting settings[] = {
      "eight or more workers, those serve no clients."},
     {"pool_threads", SETTING_COUNT, AT(pool_threads), 1, 64, "",
      "half of workers as far as memory.limit allows, at least 1",
-     "Number of threads for seals and other long jobs. The same number run scans, and the same "
-     "number build responses."},
+     "Number of threads for seals and other long jobs. Twice as many run large queries."},
 
     {"databases.auto_create", SETTING_SWITCH, AT(databases.auto_create), 0, 0, "true", NULL,
      "Create a database on the first write to it. If false, such a write is rejected."},
@@ -326,8 +325,8 @@ const struct setting settings[] = {
      "Time after which an idle connection is closed."},
     {"limits.queries", SETTING_COUNT, AT(limits.queries), 1, 64, "",
      "twice workers as far as memory.limit allows, at least 4",
-     "Maximum number of InfluxQL and Prometheus queries that run concurrently. Further queries "
-     "wait."},
+     "A node rejects new InfluxQL and Prometheus queries while this many, plus 64 for each worker, "
+     "are reading from shards."},
     {"limits.query_time", SETTING_TIME, AT(limits.query_time_ms), 100, HOUR, "30s", NULL,
      "Time limit of a query. For a streamed response, it applies to each chunk."},
     {"limits.query_bytes", SETTING_SIZE, AT(limits.query_bytes), MIB, 64 * GIB, "256MiB", NULL,

@@ -5,6 +5,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "node/settings/machine.h"
 #include "node/worker/cpu_pace.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
@@ -27,9 +28,8 @@ struct compactor {
 
     /* Only the thread uses these. */
     struct cpu_pace pace;
-    struct cpu_pace_clocks seen; /* At the last tick of the pace. */
-    uint64_t charged_ms;         /* When its CPU time was last taken from the credit. */
-    int64_t charged_ns;          /* Its CPU time at that moment. */
+    uint64_t charged_ms; /* When its CPU time was last taken from the credit. */
+    int64_t charged_ns;  /* Its CPU time at that moment. */
 
     pthread_mutex_t lock;
     pthread_cond_t wake;
@@ -68,16 +68,15 @@ static struct compact_task *list_take(struct list *list)
 static void settle_credit(struct compactor *compactor)
 {
     int64_t own_ns = cpu_pace_time_ns(CLOCK_THREAD_CPUTIME_ID);
-    struct cpu_pace_clocks then = compactor->seen;
-    struct cpu_pace_span span;
+    struct cpu_pace_clocks now;
 
     compactor->pace.credit_ns -= own_ns - compactor->charged_ns;
     compactor->charged_ns = own_ns;
-    if ((int64_t)clk_now_ns() - then.wall_ns < CPU_PACE_TICK_MS * (int64_t)NS_PER_MS)
+    if ((int64_t)clk_now_ns() - compactor->pace.seen.wall_ns <
+        CPU_PACE_TICK_MS * (int64_t)NS_PER_MS)
         return;
-    compactor->seen = cpu_pace_read(own_ns);
-    span = cpu_pace_between(&then, &compactor->seen, compactor->node->points_per_s);
-    cpu_pace_pass(&compactor->pace, &span, CPU_PACE_COMPACTIONS, 1);
+    now = cpu_pace_read();
+    cpu_pace_pass(&compactor->pace, &now, compactor->node->points_per_s);
 }
 
 void compactor_pause(void *arg)
@@ -141,6 +140,7 @@ enum err compactor_start(struct node *node, struct compactor **ret_compactor)
     if (compactor == NULL)
         return err_set(ERR_NO_MEMORY, "the compactor");
     compactor->node = node;
+    compactor->pace.cores = machine_cores("");
     (void)pthread_mutex_init(&compactor->lock, NULL);
     (void)pthread_cond_init(&compactor->wake, NULL);
     list_init(&compactor->queue);

@@ -3,8 +3,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "storage/base/clk.h"
+#include "storage/base/integers.h"
 
 enum {
     /* A node is busy if it stores this many points per second and uses this fraction of a CPU. */
@@ -12,14 +14,12 @@ enum {
     BUSY_PARTS = 12,
     /* It stays busy for this long, so that one slow fsync does not end the state. */
     BUSY_TICKS = 10,
-    /* Queries get this fraction of the time that the other threads use. Workers and clients spend
-     * about as much again on a query, so the total stays below a tenth. */
-    QUERY_PARTS = 20,
     /* Compactions get this fraction of a CPU. A fraction of the others' time would grow during each
      * seal, just when writers have the least. */
-    COMPACTION_PARTS = 10,
+    SHARE_PARTS = 10,
     SPARE_PARTS = 2, /* Writers that wait for the disk leave this fraction of a CPU idle. */
     DEBT_TICKS = 4,
+    CREDIT_NS_MAX = 100 * 1000 * 1000,
 };
 
 /* ---- Clocks -------------------------------------------------------------------------------- */
@@ -32,64 +32,63 @@ int64_t cpu_pace_time_ns(clockid_t clock)
     return time.tv_sec * (int64_t)NS_PER_S + time.tv_nsec;
 }
 
-static double idle_s(void)
+/* The first line of /proc/stat begins with "cpu", and the ticks of user, nice, system and idle. */
+static int64_t read_unused_ns(void)
 {
-    FILE *file = fopen("/proc/uptime", "re");
-    char line[64] = "", *second;
+    FILE *file = fopen("/proc/stat", "re");
+    char line[256], *at = line + sizeof "cpu";
+    int64_t ticks[4] = {0};
+    bool has_line;
 
     if (file == NULL)
         return 0;
-    second = fgets(line, sizeof line, file) != NULL ? strchr(line, ' ') : NULL;
+    has_line = fgets(line, sizeof line, file) != NULL && strncmp(line, "cpu ", sizeof "cpu") == 0;
     (void)fclose(file);
-    return second == NULL ? 0 : strtod(second, NULL);
+    for (size_t i = 0; has_line && i < sizeof ticks / sizeof *ticks; i++)
+        ticks[i] = strtoll(at, &at, 10);
+    /* On a large host, the sum wraps after some years. Only differences are used. */
+    return (int64_t)((uint64_t)(ticks[1] + ticks[3]) * (NS_PER_S / (uint64_t)sysconf(_SC_CLK_TCK)));
 }
 
-struct cpu_pace_clocks cpu_pace_read(int64_t work_ns)
+struct cpu_pace_clocks cpu_pace_read(void)
 {
-    int64_t all_ns = cpu_pace_time_ns(CLOCK_PROCESS_CPUTIME_ID);
+    int64_t own_ns = cpu_pace_time_ns(CLOCK_THREAD_CPUTIME_ID);
 
-    return (struct cpu_pace_clocks){
-        .wall_ns = (int64_t)clk_now_ns(), .others_ns = all_ns - work_ns, .idle_s = idle_s()};
-}
-
-struct cpu_pace_span cpu_pace_between(const struct cpu_pace_clocks *then,
-                                      const struct cpu_pace_clocks *now, uint64_t points_per_s)
-{
-    struct cpu_pace_span span = {.wall_ns = now->wall_ns - then->wall_ns,
-                                 .others_ns = now->others_ns - then->others_ns,
-                                 .points_per_s = points_per_s};
-
-    if (then->idle_s > 0 && now->idle_s > then->idle_s)
-        span.idle_ns = (int64_t)((now->idle_s - then->idle_s) * 1e9);
-    return span;
+    return (struct cpu_pace_clocks){.wall_ns = (int64_t)clk_now_ns(),
+                                    .own_ns = own_ns,
+                                    .others_ns =
+                                        cpu_pace_time_ns(CLOCK_PROCESS_CPUTIME_ID) - own_ns,
+                                    .unused_ns = read_unused_ns()};
 }
 
 /* ---- Credit -------------------------------------------------------------------------------- */
 
-void cpu_pace_pass(struct cpu_pace *pace, const struct cpu_pace_span *span, enum cpu_pace_work work,
-                   uint32_t credits)
+/* The kernel reports on all of the host's CPUs, of which a container may use only some. The
+ * compactor's own time has a low priority too, but is not spare. */
+static int64_t spare_since(const struct cpu_pace *pace, const struct cpu_pace_clocks *now)
 {
-    int64_t share_ns =
-        work == CPU_PACE_QUERIES ? span->others_ns / QUERY_PARTS : span->wall_ns / COMPACTION_PARTS;
-    int64_t spare_ns = span->idle_ns - span->wall_ns / SPARE_PARTS;
-    int64_t gain_ns = (share_ns + (spare_ns > 0 ? spare_ns : 0)) / credits;
+    const struct cpu_pace_clocks *then = &pace->seen;
+    int64_t allowed_ns =
+        pace->cores * (now->wall_ns - then->wall_ns) - (now->others_ns - then->others_ns);
+    int64_t unused_ns = (int64_t)((uint64_t)now->unused_ns - (uint64_t)then->unused_ns);
 
-    if (span->points_per_s < BUSY_POINTS_PER_S)
+    if (then->unused_ns == 0 || now->unused_ns == 0)
+        return 0;
+    return min_i64(unused_ns, allowed_ns) - (now->own_ns - then->own_ns);
+}
+
+void cpu_pace_pass(struct cpu_pace *pace, const struct cpu_pace_clocks *now, uint64_t points_per_s)
+{
+    int64_t wall_ns = now->wall_ns - pace->seen.wall_ns, spare_ns = spare_since(pace, now);
+    int64_t gain_ns = wall_ns / SHARE_PARTS + max_i64(spare_ns - wall_ns / SPARE_PARTS, 0);
+
+    if (points_per_s < BUSY_POINTS_PER_S)
         pace->busy_ticks = 0;
-    else if (span->others_ns >= span->wall_ns / BUSY_PARTS && span->idle_ns < span->wall_ns)
+    else if (now->others_ns - pace->seen.others_ns >= wall_ns / BUSY_PARTS && spare_ns < wall_ns)
         pace->busy_ticks = BUSY_TICKS;
     else if (pace->busy_ticks > 0)
         pace->busy_ticks--;
-    if (pace->credit_ns < -DEBT_TICKS * gain_ns)
-        pace->credit_ns = -DEBT_TICKS * gain_ns;
-    pace->credit_ns += gain_ns;
-    if (pace->credit_ns > CPU_PACE_FULL_NS)
-        pace->credit_ns = CPU_PACE_FULL_NS;
-    /* Jobs that never pause are charged too, such as the check of segments after a delete. They can
-     * renew a debt in every tick, and would keep the others waiting forever. */
-    pace->paused_ticks = cpu_pace_pauses(pace) ? pace->paused_ticks + 1 : 0;
-    if (pace->paused_ticks > DEBT_TICKS) {
-        pace->credit_ns = gain_ns > 0 ? gain_ns : 1;
-        pace->paused_ticks = 0;
-    }
+    pace->credit_ns = max_i64(pace->credit_ns, -DEBT_TICKS * gain_ns);
+    pace->credit_ns = min_i64(pace->credit_ns + gain_ns, CREDIT_NS_MAX);
+    pace->seen = *now;
 }

@@ -23,4 +23,13 @@ struct mail_spill {
 /** Run `run(to, arg)` on another worker, after the present turn of `from`. */
 void mail_queue_add(struct worker *from, const struct worker *to, mail_run run, void *arg);
 
+/** As worker_call(), but mail for another worker is queued. */
+static inline void mail_queue_call(struct worker *from, struct worker *to, mail_run run, void *arg)
+{
+    if (from == to)
+        run(to, arg);
+    else
+        mail_queue_add(from, to, run, arg);
+}
+
 #endif

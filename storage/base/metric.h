@@ -158,7 +158,7 @@
     X(METRIC_QUERY_OPEN, gauge, "millrace_query_open",                                             \
       "InfluxQL and Prometheus queries in flight")                                                 \
     X(METRIC_QUERY_WAITING, gauge, "millrace_query_waiting",                                       \
-      "Queries waiting because of limits.queries")                                                 \
+      "Scans of queries that are waiting for a thread")                                            \
     X(METRIC_QUERY_REFUSED, counter, "millrace_query_refused_total",                               \
       "Queries rejected because too many were waiting")                                            \
     X(METRIC_QUERY_STALLED, counter, "millrace_query_stalled_total",                               \
@@ -175,7 +175,7 @@
     X(METRIC_PROMQL_FETCHED, counter, "millrace_promql_raw_loads_total",                           \
       "PromQL selectors whose samples the shards sent to the coordinating node")                   \
     X(METRIC_QUERY_PAUSED, counter, "millrace_query_paused_milliseconds_total",                    \
-      "Time that query threads paused to give priority to writes")                                 \
+      "Always 0, because queries do not pause")                                                    \
     X(METRIC_SCAN_ENDED, counter, "millrace_scan_ended_total",                                     \
       "Per-shard query scans that have finished")                                                  \
     X(METRIC_SCAN_CANCELED, counter, "millrace_scan_canceled_total",                               \

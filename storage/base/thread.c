@@ -25,7 +25,7 @@ static void *run_named(void *arg)
     (void)pthread_setname_np(pthread_self(), start.name);
     /* On Linux each thread has its own niceness. Raising it is always allowed. */
     if (start.nice > 0)
-        (void)setpriority(PRIO_PROCESS, (id_t)gettid(), start.nice);
+        (void)setpriority(PRIO_PROCESS, (id_t)gettid(), getpriority(PRIO_PROCESS, 0) + start.nice);
     start.run(start.arg);
     return NULL;
 }

@@ -3,8 +3,8 @@
  * condition with a timeout; hold an object to the one thread that may use it.
  *
  * `top -H`, gdb and perf show the name. Only the main thread gets signals, because it knows the
- * order in which to stop the others. A niceness above 0 is for work that may wait (seal, compact,
- * scan): if it ran at equal priority, the log's sync would wait 1 to 2 ms instead of 0.1 ms.
+ * order in which to stop the others. A niceness above 0 is for work that may wait (merges, large
+ * queries): if it ran at equal priority, the log's sync would wait 1 to 2 ms instead of 0.1 ms.
  *
  * OWNERS   Where a header says that one thread uses an object, debug and asan builds check it:
  *
@@ -41,7 +41,7 @@ struct thread {
  * Run run(arg) in a new thread.
  *
  * name    such as "worker-1"; copied
- * nice    0 (like the process) to 19 (gives way to every other thread)
+ * nice    0 to 19, which is added to that of the calling thread
  * Errors  ERR_UNAVAILABLE: the system allows no more threads
  */
 MUST_CHECK enum err thread_start(struct thread *thread, const char *name, int nice,

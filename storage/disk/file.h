@@ -3,7 +3,8 @@
  *
  * The product uses disk_system(). The simulator and the fault tests have their own tables, in which
  * bytes that were not synced can vanish. Every call blocks: only the log writer and pool threads
- * may make them, and the program while it starts, but never a worker whose loop is running.
+ * may make them, and the program while it starts. A worker whose loop is running may only read,
+ * after disk_set_nonblocking().
  *
  * Errors   ERR_IO with path and errno's text; ERR_DISK_FULL for ENOSPC, EDQUOT, EFBIG;
  *          ERR_NOT_FOUND for ENOENT. After a failed write or sync the caller must not try again,
@@ -75,6 +76,10 @@ struct disk {
  * ERR_DISK_FULL instead.
  */
 const struct disk *disk_system(void);
+
+/** Let this thread read only what the kernel has cached, so that a worker may do it. Meanwhile a
+ * read of the real disk that would wait, and any open, fails with ERR_BUSY. */
+void disk_set_nonblocking(bool is_nonblocking);
 
 /**
  * Replace a small file in one step: write DIR/NAME.tmp, sync, rename, sync_dir. After an error the

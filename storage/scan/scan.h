@@ -18,7 +18,7 @@
  * A filter drops series in scan_match, and rows in scan_filter.
  * scan_labels answers what series and tags there are, from scan_match alone.
  *
- * Runs in the pool. The limits bound the memory, whatever the query asks for. With less memory a
+ * Runs on any thread. The limits bound the memory, whatever the query asks for. With less memory a
  * scan is slower, but its result is the same.
  */
 #ifndef STORAGE_SCAN_SCAN_H

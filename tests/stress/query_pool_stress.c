@@ -1,37 +1,45 @@
 /*
- * Workers wait for their turn, and run one job in the query pool during each turn. Every job must
- * run once, at most TURNS may run at a time, and none may starve. ThreadSanitizer must report
- * nothing.
+ * Workers keep several jobs of each kind in the query pool, while the memory pressure changes. Every
+ * job must run once, and none may starve. ThreadSanitizer must report nothing.
  */
-#include "node/query/executor/query_turn.h"
+#include "node/worker/memory.h"
 #include "node/worker/query_pool.h"
+#include "storage/base/turnstile.h"
 
-enum { WORKERS = 3, TURNS = 2, JOBS = 3000, QUEUES = QUERY_QUEUE_SHORT_STEPS + 1 };
+enum { WORKERS = 3, AT_ONCE = 4, ROUNDS = 1500, KINDS = QUERY_WORK_EXPRESS + 1 };
+
+struct counted_job {
+    struct pool_job job;
+    unsigned runs, ends;
+};
 
 static struct node node = {.worker_count = WORKERS, .options.pool_threads = 2};
-static atomic_uint running;
 static struct caller {
     struct worker worker;
     struct thread thread;
-    struct query_turn turn;
-    struct pool_job job;
-    unsigned runs, ends;
+    struct counted_job jobs[AT_ONCE];
 } callers[WORKERS];
 
 static void run(struct pool_job *job)
 {
-    CONTAINER_OF(job, struct caller, job)->runs++;
+    CONTAINER_OF(job, struct counted_job, job)->runs++;
+}
+
+static void submit(struct worker *worker, struct counted_job *counted)
+{
+    counted->job.signature = counted->ends;
+    memory_set_pressure(query_pool_waits_for_others(worker, counted->ends) ? MEMORY_TIGHT
+                                                                           : MEMORY_AMPLE);
+    query_pool_run(worker, (enum query_work)(counted->ends % KINDS), &counted->job);
 }
 
 static void done(struct pool_job *job)
 {
-    struct caller *caller = CONTAINER_OF(job, struct caller, job), *next;
+    struct counted_job *counted = CONTAINER_OF(job, struct counted_job, job);
 
-    CHECK(caller->runs == ++caller->ends);
-    running--;
-    next = query_turn_leave(&caller->turn);
-    if (next != NULL)
-        wakeup_send(&next->worker.bell);
+    CHECK(counted->runs == ++counted->ends);
+    if (counted->ends < ROUNDS)
+        submit(job->worker, counted);
 }
 
 static void bell_cb(void *worker)
@@ -43,26 +51,24 @@ static void work(void *arg)
 {
     struct caller *caller = arg;
 
-    while (caller->ends < JOBS) {
-        query_turn_want(&caller->turn, TURNS);
-        if (caller->turn.state == QUERY_TURN_HAS && caller->worker.pool_jobs == 0) {
-            CHECK(++running <= TURNS);
-            query_pool_run(&caller->worker, (enum query_queue)(caller->ends % QUEUES),
-                           &caller->job);
-        }
-        (void)uv_run(&caller->worker.loop, UV_RUN_ONCE);
+    for (uint32_t i = 0; i < AT_ONCE; i++) {
+        caller->jobs[i].job = (struct pool_job){.run = run, .done = done};
+        submit(&caller->worker, &caller->jobs[i]);
     }
+    while (caller->worker.pool_jobs > 0)
+        (void)uv_run(&caller->worker.loop, UV_RUN_ONCE);
+    for (uint32_t i = 0; i < AT_ONCE; i++)
+        CHECK(caller->jobs[i].ends == ROUNDS);
 }
 
 int main(void)
 {
+    turnstile_open(node.options.pool_threads);
     CHECK(query_pool_start(&node) == ERR_OK);
     for (uint32_t i = 0; i < WORKERS; i++) {
         struct caller *caller = &callers[i];
 
-        *caller = (struct caller){.worker = {.node = &node, .number = i},
-                                  .turn.owner = caller,
-                                  .job = {.run = run, .done = done}};
+        *caller = (struct caller){.worker = {.node = &node, .number = i}};
         CHECK(uv_loop_init(&caller->worker.loop) == 0);
         CHECK(wakeup_init(&caller->worker.bell, &caller->worker.loop, bell_cb, &caller->worker) ==
               ERR_OK);
@@ -71,6 +77,5 @@ int main(void)
     for (uint32_t i = 0; i < WORKERS; i++)
         thread_join(&callers[i].thread);
     query_pool_stop(&node);
-    CHECK(query_turn_waiting() == 0);
     return 0;
 }

@@ -42,7 +42,7 @@ struct query_runs {
     struct part part;
     struct worker *worker;
     struct query_run *first;
-    uint32_t count;
+    uint32_t count; /* Without those of statements. */
 };
 
 static struct query_runs *runs_of(const struct worker *worker);
@@ -209,9 +209,9 @@ static enum err merge_waiting(struct worker *worker, struct query_merge *merge, 
         merge->job = (struct pool_job){.run = merge_parts, .done = merged};
         merge->in_pool = merge->bytes > AT_ONCE_BYTES;
         if (merge->bytes > QUERY_POOL_SHORT_BYTES)
-            query_pool_run(worker, QUERY_QUEUE_STEPS, &merge->job);
+            query_pool_run(worker, QUERY_WORK_STEP, &merge->job);
         else if (merge->in_pool)
-            query_pool_run(worker, QUERY_QUEUE_SHORT_STEPS, &merge->job);
+            query_pool_run(worker, QUERY_WORK_EXPRESS, &merge->job);
         else
             merge_parts(&merge->job);
     }
@@ -236,7 +236,7 @@ static void free_run(struct query_run *run)
     while (*at != run)
         at = &(*at)->next;
     *at = run->next;
-    runs->count--;
+    runs->count -= !run->sink.is_statement;
     run->worker->requests--;
     merge_fini(&run->merge);
     memory_hold(BUDGET_AGGREGATES, &run->has, 0);
@@ -748,7 +748,7 @@ enum err query_start(struct worker *worker, struct message_query *message,
     struct query_run *run;
     enum err err = check(&message->query, shards);
 
-    if (err == ERR_OK && runs->count >= QUERY_RUNS_MAX)
+    if (err == ERR_OK && !sink->is_statement && runs->count >= QUERY_RUNS_MAX)
         err = err_set(ERR_BUSY, "%d queries are already running; retry later", (int)QUERY_RUNS_MAX);
     run = err == ERR_OK ? calloc(1, sizeof *run + shards * sizeof run->shards[0]) : NULL;
     if (err == ERR_OK && run == NULL)
@@ -777,7 +777,7 @@ enum err query_start(struct worker *worker, struct message_query *message,
     run->starting = true;
     run->next = runs->first;
     runs->first = run;
-    runs->count++;
+    runs->count += !sink->is_statement;
     worker->requests++;
     PROBE(query_fans_out, run->left);
     for (uint32_t i = 0; i < shards && run->code == ERR_OK; i++)

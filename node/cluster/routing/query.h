@@ -37,9 +37,11 @@ struct query_sink {
     /* Borrowed until `end` or query_abandon(): the rows to read, which the responses complete. Only
      * one query at a time may read a shard that has not responded yet. NULL: the present rows. */
     struct query_snapshot *snapshot;
+    bool is_statement; /* The query belongs to a statement, and those have their own limit. */
 };
 
-enum { QUERY_RUNS_MAX = 64 }; /* Limit for the queries that one worker runs at a time. */
+/* Limit for the queries that one worker runs at a time, apart from those of statements. */
+enum { QUERY_RUNS_MAX = 64 };
 
 /** Register the part that holds the queries of a worker. ERR_NO_MEMORY. */
 MUST_CHECK enum err query_open(struct worker *worker);

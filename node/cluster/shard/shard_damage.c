@@ -178,6 +178,6 @@ void shard_piece(struct shard *shard, struct piece_request *request)
     task->request = request;
     (void)snprintf(task->path, sizeof task->path, "%s/%s", store_dir(shard->store), name);
     shard->tasks++;
-    /* Not in the pool: if each piece waited for a seal, no copy would outrun heavy writes. */
-    query_pool_run(shard->worker, QUERY_QUEUE_STEPS, &task->job);
+    /* If each piece waited for a seal or a scan, no copy would outrun heavy writes. */
+    query_pool_run(shard->worker, QUERY_WORK_EXPRESS, &task->job);
 }

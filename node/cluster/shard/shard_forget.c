@@ -93,7 +93,7 @@ static void step_finished(struct pool_job *job)
     enum err err = task->outcome.code;
 
     if (err == ERR_TIMEOUT && may_forget(shard)) {
-        query_pool_run(shard->worker, QUERY_QUEUE_SCANS, job);
+        query_pool_run(shard->worker, QUERY_WORK_SCAN, job);
         return;
     }
     shard->tasks--;
@@ -124,7 +124,7 @@ static enum err search(struct shard *shard)
         .job = {.run = step_in_pool, .done = step_finished}, .shard = shard, .search = job};
     shard->tasks++;
     shard->forget.since_ms = worker_now_ms();
-    query_pool_run(shard->worker, QUERY_QUEUE_SCANS, &task->job);
+    query_pool_run(shard->worker, QUERY_WORK_SCAN, &task->job);
     return ERR_OK;
 }
 

@@ -184,6 +184,6 @@ enum err shard_forwarded(struct shard *shard, struct order_request *request,
     spare_proposed(shard, task->compared);
     shard->forwarded = task;
     shard->tasks++;
-    query_pool_run(shard->worker, QUERY_QUEUE_SCANS, &task->job);
+    query_pool_run(shard->worker, QUERY_WORK_SCAN, &task->job);
     return ERR_OK;
 }

@@ -139,7 +139,7 @@ void shard_removal_applied(struct shard *shard)
     task->limits = shard_delete_limits(shard);
     task->job = (struct pool_job){.run = scan_in_pool, .done = scan_finished};
     shard->tasks++;
-    query_pool_run(shard->worker, QUERY_QUEUE_SCANS, &task->job);
+    query_pool_run(shard->worker, QUERY_WORK_SCAN, &task->job);
 }
 
 /* This entry is written even if the disk is short of space, since it releases the snapshots. */

@@ -62,7 +62,7 @@ static void step_finished(struct pool_job *job)
     enum err err = task->outcome.code;
 
     if (err == ERR_TIMEOUT && may_sweep(shard)) {
-        query_pool_run(shard->worker, QUERY_QUEUE_SCANS, job);
+        query_pool_run(shard->worker, QUERY_WORK_SCAN, job);
         return;
     }
     shard->tasks--;
@@ -90,7 +90,7 @@ static enum err search(struct shard *shard)
     *task = (struct sweep_task){
         .job = {.run = step_in_pool, .done = step_finished}, .shard = shard, .sweep = sweep};
     shard->tasks++;
-    query_pool_run(shard->worker, QUERY_QUEUE_SCANS, &task->job);
+    query_pool_run(shard->worker, QUERY_WORK_SCAN, &task->job);
     return ERR_OK;
 }
 

@@ -203,8 +203,11 @@ static void take_end(void *ctx, const struct message_query_end *end)
 
 static enum err send_one(struct query_requests *requests, struct request_state *own)
 {
-    struct query_sink sink = {
-        .ctx = own, .batch = take_batch, .end = take_end, .whole = take_whole};
+    struct query_sink sink = {.ctx = own,
+                              .batch = take_batch,
+                              .end = take_end,
+                              .whole = take_whole,
+                              .is_statement = true};
     uint64_t now_ms = worker_now_ms();
     struct message_query message;
     /* A canceled scan can outlive the job, so it gets a copy of the query. */

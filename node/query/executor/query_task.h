@@ -8,8 +8,7 @@
  *
  * STEPS    They run on a query thread, except that a few brief ones (job.h) run on the worker in
  *          each turn of its loop. No step runs within a call from a port or a shard.
- * TURNS    A task queries shards only during its turn (query_turn.h). After 100 ms it queues again
- *          before its next shard query, and it holds no turn while it waits for its reader.
+ * LIMIT    A new task fails with ERR_UNAVAILABLE if too many are waiting for shards.
  * TIME     limits.query_time counts from the latest schema lookup, change or piece, so a streamed
  *          response can last indefinitely.
  * READERS  A piece waits for its reader for limits.idle, or for 3 s if other requests need the

@@ -543,7 +543,7 @@ enum err ruler_open(struct worker *worker)
     ruler->webhooks = (struct webhooks){.worker = worker, .table = &ruler->table};
     ruler->table.site = worker->node->cluster;
     ruler->table.bytes_max = share < STATE_BYTES_MAX ? (size_t)share : STATE_BYTES_MAX;
-    /* A slow rule holds one of limits.queries, and the other rules and clients need some. */
+    /* limits.queries follows the cores and the memory, which slow rules share with clients. */
     ruler->table.heavy_max =
         worker->node->options.limits.queries >= RULE_JOBS_MAX ? RULE_JOBS_MAX / 2 : 1;
     for (uint32_t i = 0; i < RULE_JOBS_MAX; i++)

@@ -17,10 +17,10 @@ from .probes import places, threads_of
 from .servers import Site, ask, fresh, timed_get
 
 STEPS, SCANS = {"step_begins", "step_ends"}, {"scan_begins", "scan_ends"}
-PROBES = {"queries": STEPS, "scans": SCANS,
-          "worker-0": STEPS | {"query_taken", "query_fans_out", "shard_queried", "shard_responds", "part_received",
-                               "piece_ready", "link_sends", "turn_ends"}}
-HOPS = ("node: parses and plans", "to the shard's leader", "its scan thread wakes", "it scans", "its worker wakes",
+PROBES = {"queries": STEPS | SCANS, "express": STEPS | SCANS,
+          "worker-0": STEPS | SCANS | {"query_taken", "query_fans_out", "shard_queried", "shard_responds",
+                                       "part_received", "piece_ready", "link_sends", "turn_ends"}}
+HOPS = ("node: parses and plans", "to the shard's leader", "its scan begins", "it scans", "it responds",
         "the last part reaches the node", "the node merges the parts", "it writes the response",
         "to the client, and its next query")
 

@@ -105,7 +105,21 @@ def test_an_error_takes_the_rows_before_it_back_or_aborts_the_response(site, sen
         assert "steps" in json.loads(cut.value.partial.splitlines()[-1])["results"][0]["error"]
 
 
-def test_queries_queue_then_are_refused_and_end_everywhere_when_their_clients_leave(site, send):
+def test_a_small_query_passes_any_number_of_endless_ones(site, send):
+    node = site.nodes[0]
+    write(node, "passing v=7i 1")
+    clients = [send(node, SLOW) for _ in range(80)]
+    wait_until(lambda: node.metric("millrace_query_open") >= len(clients), "they do not start")
+    # In a build with a sanitizer, memory counts as tight, and a scan that the worker does not finish has to wait.
+    wait_until(lambda: select.select([send(node, "SELECT sum(v) FROM passing").sock], [], [], 0.5)[0], "it waits", 20)
+    assert not select.select([client.sock for client in clients], [], [], 0)[0]
+    for client in clients:
+        client.close()
+    wait_until(lambda: not any(other.metric("millrace_scan_open") for other in site.nodes), "they go on")
+    assert values(send(node, "SELECT sum(v) FROM passing"))[0][1] == 7
+
+
+def test_too_many_queries_are_refused_and_end_everywhere_when_their_clients_leave(site, send):
     node = site.nodes[1]
     clients = [send(node, SLOW) for _ in range(140)]
     wait_until(lambda: node.metric("millrace_query_refused_total") > 0, "none is refused")

@@ -1,83 +1,85 @@
-/* The CPU time that queries and compactions get if they would use a whole CPU. */
+/* The CPU time that compactions get if they would use a whole CPU. */
 #include <criterion/criterion.h>
 
 #include "node/worker/cpu_pace.h"
 
 #define MS INT64_C(1000000)
 
-Test(cpu_pace, queries_give_way_only_to_writers_that_need_the_machine)
+/* What a host does in each tick, apart from the compactor. */
+struct host {
+    uint32_t cores;
+    int64_t others_ms; /* The CPU time of the node's other threads. */
+    int64_t unused_ms; /* What is idle or has a low priority; -1: the kernel does not report it. */
+    uint64_t points_per_s;
+};
+
+static struct cpu_pace pace;
+
+/* Returns how long the compactor has run in this tick, in milliseconds. */
+static int64_t tick(const struct host *host)
 {
-    static const struct {
-        struct cpu_pace_span span;
-        int64_t percent;
-    } cases[] = {
-        {{100 * MS, 60 * MS, 0, 1000000}, 3},          {{100 * MS, 60 * MS, 80 * MS, 1000000}, 33},
-        {{100 * MS, 60 * MS, 300 * MS, 1000000}, 100}, {{100 * MS, 60 * MS, 0, 10}, 100},
-        {{100 * MS, 5 * MS, 0, 1000000}, 100},
-    };
+    struct cpu_pace_clocks now = pace.seen;
+    int64_t own_ms = 0;
 
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct cpu_pace pace = {0};
-        int64_t got_ms = 0;
-
-        for (int tick = 0; tick < 100; tick++) {
-            cpu_pace_pass(&pace, &cases[i].span, CPU_PACE_QUERIES, 1);
-            for (int ms = 0; ms < 100 && !cpu_pace_pauses(&pace); ms++, got_ms++)
-                pace.credit_ns -= MS;
-        }
-        cr_assert_eq(got_ms / 100, cases[i].percent, "case %zu", i);
-        cpu_pace_pass(&pace, &(struct cpu_pace_span){100 * MS, 0, 0, 1000000}, CPU_PACE_QUERIES, 1);
-        cr_assert_eq(cpu_pace_pauses(&pace), cases[i].percent < 100, "a slow sync");
-        pace.credit_ns = -30000 * MS; /* After a long scan. */
-        for (int tick = 0; tick < 5; tick++)
-            cpu_pace_pass(&pace, &cases[i].span, CPU_PACE_QUERIES, 1);
-        cr_assert(!cpu_pace_pauses(&pace));
-    }
+    for (; own_ms < CPU_PACE_TICK_MS && !cpu_pace_pauses(&pace); own_ms++)
+        pace.credit_ns -= MS;
+    now.wall_ns += CPU_PACE_TICK_MS * MS;
+    now.own_ns += own_ms * MS;
+    now.others_ns += host->others_ms * MS;
+    if (host->unused_ms >= 0) /* The compactor takes the rest from the writers. */
+        now.unused_ns += (host->unused_ms > own_ms ? host->unused_ms : own_ms) * MS;
+    cpu_pace_pass(&pace, &now, host->points_per_s);
+    return own_ms;
 }
 
-Test(cpu_pace, jobs_that_never_pause_cannot_starve_the_others)
+static int64_t percent_on(struct host host)
 {
-    const struct cpu_pace_span span = {100 * MS, 60 * MS, 0, 1000000};
-    struct cpu_pace pace = {0};
+    int64_t sum_ms = 0;
 
-    for (int tick = 1; tick <= 100; tick++) {
-        pace.credit_ns -= 20 * MS;
-        cpu_pace_pass(&pace, &span, CPU_PACE_QUERIES, 1);
-        cr_assert_eq(cpu_pace_pauses(&pace), tick % 5 != 0, "tick %d", tick);
-    }
+    pace = (struct cpu_pace){.cores = host.cores};
+    for (int i = 0; i < 20; i++)
+        (void)tick(&host);
+    for (int i = 0; i < 100; i++)
+        sum_ms += tick(&host);
+    return sum_ms / 100;
 }
 
 Test(cpu_pace, compactions_get_a_tenth_of_a_cpu_and_what_writers_leave)
 {
-    static const struct {
-        struct cpu_pace_span span;
-        int64_t percent;
-    } cases[] = {
-        {{100 * MS, 30 * MS, 0, 1000000}, 10},       {{100 * MS, 180 * MS, 0, 1000000}, 10},
-        {{100 * MS, 60 * MS, 80 * MS, 1000000}, 40}, {{100 * MS, 60 * MS, 300 * MS, 1000000}, 100},
-        {{100 * MS, 60 * MS, 0, 10}, 100},
-    };
+    cr_assert_eq(percent_on((struct host){2, 30, 0, 1000000}), 10);
+    cr_assert_eq(percent_on((struct host){2, 180, 20, 1000000}), 10);
+    cr_assert_eq(percent_on((struct host){2, 60, 120, 1000000}), 40);
+    cr_assert_eq(percent_on((struct host){4, 60, 340, 1000000}), 100);
+    cr_assert_eq(percent_on((struct host){2, 60, 0, 10}), 100, "few writes");
+    cr_assert_eq(percent_on((struct host){2, 5, 0, 1000000}), 100, "cheap writes");
+}
 
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct cpu_pace pace = {0};
-        int64_t got_ms = 0;
-
-        for (int tick = 0; tick < 100; tick++) {
-            cpu_pace_pass(&pace, &cases[i].span, CPU_PACE_COMPACTIONS, 1);
-            for (int ms = 0; ms < 100 && !cpu_pace_pauses(&pace); ms++, got_ms++)
-                pace.credit_ns -= MS;
-        }
-        cr_assert_eq(got_ms / 100, cases[i].percent, "case %zu", i);
-    }
+Test(cpu_pace, idle_cpus_beyond_the_quota_of_a_container_are_not_spare)
+{
+    cr_assert_eq(percent_on((struct host){1, 90, 1500, 1000000}), 10);
+    cr_assert_eq(percent_on((struct host){16, 90, 1500, 1000000}), 100);
 }
 
 Test(cpu_pace, a_kernel_that_does_not_report_idle_time_has_none)
 {
-    const struct cpu_pace_clocks silent = {100 * MS, 10 * MS, 0}, then = {100 * MS, 10 * MS, 7},
-                                 now = {200 * MS, 40 * MS, 7.5};
-    struct cpu_pace_span span = cpu_pace_between(&then, &now, 5);
+    cr_assert_eq(percent_on((struct host){4, 60, -1, 1000000}), 10);
+}
 
-    cr_assert(span.wall_ns == 100 * MS && span.others_ns == 30 * MS && span.idle_ns == 500 * MS);
-    cr_assert_eq(cpu_pace_between(&silent, &now, 5).idle_ns, 0);
-    cr_assert_eq(cpu_pace_between(&then, &silent, 5).idle_ns, 0);
+Test(cpu_pace, one_slow_sync_does_not_end_the_pauses_and_no_debt_prolongs_them)
+{
+    const struct host busy = {2, 60, 0, 1000000};
+    int64_t sum_ms = 0;
+
+    (void)percent_on(busy);
+    (void)tick(&(struct host){2, 0, 0, 1000000});
+    cr_assert_leq(tick(&busy), 10);
+    pace.credit_ns = -30000 * MS;
+    for (int i = 0; i < 6; i++)
+        sum_ms += tick(&busy);
+    cr_assert_gt(sum_ms, 0);
+}
+
+Test(cpu_pace, this_kernel_reports_its_unused_time)
+{
+    cr_assert_neq(cpu_pace_read().unused_ns, 0);
 }

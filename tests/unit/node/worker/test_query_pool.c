@@ -6,6 +6,8 @@
 
 #include <criterion/criterion.h>
 #include <semaphore.h>
+#include <sys/resource.h>
+#include <unistd.h>
 
 #include "storage/base/check.h"
 
@@ -13,6 +15,7 @@ struct held_job {
     struct pool_job job;
     sem_t begun, released;
     bool is_done;
+    int nice; /* That of its thread. */
 };
 
 static struct node node = {.worker_count = 1, .options.pool_threads = 1};
@@ -52,6 +55,7 @@ static void run(struct pool_job *job)
 {
     struct held_job *held = CONTAINER_OF(job, struct held_job, job);
 
+    held->nice = getpriority(PRIO_PROCESS, (id_t)gettid());
     CHECK(sem_post(&held->begun) == 0);
     wait_for(&held->released);
 }
@@ -61,12 +65,12 @@ static void done(struct pool_job *job)
     CONTAINER_OF(job, struct held_job, job)->is_done = true;
 }
 
-static void submit(struct held_job *held, enum query_queue queue)
+static void submit(struct held_job *held, enum query_work work, uint32_t signature)
 {
-    *held = (struct held_job){.job = {.run = run, .done = done}};
+    *held = (struct held_job){.job = {.run = run, .done = done, .signature = signature}};
     cr_assert_eq(sem_init(&held->begun, 0, 0), 0);
     cr_assert_eq(sem_init(&held->released, 0, 0), 0);
-    query_pool_run(&worker, queue, &held->job);
+    query_pool_run(&worker, work, &held->job);
 }
 
 static void finish(struct held_job *held)
@@ -76,102 +80,53 @@ static void finish(struct held_job *held)
         (void)uv_run(&worker.loop, UV_RUN_ONCE);
 }
 
-/* The rounds vary whether the threads have woken up when the next job arrives. */
-Test(query_pool, a_short_step_passes_long_steps_and_scans)
+Test(query_pool, scans_and_long_steps_share_their_threads_and_express_jobs_pass_them)
 {
-    for (unsigned round = 0; round < 50; round++) {
-        struct held_job scan, first, second, small;
+    struct held_job scan, step, third, hung, small;
 
-        submit(&scan, QUERY_QUEUE_SCANS);
-        submit(&first, QUERY_QUEUE_STEPS);
-        if (round % 2 == 0)
-            wait_for(&first.begun);
-        submit(&second, QUERY_QUEUE_STEPS);
-        submit(&small, QUERY_QUEUE_SHORT_STEPS);
-        finish(&small);
-        cr_assert_neq(sem_trywait(&second.begun), 0, "long steps have only one thread");
-        finish(&first);
-        finish(&second);
-        finish(&scan);
-    }
-}
-
-Test(query_pool, a_short_step_does_not_wait_for_an_express_scan)
-{
-    struct held_job scan, small;
-
-    submit(&scan, QUERY_QUEUE_EXPRESS);
+    submit(&scan, QUERY_WORK_SCAN, 0);
+    submit(&step, QUERY_WORK_STEP, 0);
+    submit(&third, QUERY_WORK_STEP, 0);
+    submit(&hung, QUERY_WORK_EXPRESS, 0);
+    submit(&small, QUERY_WORK_EXPRESS, 0);
     wait_for(&scan.begun);
-    submit(&small, QUERY_QUEUE_SHORT_STEPS);
+    wait_for(&step.begun);
     finish(&small);
+    cr_assert_neq(sem_trywait(&third.begun), 0);
     finish(&scan);
+    finish(&third);
+    finish(&step);
+    finish(&hung);
 }
 
-Test(query_pool, a_short_step_that_turns_out_long_does_not_stop_the_others)
+Test(query_pool, only_large_work_has_a_lower_priority)
 {
-    for (unsigned round = 0; round < 50; round++) {
-        struct held_job slow, small;
+    int own = getpriority(PRIO_PROCESS, (id_t)gettid());
 
-        submit(&slow, QUERY_QUEUE_SHORT_STEPS);
-        submit(&small, QUERY_QUEUE_SHORT_STEPS);
-        finish(&small);
-        finish(&slow);
+    for (enum query_work work = QUERY_WORK_SCAN; work <= QUERY_WORK_EXPRESS; work++) {
+        struct held_job held;
+
+        submit(&held, work, 0);
+        finish(&held);
+        if (work == QUERY_WORK_EXPRESS)
+            cr_assert_eq(held.nice, own);
+        else
+            cr_assert(held.nice > own || own == 19, "%d beside %d", held.nice, own);
     }
 }
 
-Test(query_pool, short_steps_do_not_starve_a_long_one)
+Test(query_pool, a_scan_waits_for_others_only_if_all_threads_have_other_work)
 {
-    struct held_job scan, first, small, second;
+    struct held_job first, second, queued;
 
-    submit(&scan, QUERY_QUEUE_EXPRESS);
-    submit(&first, QUERY_QUEUE_STEPS);
-    wait_for(&scan.begun);
-    wait_for(&first.begun);
-    submit(&small, QUERY_QUEUE_SHORT_STEPS);
-    submit(&second, QUERY_QUEUE_STEPS);
+    submit(&first, QUERY_WORK_SCAN, 1);
+    cr_assert_not(query_pool_waits_for_others(&worker, 9));
+    submit(&second, QUERY_WORK_SCAN, 2);
+    submit(&queued, QUERY_WORK_SCAN, 3);
+    cr_assert(query_pool_waits_for_others(&worker, 9));
+    for (uint32_t signature = 1; signature <= 3; signature++)
+        cr_assert_not(query_pool_waits_for_others(&worker, signature));
     finish(&first);
     finish(&second);
-    finish(&small);
-    finish(&scan);
-}
-
-static void submit_scan(struct held_job *held, uint32_t signature)
-{
-    *held = (struct held_job){.job = {.run = run, .done = done, .signature = signature}};
-    cr_assert_eq(sem_init(&held->begun, 0, 0), 0);
-    cr_assert_eq(sem_init(&held->released, 0, 0), 0);
-    query_pool_run(&worker, QUERY_QUEUE_SCANS, &held->job);
-}
-
-Test(query_pool, the_last_scan_of_a_query_wakes_the_worker_for_all)
-{
-    unsigned shared = 0;
-
-    for (unsigned round = 0; round < 50; round++) {
-        struct held_job first, second;
-
-        submit_scan(&first, 7);
-        submit_scan(&second, 7);
-        cr_assert_eq(query_pool_scan_to_follow(&worker), &second.job);
-        cr_assert_eq(sem_post(&first.released), 0);
-        wait_for(&second.begun);
-        (void)uv_run(&worker.loop, UV_RUN_NOWAIT);
-        shared += !first.is_done; /* On a slow machine, some of the scans are not brief. */
-        finish(&second);
-        cr_assert(first.is_done);
-        cr_assert_null(query_pool_scan_to_follow(&worker));
-    }
-    cr_assert_gt(shared, 0);
-}
-
-Test(query_pool, a_scan_does_not_wait_for_the_next_job_of_another_query)
-{
-    for (uint32_t signature = 0; signature < 50; signature++) {
-        struct held_job first, other;
-
-        submit_scan(&first, signature);
-        submit_scan(&other, 2 * signature);
-        finish(&first);
-        finish(&other);
-    }
+    finish(&queued);
 }

@@ -171,6 +171,23 @@ Test(file, what_is_read_once_is_read_the_same_from_the_cache_and_from_the_disk)
     disk->close(file);
 }
 
+Test(file, a_thread_that_must_not_wait_opens_nothing_and_reads_only_what_is_cached)
+{
+    struct file *file = open_ok("a", FILE_WRITE | FILE_CREATE), *other = NULL;
+    char read[4] = "";
+    enum err err;
+
+    cr_assert_eq(disk->write(file, 0, "abc", 3), ERR_OK);
+    disk_set_nonblocking(true);
+    cr_assert_eq(disk->open(disk->ctx, in_dir("a"), FILE_READ, &other), ERR_BUSY);
+    cr_assert_eq(disk->read(file, 0, read, 4), ERR_BUSY, "a short read proves no end");
+    err = disk->read(file, 0, read, 3); /* Some file systems cannot tell what is cached. */
+    cr_assert(err == ERR_BUSY || (err == ERR_OK && strcmp(read, "abc") == 0));
+    disk_set_nonblocking(false);
+    cr_assert_eq(disk->read(file, 0, read, 4), ERR_END);
+    disk->close(file);
+}
+
 Test(file, names_are_found_renamed_and_removed)
 {
     struct file *file = open_ok("a", FILE_WRITE | FILE_CREATE);

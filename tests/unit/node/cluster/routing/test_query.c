@@ -20,7 +20,7 @@
 #include "storage/query/columns.h"
 #include "tests/support/partial_site.h"
 
-enum { SHARDS = 3, HERE = 2, HELD_MAX = 64, QUERY_MS = 5000 };
+enum { SHARDS = 3, HERE = 2, HELD_MAX = 80, QUERY_MS = 5000 };
 
 /* ---- What a query calls -------------------------------------------------------------------- */
 
@@ -44,9 +44,9 @@ bool links_is_up(const struct links *links, uint64_t to)
 }
 
 static struct pool_job *pooled; /* Given to the pool, and not run. */
-static enum query_queue pooled_queue;
+static enum query_work pooled_queue;
 
-void query_pool_run(struct worker *worker, enum query_queue queue, struct pool_job *job)
+void query_pool_run(struct worker *worker, enum query_work queue, struct pool_job *job)
 {
     (void)worker;
     cr_assert_null(pooled);
@@ -536,6 +536,8 @@ Test(query, refuses_what_makes_no_sense)
 
 Test(query, has_an_end_to_queries_at_one_time)
 {
+    const struct query_sink statement = {.batch = batch_cb, .end = end_cb, .is_statement = true};
+    struct message_query message = plain();
     struct query_run *runs[QUERY_RUNS_MAX];
 
     node.shards = 1;
@@ -545,6 +547,9 @@ Test(query, has_an_end_to_queries_at_one_time)
     }
     cr_assert_eq(start(plain()), ERR_BUSY);
     cr_assert_str_eq(err_detail(), "64 queries are already running; retry later");
+    cr_assert_eq(query_start(&worker, &message, &statement, &run), ERR_OK, "it has its own limit");
+    query_abandon(run);
+    cr_assert_eq(start(plain()), ERR_BUSY);
     for (unsigned i = 0; i < QUERY_RUNS_MAX; i++) /* In another order than they began. */
         query_abandon(runs[(i * 7) % QUERY_RUNS_MAX]);
     start_good(plain());
@@ -627,7 +632,7 @@ Test(query, merges_large_aggregates_in_the_pool_and_outlives_that_work)
 
             tick(1);
             cr_assert_eq(worker.requests, 1);
-            cr_assert_eq(pooled_queue, QUERY_QUEUE_SHORT_STEPS);
+            cr_assert_eq(pooled_queue, QUERY_WORK_EXPRESS);
             pooled = NULL;
             job->run(job);
             job->done(job);
@@ -667,7 +672,7 @@ Test(query, only_an_encoded_aggregate_is_limited_to_the_rows_of_a_batch, .timeou
         while (pooled != NULL) {
             struct pool_job *job = pooled;
 
-            cr_assert_eq(pooled_queue, QUERY_QUEUE_STEPS);
+            cr_assert_eq(pooled_queue, QUERY_WORK_STEP);
             pooled = NULL;
             job->run(job);
             job->done(job);

@@ -62,7 +62,7 @@ void shard_seal(struct shard *shard, struct seal_job *job)
 
 static struct pool_job *scan; /* Waits for a thread of the pool. */
 
-void query_pool_run(struct worker *worker, enum query_queue queue, struct pool_job *job)
+void query_pool_run(struct worker *worker, enum query_work queue, struct pool_job *job)
 {
     (void)worker;
     (void)queue;

@@ -72,9 +72,9 @@ void group_poke(struct group *group)
     pokes++;
 }
 
-void query_pool_run(struct worker *worker, enum query_queue queue, struct pool_job *job)
+void query_pool_run(struct worker *worker, enum query_work queue, struct pool_job *job)
 {
-    cr_assert_eq(queue, QUERY_QUEUE_STEPS, "a piece waits neither for seals nor for scans");
+    cr_assert_eq(queue, QUERY_WORK_EXPRESS, "a piece waits neither for seals nor for scans");
     job->worker = worker;
     job->run(job);
     job->done(job);

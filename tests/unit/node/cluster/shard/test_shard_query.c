@@ -23,41 +23,27 @@ enum { THREADS = 2, JOBS_MAX = 16, ROWS = 5 };
 /* ---- What shard_query.c calls -------------------------------------------------------------- */
 
 static struct pool_job *jobs[JOBS_MAX]; /* In the pool. */
-static struct pool_job *express;
-static unsigned job_count, suspects;
-static bool has_credit; /* Further scans of a query may queue in the pool. */
-
-const struct pool_job *query_pool_scan_to_follow(const struct worker *of)
-{
-    (void)of;
-    return has_credit && job_count > 0 ? jobs[job_count - 1] : NULL;
-}
+static struct pool_job *express[JOBS_MAX];
+static unsigned job_count, express_count, suspects;
 
 bool query_pool_waits_for_others(const struct worker *of, uint32_t signature)
 {
-    (void)of;
     for (unsigned i = 0; i < job_count; i++) {
         if (jobs[i]->signature == signature)
             return false;
     }
-    return job_count >= THREADS;
+    return job_count >= query_pool_threads(of->node);
 }
 
-bool query_pool_pauses(const struct worker *of)
-{
-    (void)of;
-    return false;
-}
-
-void query_pool_run(struct worker *worker, enum query_queue queue, struct pool_job *job)
+void query_pool_run(struct worker *worker, enum query_work queue, struct pool_job *job)
 {
     job->worker = worker;
-    if (queue == QUERY_QUEUE_EXPRESS) {
-        cr_assert_null(express);
-        express = job;
+    if (queue == QUERY_WORK_EXPRESS) {
+        cr_assert_lt(express_count, THREADS, "one thread stays free for steps");
+        express[express_count++] = job;
         return;
     }
-    cr_assert_eq(queue, QUERY_QUEUE_SCANS);
+    cr_assert_eq(queue, QUERY_WORK_SCAN);
     cr_assert_lt(job_count, JOBS_MAX);
     jobs[job_count++] = job;
 }
@@ -97,6 +83,9 @@ static void set_up(void)
     node.options.limits.query_bytes = 1 << 20;
     node.options.limits.query_time_ms = 60000;
     worker.scans_end = &worker.scans;
+    /* Unless a test changes these, every scan goes to one of THREADS threads. */
+    worker.scanned_ns = UINT32_MAX;
+    memory_set_pressure(MEMORY_TIGHT);
     shard.store = stored.store;
     state = (struct group_state){
         .number = 1, .leading = true, .ready = true, .leader = 2, .servers = 3, .silent_ms = 77};
@@ -108,9 +97,10 @@ static void set_up(void)
 static void tear_down(void)
 {
     cr_assert_eq(job_count, 0);
-    cr_assert_null(express);
+    cr_assert_eq(express_count, 0);
     cr_assert_null(worker.scans);
-    cr_assert_eq(worker.scans_running, 0);
+    cr_assert_eq(worker.large_scans + worker.express_scans, 0);
+    cr_assert_eq(metric_sum(METRIC_QUERY_WAITING), 0);
     cr_assert_null(replica.reads);
     cr_assert_eq(metric_sum(METRIC_SCAN_OPEN), 0);
     store_rig_fini(&stored);
@@ -248,6 +238,7 @@ Test(shard_query, no_more_scans_are_in_the_pool_than_it_has_threads)
     for (unsigned left = 7; left > 0; left--) {
         cr_assert_eq(job_count, left < THREADS ? left : THREADS, "a seal would wait behind them");
         cr_assert_eq(metric_sum(METRIC_SCAN_OPEN), left);
+        cr_assert_eq(metric_sum(METRIC_QUERY_WAITING), left - job_count);
         run_job();
     }
     cr_assert_eq(done_count, 7);
@@ -351,16 +342,34 @@ Test(shard_query, a_large_answer_waits_for_memory_and_a_small_one_passes)
     cr_assert_eq(memory_used(BUDGET_RESULTS), 0);
 }
 
-/* ---- The express thread -------------------------------------------------------------------- */
+/* ---- Sizes of scans ------------------------------------------------------------------------ */
+
+static void write_host(const char *host, int rows)
+{
+    static struct entries_value values[BLOCK_ROWS_MAX];
+    static int64_t time_ns = ROWS;
+
+    for (int i = 0; i < rows; i++)
+        values[i] = (struct entries_value){"cpu", host, time_ns++, "v", FIELD_INT, 1, NULL, 0};
+    store_rig_write(&stored, &(struct entries_from){0}, values, (size_t)rows);
+}
 
 static void run_express(void)
 {
-    struct pool_job *job = express;
+    struct pool_job *job = express[0];
 
-    cr_assert_not_null(job);
-    express = NULL;
+    cr_assert_gt(express_count, 0);
+    express_count--;
+    memmove(express, express + 1, express_count * sizeof(struct pool_job *));
     job->run(job);
     job->done(job);
+}
+
+/* A slow machine may defer any scan, and the result must be the same then. */
+static void run_both(void)
+{
+    while (express_count + job_count > 0)
+        express_count > 0 ? run_express() : run_job();
 }
 
 static void send_other(const struct query *other)
@@ -372,75 +381,121 @@ static void send_other(const struct query *other)
     shard_query(&shard, request);
 }
 
-Test(shard_query, only_scans_of_the_same_query_queue_together_in_the_pool)
+/* Whether the worker itself responds in one of many turns. A slow machine misses some. */
+static bool needs_no_thread(void)
 {
-    struct query other = query;
+    bool is_done = false;
 
-    has_credit = true;
-    for (int i = 0; i < THREADS + 2; i++)
+    memory_set_pressure(MEMORY_AMPLE);
+    for (int i = 0; i < 200 && !is_done; i++) {
+        unsigned before = done_count;
+
+        worker.turns++;
         (void)ask();
-    cr_assert_eq(job_count, THREADS + 2);
-    send_other(&other);
-    cr_assert_eq(job_count, THREADS + 2);
-    run_all();
-    cr_assert_eq(done_count, THREADS + 3);
+        is_done = done_count > before;
+        run_both();
+        cr_assert_eq(done_count, before + 1);
+        cr_assert_eq(last.code, ERR_OK, "%s", last.text);
+    }
+    return is_done;
+}
+
+static void write_many(void)
+{
+    for (int rows = 0; rows < 300000; rows += BLOCK_ROWS_MAX)
+        write_host("b", BLOCK_ROWS_MAX);
+    query.agg = QUERY_SUM;
+    query.fields[query.field_count++] = "v";
+}
+
+Test(shard_query, a_tiny_scan_runs_on_the_worker_unless_its_pattern_must_be_compiled)
+{
+    query.where[query.where_count++] = (struct query_match){"host", "a|b", QUERY_MATCHES};
+    cr_assert(needs_no_thread());
+    cr_assert_eq(last_rows, ROWS);
+    query.where[0].value = "a+";
+    cr_assert_not(needs_no_thread());
     cr_assert_eq(last_rows, ROWS);
 }
 
-Test(shard_query, a_short_scan_passes_those_of_another_query)
+Test(shard_query, the_worker_leaves_scans_to_a_thread_once_they_have_filled_its_turn)
 {
-    struct query other = query;
-
-    for (int i = 0; i < THREADS + 2; i++)
+    memory_set_pressure(MEMORY_AMPLE);
+    worker.turns++;
+    while (express_count == 0 && done_count < 1000000)
         (void)ask();
-    cr_assert_null(express, "scans of one query take equally long");
-    other.from_ns = 1;
-    send_other(&other);
-    send_other(&other);
-    /* A slow machine may defer them, and the result must be the same then. */
-    while (express != NULL)
-        run_express();
-    cr_assert(done_count == 2 || metric_sum(METRIC_SCAN_DEFERRED) == 1);
-    cr_assert(done_count == 0 || last_rows == ROWS - 1);
-    run_all();
-    cr_assert_eq(done_count, THREADS + 4);
+    cr_assert_eq(express_count, 1);
+    run_both();
+    cr_assert_eq(last_rows, ROWS);
 }
 
-Test(shard_query, a_scan_that_exceeds_the_express_limits_runs_again_in_its_turn)
+Test(shard_query, a_large_scan_goes_from_the_worker_straight_to_a_low_priority)
 {
-    enum { MANY = 2000 };
-    static struct entries_value values[MANY];
+    bool is_straight = false;
+
+    write_many();
+    memory_set_pressure(MEMORY_AMPLE);
+    for (int i = 0; i < 200 && !is_straight; i++) {
+        worker.turns++;
+        (void)ask();
+        cr_assert_eq(express_count + job_count, 1);
+        is_straight = job_count == 1;
+        run_both();
+        cr_assert_eq(last.code, ERR_OK, "%s", last.text);
+    }
+    cr_assert(is_straight);
+}
+
+/* Give every thread of the low priority a scan, and let `more` wait. Lists count as large. */
+static void fill_pool(unsigned more)
+{
+    memory_set_pressure(MEMORY_AMPLE);
+    query.about = QUERY_SERIES;
+    for (unsigned i = 0; i < 2 * THREADS + more; i++)
+        (void)ask();
+    cr_assert_eq(job_count, 2 * THREADS);
+    cr_assert_eq(express_count, 0, "scans of one query take equally long");
+}
+
+Test(shard_query, a_large_scan_tries_to_pass_those_of_another_query_after_the_small_ones)
+{
+    struct query small = query, large = query;
+
+    fill_pool(2);
+    large.about = QUERY_SERIES;
+    large.from_ns = 1;
+    for (int i = 0; i < THREADS + 3; i++)
+        send_other(&large);
+    cr_assert_eq(express_count, THREADS);
+    send_other(&small);
+    for (int i = 0; i <= THREADS; i++)
+        run_express();
+    cr_assert(last_rows == ROWS || metric_sum(METRIC_SCAN_DEFERRED) > 0);
+    run_both();
+    cr_assert_eq(done_count, 3 * THREADS + 6);
+}
+
+Test(shard_query, a_scan_that_exceeds_the_express_limits_runs_again_at_a_low_priority)
+{
     struct query other = query;
 
-    for (int i = 0; i < MANY; i++)
-        values[i] = (struct entries_value){"cpu", "a", ROWS + i, "v", FIELD_INT, 1, NULL, 0};
-    store_rig_write(&stored, &(struct entries_from){0}, values, MANY);
+    write_host("a", 2000);
     other.agg = QUERY_SUM;
     other.every_ns = 1; /* The windows fit into a scan's memory, but not into a quarter of it. */
+    fill_pool(0);
+    for (int i = 0; i <= THREADS; i++)
+        send_other(&other);
     for (int i = 0; i < THREADS; i++)
-        (void)ask();
-    send_other(&other);
-    send_other(&other);
-    run_express();
+        run_express();
     cr_assert_eq(done_count, 0);
-    cr_assert_eq(metric_sum(METRIC_SCAN_DEFERRED), 1);
-    cr_assert_null(express, "the second one would fail too");
+    cr_assert_eq(metric_sum(METRIC_SCAN_DEFERRED), THREADS);
+    cr_assert_eq(express_count, 0, "the last one would fail too");
     run_all();
-    cr_assert_eq(done_count, THREADS + 2);
+    cr_assert_eq(done_count, 3 * THREADS + 1);
     cr_assert_eq(last.code, ERR_OK, "%s", last.text);
 }
 
 /* ---- Delegated scans ----------------------------------------------------------------------- */
-
-static void write_host(const char *host, int rows)
-{
-    static struct entries_value values[BLOCK_ROWS_MAX];
-    static int64_t time_ns = ROWS;
-
-    for (int i = 0; i < rows; i++)
-        values[i] = (struct entries_value){"cpu", host, time_ns++, "v", FIELD_INT, 1, NULL, 0};
-    store_rig_write(&stored, &(struct entries_from){0}, values, (size_t)rows);
-}
 
 static void ask_at(uint64_t index)
 {
@@ -468,13 +523,12 @@ Test(shard_query, the_leader_of_all_shards_delegates_only_large_scans)
         node.members.list[i].health.level = LEVEL;
         state.peers[i].online = true;
     }
-    for (int rows = 0; rows < 300000; rows += BLOCK_ROWS_MAX)
-        write_host("b", BLOCK_ROWS_MAX);
-    query.agg = QUERY_SUM;
-    query.fields[query.field_count++] = "v";
+    write_many();
     cr_assert_eq(result_of_asking(), ERR_NOT_LEADER);
     cr_assert(last.leader == 2 && announced_to == 2);
     cr_assert_eq(last_applied, store_history_now(stored.store));
+    worker.turns++;
+    cr_assert_eq(result_of_asking(), ERR_NOT_LEADER, "the worker's estimate counts too");
 
     query.to_ns = 100000;
     cr_assert_eq(result_of_asking(), ERR_OK, "few times");
@@ -492,7 +546,7 @@ Test(shard_query, the_leader_of_all_shards_delegates_only_large_scans)
     query.consistency = QUERY_LEADER;
     state.peers[1].online = state.peers[2].online = false;
     cr_assert_eq(result_of_asking(), ERR_OK, "no follower is healthy");
-    cr_assert_eq(metric_sum(METRIC_SCAN_DELEGATED), 1);
+    cr_assert_eq(metric_sum(METRIC_SCAN_DELEGATED), 2);
 }
 
 Test(shard_query, a_follower_waits_for_the_index_and_reads_nothing_after_it)
