@@ -5,7 +5,7 @@
  * that needs the entry on that follower would wait for up to a heartbeat interval. The message is
  * an ordinary heartbeat, so it does not affect safety, and it may be lost.
  *
- * Thread   The group's.
+ * Thread   The group's, also within io.read_done.
  */
 #ifndef REPLICATION_RAFT_GROUP_ANNOUNCE_H
 #define REPLICATION_RAFT_GROUP_ANNOUNCE_H

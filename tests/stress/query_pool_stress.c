@@ -1,6 +1,6 @@
 /*
- * Workers keep several jobs of each kind in the query pool, while the memory pressure changes. Every
- * job must run once, and none may starve. ThreadSanitizer must report nothing.
+ * Workers keep several jobs of each kind in the query pool, while the memory pressure changes.
+ * Every job must run once, and none may starve. ThreadSanitizer must report nothing.
  */
 #include "node/worker/memory.h"
 #include "node/worker/query_pool.h"
