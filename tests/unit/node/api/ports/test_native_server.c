@@ -459,7 +459,7 @@ Test(native, lets_an_administrator_in_when_it_is_full)
     ask(FRAME_DRAIN, 3, "\1", 1);
     (void)expect(FRAME_DRAIN_OK, 3);
     cr_assert(atomic_load(&node.draining));
-    ask(FRAME_DRAIN, 4, "\2", 1);
+    ask(FRAME_DRAIN, 4, "\3", 1);
     expect_error(4, ERR_INVALID);
     ask(FRAME_DRAIN, 5, "\0", 1);
     (void)expect(FRAME_DRAIN_OK, 5);
