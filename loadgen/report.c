@@ -89,7 +89,7 @@ static void print_queries(const struct result_queries *queries)
         const struct histogram *latency = &queries->latency[kind];
 
         if (histogram_count(latency) == 0) {
-            printf("  queries       0 x %s: none succeeded\n", result_query_name(kind));
+            printf("  queries       0 x %s: no response to measure\n", result_query_name(kind));
             continue;
         }
         printf("  queries       %" PRIu64 " x %s: P50 %.2f  P99 %.2f  max %.2f ms\n",

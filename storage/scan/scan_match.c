@@ -13,8 +13,9 @@
 #include "storage/catalog/label_index.h"
 #include "storage/scan/scan_filter.h"
 
-enum { NARROW_SERIES = 4096 }; /* Looking at so many takes about half a millisecond. */
-enum { KEYS_A_CHECK = 16 };    /* Between looks at the clock: a pattern may be slow for each. */
+enum { NARROW_SERIES = 4096 };   /* Looking at so many takes about half a millisecond. */
+enum { KEYS_A_CHECK = 16 };      /* Between looks at the clock: a pattern may be slow for each. */
+enum { FILTERED_A_CHECK = 256 }; /* The same for the series that a filter tests. */
 
 /* The search for the series of one query. */
 struct finder {
@@ -368,7 +369,10 @@ static enum err keep_passing(struct finder *finder, struct slice program)
     for (uint32_t i = 0; i < match->count && err == ERR_OK; i++) {
         enum scan_filter_rows rows = SCAN_FILTER_NONE;
 
-        err = scan_filter_series(match->filter, finder->view, match->ids[i], &rows);
+        if (i % FILTERED_A_CHECK == 0)
+            err = scan_check(finder->limits);
+        if (err == ERR_OK)
+            err = scan_filter_series(match->filter, finder->view, match->ids[i], &rows);
         if (rows != SCAN_FILTER_NONE)
             match->ids[kept++] = match->ids[i];
     }

@@ -185,7 +185,7 @@ def test_queries_that_are_overdue_count_as_failed_and_have_no_latency(site):
     assert queries["errors"] > 0
     assert queries["chart"] == {"count": 0, "rows": 0, "latency_us": {"p50": None, "p99": None, "max": None}}
     text = site.load(*flags).output()
-    assert "0 x chart: none succeeded" in text and "queries were overdue" in text
+    assert "0 x chart: no response to measure" in text and "queries were overdue" in text
 
 
 def test_the_node_the_ca_and_the_token_come_from_client_conf(tmp_path):
