@@ -72,6 +72,20 @@ def test_twenty_panels_that_do_not_fit_together_are_all_served(site):
     assert found == {f"h{host}": [[minute, host + minute] for minute in range(MINUTES)] for host in range(HOSTS)}
 
 
+def test_queries_that_each_need_all_of_the_smallest_budget_take_turns(make_cluster):
+    node = make_cluster(nodes=1, shards=4, settings="memory: {limit: 48MiB}\nlimits: {query_time: 2m}\n").start().nodes[0]
+    dice = random.Random(1)
+    for first in range(0, 3000, 50):
+        lines = "".join(f"cpu,host=h{host} v={dice.randrange(4000) / 4} {minute}\n"
+                        for minute in range(first, first + 50) for host in range(200)).encode()
+        wait_until(lambda: node.post("/write?db=d&precision=m", lines)[0] == 204, "rows are refused")
+    request = query("SELECT percentile(v, 90) FROM cpu GROUP BY host")
+    alone = response_to(node, request)
+    assert alone[0] == 200 and alone[1].count(b'"values"') == 200
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        assert list(pool.map(response_to, [node] * 4, [request] * 4)) == [alone] * 4
+
+
 def test_remote_reads_do_not_wait_for_each_others_memory(site):
     reads = REQUESTS[-2:]
     alone = [response_to(site.nodes[0], request) for request in reads]

@@ -46,15 +46,43 @@ Test(query_memory, a_query_that_is_alone_never_waits_for_its_own_memory)
     env.memory = query_memory_account(UINT64_MAX);
     query_memory_enter();
     memory_hold(BUDGET_RESULTS, &undecoded, memory_budget(BUDGET_RESULTS) / 2);
-    query_memory_own(true, undecoded);
+    query_memory_own(&env, true, undecoded);
     cr_assert_eq(take(&env, 16), 14);
     cr_assert_eq(job_memory_charge(&env.memory, 1, "it"), ERR_LIMIT);
-    query_memory_own(true, undecoded + env.memory.held);
+    query_memory_own(&env, true, undecoded + env.memory.held);
     cr_assert(memory_fits(BUDGET_RESULTS, memory_budget(BUDGET_RESULTS)), "for its shards");
 
     query_memory_enter();
-    query_memory_own(true, undecoded + env.memory.held);
+    query_memory_own(&env, true, undecoded + env.memory.held);
     cr_assert_not(memory_fits(BUDGET_RESULTS, 1), "with company, the budget holds");
+}
+
+Test(query_memory, a_favored_query_gets_what_it_would_alone_and_others_get_little)
+{
+    struct job_env first = {0}, second = {0};
+    uint64_t undecoded = 0;
+
+    memory_open(BUDGET_LIMIT_MIN);
+    first.memory = second.memory = query_memory_account(UINT64_MAX);
+    query_memory_enter();
+    query_memory_enter();
+    cr_assert_not(query_memory_favor(&first), "nobody has lacked memory");
+    memory_hold(BUDGET_RESULTS, &undecoded, memory_budget(BUDGET_RESULTS) / 2);
+    cr_assert_eq(take(&first, 16), 4);
+
+    cr_assert(query_memory_favor(&first));
+    cr_assert_not(query_memory_favor(&second));
+    query_memory_own(&first, true, undecoded + first.memory.held);
+    query_memory_enter();
+    cr_assert(query_memory_must_yield(&second) && !query_memory_must_yield(&first));
+    cr_assert_eq(take(&second, 16), 2);
+    cr_assert_eq(take(&first, 16), 10);
+
+    query_memory_end_favor(&second);
+    cr_assert(query_memory_must_yield(&second));
+    query_memory_end_favor(&first);
+    cr_assert_not(query_memory_must_yield(&second));
+    cr_assert_not(memory_fits(BUDGET_RESULTS, 1), "the budget holds again");
 }
 
 Test(query_memory, a_drop_gets_memory_while_the_node_is_short_of_it)
