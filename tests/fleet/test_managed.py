@@ -32,8 +32,8 @@ def test_one_run_founds_a_site_and_shows_no_secret(fleet):
 def test_the_packaged_unit_lets_large_queries_run_at_a_low_priority(fleet):
     """Its filter of system calls could forbid that, or the reads of a worker. Field 19 of `stat` is the niceness."""
     stats = fleet.lab.ssh("s10n1", "cat /proc/$(systemctl show -P MainPID millraced)/task/*/stat")
-    nices = {(fields[1], fields[18]) for fields in map(str.split, stats.splitlines())}
-    assert {nice for nice in nices if nice[0] in ("(queries)", "(express)")} == {("(queries)", "10"), ("(express)", "0")}
+    nices = {fields[1]: fields[18] for fields in map(str.split, stats.splitlines())}
+    assert (nices["(queries)"], nices["(express)"]) == ("10", "0")
     fleet.command("s10", "write", "-", "--db", "sealed", data="valve,id=1 open=0.25 1\nvalve,id=2 open=1 1\n")
     fleet.command("s10", "delete", "--db", "sealed", "--table", "valve", "--where", "id=2", "--yes")
     for _ in range(3):  # The first query opens the segment on a thread, and the worker then reads it.

@@ -73,7 +73,8 @@ def test_twenty_panels_that_do_not_fit_together_are_all_served(site):
 
 
 def test_queries_that_each_need_all_of_the_smallest_budget_take_turns(make_cluster):
-    node = make_cluster(nodes=1, shards=4, settings="memory: {limit: 48MiB}\nlimits: {query_time: 2m}\n").start().nodes[0]
+    settings = "memory: {limit: 48MiB}\nlimits: {query_time: 2m}\n"
+    node = make_cluster(nodes=1, shards=4, settings=settings).start().nodes[0]
     dice = random.Random(1)
     for first in range(0, 3000, 50):
         lines = "".join(f"cpu,host=h{host} v={dice.randrange(4000) / 4} {minute}\n"
