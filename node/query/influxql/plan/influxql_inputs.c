@@ -519,13 +519,15 @@ static void want_unknown(struct influxql_inputs *inputs, uint32_t at, uint32_t *
 /* ---- The latest windows ---- */
 
 /* Whether every row of the result depends on its own window and later ones alone, and the input has
- * a point in each window in which its field has a value. */
+ * a point in each window in which its field has a value. A sum of integers depends on all windows,
+ * since one that overflows makes the others floats. */
 static bool needs_no_history(const struct influxql_plan *plan, const struct influxql_input *input)
 {
     enum fill_kind fill = fill_of(plan, input, input).kind;
 
     return (fill == FILL_NULL || fill == FILL_VALUE || fill == FILL_PREVIOUS) &&
            input->aggregate != INFLUXQL_AGG_NONE && input->aggregate <= INFLUXQL_AGG_SPREAD &&
+           (input->aggregate != INFLUXQL_AGG_SUM || input->type == FIELD_FLOAT) &&
            input->transform_count == 0 && !input->is_row && !input->is_stale &&
            count_unknown_columns(plan, input) == 0;
 }

@@ -117,3 +117,13 @@ Test(long_history, the_latest_windows_include_a_group_that_has_ended_and_stop_wh
               "pump,id=4,99,1\npump,id=3,99,1\npump,id=3,98,1\npump,id=2,99,0\npump,id=2,98,0\n"
               "pump,id=1,99,1\npump,id=1,98,1\n");
 }
+
+Test(long_history, a_limit_does_not_change_the_type_of_a_sum)
+{
+    query_rig_write(rig, "db",
+                    slice_from_text("big v=9223372036854775807i 0\nbig v=9i 1\n"
+                                    "big v=9007199254740993i 8553600000000000\n"));
+    (void)run(
+        "SELECT sum(v) FROM big WHERE time < 100d GROUP BY time(1d) ORDER BY time DESC LIMIT 1",
+        "big,,99,9007199254740992\n");
+}
