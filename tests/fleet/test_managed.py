@@ -35,10 +35,10 @@ def test_the_packaged_unit_lets_large_queries_run_at_a_low_priority(fleet):
     nices = {fields[1]: fields[18] for fields in map(str.split, stats.splitlines())}
     assert (nices["(queries)"], nices["(express)"]) == ("10", "0")
     fleet.command("s10", "write", "-", "--db", "sealed", data="valve,id=1 open=0.25 1\nvalve,id=2 open=1 1\n")
-    fleet.command("s10", "delete", "--db", "sealed", "--table", "valve", "--where", "id=2", "--yes")
+    fleet.lab.ssh("s10n1", "sudo millrace delete --db sealed --table valve --where id=2 --yes")
     for _ in range(3):  # The first query opens the segment on a thread, and the worker then reads it.
         assert "0.25" in fleet.command("s10", "query", "--db", "sealed", "--table", "valve")
-    fleet.command("s10", "db", "drop", "sealed", "--yes")
+    fleet.lab.ssh("s10n1", "sudo millrace db drop sealed --yes")
 
 
 @pytest.mark.long

@@ -8,7 +8,7 @@ import os
 
 from query import influxql_data
 import pytest
-from harness import BIN, releases, wait_until
+from harness import BIN, must, releases, wait_until
 from harness.influxql import Case, send, write
 from query.influxql_topics import TOPICS, same
 
@@ -22,6 +22,7 @@ def test_a_site_of_two_releases_responds_correctly_or_requires_the_upgrade(make_
     coordinator = mixed.nodes[2]
     coordinator.bin = BIN
     mixed.start()
+    must(coordinator.run("node", "drain"))  # It would keep the shards if it won the first election.
     new.start()
     lines = [line for line in influxql_data.lines() if " 4102444800" not in line]  # 0.1.0 refuses the future.
     write(new.nodes[0].http, "d", lines)
