@@ -53,6 +53,7 @@ def site(proxied):
         link.cut()
         link.restore()
         link.ports = [node.native]
+    proxied.lead(proxied.nodes[1])  # Clients are given node 1, which would have nothing to relay if it led.
     return proxied
 
 
