@@ -5,8 +5,9 @@
  *     from an event loop  millrace_messages_send()      never waits for the site
  *                         millrace_messages_answers()   when millrace_messages_fd() is readable
  *
- * A row is sent at once. Rows that arrive while an earlier row of their shard is in flight are sent
- * together, when that row has its result or after linger_ms.
+ * A lone row is sent at once. Rows that arrive while an earlier row of their shard is in flight are
+ * sent together, when that row has its result or after linger_ms. While thousands of rows lack
+ * their results, the rows of all shards wait for each other, but never longer than linger_ms.
  *
  * EXACTLY ONCE   Rows travel in the batches of millrace.h. They go to the leader of their shard,
  *                are retried if a node fails, and are never stored twice. This works with nodes of
@@ -58,7 +59,7 @@ MILLRACE_API enum millrace_code millrace_messages_write(struct millrace_messages
                                                         const struct millrace_message *row);
 
 /**
- * Copy a row and return at once. The row gets exactly one result, which carries `number`, a value
+ * Take a row and return at once. The row gets exactly one result, which carries `number`, a value
  * of the caller's choice.
  *
  * Errors  The row was not accepted, and gets no result. MILLRACE_BUSY: collect results first;

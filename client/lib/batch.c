@@ -49,7 +49,8 @@ static void split_tags(struct batch *batch, const struct split *split, struct ba
 
     for (uint32_t row = 0; row < batch->rows; row++) {
         if (moved < part->rows && leaves(split, batch->tagged[row])) {
-            part->tags[moved++] = batch->tags[row];
+            part->tags[moved] = batch->tags[row];
+            part->tagged[moved++] = batch->tagged[row];
         } else {
             batch->tags[kept] = batch->tags[row];
             batch->tagged[kept++] = batch->tagged[row];
@@ -98,10 +99,12 @@ static enum err split_off(struct batch *batch, const struct split *split,
                                .points = batch->points - rest->points,
                                .first_ns = batch->first_ns,
                                .item.sequence = batch->item.sequence};
-    if (part && batch->tags)
+    if (part && batch->tags) {
         part->tags = malloc((part->rows + 1u) * sizeof *part->tags);
-    if (!part || (batch->tags && !part->tags)) {
-        free(part);
+        part->tagged = malloc((part->rows + 1u) * sizeof *part->tagged);
+    }
+    if (!part || (batch->tags && (!part->tags || !part->tagged))) {
+        batch_free(part);
         return err_set(ERR_NO_MEMORY, "splitting a batch of %u rows", (unsigned)batch->rows);
     }
     if (batch->tags)

@@ -18,10 +18,17 @@
 #include "storage/block/block_trim.h"
 #include "storage/block/entry.h"
 
-/** What decides whether a shard rejects a row. */
+/** How the caller recognizes a row in its result. */
+struct batch_tag {
+    void *pointer;   /* That of millrace_tag_rows(). */
+    uint64_t number; /* That of a message, which may not fit into a pointer. */
+};
+
+/** What decides whether a shard rejects a row, and the number in its tag. */
 struct batch_row {
     int64_t time_ns;
     const struct series *series;
+    uint64_t number;
 };
 
 /** A series of a block. */
@@ -47,7 +54,7 @@ struct batch {
     /* Owned: the series whose keys are in the block, in the order of the keys. */
     struct series **fresh;
     uint32_t fresh_count;
-    struct batch_member *members; /* Owned: all series that the block was built with. */
+    struct batch_member *members; /* Owned: at least the series that the block names by ID. */
     uint32_t member_count;
     uint32_t generation; /* That of their IDs (names_id()). */
 

@@ -6,6 +6,7 @@
 
 #include "client/common/protocol/forgotten_ids.h"
 #include "client/common/protocol/level.h"
+#include "client/lib/batch_halves.h"
 #include "client/lib/site.h"
 #include "storage/base/check.h"
 #include "storage/base/clk.h"
@@ -386,6 +387,33 @@ static bool restore_types(struct io *io, const struct batch_sender *sender, stru
     return sent_types_restore(&io->sent_types, batch) == ERR_OK;
 }
 
+/* A batch of messages was rejected, perhaps for only one of its rows. False: that cannot be so, or
+ * memory is short, and the whole batch is refused. */
+static bool bisect(struct io *io, struct batch *batch, enum err code)
+{
+    struct batch *second = NULL;
+    struct err_note why;
+
+    if (!io->options.on_messages || batch->rows < 2 || batch->item.given_up || rejects_each ||
+        (code != ERR_LIMIT && code != ERR_TYPE_CONFLICT && code != ERR_INVALID &&
+         code != ERR_TOO_LARGE))
+        return false;
+    err_save(&why, code);
+    if (batch_halves_divide(batch, &second) == ERR_OK)
+        io_submit(io, second);
+    (void)err_restore(&why);
+    return second != NULL;
+}
+
+/* Change a rejected batch, so that it may be accepted. False: it is refused as it is. */
+static bool repair(struct io *io, const struct batch_sender *sender, struct batch *batch,
+                   enum err code, const struct message_error *error)
+{
+    return (code == ERR_TYPE_CONFLICT ? restore_types(io, sender, batch)
+                                      : split_off(io, batch, code, error)) ||
+           bisect(io, batch, code);
+}
+
 /* Report the refusal. If later batches depend on this one's number, an empty block is sent in its
  * place. */
 static void refuse(struct io *io, struct batch_sender *sender, struct batch *batch, enum err code)
@@ -458,9 +486,7 @@ enum err batch_sender_refused(struct io *io, struct batch_sender *sender, uint64
             sender_answered(&sender->sender, &batch->item, SENDER_LATER, io->now_ns);
         else
             refuse(io, sender, batch, code);
-    } else if (answer == SENDER_REFUSED &&
-               (code == ERR_TYPE_CONFLICT ? restore_types(io, sender, batch)
-                                          : split_off(io, batch, code, error))) {
+    } else if (answer == SENDER_REFUSED && repair(io, sender, batch, code, error)) {
         sender_answered(&sender->sender, &batch->item, SENDER_LATER, io->now_ns);
     } else if (answer == SENDER_REFUSED) {
         refuse(io, sender, batch, code);

@@ -17,6 +17,9 @@
  *            a change of the connection is encoded again, with keys.
  * TYPES      After a type conflict, a batch is sent once more with the types that the program has
  *            given to its values (client/common/protocol/converted_values.h).
+ * MESSAGES   Each message needs its own result. If a batch of them is rejected, and the error does
+ *            not say for which rows, its halves are sent instead (batch_halves.h). The first keeps
+ *            the batch's number. The second is a new batch, with a timeout of its own.
  * GIVEN UP   After the client's timeout the caller is told: MILLRACE_UNAVAILABLE for a batch that
  *            is certainly not stored, MILLRACE_TIMEOUT for one that may or may not be. Neither is
  *            stored later (client/common/protocol/write_deadline.h).

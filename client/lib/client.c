@@ -146,7 +146,7 @@ static enum err open_rows(struct millrace *m, const struct millrace_options *opt
         /* Half of the memory is for rows that are being collected, half for batches under way. */
         .bytes_max = bytes_max / 2,
         .generations = m->io->generations,
-        .keep_tags = options->on_ack != NULL,
+        .keep_tags = options->on_ack != NULL || m->io->options.on_messages != NULL,
         .on_batch = on_batch,
         .on_rows = on_rows,
         .ctx = m,
@@ -221,11 +221,18 @@ static enum err find_encoding(struct millrace *m)
     return err_set(ERR_INVALID, "MILLRACE_ENCODING is \"%s\": expected " ENCODING_NAMES, name);
 }
 
+/* What the functions that open a client differ in. */
+struct client_kind {
+    bool knows_denied;
+    io_messages_cb on_messages;
+};
+
 static enum millrace_code start_client(const struct millrace_options *options, struct login *login,
-                                       bool knows_denied, struct millrace **ret)
+                                       struct client_kind kind, struct millrace **ret)
 {
     struct io_options io = {
-        .knows_denied = knows_denied,
+        .knows_denied = kind.knows_denied,
+        .on_messages = kind.on_messages,
         .inflight = or_default(options->inflight, INFLIGHT),
         .linger_ns = or_default(options->linger_ms, LINGER_MS) * MS_NS,
         .timeout_ns = or_default(options->timeout_ms, TIMEOUT_MS) * MS_NS,
@@ -263,7 +270,7 @@ static enum millrace_code start_client(const struct millrace_options *options, s
 
 /* A connection string supplies the options that the caller has left at zero. */
 static enum millrace_code use_login(const struct millrace_options *given, struct login *login,
-                                    bool knows_denied, struct millrace **ret)
+                                    struct client_kind kind, struct millrace **ret)
 {
     struct millrace_options options = *given;
     enum millrace_code code;
@@ -274,19 +281,19 @@ static enum millrace_code use_login(const struct millrace_options *given, struct
         options.bytes_max = login->url.numbers[URL_BUFFER];
     options.timeout_ms = or_default(options.timeout_ms, login->url.numbers[URL_TIMEOUT]);
     options.linger_ms = or_default(options.linger_ms, login->url.numbers[URL_LINGER]);
-    code = start_client(&options, login, knows_denied, ret);
+    code = start_client(&options, login, kind, ret);
     login_fini(login);
     return code;
 }
 
 static enum millrace_code open_client(const struct millrace_options *options,
-                                      const struct millrace_login *as, bool knows_denied,
+                                      const struct millrace_login *as, struct client_kind kind,
                                       struct millrace **ret)
 {
     struct login login;
     enum millrace_code code = (enum millrace_code)login_init_at(&login, as, options->nodes);
 
-    return code == MILLRACE_OK ? use_login(options, &login, knows_denied, ret) : code;
+    return code == MILLRACE_OK ? use_login(options, &login, kind, ret) : code;
 }
 
 enum millrace_code client_open_known(const struct millrace_options *options,
@@ -303,23 +310,38 @@ enum millrace_code client_open_known(const struct millrace_options *options,
     if (known)
         login_use_known(&whole, known, true);
     whole.fallback = fallback;
-    return use_login(options, &whole, true, ret);
+    return use_login(options, &whole, (struct client_kind){.knows_denied = true}, ret);
 }
 
 enum millrace_code millrace_connect(const char *text, struct millrace **ret)
 {
-    return open_client(&(struct millrace_options){.nodes = text}, NULL, true, ret);
+    return open_client(&(struct millrace_options){.nodes = text}, NULL,
+                       (struct client_kind){.knows_denied = true}, ret);
 }
 
 enum millrace_code millrace_open(const struct millrace_options *options, struct millrace **ret)
 {
-    return open_client(options, NULL, false, ret);
+    return open_client(options, NULL, (struct client_kind){0}, ret);
 }
 
 enum millrace_code millrace_open_as(const struct millrace_options *options,
                                     const struct millrace_login *login, struct millrace **ret)
 {
-    return open_client(options, login, true, ret);
+    return open_client(options, login, (struct client_kind){.knows_denied = true}, ret);
+}
+
+enum millrace_code client_open_messages(const struct millrace_options *options,
+                                        const struct millrace_login *login,
+                                        io_messages_cb on_messages, struct millrace **ret)
+{
+    enum millrace_code code =
+        open_client(options, login, (struct client_kind){true, on_messages}, ret);
+
+    if (code == MILLRACE_OK) {
+        (*ret)->never_waits = true;
+        rows_send_in_waves((*ret)->rows);
+    }
+    return code;
 }
 
 enum millrace_code millrace_close(struct millrace *m)
@@ -393,15 +415,19 @@ static enum err check_types(struct table *table, const struct line_field *fields
     return ERR_OK;
 }
 
-/* A row conflicts with types that the site may have freed since. Ask for those again, at most once
- * a second. Without an answer they stay. */
+/* A row conflicts with types that the site may have freed since. Those are asked for again, at most
+ * once a second. */
+static bool is_doubt_due(const struct table *table)
+{
+    return table->doubted_ns == 0 || clk_now_ns() - table->doubted_ns >= NS_PER_S;
+}
+
+/* Ask for the types that conflict. Without an answer they stay. */
 static void doubt_types(struct millrace *m, struct table *table, const struct line_field *fields,
                         size_t count)
 {
     enum err err = ERR_OK;
 
-    if (table->doubted_ns != 0 && clk_now_ns() - table->doubted_ns < NS_PER_S)
-        return;
     for (size_t i = 0; i < count && err == ERR_OK; i++) {
         struct field *field;
         enum field_type known;
@@ -449,10 +475,11 @@ static enum err decide_types(struct millrace *m, struct table *table,
 {
     bool known;
     enum err err = check_types(table, fields, count, &known);
+    bool doubts = err == ERR_TYPE_CONFLICT && is_doubt_due(table);
 
-    if (m->never_waits && (err == ERR_TYPE_CONFLICT || !known))
+    if (m->never_waits && (doubts || (err == ERR_OK && !known)))
         return err_set(ERR_BUSY, "the site must name the types of the fields first");
-    if (err == ERR_TYPE_CONFLICT) {
+    if (doubts) {
         doubt_types(m, table, fields, count);
         err = check_types(table, fields, count, &known);
     }
@@ -677,7 +704,7 @@ enum millrace_code millrace_write(struct millrace *m, uint32_t series, int64_t t
 
 void millrace_tag_rows(struct millrace *m, void *tag)
 {
-    m->tag = tag;
+    m->tag.pointer = tag;
 }
 
 enum millrace_code millrace_flush(struct millrace *m, uint32_t timeout_ms)

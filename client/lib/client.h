@@ -37,7 +37,7 @@ struct millrace {
     bool nonblocking;
     /* millrace_write() returns MILLRACE_BUSY for each row that may have to wait for the site. */
     bool never_waits;
-    void *tag;
+    struct batch_tag tag;
     struct line_field *fields; /* Owned. Scratch for millrace_write(): FIELD_COUNT_MAX elements. */
     struct usual_row usual;
     /* The series and time of the last row, if it had a type conflict. Its caller may convert the
@@ -59,6 +59,12 @@ struct millrace {
 enum millrace_code client_open_known(const struct millrace_options *options,
                                      const struct millrace_login *login, struct known_site *known,
                                      const char *fallback, struct millrace **ret);
+
+/** As millrace_open_as(), for messages.c. The results go to `on_messages` (io.h), the rows leave in
+ * waves, and `never_waits` is set. */
+enum millrace_code client_open_messages(const struct millrace_options *options,
+                                        const struct millrace_login *login,
+                                        io_messages_cb on_messages, struct millrace **ret);
 
 /** Keep this thread's error detail for millrace_last_error(). Returns the code. */
 enum millrace_code client_fail(struct millrace *m, enum err err);

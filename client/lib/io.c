@@ -59,6 +59,8 @@ static void tell(struct io *io, const struct batch *batch, enum err code, const 
 
     if (io->options.on_ack)
         io->options.on_ack(io->options.ctx, &ack);
+    if (io->options.on_messages)
+        io->options.on_messages(io->options.ctx, batch, ack.code, text);
     if (code == ERR_OK) {
         atomic_fetch_add_explicit(&counts->rows_acknowledged, batch->rows, memory_order_relaxed);
         atomic_fetch_add_explicit(&counts->points_acknowledged, batch->points,

@@ -41,6 +41,10 @@ enum {
     IO_SESSIONS_MAX = IO_SEEDS_MAX + IO_FALLBACKS_MAX + 2 * TOPOLOGY_NODES_MAX,
 };
 
+/** Gets the result of each row of a batch. No row is rejected for another (batch_sender.h). */
+typedef void (*io_messages_cb)(void *ctx, const struct batch *batch, enum millrace_code code,
+                               const char *text);
+
 struct io_options {
     struct session_address seeds[IO_SEEDS_MAX + IO_FALLBACKS_MAX];
     uint32_t seed_count;
@@ -53,6 +57,7 @@ struct io_options {
     uint64_t linger_ns;
     uint64_t timeout_ns;
     void (*on_ack)(void *ctx, const struct millrace_ack *ack);
+    io_messages_cb on_messages; /* Instead of on_ack, for a client that sends messages. */
     void *ctx;
 };
 

@@ -282,7 +282,7 @@ static void start_ticking(struct io *io)
 {
     uint64_t period_ms = io->options.linger_ns / 1000000 / 4;
 
-    if (period_ms < 1)
+    if (period_ms < 1 || io->options.on_messages) /* A wave must notice that its caller pauses. */
         period_ms = 1;
     if (period_ms > TICK_MS_MAX)
         period_ms = TICK_MS_MAX;

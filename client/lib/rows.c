@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "client/common/protocol/forgotten_ids.h"
+#include "client/lib/wave.h"
 #include "storage/base/bytes.h"
 #include "storage/base/check.h"
 #include "storage/block/block_builder.h"
@@ -27,7 +28,7 @@ struct row {
     const struct line_field *fields; /* NULL: it is in the queue, and has `numbers`. */
     struct block_number *numbers;    /* Shared by the rows of a layout: drain() sets their bits. */
     size_t count;
-    void *tag;
+    struct batch_tag tag;
     const uint64_t *bits; /* In the queue: the row's own values. */
     uint64_t layout;
 };
@@ -78,7 +79,8 @@ struct rows {
     uint32_t filled;  /* Number of builders that have rows. */
     size_t bytes;     /* Bytes in all builders. */
     uint32_t fullest; /* No builder has more rows. */
-    bool cuts_when_idle;
+    bool has_waves;
+    struct wave wave; /* Its counts are meaningful only with `has_waves`. */
     struct queue queue;
 };
 
@@ -214,6 +216,8 @@ static enum err cut(struct rows *rows, uint32_t at)
     shard->tag_capacity = 0;
     shard->rows_before = batch->rows;
     shard->in_flight += batch->rows;
+    if (rows->has_waves)
+        wave_sent(&rows->wave, batch->rows);
     begin_batch(rows, shard);
     rows->filled--;
     /* A figure that is too high does no harm until it shortens the queue. */
@@ -244,32 +248,64 @@ enum err rows_cut_all(struct rows *rows)
     return err;
 }
 
-void rows_cut_when_idle(struct rows *rows)
+/* ---- Waves --------------------------------------------------------------------------------- */
+
+void rows_send_in_waves(struct rows *rows)
 {
     pthread_mutex_lock(&rows->mutex);
-    rows->cuts_when_idle = true;
+    rows->has_waves = true;
     pthread_mutex_unlock(&rows->mutex);
 }
 
-/* Whether a row of this series must leave at once. Most writers need not read the series for it. */
-static inline bool is_idle(const struct rows *rows, const struct series *series)
+/* Send what is due now that a row of this series was taken. Rows that cannot be sent for lack of
+ * memory wait for rows_linger(). */
+static inline void cut_due(struct rows *rows, const struct series *series)
 {
-    return rows->cuts_when_idle && rows->shards[series->shard].in_flight == 0;
+    if (wave_is_full(&rows->wave))
+        (void)(drain(rows) == ERR_OK && cut_all(rows) == ERR_OK);
+    else if (!wave_is_gathering(&rows->wave) && rows->shards[series->shard].in_flight == 0)
+        (void)(drain(rows) == ERR_OK && cut(rows, series->shard) == ERR_OK);
+}
+
+static bool is_held_back(const struct shard_rows *shard)
+{
+    return shard->in_flight == 0 && count_rows(shard) > 0;
+}
+
+static void cut_idle(struct rows *rows)
+{
+    for (uint32_t i = 0; i < rows->options.shards && rows->filled > 0; i++)
+        if (is_held_back(&rows->shards[i]))
+            (void)cut(rows, i);
 }
 
 void rows_completed(struct rows *rows, uint32_t shard, uint32_t count)
 {
     pthread_mutex_lock(&rows->mutex);
-    CHECK(rows->cuts_when_idle);
+    CHECK(rows->has_waves);
     CHECK(rows->shards[shard].in_flight >= count);
-    /* The queue goes first. Otherwise its first row would find the shard idle, and leave alone. */
-    if (rows->shards[shard].in_flight == count)
-        (void)drain(rows);
     rows->shards[shard].in_flight -= count;
-    if (rows->shards[shard].in_flight == 0)
-        (void)cut(rows, shard);
+    wave_completed(&rows->wave, count);
+    if (!wave_is_gathering(&rows->wave)) {
+        (void)drain(rows);
+        cut_idle(rows);
+    }
     pthread_mutex_unlock(&rows->mutex);
 }
+
+/* A shard with rows in flight keeps its others. Their caller goes on when the results arrive. */
+static void cut_late_wave(struct rows *rows, uint64_t now_ns)
+{
+    uint64_t since_ns = UINT64_MAX;
+
+    for (uint32_t i = 0; i < rows->options.shards; i++)
+        if (is_held_back(&rows->shards[i]) && rows->shards[i].first_ns < since_ns)
+            since_ns = rows->shards[i].first_ns;
+    if (since_ns != UINT64_MAX && wave_check_late(&rows->wave, since_ns, now_ns))
+        cut_idle(rows);
+}
+
+/* ---- Lingering ----------------------------------------------------------------------------- */
 
 bool rows_linger(struct rows *rows, uint64_t now_ns)
 {
@@ -279,6 +315,8 @@ bool rows_linger(struct rows *rows, uint64_t now_ns)
     if (pthread_mutex_trylock(&rows->mutex) != 0)
         return true;
     left = drain(rows) != ERR_OK;
+    if (rows->has_waves)
+        cut_late_wave(rows, now_ns);
     for (uint32_t i = 0; i < rows->options.shards && rows->filled > 0; i++) {
         struct shard_rows *shard = &rows->shards[i];
 
@@ -390,8 +428,8 @@ static inline void keep_tag(struct shard_rows *shard, uint32_t at, const struct 
         __builtin_prefetch(tag + AHEAD, 1);
         __builtin_prefetch(tagged + AHEAD, 1);
     }
-    *tag = row->tag;
-    *tagged = (struct batch_row){row->time_ns, row->series};
+    *tag = row->tag.pointer;
+    *tagged = (struct batch_row){row->time_ns, row->series, row->tag.number};
 }
 
 /* The row has become number `at` of its builder. */
@@ -466,25 +504,30 @@ static enum err add_row(struct rows *rows, uint32_t at, const struct row *row)
     shard->bytes = bytes;
     /* The row was taken in any case. If the cut fails for lack of memory, a later row tries
      * again. */
-    if (block_builder_rows(shard->builder) >= rows->options.batch_rows ||
-        bytes >= BATCH_BYTES_MAX || is_idle(rows, row->series))
-        cut(rows, at);
+    if (block_builder_rows(shard->builder) >= rows->options.batch_rows || bytes >= BATCH_BYTES_MAX)
+        (void)(rows->has_waves && wave_is_gathering(&rows->wave) ? cut_all(rows) : cut(rows, at));
     if (rows->bytes > rows->options.bytes_max)
         cut_all(rows);
     return ERR_OK;
 }
 
 enum err rows_add(struct rows *rows, struct series *series, const struct table *table,
-                  int64_t time_ns, const struct line_field *fields, size_t count, void *tag)
+                  int64_t time_ns, const struct line_field *fields, size_t count,
+                  struct batch_tag tag)
 {
     struct slice key = {(const char *)table->key, table->key_size};
     enum err err;
 
     pthread_mutex_lock(&rows->mutex);
     err = drain(rows);
+    wave_add(&rows->wave); /* The row may leave before add_row() returns. */
     if (err == ERR_OK)
         err = add_row(rows, series->shard,
                       &(struct row){series, key, time_ns, fields, NULL, count, tag, NULL, 0});
+    if (err != ERR_OK)
+        wave_withdraw(&rows->wave);
+    else if (rows->has_waves)
+        cut_due(rows, series);
     pthread_mutex_unlock(&rows->mutex);
     return err;
 }
@@ -566,7 +609,7 @@ queue_layout(struct queue *queue, const struct line_field *fields, size_t count,
 
 enum err rows_queue(struct rows *rows, struct series *series, const struct table *table,
                     int64_t time_ns, const struct line_field *fields, size_t count, uint64_t layout,
-                    void *tag)
+                    struct batch_tag tag)
 {
     struct slice key = {(const char *)table->key, table->key_size};
     struct queue *queue = &rows->queue;
@@ -589,9 +632,11 @@ enum err rows_queue(struct rows *rows, struct series *series, const struct table
         queue->field_count += (uint32_t)count;
         queue->rows[queue->end++] =
             (struct row){series, key, time_ns, NULL, numbers, count, tag, bits, layout};
+        wave_add(&rows->wave);
+        if (rows->has_waves)
+            cut_due(rows, series);
         /* A batch may be due now; or the builders are empty, and nobody calls rows_linger(). */
-        if ((rows->fullest + queue->end >= rows->options.batch_rows || rows->filled == 0 ||
-             is_idle(rows, series)) &&
+        if ((rows->fullest + queue->end >= rows->options.batch_rows || rows->filled == 0) &&
             drain(rows) != ERR_OK)
             rows->options.on_rows(rows->options.ctx);
     }

@@ -48,7 +48,7 @@ void rows_free(struct rows *rows); /* Drops rows that are not in a batch yet. NU
  */
 MUST_CHECK enum err rows_add(struct rows *rows, struct series *series, const struct table *table,
                              int64_t time_ns, const struct line_field *fields, size_t count,
-                             void *tag);
+                             struct batch_tag tag);
 
 /**
  * The same, faster, for a row without strings whose fields borrow their names from `table`.
@@ -58,17 +58,17 @@ MUST_CHECK enum err rows_add(struct rows *rows, struct series *series, const str
  */
 MUST_CHECK enum err rows_queue(struct rows *rows, struct series *series, const struct table *table,
                                int64_t time_ns, const struct line_field *fields, size_t count,
-                               uint64_t layout, void *tag);
+                               uint64_t layout, struct batch_tag tag);
 
 /** Make batches of all rows. ERR_NO_MEMORY: some rows stay until the next time. Caller's thread. */
 MUST_CHECK enum err rows_cut_all(struct rows *rows);
 
-/** From now on, rows wait only while earlier rows of their shard are in flight, as in Nagle's
- * algorithm. Call it before the first row, and report every row to rows_completed(). */
-void rows_cut_when_idle(struct rows *rows);
+/** From now on, rows leave as early as wave.h says. Call it before the first row, and report every
+ * row to rows_completed(). */
+void rows_send_in_waves(struct rows *rows);
 
-/** `count` rows of a shard are no longer in flight. If they were the last ones, make a batch of the
- * waiting rows; without memory, those wait for rows_linger(). Any thread. */
+/** `count` rows of a shard are no longer in flight. Make batches of the rows that have waited for
+ * that; without memory, those wait for rows_linger(). Any thread. */
 void rows_completed(struct rows *rows, uint32_t shard, uint32_t count);
 
 /** Make batches of the rows that have waited long enough. False: no rows are left. If the lock is

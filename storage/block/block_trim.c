@@ -26,6 +26,7 @@ struct trim {
     const bool *without;                   /* Borrowed: see block_trim(). */
     const struct block_trim_key *replaced; /* Borrowed: see block_trim_ids(). */
     uint32_t replaced_count;
+    block_trim_keep_cb keep;     /* NULL, or see block_trim_rows(). */
     block_trim_column_cb change; /* NULL, or see block_trim_columns(). */
     void *ctx;
 
@@ -104,6 +105,13 @@ static enum err read_field(struct trim *trim, uint32_t section, uint32_t rows,
     return field->text.failed ? no_memory(rows) : ERR_OK;
 }
 
+static uint64_t series_at(const struct trim *trim, uint32_t place)
+{
+    uint32_t known = trim->view.header.known;
+
+    return place < known ? block_view_id(&trim->view, place) : BLOCK_TRIM_FRESH + (place - known);
+}
+
 static void choose_rows(struct trim *trim, uint32_t runs)
 {
     for (uint32_t run = 0, row = 0; run < runs; run++) {
@@ -112,7 +120,10 @@ static void choose_rows(struct trim *trim, uint32_t runs)
             trim->without != NULL && fresh < trim->view.header.fresh && trim->without[fresh];
 
         for (uint32_t end = row + trim->counts[run]; row < end; row++)
-            trim->kept[row] = !left_out && trim->times_ns[row] >= trim->from_ns;
+            trim->kept[row] =
+                trim->keep != NULL
+                    ? trim->keep(trim->ctx, series_at(trim, trim->places[run]), trim->times_ns[row])
+                    : !left_out && trim->times_ns[row] >= trim->from_ns;
     }
 }
 
@@ -348,6 +359,12 @@ enum err block_trim(const void *block, size_t size, int64_t from_ns, const bool 
                     size_t headroom, struct block_trimmed *ret)
 {
     return copy((struct trim){.from_ns = from_ns, .without = without}, block, size, headroom, ret);
+}
+
+enum err block_trim_rows(const void *block, size_t size, block_trim_keep_cb keep, void *ctx,
+                         size_t headroom, struct block_trimmed *ret)
+{
+    return copy((struct trim){.keep = keep, .ctx = ctx}, block, size, headroom, ret);
 }
 
 enum err block_trim_ids(const void *block, size_t size, const struct block_trim_key *keys,

@@ -35,6 +35,16 @@ struct block_trimmed {
 MUST_CHECK enum err block_trim(const void *block, size_t size, int64_t from_ns, const bool *without,
                                size_t headroom, struct block_trimmed *ret);
 
+#define BLOCK_TRIM_FRESH (UINT64_C(1) << 32)
+
+/** Says whether to keep a row. `series` is an ID, or BLOCK_TRIM_FRESH plus the number of a fresh
+ * series. It is called once for each row, in the order of the block. */
+typedef bool (*block_trim_keep_cb)(void *ctx, uint64_t series, int64_t time_ns);
+
+/** As block_trim(), for the rows that `keep` chooses. */
+MUST_CHECK enum err block_trim_rows(const void *block, size_t size, block_trim_keep_cb keep,
+                                    void *ctx, size_t headroom, struct block_trimmed *ret);
+
 /** The key behind a series ID. */
 struct block_trim_key {
     uint32_t id;

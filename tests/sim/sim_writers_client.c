@@ -213,6 +213,12 @@ uint64_t io_backoff_ns(struct io *io, uint32_t attempts, uint32_t at_least_ms)
     return (at_least_ms + 1 + sim_rand(writer_of(io)->sim, most_ms)) * NS_PER_MS;
 }
 
+/* Only a client that sends messages divides a batch, and no simulated one does. */
+void io_submit(struct io *io, struct batch *batch)
+{
+    batch_sender_add(io, &writer_of(io)->senders[batch->shard], batch);
+}
+
 void io_answer(struct io *io, struct batch *batch, enum err code, const char *text)
 {
     struct sim_writer *writer = writer_of(io);
@@ -316,7 +322,7 @@ void sim_writers_client_write(struct sim_writer *writer, uint32_t place)
     write->shard = series->shard;
     keep_ids(writer);
     CHECK(rows_add(writer->rows, series, names_table_of(writer->names, number), write->time_ns,
-                   &field, 1, write) == ERR_OK);
+                   &field, 1, (struct batch_tag){.pointer = write}) == ERR_OK);
 }
 
 void sim_writers_client_receive(const struct sim_request *request)

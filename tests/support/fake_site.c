@@ -657,6 +657,13 @@ void fake_site_decide(struct fake_site *site, const char *field, enum field_type
     pthread_mutex_unlock(&site->mutex);
 }
 
+void fake_site_reject(struct fake_site *site, uint32_t row)
+{
+    pthread_mutex_lock(&site->mutex);
+    site->store.is_bad[row] = site->store.has_bad = true;
+    pthread_mutex_unlock(&site->mutex);
+}
+
 void fake_site_keep_from(struct fake_site *site, int64_t cutoff_ns)
 {
     pthread_mutex_lock(&site->mutex);

@@ -83,6 +83,9 @@ void fake_site_recover(struct fake_site *site);
 /** DECLARE of a field of this name is answered with this type, whatever was asked for. */
 void fake_site_decide(struct fake_site *site, const char *field, enum field_type type);
 
+/** From now on, a block with this row is rejected as invalid. */
+void fake_site_reject(struct fake_site *site, uint32_t row);
+
 /** FAKE_TOO_OLD: rows from this time on are kept. */
 void fake_site_keep_from(struct fake_site *site, int64_t cutoff_ns);
 

@@ -47,6 +47,27 @@ static bool list_forgotten(const struct fake_shard *shard, const uint8_t *bytes,
     return ok->id_count > 0;
 }
 
+static bool has_bad_row(const struct fake_store *store, const uint8_t *bytes, size_t size)
+{
+    static uint8_t present[BLOCK_ROWS_MAX]; /* One thread at a time is here. */
+    static uint64_t values[BLOCK_ROWS_MAX];
+    const char *strings = NULL;
+    struct block_view view;
+    struct block *block;
+    bool found = false;
+
+    if (!store->has_bad || block_view(bytes, size, true, &view) != ERR_OK ||
+        block_load(&view, &block) != ERR_OK)
+        return false;
+    for (uint32_t at = 0; at < block_sections(block); at++) {
+        CHECK(block_read_field(block, at, 0, present, values, &strings) == ERR_OK);
+        for (uint32_t row = 0; row < block_section(block, at)->rows; row++)
+            found |= store->is_bad[values[row]];
+    }
+    block_free(block);
+    return found;
+}
+
 /* The id of a key, new or known. */
 static uint32_t id_of(struct fake_shard *shard, const char *key, size_t size)
 {
@@ -170,6 +191,8 @@ enum err fake_store_apply(struct fake_store *store, const struct entry_header *h
     }
     if (list_forgotten(shard, entry + sizeof *header, header->size - sizeof *header, ok, fresh_ids))
         return ERR_NOT_FOUND;
+    if (has_bad_row(store, entry + sizeof *header, header->size - sizeof *header))
+        return ERR_INVALID;
     err = store_block(store, shard, entry + sizeof *header, header->size - sizeof *header, ok,
                       fresh_ids);
     if (err != ERR_OK) {

@@ -33,7 +33,9 @@ struct fake_store {
     struct fake_shard shards[FAKE_SHARDS_MAX];
     uint8_t rows[FAKE_ROWS_MAX];  /* How often each was stored. */
     uint32_t keys[FAKE_ROWS_MAX]; /* The hash of the key that each was stored under. */
-    bool in_order;                /* Row numbers went up in each series. */
+    bool is_bad[FAKE_ROWS_MAX];   /* A block with such a row is rejected as a whole. */
+    bool has_bad;
+    bool in_order; /* Row numbers went up in each series. */
     uint64_t entries, duplicates, gaps, fresh_keys, bad;
     uint64_t epoch_max;
 };
@@ -49,7 +51,7 @@ void fake_store_forget_series(struct fake_store *store, uint32_t shard, uint32_t
 
 /**
  * Take an entry by the rules of exactly-once (docs/internals/protocol.md). ok->ids are good until
- * the next call. ERR_SEQUENCE: a gap; ERR_INVALID: not a block, or of an old epoch;
+ * the next call. ERR_SEQUENCE: a gap; ERR_INVALID: not a block, of an old epoch, or with a bad row;
  * ERR_NOT_FOUND: ok->ids are forgotten.
  */
 MUST_CHECK enum err fake_store_apply(struct fake_store *store, const struct entry_header *header,

@@ -360,10 +360,11 @@ static enum err add_row(struct writer *writer, struct series *series, uint32_t r
     if (err != ERR_OK)
         return err;
     if (has_text)
-        err = rows_add(remote->rows, series, writer->table, time_ns, writer->fields, count, NULL);
+        err = rows_add(remote->rows, series, writer->table, time_ns, writer->fields, count,
+                       (struct batch_tag){0});
     else
         err = rows_queue(remote->rows, series, writer->table, time_ns, writer->fields, count, 0,
-                         NULL);
+                         (struct batch_tag){0});
     if (has_text && (err == ERR_TOO_LARGE || err == ERR_LIMIT)) {
         for (uint32_t i = 0; i < count; i++)
             target_page_skip(&writer->reader, TARGET_TOO_LARGE, row, writer->fields[i].type,

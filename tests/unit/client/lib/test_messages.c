@@ -11,13 +11,13 @@
 #include "tests/support/fake_site.h"
 
 /* No test can pass by waiting for the linger time, or for a timeout. */
-enum { ROWS = 1000, HOUR_MS = 3600 * 1000 };
+enum { ROWS = 1000, MANY_ROWS = 20000, HOUR_MS = 3600 * 1000 };
 
 static struct fake_site *site;
 static struct millrace_messages *messages;
 static _Atomic unsigned refusals; /* How many of the next batches the site rejects. */
-static unsigned results[ROWS];
-static enum millrace_code codes[ROWS];
+static unsigned results[MANY_ROWS];
+static enum millrace_code codes[MANY_ROWS];
 static char last_text[256];
 static uint64_t chain_end; /* Up to this number, each result sends the next row. */
 
@@ -164,9 +164,79 @@ Test(messages, each_rejection_fails_at_most_one_row)
     cr_assert_leq(count_failed(100), 3);
 }
 
+Test(messages, a_bisection_finds_the_rows_that_the_site_rejects)
+{
+    static const unsigned bad[] = {2, 500, 501, ROWS - 1};
+
+    start(0);
+    declare_and_kill("s");
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
+        fake_site_reject(site, bad[i]);
+    for (unsigned i = 1; i < ROWS; i++)
+        cr_assert_eq(send_row(i, i % 3 ? "a" : "b", "s"), MILLRACE_OK);
+    fake_site_revive(site, 1);
+    collect(ROWS - 1);
+    cr_assert_eq(count_failed(ROWS), sizeof bad / sizeof *bad);
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
+        cr_assert_eq(codes[bad[i]], MILLRACE_INVALID);
+    cr_assert_leq(fake_site_counts(site).stored, 50); /* About ten for each bad row. */
+}
+
+Test(messages, the_last_wave_leaves_although_it_is_not_full)
+{
+    start(0);
+    declare_and_kill(NULL);
+    for (unsigned i = 1; i < MANY_ROWS / 2; i++) /* They show the caller's window. */
+        cr_assert_eq(send_row(i, "a", NULL), MILLRACE_OK);
+    fake_site_revive(site, 1);
+    collect(MANY_ROWS / 2 - 1);
+    for (unsigned i = MANY_ROWS / 2; i < MANY_ROWS - ROWS; i++)
+        cr_assert_eq(send_row(i, "a", NULL), MILLRACE_OK);
+    collect(MANY_ROWS / 2 - ROWS);
+    cr_assert_eq(count_failed(MANY_ROWS - ROWS), 0);
+}
+
+static void keep_number(void *ctx, uint64_t number, enum millrace_code code, const char *text)
+{
+    cr_assert_eq(code, MILLRACE_OK, "%s", text);
+    *(uint64_t *)ctx = number;
+}
+
+Test(messages, a_number_has_all_of_its_bits)
+{
+    struct millrace_value value = millrace_int("n", 1);
+
+    start(0);
+    for (int bit = 0; bit < 64; bit += 21) {
+        uint64_t number = ~(UINT64_C(1) << bit), returned = 0;
+
+        cr_assert_eq(
+            millrace_messages_send(
+                messages, &(struct millrace_message){"cpu", NULL, 0, &value, 1, bit}, number),
+            MILLRACE_OK);
+        while (millrace_messages_answers(messages, keep_number, &returned) == 0)
+            (void)poll(&(struct pollfd){.fd = millrace_messages_fd(messages), .events = POLLIN}, 1,
+                       -1);
+        cr_assert_eq(returned, number);
+    }
+}
+
+Test(messages, a_row_that_can_never_fit_is_not_accepted)
+{
+    static char text[4000];
+    struct millrace_value values[] = {millrace_int("n", 0), millrace_string("s", "")};
+    struct millrace_message row = {"cpu", NULL, 0, values, 2, 0};
+
+    start(2 * sizeof text);
+    cr_assert_eq(millrace_messages_write(messages, &row), MILLRACE_OK);
+    values[1].as.s.data = text;
+    values[1].as.s.size = sizeof text;
+    cr_assert_eq(millrace_messages_send(messages, &row, 1), MILLRACE_TOO_LARGE);
+}
+
 Test(messages, a_callback_can_use_the_memory_of_its_row_for_the_next)
 {
-    start(1400); /* There is space for one row. */
+    start(1200); /* There is space for one row. */
     cr_assert_eq(send_row(0, "a", NULL), MILLRACE_OK);
     cr_assert_eq(send_row(1, "a", NULL), MILLRACE_BUSY);
     chain_end = 49;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "client/lib/rows.h"
+#include "client/lib/wave.h"
 #include "storage/block/block.h"
 #include "tests/support/seed.h"
 
@@ -68,7 +69,7 @@ static enum err put(struct writer *writer, bool queued, uint32_t series,
     struct series *named = names_series_at(writer->names, series);
     struct table *table = names_table_of(writer->names, series);
     int64_t time_ns = (int64_t)fields[0].bits;
-    void *tag = (void *)(uintptr_t)fields[0].bits;
+    struct batch_tag tag = {(void *)(uintptr_t)fields[0].bits, ~fields[0].bits};
     /* The tests vary only the count of fields and the last type. One table has no layouts. */
     uint64_t layout =
         named->table == 1
@@ -96,7 +97,8 @@ static uint32_t take_same(struct writer *one, struct writer *other)
         for (uint32_t i = 0; i < a->fresh_count; i++)
             cr_assert_eq(memcmp(a->fresh[i]->key, b->fresh[i]->key, a->fresh[i]->key_size), 0);
         for (uint32_t i = 0; i < a->rows; i++)
-            cr_assert_eq(a->tagged[i].time_ns, b->tagged[i].time_ns);
+            cr_assert(a->tagged[i].time_ns == b->tagged[i].time_ns &&
+                      b->tagged[i].number == ~(uint64_t)b->tagged[i].time_ns);
         rows += a->rows;
         batch_free(a);
         batch_free(b);
@@ -230,7 +232,7 @@ Test(rows, ends_a_batch_early_enough_for_all_its_ids_to_be_replaced_by_keys)
             continue;
         names_set_id(series, 0, ids[rows] = rows);
         cr_assert_eq(rows_queue(writer.rows, series, names_table_of(writer.names, number), rows++,
-                                &field, 1, 0, NULL),
+                                &field, 1, 0, (struct batch_tag){0}),
                      ERR_OK);
     }
     cr_assert_eq(rows_cut_all(writer.rows), ERR_OK);
@@ -253,7 +255,7 @@ Test(rows, can_wait_only_while_earlier_rows_of_their_shard_are_in_flight)
         struct writer writer;
 
         writer_init(&writer, 4096);
-        rows_cut_when_idle(writer.rows);
+        rows_send_in_waves(writer.rows);
         shard = names_series_at(writer.names, 0)->shard;
         while (names_series_at(writer.names, other)->shard == shard)
             other++;
@@ -278,6 +280,49 @@ Test(rows, can_wait_only_while_earlier_rows_of_their_shard_are_in_flight)
     }
 }
 
+static void complete_all(struct writer *writer)
+{
+    for (struct batch *batch; (batch = batch_list_take(&writer->batches)); batch_free(batch))
+        rows_completed(writer->rows, batch->shard, batch->rows);
+}
+
+Test(rows, of_a_busy_caller_leave_together_and_a_lone_one_at_once_afterward)
+{
+    for (int queued = 0; queued < 2; queued++) {
+        struct line_field field = {.name = {"a", 1}, .type = FIELD_INT};
+        struct writer writer;
+        uint32_t row = 0;
+
+        writer_init(&writer, 4096);
+        rows_send_in_waves(writer.rows);
+        for (; row < WAVE_BUSY_ROWS - 1; row++)
+            cr_assert_eq(put(&writer, queued, row % SERIES, &field, 1), ERR_OK);
+        cr_assert_eq(writer.batches.count, SHARDS); /* The first row of each. */
+        cr_assert_eq(put(&writer, queued, 0, &field, 1), ERR_OK);
+        cr_assert_eq(writer.batches.count, 2 * SHARDS);
+
+        /* While the wave is in flight, the result of a whole shard releases no row. */
+        for (row = 0; row < SERIES; row++)
+            cr_assert_eq(put(&writer, queued, row, &field, 1), ERR_OK);
+        rows_completed(writer.rows, writer.batches.last->shard, writer.batches.last->rows + 1);
+        cr_assert_eq(writer.batches.count, 2 * SHARDS);
+        for (struct batch *batch = writer.batches.first; batch; batch = batch->next)
+            batch->rows = batch->shard == writer.batches.last->shard ? 0 : batch->rows;
+
+        /* A pause releases them, long before the linger time. */
+        cr_assert(rows_linger(writer.rows, 0));
+        cr_assert_eq(writer.batches.count, 2 * SHARDS);
+        cr_assert(rows_linger(writer.rows, WAVE_PAUSE_NS));
+        cr_assert_eq(writer.batches.count, 2 * SHARDS + 1);
+
+        complete_all(&writer);
+        cr_assert_not(rows_linger(writer.rows, WAVE_PAUSE_NS));
+        cr_assert_eq(put(&writer, queued, 0, &field, 1), ERR_OK);
+        cr_assert_eq(writer.batches.count, 1);
+        writer_fini(&writer);
+    }
+}
+
 /* A new site has given ID 0 to another series, while a batch with the old ID 0 was collected. */
 Test(rows, a_batch_has_the_ids_of_one_generation)
 {
@@ -296,7 +341,8 @@ Test(rows, a_batch_has_the_ids_of_one_generation)
 
         for (int i = 0; i < 2; i++) {
             cr_assert_eq(rows_add(writer.rows, series[i],
-                                  names_table(writer.names, series[i]->table), 1, &field, 1, NULL),
+                                  names_table(writer.names, series[i]->table), 1, &field, 1,
+                                  (struct batch_tag){0}),
                          ERR_OK);
             generations[series[0]->shard] = 1;
             names_set_id(series[1], 1, 0);
