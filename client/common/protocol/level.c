@@ -6,7 +6,7 @@
 #include "storage/query/query.h"
 #include "storage/query/row_filter.h"
 
-enum { DIGITS_MAX = 9 }; /* So that the number fits into 32 bits. */
+enum { DIGITS_MAX = 9, WIDE_DIGITS_MAX = 20 }; /* Those of numbers of 32 and of 64 bits. */
 
 uint32_t level_of(struct slice agent)
 {
@@ -26,19 +26,24 @@ uint32_t level_of(struct slice agent)
 }
 
 /* The number that follows `word`; 0 if there is none. */
-static uint32_t number_after(struct slice agent, const char *word)
+static uint64_t wide_number_after(struct slice agent, const char *word, int digits_max)
 {
     const size_t size = strlen(word);
     const char *at = agent.size < size ? NULL : memmem(agent.data, agent.size, word, size);
-    uint32_t number = 0;
+    uint64_t number = 0;
 
     if (at == NULL)
         return 0;
     at += size;
     for (int i = 0;
-         i < DIGITS_MAX && at + i < agent.data + agent.size && at[i] >= '0' && at[i] <= '9'; i++)
-        number = number * 10 + (uint32_t)(at[i] - '0');
+         i < digits_max && at + i < agent.data + agent.size && at[i] >= '0' && at[i] <= '9'; i++)
+        number = number * 10 + (uint64_t)(at[i] - '0');
     return number;
+}
+
+static uint32_t number_after(struct slice agent, const char *word)
+{
+    return (uint32_t)wide_number_after(agent, word, DIGITS_MAX);
 }
 
 uint32_t level_era_of(struct slice agent)
@@ -54,6 +59,11 @@ uint32_t level_site_of(struct slice agent)
 uint32_t level_id_of(struct slice agent)
 {
     return number_after(agent, AGENT_ID);
+}
+
+uint64_t level_leader_of(struct slice agent)
+{
+    return wide_number_after(agent, AGENT_LEADER, WIDE_DIGITS_MAX);
 }
 
 uint32_t level_of_frame(uint16_t type)

@@ -127,10 +127,11 @@ enum {
 };
 
 /* The words of an agent string. The recovery generation and the site's level precede the end. */
-#define AGENT_ERA  " era="
-#define AGENT_SITE " site="
-#define AGENT_ID   " id="
-#define LEVEL_SAID " level 13"
+#define AGENT_ERA    " era="
+#define AGENT_SITE   " site="
+#define AGENT_ID     " id="
+#define AGENT_LEADER " leader="
+#define LEVEL_SAID   " level 13"
 
 /** The level that an agent string reports; LEVEL_FIRST if it reports none. */
 uint32_t level_of(struct slice agent);
@@ -142,6 +143,8 @@ uint32_t level_site_of(struct slice agent);
 enum { AGENT_ID_MAX = 999999999 };
 /** Those digits, 1 to AGENT_ID_MAX; 0 if the agent string reports none. */
 uint32_t level_id_of(struct slice agent);
+/** The node that an agent string names as the leader of all shards; 0 if it names none. */
+uint64_t level_leader_of(struct slice agent);
 
 /** The level that introduced a frame type. Nodes below that level do not respond to it. */
 uint32_t level_of_frame(uint16_t type);

@@ -87,6 +87,18 @@ static void health(struct http_conn *conn)
     answer_json(conn, HTTP_STATUS_OK, NULL, &body);
 }
 
+static void answer_unavailable(struct http_conn *conn, const char *state, const char *why)
+{
+    struct bytes body = {0};
+
+    bytes_put_text(&body, "{\"status\":");
+    http_put_json_string(&body, state);
+    bytes_put_text(&body, ",\"reason\":");
+    http_put_json_string(&body, why);
+    bytes_put_text(&body, "}");
+    answer_json(conn, HTTP_STATUS_SERVICE_UNAVAILABLE, "Retry-After: 1\r\n", &body);
+}
+
 /* Says whether a write that is sent now can be acknowledged. */
 static void ready(struct http_conn *conn)
 {
@@ -104,10 +116,19 @@ static void ready(struct http_conn *conn)
         answer_json(conn, HTTP_STATUS_OK, NULL, &body);
         return;
     }
-    bytes_put_text(&body, "{\"status\":\"not ready\",\"reason\":");
-    http_put_json_string(&body, why);
-    bytes_put_text(&body, "}");
-    answer_json(conn, HTTP_STATUS_SERVICE_UNAVAILABLE, "Retry-After: 1\r\n", &body);
+    answer_unavailable(conn, "not ready", why);
+}
+
+/* Says whether the node is ready, and also leads. A load balancer can then spare writes a hop. */
+static void ready_leader(struct http_conn *conn)
+{
+    const struct http_handlers *handlers = &conn->server->handlers;
+
+    if (handlers->leads != NULL && handlers->leads(handlers->ctx))
+        ready(conn);
+    else
+        answer_unavailable(conn, "not leader",
+                           "this node leads no shard; /ready says whether it takes writes");
 }
 
 static void metrics(struct http_conn *conn)
@@ -167,6 +188,7 @@ static const struct http_route data_routes[] = {
     {"/settings", METHOD(GET) | METHOD(HEAD), NULL, NULL, protocol_settings, 0},
     {"/health", METHOD(GET) | METHOD(HEAD), NULL, NULL, health, 0},
     {"/ready", METHOD(GET) | METHOD(HEAD), NULL, NULL, ready, 0},
+    {"/leader", METHOD(GET) | METHOD(HEAD), NULL, NULL, ready_leader, 0},
     {"/-/healthy", METHOD(GET) | METHOD(HEAD), NULL, NULL, health, 0},
     {"/-/ready", METHOD(GET) | METHOD(HEAD), NULL, NULL, ready, 0},
     {"/metrics", METHOD(GET) | METHOD(HEAD), NULL, NULL, metrics, ACCESS_READER},
@@ -188,6 +210,7 @@ static const struct http_route admin_routes[] = {
     {"/ping", METHOD(GET) | METHOD(HEAD), NULL, NULL, ping, 0},
     {"/health", METHOD(GET) | METHOD(HEAD), NULL, NULL, health, 0},
     {"/ready", METHOD(GET) | METHOD(HEAD), NULL, NULL, ready, 0},
+    {"/leader", METHOD(GET) | METHOD(HEAD), NULL, NULL, ready_leader, 0},
     {"/-/healthy", METHOD(GET) | METHOD(HEAD), NULL, NULL, health, 0},
     {"/-/ready", METHOD(GET) | METHOD(HEAD), NULL, NULL, ready, 0},
     {"/metrics", METHOD(GET) | METHOD(HEAD), NULL, NULL, metrics, ACCESS_READER},

@@ -9,8 +9,8 @@
  *            /api/v1/write, /api/v1/read, /federate          (http_prometheus.c)
  *            /api/v1/prom/write, /api/v1/prom/read           the same, at the paths of InfluxDB
  *            POST /v1/metrics                                OTLP (http_otlp.h)
- *            GET  /ping, /health, /ready, /metrics
- *   admin    GET  /ping, /health, /ready, /metrics, /status
+ *            GET  /ping, /health, /ready, /leader, /metrics
+ *   admin    GET  /ping, /health, /ready, /leader, /metrics, /status
  *
  * ONE AT A TIME  A connection has one request under way. While its answer waits, nothing is read:
  *                that is the back-pressure, and pipelined requests are answered in order.
@@ -63,6 +63,8 @@ struct http_handlers {
     /* ERR_OK: writes can be acknowledged now, and `why` may have a note. After an error it says
      * what is missing. */
     enum err (*ready)(void *ctx, char *why, size_t room);
+    /* Whether this node leads a shard. NULL: it never does. */
+    bool (*leads)(void *ctx);
     /* ERR_UNAVAILABLE: the node cannot apply the site's stored settings. NULL: it always can. */
     enum err (*check_settings)(void *ctx);
     /* Whether the holder of this key has one of the roles for this database: ERR_DENIED, or an

@@ -45,6 +45,16 @@ static enum err http_ready(void *ctx, char *why, size_t capacity)
     return err;
 }
 
+static bool http_leads(void *ctx)
+{
+    const struct node *node = ((const struct worker *)ctx)->node;
+
+    for (uint32_t shard = 0; shard < node->shards; shard++)
+        if (node_leader(node, group_of_shard(shard)) == node->server)
+            return true;
+    return false;
+}
+
 static enum err http_check_settings(void *ctx)
 {
     const struct worker *worker = ctx;
@@ -152,6 +162,7 @@ static struct http_handlers handlers_for(struct worker *worker, bool admin)
         .ctx = worker,
         .access = &worker->access,
         .ready = http_ready,
+        .leads = http_leads,
         .check_settings = http_check_settings,
         .judge = worker_options(worker)->access.required ? http_check_access : NULL,
         .denied = admin ? admin_denied : http_denied,

@@ -160,6 +160,8 @@ void native_topology_push(struct native_conn *conn, uint64_t now_ms);
 bool native_topology_forwards(const struct native_conn *conn, uint32_t shard);
 /** The node to name in an error in place of `leader`; 0: none. */
 uint64_t native_topology_hint(const struct native_conn *conn, uint64_t leader, bool is_write);
+/** The node that leads every shard, as far as this one knows; 0: there is none. */
+uint64_t native_topology_sole_leader(const struct node *node);
 
 /* ---- native_directory.c --------------------------------------------------------------------- */
 

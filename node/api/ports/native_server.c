@@ -2,6 +2,7 @@
  * The listeners and connections of the native protocol, and the dispatch of its frames
  * (native_internal.h).
  */
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,7 +38,7 @@
 enum {
     REQUEST_BYTES = 1024, /* What a request counts in addition to its payload. */
     INFLIGHT_PARTS = 16,  /* One connection may have a 16th of the bytes in flight. */
-    AGENT_SIZE = 96,
+    AGENT_SIZE = 128,
 };
 
 /* ---- Answers ------------------------------------------------------------------------------- */
@@ -206,7 +207,8 @@ static struct slice format_agent(const struct node *node, char text[AGENT_SIZE])
 {
     const struct site_map *map = members_lock(&node->members);
     uint64_t site_id = map->version != 0 ? map->site : node->site_id;
-    char era[24] = "", site[24] = "", id[24] = "";
+    uint64_t sole_leader = native_topology_sole_leader(node);
+    char era[24] = "", site[24] = "", id[24] = "", leader[32] = "";
 
     members_unlock(&node->members);
     if (site_id != 0)
@@ -215,8 +217,10 @@ static struct slice format_agent(const struct node *node, char text[AGENT_SIZE])
         (void)snprintf(era, sizeof era, AGENT_ERA "%u", trust_generation(node));
     if (node_level(node) >= LEVEL_REPORTED)
         (void)snprintf(site, sizeof site, AGENT_SITE "%u", node_level(node));
-    (void)snprintf(text, AGENT_SIZE, "millraced " MILLRACE_VERSION_TEXT "%s%s%s" LEVEL_SAID, id,
-                   era, site);
+    if (sole_leader != 0)
+        (void)snprintf(leader, sizeof leader, AGENT_LEADER "%" PRIu64, sole_leader);
+    (void)snprintf(text, AGENT_SIZE, "millraced " MILLRACE_VERSION_TEXT "%s%s%s%s" LEVEL_SAID,
+                   leader, id, era, site);
     return (struct slice){text, strlen(text)};
 }
 

@@ -182,6 +182,16 @@ void native_topology_push(struct native_conn *conn, uint64_t now_ms)
 
 /* ---- Leaders ------------------------------------------------------------------------------- */
 
+uint64_t native_topology_sole_leader(const struct node *node)
+{
+    uint64_t leader = node_leader(node, group_of_shard(0));
+
+    for (uint32_t shard = 1; shard < node->shards; shard++)
+        if (node_leader(node, group_of_shard(shard)) != leader)
+            return 0;
+    return leader;
+}
+
 bool native_topology_forwards(const struct native_conn *conn, uint32_t shard)
 {
     const struct node *node = conn->server->worker->node;

@@ -219,8 +219,9 @@ def test_select_into_needs_a_writer_and_a_continuous_query_an_admin(site):
 
 # By the first column of the table.
 OPERATIONS = {
-    "`/ping`, `/health`, `/ready`, `/-/healthy`, `/-/ready`, `/settings`": lambda site, who: [
-        site.get(who, path) for path in ("/ping", "/health", "/ready", "/-/healthy", "/-/ready", "/settings")],
+    "`/ping`, `/health`, `/ready`, `/leader`, `/-/healthy`, `/-/ready`, `/settings`": lambda site, who: [
+        site.get(who, path)
+        for path in ("/ping", "/health", "/ready", "/leader", "/-/healthy", "/-/ready", "/settings")],
     "`/metrics`, `/status`, `millrace status`": lambda site, who: [
         site.get(who, "/page/status"),
         site.get(who, "/metrics"), site.get(who, "/status", port=site.node.admin), site.run(who, "status"),

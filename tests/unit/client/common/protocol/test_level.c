@@ -23,6 +23,16 @@ Test(level, of_the_site_and_the_era_precede_it)
     cr_assert_eq(level_site_of((struct slice){"millraced 0.4.0 level 4", 23}), 0);
 }
 
+Test(level, follows_the_leader_which_may_have_any_id)
+{
+    struct slice agent =
+        slice_from_text("millraced 1.0.0 leader=18446744073709551615 id=7 level 13");
+
+    cr_assert(level_leader_of(agent) == UINT64_MAX && level_id_of(agent) == 7 &&
+              level_of(agent) == 13);
+    cr_assert_eq(level_leader_of(slice_from_text("millraced 0.13.0 id=7 level 12")), 0);
+}
+
 Test(level, is_1_where_none_is_said)
 {
     static const char *const agents[] = {

@@ -162,6 +162,11 @@ static enum err say_why_not(void *ctx, char *why, size_t room)
     return ERR_UNAVAILABLE;
 }
 
+static bool say_yes(void *ctx)
+{
+    return ctx != NULL;
+}
+
 static void say_metrics(void *ctx, struct bytes *out)
 {
     (void)ctx;
@@ -306,6 +311,14 @@ Test(http_route, the_short_pages_are_the_same_on_both_ports)
         cr_assert_eq(status, 503);
         cr_assert_str_eq(headers, "Retry-After: 1\r\n");
         expect_member("reason", "the \"log\" is full");
+        server->handlers.leads = NULL;
+        go(HTTP_GET, "/leader");
+        cr_assert_eq(status, 503);
+        expect_member("status", "not leader");
+        server->handlers.leads = say_yes; /* A leader that is not ready fails too. */
+        go(HTTP_GET, "/leader");
+        cr_assert_eq(status, 503);
+        expect_member("status", "not ready");
         go(HTTP_GET, "/metrics");
         cr_assert_eq(status, 200);
         cr_assert_eq(body.size, 4);
