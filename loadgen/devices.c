@@ -9,6 +9,9 @@
  * response, or a transient error, is sent again before any new row, and keeps its start time. The
  * number of open rows therefore never exceeds the sum of all windows.
  *
+ * With --placement leader, a device on another node pauses too, and then reconnects to the leader
+ * (leader_hint.h).
+ *
  * Independent devices share nothing. Each has its own series and its own places in the schedule,
  * and resends its own messages. During the run, one that loses its connection waits about a second,
  * and then connects regardless of how many others do.
@@ -37,6 +40,7 @@ enum {
     HANDSHAKES_MAX = 128, /* More handshakes at a time would overflow the nodes' listen backlogs. */
     SILENCE_S = 10,       /* A device leaves a node that owes a response for this long. */
     INDEPENDENT_SILENCE_S = 30, /* This is the time that a node allows for a handshake. */
+    MOVING_SILENCE_S = 1, /* The node that a device is leaving may be a leader that has frozen. */
     EVENTS_MAX = 256,
     /* One thread computes the keys of all devices. If it opened thousands of connections in a row,
      * their handshakes would time out while they wait for that thread. */
@@ -125,12 +129,32 @@ static uint32_t number_of(const struct devices *devices, const struct device *de
     return (uint32_t)(device - devices->all) * devices->run->plan.writers + devices->writer->number;
 }
 
+static uint64_t node_at(const struct devices *devices, uint32_t address)
+{
+    return devices->run->roster.nodes[devices->node_of[address]].server;
+}
+
+/* A leader counts only if it has an address, and takes writes. */
+static void find_leader(struct devices *devices)
+{
+    uint64_t leader = atomic_load_explicit(&devices->run->roster.leader, memory_order_relaxed);
+    uint32_t at = 0;
+
+    if (leader != 0)
+        resolve(devices);
+    while (at < devices->address_count && node_at(devices, at) != leader)
+        at++;
+    devices->leader_address = at;
+    leader_hint_set(&devices->hint,
+                    at < devices->address_count && !is_avoided(devices, at) ? leader : 0);
+}
+
 static uint32_t first_address(const struct devices *devices, const struct device *device)
 {
     const struct run *run = devices->run;
 
     for (uint32_t at = 0; run->plan.on_node != 0 && at < devices->address_count; at++)
-        if (run->roster.nodes[devices->node_of[at]].server == run->plan.on_node)
+        if (node_at(devices, at) == run->plan.on_node)
             return at;
     return pick_address(devices, number_of(devices, device));
 }
@@ -174,6 +198,14 @@ static void settle(struct devices *devices, struct device *device)
     device->failures = 0;
 }
 
+static uint32_t next_address(struct devices *devices, const struct device *device)
+{
+    if (device->is_moving && devices->hint.leader != 0)
+        return devices->leader_address;
+    leader_hint_note(&devices->hint, node_at(devices, device->address), false, devices->now_ns);
+    return pick_address(devices, device->address + 1);
+}
+
 /* Close the connection, and move on to the next node. That counts as an error if messages were in
  * flight, or if no node accepts the device. */
 static void drop(struct devices *devices, struct device *device, enum err err)
@@ -183,18 +215,19 @@ static void drop(struct devices *devices, struct device *device, enum err err)
     if (hopeless || (device->state != HANDSHAKE && !flight_is_empty(&device->flight)))
         run_error(devices->writer, err == ERR_END ? MILLRACE_IO : (enum millrace_code)err,
                   err_detail());
-    keep_messages(devices, device);
     if (device->state == HANDSHAKE)
         devices->handshakes--;
-    else
+    else if (!device->is_moving || !flight_is_empty(&device->flight))
         count_disconnect(devices, device);
+    keep_messages(devices, device);
     channel_close(&device->channel);
     bytes_clear(&device->rest);
     device->state = CLOSED;
     device->leaving = false;
     resolve(devices);
     if (devices->writer->begun || devices->run->plan.on_node == 0)
-        device->address = pick_address(devices, device->address + 1);
+        device->address = next_address(devices, device);
+    device->is_moving = false;
     if (hopeless)
         settle(devices, device);
     if (connects_freely(devices)) {
@@ -249,7 +282,9 @@ static void sweep(struct devices *devices, struct device *device)
 {
     bool waits = device->state == HANDSHAKE ||
                  (device->state != CLOSED && !flight_is_empty(&device->flight));
-    uint32_t silence_s = devices->independent ? INDEPENDENT_SILENCE_S : SILENCE_S;
+    uint32_t silence_s = device->is_moving      ? MOVING_SILENCE_S
+                         : devices->independent ? INDEPENDENT_SILENCE_S
+                                                : SILENCE_S;
 
     if (waits && devices->now_ns > device->heard_ns + silence_s * (uint64_t)NS_PER_S)
         drop(devices, device, err_set(ERR_TIMEOUT, "a node did not respond for %u s", silence_s));
@@ -258,6 +293,11 @@ static void sweep(struct devices *devices, struct device *device)
     if (device->state == READY && is_avoided(devices, device->address)) {
         device->state = PAUSED;
         device->leaving = true;
+    } else if (device->state == READY && devices->writer->begun &&
+               leader_hint_moves(&devices->hint, node_at(devices, device->address),
+                                 devices->now_ns)) {
+        device->state = PAUSED;
+        device->leaving = device->is_moving = true;
     } else if (device->state == CLOSED) {
         push(devices, TO_OPEN, device);
     } else if (device->state == PAUSED && !device->leaving) {
@@ -281,6 +321,8 @@ void devices_ready(struct devices *devices, struct device *device)
     device->state = READY;
     devices->handshakes--;
     settle(devices, device);
+    find_leader(devices);
+    leader_hint_note(&devices->hint, node_at(devices, device->address), true, devices->now_ns);
 }
 
 enum err devices_misnumbered(struct devices *devices, uint64_t number)
@@ -355,6 +397,8 @@ static void serve(struct devices *devices, struct device *device, uint32_t event
     err = take_responses(devices, device);
     if (err != ERR_OK || ended != ERR_OK)
         drop(devices, device, err != ERR_OK ? err : ended);
+    else if (device->is_moving && flight_is_empty(&device->flight))
+        drop(devices, device, ERR_END);
     else
         offer(devices, device);
 }
@@ -629,6 +673,7 @@ static void turn(struct devices *devices, uint64_t wait_ns)
     if (devices->now_ns - devices->swept_ns < SWEEP_NS)
         return;
     devices->swept_ns = devices->now_ns;
+    find_leader(devices);
     for (uint32_t i = 0; i < devices->count; i++)
         sweep(devices, &devices->all[i]);
 }
@@ -636,6 +681,21 @@ static void turn(struct devices *devices, uint64_t wait_ns)
 static bool is_stopped(const struct devices *devices)
 {
     return devices->refused || atomic_load_explicit(&devices->run->stop, memory_order_relaxed);
+}
+
+/* Account for the messages that have no result at the end. */
+static void give_up(struct devices *devices)
+{
+    uint64_t since_ns = devices->now_ns;
+
+    for (uint32_t i = 0; i < devices->count; i++)
+        since_ns = min_u64(since_ns, flight_earliest_ns(&devices->all[i].flight));
+    for (uint32_t i = 0; i < devices->again_count; i++)
+        since_ns = min_u64(since_ns, devices->again[i].since_ns);
+    run_fail(devices->writer, since_ns);
+    for (; devices->open > 0; devices->open--)
+        run_error(devices->writer, MILLRACE_TIMEOUT,
+                  "a message was still unacknowledged 30 s after the end of the run");
 }
 
 static void play(struct devices *devices)
@@ -660,9 +720,12 @@ static void play(struct devices *devices)
     while ((devices->open > 0 || writer->devices.offline > 0) && devices->now_ns < deadline_ns)
         turn(devices, write_some(devices));
     writer->ended_ns = devices->now_ns;
-    for (; devices->open > 0; devices->open--)
-        run_error(writer, MILLRACE_TIMEOUT,
-                  "a message was still unacknowledged 30 s after the end of the run");
+    if (devices->open > 0)
+        give_up(devices);
+    for (uint32_t i = 0; i < devices->count; i++)
+        writer->messages.on_leader +=
+            devices->all[i].state == READY && devices->hint.leader != 0 &&
+            node_at(devices, devices->all[i].address) == devices->hint.leader;
 }
 
 static enum err prepare(struct devices *devices)

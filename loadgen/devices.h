@@ -9,6 +9,7 @@
 
 #include "loadgen/channel.h"
 #include "loadgen/flight.h"
+#include "loadgen/leader_hint.h"
 #include "loadgen/run.h"
 #include "loadgen/scribe.h"
 
@@ -44,6 +45,7 @@ struct device {
     uint32_t failures; /* The addresses that failed since it was last ready or backed off. */
     bool settled;      /* It has been ready once, or has tried all addresses. */
     bool leaving;      /* It moves to the next node once all its messages have a response. */
+    bool is_moving;    /* It is leaving for the leader instead. */
     bool sends_binary; /* Native messages on this connection go in ROWS frames. */
     bool queued[QUEUES];
     struct device *next[QUEUES];
@@ -71,6 +73,8 @@ struct devices {
     bool refused;     /* The site rejects this load permanently. */
     bool independent; /* See plan_is_independent(). `row` then only counts the messages. */
     uint64_t slot;    /* The first place in the schedule whose device has not been woken. */
+    struct leader_hint hint;
+    uint32_t leader_address; /* The first address of hint.leader, if there is one. */
     struct scribe scribe;
     struct workload_batch *batch; /* Owned: the rows of this write that are not yet in `out`. */
     struct bytes in, out;

@@ -154,13 +154,21 @@ static void put(struct devices *devices, const struct device *device, uint64_t n
 }
 
 /* Another server (--target) need not report a level, and then gets text. */
-static bool takes_binary(const struct plan *plan, const uint8_t *payload, size_t size)
+static void take_hello_ok(struct devices *devices, struct device *device, const uint8_t *payload,
+                          size_t size)
 {
+    const struct plan *plan = &devices->run->plan;
     struct message_hello_ok hello;
+    uint64_t leader;
 
-    return !plan->text_rows && plan->fields <= BINARY_ROWS_FIELDS_MAX &&
-           message_get_hello_ok(payload, size, &hello) == ERR_OK &&
-           level_of(hello.agent) >= LEVEL_BINARY_ROWS;
+    device->sends_binary = false;
+    if (message_get_hello_ok(payload, size, &hello) != ERR_OK)
+        return;
+    device->sends_binary = !plan->text_rows && plan->fields <= BINARY_ROWS_FIELDS_MAX &&
+                           level_of(hello.agent) >= LEVEL_BINARY_ROWS;
+    leader = level_leader_of(hello.agent);
+    if (plan->follows_leader && leader != 0)
+        atomic_store_explicit(&devices->writer->run->roster.leader, leader, memory_order_relaxed);
 }
 
 static enum err take_error(struct devices *devices, struct device *device, uint64_t number,
@@ -186,6 +194,7 @@ static enum err take_error(struct devices *devices, struct device *device, uint6
         return devices_misnumbered(devices, number);
     run_error(devices->writer, (enum millrace_code)err, text);
     if (error->retry_ms == 0) {
+        run_fail(devices->writer, message.since_ns);
         devices->open--;
         devices->refused |= lasting;
         return ERR_OK;
@@ -214,7 +223,7 @@ static enum err take_frame(struct devices *devices, struct device *device,
         return err == ERR_OK ? take_error(devices, device, header->request, &error) : err;
     }
     if (device->state == HANDSHAKE && header->type == FRAME_HELLO_OK) {
-        device->sends_binary = takes_binary(&devices->run->plan, payload, header->size);
+        take_hello_ok(devices, device, payload, header->size);
         return send_request(devices, device, FRAME_AUTH);
     }
     if (device->state == HANDSHAKE && header->type == FRAME_AUTH_OK)

@@ -74,3 +74,16 @@ uint32_t flight_take(struct flight *flight, uint64_t number, uint32_t count_max,
     *ret_first = first;
     return count;
 }
+
+uint64_t flight_earliest_ns(const struct flight *flight)
+{
+    uint64_t earliest_ns = UINT64_MAX;
+
+    for (uint64_t number = flight->oldest; number < flight->next; number++) {
+        const struct flight_message *message = flight_find(flight, number);
+
+        if (message != NULL && message->since_ns < earliest_ns)
+            earliest_ns = message->since_ns;
+    }
+    return earliest_ns;
+}

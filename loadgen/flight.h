@@ -45,6 +45,9 @@ uint32_t flight_take(struct flight *flight, uint64_t number, uint32_t count_max,
 /** Return a message that is in flight, or NULL. It is borrowed until the next change. */
 const struct flight_message *flight_find(const struct flight *flight, uint64_t number);
 
+/** Return the earliest start of a message in flight, or UINT64_MAX if there is none. */
+uint64_t flight_earliest_ns(const struct flight *flight);
+
 static inline bool flight_is_empty(const struct flight *flight)
 {
     return flight->oldest == flight->next;

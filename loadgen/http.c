@@ -244,9 +244,11 @@ static void generate(struct http *http)
             break;
         }
         since_ns = clk_now_ns();
+        since_ns = due_ns != 0 && due_ns < since_ns ? due_ns : since_ns;
         if (post(http))
-            count(http, row, rows, (uint64_t)rows * plan->fields,
-                  due_ns != 0 && due_ns < since_ns ? due_ns : since_ns);
+            count(http, row, rows, (uint64_t)rows * plan->fields, since_ns);
+        else
+            run_fail(writer, since_ns);
         row += rows;
     }
     writer->sent = row;
@@ -290,9 +292,11 @@ static void replay(struct http *http)
             run_error(writer, MILLRACE_NO_MEMORY, "no memory for a request");
             break;
         }
-        since_ns = clk_now_ns();
+        since_ns = due_ns != 0 ? due_ns : clk_now_ns();
         if (post(http))
-            count(http, 0, rows, points, due_ns != 0 ? due_ns : since_ns);
+            count(http, 0, rows, points, since_ns);
+        else
+            run_fail(writer, since_ns);
         writer->sent += rows;
     }
 }

@@ -75,6 +75,7 @@ static void result_cb(void *arg, uint64_t number, enum millrace_code code, const
     }
     if (code != MILLRACE_OK) {
         count_error(sender, code, text);
+        run_fail(sender->writer, message.since_ns);
         return;
     }
     if (message.since_ns != sender->since_ns)
@@ -228,6 +229,8 @@ static void play(struct sender *sender)
          now_ns = clk_now_ns())
         collect(sender, POLL_NS);
     writer->ended_ns = now_ns;
+    if (!flight_is_empty(&sender->flight))
+        run_fail(writer, flight_earliest_ns(&sender->flight));
     for (uint32_t open = run->plan.in_flight - sender->flight.left; open > 0; open--)
         run_error(writer, MILLRACE_TIMEOUT,
                   "a message still had no result 120 s after the end of the run");

@@ -23,16 +23,16 @@ static void acknowledged(void *ctx, const struct millrace_ack *ack)
 {
     struct run_writer *writer = ctx;
     uint64_t first = (uint64_t)(uintptr_t)ack->tags[0];
-    uint64_t due_ns;
+    uint64_t due_ns = run_due_ns(writer, first);
 
+    if (due_ns == 0 || due_ns > ack->sent_ns)
+        due_ns = ack->sent_ns;
     if (ack->code != MILLRACE_OK) {
         run_error(writer, ack->code, ack->text);
+        run_fail(writer, due_ns);
         return;
     }
     run_count(writer, ack->rows, ack->points, 1);
-    due_ns = run_due_ns(writer, first);
-    if (due_ns == 0 || due_ns > ack->sent_ns)
-        due_ns = ack->sent_ns;
     histogram_record(&writer->latency, ack->done_ns - due_ns);
     if (writer->run->plan.verify) {
         for (uint32_t i = 0; i < ack->rows; i++)
@@ -121,8 +121,9 @@ static void generate(struct native *native)
         code = write_row(native, row);
         if (code != MILLRACE_OK) {
             run_error(writer, code, millrace_last_error(native->client));
+            run_fail(writer, writer->now_ns);
             if (code == MILLRACE_TYPE_CONFLICT || code == MILLRACE_INVALID)
-                break; /* The next rows would be refused too. */
+                end = row + 1; /* The next rows would be refused too. */
         } else if (single) {
             (void)millrace_flush(native->client, FLUSH_MS); /* acknowledged() counts errors. */
         }
@@ -146,7 +147,7 @@ static void replay(struct native *native)
         if (code != MILLRACE_OK || bad > 0)
             run_error(writer, code == MILLRACE_OK ? MILLRACE_INVALID : code,
                       millrace_last_error(native->client));
-        writer->sent += rows;
+        writer->sent += rows + bad;
     }
 }
 

@@ -534,7 +534,11 @@ static void write_errors(FILE *out, const struct result *result)
         fprintf(out, "<tr><td class=bad>%s<td>", millrace_code_name((enum millrace_code)c));
         html_count(out, result->errors[c]);
     }
-    fputs("</table><p>The last one: <code>", out);
+    fputs("</table>", out);
+    if (result_failed(result) > 0)
+        fprintf(out, "<p class=bad>%" PRIu64 " rows failed, after waiting for up to %.0f ms.</p>",
+                result_failed(result), (double)result->failed_wait_ns / 1e6);
+    fputs("<p>The last one: <code>", out);
     html_text(out, result->last_error);
     fputs("</code></p></section>\n", out);
 }

@@ -61,6 +61,9 @@ static const char usage_sizes[] =
     "  --threads N                 threads that send messages      [1]\n"
     "  --text-rows                 messages: send text, even to nodes that take binary rows\n"
     "  --on-node ID                messages: connect only to this node until the run begins\n"
+    "  --placement NAME            messages: where the connections go    [spread]\n"
+    "        spread      to all nodes in turn\n"
+    "        leader      to the node that leads all shards, if there is one and it can be reached\n"
     "  --rate N                    total rows/s; 0: as fast as they are acknowledged    [0]\n"
     "  --queries N                 run N queries a second beside the writes, and time them\n"
     "  --duration DURATION         length of the measurement       [10s; replay with --rate: all]\n"
@@ -70,6 +73,7 @@ static const char usage_sizes[] =
     "  --target HOST:PORT          send the load to another server, without TLS or a token\n"
     "  --seed N                    random seed for series and values    [1]\n"
     "  --verify                    read all rows back; list lost, duplicate and unexpected ones\n"
+    "  --max-failed N              exit with 1 if more than N rows fail; all: no limit    [all]\n"
     "  --json FILE                 write the summary as JSON (- for standard output)\n"
     "  --html FILE                 write an HTML report with charts\n"
     "  --quiet                     do not print progress every second\n"
@@ -79,8 +83,10 @@ static const char usage_notes[] =
     "\n"
     "A transaction is one row that is acknowledged by itself. --benchmark changes the defaults to\n"
     "--protocol messages --workload sensors --series 10000 --connections 64 --in-flight 500\n"
-    "--batch 100 --warmup 12 --duration 20. With mqtt, they are --workload devices and\n"
-    "--in-flight 1000, and with library-messages, --connections 1 and --in-flight 32000.\n"
+    "--placement leader --max-failed 0 --warmup 12 --duration 20, and each write fills the "
+    "window.\n"
+    "With mqtt, they are --workload devices and --in-flight 1000, and with library-messages,\n"
+    "--connections 1 and --in-flight 32000. That protocol and a --rate have a --batch of 100.\n"
     "\n"
     "With library-messages, each connection is a client of the library with a thread of its own.\n"
     "\n"
@@ -108,8 +114,10 @@ static const char usage_notes[] =
     "  millrace-loadgen --protocol remote-write --workload metrics --metrics 500\n"
     "  millrace-loadgen --workload sensors --find-max 50 --duration 5 --html result.html\n"
     "\n"
-    "Exit codes: 0 success; 1 lost, duplicate or unexpected rows, nothing acknowledged, or no\n"
-    "            rate met the P99 target; 2 usage error; 3 no node is reachable\n";
+    "Exit codes: 0 success; 1 lost, duplicate or unexpected rows, more failed rows than\n"
+    "            --max-failed, nothing acknowledged, or no rate met the P99 target; 2 usage "
+    "error;\n"
+    "            3 no node is reachable\n";
 
 const char *plan_protocol_name(enum plan_protocol protocol)
 {
@@ -221,6 +229,22 @@ static int take_target(struct plan *plan, const char *text)
     return -1;
 }
 
+static int take_placement(struct plan *plan, const char *text)
+{
+    plan->follows_leader = strcmp(text, "leader") == 0;
+    return plan->follows_leader || strcmp(text, "spread") == 0
+               ? -1
+               : wrong("placement", text, "leader or spread");
+}
+
+static int take_max_failed(struct plan *plan, const char *text)
+{
+    plan->failed_max = UINT64_MAX;
+    return strcmp(text, "all") == 0 || number(text, 0, UINT64_MAX, &plan->failed_max)
+               ? -1
+               : wrong("max-failed", text, "a number of rows, or all");
+}
+
 static int take(struct plan *plan, int option, const char *value)
 {
     switch (option) {
@@ -245,6 +269,10 @@ static int take(struct plan *plan, int option, const char *value)
         return take_count("on-node", value, UINT32_MAX, &plan->on_node);
     case 'o':
         return take_target(plan, value);
+    case 'P':
+        return take_placement(plan, value);
+    case 'X':
+        return take_max_failed(plan, value);
     case 'p':
         return take_protocol(plan, value);
     case 'w':
@@ -286,23 +314,42 @@ static int take(struct plan *plan, int option, const char *value)
 /* ---- The command line ---------------------------------------------------------------------- */
 
 static const struct option options[] = {
-    {"nodes", required_argument, NULL, 'n'},    {"node", required_argument, NULL, 'n'},
-    {"tls-ca", required_argument, NULL, 'A'},   {"tls-cert", required_argument, NULL, 'C'},
-    {"tls-key", required_argument, NULL, 'K'},  {"token", required_argument, NULL, 'T'},
-    {"logins", required_argument, NULL, 'l'},   {"on-node", required_argument, NULL, 'O'},
-    {"db", required_argument, NULL, 'D'},       {"protocol", required_argument, NULL, 'p'},
-    {"workload", required_argument, NULL, 'w'}, {"series", required_argument, NULL, 's'},
-    {"fields", required_argument, NULL, 'f'},   {"metrics", required_argument, NULL, 'm'},
-    {"batch", required_argument, NULL, 'b'},    {"connections", required_argument, NULL, 'c'},
-    {"rate", required_argument, NULL, 'r'},     {"queries", required_argument, NULL, 'Q'},
-    {"duration", required_argument, NULL, 'd'}, {"warmup", required_argument, NULL, 'W'},
-    {"find-max", required_argument, NULL, 'F'}, {"in-flight", required_argument, NULL, 'i'},
-    {"threads", required_argument, NULL, 't'},  {"target", required_argument, NULL, 'o'},
-    {"html", required_argument, NULL, 'H'},     {"seed", required_argument, NULL, 'S'},
-    {"benchmark", no_argument, NULL, 'B'},      {"text-rows", no_argument, NULL, 'x'},
-    {"verify", no_argument, NULL, 'V'},         {"json", required_argument, NULL, 'j'},
-    {"quiet", no_argument, NULL, 'q'},          {"help", no_argument, NULL, 'h'},
-    {"version", no_argument, NULL, 'v'},        {NULL, 0, NULL, 0},
+    {"nodes", required_argument, NULL, 'n'},
+    {"node", required_argument, NULL, 'n'},
+    {"tls-ca", required_argument, NULL, 'A'},
+    {"tls-cert", required_argument, NULL, 'C'},
+    {"tls-key", required_argument, NULL, 'K'},
+    {"token", required_argument, NULL, 'T'},
+    {"logins", required_argument, NULL, 'l'},
+    {"on-node", required_argument, NULL, 'O'},
+    {"db", required_argument, NULL, 'D'},
+    {"protocol", required_argument, NULL, 'p'},
+    {"workload", required_argument, NULL, 'w'},
+    {"series", required_argument, NULL, 's'},
+    {"fields", required_argument, NULL, 'f'},
+    {"metrics", required_argument, NULL, 'm'},
+    {"batch", required_argument, NULL, 'b'},
+    {"connections", required_argument, NULL, 'c'},
+    {"rate", required_argument, NULL, 'r'},
+    {"queries", required_argument, NULL, 'Q'},
+    {"duration", required_argument, NULL, 'd'},
+    {"warmup", required_argument, NULL, 'W'},
+    {"find-max", required_argument, NULL, 'F'},
+    {"in-flight", required_argument, NULL, 'i'},
+    {"threads", required_argument, NULL, 't'},
+    {"target", required_argument, NULL, 'o'},
+    {"html", required_argument, NULL, 'H'},
+    {"seed", required_argument, NULL, 'S'},
+    {"benchmark", no_argument, NULL, 'B'},
+    {"text-rows", no_argument, NULL, 'x'},
+    {"verify", no_argument, NULL, 'V'},
+    {"json", required_argument, NULL, 'j'},
+    {"quiet", no_argument, NULL, 'q'},
+    {"help", no_argument, NULL, 'h'},
+    {"version", no_argument, NULL, 'v'},
+    {"placement", required_argument, NULL, 'P'},
+    {"max-failed", required_argument, NULL, 'X'},
+    {NULL, 0, NULL, 0},
 };
 
 /* Each connection has a thread of its own. */
@@ -439,6 +486,9 @@ static int finish(struct plan *plan, int argc, char **argv)
         return wrong(plan->logins != NULL ? "logins" : "on-node",
                      plan->logins != NULL ? "FILE" : "ID",
                      "requires --protocol messages or mqtt, and cannot be combined with --target");
+    if (plan->follows_leader && (plan->protocol != PLAN_MESSAGES || plan->on_node != 0))
+        return wrong("placement", "leader",
+                     "requires --protocol messages, and cannot be combined with --on-node");
     if (plan->text_rows && plan->protocol != PLAN_MESSAGES)
         return wrong("text-rows", "", "requires --protocol messages");
     if (plan->queries > 0 && (plan->workload == WORKLOAD_REPLAY || plan->target_port != 0))
@@ -516,6 +566,8 @@ static int take_benchmark(struct plan *plan, int argc, char **argv)
     plan->batch = 0;
     plan->warmup_s = 12; /* Seals begin within that time, and slow down the writes. */
     plan->duration_s = 20;
+    plan->failed_max = 0;
+    plan->follows_leader = plan->protocol == PLAN_MESSAGES && plan->on_node == 0;
     if (plan->protocol == PLAN_MQTT) {
         plan->workload = WORKLOAD_DEVICES;
         plan->in_flight = 1000;
@@ -524,8 +576,11 @@ static int take_benchmark(struct plan *plan, int argc, char **argv)
         plan->connections = 1;
     }
     code = take_all(plan, argc, argv);
+    /* A connection writes only once its window has room for a batch. A paced load would wait. */
     if (plan->batch == 0 && !plan_is_independent(plan->workload))
-        plan->batch = min_u32(plan->in_flight, 100);
+        plan->batch = plan->protocol == PLAN_MESSAGES && plan->rate == 0
+                          ? plan->in_flight
+                          : min_u32(plan->in_flight, 100);
     if (code < 0 && !plan_has_messages(plan))
         return wrong("protocol", plan_protocol_name(plan->protocol),
                      "--benchmark requires messages, mqtt or library-messages");
@@ -538,7 +593,8 @@ int plan_parse(int argc, char **argv, struct plan *ret_plan)
                         .database = "default",
                         .workload = WORKLOAD_ROWS,
                         .connections = 2,
-                        .seed = 1};
+                        .seed = 1,
+                        .failed_max = UINT64_MAX};
     int code;
 
     if (plan.nodes != NULL && plan.nodes[0] == '\0')

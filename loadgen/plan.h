@@ -82,8 +82,10 @@ struct plan {
     const char *json; /* File for the summary; NULL: none; "-": standard output. */
     const char *html; /* File for the page; NULL: none. */
 
-    const char *logins; /* A CSV file with a token for each connection, or NULL. */
-    uint32_t on_node;   /* The ID of the node to which all devices connect first, or 0. */
+    const char *logins;  /* A CSV file with a token for each connection, or NULL. */
+    bool follows_leader; /* Devices move to the node that leads all shards, if they reach it. */
+    uint64_t failed_max; /* The run fails if more rows than this are not acknowledged. */
+    uint32_t on_node;    /* The ID of the node to which all devices connect first, or 0. */
 };
 
 /** Whether each row is a message of its own, on one of many connections. */

@@ -51,6 +51,9 @@ static void print_messages(const struct result *result)
     if (plan_has_devices(&result->plan))
         printf("  connections   %" PRIu64 " open at the start, %" PRIu64 " dropped\n",
                messages->connected, messages->dropped);
+    if (result->plan.follows_leader)
+        printf("  placement     %" PRIu64 " of %u connections ended on the leader\n",
+               messages->on_leader, result->plan.connections);
     printf("  messages      sent %" PRIu64 ", acknowledged by their own number %" PRIu64
            ", misnumbered %" PRIu64 ", sent again %" PRIu64,
            result->sent, result->acknowledged, messages->misnumbered, messages->sent_again);
@@ -110,6 +113,9 @@ static void print_findings(const struct result *result)
             printf("  errors        %" PRIu64 " x %s\n", result->errors[c],
                    millrace_code_name((enum millrace_code)c));
     }
+    if (result_failed(result) > 0)
+        printf("  failed        %" PRIu64 " of %" PRIu64 " rows were not acknowledged\n",
+               result_failed(result), result->sent);
     if (result->last_error[0] != '\0')
         printf("  last error    %s\n", result->last_error);
     if (result->plan.queries > 0)
@@ -152,11 +158,11 @@ static void print_summary(const struct result *result, const struct search *sear
            tally->counts.points, tally_per_s(tally, tally->counts.points),
            tally_per_s(tally, tally->counts.rows), tally_per_s(tally, tally->counts.requests));
     printf("  latency       P50 %.2f  P99 %.2f  P99.9 %.2f  max %.2f ms%s\n", tally_ms(tally, 50),
-           tally_ms(tally, 99), tally_ms(tally, 99.9), tally_ms(tally, 100),
+           tally_ms(tally, 99), tally_ms(tally, 99.9), result_longest_wait_ms(result),
            result->plan.rate > 0 ? " (from the time due)" : "");
     if (timeline_has_second(&result->seconds))
         printf("  worst         slowest second %.0f rows/s, longest wait %.2f ms\n",
-               result->seconds.slowest_rows_per_s, tally_ms(tally, 100));
+               result->seconds.slowest_rows_per_s, result_longest_wait_ms(result));
     printf("  CPU           generator %.2f s, nodes %.2f s\n", result->own_cpu_s,
            result->nodes_cpu_s);
     printf("  generator     took %.0f %% of %u cores%s\n", result->own_share * 100, usage_cores(),
@@ -250,6 +256,9 @@ static void add_optional(json_t *root, const struct result *result, const struct
         (void)json_object_set_new(root, "target_rows_per_s", json_integer(PLAN_TARGET_RATE));
     if (plan_has_messages(plan))
         (void)json_object_set_new(root, "messages", messages_json(result));
+    if (plan->follows_leader)
+        (void)json_object_set_new(root, "connections_on_leader",
+                                  json_integer((json_int_t)result->messages.on_leader));
     if (plan->protocol == PLAN_MESSAGES)
         (void)json_object_set_new(root, "frames",
                                   json_pack("{s:I, s:I}", "binary_rows",
@@ -290,7 +299,7 @@ static json_t *summary_json(const struct result *result, const struct search *se
     }
     root = json_pack(
         "{s:s, s:s, s:i, s:i, s:i, s:i, s:f, s:I, s:f, s:f, s:f, s:{s:f, s:f, s:f, s:f}, "
-        "s:{s:f, s:f}, s:o, s:i, s:f, s:f}",
+        "s:{s:f, s:f}, s:o, s:I, s:i, s:f, s:f}",
         "protocol", plan_protocol_name(plan->protocol), "workload",
         plan_workload_name(plan->workload), "series", (int)plan->series, "fields",
         (int)plan->fields, "batch", (int)plan->batch, "connections", (int)plan->connections,
@@ -299,9 +308,10 @@ static json_t *summary_json(const struct result *result, const struct search *se
         "acknowledged_rows_per_s", tally_per_s(tally, tally->counts.rows), "requests_per_s",
         tally_per_s(tally, tally->counts.requests), "latency_us", "p50", tally_ms(tally, 50) * 1e3,
         "p99", tally_ms(tally, 99) * 1e3, "p999", tally_ms(tally, 99.9) * 1e3, "max",
-        tally_ms(tally, 100) * 1e3, "cpu_s", "loadgen", result->own_cpu_s, "nodes",
-        result->nodes_cpu_s, "errors", errors, "cores", (int)usage_cores(), "loadgen_share",
-        result->own_share, "load_average", result->load);
+        result_longest_wait_ms(result) * 1e3, "cpu_s", "loadgen", result->own_cpu_s, "nodes",
+        result->nodes_cpu_s, "errors", errors, "failed_rows", (json_int_t)result_failed(result),
+        "cores", (int)usage_cores(), "loadgen_share", result->own_share, "load_average",
+        result->load);
     if (root != NULL)
         add_optional(root, result, search);
     return root;

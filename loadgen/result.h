@@ -32,6 +32,7 @@ struct run_verdict {
 struct result_messages {
     uint64_t connected;   /* Connections that were ready when the run began. */
     uint64_t dropped;     /* How often a connection broke, or left its node. */
+    uint64_t on_leader;   /* Connections that were on the leader of all shards at the end. */
     uint64_t sent_again;  /* How often a message was sent again. */
     uint64_t misnumbered; /* Responses to messages that were not in flight. */
     /* Native messages that were sent in ROWS frames and in ROW frames, including resent ones. */
@@ -83,6 +84,7 @@ struct result {
     double load;                     /* The machine's load average at that time. */
     double whole_s;                  /* The time from the start to the last response. */
     uint64_t sent, acknowledged;     /* Rows. */
+    uint64_t failed_wait_ns;         /* The longest that a row has waited before it failed. */
     uint64_t replay_left;            /* The bytes of a replayed file that the run did not reach. */
     struct result_messages messages;
     struct result_devices devices;
@@ -95,6 +97,21 @@ struct result {
     struct timeline timeline; /* Filled only for an HTML page. */
     struct usage usage;       /* Filled only for an HTML page. */
 };
+
+/** The rows that were rejected for good, or were never acknowledged. */
+static inline uint64_t result_failed(const struct result *result)
+{
+    return result->sent - result->acknowledged;
+}
+
+/** The longest wait for a row's result, even if that was a failure. */
+static inline double result_longest_wait_ms(const struct result *result)
+{
+    double acknowledged_ms = tally_ms(&result->tally, 100);
+    double failed_ms = (double)result->failed_wait_ns / 1e6;
+
+    return failed_ms > acknowledged_ms ? failed_ms : acknowledged_ms;
+}
 
 /** Whether the site broke a guarantee, or a requested verification could not be completed. */
 static inline bool result_has_faults(const struct result *result)

@@ -36,6 +36,9 @@ struct roster_node {
 struct roster {
     _Atomic uint32_t count;
     struct roster_node nodes[ROSTER_NODES_MAX];
+    /* Relaxed, and any thread may set it. The node that leads all shards, as far as is known; 0:
+     * there is none, or nobody follows it. */
+    _Atomic uint64_t leader;
     int64_t version; /* The version of the newest site map that was seen. */
     double cpu_s;    /* The CPU time that all nodes have used since they were first seen. */
 };

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "loadgen/leader_watch.h"
 #include "loadgen/queries.h"
 #include "loadgen/usage.h"
 #include "storage/base/clk.h"
@@ -30,6 +31,16 @@ void run_error(struct run_writer *writer, enum millrace_code code, const char *t
     (void)pthread_mutex_lock(&writer->text_lock);
     (void)snprintf(writer->text, sizeof writer->text, "%s", text);
     (void)pthread_mutex_unlock(&writer->text_lock);
+}
+
+void run_fail(struct run_writer *writer, uint64_t since_ns)
+{
+    uint64_t wait_ns = clk_now_ns() - since_ns;
+    uint64_t longest_ns = atomic_load(&writer->failed_wait_ns);
+
+    while (wait_ns > longest_ns &&
+           !atomic_compare_exchange_weak(&writer->failed_wait_ns, &longest_ns, wait_ns))
+        ;
 }
 
 void run_count(struct run_writer *writer, uint64_t rows, uint64_t points, uint64_t requests)
@@ -222,9 +233,11 @@ static void gather(struct run *run, const struct run_writer *writer, struct resu
     result->messages.dropped += writer->messages.dropped;
     result->messages.sent_again += writer->messages.sent_again;
     result->messages.misnumbered += writer->messages.misnumbered;
+    result->messages.on_leader += writer->messages.on_leader;
     result->messages.binary += writer->messages.binary;
     result->messages.text += writer->messages.text;
     gather_devices(&result->devices, &writer->devices);
+    result->failed_wait_ns = max_u64(result->failed_wait_ns, atomic_load(&writer->failed_wait_ns));
     result->sent += writer->sent;
     result->acknowledged += atomic_load(&writer->rows);
 }
@@ -279,6 +292,7 @@ static void start_writers(struct run *run)
 void run_writers(struct run *run, struct result *result)
 {
     struct tally warm = {0};
+    struct leader_watch leaders;
     struct queries *queries;
     uint64_t until_ns;
     double cpu_s;
@@ -287,6 +301,7 @@ void run_writers(struct run *run, struct result *result)
     timeline_init(&result->timeline, run->plan.warmup_s + run->plan.duration_s);
     (void)pthread_mutex_lock(&run->gate);
     queries = queries_start(run, &result->queries);
+    leader_watch_start(&leaders, run);
     start_writers(run);
     cpu_s = usage_own_cpu_s();
     (void)pthread_mutex_unlock(&run->gate);
@@ -302,6 +317,7 @@ void run_writers(struct run *run, struct result *result)
         gather(run, &run->writers[w], result);
     }
     queries_stop(queries);
+    leader_watch_stop(&leaders);
     result->replay_left = run->replay_size - run->replay_sent;
     result->own_cpu_s = usage_own_cpu_s() - cpu_s;
     usage_stop(&result->usage);

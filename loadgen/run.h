@@ -48,10 +48,11 @@ struct run_writer {
     _Atomic uint64_t rows, points, requests; /* Counts of what was acknowledged. */
     _Atomic uint64_t errors[RUN_CODES];      /* Failed requests by enum millrace_code. The last one
                                                 counts all codes that are too high as well. */
-    struct histogram latency;  /* Latencies of acknowledged requests, in nanoseconds. */
-    struct ledger ledger;      /* Which of its rows were acknowledged and read back. */
-    pthread_mutex_t text_lock; /* Guards `text`. */
-    char text[RUN_TEXT_MAX];   /* The last error, for people; "": none. */
+    _Atomic uint64_t failed_wait_ns; /* The longest that a row has waited before it failed. */
+    struct histogram latency;        /* Latencies of acknowledged requests, in nanoseconds. */
+    struct ledger ledger;            /* Which of its rows were acknowledged and read back. */
+    pthread_mutex_t text_lock;       /* Guards `text`. */
+    char text[RUN_TEXT_MAX];         /* The last error, for people; "": none. */
 };
 
 struct run {
@@ -97,6 +98,8 @@ void run_count(struct run_writer *writer, uint64_t rows, uint64_t points, uint64
 
 /** Count an error of a request and keep its text. Any thread. */
 void run_error(struct run_writer *writer, enum millrace_code code, const char *text);
+/** Note that a row has failed for good, after waiting since `since_ns`. Any thread. */
+void run_fail(struct run_writer *writer, uint64_t since_ns);
 /** Whether the next rows would be rejected as well, after one was rejected with this code. */
 static inline bool run_is_lasting(enum millrace_code code)
 {

@@ -63,6 +63,8 @@ TRANSACTIONS, SHAPES = "transactions", "shapes"  # Each can be measured and repl
 # By section: its peers and its workloads.
 WRITES: dict[str, tuple[Sequence[str], list[Workload]]] = {
     TRANSACTIONS: ((), [HEADLINE, Workload("The same as text", "--benchmark --text-rows"),
+                        Workload("The same on all nodes", "--benchmark --placement spread"),
+                        Workload("The same, 100 in each write", "--benchmark --batch 100"),
                         Workload("`millrace_messages_send()`", "--benchmark --protocol library-messages"),
                         Workload("MQTT, 1,000 in flight", "--benchmark --protocol mqtt"),
                         Workload("Native messages, one in flight", "--benchmark --in-flight 1"),
@@ -234,11 +236,13 @@ class Transactions:
             of {warmup} s that outlasts the wait for the first seal. Every row is then read back. Only the column
             *Rows on one node* is of a site without replicas.""",
             self.table(),
-            """The load generator's own 64 connections send the messages to 10,000 series. With 500 in flight on each,
-            one system call sends up to 100, as binary rows or as the text that earlier releases take. With one in
-            flight, each message waits for a whole commit. `millrace_messages_send()` is called by one thread, with
-            32,000 in flight. The last workload is not made of transactions: two clients send batches of 10,000 rows to
-            100,000 series, and each row has ten values."""]
+            """The load generator's own 64 connections send the messages to 10,000 series. They send binary rows, or the
+            text that earlier releases take. They go to the leader, except with `--placement spread` and MQTT, where
+            the followers forward two thirds of the rows. With one in flight, each message waits for a whole commit.
+            `millrace_messages_send()` is called by one thread, with 32,000 in flight. The last workload is not made of
+            transactions: two clients send batches of 10,000 rows to 100,000 series, and each row has ten values.""",
+            """Each connection fills its window of 500 with one write. That gain is the generator's and not the site's.
+            The benchmark of release 0.13.0 sent 100 in each write, and used all nodes."""]
 
     def headline(self) -> str:
         setup, found = self.setup, self.figures[HEADLINE.title][OWN]

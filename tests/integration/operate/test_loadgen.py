@@ -6,6 +6,7 @@ import re
 import shlex
 import socket
 import struct
+import time
 
 import pytest
 
@@ -292,6 +293,25 @@ def test_a_message_is_sent_again(response):
     result, lines = against(response)
     assert (result["messages"]["acknowledged"], result["messages"]["sent_again"]) == (3, 1)
     assert len(lines) == 4 and lines[0] == lines[1]
+
+
+@pytest.mark.parametrize("flags, code", [((), 0), (("--max-failed", "1"), 0), (("--max-failed", "0"), 1)])
+def test_a_failed_row_fails_the_run_unless_it_is_tolerated(flags, code):
+    result = against(lambda n: refused(n, 0), *flags, code=code)[0]
+    assert (result["failed_rows"], result["messages"]["acknowledged"]) == (1, 2)
+
+
+def test_the_benchmark_tolerates_no_failed_row():
+    assert against(lambda n: refused(n, 0), "--benchmark", "--warmup", "0", code=1)[0]["failed_rows"] == 1
+
+
+def test_the_longest_wait_includes_a_row_that_failed():
+    def refuse_late(number):
+        time.sleep(0.2)
+        return refused(number, 0)
+
+    result = against(refuse_late, "--series", "1", code=1)[0]
+    assert result["messages"]["acknowledged"] == 0 and result["latency_us"]["max"] >= 200_000
 
 
 @pytest.mark.parametrize("levels, kinds", [((11, 12), [ROW, ROWS, ROWS, ROWS]), ((12, 11), [ROWS, ROW, ROW, ROW])],

@@ -204,7 +204,8 @@ Test(plan, the_benchmark_is_the_published_load)
     cr_assert_eq(parse("--benchmark"), -1);
     cr_assert(plan.protocol == PLAN_MESSAGES && plan.workload == WORKLOAD_SENSORS);
     cr_assert(plan.series == 10000 && plan.fields == 1);
-    cr_assert(plan.connections == 64 && plan.in_flight == 500 && plan.batch == 100);
+    cr_assert(plan.connections == 64 && plan.in_flight == 500 && plan.batch == 500);
+    cr_assert(plan.follows_leader && plan.failed_max == 0);
     cr_assert(plan.warmup_s == 12 && plan.duration_s == 20);
     cr_assert_eq(parse("--benchmark --protocol mqtt"), -1);
     cr_assert(plan.workload == WORKLOAD_DEVICES && plan.series == 10000);
@@ -219,6 +220,22 @@ Test(plan, options_override_the_benchmark_in_any_order)
     cr_assert(plan.duration_s == 300 && plan.warmup_s == 0);
     cr_assert(plan.connections == 64 && plan.in_flight == 20 && plan.batch == 20);
     cr_assert_eq(parse("--benchmark --protocol native"), USAGE, "its rows are no transactions");
+}
+
+Test(plan, only_the_benchmark_follows_the_leader_and_tolerates_no_failure_by_default)
+{
+    cr_assert_eq(parse("--protocol messages"), -1);
+    cr_assert(!plan.follows_leader && plan.failed_max == UINT64_MAX);
+    cr_assert_eq(parse("--protocol messages --placement leader --max-failed 7"), -1);
+    cr_assert(plan.follows_leader && plan.failed_max == 7);
+    cr_assert_eq(parse("--placement spread --max-failed all --rate 10 --benchmark"), -1);
+    cr_assert(!plan.follows_leader && plan.failed_max == UINT64_MAX && plan.batch == 100);
+    cr_assert_eq(parse("--benchmark --on-node 2"), -1);
+    cr_assert_not(plan.follows_leader);
+    cr_assert_eq(parse("--protocol mqtt --placement leader"), USAGE);
+    cr_assert_eq(parse("--benchmark --placement leader --on-node 2"), USAGE);
+    cr_assert_eq(parse("--benchmark --placement near"), USAGE);
+    cr_assert_eq(parse("--max-failed -1"), USAGE);
 }
 
 Test(plan, only_native_messages_have_a_choice_of_frames)

@@ -1,0 +1,50 @@
+#include "loadgen/leader_watch.h"
+
+#include <unistd.h>
+
+#include "client/lib/client.h"
+#include "loadgen/run.h"
+
+enum { EVERY_US = 100 * 1000 };
+
+/* While a shard has no leader, the previous hint stays, and no device moves for nothing. */
+static void take_topology(struct roster *roster, const struct message_topology *topology)
+{
+    uint64_t leader = topology->leader[0];
+
+    for (uint32_t shard = 0; shard < topology->shards; shard++) {
+        if (topology->leader[shard] == 0)
+            return;
+        if (topology->leader[shard] != leader)
+            leader = 0;
+    }
+    atomic_store_explicit(&roster->leader, leader, memory_order_relaxed);
+}
+
+static void watch_main(void *arg)
+{
+    struct leader_watch *watch = arg;
+    struct message_topology topology;
+
+    while (!atomic_load(&watch->is_stopping)) {
+        io_topology(watch->run->client->io, &topology);
+        take_topology(&watch->run->roster, &topology);
+        (void)usleep(EVERY_US);
+    }
+}
+
+void leader_watch_start(struct leader_watch *watch, struct run *run)
+{
+    *watch = (struct leader_watch){.run = run};
+    if (!run->plan.follows_leader || run->client == NULL ||
+        thread_start(&watch->thread, "leader-watch", 0, watch_main, watch) != ERR_OK)
+        watch->run = NULL;
+}
+
+void leader_watch_stop(struct leader_watch *watch)
+{
+    if (watch->run == NULL)
+        return;
+    atomic_store(&watch->is_stopping, true);
+    thread_join(&watch->thread);
+}
