@@ -152,11 +152,16 @@ static enum err decode_json(struct payload *payload, struct slice text)
         return err;
     if (rule->format == PAYLOAD_EDGEX)
         return payload_edgex_rows(payload);
+    if (rule->format == PAYLOAD_AUTO && !has_paths && !rule->flattens &&
+        (err = payload_edgex_detect(payload)) != ERR_NOT_FOUND)
+        return err == ERR_OK ? payload_edgex_rows(payload) : err;
     if (rule->format == PAYLOAD_SENML || (rule->format == PAYLOAD_AUTO && !has_paths &&
                                           (payload->message->content == PAYLOAD_CONTENT_SENML ||
                                            payload_senml_detect(payload->json.nodes))))
         return payload_senml_rows(payload);
     err = payload_json_rows(payload);
+    if (payload_edgex_is_envelope(payload->json.nodes))
+        payload->form = PAYLOAD_FORM_OTHER;
     payload->has_members = payload->json.nodes->kind > JSON_KIND_SCALAR;
     if (err == ERR_OK && payload->has_members)
         payload_account_close(payload);
@@ -256,16 +261,43 @@ static enum err decode(struct payload *payload)
     err = check_text("payload", text);
     if (err == ERR_OK)
         return decode_utf8(payload, text);
-    if (payload_latin1_is_text(text))
+    if (payload_edgex_is_cbor(text))
+        err = payload_edgex_refuse_cbor();
+    else if (payload_latin1_is_text(text))
         err = decode_latin1(payload, text);
     payload->form = PAYLOAD_FORM_OTHER; /* Its scalars are not those in the message. */
     return err;
 }
 
+/* A rule for EdgeX's events is not meant for the rest of its bus, which would be kept as
+ * rejected. */
 static bool is_ignored(const struct payload_mapping *rule, struct slice topic)
 {
     return rule->ignore ||
+           (rule->format == PAYLOAD_EDGEX && slice_starts_with(topic, "edgex/") &&
+            !slice_starts_with(topic, "edgex/events")) ||
            (rule->format == PAYLOAD_SPARKPLUG && sparkplug_topic(topic).kind == SPARKPLUG_CONTROL);
+}
+
+bool payload_is_ignored(const struct payload_rules *rules, struct slice topic, struct slice bytes)
+{
+    return is_ignored(payload_rules_match(rules, topic, bytes), topic);
+}
+
+/* Whether a message that its rule ignores is an event of EdgeX, and is stored after all.
+ * ERR_NOT_FOUND: it is not. */
+static enum err find_exception(struct payload *payload)
+{
+    struct slice text = payload_json_trim(payload->message->bytes);
+    enum err err;
+
+    if (payload->rule->format != PAYLOAD_EDGEX || text.size == 0 ||
+        encoding_valid(text) != text.size)
+        return ERR_NOT_FOUND;
+    err = payload_json_read(payload, text, &payload->json);
+    if (err == ERR_OK)
+        return payload_edgex_detect(payload);
+    return err == ERR_INVALID ? ERR_NOT_FOUND : err;
 }
 
 static __attribute__((noinline)) enum err decode_anew(struct payload *payload,
@@ -280,7 +312,11 @@ static __attribute__((noinline)) enum err decode_anew(struct payload *payload,
                                               .reason = "",
                                               .left_out_reason = "",
                                               .doubt_reason = ""};
-    if (!is_ignored(payload->rule, message->topic) && (err = decode(payload)) == ERR_OK)
+    if (is_ignored(payload->rule, message->topic))
+        err = find_exception(payload);
+    if (err == ERR_NOT_FOUND)
+        err = ERR_OK;
+    else if (err == ERR_OK && (err = decode(payload)) == ERR_OK)
         err = payload_finish_rows(payload);
     if (err == ERR_OK)
         payload_cache_learn(payload, rules);

@@ -109,6 +109,9 @@ MUST_CHECK enum err payload_decode(struct payload *payload, const struct payload
                                    const struct payload_message *message,
                                    struct payload_result *ret_result);
 
+/** Whether the rule of a message is to ignore it. */
+bool payload_is_ignored(const struct payload_rules *rules, struct slice topic, struct slice bytes);
+
 /** Whether a row has a timestamp of its own, which does not depend on the arrival time. */
 bool payload_row_has_time(const struct payload *payload, uint32_t at);
 

@@ -2,11 +2,15 @@
 
 #include <float.h>
 #include <math.h>
+#include <stdlib.h>
 #include <strings.h>
 
 #include "client/common/payload/payload_json.h"
 #include "client/common/payload/payload_type.h"
 #include "storage/text/base64.h"
+
+/* A list of envelopes with base64 has the most levels above its events. */
+enum { DEPTH_MAX = 4 };
 
 /* The string that is a member of `object`; empty if there is none. */
 static struct slice text_of(struct json_node *object, struct slice name)
@@ -33,13 +37,20 @@ static enum field_type type_of(struct slice value_type)
     return slice_starts_with_any_case(value_type, "Bool") ? FIELD_BOOL : FIELD_STRING;
 }
 
+/* A number that is NaN or overflows its scale comes as one of these, with the type String. */
+static bool is_marker(struct slice text)
+{
+    return slice_is(text, "NaN") || slice_is(text, "overflow");
+}
+
 /* A value that is not of its declared type stays as it is. */
 static void convert(struct json_node *node, struct slice value_type)
 {
     enum field_type type = type_of(value_type);
     double value;
 
-    node->field.is_inferred &= !slice_starts_with_any_case(value_type, "String");
+    node->field.is_inferred &=
+        !slice_starts_with_any_case(value_type, "String") || is_marker(node->field.text);
     if (node->kind != JSON_KIND_SCALAR || type == FIELD_STRING ||
         !payload_type_convert(&node->field, type) ||
         !slice_starts_with_any_case(value_type, "Float32"))
@@ -70,17 +81,44 @@ static enum err add_value(struct payload *payload, uint32_t row, struct slice na
     return payload_json_flatten(payload, row, name, value);
 }
 
-static enum err set_series(struct payload *payload, struct json_node *reading, struct slice profile,
-                           struct slice device)
+/* A reading may leave out what its event says. */
+static struct slice inherited(struct json_node *event, struct json_node *reading, struct slice name)
 {
-    struct slice own_profile = text_of(reading, PAYLOAD_TEXT("profileName"));
-    struct slice own_device = text_of(reading, PAYLOAD_TEXT("deviceName"));
-    enum err err = payload_build_tag(payload, PAYLOAD_TEXT("device"),
-                                     own_device.size > 0 ? own_device : device);
+    struct slice own = text_of(reading, name);
 
-    if (!payload->has_table)
-        payload->table = own_profile.size > 0 ? own_profile : profile;
-    return err == ERR_OK ? payload_build_series(payload) : err;
+    return own.size > 0 ? own : text_of(event, name);
+}
+
+static enum err set_rule_tag(struct payload *payload, struct json_node *event,
+                             struct json_node *reading, const struct payload_item *tag)
+{
+    const struct json_node *node = json_tree_find(reading, tag->path);
+
+    if (node == NULL || node->kind != JSON_KIND_SCALAR)
+        node = json_tree_find(event, tag->path);
+    if (node != NULL && node->kind == JSON_KIND_SCALAR)
+        return payload_build_tag(payload, tag->name, node->field.text);
+    payload_build_note(payload, tag->path, "the rule's tag has no value");
+    return payload_build_tag(payload, tag->name, (struct slice){0});
+}
+
+static enum err set_series(struct payload *payload, struct json_node *event,
+                           struct json_node *reading)
+{
+    const struct payload_list *tags = &payload->rule->tags;
+    struct slice profile = inherited(event, reading, PAYLOAD_TEXT("profileName"));
+    struct slice table = payload->table;
+    enum err err = payload_build_tag(payload, PAYLOAD_TEXT("device"),
+                                     inherited(event, reading, PAYLOAD_TEXT("deviceName")));
+
+    for (uint32_t i = 0; i < tags->count && err == ERR_OK; i++)
+        err = set_rule_tag(payload, event, reading, &tags->items[i]);
+    if (!payload->has_table && profile.size > 0)
+        payload->table = profile;
+    if (err == ERR_OK)
+        err = payload_build_series(payload);
+    payload->table = table;
+    return err;
 }
 
 static void read_origin(const struct payload *payload, struct json_node *object,
@@ -97,10 +135,9 @@ static void read_origin(const struct payload *payload, struct json_node *object,
         time->is_own = time->ns != 0; /* The clock is unset, which payload_finish.h accounts for. */
 }
 
-static enum err add_reading(struct payload *payload, struct json_node *reading,
+static enum err add_reading(struct payload *payload, struct json_node *reading, struct slice name,
                             struct payload_time time)
 {
-    struct slice name = text_of(reading, PAYLOAD_TEXT("resourceName"));
     struct slice value_type = text_of(reading, PAYLOAD_TEXT("valueType"));
     struct json_node *value = json_tree_find(
         reading, slice_starts_with_any_case(value_type, "Object") ? PAYLOAD_TEXT("objectValue")
@@ -125,9 +162,78 @@ static enum err add_reading(struct payload *payload, struct json_node *reading,
 
 /* ---- Events -------------------------------------------------------------------------------- */
 
-/* Replace payload->json by the JSON in a base64 text. */
-static enum err unwrap(struct payload *payload, struct slice base64)
+static struct json_node *readings_of(struct json_node *event)
 {
+    struct json_node *readings = json_tree_find(event, PAYLOAD_TEXT("readings"));
+
+    return readings != NULL && readings->kind == JSON_KIND_ARRAY ? readings : NULL;
+}
+
+static enum err add_event(struct payload *payload, struct json_node *event)
+{
+    struct json_node *readings = readings_of(event);
+    struct payload_time time = {0};
+    enum err err = ERR_OK;
+
+    if (readings == NULL)
+        return err_set(ERR_INVALID, "EdgeX: expected an event with a list of readings");
+    read_origin(payload, event, &time);
+    JSON_TREE_EACH (reading, readings) {
+        struct slice name = text_of(reading, PAYLOAD_TEXT("resourceName"));
+
+        /* The only reading of an optimized event omits a name that equals that of its source. */
+        if (name.size == 0 && reading->span + 1 == readings->span)
+            name = text_of(event, PAYLOAD_TEXT("sourceName"));
+        if ((err = set_series(payload, event, reading)) != ERR_OK ||
+            (err = add_reading(payload, reading, name, time)) != ERR_OK)
+            break;
+    }
+    return err;
+}
+
+/* Returns ERR_END for an event, and ERR_NOT_FOUND for anything else. */
+static enum err check_event(struct payload *payload, struct json_node *event)
+{
+    struct json_node *readings = readings_of(event);
+
+    (void)payload;
+    if (readings == NULL || text_of(event, PAYLOAD_TEXT("deviceName")).size == 0)
+        return ERR_NOT_FOUND;
+    return (readings->span > 1 ? text_of(readings + 1, PAYLOAD_TEXT("valueType"))
+                               : text_of(event, PAYLOAD_TEXT("sourceName")))
+                       .size > 0
+               ? ERR_END
+               : ERR_NOT_FOUND;
+}
+
+/* ---- Envelopes and lists ------------------------------------------------------------------- */
+
+typedef enum err (*event_fn)(struct payload *payload, struct json_node *event);
+
+static enum err each_event(struct payload *payload, struct json_node *node, uint32_t depth,
+                           event_fn take);
+
+enum err payload_edgex_refuse_cbor(void)
+{
+    return err_set(ERR_VERSION,
+                   "EdgeX: the event is CBOR, which is not read; give each binary resource a "
+                   "command of its own and ignore that topic with a rule, and turn off "
+                   "EDGEX_ENCODE_ALL_EVENTS_CBOR and EDGEX_MSG_CBOR_ENCODE");
+}
+
+bool payload_edgex_is_cbor(struct slice bytes)
+{
+    enum { MAJOR_MAP = 5 };
+
+    return bytes.size > 0 && (uint8_t)bytes.data[0] >> 5 == MAJOR_MAP &&
+           memmem(bytes.data, bytes.size, "apiVersion", strlen("apiVersion")) != NULL;
+}
+
+/* The rows borrow from the decoded text, which outlasts its tree. */
+static enum err each_in_base64(struct payload *payload, struct slice base64, uint32_t depth,
+                               event_fn take)
+{
+    struct json_tree tree = {.memory = &payload->memory};
     void *scratch = NULL;
     struct slice text;
     enum err err = payload_build_alloc(payload, base64.size, &scratch);
@@ -135,53 +241,89 @@ static enum err unwrap(struct payload *payload, struct slice base64)
     if (err != ERR_OK)
         return err;
     text = (struct slice){scratch, base64_decode(base64, scratch)};
+    if (payload_edgex_is_cbor(text))
+        return payload_edgex_refuse_cbor();
     if (text.size == 0 || encoding_valid(text) != text.size)
-        return err_set(ERR_INVALID, "EdgeX: the envelope's payload is not JSON in base64; CBOR, "
-                                    "which EdgeX uses for binary readings, is not supported");
-    err = payload_json_read(payload, text, &payload->json);
-    return err == ERR_OK ? ERR_OK : err_wrap(err, "EdgeX: the envelope's payload");
+        return err_set(ERR_INVALID, "EdgeX: expected an event, or one as JSON in base64; CBOR and "
+                                    "compression are not supported");
+    err = payload_json_read(payload, text, &tree);
+    err = err == ERR_OK ? each_event(payload, tree.nodes, depth, take)
+                        : err_wrap(err, "EdgeX: the JSON in base64");
+    free(tree.nodes);
+    return err;
 }
 
-static enum err find_event(struct payload *payload, struct json_node **ret_event)
+/* EdgeX 2 begins the names in an envelope with capitals. */
+static struct json_node *member_of(struct json_node *envelope, struct slice name,
+                                   struct slice old_name)
 {
-    struct json_node *root = payload->json.nodes, *event;
-    struct json_node *content = json_tree_find(root, PAYLOAD_TEXT("payload"));
+    struct json_node *member = json_tree_find(envelope, name);
 
-    if (content == NULL) /* As EdgeX 2 spells it. */
-        content = json_tree_find(root, PAYLOAD_TEXT("Payload"));
-    if (content != NULL && content->kind == JSON_KIND_SCALAR) {
-        enum err err = unwrap(payload, content->field.text);
+    return member != NULL ? member : json_tree_find(envelope, old_name);
+}
 
-        if (err != ERR_OK)
-            return err;
-        content = payload->json.nodes;
+static struct json_node *content_of(struct json_node *envelope)
+{
+    return member_of(envelope, PAYLOAD_TEXT("payload"), PAYLOAD_TEXT("Payload"));
+}
+
+static enum err each_event(struct payload *payload, struct json_node *node, uint32_t depth,
+                           event_fn take)
+{
+    struct json_node *content;
+    enum err err = ERR_OK;
+
+    if (depth == DEPTH_MAX || node->kind == JSON_KIND_NULL)
+        return take(payload, node);
+    if (node->kind == JSON_KIND_SCALAR)
+        return each_in_base64(payload, node->field.text, depth + 1, take);
+    if (node->kind == JSON_KIND_ARRAY) {
+        JSON_TREE_EACH (element, node) {
+            if ((err = each_event(payload, element, depth + 1, take)) != ERR_OK)
+                break;
+        }
+        return err;
     }
-    content = content != NULL ? content : root;
-    event = json_tree_find(content, PAYLOAD_TEXT("event"));
-    *ret_event = event != NULL ? event : content;
-    return ERR_OK;
+    if ((content = content_of(node)) != NULL)
+        return each_event(payload, content, depth + 1, take);
+    content = json_tree_find(node, PAYLOAD_TEXT("event"));
+    return take(payload, content != NULL ? content : node);
+}
+
+bool payload_edgex_is_envelope(struct json_node *node)
+{
+    return member_of(node, PAYLOAD_TEXT("correlationID"), PAYLOAD_TEXT("CorrelationID")) != NULL &&
+           content_of(node) != NULL;
+}
+
+/* Other JSON often has a text named payload, or is a list of texts. Those are not decoded. */
+static bool may_have_event(struct json_node *node)
+{
+    if (node->kind == JSON_KIND_ARRAY && node->span > 1)
+        node++;
+    if (node->kind == JSON_KIND_SCALAR) /* This is how {"apiVersion" begins in base64. */
+        return slice_starts_with(node->field.text, "eyJhcGlWZXJzaW9u");
+    return node->kind == JSON_KIND_OBJECT &&
+           (content_of(node) == NULL || payload_edgex_is_envelope(node));
+}
+
+enum err payload_edgex_detect(struct payload *payload)
+{
+    enum err err = may_have_event(payload->json.nodes)
+                       ? each_event(payload, payload->json.nodes, 0, check_event)
+                       : ERR_NOT_FOUND;
+
+    if (err == ERR_END || err == ERR_VERSION)
+        return ERR_OK;
+    return err == ERR_NO_MEMORY || err == ERR_LIMIT ? err : ERR_NOT_FOUND;
 }
 
 enum err payload_edgex_rows(struct payload *payload)
 {
-    struct json_node *event = NULL, *readings;
-    struct payload_time time = {0};
-    struct slice profile, device;
-    enum err err = find_event(payload, &event);
+    /* The same event is to give the same series, on whichever topic it comes. */
+    enum err err = payload->rule->omits_topic
+                       ? ERR_OK
+                       : payload_build_tag(payload, PAYLOAD_TEXT("topic"), (struct slice){0});
 
-    if (err != ERR_OK)
-        return err;
-    readings = json_tree_find(event, PAYLOAD_TEXT("readings"));
-    if (readings == NULL || readings->kind != JSON_KIND_ARRAY)
-        return err_set(ERR_INVALID, "EdgeX: expected an event with a list of readings");
-    profile = text_of(event, PAYLOAD_TEXT("profileName"));
-    profile = profile.size > 0 ? profile : payload->table;
-    device = text_of(event, PAYLOAD_TEXT("deviceName"));
-    read_origin(payload, event, &time);
-    JSON_TREE_EACH (reading, readings) {
-        if ((err = set_series(payload, reading, profile, device)) != ERR_OK ||
-            (err = add_reading(payload, reading, time)) != ERR_OK)
-            break;
-    }
-    return err;
+    return err == ERR_OK ? each_event(payload, payload->json.nodes, 0, add_event) : err;
 }

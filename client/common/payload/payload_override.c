@@ -60,6 +60,20 @@ static bool overlaps(const char *a, const char *b)
 
 /* ---- Refining ------------------------------------------------------------------------------ */
 
+/* Whether a rule is meant for the messages that a built-in one ignores. A rule for edgex/# is more
+ * likely meant for the events there. */
+static bool is_meant_for(const struct payload_mapping *rule, const struct payload_mapping *ignoring)
+{
+    for (uint32_t at = 0; at < PAYLOAD_RULE_BUILT_IN; at++) {
+        const struct payload_mapping *other = payload_rule_built_in(at);
+
+        if (!other->ignore && covers(ignoring->rule.topic, other->rule.topic) &&
+            overlaps(rule->rule.topic, other->rule.topic))
+            return false;
+    }
+    return covers(ignoring->rule.topic, rule->rule.topic);
+}
+
 enum err payload_override_refine(struct payload_mapping *rule)
 {
     struct payload_mapping *refined = calloc(PAYLOAD_RULE_BUILT_IN, sizeof *refined);
@@ -69,7 +83,7 @@ enum err payload_override_refine(struct payload_mapping *rule)
     for (uint32_t at = 0; at < PAYLOAD_RULE_BUILT_IN; at++) {
         const struct payload_mapping *built_in = payload_rule_built_in(at);
 
-        if (built_in->ignore && covers(built_in->rule.topic, rule->rule.topic)) {
+        if (built_in->ignore && is_meant_for(rule, built_in)) {
             refined[at] = *rule;
             continue;
         }

@@ -43,7 +43,10 @@ static const struct payload_mapping built_in[] = {
            "uplink_message.frm_payload"),
     [9] = {RULE(9, "edgex", "edgex/events/#"), .format = PAYLOAD_EDGEX, .omits_topic = true},
     [10] = {RULE(10, "sparkplug", "spBv1.0/#"), .format = PAYLOAD_SPARKPLUG, .omits_topic = true},
-    [11] = {RULE(11, "default", "#")},
+    /* The status shows the numbers, so a new rule takes the next one, whatever its position. */
+    [11] = {RULE(12, "edgex bus", "edgex/#"), .format = PAYLOAD_EDGEX, .omits_topic = true,
+            .ignore = true},
+    [12] = {RULE(11, "default", "#")},
 };
 static_assert(COUNT(built_in) == PAYLOAD_RULE_BUILT_IN + 1, "the default rule is the last");
 static_assert(PAYLOAD_RULES_MAX + COUNT(built_in) <= PAYLOAD_RULE_NUMBERS, "each has a number");

@@ -19,7 +19,7 @@
     }
 #define PAYLOAD_TEXT(text) ((struct slice)PAYLOAD_SLICE(text))
 
-enum { PAYLOAD_RULE_BUILT_IN = 11 }; /* Without the default rule. */
+enum { PAYLOAD_RULE_BUILT_IN = 12 }; /* Without the default rule. */
 
 enum payload_format {
     PAYLOAD_AUTO,
@@ -63,10 +63,10 @@ struct payload_list {
 struct payload_mapping {
     struct payload_rule rule;
     enum payload_format format;
-    bool ignore;
-    bool omits_topic;             /* Its rows have no tag `topic`. */
-    struct slice table;           /* Empty: the topic gives it. */
-    struct slice time;            /* A path. Empty: a member `time`, `timestamp` or `ts`. */
+    bool ignore;        /* With PAYLOAD_EDGEX, the events among its messages are stored anyway. */
+    bool omits_topic;   /* Its rows have no tag `topic`. */
+    struct slice table; /* Empty: the topic gives it. */
+    struct slice time;  /* A path. Empty: a member `time`, `timestamp` or `ts`. */
     const struct time_zone *zone; /* Of times without an offset. NULL: they are not used. */
     struct payload_list fields, tags, types;
     bool trusts_time; /* Timestamps are used even if they are not plausible. */

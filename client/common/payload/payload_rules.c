@@ -474,7 +474,8 @@ static enum err check_rule(struct payload_mapping *rule, const size_t lines[KEYS
     if (lines[TOPIC] == 0)
         return err_set(ERR_INVALID, "it has no topic");
     for (enum key key = TABLE; key < IGNORE; key++) {
-        bool is_for_json = key == FIELDS || key == TAGS || (key >= TIME && key <= FLATTEN);
+        bool is_for_json = key == FIELDS || (key == TAGS && rule->format != PAYLOAD_EDGEX) ||
+                           (key >= TIME && key <= FLATTEN);
 
         if (lines[key] != 0 && rule->ignore)
             return err_set(ERR_INVALID, "%s has no effect with ignore: true; remove one",
@@ -635,8 +636,11 @@ const struct payload_rule *payload_rules_at(const struct payload_rules *rules, u
 
     if (number < PAYLOAD_RULES_MAX)
         return rules != NULL && number < rules->count ? &rules->rules[number].rule : NULL;
-    built_in = payload_rule_built_in(number - PAYLOAD_RULES_MAX);
-    return built_in != NULL ? &built_in->rule : NULL;
+    for (uint32_t at = 0; (built_in = payload_rule_built_in(at)) != NULL; at++) {
+        if (built_in->rule.number == number)
+            return &built_in->rule;
+    }
+    return NULL;
 }
 
 const struct payload_mapping *payload_rules_match(const struct payload_rules *rules,

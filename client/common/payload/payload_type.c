@@ -133,12 +133,18 @@ static bool ends_with(struct slice text, struct slice end)
            memcmp(text.data + text.size - end.size, end.data, end.size) == 0;
 }
 
+/* EdgeX sends "overflow" for a number. It is no placeholder for alarms, since it can be a state. */
+static bool may_replace_number(struct slice text)
+{
+    return payload_placeholder_is(text) || slice_is(text, "overflow");
+}
+
 bool payload_type_is_tentative(const struct line_field *field)
 {
     if (!field->is_inferred || field_type_is_number(field->type))
         return false;
     return slice_equal(field->name, PAYLOAD_TEXT("value")) ||
-           (field->type == FIELD_STRING && payload_placeholder_is(field->text) &&
+           (field->type == FIELD_STRING && may_replace_number(field->text) &&
             !ends_with(field->name, PAYLOAD_TEXT("_string")));
 }
 

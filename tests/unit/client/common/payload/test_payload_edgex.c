@@ -84,3 +84,72 @@ Test(payload_edgex, readings_of_one_origin_share_a_row)
         "t,device=d,site=s a=\"x\",c=\"z\" 1769860800000000001\n"
         "t,device=d,site=s b=\"y\" 1769860800000000002");
 }
+
+#define EVENT(device)                                                               \
+    "{\"deviceName\":\"" device "\",\"profileName\":\"p\",\"tags\":{\"hall\":7},"   \
+    "\"readings\":[{\"resourceName\":\"r\",\"valueType\":\"Int8\",\"value\":\"1\"," \
+    "\"units\":\"bar\"}]}"
+#define ENVELOPE(content) "{\"correlationID\":\"c\",\"payload\":" content "}"
+#define EVENT_IN_BASE64                                                                  \
+    "\"eyJhcGlWZXJzaW9uIjoidjMiLCJkZXZpY2VOYW1lIjoiZCIsInByb2ZpbGVOYW1lIjoicCIsInJlYWRp" \
+    "bmdzIjpbeyJyZXNvdXJjZU5hbWUiOiJyIiwidmFsdWVUeXBlIjoiSW50OCIsInZhbHVlIjoiMSJ9XX0=\""
+#define SETTING ENVELOPE("{\"key\":\"password\",\"value\":\"secret\"}")
+
+Test(payload_edgex, an_event_is_recognized_on_any_topic_and_in_lists)
+{
+    static const char *const topics[] = {"edgex-export", "edgex/export", "plant/edgex/events/x"};
+
+    for (size_t i = 0; i < sizeof topics / sizeof *topics; i++) {
+        expect(topics[i], EVENT("d"), "p,device=d r=1i");
+        expect(topics[i], ENVELOPE("{\"event\":" EVENT("d") "}"), "p,device=d r=1i");
+        expect(topics[i], ENVELOPE(EVENT_IN_BASE64), "p,device=d r=1i");
+        expect(topics[i], "[" EVENT("d") "," EVENT("e") "]", "p,device=d r=1i\np,device=e r=1i");
+        expect(topics[i], "[" EVENT_IN_BASE64 "]", "p,device=d r=1i");
+        expect_rejected(topics[i], ENVELOPE("\"oWphcGlWZXJzaW9uYnYz\""), "the event is CBOR");
+    }
+    expect_rejected("edgex-export",
+                    "\xa1\x6a"
+                    "apiVersion\x62v3",
+                    "the event is CBOR");
+}
+
+Test(payload_edgex, other_json_stays_as_it_is_and_is_not_cached)
+{
+    expect("m", "{\"deviceName\":\"d\",\"readings\":[1]}",
+           "m,topic=m deviceName=\"d\",readings_0=1");
+    for (int i = 0; i < 3; i++)
+        expect("m", ENVELOPE("\"e30=\""), "m,topic=m correlationID=\"c\",payload=\"e30=\"");
+    expect("m", ENVELOPE(EVENT_IN_BASE64), "p,device=d r=1i");
+}
+
+Test(payload_edgex, the_only_reading_may_be_named_by_its_event)
+{
+    expect(TOPIC,
+           "{\"deviceName\":\"d\",\"profileName\":\"p\",\"sourceName\":\"s\",\"readings\":[{"
+           "\"valueType\":\"Int8\",\"value\":\"1\"}]}",
+           "p,device=d s=1i");
+    expect_rejected(TOPIC, "{\"sourceName\":\"s\",\"readings\":[{\"value\":1},{\"value\":2}]}",
+                    "no resourceName");
+}
+
+Test(payload_edgex, a_rule_takes_tags_from_the_reading_or_the_event)
+{
+    use_rules("[{topic: 'edgex/#', format: edgex, tags: {hall: tags.hall, unit: units, x: y}}]");
+    expect(TOPIC, EVENT("d"), "p,device=d,hall=7,unit=bar r=1i");
+}
+
+Test(payload_edgex, the_rest_of_the_bus_is_ignored_unless_a_rule_names_it)
+{
+    static const char *const rules[] = {"[]", "[{topic: '#', database: d}]",
+                                        "[{topic: 'edgex/#', database: d}]",
+                                        "[{topic: 'edgex/#', format: edgex}]"};
+
+    for (size_t i = 0; i < sizeof rules / sizeof *rules; i++) {
+        use_rules(rules[i]);
+        expect("edgex/configs/x", SETTING, "ignored");
+        expect("edgex/configs/x", "\xff", "ignored");
+        expect("edgex/export", EVENT("d"), "p,device=d r=1i");
+    }
+    use_rules("[{topic: 'edgex/telemetry/#', database: d}]");
+    expect("edgex/telemetry/x", "1", "edgex,topic=edgex/telemetry/x value=1");
+}

@@ -136,6 +136,11 @@ Test(payload_type, a_declared_string_is_no_placeholder)
     store("e",
           "{\"readings\":[{\"resourceName\":\"e\",\"valueType\":\"String\",\"value\":\"N/A\"}]}",
           "e=\"N/A\"");
+    store("e",
+          "{\"readings\":[{\"resourceName\":\"f\",\"valueType\":\"String\",\"value\":\"NaN\"},"
+          "{\"resourceName\":\"g\",\"valueType\":\"String\",\"value\":\"overflow\"},"
+          "{\"resourceName\":\"e\",\"valueType\":\"String\",\"value\":\"overflow\"}]}",
+          "f_string=\"NaN\",g_string=\"overflow\",e=\"overflow\"");
 }
 
 Test(payload_type, a_member_value_is_named_like_a_bare_one_unless_its_field_exists)
