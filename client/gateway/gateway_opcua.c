@@ -84,7 +84,7 @@ struct source {
     struct gateway_opcua_status status;
     struct gateway_opcua_status shown; /* A copy for other threads. Guarded by the mutex. */
     struct proof proof, shown_proof;   /* Likewise. */
-    uint64_t lost, unfilled, overruns; /* The counts of the collector that have been passed on. */
+    uint64_t lost, unfilled, missed;   /* The counts of the collector that have been passed on. */
 };
 
 struct gateway_opcua {
@@ -176,18 +176,16 @@ static void follow_writer(struct source *source)
 }
 
 /* The gap of an outage is a part of its own, so that the outage's acknowledgment can cover it. A
- * server that was off may begin a new history, but one that has overrun it during the gateway's
- * restart has discarded samples. */
+ * server that was off had no samples, but one that ran during the gateway's restart had. */
 static void follow_losses(struct source *source)
 {
     const struct opcua_series *series = &source->collector->series;
     enum gateway_opcua_pause pause = source->status.pause;
     uint64_t unfilled = series->unfilled - source->unfilled;
-    uint64_t overruns = series->overruns - source->overruns;
-    uint64_t explained = pause == GATEWAY_OPCUA_OUTAGE    ? unfilled
-                         : pause == GATEWAY_OPCUA_RESTART ? unfilled - overruns
-                                                          : 0;
-    uint64_t others = series->lost - source->lost - explained;
+    uint64_t missed = pause == GATEWAY_OPCUA_RESTART ? series->missed - source->missed : 0;
+    uint64_t explained =
+        pause == GATEWAY_OPCUA_OUTAGE || pause == GATEWAY_OPCUA_RESTART ? unfilled : 0;
+    uint64_t others = series->lost - source->lost - explained + missed;
 
     if (explained > 0 && pause == GATEWAY_OPCUA_OUTAGE && !server_of(source)->may_be_off) {
         struct gateway_feed *part = gateway_writer_part(source->feed, GATEWAY_FLOWS_OUTAGE);
@@ -198,7 +196,7 @@ static void follow_losses(struct source *source)
         gateway_writer_lose(source->feed, others, "%s", series->loss);
     source->lost = series->lost;
     source->unfilled = series->unfilled;
-    source->overruns = series->overruns;
+    source->missed = series->missed;
 }
 
 static void set_pause(struct source *source, enum gateway_opcua_pause pause)

@@ -201,7 +201,7 @@ static enum err explain_failure(struct opcua_collector *collector, enum err err)
         return err;
     err_save(&note, err);
     if (lasts || collector->session.status != UA_STATUSCODE_BADTIMEOUT)
-        opcua_items_suspect(&collector->series, lasts && collector->excuses == 0);
+        opcua_items_suspect(&collector->series);
     if (collector->series.has_suspects && (err = probe(collector)) != ERR_OK)
         return err;
     if (collector->excuses == 0)
@@ -358,6 +358,7 @@ static enum err run(struct opcua_collector *collector)
         restart_repeats(collector);
         err = opcua_publish_enable(publish, collector->is_active, collector->collected_ns);
     }
+    collector->is_monitoring |= opcua_items_retry(&collector->series);
     if (publish->count == 0 || opcua_publish_through(publish) >= collector->paused_ns ||
         llabs(now_ns - collector->paused_ns) > STARVED_NS) {
         while (err == ERR_OK && clk_coarse_ms() < end_ms)

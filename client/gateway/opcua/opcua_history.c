@@ -39,29 +39,35 @@ void opcua_history_restart(struct opcua_history *history, int64_t since_ns, bool
     history->is_total = is_total;
 }
 
-static void count_gap(struct opcua_history *history, struct opcua_series *series, const char *path,
-                      const char *cause, const char *remedy)
+/* Even a planned restart does not excuse a gap in which a value has changed. So that is reported,
+ * although a constant variable may have counted the gap already. */
+static void count_loss(struct opcua_history *history, struct opcua_series *series, bool is_missed,
+                       const char *path, const char *cause, const char *remedy)
 {
-    if (history->is_counted)
+    if (is_missed ? history->is_missed : history->is_counted)
         return;
-    history->is_counted = true;
-    series->counters[OPCUA_GAPS]++;
-    series->unfilled++;
     opcua_series_lose(series, history->since_ns, path, cause, remedy);
+    series->lost -= history->is_counted; /* It is the same gap, with a better cause. */
+    series->counters[OPCUA_GAPS] += !history->is_counted;
+    series->unfilled += !history->is_counted;
+    series->missed += is_missed;
+    history->is_counted = true;
+    history->is_missed = is_missed;
 }
 
-/* A history that begins within the gap has probably discarded samples of it. Even a planned restart
- * does not excuse that, so it is reported although another variable may have counted the gap. */
-static void count_overrun(struct opcua_history *history, struct opcua_series *series,
-                          const char *path)
+/* A gap within one sampling interval leaves out no sample. */
+static bool may_have_changed(const struct opcua_history *history,
+                             const struct opcua_variable *variable)
 {
-    if (history->is_overrun)
-        return;
-    series->counters[OPCUA_GAPS] += !history->is_counted;
-    history->is_overrun = history->is_counted = true;
-    series->unfilled++;
-    series->overruns++;
-    opcua_series_lose(series, history->since_ns, path, TOO_SHORT, KEEP_MORE);
+    return variable->state == OPCUA_MONITORED && variable->has_sample && !variable->is_unchanged &&
+           history->began_ns - history->since_ns > variable->sampling_ms * NS_PER_MS;
+}
+
+static void count_gap(struct opcua_history *history, struct opcua_series *series,
+                      const struct opcua_variable *variable, const char *cause, const char *remedy)
+{
+    count_loss(history, series, may_have_changed(history, variable),
+               opcua_series_path(series, variable), cause, remedy);
 }
 
 /* ---- Pages --------------------------------------------------------------------------------- */
@@ -155,7 +161,7 @@ static enum err take_sample(struct opcua_history *history, struct opcua_series *
     if (err != ERR_OK || is_placeholder(sample))
         return err;
     if (time_ns == 0 || sample->status >> 16 == UA_STATUSCODE_BADDATALOST >> 16) {
-        count_gap(history, series, opcua_series_path(series, variable),
+        count_gap(history, series, variable,
                   time_ns == 0 ? "its history lacks the timestamps that its live samples use"
                                : "the server reports that its history has lost samples",
                   "to avoid gaps, " USE_STANDBY);
@@ -188,7 +194,7 @@ static enum err take_page(struct opcua_history *history, struct opcua_series *se
     enum err err = ERR_OK;
 
     if (rejoins && (page->dataValuesSize == 0 || position_of(page->dataValues) > known))
-        count_gap(history, series, opcua_series_path(series, variable),
+        count_gap(history, series, variable,
                   "the server discarded a part of its history while that was being read",
                   "keep more history on the server, or " USE_STANDBY);
     /* Samples with one time are numbered from the first again, so they replace themselves. */
@@ -384,18 +390,20 @@ static void prove(struct opcua_history *history, struct opcua_series *series,
                   struct opcua_variable *variable)
 {
     const struct opcua_reading *reading = &history->reading;
-    const char *path = opcua_series_path(series, variable);
     bool has_source_clock = variable->last.clock == OPCUA_TIME_SOURCE;
     bool is_short = !reading->has_start && !is_constant(history, variable);
 
+    /* A history that begins within the gap has probably discarded samples of it. */
     if (is_short && reading->newest != 0)
-        count_overrun(history, series, path);
+        count_loss(history, series, true, opcua_series_path(series, variable), TOO_SHORT,
+                   KEEP_MORE);
     else if (is_short)
-        count_gap(history, series, path, TOO_SHORT, KEEP_MORE);
+        count_gap(history, series, variable, TOO_SHORT, KEEP_MORE);
     else if (variable->live_ns >
                  max_i64(last_row_before(history, variable), reading->newest_ns + OVERLAP_NS) &&
              variable->live_digest != reading->digest)
-        count_gap(history, series, path, "the server's history of it ends before its last change",
+        count_gap(history, series, variable,
+                  "the server's history of it ends before its last change",
                   "check that the server records each change, or " USE_STANDBY);
     if (has_source_clock && !variable->last.is_proven && !history->is_counted)
         variable->unverified_ns = history->since_ns;
@@ -442,19 +450,21 @@ static enum err fill(struct opcua_history *history, struct opcua_series *series,
 static void begin(struct opcua_history *history, struct opcua_series *series)
 {
     const struct opcua_session *session = series->session;
+    bool has_changes = false;
 
     history->began_ns = opcua_session_now_ns(session);
-    if (history->since_ns < history->began_ns - session->server->history_ns)
-        count_gap(history, series, "all variables", "the gap is longer than the setting history",
-                  "raise that to fill such gaps");
-    if (session->server->history_ns == 0)
-        history->at = series->variable_count;
     for (uint32_t i = 0; i < series->variable_count; i++) {
         struct opcua_variable *variable = &series->variables[i];
 
         variable->live_ns = variable->failed_ns == 0 ? variable->changed_ns : 0;
         variable->live_digest = variable->digest;
+        has_changes |= may_have_changed(history, variable);
     }
+    if (history->since_ns < history->began_ns - session->server->history_ns)
+        count_loss(history, series, has_changes, "all variables",
+                   "the gap is longer than the setting history", "raise that to fill such gaps");
+    if (session->server->history_ns == 0)
+        history->at = series->variable_count;
 }
 
 enum err opcua_history_step(struct opcua_history *history, struct opcua_series *series)
@@ -468,7 +478,7 @@ enum err opcua_history_step(struct opcua_history *history, struct opcua_series *
         begin(history, series);
     if (history->at == series->variable_count) {
         for (uint32_t i = 0; i < series->variable_count; i++)
-            series->variables[i].has_gap = false;
+            series->variables[i].has_gap = series->variables[i].is_unchanged = false;
         opcua_history_fini(history);
         return ERR_END;
     }
@@ -479,7 +489,7 @@ enum err opcua_history_step(struct opcua_history *history, struct opcua_series *
         (err != ERR_END && err != ERR_INVALID && ++history->reading.failures < ATTEMPTS_MAX))
         return err;
     if (err != ERR_END)
-        count_gap(history, series, opcua_series_path(series, variable), err_detail(),
+        count_gap(history, series, variable, err_detail(),
                   variable->has_history
                       ? "to avoid gaps, " USE_STANDBY
                       : "to avoid gaps, enable history on the server, or " USE_STANDBY);

@@ -48,7 +48,7 @@ struct opcua_history {
     uint32_t at;      /* The variable that is being read. */
     struct opcua_reading reading;
     bool is_counted;
-    bool is_overrun; /* The history of some variable begins within the gap. */
+    bool is_missed; /* It is counted for a variable that may have changed in it. */
 };
 
 /** Extend the gap back to `since_ns`, unless that is 0, and begin again with the first variable. */

@@ -1,15 +1,17 @@
 #include "client/gateway/opcua/opcua_items.h"
 
 #include <math.h>
+#include <stdlib.h>
 
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
 
 /* A working item has reported a change after this long, and two of its sampling intervals. */
 #define LATE_NS (10 * NS_PER_S)
-/* A variable that was too large is tried again at the first browse after this long. That may cost a
- * connection. */
-#define OVERSIZE_NS (3600 * NS_PER_S)
+/* A variable that was too large is tried again after a pause that doubles each time, since that may
+ * cost a connection. */
+#define OVERSIZE_NS_MIN (60 * NS_PER_S)
+#define OVERSIZE_NS_MAX (3600 * NS_PER_S)
 
 enum { QUEUE_MIN = 10, QUEUE_MAX = 1000, SAMPLING_MAX_MS = 86400000 };
 
@@ -88,12 +90,8 @@ static enum err adopt_node(struct opcua_publish *publish, struct opcua_node *nod
     variable->elements = node->elements;
     variable->state = OPCUA_PENDING;
     variable->has_vanished = false;
-    if (variable->oversize_ns == 0)
-        return err;
-    if (opcua_session_now_ns(publish->series->session) - variable->oversize_ns < OVERSIZE_NS)
+    if (variable->oversize_ns != 0) /* opcua_items_retry() decides when it is tried. */
         refuse_as_too_large(variable);
-    else
-        opcua_series_suspect(publish->series, variable);
     return err;
 }
 
@@ -187,6 +185,7 @@ static enum err take_type(struct opcua_series *series, struct opcua_variable *va
 {
     enum err err = opcua_types_learn(&series->types, series->session, id);
     struct opcua_type type = opcua_types_find(&series->types, id);
+    bool has_fixed_size = type.built_in != NULL && type.built_in->pointerFree;
 
     if (err == ERR_OK && variable->members > 0) {
         if (variable->is_array || (type.built_in == NULL && type.structure == NULL))
@@ -194,11 +193,22 @@ static enum err take_type(struct opcua_series *series, struct opcua_variable *va
         else if (has_all_fields(series, variable, type))
             variable->state = OPCUA_ABSENT;
     }
-    variable->may_be_large =
-        variable->is_array || type.built_in == NULL || !type.built_in->pointerFree;
-    if (variable->state == OPCUA_PENDING && variable->may_be_large)
+    variable->may_be_large = variable->may_be_array || !has_fixed_size;
+    if (variable->state == OPCUA_PENDING && (variable->is_array || !has_fixed_size))
         series->size_max = max_u32(series->size_max, OPCUA_TEXT_MAX);
     return err;
+}
+
+/* Many servers leave the rank at Any, even for an array. */
+static void take_rank(struct opcua_variable *variable, const UA_Variant *value)
+{
+    int32_t rank = UA_Variant_hasScalarType(value, OPCUA_TYPE(INT32))
+                       ? *(const int32_t *)value->data
+                       : UA_VALUERANK_ANY;
+
+    variable->is_array = rank >= UA_VALUERANK_ONE_OR_MORE_DIMENSIONS;
+    variable->may_be_array = rank != UA_VALUERANK_SCALAR;
+    variable->may_be_large = true; /* That holds unless its type can be read. */
 }
 
 static enum err take_attribute(struct opcua_series *series, struct opcua_variable *variable,
@@ -208,8 +218,7 @@ static enum err take_attribute(struct opcua_series *series, struct opcua_variabl
         variable->has_history = UA_Variant_hasScalarType(value, OPCUA_TYPE(BYTE)) &&
                                 (*(const UA_Byte *)value->data & UA_ACCESSLEVELMASK_HISTORYREAD);
     else if (attribute == UA_ATTRIBUTEID_VALUERANK)
-        variable->is_array = UA_Variant_hasScalarType(value, OPCUA_TYPE(INT32)) &&
-                             *(const int32_t *)value->data >= UA_VALUERANK_ONE_OR_MORE_DIMENSIONS;
+        take_rank(variable, value);
     else if (UA_Variant_hasScalarType(value, OPCUA_TYPE(NODEID)))
         return take_type(series, variable, value->data);
     return ERR_OK;
@@ -382,12 +391,12 @@ enum err opcua_items_step(struct opcua_publish *publish)
 
 /* ---- Values that are too large ------------------------------------------------------------- */
 
-void opcua_items_suspect(struct opcua_series *series, bool all)
+void opcua_items_suspect(struct opcua_series *series)
 {
     for (uint32_t i = 0; i < series->variable_count; i++) {
         struct opcua_variable *variable = &series->variables[i];
 
-        if (variable->state == OPCUA_MONITORED && (all || variable->may_be_large))
+        if (variable->state == OPCUA_MONITORED && variable->may_be_large)
             opcua_series_suspect(series, variable);
     }
 }
@@ -411,7 +420,7 @@ static bool is_too_large(const struct opcua_series *series, const struct opcua_v
 static void acquit(struct opcua_variable *variable)
 {
     variable->is_suspect = variable->has_broken_read = false;
-    variable->oversize_ns = 0;
+    variable->oversize_ns = variable->oversize_pause_ns = 0;
 }
 
 /* End the variable's series, and let the messages of the others grow again. */
@@ -427,6 +436,8 @@ static enum err leave_out(struct opcua_publish *publish, struct opcua_variable *
     refuse_as_too_large(variable);
     variable->is_suspect = variable->has_broken_read = variable->is_oversize = false;
     variable->oversize_ns = opcua_session_now_ns(series->session);
+    variable->oversize_pause_ns =
+        min_i64(max_i64(2 * variable->oversize_pause_ns, OVERSIZE_NS_MIN), OVERSIZE_NS_MAX);
     variable->size = series->probe_max = publish->shrinks = 0;
     series->size_max = OPCUA_TEXT_MAX;
     for (uint32_t i = 0; i < series->variable_count; i++)
@@ -437,17 +448,82 @@ static enum err leave_out(struct opcua_publish *publish, struct opcua_variable *
     return err == ERR_UNAVAILABLE ? err_wrap(ERR_NOT_FOUND, "cannot delete an item") : err;
 }
 
-/* A variable that was left out before needs no second failure. */
+bool opcua_items_retry(struct opcua_series *series)
+{
+    int64_t now_ns = opcua_session_now_ns(series->session);
+    bool has_pending = false;
+
+    for (uint32_t i = 0; i < series->variable_count; i++) {
+        struct opcua_variable *variable = &series->variables[i];
+
+        if (variable->state != OPCUA_REFUSED || variable->oversize_ns == 0 ||
+            llabs(now_ns - variable->oversize_ns) < variable->oversize_pause_ns)
+            continue;
+        variable->state = OPCUA_PENDING;
+        variable->problem = NULL;
+        opcua_series_suspect(series, variable);
+        has_pending = true;
+    }
+    return has_pending;
+}
+
 static void blame(struct opcua_series *series, const struct batch *batch, bool is_certain)
 {
     struct opcua_variable *variable = batch->variables[0];
 
     series->probe_max = max_u32(1, (uint32_t)batch->count / 2);
-    if (batch->count > 1)
-        return;
-    if (is_certain || variable->has_broken_read || variable->oversize_ns != 0)
+    if (batch->count == 1 && is_certain)
         variable->is_oversize = true;
-    variable->has_broken_read = true;
+    else if (batch->count == 1)
+        series->unread = (uint32_t)(variable - series->variables) + 1;
+}
+
+static bool is_wanted(const struct opcua_variable *variable)
+{
+    return variable->state == OPCUA_MONITORED || variable->state == OPCUA_PENDING;
+}
+
+/* Any variable may hang or be large too, so they take turns. Returns NULL if there is no other. */
+static struct opcua_variable *choose_control(struct opcua_series *series,
+                                             const struct opcua_variable *unread)
+{
+    struct opcua_variable *control = NULL;
+
+    for (uint32_t i = 1; i <= series->variable_count; i++) {
+        struct opcua_variable *each =
+            &series->variables[(series->control + i) % series->variable_count];
+
+        if (each != unread && is_wanted(each) &&
+            (control == NULL || (control->may_be_large && !each->may_be_large)))
+            control = each;
+    }
+    if (control != NULL)
+        series->control = (uint32_t)(control - series->variables);
+    return control;
+}
+
+/* A server whose driver hangs fails the Read of any value. So a failure counts against a variable
+ * only if another one can be read. One that was left out before needs no second failure. */
+static enum err read_control(struct opcua_series *series)
+{
+    struct opcua_variable *unread = &series->variables[series->unread - 1];
+    struct batch batch = {.variables = {choose_control(series, unread)}, .count = 1};
+    UA_ReadResponse response = {0};
+    enum err err = batch.variables[0] != NULL
+                       ? read_batch(series, &batch, UA_ATTRIBUTEID_VALUE, &response)
+                       : err_set(ERR_UNAVAILABLE, "the value of %s cannot be read",
+                                 opcua_series_path(series, unread));
+
+    UA_ReadResponse_clear(&response);
+    series->unread = 0;
+    if (err == ERR_OK) {
+        unread->is_oversize = unread->has_broken_read || unread->oversize_ns != 0;
+        unread->has_broken_read = true;
+        return ERR_OK;
+    }
+    for (uint32_t i = 0; i < series->variable_count; i++)
+        series->variables[i].is_suspect = series->variables[i].has_broken_read = false;
+    return err;
 }
 
 static enum err read_suspects(struct opcua_series *series, const struct batch *batch,
@@ -481,11 +557,12 @@ enum err opcua_items_probe(struct opcua_publish *publish, bool blames_timeouts, 
     struct opcua_series *series = publish->series;
     struct batch batch = {.count = 0};
 
+    if (series->unread != 0)
+        return read_control(series);
     for (uint32_t i = 0; i < series->variable_count; i++) {
         struct opcua_variable *variable = &series->variables[i];
 
-        if (!variable->is_suspect ||
-            (variable->state != OPCUA_MONITORED && variable->state != OPCUA_PENDING))
+        if (!variable->is_suspect || !is_wanted(variable))
             continue;
         if (variable->is_oversize) {
             ++*left_out;

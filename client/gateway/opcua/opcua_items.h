@@ -12,9 +12,10 @@
  * word to its item. So the values that have not changed are read before they repeat.
  *
  * A value that is too large for a message, such as an image, often just ends the connection, and
- * nothing says which one it was. So the *suspects* are read, in halves while that fails. One that
- * fails twice by itself, or is large and cannot be stored anyway, is left out for an hour. What is
- * known of suspects outlives the session, since a failed Read may end that too.
+ * nothing says which one it was. So the *suspects* are read, in halves while that fails. One is
+ * left out if the server calls it too large, if it fails twice by itself while other values can be
+ * read, or if it is large and cannot be stored anyway. It is tried again after a minute, and then
+ * ever more rarely. What is known of suspects outlives the session, which a failed Read may end.
  *
  * Errors   Those of opcua_session.h, and ERR_NO_MEMORY. If one interrupts a change of the items,
  *          the session must be closed, because it is unknown which of them exist.
@@ -35,11 +36,14 @@ MUST_CHECK enum err opcua_items_adopt(struct opcua_publish *publish, struct opcu
 /** Monitor some of the pending variables. Returns ERR_END if there are none. */
 MUST_CHECK enum err opcua_items_step(struct opcua_publish *publish);
 
-/** Suspect the monitored variables whose type has no fixed size, or else `all` of them. */
-void opcua_items_suspect(struct opcua_series *series, bool all);
+/** Suspect the monitored variables whose type has no fixed size. */
+void opcua_items_suspect(struct opcua_series *series);
+/** Make those variables pending and suspect that are due for another try. False: there is none. */
+bool opcua_items_retry(struct opcua_series *series);
 /** Read some suspects, and leave out those that are too large. Returns ERR_END if there are none.
- * A Read that fails is no error, but may end the connection. One that times out counts against its
- * variables only with `blames_timeouts`. `*left_out` is increased for each that is left out. */
+ * A Read that fails may end the connection, and is an error only if that of another variable fails
+ * too. One that times out counts against its variables only with `blames_timeouts`. `*left_out` is
+ * increased for each that is left out. */
 MUST_CHECK enum err opcua_items_probe(struct opcua_publish *publish, bool blames_timeouts,
                                       uint32_t *left_out);
 

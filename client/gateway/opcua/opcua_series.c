@@ -464,10 +464,11 @@ static struct recall recall_row(struct opcua_series *series, struct opcua_variab
         (void)opcua_value_flatten(&series->types, path, &data->value, recall_leaf, &recall);
     if (recall.newest == NULL && (recall.newest = opcua_stored_find(recall.stored, path)) != NULL)
         recall.differs = !isnan(recall.newest->number);
+    recall.differs |= recall.newest != NULL && recall.newest->quality != quality_of(data->status);
+    variable->is_unchanged = !recall.differs;
     /* A row from the future must not pull the new ones there. */
     if (recall.newest == NULL || recall.newest->time_ns > now_ns + OPCUA_LATE_NS)
         return (struct recall){0};
-    recall.differs |= recall.newest->quality != quality_of(data->status);
     variable->last.taken_ns = variable->settled_ns = recall.newest->time_ns;
     return series->has_backlog || variable->has_sample ? (struct recall){0} : recall;
 }

@@ -48,21 +48,23 @@ struct opcua_variable {
     /* These are for opcua_items.h. */
     UA_NodeId id; /* Owned. */
     uint32_t members, elements, subscription, item;
-    bool is_listed, is_array, has_history, refuses_deadband;
-    bool is_in_doubt;     /* A lost message may have had a newer value. */
-    bool has_vanished;    /* Its last sample said that the node no longer exists. */
-    uint32_t sampling_ms; /* The interval that the server has granted. */
-    bool may_be_large;    /* Its type has no fixed size. */
-    bool is_suspect;      /* opcua_items_probe() has to find out whether it is too large. */
-    bool has_broken_read; /* The last probe, which read only this variable, got no response. */
-    bool is_oversize;     /* A probe has found it too large, and the next one leaves it out. */
-    int64_t oversize_ns;  /* When it was last left out as too large, or 0. */
+    bool is_listed, is_array, may_be_array, has_history, refuses_deadband;
+    bool is_in_doubt;          /* A lost message may have had a newer value. */
+    bool has_vanished;         /* Its last sample said that the node no longer exists. */
+    uint32_t sampling_ms;      /* The interval that the server has granted. */
+    bool may_be_large;         /* Its type has no fixed size. */
+    bool is_suspect;           /* opcua_items_probe() has to find out whether it is too large. */
+    bool has_broken_read;      /* The last probe, which read only this variable, got no response. */
+    bool is_oversize;          /* A probe has found it too large, and the next one leaves it out. */
+    int64_t oversize_ns;       /* When it was last left out as too large, or 0. */
+    int64_t oversize_pause_ns; /* How long after that it is tried again. */
 
     /* These are for opcua_publish.h. */
     uint32_t queue_size; /* The one that the server has granted. */
     uint32_t backlog;    /* Its samples that were queued during the last interruption. */
 
     /* These are for opcua_history.h. */
+    bool is_unchanged;     /* Its first value after the takeover equals its last row. */
     bool has_gap;          /* A gap that does not affect all variables affects this one. */
     int64_t settled_ns;    /* The time of its last row before the gap, or 0 if it has none. */
     int64_t live_ns;       /* The time of its value when the history began to be read, or 0. */
@@ -97,11 +99,13 @@ struct opcua_series {
     struct log_line_limit gap_log; /* Servers often have a gap together, and each must be named. */
     uint64_t lost;                 /* Gaps, overflows and samples that were left out. */
     uint64_t unfilled;             /* Those of them that are gaps which no history has filled. */
-    uint64_t overruns;             /* Those of these gaps that were longer than a history. */
+    uint64_t missed;               /* Those of these gaps in which a value may have changed. */
     char loss[OPCUA_LOSS_MAX];     /* The last loss, with its cause and remedy. */
     uint32_t size_max;             /* The largest `size` that a variable has had, or may have. */
     bool has_suspects;             /* Some variable may have `is_suspect`. */
     uint32_t probe_max;            /* The most suspects for the next Read, or 0 for any number. */
+    uint32_t unread;               /* 1 + the suspect whose Read has just failed, or 0. */
+    uint32_t control;              /* The variable that was last read to compare with such a one. */
     struct opcua_stored stored;
     bool has_backlog;   /* The first samples were queued on standby, and may precede `stored`. */
     int64_t unknown_ns; /* What was stored before this time could not be read; or 0. */

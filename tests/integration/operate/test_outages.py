@@ -87,7 +87,7 @@ def test_an_acknowledgment_covers_an_outage_and_its_gap_but_not_the_next_fault(s
 
 @pytest.mark.long
 def test_the_gap_of_a_crash_is_a_loss_unlike_that_of_a_restart(site, tmp_path):
-    with Server(tmp_path / "server") as server:
+    with Server(tmp_path / "server", history=1) as server:  # Only its constants have no history.
         line = Collection(site, server, "press", may_be_off=True)
         with line.gateway():
             wait_until(lambda: line.status().get("collected"), line.status)

@@ -36,7 +36,7 @@ class Plant:
     def __init__(self, stack, folder):
         self.stack, self.folder, old = stack, folder, releases.programs(releases.PREVIOUS)
         self.hook = stack.enter_context(Hook())
-        self.press = stack.enter_context(Server(folder / "press", open=1))
+        self.press = stack.enter_context(Server(folder / "press", open=1, history=1))  # For the first restart.
         self.panel, self.meter = stack.enter_context(Switched(exporter())), stack.enter_context(Switched(meter()))
         self.site = site = stack.enter_context(ManagedSite(folder / "site", shards=1, programs=old))
         site.found()

@@ -11,6 +11,7 @@ from harness import TIMEOUT, must, wait_until
 from harness.link import Link
 from harness.modbus import Gateway
 from harness.opcua import Collection, Server
+from harness.problems import listed
 
 
 @pytest.fixture(scope="module")
@@ -70,6 +71,28 @@ def test_a_planned_restart_that_outlasts_the_history_is_a_loss(site, tmp_path):
         with line.gateway():
             wait_status(site, 1, "history of it does not reach back")
             wait_until(lambda: line.status()["gaps"] == 1, line.status)
+
+
+@pytest.mark.parametrize("path, is_loss", [("Setpoint", False), ("Tick", True)])
+def test_a_planned_restart_without_a_history_is_a_loss_if_a_value_has_changed(site, tmp_path, path, is_loss):
+    def losses():
+        return [each for each in listed(site.nodes[0])[1] if each["kind"] == "flow_loss" and name in each["subject"]]
+
+    name = f"restart_{path.lower()}"
+    with Server(tmp_path / "server") as server:
+        line = Collection(site, server, name, paths=[f"Plant/Line/{path}"])
+        with line.gateway() as gateway:
+            wait_until(lambda: line.status().get("collected"), line.status)
+            gateway.process.terminate()
+            assert gateway.process.wait(TIMEOUT) == 0 and line.status()["stopped"]
+        end = max(server.ledger()) + 8
+        wait_until(lambda: end in server.ledger(), "the server stands still")
+        with line.gateway() as gateway:
+            gateway.wait_said("keeps no history")
+            if is_loss:
+                wait_until(losses, line.status)
+            wait_until(lambda: line.status()["gaps"] == 1 and not line.status()["stopped"], line.status)
+            assert bool(losses()) == is_loss
 
 
 @pytest.mark.extra
