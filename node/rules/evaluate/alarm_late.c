@@ -641,7 +641,9 @@ enum err alarm_late_new(struct alarm_scan *scan, struct job_env *env, struct ala
     if (late == NULL)
         return env->memory.refused;
     late->scan = scan;
-    late->timer = (struct alarm_timer){.for_ms = scan->timer.for_ms, .changed = ignore_change};
+    late->timer = (struct alarm_timer){.for_ms = scan->timer.for_ms,
+                                       .returned_ms = scan->timer.returned_ms,
+                                       .changed = ignore_change};
     late->changes = (struct alarm_changes_reader){
         .query = &scan->rows.query,
         .fields = &scan->fields,

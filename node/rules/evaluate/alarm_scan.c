@@ -669,6 +669,7 @@ enum err alarm_scan_new(struct job_env *env, const struct alarm_task *task,
     scan->memory = &env->memory;
     scan->timer = (struct alarm_timer){.is_silence = alarm->condition == ALARM_SILENT,
                                        .for_ms = task->rule->for_ms,
+                                       .returned_ms = task->returned_ms,
                                        .changed = note_change};
     scan->floor_ns = task->from_ms * NS_PER_MS;
     scan->resume_ns = scan->end_ns = (task->to_ms + 1) * NS_PER_MS;

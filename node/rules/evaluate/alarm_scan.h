@@ -79,6 +79,7 @@ struct alarm_task {
     int64_t missed_ms, reported_ms;
     /* The site may have been off from the state's last evaluation until this time, or 0. */
     int64_t resumed_ms;
+    int64_t returned_ms; /* As in `struct alarm_timer`. */
     /* Unless it is NULL, this is called whenever a track begins or ceases to fire. */
     void (*changed)(void *ctx, struct alarm_series *series, int64_t time_ms);
     void *ctx;

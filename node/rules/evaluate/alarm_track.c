@@ -4,6 +4,10 @@
 #include "storage/base/clk.h"
 #include "storage/base/integers.h"
 
+/* A row that is written after the site's return may be dated this much earlier, since devices round
+ * their timestamps down, and their clocks differ. */
+enum { SKEW_MS = 5000 };
+
 static void clear(struct alarm_track *track)
 {
     track->phase = ALARM_CLEAR;
@@ -43,6 +47,18 @@ static void shorten_pause(struct alarm_track *track, int64_t time_ms)
     track->paused_ms = min_i64(track->paused_ms, max_i64(track->resumed_ms - time_ms, 0));
 }
 
+static void end_pause_at_return(struct alarm_track *track, const struct alarm_timer *timer,
+                                int64_t time_ms)
+{
+    int64_t excess_ms = track->resumed_ms - timer->returned_ms;
+
+    if (timer->is_silence || time_ms < timer->returned_ms - SKEW_MS ||
+        time_ms >= track->resumed_ms || excess_ms < 0 || excess_ms >= track->paused_ms)
+        return;
+    track->paused_ms -= excess_ms;
+    track->resumed_ms = min_i64(timer->returned_ms, time_ms);
+}
+
 void alarm_track_lose(struct alarm_track *track, const struct alarm_timer *timer)
 {
     track->is_unknown = true;
@@ -56,6 +72,7 @@ void alarm_track_take(struct alarm_track *track, struct alarm_timer *timer, int6
     int64_t time_ms = time_ns / NS_PER_MS;
 
     DCHECK(time_ns >= track->seen_ns);
+    end_pause_at_return(track, timer, time_ms);
     /* A row from within the pause shows that the last value has held until then. It does not show
      * a silence, since a device may have kept only its last rows. */
     if (!follows_gap && !timer->is_silence && time_ms < track->resumed_ms) {

@@ -13,7 +13,8 @@
  *
  * While the site is off, it cannot know whether a value holds or a sensor is silent. That time is a
  * *pause*, which does not count toward the duration. A row of that time shortens it to what is left
- * after that row.
+ * after that row. The pause ends at the first evaluation, a little after the site has returned. A
+ * row from between the two shows nothing about the outage, and only ends the pause at the return.
  *
  * Thread   Any.
  */
@@ -48,6 +49,7 @@ struct alarm_track {
 struct alarm_timer {
     bool is_silence;
     int64_t for_ms;
+    int64_t returned_ms; /* The last time at which the site could take no rows at all, or 0. */
     /* Called whenever a track begins or ceases to fire, with the time of that change. */
     void (*changed)(struct alarm_timer *timer, struct alarm_track *track, int64_t time_ms);
 };

@@ -134,6 +134,7 @@ static enum err begin_scan(struct rule_job *self, struct job_env *env)
                          self->outcome.now_ms, self->request.searches, self->request.resolved_ms);
 
     task.site = self->request.site;
+    task.returned_ms = self->request.returned_ms;
     /* The evaluation time can be up to an interval before the site has returned. */
     if (self->request.follows_outage)
         task.resumed_ms = max_i64(self->outcome.now_ms, env->now_ns / NS_PER_MS);

@@ -41,6 +41,7 @@ struct rule_request {
     bool restores;       /* Another node may have evaluated the rule since. */
     bool is_settled;     /* This node has evaluated it since it was last loaded or restored. */
     bool follows_outage; /* Evaluations have been left out since the last one of any node. */
+    int64_t returned_ms; /* The last time at which no shard had a leader, or 0. */
     bool searches;       /* An alarm looks for values of any age. */
     /* When the oldest queue of a webhook was made; 0: there is none. */
     int64_t queued_since_ms;

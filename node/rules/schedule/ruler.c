@@ -17,6 +17,7 @@
 #include "node/worker/memory.h"
 #include "node/worker/worker.h"
 #include "storage/base/backoff.h"
+#include "storage/base/integers.h"
 #include "storage/base/log_line.h"
 
 enum {
@@ -41,8 +42,9 @@ struct ruler {
     struct worker *worker;
     struct rule_table table;
     bool is_active;
-    uint64_t due_ms;   /* Since when it has to evaluate its current rules; 0: it does not. */
-    uint64_t flows_ms; /* When to publish the flows next. */
+    uint64_t due_ms;        /* Since when it has to evaluate its current rules; 0: it does not. */
+    uint64_t leaderless_ms; /* When this node last knew of no shard with a leader. */
+    uint64_t flows_ms;      /* When to publish the flows next. */
 
     struct write_fence fence;
     uint32_t epoch;              /* The epoch of the last fence that was held. */
@@ -263,6 +265,7 @@ static void evaluate(struct ruler *ruler)
     struct ruler_job *idle;
     struct err_note fenced;
 
+    request.returned_ms = max_i64(now_ms - (int64_t)(worker_now_ms() - ruler->leaderless_ms), 0);
     err_save(&fenced, now_ms == 0 ? ERR_END : get_fence(ruler, &fence));
     if (rule_job_is_lasting(fenced.code))
         request.dry = fenced;
@@ -487,10 +490,21 @@ static void reconfigure(struct part *part)
 
 /* ---- Life cycle ---------------------------------------------------------------------------- */
 
+static bool has_leader(const struct node *node)
+{
+    for (uint32_t shard = 0; shard < node->shards; shard++) {
+        if (node_leader(node, group_of_shard(shard)) != 0)
+            return true;
+    }
+    return false;
+}
+
 static void tick(struct part *part, uint64_t now_ms)
 {
     struct ruler *ruler = CONTAINER_OF(part, struct ruler, part);
 
+    if (!has_leader(ruler->worker->node))
+        ruler->leaderless_ms = now_ms;
     webhooks_tick(&ruler->webhooks, now_ms); /* A new leader needs the queues before a result. */
     ruler->table.queued = webhooks_queued(&ruler->webhooks);
     advance(ruler);
@@ -540,6 +554,7 @@ enum err ruler_open(struct worker *worker)
         return err_set(ERR_NO_MEMORY, "no memory to evaluate rules");
     the_ruler = ruler;
     ruler->worker = worker;
+    ruler->leaderless_ms = worker_now_ms();
     ruler->webhooks = (struct webhooks){.worker = worker, .table = &ruler->table};
     ruler->table.site = worker->node->cluster;
     ruler->table.bytes_max = share < STATE_BYTES_MAX ? (size_t)share : STATE_BYTES_MAX;

@@ -38,6 +38,7 @@ static struct site {
     uint32_t requests, writes;
     int64_t oldest_ns; /* The earliest time that the last evaluation has read. */
     bool is_settled, restores, searches, fails_writes, is_full, was_off;
+    int64_t returned_ms;
 } site;
 
 static inline void set_up(void)
@@ -160,6 +161,7 @@ static inline void evaluate(int64_t time_ms)
                                    .restores = site.known_ms == 0 || site.restores,
                                    .is_settled = site.is_settled,
                                    .follows_outage = site.was_off,
+                                   .returned_ms = site.returned_ms,
                                    .searches = !site.is_settled || site.searches,
                                    .state_bytes_max = 1 << 20,
                                    .plain_tables = "",

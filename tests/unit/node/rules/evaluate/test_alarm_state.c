@@ -578,6 +578,24 @@ Test(alarm_state, an_outage_counts_toward_a_duration_only_with_its_rows)
     cr_assert_eq(alert_of("c").ms[RULE_FIRED], 0);
 }
 
+Test(alarm_state, a_row_between_the_return_and_the_first_evaluation_proves_nothing)
+{
+    store_alarm(HOT ",\"duration_ms\":45000");
+    write_at("a", 0, "temp=300");
+    write_at("b", 0, "temp=300");
+    write_at("c", 0, "temp=300");
+    cr_assert_eq(phase_at(2 * SECOND), RULE_PENDING);
+    cut_power();
+    site.returned_ms = START + 70 * SECOND;
+    write_at("a", 71 * SECOND, "temp=300");
+    write_at("b", 50 * SECOND, "temp=300");
+    write_at("c", 69 * SECOND, "temp=20"); /* Its timestamp is rounded down. */
+    cr_assert_eq(phase_at(72 * SECOND), RULE_PENDING);
+    cr_assert(alert_of("b").ms[RULE_FIRED] != 0 && alert_of("c").ms[RULE_FIRED] == 0);
+    cr_assert_eq(phase_at(113 * SECOND - 1), RULE_PENDING);
+    cr_assert_eq(phase_at(113 * SECOND), RULE_FIRING);
+}
+
 /* ---- Random histories ---------------------------------------------------------------------- */
 
 enum { SERIES = 2, ROWS = 40, HISTORY_S = 1800 };
