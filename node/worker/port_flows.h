@@ -3,10 +3,13 @@
  * node.
  *
  * A port waits for its clients, so silence is no problem. What it must not hide is input that it
- * could not store as it came. Each protocol and database has at most one record of each:
+ * could not store as it came. Each protocol and database has two kinds of records:
  *
  *    a warning   the sender was told, or the input was kept; it is shown for PORT_FLOWS_WARNING_MS
  *    a loss      the sender believes that the values are stored, and they are not
+ *
+ * A sender that fails often must not hide one that fails rarely. So the first PORT_FLOWS_SENDERS
+ * senders each keep a warning of their own while they go on failing, and only later ones share one.
  *
  * Thread   Any. The records are reports (report_table.h), so report a request, not each row.
  */
@@ -15,7 +18,7 @@
 
 #include "client/common/protocol/flow.h"
 
-enum { PORT_FLOWS_WARNING_MS = 10 * 60 * 1000 };
+enum { PORT_FLOWS_WARNING_MS = 10 * 60 * 1000, PORT_FLOWS_SENDERS = 8 };
 
 enum port_flows_protocol {
     PORT_FLOWS_NATIVE,
@@ -31,10 +34,12 @@ enum port_flows_protocol {
 /** The static word for a protocol in the status. */
 const char *port_flows_name(enum port_flows_protocol protocol);
 
-/** Record a warning. `text` says what happened and what to do. `database` may be empty. */
-void port_flows_warn(enum port_flows_protocol protocol, struct slice database, const char *text);
+/** Record a warning. `text` says what happened and what to do. `database` may be empty.
+ * `sender` is printable, such as an address, and is "" for the port itself. */
+void port_flows_warn(enum port_flows_protocol protocol, struct slice database, const char *sender,
+                     const char *text);
 
-/** Likewise for a loss of `count` values, rows or messages. */
+/** Record a loss of `count` values, rows or messages, in one record for all senders. */
 void port_flows_lose(enum port_flows_protocol protocol, struct slice database, uint64_t count,
                      const char *text);
 

@@ -26,10 +26,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         struct mqtt_publish publish;
 
         all.awaits_save = false;
-        mqtt_subscriptions_step(&all, false, now_ms += 100, &out);
+        mqtt_subscriptions_step(&all, now_ms += 100, &out);
         bytes_clear(&out);
         if (packet.type == MQTT_SUBACK || packet.type == MQTT_UNSUBACK) {
             if (mqtt_subscriptions_take_ack(&all, &packet) == ERR_INVALID)
+                break;
+        } else if (packet.type == MQTT_PINGRESP) {
+            if (mqtt_subscriptions_take_pong(&all) != ERR_OK)
                 break;
         } else if (packet.type != MQTT_PUBLISH) {
             mqtt_subscriptions_replan(&all);

@@ -89,6 +89,11 @@ uint64_t conn_delay_ms(const struct conn *conn)
     return 0;
 }
 
+void conn_stop_probes(struct conn *conn)
+{
+    (void)conn;
+}
+
 uint32_t conn_handshakes(void)
 {
     return 0;

@@ -13,6 +13,8 @@
 #include "client/common/net/local_path.h"
 #include "storage/base/check.h"
 
+enum { PROBE_COUNT = 5 };
+
 static enum err failed(const char *what, int status)
 {
     return err_set(status == UV_ECANCELED ? ERR_CANCELED : ERR_IO, "%s: %s", what,
@@ -27,6 +29,22 @@ static struct conn *conn_of(void *handle)
 /* ---- Opening ------------------------------------------------------------------------------- */
 
 /* Frames and answers are written as a whole, so no byte should wait for more of them. */
+/* Not every kernel has these options. Without them, libuv's probes have to do. */
+static void set_patience(uv_os_fd_t fd, const struct conn_events *events)
+{
+    const int count = PROBE_COUNT;
+
+    if (events->silence_ms_max > 0) {
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &events->silence_ms_max,
+                         sizeof events->silence_ms_max);
+        return;
+    }
+    /* libuv sends its probes a second apart, so a dropout of ten seconds would end a connection. */
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &events->probe_after_s,
+                     sizeof events->probe_after_s);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &count, sizeof count);
+}
+
 static enum err set_options(struct conn *conn)
 {
     const struct conn_events *events = conn->events;
@@ -38,13 +56,15 @@ static enum err set_options(struct conn *conn)
     status = uv_tcp_nodelay(&conn->tcp, 1);
     if (status == 0 && events->probe_after_s > 0)
         status = uv_tcp_keepalive(&conn->tcp, 1, events->probe_after_s);
-    if (status == 0 && events->silence_ms_max > 0) {
-        status = uv_fileno(&conn->handle, &fd);
-        if (status == 0) /* Not every kernel has this option. Without it, the probes have to do. */
-            (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &events->silence_ms_max,
-                             sizeof events->silence_ms_max);
-    }
+    if (status == 0 && events->probe_after_s > 0 && (status = uv_fileno(&conn->handle, &fd)) == 0)
+        set_patience(fd, events);
     return status == 0 ? ERR_OK : failed("socket options", status);
+}
+
+void conn_stop_probes(struct conn *conn)
+{
+    if (!conn->local)
+        (void)uv_tcp_keepalive(&conn->tcp, 0, 0);
 }
 
 void conn_init(struct conn *conn, uv_loop_t *loop, const struct conn_events *events)

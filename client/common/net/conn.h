@@ -55,8 +55,8 @@ struct conn_events {
     /* Seconds without data after which the kernel checks whether the other side is still there; 0:
      * it never does. */
     unsigned probe_after_s;
-    /* Milliseconds after which the kernel gives up on a side that confirms neither data nor probes;
-     * 0: the kernel's default, about 15 minutes. */
+    /* With probes, the milliseconds after which the kernel gives up on a side that confirms neither
+     * data nor probes. 0: after five probes at that interval, or about 15 minutes for data. */
     unsigned silence_ms_max;
 };
 
@@ -113,6 +113,9 @@ MUST_CHECK enum err conn_connect_path(struct conn *conn, const char *path,
  * know each other, or with ERR_VERSION: the other one seems to know nothing of TLS. `tls` is
  * borrowed; NULL: nothing happens. ERR_NO_MEMORY. */
 MUST_CHECK enum err conn_encrypt(struct conn *conn, struct tls *tls);
+
+/** Send no more probes, because the protocol notices by itself when the other side is gone. */
+void conn_stop_probes(struct conn *conn);
 
 /** Whether the bytes that come are for TLS. Valid once the first of them has arrived. */
 bool conn_is_encrypted(const struct conn *conn);

@@ -47,7 +47,7 @@ static void warn(const struct http_conn *conn, enum port_flows_protocol protocol
         return;
     flow_set_text(text, "a write from %s %s: %s", networks_format(&conn->address, address), outcome,
                   problem);
-    port_flows_warn(protocol, database, text);
+    port_flows_warn(protocol, database, address, text);
 }
 
 static void report_failure(const struct http_conn *conn, enum port_flows_protocol protocol,

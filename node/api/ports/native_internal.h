@@ -123,7 +123,8 @@ struct native_server {
  * to ask again. */
 void native_refuse(struct native_conn *conn, uint64_t number, enum err code, uint32_t retry_ms);
 /** Report rows that were not stored (node/worker/port_flows.h). Call it once for a request. */
-void native_warn(struct slice database, const char *format, ...) PRINTF_LIKE(2, 3);
+void native_warn(const struct native_conn *conn, struct slice database, const char *format, ...)
+    PRINTF_LIKE(3, 4);
 /** Whether a write that gets this error needs someone to act, rather than a retry. */
 static inline bool native_is_lasting(enum err code)
 {

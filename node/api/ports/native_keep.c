@@ -109,12 +109,12 @@ static void respond(struct native_keep *keep)
         }
     }
     if (left != NULL)
-        native_warn(database,
+        native_warn(keep->conn, database,
                     "rejected rows stay in the flash of a device, which may fill up: %s; the site "
                     "cannot keep them: %s",
                     left->rejection.detail, keep->failure.detail);
     else if (kept != NULL)
-        native_warn(database,
+        native_warn(keep->conn, database,
                     "rows of a device's outbox were rejected and kept: %s; correct the device, and "
                     "see millrace mqtt status",
                     kept->rejection.detail);

@@ -73,7 +73,7 @@ static void refuse_early(struct native_conn *conn, uint64_t number, enum err cod
     native_report_rows(conn, code, err_detail());
     if (native_is_lasting(code) && worker_now_ms() >= conn->warn_ms) {
         conn->warn_ms = worker_now_ms() + WARN_EVERY_MS;
-        native_warn(code == ERR_DENIED ? (struct slice){"", 0} : database_of(conn),
+        native_warn(conn, code == ERR_DENIED ? (struct slice){"", 0} : database_of(conn),
                     "a client's rows were refused: %s", err_detail());
     }
     refuse(conn, number, conn->is_outbox && native_keep_erases(code) ? ERR_LIMIT : code);
@@ -90,7 +90,7 @@ static void row_refused(struct decode_messages *rows, uint32_t at, enum err code
     }
     if (!run->has_warned && native_is_lasting(code)) {
         run->has_warned = true;
-        native_warn(slice_from_text(run->database), "a client's rows were rejected: %s",
+        native_warn(run->conn, slice_from_text(run->database), "a client's rows were rejected: %s",
                     err_detail());
     }
     if (!run->conn->gone)

@@ -67,15 +67,15 @@ void native_refuse(struct native_conn *conn, uint64_t number, enum err code, uin
     send_error(conn, number, &answer, NULL);
 }
 
-void native_warn(struct slice database, const char *format, ...)
+void native_warn(const struct native_conn *conn, struct slice database, const char *format, ...)
 {
-    char text[FLOW_TEXT_MAX + 1];
+    char address[INET6_ADDRSTRLEN], text[FLOW_TEXT_MAX + 1];
     va_list args;
 
     va_start(args, format);
     (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    port_flows_warn(PORT_FLOWS_NATIVE, database, text);
+    port_flows_warn(PORT_FLOWS_NATIVE, database, networks_format(&conn->address, address), text);
 }
 
 /* A block may have rows of several databases, so the warning names none. */
@@ -83,7 +83,7 @@ static void warn_of_write(struct native_conn *conn, enum err code, const char *t
 {
     native_report_rows(conn, code, text);
     if (native_is_lasting(code))
-        native_warn((struct slice){"", 0}, "a client's rows were rejected: %s", text);
+        native_warn(conn, (struct slice){"", 0}, "a client's rows were rejected: %s", text);
 }
 
 static void leave_due(struct native_conn *conn)

@@ -120,7 +120,7 @@ void line_source_report(const struct line_source *source, uint64_t lost_count, c
     if (lost_count > 0)
         port_flows_lose(sender.protocol, without_policy(source->database), lost_count, report);
     else
-        port_flows_warn(sender.protocol, without_policy(source->database), report);
+        port_flows_warn(sender.protocol, without_policy(source->database), address, report);
     if (now_ms < atomic_load(quiet_until_ms) || !log_line_allowed(&limit, LOG_ANY_MS))
         return;
     atomic_store(quiet_until_ms, now_ms + LOG_SAME_MS);

@@ -2,8 +2,8 @@
  * mqtt_filters.h - sets of topic filters, and how filters overlap.
  *
  * A broker may send one copy of a message for each subscription that matches it (MQTT 3.1.1, 3.3.5;
- * MQTT 5, 3.3.4), and nothing tells such a copy from a repeated reading. So the site subscribes to
- * filters that do not overlap, and drops what only those match:
+ * MQTT 5, 3.3.4), and nothing tells such a copy from a repeated reading. So users should replace
+ * filters that overlap with one that covers them:
  *
  *     plant/#, plant/water          -->  plant/#
  *     plant/+/temp, plant/oven/+    -->  plant/+/+
@@ -20,7 +20,7 @@
 enum {
     /* During a change, a session has the old filters and the new ones. */
     MQTT_FILTERS_MAX = 3 * OPTIONS_TOPICS_MAX,
-    MQTT_FILTERS_LEVELS_VARIED = 8, /* Each level doubles the filters that match a topic. */
+    MQTT_FILTERS_COVER_MAX = 2 * OPTIONS_TOPIC_MAX, /* A `+` may replace an empty level. */
 };
 
 struct mqtt_filters {
@@ -43,13 +43,10 @@ void mqtt_filters_remove(struct mqtt_filters *filters, uint32_t at);
 /** Whether some topic matches both. */
 bool mqtt_filters_overlap(const char *a, const char *b);
 
-/** Replace filters that overlap by the narrowest one that covers them. False: some still overlap,
- * because that filter is in `refused`, or is too long. */
-bool mqtt_filters_merge(struct mqtt_filters *filters, const struct mqtt_filters *refused);
+/** The same, and if so, return the narrowest filter that covers both. */
+bool mqtt_filters_cover(const char *a, const char *b, char ret_cover[MQTT_FILTERS_COVER_MAX]);
 
-/** Visit each filter that covers a topic or a filter, and that fits into a set. Those with a `+`
- * of their own after MQTT_FILTERS_LEVELS_VARIED levels are left out. */
-void mqtt_filters_each_covering(struct slice covered, void (*visit)(void *ctx, const char *filter),
-                                void *ctx);
+/** Whether `wide` matches every topic that `narrow` matches. */
+bool mqtt_filters_covers(const char *wide, const char *narrow);
 
 #endif

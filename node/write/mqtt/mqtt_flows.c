@@ -43,8 +43,7 @@ void mqtt_flows_broker(const struct mqtt_subscriber_status *status, bool has_oth
         }
         return;
     }
-    if (status->caveat != NULL)
-        flow_set_text(flow->warning, "%s", status->caveat);
+    flow_set_text(flow->warning, "%s", status->warning);
     if (status->is_subscribed)
         return;
     flow_set_text(flow->cause, "%s",
@@ -66,6 +65,9 @@ static void take_gaps(const struct mqtt_gaps *gaps, const struct flow *blank, ui
         take(ctx, &flow);
     flow = *blank;
     if (mqtt_gap_report_doubled(gaps, now_ms, &flow))
+        take(ctx, &flow);
+    flow = *blank;
+    if (mqtt_gap_report_removed(gaps, now_ms, &flow))
         take(ctx, &flow);
 }
 

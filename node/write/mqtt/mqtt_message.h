@@ -58,8 +58,9 @@ const char *mqtt_message_reason(const struct mqtt_message *message);
 /** Add a message that is being acknowledged to `counts`. */
 void mqtt_message_count(const struct mqtt_message *message, struct mqtt_counts *counts);
 
-/** Report it as a warning if it is kept for missing values, or is likely misread. */
+/** Report it as a warning if it lacks values, or is likely misread. `client` is NULL behind a
+ * broker, where only the topic tells the senders apart. */
 void mqtt_message_warn(const struct mqtt_message *message, struct slice database,
-                       struct slice topic);
+                       const char *client, struct slice topic);
 
 #endif

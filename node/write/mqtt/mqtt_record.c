@@ -42,10 +42,10 @@ static json_t *filters_json(const struct mqtt_filters *filters)
 void mqtt_record_put(const struct mqtt_held *held, struct mqtt_record_contact contact,
                      struct bytes *out)
 {
-    json_t *json = json_pack("{si sI sb sb sb so}", "version", MQTT_RECORD_VERSION, "heard_s",
-                             (json_int_t)contact.heard_s, "connected", contact.is_connected,
-                             "incomplete", held->is_incomplete, "sweep", held->needs_sweep,
-                             "filters", filters_json(&held->filters));
+    json_t *json =
+        json_pack("{si sI sb sb sb so}", "version", MQTT_RECORD_VERSION, "heard_s",
+                  (json_int_t)contact.heard_s, "connected", contact.is_connected, "incomplete",
+                  true, "sweep", held->may_have_others, "filters", filters_json(&held->filters));
     bool is_whole = json != NULL;
     char *text;
 
@@ -88,11 +88,11 @@ enum err mqtt_record_get(struct slice body, struct mqtt_held *ret_held,
     json_t *json = json_loadb(body.data, body.size, 0, NULL), *filters = NULL;
     json_int_t version = json_integer_value(json_object_get(json, "version")), heard_s = 0;
     json_int_t from_s = 0, until_s = 0;
-    int is_connected = 0, is_incomplete = 0, needs_sweep = 0;
+    int is_connected = 0, may_have_others = 0;
     bool is_valid = version == MQTT_RECORD_VERSION &&
-                    json_unpack(json, "{sI sb sb sb so s?[II]}", "heard_s", &heard_s, "connected",
-                                &is_connected, "incomplete", &is_incomplete, "sweep", &needs_sweep,
-                                "filters", &filters, "lost_s", &from_s, &until_s) == 0 &&
+                    json_unpack(json, "{sI sb sb so s?[II]}", "heard_s", &heard_s, "connected",
+                                &is_connected, "sweep", &may_have_others, "filters", &filters,
+                                "lost_s", &from_s, &until_s) == 0 &&
                     is_time(heard_s) && is_time(from_s) && is_time(until_s) &&
                     get_filters(filters, &ret_held->filters) &&
                     get_filters(json_object_get(json, "topics"), &ret_held->topics);
@@ -102,8 +102,7 @@ enum err mqtt_record_get(struct slice body, struct mqtt_held *ret_held,
         return err_set(ERR_VERSION, "a later release has stored the record of the session");
     if (!is_valid)
         return err_set(ERR_CORRUPT, "the record of the session is invalid");
-    ret_held->is_incomplete = is_incomplete;
-    ret_held->needs_sweep = needs_sweep;
+    ret_held->may_have_others = may_have_others;
     *ret_contact = (struct mqtt_record_contact){heard_s, is_connected, {from_s, until_s}};
     return ERR_OK;
 }
@@ -174,13 +173,16 @@ void mqtt_record_load(struct mqtt_record *record, const struct worker *worker,
         log_warn("mqtt: broker %s: %s, so it is replaced", broker->name, err_detail());
     record->stored = (struct mqtt_record_contact){0};
     ret_held->filters.count = ret_held->topics.count = 0;
-    ret_held->is_incomplete = ret_held->needs_sweep = false;
+    ret_held->may_have_others = false;
 }
 
-static void add_topics(struct mqtt_filters *filters, const struct options_broker *broker)
+/* A set that is full lacks only the oldest topics. */
+static void add_topics(struct mqtt_held *held, const struct options_broker *broker)
 {
-    for (uint32_t i = 0; i < broker->topic_count; i++)
-        (void)mqtt_filters_add(filters, broker->topics[i]); /* Sweeps find the rest. */
+    for (uint32_t i = 0; i < broker->topic_count; i++) {
+        (void)mqtt_filters_add(&held->filters, broker->topics[i]);
+        (void)mqtt_filters_add(&held->topics, broker->topics[i]);
+    }
 }
 
 void mqtt_record_inherit(const struct worker *worker, const struct options_broker *broker,
@@ -192,8 +194,8 @@ void mqtt_record_inherit(const struct worker *worker, const struct options_broke
     uint32_t parsed = 0;
 
     mqtt_login_client_id(&worker->node->options, broker, id);
-    ret_held->is_incomplete = ret_held->needs_sweep = true;
-    add_topics(&ret_held->filters, broker);
+    ret_held->may_have_others = true;
+    add_topics(ret_held, broker);
     for (uint32_t i = documents->history_count; earlier != NULL && i-- > 0;) {
         const struct document_revision *revision = &documents->history[i];
         uint64_t keys;
@@ -208,7 +210,7 @@ void mqtt_record_inherit(const struct worker *worker, const struct options_broke
         for (uint32_t at = 0; at < earlier->mqtt.broker_count; at++) {
             mqtt_login_client_id(&worker->node->options, &earlier->mqtt.brokers[at], earlier_id);
             if (strcmp(earlier_id, id) == 0)
-                add_topics(&ret_held->filters, &earlier->mqtt.brokers[at]);
+                add_topics(ret_held, &earlier->mqtt.brokers[at]);
         }
     }
     free(earlier);

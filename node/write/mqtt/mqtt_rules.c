@@ -41,6 +41,12 @@ const struct payload_rules *mqtt_rules_current(const struct node *node)
                : atomic_load_explicit(&node->mqtt_rules->current, memory_order_acquire);
 }
 
+const struct payload_rules *mqtt_rules_of(const struct worker *worker)
+{
+    return worker->settings != NULL ? worker->settings->mqtt_rules
+                                    : mqtt_rules_current(worker->node);
+}
+
 void mqtt_rules_close(struct node *node)
 {
     struct mqtt_rules *rules = node->mqtt_rules;

@@ -12,13 +12,15 @@
 #define NODE_WRITE_MQTT_MQTT_RULES_H
 
 #include "client/common/payload/payload_rules.h"
-#include "node/worker/node.h"
+#include "node/worker/worker.h"
 
 /** Put the rules in `text` into force; "" means none. After ERR_INVALID or ERR_NO_MEMORY, the
  * previous rules stay in force. */
 MUST_CHECK enum err mqtt_rules_use(struct node *node, const char *text);
 /** The rules in force, or NULL if there are none. */
 const struct payload_rules *mqtt_rules_current(const struct node *node);
+/** The same, but those that belong to the settings which this worker has applied. */
+const struct payload_rules *mqtt_rules_of(const struct worker *worker);
 /** Free all sets, after the workers have ended. */
 void mqtt_rules_close(struct node *node);
 

@@ -8,10 +8,10 @@
 #include "node/settings/stored_settings.h"
 #include "node/worker/open_writers.h"
 #include "node/worker/report_table.h"
-#include "node/write/mqtt/mqtt_backlog.h"
 #include "node/write/mqtt/mqtt_login.h"
 #include "node/write/mqtt/mqtt_record.h"
 #include "node/write/mqtt/mqtt_retry.h"
+#include "node/write/mqtt/mqtt_rules.h"
 #include "node/write/mqtt/mqtt_session.h"
 #include "storage/base/integers.h"
 #include "storage/base/log_line.h"
@@ -25,10 +25,6 @@ enum {
     PAUSE_MS = 2000,      /* A longer time between two ticks means that this node did not run. */
     OUTAGE_MS = 5000,     /* A shorter one is not stored. */
     PRUNE_MS = 10000,
-    /* A busy broker gets as long to deliver its backlog as it had to collect it, within these. */
-    BACKLOG_S_MIN = 3,
-    BACKLOG_S_MAX = 600,
-    BACKLOG_S_UNKNOWN = 20,
 };
 
 /* From CONNECTING on there is a session, and only its `closed` leads back to WAITING. */
@@ -41,6 +37,15 @@ static const struct sm_state states[STATES] = {
     [CONNECTING] = {"connecting", SM_TO(HANDSHAKE) | SM_TO(WAITING)},
     [HANDSHAKE] = {"handshake", SM_TO(CONNECTED) | SM_TO(WAITING)},
     [CONNECTED] = {"connected", SM_TO(WAITING)},
+};
+
+/* The last gap after which the session was resumed. Nothing marks the end of what the broker has
+ * queued, so a message counts as evidence about the gap for as long as a warning would last. */
+struct last_gap {
+    int64_t from_s;    /* Unix time; 0: unknown. */
+    uint64_t until_ms; /* It is no Unix time, since a node may connect before it knows that. */
+    bool awaits_undated, awaits_qos_0;
+    char qos_0_topic[MQTT_GAP_TOPIC_MAX]; /* Of such a message that is yet to be reported, or "". */
 };
 
 struct broker {
@@ -66,11 +71,9 @@ struct broker {
     struct mqtt_subscriber_status status;
 
     struct mqtt_subscriptions subscriptions;
-    struct mqtt_backlog backlog;
     struct mqtt_record record;
-    bool keeps_no_sessions;   /* As the broker has said in its last CONNACK. */
-    bool is_after_gap;        /* What arrives may have been queued since `gap_from_s`. */
-    int64_t gap_from_s;       /* Unix time; 0: unknown. */
+    bool keeps_no_sessions; /* As the broker has said in its last CONNACK. */
+    struct last_gap gap;
     uint64_t heard_ms;        /* When the site last heard it; 0: only the record says so. */
     uint64_t followed_ms;     /* When another node was last seen to lead; 0: none was. */
     uint64_t stored_messages; /* status.messages when the record was last written. */
@@ -198,12 +201,6 @@ static int64_t heard_s_of(const struct broker *broker)
     return heard_s != 0 ? heard_s : broker->record.stored.heard_s;
 }
 
-/* Until the backlog of a gap has arrived, the gap goes on for the next connection. */
-static bool is_caught_up(const struct broker *broker)
-{
-    return broker->state.now == CONNECTED && !broker->is_after_gap;
-}
-
 static void write_record(struct broker *broker, bool is_connected, uint64_t now_ms)
 {
     struct mqtt_record_contact contact = {heard_s_of(broker), is_connected,
@@ -229,8 +226,8 @@ static void load_record(struct broker *broker)
 static void keep_record(struct broker *broker, uint64_t now_ms)
 {
     struct mqtt_record *record = &broker->record;
-    bool is_heard =
-        is_caught_up(broker) || (broker->heard_ms != 0 && now_ms < broker->heard_ms + OUTAGE_MS);
+    bool is_heard = broker->state.now == CONNECTED ||
+                    (broker->heard_ms != 0 && now_ms < broker->heard_ms + OUTAGE_MS);
     /* A node may connect before it knows the time. The record is then written once it does. */
     bool is_connected = is_heard && unix_s_at(broker, now_ms) != 0;
     bool has_messages = broker->status.messages != broker->stored_messages;
@@ -245,38 +242,83 @@ static void keep_record(struct broker *broker, uint64_t now_ms)
 
 /* ---- Gaps ---------------------------------------------------------------------------------- */
 
+static struct mqtt_gap last_gap_of(const struct broker *broker)
+{
+    return (struct mqtt_gap){broker->gap.from_s, unix_s_at(broker, broker->gap.until_ms)};
+}
+
+static int64_t seconds_after_gap(const struct broker *broker, uint64_t then_ms)
+{
+    return then_ms > broker->gap.until_ms ? (int64_t)((then_ms - broker->gap.until_ms) / 1000) : 0;
+}
+
+static void report_loss(struct broker *broker, uint64_t now_ms)
+{
+    struct flow flow;
+
+    broker->subscriptions.has_changed = true; /* The record has the period. */
+    if (mqtt_gap_report_lost(&broker->status.gaps, now_ms, &flow))
+        note_problem(broker, flow.loss);
+}
+
 static void begin_after_gap(struct broker *broker, bool session_present, uint64_t now_ms)
 {
     struct mqtt_gap gap = {heard_s_of(broker), unix_s_at(broker, now_ms)};
-    int64_t patience_s = mqtt_gap_seconds(gap) >= 0 ? mqtt_gap_seconds(gap) : BACKLOG_S_UNKNOWN;
-    struct flow flow;
+    int64_t gap_s = mqtt_gap_seconds(gap);
 
-    broker->backlog = (struct mqtt_backlog){0};
-    broker->is_after_gap = session_present;
-    broker->gap_from_s = gap.from_s;
     if (session_present) {
-        patience_s = min_i64(max_i64(patience_s, BACKLOG_S_MIN), BACKLOG_S_MAX);
-        mqtt_backlog_suspect(&broker->backlog, (uint64_t)patience_s * 1000, now_ms);
-    } else if (broker->record.exists && !broker->keeps_no_sessions) {
+        if (gap_s < 0 || gap_s > MQTT_GAP_HARMLESS_S)
+            broker->gap = (struct last_gap){gap.from_s, now_ms, true, true, ""};
+        return;
+    }
+    /* The session may still have had messages of the gap before. */
+    if (broker->heard_ms != 0 &&
+        mqtt_gap_is_recent(last_gap_of(broker), seconds_after_gap(broker, broker->heard_ms)))
+        gap.from_s = broker->gap.from_s;
+    broker->gap = (struct last_gap){0};
+    if (broker->record.exists && !broker->keeps_no_sessions) {
         mqtt_gap_note_lost(&broker->status.gaps, gap, now_ms);
-        broker->subscriptions.has_changed = true;
-        if (mqtt_gap_report_lost(&broker->status.gaps, now_ms, &flow))
-            note_problem(broker, flow.loss);
+        report_loss(broker, now_ms);
     }
 }
 
-/* The end of the gap is computed late, since a node may connect before it knows the time. */
-static void check_undated(struct broker *broker, uint64_t now_ms)
+/* The loss of a message that would be ignored is none. */
+static void watch_qos_0(struct broker *broker, const struct mqtt_publish *publish)
 {
-    struct mqtt_gap gap = {broker->gap_from_s, unix_s_at(broker, broker->retry.accepted_ms)};
+    struct last_gap *gap = &broker->gap;
+
+    if (!gap->awaits_qos_0 || publish->qos > 0 || publish->retain ||
+        payload_is_ignored(mqtt_rules_of(broker->worker), publish->topic, publish->payload))
+        return;
+    gap->awaits_qos_0 = false;
+    mqtt_stats_printable(publish->topic, gap->qos_0_topic, sizeof gap->qos_0_topic);
+}
+
+static void check_last_gap(struct broker *broker, uint64_t now_ms)
+{
+    struct mqtt_gaps *gaps = &broker->status.gaps;
+    struct mqtt_gap gap = last_gap_of(broker);
+    struct last_gap *last = &broker->gap;
     struct flow flow;
 
-    if (!broker->is_after_gap || !broker->session.inbox.has_undated || gap.until_s == 0)
+    if (unix_s_at(broker, now_ms) == 0)
         return;
-    broker->is_after_gap = false;
-    if (mqtt_gap_note_undated(&broker->status.gaps, gap, now_ms) &&
-        mqtt_gap_report_undated(&broker->status.gaps, now_ms, &flow))
+    if (now_ms >= last->until_ms + MQTT_GAP_WARNING_MS)
+        last->awaits_undated = last->awaits_qos_0 = false;
+    if (last->awaits_undated && broker->session.inbox.has_undated) {
+        last->awaits_undated = false;
+        if (mqtt_gap_note_undated(gaps, gap, now_ms) &&
+            mqtt_gap_report_undated(gaps, now_ms, &flow))
+            note_problem(broker, flow.warning);
+    }
+    if (last->qos_0_topic[0] != '\0' && mqtt_gap_note_qos_0(gaps, gap, last->qos_0_topic, now_ms))
+        report_loss(broker, now_ms);
+    last->qos_0_topic[0] = '\0';
+    if (broker->subscriptions.has_removed &&
+        mqtt_gap_note_removed(gaps, gap, seconds_after_gap(broker, now_ms), now_ms) &&
+        mqtt_gap_report_removed(gaps, now_ms, &flow))
         note_problem(broker, flow.warning);
+    broker->subscriptions.has_removed = false;
 }
 
 static void check_doubled(struct broker *broker, uint64_t now_ms)
@@ -287,34 +329,27 @@ static void check_doubled(struct broker *broker, uint64_t now_ms)
     if (!broker->subscriptions.may_have_doubled || !broker->session.inbox.has_undated ||
         period.until_s == 0)
         return;
-    /* Further copies may go unnoticed, so the period lasts until the filters are changed. */
-    broker->subscriptions.may_have_doubled =
-        mqtt_subscriptions_are_deferred(&broker->subscriptions);
+    broker->subscriptions.may_have_doubled = false;
     period.until_s++; /* It is rounded up. */
     mqtt_gap_note_doubled(&broker->status.gaps, period, now_ms);
-}
-
-static void watch_backlog(struct broker *broker, uint64_t now_ms)
-{
-    const struct mqtt_inbox *inbox = &broker->session.inbox;
-
-    check_undated(broker, now_ms);
-    check_doubled(broker, now_ms);
-    if (mqtt_backlog_tick(&broker->backlog,
-                          (struct mqtt_backlog_counts){inbox->end, inbox->finished}, now_ms))
-        broker->ping_ms = now_ms;
-    broker->is_after_gap &= broker->backlog.may_remain;
 }
 
 /* ---- Subscribing --------------------------------------------------------------------------- */
 
 static void step_subscriptions(struct broker *broker, uint64_t now_ms)
 {
-    mqtt_subscriptions_step(&broker->subscriptions, broker->backlog.may_remain, now_ms,
-                            mqtt_session_out(&broker->session));
-    broker->status.caveat = broker->keeps_no_sessions
-                                ? "the broker keeps no sessions: a failover loses messages"
-                                : broker->subscriptions.caveat;
+    char warning[FLOW_TEXT_MAX + 1] = "the broker keeps no sessions: a failover loses messages";
+
+    mqtt_subscriptions_step(&broker->subscriptions, now_ms, mqtt_session_out(&broker->session));
+    if (!broker->keeps_no_sessions)
+        mqtt_subscriptions_warning(&broker->subscriptions, warning);
+    if (warning[0] != '\0' && strcmp(warning, broker->status.warning) != 0) {
+        if (broker->status.problem_ms < broker->retry.accepted_ms)
+            note_problem(broker, warning);
+        else /* It must not displace a refusal. */
+            log_warn("mqtt: broker %s: %s", broker->options.name, warning);
+    }
+    (void)stpcpy(broker->status.warning, warning);
 }
 
 static enum err take_ack(struct broker *broker, const struct mqtt_packet *packet)
@@ -336,6 +371,8 @@ static bool wants(struct mqtt_session *session, const struct mqtt_publish *publi
 
     broker->status.messages++;
     broker->status.unwanted += !is_wanted;
+    if (is_wanted)
+        watch_qos_0(broker, publish);
     if (open_writers_is_due(broker->worker, &broker->note_ms))
         open_writers_note(broker->worker, "mqtt", NULL, &subscriber_key);
     return is_wanted;
@@ -374,14 +411,11 @@ static void accepted(struct broker *broker, const struct mqtt_connack *connack)
         broker->subscriptions.has_changed = true;
     }
     broker->record.exists = true;
-    if (is_caught_up(broker))
-        broker->heard_ms = now_ms;
+    broker->heard_ms = now_ms;
     mqtt_subscriptions_begin(&broker->subscriptions, broker->retry.version,
                              connack->session_present, now_ms);
     step_subscriptions(broker, now_ms);
     keep_record(broker, now_ms);
-    if (broker->status.caveat != NULL)
-        note_problem(broker, broker->status.caveat);
 }
 
 static enum err take_connack(struct broker *broker, const struct mqtt_packet *packet)
@@ -427,7 +461,8 @@ static enum err take_packet(struct mqtt_session *session, const struct mqtt_pack
     case MQTT_UNSUBACK:
         return take_ack(broker, packet);
     case MQTT_PINGRESP:
-        broker->backlog.awaits_pong = false;
+        if (mqtt_subscriptions_take_pong(&broker->subscriptions) != ERR_OK)
+            mqtt_session_end(session, MQTT_SUCCESS, err_detail());
         return ERR_OK;
     case MQTT_DISCONNECT:
         return take_disconnect(broker, packet);
@@ -444,7 +479,7 @@ static void closed(struct mqtt_session *session, const char *why)
     char text[ERR_DETAIL_MAX];
 
     if (broker->state.now == CONNECTED) {
-        check_undated(broker, worker_now_ms());
+        check_last_gap(broker, worker_now_ms());
         check_doubled(broker, worker_now_ms());
     }
     if (why != NULL && broker->end == MQTT_RETRY_NO_CONNACK) {
@@ -542,9 +577,9 @@ static void keep_alive(struct broker *broker, uint64_t now_ms)
         mqtt_session_abort(session, err_detail());
         return;
     }
-    watch_backlog(broker, now_ms);
-    if (is_caught_up(broker))
-        broker->heard_ms = session->heard_ms;
+    check_last_gap(broker, now_ms);
+    check_doubled(broker, now_ms);
+    broker->heard_ms = session->heard_ms;
     if (now_ms >= broker->ping_ms) {
         mqtt_packet_put_empty(mqtt_session_out(session), MQTT_PINGREQ);
         broker->ping_ms = now_ms + broker->ping_every_ms;
@@ -577,7 +612,7 @@ static void leave(struct broker *broker, uint64_t now_ms)
 {
     /* No other node may be left to tell when this was. The commit fails if another one leads.
      * A removed broker has no successor that goes on hearing it. */
-    if (is_caught_up(broker) && !broker->is_leaving) {
+    if (broker->state.now == CONNECTED && !broker->is_leaving) {
         write_record(broker, !broker->is_retired, now_ms);
         (void)mqtt_record_commit(&broker->record, broker->worker, &broker->options);
     }
@@ -701,7 +736,6 @@ static bool follow_topics(struct broker *broker, const struct options_broker *op
     if (!options_mqtt_same_broker(&broker->options, options)) {
         memcpy(&broker->options, options, sizeof *options);
         mqtt_subscriptions_replan(&broker->subscriptions);
-        mqtt_backlog_suspect(&broker->backlog, BACKLOG_S_MIN * UINT64_C(1000), worker_now_ms());
     }
     return true;
 }

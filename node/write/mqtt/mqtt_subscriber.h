@@ -11,7 +11,8 @@
  * mqtt_session.h stores and acknowledges the messages, and mqtt_retry.h has the timing.
  *
  * TOPICS    mqtt_subscriptions.h keeps the session's filters in line with the topics, which change
- *           without a new connection. Other messages are acknowledged and dropped.
+ *           without a new connection. Messages of topics that were never configured are
+ *           acknowledged and dropped.
  * RECORD    The site stores those filters, and when it last heard the broker (mqtt_record.h). So
  *           the next leader can report what became of the messages since then (mqtt_gap.h).
  * ACCESS    With access.required, rows are written as the client "mqtt".
@@ -47,7 +48,7 @@ struct mqtt_subscriber_status {
     uint64_t proven_ms;  /* When it was last heard while subscribed, or this node became active. */
     uint64_t left_ms;    /* When this node ceased to be active; 0: it is, or never was. */
     uint64_t led_ms;     /* When some node was last known to be the subscriber. */
-    const char *caveat;  /* Static: how it can lose or double messages nevertheless; or NULL. */
+    char warning[FLOW_TEXT_MAX + 1]; /* How it can lose or double messages nevertheless; or "". */
     struct mqtt_gaps gaps;
 };
 

@@ -1,63 +1,44 @@
 #include "node/write/mqtt/mqtt_subscriptions.h"
 
-#include <assert.h>
-
+#include "node/write/mqtt/mqtt_stats.h"
 #include "storage/base/check.h"
-#include "storage/base/types.h"
 
+/* The identifier of a request is one of these, plus the position of its filter. */
 enum {
-    /* The identifier of a SUBSCRIBE is 1 plus the position in the plan. That of an UNSUBSCRIBE is
-     * ID_HELD plus the position in `held`, and those of a sweep begin at ID_SWEEP. */
-    ID_HELD = 1 + OPTIONS_TOPICS_MAX,
-    ID_SWEEP = ID_HELD + MQTT_FILTERS_MAX,
-    COPY_PROBES = 8,
+    ID_SUBSCRIBE = 1,
+    ID_UNSUBSCRIBE = ID_SUBSCRIBE + MQTT_FILTERS_MAX,
+    ID_REVIVED = ID_UNSUBSCRIBE + MQTT_FILTERS_MAX, /* The position is that in `held.topics`. */
 };
 
-static_assert(OPTIONS_TOPICS_MAX <= 32, "a set of the plan's filters is a uint32_t");
-
-enum fate { FATE_PLANNED, FATE_OBSOLETE, FATE_REMOVED };
-
-static bool has_requests(const struct mqtt_subscriptions *all)
+static bool may_exist(const struct mqtt_subscription *one)
 {
-    return all->link.awaited != 0 || all->link.unsubscribing > 0;
+    return one->state == MQTT_SUBSCRIPTION_UNKNOWN || one->state == MQTT_SUBSCRIPTION_GRANTED;
 }
 
-static bool has_all_granted(const struct mqtt_subscriptions *all)
+static bool is_obsolete(const struct mqtt_subscription *one)
 {
-    return !all->link.needs_plan && all->link.granted == (UINT64_C(1) << all->plan.count) - 1;
+    return !one->is_needed && may_exist(one);
 }
 
-static void update_caveat(struct mqtt_subscriptions *all)
+static bool is_missing(const struct mqtt_subscription *one)
 {
-    all->caveat =
-        all->link.has_qos_0  ? "the broker grants only QoS 0, so messages can be lost; allow QoS 1"
-        : all->link.is_stuck ? "the broker refuses to end the subscription to a removed topic, so "
-                               "messages can be stored twice; allow the site to unsubscribe"
-        : all->link.overlaps ? "some topics overlap, and the site cannot subscribe to one filter "
-                               "that covers them, so messages can be stored twice; remove the "
-                               "overlap, or allow that filter"
-                             : NULL;
+    return one->is_needed && one->state != MQTT_SUBSCRIPTION_GRANTED;
+}
+
+/* Whether a filter overlaps one of `held` for which `is` holds. */
+static bool overlaps(const struct mqtt_subscriptions *all, uint32_t at,
+                     bool (*is)(const struct mqtt_subscription *one))
+{
+    const struct mqtt_filters *filters = &all->held.filters;
+
+    for (uint32_t i = 0; i < filters->count; i++) {
+        if (is(&all->link.of[i]) && mqtt_filters_overlap(filters->texts[i], filters->texts[at]))
+            return true;
+    }
+    return false;
 }
 
 /* ---- Planning ------------------------------------------------------------------------------ */
-
-/* Drop the filters that the broker has removed, and find the obsolete ones. */
-static void update_fates(struct mqtt_subscriptions *all)
-{
-    struct mqtt_filters *held = &all->held.filters;
-
-    for (uint32_t i = held->count; i-- > 0;) {
-        if (all->link.fates[i] == FATE_REMOVED) {
-            mqtt_filters_remove(held, i);
-            all->has_changed = true;
-        }
-    }
-    memset(all->link.fates, FATE_PLANNED, sizeof all->link.fates);
-    for (uint32_t i = 0; i < held->count; i++) {
-        if (!mqtt_filters_has(&all->plan, held->texts[i]))
-            all->link.fates[i] = FATE_OBSOLETE;
-    }
-}
 
 static bool is_configured(const struct options_broker *options, const char *topic)
 {
@@ -68,45 +49,120 @@ static bool is_configured(const struct options_broker *options, const char *topi
     return false;
 }
 
-/* Add the configured topics to `held`, and drop the earlier ones once their backlog has arrived. */
-static void update_topics(struct mqtt_subscriptions *all)
+static bool is_refused(const struct mqtt_subscriptions *all, const char *filter)
 {
-    struct mqtt_filters *topics = &all->held.topics;
+    uint32_t at = mqtt_filters_find(&all->held.filters, filter);
 
-    for (uint32_t i = topics->count; all->link.may_unsubscribe && i-- > 0;) {
-        if (!is_configured(all->options, topics->texts[i])) {
-            mqtt_filters_remove(topics, i);
-            all->has_changed = true;
-        }
-    }
+    return at < all->held.filters.count && all->link.of[at].is_refused;
+}
+
+static bool is_needed(const struct mqtt_subscriptions *all, const char *filter)
+{
     for (uint32_t i = 0; i < all->options->topic_count; i++) {
-        if (!mqtt_filters_has(topics, all->options->topics[i]))
-            all->has_changed |= mqtt_filters_add(topics, all->options->topics[i]);
+        const char *other = all->options->topics[i];
+
+        if (strcmp(other, filter) != 0 && mqtt_filters_covers(other, filter) &&
+            !is_refused(all, other))
+            return false;
+    }
+    return is_configured(all->options, filter);
+}
+
+static void forget_filter(struct mqtt_subscriptions *all, uint32_t at)
+{
+    struct mqtt_subscription *one = &all->link.of[at];
+
+    mqtt_filters_remove(&all->held.filters, at);
+    memmove(one, one + 1, (all->held.filters.count - at) * sizeof *one);
+    all->has_changed = true;
+}
+
+/* A full set has more filters than can be configured. */
+static uint32_t find_earliest(const struct options_broker *options, const struct mqtt_filters *set)
+{
+    uint32_t at = 0;
+
+    while (is_configured(options, set->texts[at]))
+        at++;
+    CHECK(at < set->count);
+    return at;
+}
+
+static void hold(struct mqtt_subscriptions *all, const char *topic)
+{
+    struct mqtt_held *held = &all->held;
+
+    if (!mqtt_filters_has(&held->topics, topic)) {
+        if (held->topics.count == MQTT_FILTERS_MAX)
+            mqtt_filters_remove(&held->topics, find_earliest(all->options, &held->topics));
+        all->has_changed |= mqtt_filters_add(&held->topics, topic);
+    }
+    if (mqtt_filters_has(&held->filters, topic) || !is_needed(all, topic))
+        return;
+    if (held->filters.count == MQTT_FILTERS_MAX) {
+        forget_filter(all, find_earliest(all->options, &held->filters));
+        held->may_have_others = true;
+    }
+    all->link.of[held->filters.count] =
+        (struct mqtt_subscription){.state = MQTT_SUBSCRIPTION_ABSENT, .is_needed = true};
+    (void)mqtt_filters_add(&held->filters, topic);
+    all->has_changed = all->awaits_save = true;
+}
+
+static void find_overlap(const struct options_broker *options, char ret_text[FLOW_TEXT_MAX + 1])
+{
+    char cover[MQTT_FILTERS_COVER_MAX];
+
+    ret_text[0] = '\0';
+    for (uint32_t later = 1; later < options->topic_count; later++) {
+        for (uint32_t earlier = 0; earlier < later; earlier++) {
+            const char *a = options->topics[earlier], *b = options->topics[later];
+
+            if (strcmp(a, b) == 0 || !mqtt_filters_cover(a, b, cover))
+                continue;
+            flow_set_text(ret_text,
+                          "the topics \"%.100s\" and \"%.100s\" overlap%s; replace both with "
+                          "\"%.160s\"",
+                          a, b,
+                          is_configured(options, cover) ? "" : ", so messages can be stored twice",
+                          cover);
+            if (!is_configured(options, cover))
+                return;
+        }
     }
 }
 
 static void make_plan(struct mqtt_subscriptions *all)
 {
-    struct mqtt_filters next;
-    uint32_t granted = 0;
+    CHECK(all->link.requests == 0);
+    for (uint32_t i = all->held.filters.count; i-- > 0;) {
+        struct mqtt_subscription *one = &all->link.of[i];
 
-    CHECK(!has_requests(all));
-    next.count = 0;
-    for (uint32_t i = 0; i < all->options->topic_count; i++)
-        (void)mqtt_filters_add(&next, all->options->topics[i]);
-    all->link.overlaps = !mqtt_filters_merge(&next, &all->refused);
-    for (uint32_t i = 0; i < next.count; i++) {
-        uint32_t at = mqtt_filters_find(&all->plan, next.texts[i]);
-
-        if (at < all->plan.count)
-            granted |= (all->link.granted >> at & 1) << i;
+        one->is_needed = is_needed(all, all->held.filters.texts[i]);
+        if (!one->is_needed && !may_exist(one))
+            forget_filter(all, i);
     }
-    all->plan.count = next.count;
-    memcpy(all->plan.texts, next.texts, next.count * sizeof *next.texts);
-    all->link.granted = granted;
+    for (uint32_t i = 0; i < all->options->topic_count; i++)
+        hold(all, all->options->topics[i]);
+    find_overlap(all->options, all->link.overlap);
     all->link.needs_plan = false;
-    update_fates(all);
-    update_caveat(all);
+}
+
+/* The needed filters stay in `held`, so that subscribing need not wait for a commit. */
+static void forget_session(struct mqtt_subscriptions *all)
+{
+    struct mqtt_held *held = &all->held;
+
+    for (uint32_t i = 0; i < held->filters.count; i++)
+        all->link.of[i].state = MQTT_SUBSCRIPTION_ABSENT;
+    for (uint32_t i = held->topics.count; i-- > 0;) {
+        if (!is_configured(all->options, held->topics.texts[i])) {
+            mqtt_filters_remove(&held->topics, i);
+            all->has_changed = true;
+        }
+    }
+    all->has_changed |= held->may_have_others;
+    held->may_have_others = false;
 }
 
 void mqtt_subscriptions_begin(struct mqtt_subscriptions *all, enum mqtt_version version,
@@ -115,206 +171,160 @@ void mqtt_subscriptions_begin(struct mqtt_subscriptions *all, enum mqtt_version 
     memset(&all->link, 0, sizeof all->link);
     all->link.version = version;
     all->link.now_ms = now_ms;
-    all->may_have_doubled = false;
-    all->link.is_resumed = all->link.is_as_found = session_present;
-    if (session_present && version != MQTT_V5)
+    all->link.may_have_revived = session_present;
+    all->may_have_doubled = all->has_removed = false;
+    if (!session_present)
+        forget_session(all);
+    else if (version != MQTT_V5)
         all->link.resent_ms = now_ms + MQTT_SUBSCRIPTIONS_RESEND_MS;
-    all->refused.count = 0;
     make_plan(all);
-    if (session_present)
-        return;
-    /* The plan's filters stay in `held`, so that subscribing need not wait for a commit. */
-    for (uint32_t i = 0; i < all->held.filters.count; i++) {
-        if (all->link.fates[i] == FATE_OBSOLETE)
-            all->link.fates[i] = FATE_REMOVED;
-    }
-    update_fates(all);
-    all->has_changed |= all->held.is_incomplete;
-    all->held.is_incomplete = all->held.needs_sweep = false;
+}
+
+static void forget_refusals(struct mqtt_subscriptions *all)
+{
+    for (uint32_t i = 0; i < all->held.filters.count; i++)
+        all->link.of[i].is_refused = false;
+    all->link.retry_ms = 0;
+    all->link.needs_plan = true;
 }
 
 void mqtt_subscriptions_replan(struct mqtt_subscriptions *all)
 {
-    all->link.needs_plan = true;
-    all->link.is_stuck = all->link.is_sweeping = false;
-    all->refused.count = 0;
-    all->held.needs_sweep = all->held.is_incomplete;
-    memset(all->link.repeating, 0, sizeof all->link.repeating);
+    forget_refusals(all);
+    all->link.is_stuck = false;
+    all->link.stray[0] = '\0';
+    all->link.pairs = 0;
 }
 
-/* ---- Subscribing --------------------------------------------------------------------------- */
+/* ---- Requests ------------------------------------------------------------------------------ */
 
-static bool overlaps_obsolete(const struct mqtt_subscriptions *all, const char *filter)
+static void put_request(const struct mqtt_subscriptions *all, uint32_t id, const char *filter,
+                        struct bytes *out)
 {
-    for (uint32_t i = 0; i < all->held.filters.count; i++) {
-        if (all->link.fates[i] == FATE_OBSOLETE &&
-            mqtt_filters_overlap(all->held.filters.texts[i], filter))
-            return true;
-    }
-    return false;
+    struct slice text = slice_from_text(filter);
+    bool subscribes = id < ID_UNSUBSCRIBE;
+
+    mqtt_packet_put_subscribe(out, all->link.version,
+                              subscribes ? MQTT_SUBSCRIBE : MQTT_UNSUBSCRIBE, (uint16_t)id, &text,
+                              1, subscribes ? 1 | MQTT_RETAINED_IF_NEW : 0);
 }
 
-/* Returns a bit for each filter of the plan that is to be subscribed now. */
-static uint32_t find_due(const struct mqtt_subscriptions *all)
+static void unsubscribe(struct mqtt_subscriptions *all, uint32_t at, struct bytes *out)
 {
-    uint32_t due = 0;
-
-    for (uint32_t i = 0; i < all->plan.count; i++) {
-        const char *filter = all->plan.texts[i];
-
-        if (all->link.granted >> i & 1 ||
-            (all->link.now_ms < all->link.retry_ms && mqtt_filters_has(&all->refused, filter)))
-            continue;
-        if (all->link.may_unsubscribe || !(all->held.needs_sweep || overlaps_obsolete(all, filter)))
-            due |= UINT32_C(1) << i;
-    }
-    return due;
+    put_request(all, ID_UNSUBSCRIBE + at, all->held.filters.texts[at], out);
+    all->link.of[at].awaits_unsuback = true;
+    all->link.requests++;
 }
 
-static void hold(struct mqtt_subscriptions *all, const char *filter)
+static void subscribe(struct mqtt_subscriptions *all, uint32_t at, struct bytes *out)
 {
-    if (mqtt_filters_has(&all->held.filters, filter))
+    struct mqtt_subscription *one = &all->link.of[at];
+    bool replaces = overlaps(all, at, is_obsolete);
+
+    if (replaces && all->link.now_ms < all->link.resent_ms)
         return;
-    if (all->held.filters.count == MQTT_FILTERS_MAX) { /* Sweeps will find the forgotten one. */
-        uint8_t *oldest = memchr(all->link.fates, FATE_OBSOLETE, sizeof all->link.fates);
-
-        CHECK(oldest != NULL);
-        *oldest = FATE_REMOVED;
-        update_fates(all);
-        all->held.is_incomplete = true;
-    }
-    (void)mqtt_filters_add(&all->held.filters, filter);
-    all->has_changed = all->awaits_save = true;
+    /* A filter that may exist is not tried, since that would end its subscription. */
+    one->is_tried = replaces && one->state == MQTT_SUBSCRIPTION_ABSENT;
+    one->is_swapped = replaces && one->state == MQTT_SUBSCRIPTION_PERMITTED;
+    if (one->is_tried || one->is_swapped)
+        mqtt_copies_begin(&all->link.copies, all->link.now_ms);
+    put_request(all, ID_SUBSCRIBE + at, all->held.filters.texts[at], out);
+    one->awaits_suback = true;
+    all->link.requests++;
+    if (one->is_tried)
+        unsubscribe(all, at, out);
 }
 
-static void subscribe(struct mqtt_subscriptions *all, uint32_t due, struct bytes *out)
+static bool is_doubtful(const struct mqtt_subscription *one)
 {
-    for (uint32_t i = 0; i < all->plan.count; i++) {
-        if (due >> i & 1)
-            hold(all, all->plan.texts[i]);
-    }
-    for (uint32_t i = 0; i < all->plan.count && !all->awaits_save; i++) {
-        struct slice filter = slice_from_text(all->plan.texts[i]);
+    return is_missing(one) && !one->is_swapped;
+}
 
-        if (!(due >> i & 1))
-            continue;
-        if (overlaps_obsolete(all, all->plan.texts[i]))
-            all->link.copies_until_ms = UINT64_MAX;
-        mqtt_packet_put_subscribe(out, all->link.version, MQTT_SUBSCRIBE, (uint16_t)(i + 1),
-                                  &filter, 1, 1 | MQTT_RETAINED_IF_NEW);
-        all->link.awaited |= UINT32_C(1) << i;
+/* Their responses are not awaited, because nothing depends on them. */
+static void unsubscribe_revived(struct mqtt_subscriptions *all, struct bytes *out)
+{
+    const struct mqtt_filters *topics = &all->held.topics;
+
+    for (uint32_t i = 0; i < topics->count; i++) {
+        if (!mqtt_filters_has(&all->held.filters, topics->texts[i]))
+            put_request(all, ID_REVIVED + i, topics->texts[i], out);
+    }
+    all->link.may_have_revived = false;
+}
+
+void mqtt_subscriptions_step(struct mqtt_subscriptions *all, uint64_t now_ms, struct bytes *out)
+{
+    struct mqtt_subscriptions_link *link = &all->link;
+
+    link->now_ms = now_ms;
+    if (link->requests > 0)
+        return;
+    link->overtaken_ms = 0;
+    mqtt_copies_settle(&link->copies, now_ms);
+    if (link->retry_ms != 0 && now_ms >= link->retry_ms)
+        forget_refusals(all);
+    if (link->needs_plan)
+        make_plan(all);
+    if (link->may_have_revived && now_ms >= link->resent_ms)
+        unsubscribe_revived(all, out);
+    for (uint32_t i = 0; i < all->held.filters.count; i++) {
+        link->of[i].is_tried = link->of[i].is_swapped = false;
+        if (is_missing(&link->of[i]) && !link->of[i].is_refused && !all->awaits_save)
+            subscribe(all, i, out);
+    }
+    for (uint32_t i = 0; i < all->held.filters.count && now_ms >= link->resent_ms; i++) {
+        if (is_obsolete(&link->of[i]) && !link->is_stuck && !overlaps(all, i, is_doubtful))
+            unsubscribe(all, i, out);
     }
 }
+
+/* ---- Responses ----------------------------------------------------------------------------- */
 
 static enum err take_suback(struct mqtt_subscriptions *all, const struct mqtt_suback *suback)
 {
-    uint32_t at = suback->id - 1u, refused_at;
-    const char *filter;
+    uint32_t at = (uint32_t)suback->id - ID_SUBSCRIBE;
+    struct mqtt_subscription *one = at < all->held.filters.count ? &all->link.of[at] : NULL;
     uint8_t reason;
 
-    if (at >= all->plan.count || !(all->link.awaited >> at & 1) || suback->reasons.size != 1)
+    if (one == NULL || !one->awaits_suback || suback->reasons.size != 1)
         return err_set(ERR_INVALID, "the broker sent a SUBACK that matches no SUBSCRIBE");
-    all->link.awaited &= ~(UINT32_C(1) << at);
-    filter = all->plan.texts[at];
+    one->awaits_suback = false;
+    all->link.requests--;
     reason = (uint8_t)suback->reasons.data[0];
-    refused_at = mqtt_filters_find(&all->refused, filter);
     if (reason >= MQTT_FAILED) {
-        /* If the set is full, the filter could not be kept from being due again at once. */
-        if (!mqtt_filters_add(&all->refused, filter))
-            return err_set(ERR_INVALID, "the broker refuses too many topics; check its rules");
-        all->link.needs_plan = true;
+        one->is_refused = all->link.needs_plan = true;
+        one->is_tried = one->is_swapped = false;
         all->link.retry_ms = all->link.now_ms + MQTT_SUBSCRIPTIONS_RETRY_MS;
         return err_set(ERR_DENIED,
-                       "the broker refused the topic \"%s\": %s; check its access rules", filter,
-                       mqtt_packet_reason_name(reason));
+                       "the broker refused the topic \"%s\": %s; check its access rules",
+                       all->held.filters.texts[at], mqtt_packet_reason_name(reason));
     }
-    all->link.granted |= UINT32_C(1) << at;
-    if (refused_at < all->refused.count) {
-        mqtt_filters_remove(&all->refused, refused_at);
-        all->link.needs_plan = true;
-    }
+    one->state = one->is_tried ? MQTT_SUBSCRIPTION_PERMITTED : MQTT_SUBSCRIPTION_GRANTED;
     if (reason > 0)
         return ERR_OK;
     all->link.has_qos_0 = true;
     return err_set(ERR_DENIED, "the broker granted only QoS 0 for \"%s\": messages can be lost",
-                   filter);
-}
-
-/* ---- Unsubscribing ------------------------------------------------------------------------- */
-
-static void unsubscribe(struct mqtt_subscriptions *all, uint32_t id, const char *filter,
-                        struct bytes *out)
-{
-    struct slice text = slice_from_text(filter);
-
-    mqtt_packet_put_subscribe(out, all->link.version, MQTT_UNSUBSCRIBE, (uint16_t)id, &text, 1, 0);
-    all->link.unsubscribing++;
-}
-
-/* Whether a filter may deliver topics that no granted one does. */
-static bool is_needed(const struct mqtt_subscriptions *all, const char *filter)
-{
-    for (uint32_t i = 0; i < all->plan.count; i++) {
-        if (!(all->link.granted >> i & 1) && mqtt_filters_overlap(all->plan.texts[i], filter))
-            return true;
-    }
-    return false;
-}
-
-static void unsubscribe_obsolete(struct mqtt_subscriptions *all, struct bytes *out)
-{
-    for (uint32_t i = 0; i < all->held.filters.count && !all->link.is_stuck; i++) {
-        const char *filter = all->held.filters.texts[i];
-
-        if (all->link.fates[i] == FATE_OBSOLETE && !is_needed(all, filter))
-            unsubscribe(all, ID_HELD + i, filter, out);
-    }
-}
-
-struct sweep {
-    struct mqtt_subscriptions *all;
-    struct bytes *out;
-};
-
-static void sweep_filter(void *ctx, const char *filter)
-{
-    const struct sweep *sweep = ctx;
-    struct mqtt_subscriptions *all = sweep->all;
-    uint32_t id = ID_SWEEP + all->link.unsubscribing;
-
-    if (id <= UINT16_MAX && !mqtt_filters_has(&all->held.filters, filter) &&
-        !is_needed(all, filter))
-        unsubscribe(all, id, filter, sweep->out);
-}
-
-static void sweep(struct mqtt_subscriptions *all, struct bytes *out)
-{
-    struct sweep sweep = {all, out};
-
-    all->link.is_sweeping = all->held.needs_sweep;
-    for (uint32_t i = 0; i < all->plan.count && all->link.is_sweeping; i++)
-        mqtt_filters_each_covering(slice_from_text(all->plan.texts[i]), sweep_filter, &sweep);
-    if (all->link.suspect_size > 0)
-        mqtt_filters_each_covering((struct slice){all->link.suspect, all->link.suspect_size},
-                                   sweep_filter, &sweep);
-    all->link.suspect_size = 0;
+                   all->held.filters.texts[at]);
 }
 
 static enum err take_unsuback(struct mqtt_subscriptions *all, const struct mqtt_suback *unsuback)
 {
     uint8_t reason = unsuback->reasons.size > 0 ? (uint8_t)unsuback->reasons.data[0] : MQTT_SUCCESS;
-    uint32_t at = (uint32_t)unsuback->id - ID_HELD;
+    uint32_t at = (uint32_t)unsuback->id - ID_UNSUBSCRIBE;
+    struct mqtt_subscription *one = at < all->held.filters.count ? &all->link.of[at] : NULL;
 
-    if (all->link.unsubscribing == 0 ||
-        (unsuback->id < ID_SWEEP &&
-         (at >= all->held.filters.count || all->link.fates[at] != FATE_OBSOLETE)))
+    if (unsuback->id >= ID_REVIVED)
+        return ERR_OK;
+    if (one == NULL || !one->awaits_unsuback)
         return err_set(ERR_INVALID, "the broker sent an UNSUBACK that matches no UNSUBSCRIBE");
-    all->link.unsubscribing--;
-    if (unsuback->id >= ID_SWEEP)
+    one->awaits_unsuback = false;
+    all->link.requests--;
+    if (one->is_needed) /* It was only tried. */
         return ERR_OK;
     if (reason < MQTT_FAILED) {
-        all->link.fates[at] = FATE_REMOVED;
-        all->held.is_incomplete = true;
+        one->state = MQTT_SUBSCRIPTION_ABSENT;
+        all->link.needs_plan = all->link.has_shrunk = true;
+        all->has_removed |= reason == MQTT_SUCCESS;
         return ERR_OK;
     }
     all->link.is_stuck = true;
@@ -322,217 +332,157 @@ static enum err take_unsuback(struct mqtt_subscriptions *all, const struct mqtt_
                    all->held.filters.texts[at], mqtt_packet_reason_name(reason));
 }
 
-/* ---- Steps --------------------------------------------------------------------------------- */
-
 enum err mqtt_subscriptions_take_ack(struct mqtt_subscriptions *all,
                                      const struct mqtt_packet *packet)
 {
     struct mqtt_suback ack;
     enum err err = mqtt_packet_get_suback(packet, all->link.version, &ack);
 
-    if (err == ERR_OK)
-        err = packet->type == MQTT_SUBACK ? take_suback(all, &ack) : take_unsuback(all, &ack);
-    update_caveat(all);
-    return err;
+    if (err != ERR_OK)
+        return err;
+    return packet->type == MQTT_SUBACK ? take_suback(all, &ack) : take_unsuback(all, &ack);
 }
 
-/* The broker has responded to all requests. */
-static void settle(struct mqtt_subscriptions *all)
-{
-    if (all->link.is_sweeping) {
-        all->link.is_sweeping = all->held.needs_sweep = false;
-        all->has_changed = true;
-    }
-    if (all->link.needs_plan)
-        make_plan(all);
-    else if (memchr(all->link.fates, FATE_REMOVED, sizeof all->link.fates) != NULL)
-        update_fates(all);
-}
-
-void mqtt_subscriptions_step(struct mqtt_subscriptions *all, bool has_backlog, uint64_t now_ms,
-                             struct bytes *out)
+/* A response may wait behind any number of messages, so only later responses prove it lost. */
+enum err mqtt_subscriptions_take_pong(struct mqtt_subscriptions *all)
 {
     struct mqtt_subscriptions_link *link = &all->link;
-    uint32_t due;
 
-    link->now_ms = now_ms;
-    link->may_unsubscribe = !has_backlog && now_ms >= link->resent_ms;
-    link->is_as_found &= !link->may_unsubscribe;
-    /* NATS sends the backlog of each filter by itself, so only its live messages come in pairs. */
-    if (link->has_backlog && !has_backlog)
-        link->pairs.count = 0;
-    link->has_backlog = has_backlog;
-    if (link->copies_until_ms != 0 && now_ms >= link->copies_until_ms) {
-        memset(link->copies, 0, sizeof link->copies);
-        link->copies_until_ms = 0;
-    }
-    if (has_requests(all))
-        return;
-    settle(all);
-    update_topics(all);
-    due = find_due(all);
-    if (due != 0) {
-        subscribe(all, due, out);
-    } else if (link->may_unsubscribe) {
-        unsubscribe_obsolete(all, out);
-        sweep(all, out);
-    }
-    if (link->copies_until_ms == UINT64_MAX && !has_requests(all))
-        link->copies_until_ms = now_ms + MQTT_SUBSCRIPTIONS_COPIES_MS;
+    if (link->requests == 0)
+        return ERR_OK;
+    if (link->overtaken_ms == 0)
+        link->overtaken_ms = link->now_ms;
+    if (link->now_ms < link->overtaken_ms + MQTT_SUBSCRIPTIONS_RESPONSE_MS)
+        return ERR_OK;
+    return err_set(ERR_TIMEOUT, "the broker did not respond to a change of the subscriptions, so "
+                                "the site connects again; check the broker's log");
 }
+
+/* ---- State --------------------------------------------------------------------------------- */
 
 bool mqtt_subscriptions_are_complete(const struct mqtt_subscriptions *all)
 {
-    return has_all_granted(all) && !all->held.needs_sweep;
+    for (uint32_t i = 0; i < all->held.filters.count; i++) {
+        if (is_missing(&all->link.of[i]))
+            return false;
+    }
+    return !all->link.needs_plan;
 }
 
 bool mqtt_subscriptions_are_deferred(const struct mqtt_subscriptions *all)
 {
-    return !mqtt_subscriptions_are_complete(all) && !all->link.may_unsubscribe &&
-           !has_requests(all) && all->refused.count == 0;
+    return !mqtt_subscriptions_are_complete(all) && all->link.now_ms < all->link.resent_ms &&
+           all->link.requests == 0 && all->link.retry_ms == 0;
+}
+
+void mqtt_subscriptions_warning(const struct mqtt_subscriptions *all,
+                                char ret_text[FLOW_TEXT_MAX + 1])
+{
+    static const char remedy[] = "if you know that filter, add it to topics and remove it again; "
+                                 "otherwise set a new client_id while the devices are quiet";
+    const struct mqtt_subscriptions_link *link = &all->link;
+
+    if (link->has_qos_0)
+        flow_set_text(ret_text, "the broker grants only QoS 0, so messages can be lost; allow "
+                                "QoS 1");
+    else if (link->is_stuck)
+        flow_set_text(ret_text, "the broker refuses to end the subscription to a removed topic, so "
+                                "messages can be stored twice; allow the site to unsubscribe");
+    else if (link->overlap[0] != '\0')
+        flow_set_text(ret_text, "%s", link->overlap);
+    else if (link->stray[0] != '\0')
+        flow_set_text(ret_text,
+                      "the session has a filter that the site does not know, since the broker "
+                      "delivers \"%s\"; the site discards that, but may store other messages "
+                      "twice; %s",
+                      link->stray, remedy);
+    else if (link->pairs >= MQTT_SUBSCRIPTIONS_PAIRS)
+        flow_set_text(ret_text,
+                      "messages arrive twice, so the session seems to have a filter that the site "
+                      "does not know; %s",
+                      remedy);
+    else
+        ret_text[0] = '\0';
 }
 
 /* ---- Messages ------------------------------------------------------------------------------ */
 
-static uint64_t hash_of(const struct mqtt_publish *publish)
+static bool matches(const char *filter, struct slice topic)
 {
-    return 3 * key_hash(publish->topic.data, publish->topic.size) +
-           key_hash(publish->payload.data, publish->payload.size);
+    return mqtt_packet_filter_matches(slice_from_text(filter), topic);
 }
 
-static bool has_bit(const uint8_t bits[MQTT_SUBSCRIPTIONS_BITS / 8], uint64_t hash)
+static uint32_t count_matches(const struct mqtt_subscriptions *all, struct slice topic,
+                              bool (*is)(const struct mqtt_subscription *one))
 {
-    return bits[hash % MQTT_SUBSCRIPTIONS_BITS / 8] >> hash % 8 & 1;
-}
-
-static void set_bit(uint8_t bits[MQTT_SUBSCRIPTIONS_BITS / 8], uint64_t hash)
-{
-    bits[hash % MQTT_SUBSCRIPTIONS_BITS / 8] |= (uint8_t)(1 << hash % 8);
-}
-
-/* The subscriptions that deliver a topic now. NATS delivers before its SUBACK, and mosquitto does
- * not. Counting one too many could drop a reading, so the earlier start is only for MQTT 3.1.1. */
-static uint32_t count_deliveries(const struct mqtt_subscriptions *all, struct slice topic)
-{
-    uint32_t active = all->link.granted | (all->link.version == MQTT_V5 ? 0 : all->link.awaited);
     uint32_t count = 0;
 
-    for (uint32_t i = 0; i < all->plan.count; i++)
-        count += active >> i & 1 &&
-                 mqtt_packet_filter_matches(slice_from_text(all->plan.texts[i]), topic);
     for (uint32_t i = 0; i < all->held.filters.count; i++)
-        count += all->link.fates[i] == FATE_OBSOLETE &&
-                 !mqtt_filters_has(&all->refused, all->held.filters.texts[i]) &&
-                 mqtt_packet_filter_matches(slice_from_text(all->held.filters.texts[i]), topic);
+        count += is(&all->link.of[i]) && matches(all->held.filters.texts[i], topic);
     return count;
 }
 
-/* If the table has no space for a message, its copies are stored too. */
-static bool is_copy(struct mqtt_subscriptions *all, const struct mqtt_publish *publish)
+static bool is_joining(const struct mqtt_subscription *one)
 {
-    struct mqtt_subscriptions_copy *unused = NULL;
-    uint64_t hash = hash_of(publish);
-    uint32_t count;
-
-    if (all->link.version != MQTT_V5 && has_bit(all->link.repeating, hash))
-        return false;
-    for (uint32_t i = 0; i < COPY_PROBES; i++) {
-        struct mqtt_subscriptions_copy *copy =
-            &all->link.copies[(hash + i) % MQTT_SUBSCRIPTIONS_COPIES_MAX];
-
-        if (copy->count == 0) {
-            unused = copy;
-        } else if (copy->hash == hash) {
-            copy->count--;
-            return true;
-        }
-    }
-    count = all->link.copies_until_ms == UINT64_MAX ? count_deliveries(all, publish->topic) : 0;
-    if (count > 1 && unused != NULL)
-        *unused = (struct mqtt_subscriptions_copy){hash, count - 1};
-    return false;
+    return one->is_swapped || (one->is_tried && one->awaits_unsuback);
 }
 
-static bool is_repeated(struct mqtt_subscriptions *all, const struct mqtt_publish *publish)
+static bool has_joined(const struct mqtt_subscription *one)
 {
-    uint64_t hash = hash_of(publish);
-    uint32_t *recent = &all->link.recent[hash % MQTT_SUBSCRIPTIONS_RECENT_MAX];
-    uint32_t before = *recent;
-
-    *recent = (uint32_t)((hash >> 32) + all->link.now_ms / 1024);
-    if (*recent == before && all->link.copies_until_ms == 0)
-        set_bit(all->link.repeating, hash);
-    return *recent == before;
+    return is_joining(one) && !one->awaits_suback;
 }
 
-/* A device may well repeat its readings, so each topic is swept only once for a connection. NATS
- * sends its own traffic to `#`, on ever new topics that begin with `$`. */
-static void suspect(struct mqtt_subscriptions *all, struct slice topic)
+/* NATS delivers before its SUBACK, and mosquitto does not. Counting one copy too many could drop a
+ * reading, so the earlier start is only for MQTT 3.1.1. */
+static uint32_t count_copies(const struct mqtt_subscriptions *all, struct slice topic)
 {
-    uint64_t hash = key_hash(topic.data, topic.size);
+    uint32_t new =
+        count_matches(all, topic, all->link.version == MQTT_V5 ? has_joined : is_joining);
+    uint32_t old = count_matches(all, topic, is_obsolete);
 
-    if (all->link.suspect_size > 0 || has_bit(all->link.swept, hash) ||
-        topic.size > sizeof all->link.suspect || !mqtt_packet_topic_is_valid(topic) ||
-        slice_starts_with(topic, "$"))
-        return;
-    set_bit(all->link.swept, hash);
-    all->link.suspect_size = (uint16_t)topic.size;
-    memcpy(all->link.suspect, topic.data, topic.size);
+    return new > 0 && old > 0 ? new + old - 1 : 0;
 }
 
-/* Returns how many filters of `held` match a topic, and a hash of them. */
-static uint32_t find_held(const struct mqtt_subscriptions *all, struct slice topic,
-                          uint64_t *ret_hash)
+/* Such a message is stored anyway, because a device may well repeat a reading. */
+static void take_repeated(struct mqtt_subscriptions *all, struct slice topic, uint32_t count)
 {
-    uint32_t count = 0;
+    struct mqtt_subscriptions_link *link = &all->link;
+    bool is_explained =
+        count_matches(all, topic, is_obsolete) > 0 && count_matches(all, topic, may_exist) > 1;
 
-    *ret_hash = 0;
-    for (uint32_t i = 0; i < all->held.filters.count; i++) {
-        struct slice filter = slice_from_text(all->held.filters.texts[i]);
-
-        if (mqtt_packet_filter_matches(filter, topic)) {
-            *ret_hash += key_hash(filter.data, filter.size);
-            count++;
-        }
-    }
-    return count;
+    /* The queue can still have the copies of a filter that has been removed. */
+    link->is_doubted |= is_explained;
+    all->may_have_doubled |= link->is_doubted && count == 2;
+    if (all->held.may_have_others && !link->is_doubted && count <= 3)
+        link->pairs += count == 2 ? 1 : -1;
 }
 
-static bool matches_topics(const struct mqtt_subscriptions *all, struct slice topic)
+/* Release 0.13.0 subscribed to wider filters than were configured, whose queue may go on after
+ * their removal. NATS sends its own traffic to `#`, on topics that begin with `$`. */
+static void take_unwanted(struct mqtt_subscriptions *all, struct slice topic)
 {
-    for (uint32_t i = 0; i < all->options->topic_count; i++) {
-        if (mqtt_packet_filter_matches(slice_from_text(all->options->topics[i]), topic))
-            return true;
-    }
-    for (uint32_t i = 0; i < all->held.topics.count && !all->link.may_unsubscribe; i++) {
-        if (mqtt_packet_filter_matches(slice_from_text(all->held.topics.texts[i]), topic))
-            return true;
-    }
-    return false;
+    if (all->link.stray[0] == '\0' && !all->link.has_shrunk && !slice_starts_with(topic, "$") &&
+        count_matches(all, topic, may_exist) == 0)
+        mqtt_stats_printable(topic, all->link.stray, sizeof all->link.stray);
 }
 
 bool mqtt_subscriptions_wants(struct mqtt_subscriptions *all, const struct mqtt_publish *publish)
 {
-    bool matches = matches_topics(all, publish->topic), is_suspect;
-    bool may_have_others = all->link.is_resumed || all->held.is_incomplete;
-    uint32_t held_count = 0;
-    uint64_t held_hash = 0;
+    struct mqtt_subscriptions_link *link = &all->link;
+    uint32_t at = all->held.topics.count, count;
 
+    while (at > 0 && !matches(all->held.topics.texts[at - 1], publish->topic))
+        at--;
+    if (at == 0) {
+        take_unwanted(all, publish->topic);
+        return false;
+    }
     if (publish->retain) /* A new subscription sends it, and only its dated rows are stored. */
-        return matches;
-    if (matches && all->link.copies_until_ms != 0 && is_copy(all, publish))
-        return false;
-    if (matches && all->link.is_as_found && all->held.filters.count > 1)
-        held_count = find_held(all, publish->topic, &held_hash);
-    if (held_count > 1 &&
-        mqtt_pairs_is_copy(&all->link.pairs, held_hash, held_count, hash_of(publish)))
-        return false;
-    if (!may_have_others && all->link.may_unsubscribe && !all->awaits_save)
-        return matches; /* Neither a sweep nor a change needs to know what is repeated. */
-    is_suspect =
-        is_repeated(all, publish) || (!matches && count_deliveries(all, publish->topic) == 0);
-    all->may_have_doubled |= is_suspect && held_count > 1;
-    if (is_suspect && may_have_others)
-        suspect(all, publish->topic);
-    return matches;
+        return true;
+    if (mqtt_copies_are_expected(&link->copies))
+        return !mqtt_copies_is_copy(&link->copies, publish, count_copies(all, publish->topic));
+    count = mqtt_copies_note(&link->copies, publish, link->now_ms);
+    if (count > 1)
+        take_repeated(all, publish->topic, count);
+    return true;
 }

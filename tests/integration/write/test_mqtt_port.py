@@ -1,6 +1,7 @@
 """The MQTT port: what an acknowledgment promises, bad input, rules, and shutdown. Permissions are in test_access.py."""
 import contextlib
 import itertools
+import pathlib
 import signal
 import socket
 import threading
@@ -192,3 +193,16 @@ def test_a_node_that_stops_acknowledges_what_it_has_stored(site):
     site.wait_ready()
     assert set(acknowledged) == {0}
     assert aggregate(site, "plant", "sum", "stop") == sum(range(len(acknowledged)))
+
+
+@pytest.mark.parametrize("keep_alive, is_probed", [(0, True), (3600, False)])
+def test_only_a_device_without_a_keep_alive_gets_tcp_probes(site, keep_alive, is_probed):
+    def timer():
+        """That of the node's socket: 0 is none, 1 is for data in flight, and 2 for a probe."""
+        ends = f":{port(site.nodes[0]):04X} 0100007F:{client.socket.getsockname()[1]:04X} "
+        line, = (each for each in pathlib.Path("/proc/net/tcp").read_text().splitlines() if ends in each)
+        return int(line.split()[5].split(":")[0])
+
+    with Client(port(site.nodes[0]), keep_alive=keep_alive) as client:
+        wait_until(lambda: timer() != 1, timer)
+        assert timer() == (2 if is_probed else 0)

@@ -11,14 +11,13 @@ import time
 
 import pytest
 
-from harness import cannot_run, mosquitto, mqtt, wait_success, wait_until
+from harness import BIN, cannot_run, mosquitto, mqtt, releases, wait_success, wait_until
 from harness.mosquitto import Mosquitto, Nats, brokers_of, section, wait_subscriber
 from harness.problems import listed, wait_healthy, wait_problem
 
 pytestmark = pytest.mark.default_election_timeout
 
 HARMLESS_S = 15  # MQTT_GAP_HARMLESS_S
-PAIRS_NEEDED = 4  # MQTT_PAIRS_NEEDED
 
 
 @pytest.fixture(params=["mosquitto", "nats"])
@@ -91,12 +90,13 @@ def streaming(broker, topic):
 
 
 def wait_unsubscribed(node, broker, topic):
-    """Wait until a message on this topic no longer reaches the site."""
+    """Wait until a message on this topic no longer reaches the site. It has no value to store."""
     def is_gone():
-        before = brokers_of(node)["hall"]["unwanted"]
-        publish(broker, topic, [0])
+        before = brokers_of(node)["hall"]["messages"]
+        with mqtt.Client(broker.port, 4) as device:
+            device.publish_all([(topic, "null")] * 100)
         time.sleep(0.5)
-        return brokers_of(node)["hall"]["unwanted"] == before
+        return brokers_of(node)["hall"]["messages"] < before + 100  # NATS has some traffic of its own.
 
     wait_until(is_gone, node.tail)
 
@@ -110,7 +110,7 @@ def test_each_message_is_stored_once_while_the_topics_change(make_cluster, broke
     cluster = make_cluster(nodes=1, shards=1).start()
     node = subscribe(cluster, hall(broker, "#"))
     with streaming(broker, "plant/oven/temp") as sent:
-        for topics in (["plant/#"], ["plant/oven/temp", "yard"], ["plant/+/temp", "plant/oven/+"],
+        for topics in (["plant/#"], ["plant/oven/temp", "yard"], ["plant/+/temp", "plant/oven/+/max"],
                        ["#", "plant/#", "plant/oven/temp"], ["+/oven/temp"]):
             subscribe(cluster, hall(broker, *topics))
             before = len(sent)
@@ -139,15 +139,39 @@ def test_a_backlog_is_stored_even_if_its_topics_are_no_longer_configured(make_cl
     expect_once(restart(cluster, hall(broker, "plant/oven/#")), broker, range(20))
 
 
-@both_if_long
-def test_a_session_without_a_record_loses_its_unknown_filters(make_cluster, broker):
+@only_mosquitto
+def test_overlapping_topics_are_a_warning_that_names_their_cover(make_cluster, broker):
+    node = subscribe(make_cluster(nodes=1, shards=1).start(), hall(broker, "plant/+/temp", "plant/oven/+"))
+    wait_problem(node, "flow_warning", 'replace both with "plant/+/+"')
+
+
+@only_mosquitto
+def test_an_unknown_filter_is_a_warning_whose_remedy_removes_it(make_cluster, broker):
     with mqtt.Client(broker.port, 4, client_id="millrace-test-hall", clean=False) as earlier:
-        earlier.subscribe("plant/+/temp", "yard/+/gate", qos=1)
-    publish(broker, "plant/oven/temp", range(100))
-    node = restart(make_cluster(nodes=1, shards=1), hall(broker, "plant/oven/temp"))
-    expect_once(node, broker, range(100))
-    wait_unsubscribed(node, broker, "yard/north/gate")
+        earlier.subscribe("#", qos=1)
+    cluster = make_cluster(nodes=1, shards=1).start()
+    node = subscribe(cluster, hall(broker, "plant/#"))
+    publish(broker, "yard", [1])
+    wait_problem(node, "flow_warning", "add it to topics and remove it again")
+    subscribe(cluster, hall(broker, "plant/#", "#"))
+    wait_problem(node, "flow_warning", "overlap")
+    subscribe(cluster, hall(broker, "plant/#"))
+    wait_unsubscribed(node, broker, "yard")
+    expect_once(node, broker, [])
     wait_healthy(node)
+
+
+@releases.needs("0.13.0")
+@only_mosquitto
+def test_the_wider_filter_of_release_0_13_is_replaced(make_cluster, broker):
+    cluster = make_cluster(nodes=1, shards=1, programs=releases.programs("0.13.0")).start()
+    node = subscribe(cluster, hall(broker, "plant/+/temp", "plant/oven/+"))
+    assert node.stop() == 0
+    publish(broker, "plant/press/temp", range(20))
+    node.bin = BIN
+    wait_subscriber(cluster.start(), "hall")
+    wait_unsubscribed(node, broker, "plant/press/force")
+    expect_once(node, broker, range(20), "plant/press/temp")
 
 
 @only_mosquitto
@@ -160,13 +184,13 @@ def test_the_history_of_the_settings_names_the_filters_of_a_session_without_a_re
 
 
 @only_mosquitto
-def test_a_backlog_of_two_known_filters_has_few_copies_and_a_warning(make_cluster, broker):
+def test_a_backlog_of_two_known_filters_is_stored_whole_with_a_warning(make_cluster, broker):
     never_expires = b"\x11\xff\xff\xff\xff"  # mosquitto sends copies only with MQTT 5.
     with mqtt.Client(broker.port, 5, client_id="millrace-test-hall", clean=False, props=never_expires) as earlier:
         earlier.subscribe("plant/#", "plant/oven/#", qos=1)
     publish(broker, "plant/oven/temp", range(20))
     node = restart(make_cluster(nodes=1, shards=1), hall(broker, "plant/#", "plant/oven/#"))
-    expect_once(node, broker, [*range(20), *range(PAIRS_NEEDED)])
+    expect_once(node, broker, [*range(20)] * 2)
     wait_problem(node, "flow_warning", "broker hall: copies: messages without timestamps")
 
 
@@ -280,3 +304,28 @@ def test_only_a_long_backlog_without_timestamps_is_a_warning(make_cluster, broke
     start, end = period_of(warning)
     assert stopped - 10 <= start < stopped + HARMLESS_S < end <= time.time()
     assert len(listed(node)[1]) == 1
+
+
+@pytest.mark.long
+@only_mosquitto
+def test_qos_0_after_a_long_gap_is_a_loss_unless_the_message_is_ignored(make_cluster, broker):
+    def publish_with_qos_0(topic):
+        before = brokers_of(node)["hall"]["messages"]
+        with mqtt.Client(broker.port, 4) as device:
+            device.start([(topic, "1")], qos=0)
+            wait_until(lambda: brokers_of(node)["hall"]["messages"] > before, node.tail)
+
+    cluster = make_cluster(nodes=1, shards=1)
+    assert restart(cluster, hall(broker, "#")).stop() == 0
+    node = wait_subscriber(cluster.start(), "hall")
+    publish_with_qos_0("yard/after_a_restart")
+    stopped = int(time.time())
+    assert node.stop() == 0
+    time.sleep(HARMLESS_S + 2)
+    wait_subscriber(cluster.start(), "hall")
+    publish_with_qos_0("edgex/configs/ignored")
+    publish_with_qos_0("yard/gate")
+    loss = wait_problem(node, "flow_loss", '"yard/gate" is published with QoS 0')
+    start, end = period_of(loss)
+    assert stopped - 10 <= start < stopped + HARMLESS_S < end <= time.time()
+    assert loss["count"] == 1 and "QoS 1" in loss["remedy"]

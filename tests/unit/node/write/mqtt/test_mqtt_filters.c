@@ -16,12 +16,10 @@ struct words {
 };
 
 static struct words filters, topics;
-static struct mqtt_filters set, refused;
+static struct mqtt_filters set;
 
-static void add_word(void *ctx, const char *text)
+static void add_word(struct words *words, const char *text)
 {
-    struct words *words = ctx;
-
     cr_assert(words->count < WORDS_MAX && strlen(text) < sizeof *words->texts);
     (void)stpcpy(words->texts[words->count++], text);
 }
@@ -53,71 +51,39 @@ static bool matches(const char *filter, const char *topic)
     return mqtt_packet_filter_matches(slice_from_text(filter), slice_from_text(topic));
 }
 
-static bool merge(const char *a, const char *b, const char *c)
-{
-    set.count = 0;
-    cr_assert(mqtt_filters_add(&set, a) && mqtt_filters_add(&set, b) && mqtt_filters_add(&set, c));
-    return mqtt_filters_merge(&set, &refused);
-}
-
-Test(mqtt_filters, two_overlap_if_a_topic_matches_both_and_are_then_merged)
+Test(mqtt_filters, two_overlap_if_a_topic_matches_both_and_then_have_a_cover)
 {
     for (uint32_t pair = 0; pair < filters.count * filters.count; pair++) {
         const char *a = filters.texts[pair / filters.count],
                    *b = filters.texts[pair % filters.count];
-        bool is_shared = false, is_covered = true, is_disjoint = merge(a, b, b);
+        char cover[MQTT_FILTERS_COVER_MAX];
+        bool overlaps = mqtt_filters_cover(a, b, cover);
+        bool is_shared = false, is_covered = true, a_has_b = true;
 
         for (uint32_t i = 0; i < topics.count; i++) {
             const char *topic = topics.texts[i];
-            int count =
-                matches(set.texts[0], topic) + (set.count > 1 && matches(set.texts[1], topic));
 
             is_shared |= matches(a, topic) && matches(b, topic);
-            is_covered &= count == 1 || !(matches(a, topic) || matches(b, topic));
+            a_has_b &= matches(a, topic) || !matches(b, topic);
+            is_covered &=
+                !overlaps || matches(cover, topic) || !(matches(a, topic) || matches(b, topic));
         }
-        if (!is_disjoint || !is_covered || mqtt_filters_overlap(a, b) != is_shared)
+        if (overlaps != is_shared || !is_covered || (mqtt_filters_covers(a, b) && !a_has_b))
             cr_assert_fail("\"%s\" and \"%s\"", a, b);
     }
 }
 
-Test(mqtt_filters, a_merge_is_narrow_and_is_merged_again)
+Test(mqtt_filters, a_cover_is_narrow_and_may_be_longer_than_both)
 {
-    cr_assert(merge("plant/+/temp", "yard", "plant/oven/+") && set.count == 2);
-    cr_assert(mqtt_filters_has(&set, "yard") && mqtt_filters_has(&set, "plant/+/+"));
-    cr_assert(merge("plant/pump/flow", "plant/+/temp", "plant/oven/+") && set.count == 1);
-}
+    char a[OPTIONS_TOPIC_MAX] = "/+/", b[OPTIONS_TOPIC_MAX] = "+//", cover[MQTT_FILTERS_COVER_MAX];
 
-Test(mqtt_filters, a_refused_or_overlong_filter_replaces_none)
-{
-    char a[OPTIONS_TOPIC_MAX] = "/+/", b[OPTIONS_TOPIC_MAX] = "+//";
-
-    cr_assert(mqtt_filters_add(&refused, "#"));
-    cr_assert(!merge("#", "plant/#", "plant/oven") && set.count == 2);
-    cr_assert(mqtt_filters_has(&set, "#") && mqtt_filters_has(&set, "plant/#"));
+    cr_assert(mqtt_filters_cover("plant/+/temp", "plant/oven/+", cover));
+    cr_assert_str_eq(cover, "plant/+/+");
+    cr_assert(mqtt_filters_covers("plant/#", "plant") &&
+              !mqtt_filters_covers("plant/+", "plant/#"));
     memset(a + 3, 'x', sizeof a - 4);
     memset(b + 3, 'x', sizeof b - 4);
-    cr_assert(!merge(a, b, b) && set.count == 2);
-}
-
-Test(mqtt_filters, each_filter_that_matches_a_topic_is_visited_once)
-{
-    static struct words visited;
-
-    for (uint32_t i = 0; i < topics.count; i++) {
-        visited.count = 0;
-        mqtt_filters_each_covering(slice_from_text(topics.texts[i]), add_word, &visited);
-        for (uint32_t at = 0; at < filters.count; at++) {
-            int count = 0;
-
-            for (uint32_t seen = 0; seen < visited.count; seen++)
-                count += strcmp(visited.texts[seen], filters.texts[at]) == 0;
-            if (count != matches(filters.texts[at], topics.texts[i]))
-                cr_assert_fail("\"%s\" for \"%s\"", filters.texts[at], topics.texts[i]);
-        }
-    }
-    visited.count = 0;
-    mqtt_filters_each_covering(slice_from_text("a/+/#"), add_word, &visited);
-    cr_assert_eq(visited.count, 5, "#, a/#, +/#, a/+/# and +/+/#");
+    cr_assert(mqtt_filters_cover(a, b, cover) && strlen(cover) == OPTIONS_TOPIC_MAX);
 }
 
 Test(mqtt_filters, a_set_is_bounded)

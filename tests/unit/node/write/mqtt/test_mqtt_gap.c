@@ -61,3 +61,30 @@ Test(mqtt_gap, only_a_long_backlog_is_a_warning_and_that_ends)
     cr_assert(strstr(flow.warning, "between 2027-01-01T00:00:00Z and 2027-01-01T00:00:16Z"));
     cr_assert(!mqtt_gap_report_undated(&gaps, 1000 + MQTT_GAP_WARNING_MS, &flow));
 }
+
+Test(mqtt_gap, qos_0_after_a_long_gap_is_a_loss_with_its_own_remedy)
+{
+    struct mqtt_gap gap = {NEW_YEAR_S, NEW_YEAR_S + MQTT_GAP_HARMLESS_S};
+
+    cr_assert(!mqtt_gap_note_qos_0(&gaps, gap, "hall/oven", 1000) && gaps.losses == 0);
+    gap.until_s++;
+    cr_assert(mqtt_gap_note_qos_0(&gaps, gap, "hall/oven", 1000));
+    cr_assert(mqtt_gap_report_lost(&gaps, 1000, &flow) && flow.lost == 1);
+    cr_assert(strstr(flow.loss, "\"hall/oven\" is published with QoS 0"), "%s", flow.loss);
+    cr_assert(strstr(flow.loss, "and 2027-01-01T00:00:16Z") && strstr(flow.remedy, "QoS 1"));
+    mqtt_gap_note_lost(&gaps, gap, 2000);
+    cr_assert(mqtt_gap_report_lost(&gaps, 2000, &flow) && strstr(flow.loss, "lost the session"));
+}
+
+Test(mqtt_gap, a_removal_is_a_warning_only_soon_after_a_long_gap)
+{
+    struct mqtt_gap hour = {NEW_YEAR_S, NEW_YEAR_S + 3600};
+
+    cr_assert(
+        !mqtt_gap_note_removed(&gaps, (struct mqtt_gap){NEW_YEAR_S, NEW_YEAR_S + 2}, 0, 1000));
+    cr_assert(!mqtt_gap_note_removed(&gaps, hour, 3601, 1000));
+    cr_assert(!mqtt_gap_report_removed(&gaps, 1000, &flow));
+    cr_assert(mqtt_gap_note_removed(&gaps, hour, 3600, 1000));
+    cr_assert(mqtt_gap_report_removed(&gaps, 1000, &flow) && strstr(flow.warning, "T01:00:00Z"));
+    cr_assert(!mqtt_gap_report_removed(&gaps, 1000 + MQTT_GAP_WARNING_MS, &flow));
+}

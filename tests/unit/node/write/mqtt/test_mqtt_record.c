@@ -23,7 +23,7 @@ Test(mqtt_record, version_1_is_read_and_written)
                  ERR_OK);
     cr_assert_eq(mqtt_record_get((struct slice){(char *)golden, size}, &held, &contact), ERR_OK);
     cr_assert(contact.heard_s == 1798761600 && contact.is_connected);
-    cr_assert(held.is_incomplete && !held.needs_sweep && held.filters.count == 2);
+    cr_assert(!held.may_have_others && held.filters.count == 2);
     cr_assert_str_eq(held.filters.texts[1], "yard/+/gate");
     mqtt_record_put(&held, contact, &out);
     cr_assert(slice_equal(bytes_text(&out), (struct slice){(char *)golden, size - 1}));

@@ -12,7 +12,6 @@ static struct options_broker options;
 static struct mqtt_subscriptions all = {.options = &options};
 static enum mqtt_version version = MQTT_V5;
 static uint64_t now_ms = 1000;
-static bool has_backlog;
 static struct {
     enum mqtt_type type;
     uint16_t id;
@@ -36,7 +35,7 @@ static const char *step(void)
     char *end = text;
 
     *end = '\0';
-    mqtt_subscriptions_step(&all, has_backlog, now_ms, &out);
+    mqtt_subscriptions_step(&all, now_ms, &out);
     for (size_t at = 0; at < out.size; at += packet.size) {
         struct mqtt_subscribe request;
         struct slice filter;
@@ -62,23 +61,36 @@ static const char *step_and_save(void)
     return step();
 }
 
-/* Respond to all requests alike. Returns the last result. */
-static enum err respond(uint8_t reason)
+static enum err respond_to_first(uint8_t reason)
 {
-    enum err err = ERR_OK;
+    struct mqtt_suback ack = {requests[0].id, {(const char *)&reason, 1}};
+    struct mqtt_packet packet;
+    struct bytes out = {0};
+    enum err err;
 
-    for (uint32_t i = 0; i < request_count; i++) {
-        struct mqtt_suback ack = {requests[i].id, {(const char *)&reason, 1}};
-        struct mqtt_packet packet;
-        struct bytes out = {0};
-
-        mqtt_packet_put_suback(&out, version, requests[i].type + 1, &ack);
-        cr_assert_eq(mqtt_packet_next(out.data, out.size, &packet), ERR_OK);
-        err = mqtt_subscriptions_take_ack(&all, &packet);
-        bytes_fini(&out);
-    }
-    request_count = 0;
+    cr_assert_gt(request_count, 0);
+    mqtt_packet_put_suback(&out, version, requests[0].type + 1, &ack);
+    cr_assert_eq(mqtt_packet_next(out.data, out.size, &packet), ERR_OK);
+    err = mqtt_subscriptions_take_ack(&all, &packet);
+    bytes_fini(&out);
+    memmove(requests, requests + 1, --request_count * sizeof *requests);
     return err;
+}
+
+/* Grant all requests, and return the next ones. */
+static const char *grant(void)
+{
+    while (request_count > 0)
+        cr_assert_eq(respond_to_first(requests[0].type == MQTT_SUBSCRIBE), ERR_OK);
+    return step();
+}
+
+static const char *warning(void)
+{
+    static char text[FLOW_TEXT_MAX + 1];
+
+    mqtt_subscriptions_warning(&all, text);
+    return text;
 }
 
 static bool wants(const char *topic)
@@ -87,156 +99,153 @@ static bool wants(const char *topic)
         &all, &(struct mqtt_publish){.topic = slice_from_text(topic), .payload = {"1", 1}});
 }
 
-/* Returns how many of two equal messages on each of these topics, one letter each, are wanted. */
-static uint32_t wanted_of_pairs(const char *topics)
-{
-    uint32_t count = 0;
-
-    for (; *topics != '\0'; topics++) {
-        for (int i = 0; i < 2; i++)
-            count += wants((char[]){*topics, '\0'});
-    }
-    return count;
-}
-
 static void resume(const char *held, const char *topic)
 {
-    cr_assert(mqtt_filters_add(&all.held.filters, held));
+    cr_assert(mqtt_filters_add(&all.held.filters, held) &&
+              mqtt_filters_add(&all.held.topics, held));
     set_topics(topic, NULL);
     mqtt_subscriptions_begin(&all, version, true, now_ms);
 }
 
-Test(mqtt_subscriptions, a_filter_is_replaced_after_its_backlog_and_copies_are_dropped)
+Test(mqtt_subscriptions, a_filter_is_tried_and_then_replaces_the_old_one_in_one_write)
 {
     resume("#", "a/#");
-    has_backlog = true;
-    cr_assert_str_eq(step(), "");
-    cr_assert(mqtt_subscriptions_are_deferred(&all) && wants("a") && wants("a") && !wants("b"));
-    has_backlog = false;
-    cr_assert_str_eq(step_and_save(), "+a/# ");
-    cr_assert(wants("a") && wants("a"), "the new filter does not deliver yet");
-    cr_assert_str_eq(step(), "");
-    cr_assert_eq(respond(1), ERR_OK);
-    cr_assert_str_eq(step(), "-# -a -+ -+/# ", "the repeated topic is swept too");
-    cr_assert(wants("a") && wants("a/1") && !wants("a") && !wants("a/1") && wants("a"));
-    cr_assert_eq(respond(0), ERR_OK);
-    cr_assert_str_eq(step(), "");
-    cr_assert(!wants("a"), "a copy may be late");
-    cr_assert(wants("a") && wants("a") && mqtt_subscriptions_are_complete(&all));
-    cr_assert(all.has_changed && all.held.filters.count == 1);
+    cr_assert_str_eq(step_and_save(), "+a/# -a/# ");
+    cr_assert_str_eq(grant(), "+a/# -# ");
+    cr_assert(!mqtt_subscriptions_are_complete(&all) && !all.has_removed);
+    cr_assert_str_eq(grant(), "");
+    cr_assert(mqtt_subscriptions_are_complete(&all) && all.has_changed && all.has_removed);
+    cr_assert_eq(all.held.filters.count, 1);
 }
 
-Test(mqtt_subscriptions, a_copy_is_not_awaited_for_long)
+Test(mqtt_subscriptions, only_a_message_between_the_two_responses_has_a_copy)
+{
+    resume("#", "a/#");
+    cr_assert(wants("a/pulse"));
+    cr_assert_str_eq(step_and_save(), "+a/# -a/# ");
+    for (int pair = 0; pair < 2; pair++) {
+        cr_assert(wants("a/early") && wants("a/early"), "the new filter does not deliver yet");
+        cr_assert_eq(respond_to_first(1), ERR_OK);
+        cr_assert(wants("a/1") && wants("a/2") && !wants("a/1") && wants("b") && wants("b"));
+        cr_assert(wants("a/pulse") && wants("a/pulse"), "its device repeats itself");
+        cr_assert_str_eq(grant(), pair == 0 ? "+a/# -# " : "");
+        cr_assert(!wants("a/2") && wants("a/2"), "one copy may be late");
+        cr_assert(wants("a/late") && wants("a/late"));
+    }
+}
+
+Test(mqtt_subscriptions, a_copy_may_precede_the_suback_of_nats_and_is_not_awaited_for_long)
 {
     version = MQTT_V311;
     resume("a", "#");
-    cr_assert_str_eq(step(), "", "NATS may have something to resend");
+    cr_assert_str_eq(step_and_save(), "", "NATS may have something to resend");
+    cr_assert(mqtt_subscriptions_are_deferred(&all));
     now_ms += MQTT_SUBSCRIPTIONS_RESEND_MS;
-    cr_assert_str_eq(step_and_save(), "+# ");
+    cr_assert_str_eq(step(), "+# -# ");
     cr_assert(wants("a") && !wants("a") && wants("a") && wants("b") && wants("b"));
-    cr_assert(respond(1) == ERR_OK && strcmp(step(), "-a -a/# -+ -+/# ") == 0);
-    cr_assert_eq(respond(0), ERR_OK);
-    cr_assert_str_eq(step(), "");
-    now_ms += MQTT_SUBSCRIPTIONS_COPIES_MS;
+    cr_assert(strcmp(grant(), "+# -a ") == 0 && strcmp(grant(), "") == 0);
+    now_ms += MQTT_COPIES_LATE_MS;
     cr_assert(strcmp(step(), "") == 0 && wants("a"));
 }
 
-Test(mqtt_subscriptions, a_payload_that_keeps_coming_is_no_copy_if_the_bounds_are_inexact)
+Test(mqtt_subscriptions, a_filter_that_may_exist_is_never_unsubscribed_for_a_trial)
 {
-    version = MQTT_V311;
+    cr_assert(mqtt_filters_add(&all.held.filters, "a/#"));
     resume("#", "a/#");
-    cr_assert(strcmp(step(), "") == 0 && wants("a/pulse") && wants("a/pulse"));
-    now_ms += MQTT_SUBSCRIPTIONS_RESEND_MS;
-    cr_assert_str_eq(step_and_save(), "+a/# ");
-    cr_assert(wants("a/pulse") && wants("a/pulse") && wants("a/other") && !wants("a/other"));
+    cr_assert_str_eq(step(), "+a/# ");
+    cr_assert(wants("a") && wants("a") && all.may_have_doubled);
+    cr_assert_str_eq(grant(), "-# ");
 }
 
-Test(mqtt_subscriptions, a_new_session_and_an_unrelated_topic_need_not_wait)
+Test(mqtt_subscriptions, earlier_topics_are_wanted_and_unsubscribed_until_the_session_ends)
 {
-    has_backlog = true;
     resume("a", "b");
-    cr_assert_str_eq(step_and_save(), "+b ");
-    all.held.is_incomplete = all.held.needs_sweep = true;
+    cr_assert_str_eq(step(), "-a ");
+    all.awaits_save = false;
+    cr_assert(strcmp(grant(), "+b ") == 0 && strcmp(grant(), "") == 0);
+    now_ms += 1000 * MQTT_SUBSCRIPTIONS_RESEND_MS;
+    mqtt_subscriptions_begin(&all, version, true, now_ms);
+    cr_assert(strcmp(step(), "-a +b ") == 0 && strcmp(grant(), "") == 0);
+    cr_assert(mqtt_subscriptions_are_complete(&all) && wants("a"));
+    all.held.may_have_others = true;
     mqtt_subscriptions_begin(&all, version, false, now_ms);
-    cr_assert_str_eq(step(), "+b ");
-    cr_assert(all.held.filters.count == 1 && !all.held.is_incomplete && all.has_changed);
+    cr_assert(strcmp(step(), "+b ") == 0 && strcmp(grant(), "") == 0);
+    cr_assert(!wants("a") && !all.held.may_have_others);
 }
 
 Test(mqtt_subscriptions, the_old_filter_stays_while_the_new_one_is_refused)
 {
     resume("a", "#");
-    cr_assert_str_eq(step_and_save(), "+# ");
-    cr_assert_eq(respond(MQTT_NOT_AUTHORIZED), ERR_DENIED);
-    cr_assert_str_eq(step(), "");
+    cr_assert_str_eq(step_and_save(), "+# -# ");
+    cr_assert_eq(respond_to_first(MQTT_NOT_AUTHORIZED), ERR_DENIED);
+    cr_assert_str_eq(grant(), "");
     cr_assert(!mqtt_subscriptions_are_complete(&all) && !mqtt_subscriptions_are_deferred(&all));
     now_ms += MQTT_SUBSCRIPTIONS_RETRY_MS;
-    cr_assert(strcmp(step(), "+# ") == 0 && respond(1) == ERR_OK);
-    cr_assert(strcmp(step(), "-a ") == 0 && respond(MQTT_NOT_AUTHORIZED) == ERR_DENIED);
-    cr_assert(strcmp(step(), "") == 0 && strstr(all.caveat, "allow the site to unsubscribe"));
+    cr_assert(strcmp(step(), "+# -# ") == 0 && strcmp(grant(), "+# -a ") == 0);
+    cr_assert(respond_to_first(1) == ERR_OK && respond_to_first(MQTT_NOT_AUTHORIZED) == ERR_DENIED);
+    cr_assert(strcmp(step(), "") == 0 && strstr(warning(), "allow the site to unsubscribe"));
     cr_assert(mqtt_filters_has(&all.held.filters, "a"));
 }
 
-Test(mqtt_subscriptions, overlapping_topics_are_subscribed_if_their_cover_is_refused)
+Test(mqtt_subscriptions, overlapping_topics_are_sent_as_written_and_replace_a_merged_filter)
 {
+    cr_assert(mqtt_filters_add(&all.held.filters, "+/+")); /* As release 0.13.0 has left it. */
     set_topics("a/+", "+/b");
-    mqtt_subscriptions_begin(&all, version, false, now_ms);
-    cr_assert_str_eq(step_and_save(), "++/+ ");
-    cr_assert(respond(MQTT_NOT_AUTHORIZED) == ERR_DENIED);
-    cr_assert_str_eq(step_and_save(), "+a/+ ++/b ");
-    cr_assert(respond(1) == ERR_OK && mqtt_subscriptions_are_complete(&all));
-    cr_assert(strstr(all.caveat, "some topics overlap"));
+    mqtt_subscriptions_begin(&all, version, true, now_ms);
+    cr_assert(!wants("x/y"), "nobody has asked for it");
+    cr_assert_str_eq(step_and_save(), "+a/+ -a/+ ++/b -+/b ");
+    cr_assert(strcmp(grant(), "+a/+ ++/b -+/+ ") == 0 && strcmp(grant(), "") == 0);
+    cr_assert(mqtt_subscriptions_are_complete(&all) && all.held.filters.count == 2);
+    cr_assert(strstr(warning(), "stored twice; replace both with \"+/+\""), "%s", warning());
+    set_topics("a/+", NULL);
+    cr_assert(strcmp(step(), "-+/b ") == 0 && strcmp(warning(), "") == 0);
 }
 
-Test(mqtt_subscriptions, a_sweep_removes_what_covers_the_plan_or_a_suspect_topic)
+Test(mqtt_subscriptions, a_covered_topic_is_subscribed_only_if_its_cover_is_refused)
 {
-    all.held.is_incomplete = true;
-    resume("a/#", "a/#");
-    cr_assert(strcmp(step(), "+a/# ") == 0 && respond(1) == ERR_OK);
-    cr_assert_str_eq(step(), "-# -+/# ");
-    cr_assert(!mqtt_subscriptions_are_complete(&all) && respond(0x11) == ERR_OK);
-    cr_assert(strcmp(step(), "") == 0 && mqtt_subscriptions_are_complete(&all));
-    cr_assert(wants("a") && !wants("$JS") && strcmp(step(), "") == 0);
-    cr_assert(wants("a") && strcmp(step(), "-# -a -+ -+/# ") == 0 && respond(0) == ERR_OK);
-    cr_assert(wants("a") && strcmp(step(), "") == 0, "a topic is swept once");
-    cr_assert(!wants("b") && strcmp(step(), "-# -b -b/# -+ -+/# ") == 0);
+    set_topics("a/b", "a/#");
+    mqtt_subscriptions_begin(&all, version, false, now_ms);
+    cr_assert_str_eq(step_and_save(), "+a/# ");
+    cr_assert(strstr(warning(), "overlap; replace both with \"a/#\""), "%s", warning());
+    cr_assert_eq(respond_to_first(MQTT_NOT_AUTHORIZED), ERR_DENIED);
+    cr_assert(strcmp(step_and_save(), "+a/b ") == 0 && strcmp(grant(), "") == 0);
+    now_ms += MQTT_SUBSCRIPTIONS_RETRY_MS;
+    cr_assert(strcmp(step(), "+a/# -a/# ") == 0 && strcmp(grant(), "+a/# -a/b ") == 0);
 }
 
-Test(mqtt_subscriptions, a_repetition_sweeps_a_resumed_session_whose_record_seems_complete)
+Test(mqtt_subscriptions, a_repetition_causes_no_request_and_is_stored)
 {
     resume("a", "a");
-    cr_assert(strcmp(step(), "+a ") == 0 && respond(1) == ERR_OK);
-    cr_assert(wants("a") && strcmp(step(), "") == 0 && wants("a"));
-    cr_assert_str_eq(step(), "-# -a/# -+ -+/# ");
-    cr_assert(!all.may_have_doubled, "no known filter explains the repetition");
+    cr_assert(strcmp(step(), "+a ") == 0 && strcmp(grant(), "") == 0);
+    for (int i = 0; i < 100; i++)
+        cr_assert(wants("a") && strcmp(step(), "") == 0);
+    cr_assert(!all.may_have_doubled && strcmp(warning(), "") == 0);
 }
 
-Test(mqtt_subscriptions, known_filters_that_overlap_double_only_the_first_messages)
+Test(mqtt_subscriptions, a_filter_that_the_site_does_not_know_is_a_warning)
 {
-    version = MQTT_V311;
-    has_backlog = true;
-    cr_assert(mqtt_filters_add(&all.held.filters, "+"));
-    all.held.is_incomplete = true;
-    resume("#", "+");
-    cr_assert(strcmp(step(), "") == 0 && wanted_of_pairs("abcdefgh") == 8 + MQTT_PAIRS_NEEDED);
-    cr_assert(all.may_have_doubled);
-    cr_assert(wants("x") && wanted_of_pairs("abcdefgh") == 16, "one has come alone");
-    has_backlog = false;
-    cr_assert(strcmp(step(), "") == 0 && wanted_of_pairs("abcdefgh") == 8 + MQTT_PAIRS_NEEDED);
+    all.held.may_have_others = true;
+    resume("a/#", "a/#");
+    cr_assert(strcmp(step(), "+a/# ") == 0 && strcmp(grant(), "") == 0 && !wants("$JS"));
+    for (int i = 0; i < MQTT_SUBSCRIPTIONS_PAIRS; i++) {
+        char topic[] = {'a', '/', (char)('a' + i), '\0'};
+
+        cr_assert(wants("a/pulse") && strcmp(warning(), "") == 0);
+        cr_assert(wants(topic) && wants(topic));
+    }
+    cr_assert(strstr(warning(), "messages arrive twice"));
+    cr_assert(!wants("b") && strstr(warning(), "delivers \"b\"") && strcmp(step(), "") == 0);
 }
 
-Test(mqtt_subscriptions, earlier_topics_are_wanted_until_their_backlog_has_arrived)
+Test(mqtt_subscriptions, a_request_is_lost_once_later_pings_keep_getting_responses)
 {
-    set_topics("a/+", "+/b");
-    mqtt_subscriptions_begin(&all, version, false, now_ms);
-    cr_assert(strcmp(step_and_save(), "++/+ ") == 0 && respond(1) == ERR_OK);
-    set_topics("c", NULL);
-    has_backlog = true;
-    mqtt_subscriptions_begin(&all, version, true, now_ms);
-    cr_assert(strcmp(step_and_save(), "+c ") == 0 && respond(1) == ERR_OK);
-    cr_assert(wants("a/1") && wants("c") && !wants("x/y"), "only the merged filter has x/y");
-    has_backlog = false;
-    cr_assert(strcmp(step(), "-+/+ ") == 0 && !wants("a/1"));
-    cr_assert(all.has_changed && all.held.topics.count == 1);
+    resume("a", "a");
+    cr_assert_str_eq(step(), "+a ");
+    now_ms += 10 * MQTT_SUBSCRIPTIONS_RESPONSE_MS; /* The site has not been reading. */
+    cr_assert(strcmp(step(), "") == 0 && mqtt_subscriptions_take_pong(&all) == ERR_OK);
+    now_ms += MQTT_SUBSCRIPTIONS_RESPONSE_MS;
+    cr_assert(strcmp(step(), "") == 0 && mqtt_subscriptions_take_pong(&all) == ERR_TIMEOUT);
+    cr_assert(strcmp(grant(), "") == 0 && mqtt_subscriptions_take_pong(&all) == ERR_OK);
 }
 
 Test(mqtt_subscriptions, a_full_record_forgets_its_oldest_filter)
@@ -245,21 +254,22 @@ Test(mqtt_subscriptions, a_full_record_forgets_its_oldest_filter)
 
     for (int i = 0; i < MQTT_FILTERS_MAX; i++) {
         (void)snprintf(filter, sizeof filter, "%d", i);
-        resume(filter, "a");
+        cr_assert(mqtt_filters_add(&all.held.filters, filter));
+        cr_assert(mqtt_filters_add(&all.held.topics, filter));
     }
-    has_backlog = true;
-    cr_assert_str_eq(step_and_save(), "+a ");
-    cr_assert(all.held.is_incomplete && !mqtt_filters_has(&all.held.filters, "0"));
+    resume("0", "a");
+    cr_assert(all.held.may_have_others && !mqtt_filters_has(&all.held.filters, "0"));
+    cr_assert(wants("a") && wants("1") && !wants("0"));
 }
 
 Test(mqtt_subscriptions, a_response_without_a_request_is_invalid)
 {
     resume("a", "a");
-    cr_assert(strcmp(step(), "+a ") == 0 && respond(0) == ERR_DENIED &&
-              strstr(all.caveat, "QoS 0"));
+    cr_assert(strcmp(step(), "+a ") == 0 && respond_to_first(0) == ERR_DENIED);
+    cr_assert(strstr(warning(), "QoS 0"));
     request_count = 1;
-    cr_assert_eq(respond(1), ERR_INVALID);
+    cr_assert_eq(respond_to_first(1), ERR_INVALID);
     request_count = 1;
     requests[0].type = MQTT_UNSUBSCRIBE;
-    cr_assert_eq(respond(0), ERR_INVALID);
+    cr_assert_eq(respond_to_first(0), ERR_INVALID);
 }
