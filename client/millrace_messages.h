@@ -15,7 +15,8 @@
  * RESULTS        MILLRACE_OK means that the row is acknowledged, and MILLRACE_TIMEOUT that it may
  *                or may not be stored. After any other code, it is not stored. An error in one row
  *                never causes another to be rejected. If the site is unreachable, the result takes
- *                timeout_ms, or a few times as long for a row with a new field.
+ *                timeout_ms. It takes a few times as long if the row or an earlier one has a new
+ *                field, or must wait for memory.
  * ORDER          Rows that are in flight at the same time may be stored in any order.
  * THREADS        Any number of threads may call these functions at once, except during
  *                millrace_messages_close(). After a failed call, millrace_last_error(NULL) on the

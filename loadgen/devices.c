@@ -134,16 +134,19 @@ static uint64_t node_at(const struct devices *devices, uint32_t address)
     return devices->run->roster.nodes[devices->node_of[address]].server;
 }
 
-/* A leader counts only if it has an address, and takes writes. */
+/* A leader counts only if it has an address of its own, and takes writes. */
 static void find_leader(struct devices *devices)
 {
-    uint64_t leader = atomic_load_explicit(&devices->run->roster.leader, memory_order_relaxed);
+    const struct roster *roster = &devices->run->roster;
+    uint64_t leader = atomic_load_explicit(&roster->leader, memory_order_relaxed);
     uint32_t at = 0;
 
     if (leader != 0)
         resolve(devices);
     while (at < devices->address_count && node_at(devices, at) != leader)
         at++;
+    if (at < devices->address_count && roster->nodes[devices->node_of[at]].is_substituted)
+        at = devices->address_count;
     devices->leader_address = at;
     leader_hint_set(&devices->hint,
                     at < devices->address_count && !is_avoided(devices, at) ? leader : 0);

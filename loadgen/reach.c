@@ -73,6 +73,7 @@ void reach_check(struct roster *roster, const struct millrace *client, const jso
                 (long long)server, node->host, node->native_port, seed->host, seed->port);
         node->http_port = (uint16_t)(node->http_port - node->native_port + seed->port);
         node->native_port = seed->port;
+        node->is_substituted = true;
         memcpy(node->host, seed->host, strlen(seed->host) + 1);
     }
 }

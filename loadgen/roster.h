@@ -25,6 +25,7 @@ struct roster_node {
     char host[PLAN_HOST_MAX];
     uint64_t server;
     uint16_t native_port, http_port;
+    bool is_substituted; /* Its address is one from --nodes, and may lead to any node. */
     atomic_bool avoided;
     double
         /* The CPU time in its last status. It is negative if the node was there from the start, and

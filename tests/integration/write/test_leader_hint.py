@@ -82,3 +82,4 @@ def test_a_leader_that_cannot_be_reached_costs_no_row(site):
         for link in site.links:
             link.restore()
     assert result["errors"] == {} and result["messages"]["sent"] == result["verify"]["read"] > 0
+    assert result["connections_on_leader"] == 0
